@@ -335,6 +335,14 @@ static void put_ended(const struct sluice_put_result *r, void *user)
 
 int sluice_put(struct sluice *s, const char *stream, const void *key, size_t key_len, const void *data, size_t data_len, char *sequence)
 {
+    const struct sluice_record r = {
+        .key = key, .key_len = key_len, .data = data, .data_len = data_len};
+    return sluice_put_extras(s, stream, &r, NULL, sequence);
+}
+
+int sluice_put_extras(struct sluice *s, const char *stream, const struct sluice_record *r,
+                      const struct batch_extras *x, char *sequence)
+{
     int code = enter(s);
     if (code != 0) {
         return code;
@@ -344,15 +352,14 @@ int sluice_put(struct sluice *s, const char *stream, const void *key, size_t key
         return SLUICE_E_INVALID;
     }
     struct put_wait w = {.s = s, .sequence = sequence};
-    const struct sluice_record r = {.key = key, .key_len = key_len, .data = data, .data_len = data_len};
-    code = sluice_producer_put(p, &r, put_ended, &w);
+    code = sluice_producer_put_extras(p, r, x, put_ended, &w);
     while (code == SLUICE_E_BUSY) {
         code = run_request(s); /* `writable` ends it */
         if (code != 0) {
             return code;
         }
         s->done = false;
-        code = sluice_producer_put(p, &r, put_ended, &w);
+        code = sluice_producer_put_extras(p, r, x, put_ended, &w);
     }
     if (code == 0) {
         return run_request(s);

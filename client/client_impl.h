@@ -10,6 +10,7 @@
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "proto/list.h"
+#include "proto/record_extras.h"
 #include "storage/env.h"
 
 /* ---- requests ---- */
@@ -289,6 +290,17 @@ static inline uint64_t client_now_ns(const struct sluice_client *c)
 }
 /* How much of it has passed since client_now_ns() was then_ns. None, if a sleep was noticed only after that: the same turn may have read answers before. */
 static inline uint64_t client_since_ns(const struct sluice_client *c, uint64_t then_ns) { return client_now_ns(c) - min_u64(then_ns, client_now_ns(c)); }
+
+/* ---- extras.c ---- */
+
+/* Removes the extras from checked batches, in place. Returns their new length. */
+size_t batches_strip_extras(uint8_t *data, size_t len);
+/* Returns the message for a put that has failed. Older nodes cannot explain why they refuse extras.
+ * `batch` may be NULL. */
+const char *put_error_message(const struct blob *batch, const struct answer *a);
+/* Calls batch_builder_add_extras() for a record whose sizes were checked. */
+int builder_add_with_extras(struct batch_builder *b, const struct sluice_record *r,
+                            const struct batch_extras *x, const struct hash128 *hash);
 
 /* ---- rewind.c ---- */
 

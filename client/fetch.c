@@ -186,6 +186,7 @@ static void fetch_take(struct sluice_fetch *f, const struct answer *a)
                                  .shard_created_s = m->shard_created_s, .closed = m->closed, .children = m->children, .n_children = m->n_children, .len = len, .tip_ms = m->tip_ms,
                                  .previous_ms = m->previous_ms,
                                  .data = len > 0 ? frame_take_payload(a->reader, a->frame) : NULL};
+    out.len = f->options.extras ? len : batches_strip_extras(out.data, len);
     fetch_end(f, &out);
     sluice__fetch_reply__free_unpacked(m, NULL);
 }

@@ -25,6 +25,7 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
         hello_proof(o->access_key, o->secret_key, hello.time_ms, binding, proof);
         hello.proof = (ProtobufCBinaryData){.len = sizeof proof, .data = proof};
     }
+    hello.extras = true;
     hello.front = c->front;
     hello.jobs = c->jobs;
     if (o->job != NULL) {

@@ -2,8 +2,9 @@
 # the source tree's layout, and pkg-config and CMake files. The target is `sluice::sluice`, both
 # after find_package(sluice) and when the tree is a subproject (FetchContent).
 set(headers client/sluice.h client/consumer/consumer.h client/publisher/publisher.h
-    client/transform/transform.h proto/batch.h proto/error.h proto/frame.h proto/requests.h
-    proto/seqno.h storage/env.h storage/env_points.h storage/env_tls.h storage/env_uv.h)
+    client/transform/transform.h proto/batch.h proto/batch_extras.h proto/error.h proto/frame.h
+    proto/requests.h proto/seqno.h storage/env.h storage/env_points.h storage/env_tls.h
+    storage/env_uv.h)
 set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv>
     $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto>)
 # sluice.pc.in and sluice-config.cmake list the same dependencies.

@@ -372,26 +372,31 @@ static uint32_t batch_limit(const struct queue *q)
     return q->unsent != NULL || q->n_sent >= p->options.batches_in_flight ? q->batch_room : p->options.batch_bytes;
 }
 
-bool producer_batch_full(const struct queue *q, const struct sluice_record *r)
+bool producer_batch_full(const struct queue *q, const struct sluice_record *r,
+                         const struct batch_extras *x)
 {
     if (q->open == NULL) {
         return false;
     }
     size_t len = batch_builder_size_with(&q->builder, r->key_len, r->data_len, r->hash != NULL);
+    len += x != NULL ? batch_builder_extras_size(&q->builder, x) : 0;
     return len > batch_limit(q) || q->open->count >= q->batch_records;
 }
 
-int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice_record *r, const struct hash128 *hash, sluice_put_cb cb,
+int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice_record *r,
+                 const struct batch_extras *x, const struct hash128 *hash, sluice_put_cb cb,
                  void *user, uint64_t created_ns)
 {
-    if (producer_batch_full(q, r)) {
+    if (producer_batch_full(q, r, x)) {
         queue_seal(q);
         queue_pump(q);
         if (p->error != 0) {
             return p->error;
         }
     }
-    int code = batch_builder_add(&q->builder, r->key, r->key_len, r->data, r->data_len, hash, r->hash != NULL);
+    int code = x != NULL ? builder_add_with_extras(&q->builder, r, x, hash)
+                         : batch_builder_add(&q->builder, r->key, r->key_len, r->data, r->data_len,
+                                             hash, r->hash != NULL);
     if (code != 0) {
         return code;
     }
@@ -406,7 +411,7 @@ int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice
         b->entries = xrealloc(b->entries, b->entries_cap * sizeof *b->entries);
     }
     b->entries[b->count++] = (struct done_entry){.cb = cb, .user = user};
-    size_t cost = r->key_len + r->data_len + RECORD_COST;
+    size_t cost = r->key_len + r->data_len + extras_bytes(x) + RECORD_COST;
     b->cost += cost;
     p->buffered += cost;
     queue_mark_dirty(q);
@@ -421,7 +426,9 @@ uint32_t producer_record_max(const struct sluice_producer *p)
     return max != 0 && max < BATCH_RECORD_BYTES_MAX ? max : BATCH_RECORD_BYTES_MAX;
 }
 
-int producer_put(struct sluice_producer *p, const struct sluice_record *r, const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+int producer_put(struct sluice_producer *p, const struct sluice_record *r,
+                 const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb,
+                 void *user, uint64_t created_ns)
 {
     if (p->error != 0) {
         return p->error;
@@ -432,11 +439,19 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r, const
         return SLUICE_E_INVALID;
     }
     size_t bytes = r->key_len + r->data_len;
+    if (x != NULL) {
+        int code = producer_check_extras(p, r, x);
+        if (code != 0) {
+            return code;
+        }
+        bytes += extras_bytes(x);
+    }
     if (bytes > producer_record_max(p) || r->data_len > BATCH_RECORD_BYTES_MAX) {
         snprintf(p->error_text, sizeof p->error_text,
-                 "the record has %zu bytes including its key, but stream '%.128s' accepts at most "
-                 "%u (its record-max)",
-                 bytes, p->stream->name, producer_record_max(p));
+                 "the record has %zu bytes including its key%s, but stream '%.128s' accepts at "
+                 "most %u (its record-max)",
+                 bytes, extras_bytes(x) > 0 ? " and headers" : "", p->stream->name,
+                 producer_record_max(p));
         return SLUICE_E_TOO_LARGE;
     }
     if (!p->open || (p->buffered + bytes > p->options.buffered_bytes_max && p->buffered > 0)) {
@@ -446,7 +461,7 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r, const
     struct hash128 hash;
     struct sluice_record in_turn;
     if (producer_spreads(p)) {
-        int code = producer_turn(p, r, &hash);
+        int code = producer_turn(p, r, x, &hash);
         if (code != 0) {
             return code;
         }
@@ -458,7 +473,7 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r, const
     } else {
         hash_key_of(r->key, r->key_len, &hash);
     }
-    int code = producer_add(p, producer_route(p, &hash), r, &hash, cb, user, created_ns);
+    int code = producer_add(p, producer_route(p, &hash), r, x, &hash, cb, user, created_ns);
     if (code == 0) {
         p->stats.records++;
         p->stats.bytes += r->data_len;
@@ -468,7 +483,7 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r, const
 
 int sluice_producer_put(struct sluice_producer *p, const struct sluice_record *r, sluice_put_cb cb, void *user)
 {
-    return producer_put(p, r, NULL, cb, user, env_now_ns(p->client->env));
+    return producer_put(p, r, NULL, NULL, cb, user, env_now_ns(p->client->env));
 }
 
 /* ---- the end of the turn --------------------------------------------------------------------------------------------------- */

@@ -212,9 +212,14 @@ static void batch_recut(struct sluice_producer *p, struct queue *from, struct ou
     struct batch_record rec;
     int code = batch_reader_open(&reader, b->blob->data, b->blob->len, scratch, scratch_size, NULL);
     sluice_assert(code == 0); /* it was built here */
+    struct batch_extras_reader extras;
+    batch_extras_open(&extras, &reader.header, b->blob->data);
     uint32_t i = 0;
     int refused = 0;
     while (refused == 0 && i < b->count && batch_reader_next(&reader, &rec) == 1) {
+        struct batch_extras x;
+        bool valid = batch_extras_next(&extras, &x);
+        sluice_assert(valid);
         if (p->hooks != NULL && p->hooks->recut(p->hooks, b, i, &rec)) {
             i++;
             continue;
@@ -226,7 +231,8 @@ static void batch_recut(struct sluice_producer *p, struct queue *from, struct ou
         const struct sluice_record r = {.key = rec.key, .key_len = rec.key_len, .data = rec.data, .data_len = rec.data_len,
                                         .hash = rec.has_hash ? &hash : NULL};
         struct queue *to = producer_route(p, &hash);
-        refused = producer_add(p, to, &r, &hash, b->entries[i].cb, b->entries[i].user, b->created_ns);
+        refused = producer_add(p, to, &r, extras_or_null(&x), &hash, b->entries[i].cb,
+                               b->entries[i].user, b->created_ns);
         if (refused == 0) {
             producer_flush_follow(p, to->open, b->flush_gen);
             to->open->throttled = (unsigned)max_u64(to->open->throttled, b->throttled);

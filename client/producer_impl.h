@@ -137,16 +137,24 @@ struct sluice_producer {
 
 /* producer.c */
 void producer_complete(struct queue *q, struct out_batch *b, int code, enum sluice_outcome outcome, const char *message); /* b off the list */
-int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice_record *r, const struct hash128 *hash, sluice_put_cb cb,
+int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice_record *r,
+                 const struct batch_extras *x, const struct hash128 *hash, sluice_put_cb cb,
                  void *user, uint64_t created_ns);
 /* sluice_producer_put() of a record that was accepted at created_ns. own: its hash key, if that is known; NULL: not yet. */
-int producer_put(struct sluice_producer *p, const struct sluice_record *r, const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns);
+int producer_put(struct sluice_producer *p, const struct sluice_record *r,
+                 const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb,
+                 void *user, uint64_t created_ns);
 uint32_t producer_record_max(const struct sluice_producer *p); /* key and data */
 /* No room for the record in the open batch. */
-bool producer_batch_full(const struct queue *q, const struct sluice_record *r);
+bool producer_batch_full(const struct queue *q, const struct sluice_record *r,
+                         const struct batch_extras *x);
 struct queue *producer_route(const struct sluice_producer *p, const struct hash128 *hash);
 void producer_free_later(struct sluice_producer *p);
 void producer_routes_build(struct sluice_producer *p); /* from the stream's map; queues that go on are kept */
+
+/* extras.c: returns 0, or the code with which the record is refused, and sets error_text. */
+int producer_check_extras(struct sluice_producer *p, const struct sluice_record *r,
+                          const struct batch_extras *x);
 
 /* producer_spread.c */
 static inline bool producer_spreads(const struct sluice_producer *p)
@@ -155,7 +163,8 @@ static inline bool producer_spreads(const struct sluice_producer *p)
     return d == SLUICE_AUTO || (d == SLUICE_AS_STREAM && p->stream->spread);
 }
 /* Chooses the record's shard: *hash is a hash key of it. 0 or the producer's error. */
-int producer_turn(struct sluice_producer *p, const struct sluice_record *r, struct hash128 *hash);
+int producer_turn(struct sluice_producer *p, const struct sluice_record *r,
+                  const struct batch_extras *x, struct hash128 *hash);
 
 /* producer_pace.c */
 /* How large batches may get while others are under way: as it is at first, and after a failure; and what an acknowledged one tells. */

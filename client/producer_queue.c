@@ -80,7 +80,7 @@ void queue_seal(struct queue *q)
                                       .producer_sequence =
                                           p->options.not_idempotent ? 0 : q->next_sequence};
     void *data;
-    size_t len, raw = q->builder.len;
+    size_t len, raw = q->builder.len + q->builder.extras_len;
     int code = batch_builder_finish(&q->builder, &id, try_lz4, &data, &len);
     if (code != 0) {
         batch_builder_reset(&q->builder);
@@ -329,7 +329,8 @@ static void head_failed(struct queue *q, const struct answer *a)
     }
     if (sluice_error_retry(a->code) == SLUICE_RETRY_NEVER) {
         bool unknown = b->maybe || sluice_error_outcome(a->code) == SLUICE_UNKNOWN;
-        queue_fail_head(q, a->code, unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED, a->message);
+        queue_fail_head(q, a->code, unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED,
+                        put_error_message(b->blob, a));
         return;
     }
     head_again(q, a);

@@ -16,14 +16,15 @@ static bool queue_is_blocked(const struct queue *q)
     return q->state != QUEUE_RUN || (q->probing && q->head != NULL);
 }
 
-int producer_turn(struct sluice_producer *p, const struct sluice_record *r, struct hash128 *hash)
+int producer_turn(struct sluice_producer *p, const struct sluice_record *r,
+                  const struct batch_extras *x, struct hash128 *hash)
 {
     struct hash128 last;
     const struct sluice_record with_hash = {
         .key_len = r->key_len, .data_len = r->data_len, .hash = &last};
     p->turn %= p->n_queues;
     struct queue *q = p->queues[p->turn];
-    if (producer_batch_full(q, &with_hash)) {
+    if (producer_batch_full(q, &with_hash, x)) {
         queue_seal(q);
         queue_pump(q);
         if (p->error != 0) {

@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "proto/batch.h"
+#include "proto/batch_extras.h"
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/seqno.h"
@@ -159,6 +160,11 @@ struct sluice_record {
                                  * AUTO neither decides anything */
 };
 
+/* Sets the key of r and x to what Kafka clients shall see: any bytes, or NULL for a null key. The
+ * results point into `key` and `digest`. */
+void sluice_record_set_kafka_key(struct sluice_record *r, struct batch_extras *x, const void *key,
+                                 size_t key_len, char digest[BATCH_DIGEST_KEY]);
+
 struct sluice_put_result {
     int code;                    /* SLUICE_OK: acknowledged = durable on a majority */
     enum sluice_outcome outcome;
@@ -212,6 +218,11 @@ int sluice_producer_open(struct sluice_client *c, const char *stream, const stru
 /* Copies the record. 0: cb runs later. SLUICE_E_BUSY: wait for `writable`. Other codes: refused, nothing happened, cb does not
  * run: SLUICE_E_INVALID (empty or long key), SLUICE_E_TOO_LARGE, SLUICE_E_NOT_FOUND (no such stream), ... */
 int sluice_producer_put(struct sluice_producer *p, const struct sluice_record *r, sluice_put_cb cb, void *user);
+/* Like sluice_producer_put(), with headers, a timestamp, a null value or a Kafka key. x is copied,
+ * counts toward the record's size, and may be NULL. Also returns SLUICE_E_TIMESTAMP. Below feature
+ * level 13 the record's whole batch is rejected with SLUICE_E_NOT_SUPPORTED. */
+int sluice_producer_put_extras(struct sluice_producer *p, const struct sluice_record *r,
+                               const struct batch_extras *x, sluice_put_cb cb, void *user);
 /* With distribution AUTO: the next record goes to another shard, even if the batch has room. */
 void sluice_producer_next_shard(struct sluice_producer *p);
 /* cb runs when every record accepted before is completed. Several may wait. */
@@ -266,6 +277,7 @@ struct sluice_fetch_options {
      * SLUICE_E_REWOUND then means that a restore has discarded that record: continue at
      * SLUICE_AT_TIME previous_ms + 1. */
     uint64_t previous_ms;
+    bool extras; /* keep the batches' extras (batch_extras.h); otherwise they are removed */
 };
 struct sluice_fetch;
 /* Fetches once, from the shard's leader (not `shared`: from another replica while that is out of reach); calls back once, unless it is cancelled before.
@@ -312,6 +324,7 @@ struct sluice_subscription_options {
     void *user;
     uint64_t previous_ms;       /* with SLUICE_AT_OFFSET: as in sluice_fetch_options */
     bool end_if_rewound;        /* end with SLUICE_E_REWOUND instead of continuing like a reader */
+    bool extras;                /* as in sluice_fetch_options */
 };
 /* Has a shard's records pushed by its leader, in order, none skipped, from `position` on; goes on at the new leader after a failure. 0, SLUICE_E_INVALID or _MEMORY. */
 int sluice_subscription_open(struct sluice_client *c, const char *stream, uint32_t shard, const struct sluice_position *position,
@@ -332,7 +345,10 @@ struct sluice_records {
     uint64_t millis_behind; /* how far behind the shard's end the answer was */
     size_t n;
     const struct batch_record *v;
+    const struct batch_extras *extras; /* one for each record, or NULL */
 };
+/* Returns the headers, timestamp, null value and Kafka key of record i, or NULL if it has none. */
+const struct batch_extras *sluice_record_extras(const struct sluice_records *r, size_t i);
 void sluice_record_sequence(const struct sluice_records *r, size_t i, char text[SEQNO_TEXT_MAX]);
 
 struct sluice_reader_options {
@@ -392,6 +408,9 @@ int sluice_create(struct sluice *s, const char *stream, uint32_t shards);
 /* Puts one record and waits until it is durable on a majority. sequence may be NULL, else room for the number. */
 int sluice_put(struct sluice *s, const char *stream, const void *key, size_t key_len, const void *data, size_t data_len,
                char *sequence /* SEQNO_TEXT_MAX */);
+/* Like sluice_put(), with the arguments of sluice_producer_put_extras(). */
+int sluice_put_extras(struct sluice *s, const char *stream, const struct sluice_record *r,
+                      const struct batch_extras *x, char *sequence);
 /* Reads a shard from a position to its present end, calling `each` for every record (false: stop here). */
 int sluice_get(struct sluice *s, const char *stream, uint32_t shard, const struct sluice_position *from,
                bool (*each)(const struct sluice_records *batch, size_t i, void *user), void *user);

@@ -270,6 +270,11 @@ static void deliver(struct sluice_subscription *s, const Sluice__Push *m, const 
     s->end_offset = m->end_offset;
     s->unread += len;
     s->pushed_any = s->pushed_any || len > 0;
+    p.len = s->options.extras ? len : batches_strip_extras(data, len);
+    if (p.len < len) { /* the program returns credit only for the bytes that it receives */
+        sluice_subscription_credit(s, len - p.len);
+        len = p.len;
+    }
     s->options.pushed(s, &p, s->options.user);
     if (!p.taken) {
         free(data);

@@ -9,6 +9,7 @@ void unpacker_free(struct unpacker *u)
 {
     free(u->scratch);
     free(u->v);
+    free(u->extras);
     *u = (struct unpacker){0};
 }
 
@@ -23,6 +24,20 @@ static bool reserve(struct unpacker *u, uint32_t n)
         u->cap = n;
     }
     return true;
+}
+
+struct batch_extras *unpack_extras(const struct batch_header *h, const uint8_t *batch)
+{
+    struct batch_extras *all = xmalloc(h->record_count * sizeof *all);
+    struct batch_extras_reader reader;
+    batch_extras_open(&reader, h, batch);
+    for (uint32_t i = 0; i < h->record_count; i++) {
+        if (!batch_extras_next(&reader, &all[i])) {
+            free(all);
+            return NULL;
+        }
+    }
+    return all;
 }
 
 int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_t until, struct sluice_records *out, uint32_t *len, const char **why)
@@ -48,6 +63,16 @@ int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_
     if (got < 0) {
         *why = "a batch's records are malformed";
         return SLUICE_E_CORRUPT;
+    }
+    out->extras = NULL;
+    if (br.header.extras_len > 0 && n > 0) {
+        free(u->extras);
+        u->extras = unpack_extras(&br.header, data);
+        if (u->extras == NULL) {
+            *why = "a batch's extras are malformed";
+            return SLUICE_E_CORRUPT;
+        }
+        out->extras = u->extras + (u->v[0].offset - br.header.first_offset);
     }
     out->time_ms = br.header.time_ms;
     out->n = n;

@@ -5,10 +5,20 @@
 #include "client/sluice.h"
 
 /* Memory that is used again from batch to batch. Starts as zeroes. */
-struct unpacker { void *scratch; size_t scratch_size; struct batch_record *v; uint32_t cap; };
+struct unpacker {
+    void *scratch;
+    size_t scratch_size;
+    struct batch_record *v;
+    uint32_t cap;
+    struct batch_extras *extras;
+};
 void unpacker_free(struct unpacker *u);
 /* The records of the batch at `data` with offsets in [from, until). The batch is whole and was checked before (as what a subscription or a fetch delivers): *len is its
- * length. Sets time_ms, n and v of *out, valid until the next call. 0, or SLUICE_E_MEMORY or SLUICE_E_CORRUPT and *why. */
+ * length. Sets time_ms, n, v and extras of *out, valid until the next call.
+ * 0, or SLUICE_E_MEMORY or SLUICE_E_CORRUPT and *why. */
 int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_t until, struct sluice_records *out, uint32_t *len, const char **why);
+/* Returns the extras of all records of a batch, which point into it. The caller frees the array.
+ * Returns NULL if they are malformed. */
+struct batch_extras *unpack_extras(const struct batch_header *h, const uint8_t *batch);
 
 #endif

@@ -73,6 +73,9 @@ struct sluice_consumer_record {
     /* User records of an aggregate (AWS's KPL format) are delivered individually, all with the same
      * offset. This record is number `sub` of `subs`. A plain record is 0 of 1. */
     uint32_t sub, subs;
+    /* Headers, producer timestamp, null value and Kafka key; NULL if the record has none, as the
+     * user records of an aggregate never do. */
+    const struct batch_extras *extras;
 };
 
 /* A batch of one shard's records, in order. Valid until the callback that received it has

@@ -62,7 +62,7 @@ struct consumer_unpacked {
     size_t bytes;
     struct chunks chunks;        /* chunks that v points into */
     struct consumer_chunk *last; /* last element of `chunks`, or NULL */
-    void **bodies;               /* decompressed batch bodies that v points into */
+    void **bodies;               /* decompressed batch bodies and extras that v points into */
     size_t n_bodies, bodies_cap;
     uint64_t millis_behind, expired;
 };

@@ -101,6 +101,7 @@ static void start_fetch(struct lease *l)
         .offset = s->offset,
         .previous_ms = s->previous_ms,
         .from_horizon = true,
+        .extras = true,
         .stream_id = l->stream_id,
         .max_bytes = (uint32_t)min_u64(capacity, FETCH_BYTES_MAX),
         .wait_ms = s->fetch_once ? 0 : WAIT_MS,
@@ -190,6 +191,7 @@ static void subscribe(struct lease *l)
     const struct sluice_subscription_options o = {
         .consumer = l->consumer->registered,
         .credit = s->bytes < capacity ? capacity - s->bytes : 1,
+        .extras = true,
         .pushed = on_pushed,
         .ended = push_ended,
         .user = l,

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "client/aggregate.h"
+#include "client/unpack.h"
+#include "proto/record_extras.h"
 
 /* Frees the records already delivered and their chunks. With `all`, also frees a chunk that is only
  * partly unpacked. */
@@ -33,7 +35,7 @@ void consumer_unpack_free(struct lease *l)
 }
 
 static void add_record(struct lease *l, const struct batch_record *r, uint64_t time_ms,
-                       uint32_t sub, uint32_t subs)
+                       uint32_t sub, uint32_t subs, const struct batch_extras *extras)
 {
     struct consumer_unpacked *u = &l->unpacked;
     if (r->offset == l->next.offset && sub < l->next.sub && subs > 1) {
@@ -50,20 +52,31 @@ static void add_record(struct lease *l, const struct batch_record *r, uint64_t t
                                                    .offset = r->offset,
                                                    .time_ms = time_ms,
                                                    .sub = sub,
-                                                   .subs = subs};
+                                                   .subs = subs,
+                                                   .extras = extras};
 }
 
 static void add_stored(struct lease *l, const struct batch_record *r, uint64_t time_ms,
-                       struct aggregate_reader *a)
+                       const struct batch_extras *extras, struct aggregate_reader *a)
 {
     if (l->consumer->options.keep_aggregates || !aggregate_open(a, r->data, r->data_len)) {
-        add_record(l, r, time_ms, 0, 1);
+        add_record(l, r, time_ms, 0, 1, extras);
         return;
     }
     struct batch_record one = {.offset = r->offset};
     for (uint32_t sub = 0; aggregate_next(a, &one); sub++) {
-        add_record(l, &one, time_ms, sub, a->n);
+        add_record(l, &one, time_ms, sub, a->n, NULL);
     }
+}
+
+/* Takes ownership of memory that the unpacked records point into. */
+static void keep_memory(struct consumer_unpacked *u, void *memory)
+{
+    if (u->n_bodies == u->bodies_cap) {
+        u->bodies_cap = u->bodies_cap > 0 ? 2 * u->bodies_cap : 16;
+        u->bodies = xrealloc(u->bodies, u->bodies_cap * sizeof *u->bodies);
+    }
+    u->bodies[u->n_bodies++] = memory;
 }
 
 /* Unpacks the batch at `data`, skipping offsets below `from`. Returns its length, or 0 with *err
@@ -78,24 +91,31 @@ static uint32_t add_batch(struct lease *l, const uint8_t *data, uint64_t from,
     size_t size = 0;
     int code = batch_reader_open_verified(&br, data, len, &body, &size, err);
     if (body != NULL) {
-        if (u->n_bodies == u->bodies_cap) {
-            u->bodies_cap = u->bodies_cap > 0 ? 2 * u->bodies_cap : 16;
-            u->bodies = xrealloc(u->bodies, u->bodies_cap * sizeof *u->bodies);
-        }
-        u->bodies[u->n_bodies++] = body;
+        keep_memory(u, body);
     }
     if (code != 0) {
         return 0;
     }
     u->bytes += br.header.raw_len;
+    *err = "a batch's records are malformed";
+    struct batch_extras *extras = NULL;
+    if (br.header.extras_len > 0) {
+        extras = unpack_extras(&br.header, data);
+        if (extras == NULL) {
+            return 0;
+        }
+        keep_memory(u, extras);
+        u->bytes += br.header.extras_len + br.header.record_count * sizeof *extras;
+    }
     struct batch_record r;
     int got;
     while ((got = batch_reader_next(&br, &r)) == 1) {
         if (r.offset >= from) {
-            add_stored(l, &r, br.header.time_ms, a);
+            size_t i = r.offset - br.header.first_offset;
+            add_stored(l, &r, br.header.time_ms, extras != NULL ? extras_or_null(&extras[i]) : NULL,
+                       a);
         }
     }
-    *err = "a batch's records are malformed";
     return got < 0 ? 0 : len;
 }
 

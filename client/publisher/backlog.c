@@ -9,7 +9,7 @@ enum { BLOCK_BYTES = 256 << 10, SPARE_MAX = 16 };
 
 static size_t aligned_size(const struct backlog_record *r)
 {
-    return ALIGN_UP(backlog_cost(r->key_len, r->data_len), sizeof(void *));
+    return ALIGN_UP(backlog_cost(r->key_len, r->data_len, backlog_extras(r)), sizeof(void *));
 }
 
 static struct backlog_block *block_new(size_t n, struct backlog_spare *spare)
@@ -32,9 +32,10 @@ static struct backlog_block *block_new(size_t n, struct backlog_spare *spare)
 }
 
 bool backlog_add(struct backlog *b, const struct backlog_record *head, const void *key,
-                 const void *data, struct backlog_spare *spare)
+                 const void *data, const struct batch_extras *x, struct backlog_spare *spare)
 {
-    size_t n = aligned_size(head);
+    size_t cost = backlog_cost(head->key_len, head->data_len, x);
+    size_t n = ALIGN_UP(cost, sizeof(void *));
     if (b->last == NULL || n > b->last->cap - b->last->len) {
         struct backlog_block *block = block_new(n, spare);
         if (block == NULL) {
@@ -49,8 +50,12 @@ bool backlog_add(struct backlog *b, const struct backlog_record *head, const voi
     if (head->data_len > 0) {
         memcpy(r->bytes + head->key_len, data, head->data_len);
     }
+    if (x != NULL) {
+        r->has_extras = true;
+        extras_copy(x, r->bytes + r->key_len + r->data_len);
+    }
     b->last->len += n;
-    b->bytes += backlog_cost(head->key_len, head->data_len);
+    b->bytes += cost;
     return true;
 }
 
@@ -74,7 +79,7 @@ void backlog_drop(struct backlog *b, struct backlog_spare *spare)
     struct backlog_block *block = b->first;
     sluice_assert(block != NULL);
     const struct backlog_record *r = (struct backlog_record *)(block->records + block->pos);
-    b->bytes -= backlog_cost(r->key_len, r->data_len);
+    b->bytes -= backlog_cost(r->key_len, r->data_len, backlog_extras(r));
     block->pos += aligned_size(r);
     if (block->pos < block->len) {
         return;

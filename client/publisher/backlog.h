@@ -4,6 +4,7 @@
 #define SLUICE_BACKLOG_H
 
 #include "client/sluice.h"
+#include "proto/record_extras.h"
 
 struct sluice_publisher_stream;
 
@@ -14,9 +15,9 @@ struct backlog_record {
     uint64_t created_ns;
     uint32_t data_len;
     uint16_t key_len;
-    bool has_hash;
+    bool has_hash, has_extras;
     struct hash128 hash;
-    uint8_t bytes[]; /* the key, followed by the data */
+    uint8_t bytes[]; /* the key, the data, and with has_extras a copy of the extras */
 };
 
 struct backlog_block {
@@ -39,14 +40,20 @@ void backlog_spare_free(struct backlog_spare *s);
 /* moves blocks until `to` is full */
 void backlog_spare_move(struct backlog_spare *to, struct backlog_spare *from);
 
-static inline size_t backlog_cost(size_t key_len, size_t data_len)
+static inline size_t backlog_cost(size_t key_len, size_t data_len, const struct batch_extras *x)
 {
-    return sizeof(struct backlog_record) + key_len + data_len;
+    return sizeof(struct backlog_record) + key_len + data_len + extras_copy_size(x);
+}
+
+/* Returns the record's extras, or NULL. */
+static inline const struct batch_extras *backlog_extras(const struct backlog_record *r)
+{
+    return r->has_extras ? extras_copy_at(r->bytes + r->key_len + r->data_len) : NULL;
 }
 
 /* Appends a copy of a record. Returns false if out of memory. */
 bool backlog_add(struct backlog *b, const struct backlog_record *head, const void *key,
-                 const void *data, struct backlog_spare *spare);
+                 const void *data, const struct batch_extras *x, struct backlog_spare *spare);
 /* Returns the oldest record, valid until backlog_drop(), or NULL if the backlog is empty. */
 struct backlog_record *backlog_first(struct backlog *b);
 /* Stores pointers to up to `max` of the oldest records in `out`, in order. Returns their number,

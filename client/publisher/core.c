@@ -183,12 +183,13 @@ static const char *rejection_message(const struct sluice_publisher_stream *s, in
 /* Passes a record to the stream's producer. Returns 0, SLUICE_E_BUSY if the record must wait, or
  * another code if it is rejected. */
 static int try_put(struct sluice_publisher_stream *s, const struct batch_record *r,
-                   const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+                   const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb,
+                   void *user, uint64_t created_ns)
 {
     if (s->producer == NULL && !producer_begin(s)) {
         return s->failed_code;
     }
-    int code = pack_put(s, r, own, cb, user, created_ns);
+    int code = pack_put(s, r, x, own, cb, user, created_ns);
     if (code == 0 || code == SLUICE_E_BUSY || sluice_producer_error(s->producer, NULL) == 0) {
         return code;
     }
@@ -205,7 +206,7 @@ static void drain_backlog(struct sluice_publisher_stream *s)
     struct publisher_core *c = s->core;
     for (struct backlog_record *r; (r = backlog_first(&s->waiting)) != NULL;) {
         const struct batch_record view = backlog_view(r);
-        int code = try_put(s, &view, NULL, r->cb, r->user, r->created_ns);
+        int code = try_put(s, &view, backlog_extras(r), NULL, r->cb, r->user, r->created_ns);
         if (code == SLUICE_E_BUSY) {
             return;
         }
@@ -232,7 +233,8 @@ static void drain_backlog(struct sluice_publisher_stream *s)
 }
 
 void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
-              const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+              const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb, void *user,
+              uint64_t created_ns)
 {
     struct publisher_core *c = s->core;
     if (c->closing) {
@@ -243,7 +245,8 @@ void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
         s->known = true;
         LIST_INSERT_HEAD(&c->streams, s, others);
     }
-    int code = s->waiting.first != NULL ? SLUICE_E_BUSY : try_put(s, r, own, cb, user, created_ns);
+    int code =
+        s->waiting.first != NULL ? SLUICE_E_BUSY : try_put(s, r, x, own, cb, user, created_ns);
     if (code == SLUICE_E_BUSY) {
         const struct backlog_record head = {.stream = s,
                                             .cb = cb,
@@ -253,7 +256,8 @@ void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
                                             .key_len = (uint16_t)r->key_len,
                                             .has_hash = r->has_hash,
                                             .hash = r->hash};
-        code = backlog_add(&s->waiting, &head, r->key, r->data, &c->blocks) ? 0 : SLUICE_E_MEMORY;
+        code =
+            backlog_add(&s->waiting, &head, r->key, r->data, x, &c->blocks) ? 0 : SLUICE_E_MEMORY;
     }
     if (code != 0) {
         core_refuse(c, code, rejection_message(s, code), cb, user);

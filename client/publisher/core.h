@@ -31,10 +31,11 @@ struct sluice_publisher_stream *core_stream_new(struct publisher_core *c, const 
 void core_stream_free(struct sluice_publisher_stream *s);
 /* Returns true if passing precomputed hash keys to core_put() saves work for this stream. */
 bool core_wants_hash(const struct sluice_publisher_stream *s);
-/* Puts one record. `own` is its hash key, or NULL if not yet computed. cb, which may be NULL, runs
- * later, or within this call if the record is refused. */
+/* Puts one record, whose extras x may be NULL. `own` is its hash key, or NULL if not yet
+ * computed. cb, which may be NULL, runs later, or within this call if the record is refused. */
 void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
-              const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns);
+              const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb, void *user,
+              uint64_t created_ns);
 /* Calls cb once every record put so far has an outcome. cb runs within this call only if the core
  * is closed. */
 void core_flush(struct publisher_core *c, void (*cb)(void *user), void *user);

@@ -77,7 +77,8 @@ void core_refuse(struct publisher_core *c, int code, const char *message, sluice
 /* Passes a record to the stream's open producer, aggregating it if enabled. Returns 0, or an error
  * code, in which case cb is not called. */
 int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
-             const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns);
+             const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb, void *user,
+             uint64_t created_ns);
 /* Sends the aggregates of idle shards. With `all`, also those of shards that have batches pending,
  * which would otherwise keep growing. */
 void pack_send(struct sluice_publisher_stream *s, bool all);

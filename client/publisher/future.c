@@ -22,9 +22,16 @@ static void future_done(const struct sluice_put_result *r, void *user)
 int sluice_publisher_put_future(struct sluice_publisher_stream *s, const struct sluice_record *r,
                                 struct sluice_future *f)
 {
+    return sluice_publisher_put_future_extras(s, r, NULL, f);
+}
+
+int sluice_publisher_put_future_extras(struct sluice_publisher_stream *s,
+                                       const struct sluice_record *r, const struct batch_extras *x,
+                                       struct sluice_future *f)
+{
     bool dropped = false;
     f->state = FUTURE_OPEN;
-    int code = publisher_put(s, r, future_done, f, &dropped);
+    int code = publisher_put(s, r, extras_or_null(x), future_done, f, &dropped);
     if (dropped) {
         const struct sluice_put_result full = {.code = SLUICE_E_BUSY,
                                                .outcome = SLUICE_REJECTED,

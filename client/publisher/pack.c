@@ -3,7 +3,7 @@
  * A consumer drops an aggregate if any of its records is outside the shard's range. So an aggregate
  * belongs to one shard, and after a reshard it is split and rebuilt for the new shards. A record
  * whose key is not UTF-8 is sent unaggregated, because consumers would compute a different hash
- * key. */
+ * key. So is a record with extras, which an aggregate cannot hold. */
 #include <stdlib.h>
 
 #include "client/publisher/core_impl.h"
@@ -145,7 +145,7 @@ static void pack_send_one(struct pack *pack)
                                    .data = only.data,
                                    .data_len = only.data_len,
                                    .hash = only.has_hash ? &only.hash : NULL};
-        code = producer_add(s->producer, q, &r, &pack->first, pack->entries[0].cb,
+        code = producer_add(s->producer, q, &r, NULL, &pack->first, pack->entries[0].cb,
                             pack->entries[0].user, pack->created_ns);
         if (code == 0) {
             pack_release(c, pack);
@@ -157,7 +157,8 @@ static void pack_send_one(struct pack *pack)
         aggregate_builder_write(&pack->builder, bytes);
         r = (struct sluice_record){
             .key = "a", .key_len = 1, .data = bytes, .data_len = size, .hash = &pack->first};
-        code = producer_add(s->producer, q, &r, &pack->first, pack_done, pack, pack->created_ns);
+        code =
+            producer_add(s->producer, q, &r, NULL, &pack->first, pack_done, pack, pack->created_ns);
     }
     if (code != 0) {
         pack_refuse(pack, code, "");
@@ -224,29 +225,30 @@ static int pack_add(struct sluice_publisher_stream *s, struct queue *q,
 }
 
 static int put_unaggregated(struct sluice_publisher_stream *s, const struct batch_record *r,
-                            const struct hash128 *own, sluice_put_cb cb, void *user,
-                            uint64_t created_ns)
+                            const struct batch_extras *x, const struct hash128 *own,
+                            sluice_put_cb cb, void *user, uint64_t created_ns)
 {
     const struct sluice_record plain = {.key = r->key,
                                         .key_len = r->key_len,
                                         .data = r->data,
                                         .data_len = r->data_len,
                                         .hash = r->has_hash ? &r->hash : NULL};
-    return producer_put(s->producer, &plain, own, cb, user, created_ns);
+    return producer_put(s->producer, &plain, x, own, cb, user, created_ns);
 }
 
 int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
-             const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+             const struct batch_extras *x, const struct hash128 *own, sluice_put_cb cb, void *user,
+             uint64_t created_ns)
 {
     struct sluice_producer *p = s->producer;
     bool keyed = r->key_len > 0 && r->key_len <= BATCH_KEY_MAX;
     if (s->core->options.aggregate_bytes == 0 || !p->open || p->error != 0 || !keyed) {
-        return put_unaggregated(s, r, own, cb, user, created_ns);
+        return put_unaggregated(s, r, x, own, cb, user, created_ns);
     }
     struct batch_record in = *r;
     if (producer_spreads(p)) {
         const struct sluice_record sizes = {.key_len = r->key_len, .data_len = r->data_len};
-        int code = producer_turn(p, &sizes, &in.hash);
+        int code = producer_turn(p, &sizes, x, &in.hash);
         if (code != 0) {
             return code;
         }
@@ -258,14 +260,14 @@ int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
     }
     const struct hash128 hash = in.hash;
     struct queue *q = producer_route(p, &hash);
-    if (utf8_valid((const char *)r->key, r->key_len) &&
+    if (x == NULL && utf8_valid((const char *)r->key, r->key_len) &&
         AGGREGATE_OVERHEAD + aggregate_record_size(&in) <= pack_limit(s)) {
         return pack_add(s, q, &in, &hash, cb, user, created_ns);
     }
     if (q->pack != NULL) { /* send the earlier records first, to preserve order */
         pack_send_one(q->pack);
     }
-    return put_unaggregated(s, r, own, cb, user, created_ns);
+    return put_unaggregated(s, r, x, own, cb, user, created_ns);
 }
 
 /* ---- after a reshard ---- */

@@ -65,9 +65,10 @@ static void on_wake(struct env_msg *m);
 /* Appends a record to the shared backlog; the caller holds the lock. Sets *must_wake if the caller
  * must wake the loop after unlocking. Returns 0 or SLUICE_E_MEMORY. */
 static int enqueue_locked(struct sluice_publisher *p, const struct backlog_record *head,
-                          const struct sluice_record *r, bool *must_wake)
+                          const struct sluice_record *r, const struct batch_extras *x,
+                          bool *must_wake)
 {
-    if (!backlog_add(&p->in, head, r->key, r->data, &p->spare)) {
+    if (!backlog_add(&p->in, head, r->key, r->data, x, &p->spare)) {
         return SLUICE_E_MEMORY;
     }
     *must_wake = !p->loop_awake && !p->posted;
@@ -77,19 +78,23 @@ static int enqueue_locked(struct sluice_publisher *p, const struct backlog_recor
 }
 
 int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
-                  sluice_put_cb cb, void *user, bool *dropped)
+                  const struct batch_extras *x, sluice_put_cb cb, void *user, bool *dropped)
 {
     struct sluice_publisher *p = s->publisher;
     struct backlog_record head = {.stream = s, .cb = cb, .user = user};
-    size_t cost = backlog_cost(r->key_len, r->data_len);
+    size_t cost = backlog_cost(r->key_len, r->data_len, x);
     if (*p->alive == 0) {
         return SLUICE_E_SHUTTING_DOWN;
     }
     if (r->key_len == 0 || r->key_len > BATCH_KEY_MAX) {
         return SLUICE_E_INVALID;
     }
-    if (r->data_len > BATCH_RECORD_BYTES_MAX - r->key_len) {
+    if (r->data_len > BATCH_RECORD_BYTES_MAX - r->key_len ||
+        extras_bytes(x) > BATCH_RECORD_BYTES_MAX - r->key_len - r->data_len) {
         return SLUICE_E_TOO_LARGE;
+    }
+    if (x != NULL && extras_check(x, r->key, r->key_len, r->data_len) != NULL) {
+        return SLUICE_E_INVALID;
     }
     head.key_len = (uint16_t)r->key_len;
     head.data_len = (uint32_t)r->data_len;
@@ -101,7 +106,7 @@ int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record 
     int code = !p->closed && is_full(p, cost) ? handle_full_buffer(p, cost, dropped) : 0;
     bool must_wake = false;
     if (code == 0 && !*dropped) {
-        code = p->closed ? SLUICE_E_SHUTTING_DOWN : enqueue_locked(p, &head, r, &must_wake);
+        code = p->closed ? SLUICE_E_SHUTTING_DOWN : enqueue_locked(p, &head, r, x, &must_wake);
         p->records += code == 0;
         p->bytes += code == 0 ? r->key_len + r->data_len : 0;
     }
@@ -116,7 +121,14 @@ int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_
                          sluice_put_cb cb, void *user)
 {
     bool dropped = false;
-    return publisher_put(s, r, cb, user, &dropped);
+    return publisher_put(s, r, NULL, cb, user, &dropped);
+}
+
+int sluice_publisher_put_extras(struct sluice_publisher_stream *s, const struct sluice_record *r,
+                                const struct batch_extras *x, sluice_put_cb cb, void *user)
+{
+    bool dropped = false;
+    return publisher_put(s, r, extras_or_null(x), cb, user, &dropped);
 }
 
 /* ---- the loop thread ---- */
@@ -143,7 +155,8 @@ static void deliver_block(struct sluice_publisher *p)
         }
         n = i;
         for (i = 0; i < n; i++) {
-            core_put(r[i]->stream, &view[i], hashed ? &hash[i] : NULL, r[i]->cb, r[i]->user, now);
+            core_put(r[i]->stream, &view[i], backlog_extras(r[i]), hashed ? &hash[i] : NULL,
+                     r[i]->cb, r[i]->user, now);
         }
         if (n == 0) { /* an entry without a stream is a flush marker */
             core_flush(p->core, on_flushed, r[0]->user);
@@ -291,7 +304,7 @@ int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms)
     const struct backlog_record marker = {.user = f};
     bool must_wake;
     env_uv_lock(&p->lock);
-    int code = enqueue_locked(p, &marker, &(struct sluice_record){.key = ""}, &must_wake);
+    int code = enqueue_locked(p, &marker, &(struct sluice_record){.key = ""}, NULL, &must_wake);
     env_uv_unlock(&p->lock);
     if (code != 0) {
         free(f);

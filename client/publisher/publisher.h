@@ -82,6 +82,10 @@ struct sluice_publisher_stream *sluice_publisher_stream(struct sluice_publisher 
  * SLUICE_E_MEMORY. */
 int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
                          sluice_put_cb cb, void *user);
+/* Like sluice_publisher_put(), with extras as in sluice_producer_put_extras(). A record with extras
+ * is never aggregated. */
+int sluice_publisher_put_extras(struct sluice_publisher_stream *s, const struct sluice_record *r,
+                                const struct batch_extras *x, sluice_put_cb cb, void *user);
 
 /* The future outcome of a put. The caller owns the memory and must keep it until the result is set,
  * which happens at the latest when the publisher is closed. */
@@ -94,6 +98,9 @@ struct sluice_future {
  * future is not used. */
 int sluice_publisher_put_future(struct sluice_publisher_stream *s, const struct sluice_record *r,
                                 struct sluice_future *f);
+int sluice_publisher_put_future_extras(struct sluice_publisher_stream *s,
+                                       const struct sluice_record *r, const struct batch_extras *x,
+                                       struct sluice_future *f);
 /* Waits for the result and returns it, or NULL after timeout_ms. A timeout of 0 only polls, and
  * UINT64_MAX waits forever. The result is valid as long as the future. Any number of threads may
  * wait. */

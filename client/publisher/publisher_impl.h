@@ -41,6 +41,6 @@ struct sluice_publisher {
 /* Implements sluice_publisher_put(). Sets *dropped if the record was dropped because the buffer is
  * full. */
 int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
-                  sluice_put_cb cb, void *user, bool *dropped);
+                  const struct batch_extras *x, sluice_put_cb cb, void *user, bool *dropped);
 
 #endif

@@ -3,12 +3,14 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum { OUTPUTS_MIN = 64, BYTES_MIN = 16 << 10, KEEP_BYTES = 1 << 20 };
 
-void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r)
+void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r,
+                 const struct batch_extras *x)
 {
-    size_t len = r->key_len + r->data_len;
+    size_t len = r->key_len + r->data_len + extras_packed_size(x);
     if (o->n == o->cap) {
         o->cap = o->cap > 0 ? 2 * o->cap : OUTPUTS_MIN;
         o->v = xrealloc(o->v, o->cap * sizeof *o->v);
@@ -23,6 +25,7 @@ void outputs_add(struct transform_outputs *o, uint64_t position, const struct sl
                                    .at = o->len,
                                    .key_len = (uint32_t)r->key_len,
                                    .data_len = (uint32_t)r->data_len,
+                                   .extras_len = (uint32_t)extras_packed_size(x),
                                    .own_hash = r->hash != NULL};
     if (r->hash != NULL) {
         p->hash = *r->hash;
@@ -33,6 +36,7 @@ void outputs_add(struct transform_outputs *o, uint64_t position, const struct sl
     if (r->data_len > 0) {
         memcpy(o->bytes + o->len + r->key_len, r->data, r->data_len);
     }
+    extras_pack(x, o->bytes + o->len + r->key_len + r->data_len);
     o->len += len;
 }
 

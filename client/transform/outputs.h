@@ -10,8 +10,8 @@ struct transform_output {
      * Positions increase, and are the same whenever the record is reprocessed. */
     uint64_t position;
     struct hash128 hash;
-    size_t at; /* offset in `bytes` of the key, which the data follows */
-    uint32_t data_len, key_len;
+    size_t at; /* offset in `bytes` of the key, which the data and the packed extras follow */
+    uint32_t data_len, key_len, extras_len;
     /* used by the writer: 1-based index of the next output for the same target shard */
     uint32_t next;
     bool own_hash; /* `hash` is an explicit hash key, stored with the record */
@@ -26,7 +26,8 @@ struct transform_outputs {
 };
 
 /* Appends a copy of the record at the given position. */
-void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r);
+void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r,
+                 const struct batch_extras *x);
 void outputs_truncate(struct transform_outputs *o, size_t n); /* keeps only the first n outputs */
 /* frees the memory and leaves the buffer empty and reusable */
 void outputs_free(struct transform_outputs *o);

@@ -77,6 +77,10 @@ struct sluice_transform_options {
  * SLUICE_TRANSFORM_OUTPUTS_MAX outputs. */
 int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_record *r)
     __attribute__((warn_unused_result));
+/* Like sluice_transform_put(), with extras as in sluice_producer_put_extras(). Pass the source
+ * record's `extras` to keep its headers and timestamp. */
+int sluice_transform_put_extras(struct sluice_consumer_shard *s, const struct sluice_record *r,
+                                const struct batch_extras *x) __attribute__((warn_unused_result));
 /* Selects the target, by zero-based index, for subsequent puts. Each callback starts with target 0.
  * Returns 0, or SLUICE_E_INVALID if the index is out of range. */
 int sluice_transform_to(struct sluice_consumer_shard *s, unsigned target)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/record_extras.h"
 #include "storage/env_uv_threads.h"
 
 enum {
@@ -67,19 +68,27 @@ static bool buffer_is_full(const struct transform_work *w)
 
 /* ---- putting ---- */
 
-static int validate_output(const struct transform_work *w, const struct sluice_record *r)
+static int validate_output(const struct transform_work *w, const struct sluice_record *r,
+                           const struct batch_extras *x)
 {
     uint32_t max = __atomic_load_n(&w->to->record_max, __ATOMIC_RELAXED);
-    if ((w->record == NULL && !w->time) || r->key_len == 0 || r->key_len > BATCH_KEY_MAX) {
+    if ((w->record == NULL && !w->time) || r->key_len == 0 || r->key_len > BATCH_KEY_MAX ||
+        extras_check(x, r->key, r->key_len, r->data_len) != NULL) {
         return SLUICE_E_INVALID;
     }
-    return r->data_len > BATCH_RECORD_BYTES_MAX ||
-                   r->key_len + r->data_len > (max != 0 ? max : BATCH_RECORD_BYTES_MAX)
+    return r->data_len > BATCH_RECORD_BYTES_MAX || r->key_len + r->data_len + extras_bytes(x) >
+                                                       (max != 0 ? max : BATCH_RECORD_BYTES_MAX)
                ? SLUICE_E_TOO_LARGE
                : 0;
 }
 
 int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_record *r)
+{
+    return sluice_transform_put_extras(s, r, NULL);
+}
+
+int sluice_transform_put_extras(struct sluice_consumer_shard *s, const struct sluice_record *r,
+                                const struct batch_extras *x)
 {
     struct transform_work *w = work_of(s);
     const struct sluice_transform *t = w->transform;
@@ -88,11 +97,19 @@ int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_re
         return w->broken;
     }
     struct sluice_record one = *r;
+    struct batch_extras with_key;
     if (r->key_len == 0 && w->record != NULL) {
         one.key = w->record->key;
         one.key_len = w->record->key_len;
+        if (w->record->extras != NULL && (x == NULL || x->key == NULL)) {
+            with_key = x != NULL ? *x : (struct batch_extras){0};
+            with_key.key = w->record->extras->key;
+            with_key.key_len = w->record->extras->key_len;
+            x = &with_key;
+        }
     }
-    int code = validate_output(w, &one);
+    x = extras_or_null(x);
+    int code = validate_output(w, &one, x);
     if (code != 0) {
         return code;
     }
@@ -109,7 +126,7 @@ int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_re
             return w->broken;
         }
     }
-    outputs_add(&w->to->outputs, transform_position(t, w->offset) | ++w->count, &one);
+    outputs_add(&w->to->outputs, transform_position(t, w->offset) | ++w->count, &one, x);
     count_buffered(w);
     return 0;
 }

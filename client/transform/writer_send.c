@@ -56,7 +56,7 @@ static void handle_failure(struct writer_part *p, const struct answer *a)
         break;
     }
     if (sluice_error_retry(a->code) == SLUICE_RETRY_NEVER) {
-        writer_end(w, a->code, a->message);
+        writer_end(w, a->code, put_error_message(p->batch, a));
     } else if (writer_should_retry(w, a->code, a->message)) {
         target_learn(&p->target, w->stream, p->shard, p->node, a);
         retry_after(p, target_pause_ms(&p->target, w->env, p->failures++, a));
@@ -196,6 +196,22 @@ static void fence_make(struct writer_part *p)
     p->packed = message_pack(&m.base, &p->request.packed_len);
 }
 
+static int add_output(struct transform_writer *w, const struct transform_output *o)
+{
+    const uint8_t *key = w->outputs->bytes + o->at;
+    const uint8_t *data = key + o->key_len;
+    if (o->extras_len == 0) {
+        return batch_builder_add(&w->builder, key, o->key_len, data, o->data_len, &o->hash,
+                                 o->own_hash);
+    }
+    const struct sluice_record r = {key, o->key_len, data, o->data_len,
+                                    o->own_hash ? &o->hash : NULL};
+    struct batch_extras x;
+    bool valid = extras_unpack(data + o->data_len, o->extras_len, &x);
+    sluice_assert(valid);
+    return builder_add_with_extras(&w->builder, &r, &x, &o->hash);
+}
+
 /* Adds the shard's unwritten outputs to the batch builder and returns their number. Returns 0 if
  * none is left, or with *code set if the next one cannot be added. */
 static uint32_t batch_gather(struct writer_part *p, int *code)
@@ -209,13 +225,11 @@ static uint32_t batch_gather(struct writer_part *p, int *code)
             o->done = true;
             continue;
         }
-        const uint8_t *key = w->outputs->bytes + o->at;
         size_t size = batch_builder_size_with(&w->builder, o->key_len, o->data_len, o->own_hash);
-        if (n == BATCH_RECORDS_MAX || (n > 0 && size > BATCH_BYTES)) {
+        if (n == BATCH_RECORDS_MAX || (n > 0 && size + o->extras_len > BATCH_BYTES)) {
             break;
         }
-        *code = batch_builder_add(&w->builder, key, o->key_len, key + o->key_len, o->data_len,
-                                  &o->hash, o->own_hash);
+        *code = add_output(w, o);
         if (*code != 0) {
             break;
         }

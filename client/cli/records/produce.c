@@ -238,7 +238,7 @@ static void put_record(struct produce_context *p, const struct produce_record *r
     p->n++;
     s->size = record->key_len + record->data_len;
     p->bytes += s->size;
-    core_put(p->stream, &r, NULL, on_put_done, s, env_now_ns(p->cli->env));
+    core_put(p->stream, &r, NULL, NULL, on_put_done, s, env_now_ns(p->cli->env));
 }
 
 /* ---- the loop ---- */

@@ -46,7 +46,7 @@ static void put_step(struct publisher_sim *f)
                                        .key_len = (uint32_t)key_len,
                                        .data = (const uint8_t *)data,
                                        .data_len = (uint32_t)data_len};
-        core_put(f->stream, &r, NULL, on_put_done, NULL, env_now_ns(f->w->env));
+        core_put(f->stream, &r, NULL, NULL, on_put_done, NULL, env_now_ns(f->w->env));
     }
 }
 

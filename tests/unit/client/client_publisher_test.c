@@ -71,7 +71,8 @@ static void put_record(struct publisher_fixture *p, const char *key, size_t key_
                              .data_len = (uint32_t)len,
                              .has_hash = hash != NULL};
     r.hash = hash != NULL ? *hash : r.hash;
-    core_put(p->stream, &r, NULL, on_put_done, (void *)(uintptr_t)p->put, env_now_ns(p->fake->env));
+    core_put(p->stream, &r, NULL, NULL, on_put_done, (void *)(uintptr_t)p->put,
+             env_now_ns(p->fake->env));
     p->put++;
 }
 
