@@ -218,3 +218,9 @@ int front_subscription_open(struct front_client *c, const char *stream, uint32_t
 {
     return client_subscription_open_for(c->transport, c->prefix, stream, shard, position, o, out);
 }
+
+struct client_attempt *front_attempt_start(struct front_client *c,
+                                           const struct client_attempt_options *o)
+{
+    return client_attempt_start(c->transport, c->prefix, o);
+}

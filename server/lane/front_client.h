@@ -7,6 +7,7 @@
 #ifndef SLUICE_FRONT_CLIENT_H
 #define SLUICE_FRONT_CLIENT_H
 
+#include "client/attempt.h"
 #include "client/sluice.h"
 #include "server/access/caller.h"
 
@@ -56,5 +57,8 @@ int front_subscription_open(struct front_client *c, const char *stream, uint32_t
                             const struct sluice_position *position,
                             const struct sluice_subscription_options *o,
                             struct sluice_subscription **out);
+/* Works like client_attempt_start(). The attempt must end before the pool closes. */
+struct client_attempt *front_attempt_start(struct front_client *c,
+                                           const struct client_attempt_options *o);
 
 #endif

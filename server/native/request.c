@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "server/access/ticket.h"
 #include "server/native/connection.h"
+#include "server/native/local_request.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
@@ -18,6 +19,20 @@ static void request_hello(struct request *r, const struct frame *f)
 {
     (void)f;
     request_error(r, SLUICE_E_PROTOCOL, "a second HELLO", 0, 0);
+}
+
+static inline void run_handler(struct lane *l, struct request *r, const struct frame *f)
+{
+    if (!l->serving && f->kind != FRAME_FORM && f->kind != FRAME_PING) {
+        request_error(r, l->closing ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_NOT_READY, l->closing ? NULL : "the node is starting", 0, 100);
+        return;
+    }
+    switch (f->kind) {
+#define X(name, number, label, message, reply, sender, taker, right, effect) case FRAME_##name: request_##taker(r, f); break;
+    SLUICE_REQUESTS(X)
+#undef X
+    default: request_error(r, SLUICE_E_NOT_SUPPORTED, NULL, 0, 0); break;
+    }
 }
 
 void request_dispatch(struct connection *c, struct frame *f)
@@ -72,16 +87,15 @@ void request_dispatch(struct connection *c, struct frame *f)
                       0, 0);
         return;
     }
-    if (!l->serving && f->kind != FRAME_FORM && f->kind != FRAME_PING) {
-        request_error(r, l->closing ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_NOT_READY, l->closing ? NULL : "the node is starting", 0, 100);
-        return;
-    }
-    switch (f->kind) {
-#define X(name, number, label, message, reply, sender, taker, right, effect) case FRAME_##name: request_##taker(r, f); break;
-    SLUICE_REQUESTS(X)
-#undef X
-    default: request_error(r, SLUICE_E_NOT_SUPPORTED, NULL, 0, 0); break;
-    }
+    run_handler(l, r, f);
+}
+
+void local_request_send(struct request *r, const struct frame *f)
+{
+    r->kind = f->kind;
+    r->payload = f->payload;
+    r->payload_len = f->payload_len;
+    run_handler(r->home, r, f);
 }
 
 bool request_keep_message(struct request *r, const struct frame *f)
@@ -93,6 +107,9 @@ bool request_keep_message(struct request *r, const struct frame *f)
     }
     memcpy(r->message, f->message, f->message_len);
     r->message_len = f->message_len;
+    if (r->conn == NULL) {
+        return true; /* a local sender limits its own memory */
+    }
     r->held = f->message_len;
     r->conn->bytes_open += r->held;
     connections_hold(r->home, r->held);
@@ -186,15 +203,24 @@ void request_to_shard(struct request *r, void (*run)(struct shard *s, struct req
 
 /* ---- out ---- */
 
+static void deliver_reply(struct request *r)
+{
+    if (r->conn != NULL) {
+        connection_send(r);
+    } else {
+        r->sender->replied(r);
+    }
+}
+
 static void came_home(struct env_msg *m)
 {
-    connection_send(container_of(m, struct request, msg));
+    deliver_reply(container_of(m, struct request, msg));
 }
 
 static void go_home(struct request *r)
 {
     if (r->at == r->home) {
-        connection_send(r);
+        deliver_reply(r);
     } else {
         env_post(r->home->env, &r->msg, came_home);
     }
@@ -318,5 +344,7 @@ void request_free(struct request *r)
         }
         free_memory(r);
     }
-    connection_request_done(c, held, subscribed);
+    if (c != NULL) {
+        connection_request_done(c, held, subscribed);
+    }
 }

@@ -10,6 +10,7 @@
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/native/connection.h"
+#include "server/native/local_request.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
@@ -29,17 +30,18 @@ static void denied(struct request *r, int code, const struct rights_asked *asked
 }
 
 /* The memo, empty if it is too old to be believed. */
-static struct rights_memo *memo_of(struct connection *c)
+static struct rights_memo *memo_of(const struct request *r)
 {
-    const struct lane *l = c->lane;
+    const struct lane *l = r->home;
+    struct rights_memo **memo = r->conn != NULL ? &r->conn->rights : &r->sender->rights;
     uint64_t access = access_version(l->access);
-    if (c->rights == NULL) {
-        c->rights = xcalloc(1, sizeof *c->rights);
+    if (*memo == NULL) {
+        *memo = xcalloc(1, sizeof **memo);
     }
-    if (c->rights->access != access || c->rights->map != l->map->version) {
-        *c->rights = (struct rights_memo){.access = access, .map = l->map->version};
+    if ((*memo)->access != access || (*memo)->map != l->map->version) {
+        **memo = (struct rights_memo){.access = access, .map = l->map->version};
     }
-    return c->rights;
+    return *memo;
 }
 
 static uint8_t right_of(const struct request *r) { return r->right != 0 ? r->right : r->kind; }
@@ -58,6 +60,7 @@ bool request_take_delegation(struct request *r, struct frame *f)
     }
     f->message += len;
     f->message_len -= len;
+    r->from_front = true;
     if (r->caller->kind == CALLER_NODE) { /* otherwise this node has auth = off */
         r->delegation = xmalloc(sizeof d);
         *r->delegation = d;
@@ -115,7 +118,7 @@ bool request_allowed(struct request *r)
                       0, 100);
         return false;
     }
-    struct rights_memo *memo = memo_of(r->conn);
+    struct rights_memo *memo = memo_of(r);
     r->access_version = memo->access;
     r->map_version = memo->map;
     unsigned at = (r->stream_id[0] + kind / 2u) % MEMO;

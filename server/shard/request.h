@@ -24,6 +24,7 @@
 
 struct delegation;
 struct lane;
+struct local_sender;
 struct shard;
 struct connection;
 struct request;
@@ -80,6 +81,8 @@ struct request {
     struct lane *home, *at;
     struct connection *conn;      /* home's; not touched elsewhere */
     uint64_t conn_id;             /* its number, for other lanes */
+    struct local_sender *sender;  /* instead of conn: server/native/local_request.h */
+    void *sender_user;
     STAILQ_ENTRY(request) queue_next; /* the shard's put queue, or a put's followers */
     struct shard *shard_at;       /* while it waits in a shard */
     void (*run)(struct shard *s, struct request *r);
@@ -87,6 +90,7 @@ struct request {
     uint8_t kind;
     uint8_t right;                /* the kind of request whose right it needs; 0: its own */
     bool from_peer;
+    bool from_front;              /* a node's front sent it for a user */
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */

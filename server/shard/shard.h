@@ -186,6 +186,8 @@ void shard_put_closed(struct shard *s);               /* CLOSE was applied: what
 void shard_fetch(struct shard *s, struct request *r);
 void shard_fetch_wake(struct shard *s);               /* records or a close were applied */
 void shard_fetch_reject(struct shard *s, int code);
+/* Drops a fetch if it is waiting for records. */
+void shard_fetch_cancel(struct shard *s, uint64_t connection, uint64_t correlation);
 /* How long ago the record at `offset` arrived; 0 at the end. */
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset);
 /* shard_push.c */

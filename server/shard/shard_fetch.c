@@ -333,6 +333,20 @@ void shard_fetch_wake(struct shard *s)
     }
 }
 
+void shard_fetch_cancel(struct shard *s, uint64_t connection, uint64_t correlation)
+{
+    struct request *r;
+    LIST_FOREACH (r, &s->waiters, u.fetch.waiters) {
+        if (r->conn_id == connection && r->correlation == correlation) {
+            stop_waiting(s, r);
+            end_timer(r);
+            shard_batches_end(&r->u.fetch.batches);
+            request_drop(r);
+            return;
+        }
+    }
+}
+
 void shard_fetch_reject(struct shard *s, int code)
 {
     while (!LIST_EMPTY(&s->waiters)) {
