@@ -22,6 +22,9 @@ struct lane;
 
 /* Creates a lane's pool, which owns the connections to other nodes. */
 struct kafka_shard_pool *kafka_shard_pool_open(struct lane *l);
+/* Creates a pool for the node's own background work, whose clients all have CALLER_NODE. In any
+ * other pool, that caller reaches only this node. */
+struct kafka_shard_pool *kafka_shard_pool_open_for_node(struct lane *l);
 /* Closes the pool. `done` runs, never inside this call, once all clients are closed, all calls are
  * freed and the shards have returned their requests. A shard without a quorum may keep a request
  * until it closes, so the lane must not wait for `done` before it closes its shards. */
@@ -34,6 +37,7 @@ struct kafka_shard_client *kafka_shard_client_open(struct kafka_shard_pool *p,
                                                    const char *account);
 /* Closes the client. Its calls continue until they are freed. NULL is allowed. */
 void kafka_shard_client_close(struct kafka_shard_client *c);
+const struct caller *kafka_shard_client_caller(const struct kafka_shard_client *c);
 
 enum kafka_shard_route {
     /* The shard's leader. A request without a payload follows up to three NOT_LEADER hints. */
@@ -44,7 +48,11 @@ enum kafka_shard_route {
     KAFKA_ROUTE_NODE
 };
 
-enum { KAFKA_SHARD_TIMEOUT_MS = 10000 };
+enum {
+    KAFKA_SHARD_TIMEOUT_MS = 10000,
+    /* A longer message fails with TOO_LARGE. The rest of a frame is for the delegation. */
+    KAFKA_SHARD_MESSAGE_MAX = FRAME_MESSAGE_MAX - (16 << 10)
+};
 
 struct kafka_shard_request {
     enum frame_kind kind; /* a request whose handler ends in request_to_shard(); not SUBSCRIBE */
@@ -64,10 +72,10 @@ struct kafka_shard_result {
     struct kafka_shard_call *call;
     int code;     /* 0 or a SLUICE_E_ code; NO_CONNECTION if the request was never sent */
     bool unknown; /* the call failed, but the request may have taken effect or may still do so */
-    const char *error;       /* the error message; "" on success */
-    uint32_t node;           /* the node that was tried last; 0 if there was none */
-    uint32_t leader_node;    /* that node's hint; 0 if it gave none */
-    uint32_t retry_after_ms; /* with THROTTLED, BUSY and NOT_READY */
+    const char *error;             /* the error message; "" on success */
+    uint32_t node;                 /* the node that was tried last; 0 if there was none */
+    uint32_t leader_node;          /* that node's hint; 0 if it gave none */
+    uint32_t retry_after_ms;       /* with THROTTLED, BUSY and NOT_READY */
     const ProtobufCMessage *reply; /* on success, of the type in proto/requests.h */
     /* FETCH: decrypted batches with their extras. Each piece holds one or more whole batches.
      * Checksums of batches from another node are not verified. Local ones count against

@@ -17,6 +17,7 @@ struct account_client {
 struct front_pool {
     struct lane *lane;
     const char *agent;
+    bool for_node;
     struct account_client *clients;
     unsigned n_clients;
     unsigned closing; /* clients that have not closed yet, plus one during front_pool_close() */
@@ -75,7 +76,8 @@ static int transport_open(const struct front_pool *p, const char *account,
         o.access_key = NODE_OWN_KEY;
         o.secret_key = l->node->own_secret;
     }
-    int code = client_open_front(l->env, &o, out);
+    int code =
+        p->for_node ? sluice_client_open(l->env, &o, out) : client_open_front(l->env, &o, out);
     free(list);
     return code;
 }
@@ -106,6 +108,13 @@ struct front_pool *front_pool_open(struct lane *l, const char *agent)
 {
     struct front_pool *p = xmalloc(sizeof *p);
     *p = (struct front_pool){.lane = l, .agent = agent};
+    return p;
+}
+
+struct front_pool *front_pool_open_for_node(struct lane *l, const char *agent)
+{
+    struct front_pool *p = front_pool_open(l, agent);
+    p->for_node = true;
     return p;
 }
 
@@ -140,7 +149,9 @@ int front_client_open(struct front_pool *p, const struct front_user *user,
                       struct front_client **out)
 {
     bool auth = settings_auth(&p->lane->node->settings);
-    sluice_assert(user->caller->kind == (auth ? CALLER_USER : CALLER_ANYONE));
+    sluice_assert(user->caller->kind == (p->for_node ? CALLER_NODE
+                                         : auth      ? CALLER_USER
+                                                     : CALLER_ANYONE));
     struct sluice_client *transport;
     int code = transport_find(p, user->account, &transport);
     if (code != 0) {
@@ -150,7 +161,7 @@ int front_client_open(struct front_pool *p, const struct front_user *user,
     struct delegation *d = &c->delegation;
     c->lane = p->lane;
     c->transport = transport;
-    c->prefix = blob_new(NULL, 0);
+    c->prefix = p->for_node ? NULL : blob_new(NULL, 0);
     d->caller = *user->caller;
     if (user->action != NULL) {
         snprintf(d->action, sizeof d->action, "%s", user->action);
@@ -180,6 +191,9 @@ bool front_client_is_for(const struct front_client *c, const struct caller *call
 
 void front_client_refresh(struct front_client *c)
 {
+    if (c->prefix == NULL) {
+        return;
+    }
     struct delegation *d = &c->delegation;
     uint64_t access = c->lane->access != NULL ? access_version(c->lane->access) : 0;
     uint64_t map = c->lane->map != NULL ? c->lane->map->version : 0;

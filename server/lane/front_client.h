@@ -19,6 +19,9 @@ enum { FRONT_ACCOUNTS_MAX = 256 }; /* a pool has separate connections for each a
 
 /* Creates a lane's pool. `agent` is a static string such as "sluice-kinesis/1.0". */
 struct front_pool *front_pool_open(struct lane *l, const char *agent);
+/* Creates a pool for the node's own background work. It keeps the node's permissions, and accepts
+ * only CALLER_NODE, which no other pool does. */
+struct front_pool *front_pool_open_for_node(struct lane *l, const char *agent);
 /* Closes the pool. Producers and subscriptions must be closed first. Pending calls and fetches end
  * before this returns. `done` runs when the pool has been freed, possibly inside this call. */
 void front_pool_close(struct front_pool *p, void (*done)(void *arg), void *arg);

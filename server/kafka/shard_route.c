@@ -1,0 +1,61 @@
+/* See shard_route.h. */
+#include "server/kafka/shard_route.h"
+
+#include "server/shard/shard.h"
+
+enum { HINT_LIFETIME_MS = 5000 };
+
+static const struct map_shard *find_in_map(const struct lane *l, const uint8_t stream_id[16],
+                                           uint32_t shard)
+{
+    const struct map_stream *s =
+        l->map != NULL ? cluster_map_stream_by_id(l->map, stream_id) : NULL;
+    return s != NULL ? cluster_map_shard(s, shard) : NULL;
+}
+
+uint32_t kafka_router_leader(const struct kafka_router *r, const uint8_t stream_id[16],
+                             uint32_t shard)
+{
+    struct lane *l = r->lane;
+    const struct map_shard *s = find_in_map(l, stream_id, shard);
+    if (s == NULL) {
+        return 0;
+    }
+    const struct shard *replica = shard_find(l, s->group);
+    if (replica != NULL && replica->group != NULL && group_leader(replica->group) != 0) {
+        return raft_id_node(group_leader(replica->group));
+    }
+    const struct kafka_leader_hint *hint = &r->hints[s->group % KAFKA_LEADER_HINTS];
+    if (hint->group == s->group && env_now_ms(l->env) < hint->expires_ms) {
+        return hint->node;
+    }
+    /* A replica on another lane either leads or names the leader. */
+    return routes_group(&l->routes, s->group) != NULL ? l->node->identity.node_id
+                                                      : cluster_map_node_with(l->map, s);
+}
+
+void kafka_router_set_leader(struct kafka_router *r, const uint8_t stream_id[16], uint32_t shard,
+                             uint32_t node)
+{
+    const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
+    if (s != NULL) {
+        r->hints[s->group % KAFKA_LEADER_HINTS] =
+            (struct kafka_leader_hint){s->group, env_now_ms(r->lane->env) + HINT_LIFETIME_MS, node};
+    }
+}
+
+void kafka_router_avoid(struct kafka_router *r, const uint8_t stream_id[16], uint32_t shard,
+                        uint32_t node)
+{
+    const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
+    if (s == NULL || s->n_replicas == 0) {
+        return;
+    }
+    unsigned next = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        if (s->replicas[i].node == node) {
+            next = (i + 1) % s->n_replicas;
+        }
+    }
+    kafka_router_set_leader(r, stream_id, shard, s->replicas[next].node);
+}
