@@ -19,6 +19,7 @@ void request_put(struct request *r, const struct frame *f)
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
     r->u.put.from = m->from;
+    r->u.put.pipelined = m->pipelined;
     sluice__put__free_unpacked(m, NULL);
     if (r->payload_len < BATCH_HEADER_SIZE) {
         request_error(r, SLUICE_E_INVALID, "the batch is missing", 0, 0);

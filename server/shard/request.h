@@ -42,6 +42,7 @@ struct put {
     struct group_propose propose;
     struct dedupe_pending pending;
     STAILQ_HEAD(, request) followers; /* duplicates that wait for this one, oldest first; linked by queue_next */
+    bool pipelined;               /* proto/sluice.proto */
     bool slowed;                  /* it waited for a replica, which counts once */
     uint64_t first_offset, time_ms;
 };

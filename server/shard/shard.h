@@ -22,6 +22,7 @@
 
 enum {
     SHARD_STALE_MS = 5000,               /* a replica without its leader for so long answers STALE (F28) */
+    SHARD_PIPELINE_PAUSE_MS = 1000,      /* after throttling, Put.pipelined is refused */
     SHARD_QUEUE_BYTES_MAX = 64 << 20,    /* puts that wait for room in flight; above: BUSY. Connections stop earlier: CONNECTION_REQUEST_BYTES_MAX */
     SHARD_WAIT_MAX_MS = 60000,
     SHARD_FETCH_BYTES_MAX = 10 << 20,
@@ -76,6 +77,7 @@ struct shard {
     struct dedupe_in_flight *in_flight; /* made with the first leadership */
     STAILQ_HEAD(, request) queue;
     uint64_t queue_bytes;
+    uint64_t pipeline_paused_until_ms;
     struct quota bytes, records;   /* what is put */
     struct quota read_calls, read_payload, position_calls; /* what is read with `shared` */
     struct group_propose control;  /* one entry of its own at a time */

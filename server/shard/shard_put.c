@@ -287,7 +287,12 @@ static bool step_put(struct shard *s, struct request *r)
             s->lane->metrics.put_throttled_total++;
             shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
             heat_refuse(heat_of(s), &put->header);
+            s->pipeline_paused_until_ms = now_ms + SHARD_PIPELINE_PAUSE_MS;
             request_error(r, SLUICE_E_THROTTLED, NULL, 0, (uint32_t)min_u64(wait, 60000));
+            return true;
+        }
+        if (put->pipelined && now_ms < s->pipeline_paused_until_ms) {
+            request_error(r, SLUICE_E_THROTTLED, NULL, 0, 0); /* it may follow a throttled put */
             return true;
         }
     }
