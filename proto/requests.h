@@ -77,6 +77,8 @@
     X(JOB_STATUS, 116, job_status, job_status_query, job_status_reply, CALL, job_status, MESSAGE, READS) \
     X(JOB_PROGRESS, 118, job_progress, job_progress, job_progress_reply, NODES, job_progress, NONE, READS) \
     X(CONNECTION_TEST, 120, connection_test, connection_test, connection_test_reply, CALL, connection_test, MESSAGE, READS) /* a worker tests a connection */ \
+    X(STREAM_TRIM, 140, stream_trim, stream_trim, stream_trim_reply, CALL, stream_trim, SHARD, \
+      CHANGES) \
     X(STORE_PROBE, 122, store_probe, store_probe, store_probe_reply, NODES, control, NONE, READS) \
     X(STORE_CHANGE, 124, store_change, store_change, store_reply, CALL, control, MESSAGE, CHANGES) \
     X(STORE_DESCRIBE, 126, store_describe, store_describe, store_reply, CALL, control, MESSAGE, \

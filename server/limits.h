@@ -7,6 +7,7 @@
 enum {
     NODES_MAX = 64,
     REPLICAS_MAX = 7,
+    KAFKA_HOST_MAX = 160,    /* size of the host name that Kafka clients get, with its NUL */
     LANES_MAX = 64,          /* maximum number of lanes (and so journals) of a node */
     CALLER_ENDPOINT_MAX = 32 /* maximum length of a private endpoint's name */
 };

@@ -69,6 +69,9 @@ void batch_log_fold(struct batch_log *b, struct index_offer *offer);
 uint64_t batch_log_older_than(struct batch_log *b, uint64_t time_ms);
 /* Returns the payload bytes stored. A run that was cut is estimated until it has been loaded. */
 uint64_t batch_log_bytes(const struct batch_log *b);
+/* Returns the highest offset from which on the log has at least `bytes`, or 0 if it has fewer. A
+ * run that is not in memory counts as one batch. */
+uint64_t batch_log_keep_bytes(const struct batch_log *b, uint64_t bytes);
 /* Returns the log's own memory in bytes, without the journal's run cache. */
 uint64_t batch_log_memory(const struct batch_log *b);
 

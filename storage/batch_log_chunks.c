@@ -344,3 +344,24 @@ void chunk_mark_damaged(struct batch_log *b, size_t i)
         b->on_damage(b->on_damage_arg);
     }
 }
+
+uint64_t batch_log_keep_bytes(const struct batch_log *b, uint64_t bytes)
+{
+    size_t n = b->n;
+    while (n > 0 && b->chunks[n - 1].bytes < bytes) {
+        bytes -= b->chunks[--n].bytes;
+    }
+    if (n == 0) {
+        return 0;
+    }
+    uint64_t offset = b->chunks[n - 1].offset;
+    struct chunk_view view;
+    if (chunk_view_open(b, &b->chunks[n - 1], &view)) {
+        for (size_t i = view.n; i-- > 0 && bytes > 0;) {
+            bytes -= min_u64(bytes, view.v[i].place.len);
+            offset = view.v[i].offset;
+        }
+        chunk_view_close(&view);
+    }
+    return offset;
+}

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "proto/base.h"
 #include "proto/frame.h"
@@ -44,6 +45,8 @@ static void detail(struct actions *a, const char *format, ...)
 
 /* ---- shards ---- */
 
+static const struct action_choice trim_stream = {{{"sluice:TrimStream", ACTION_ON_STREAM}}};
+
 const struct action_choice *actions_looking(void)
 {
     static const struct action_choice look = {{APPLICATION("DescribeApplication"), APPLICATION("UseApplication")}};
@@ -60,6 +63,7 @@ const struct action_choice *actions_of_shard(uint8_t kind)
     case FRAME_APPLICATION_SYNC:
     case FRAME_APPLICATION_CHECKPOINT: return &use;
     case FRAME_DIRECT_TRIM: return &trim;
+    case FRAME_STREAM_TRIM: return &trim_stream;
     case FRAME_APPLICATION: return actions_looking();
     case FRAME_APPLICATION_STREAMS:
     case FRAME_APPLICATION_RESET: return &reset;
@@ -95,6 +99,27 @@ static void stream_create(struct actions *a)
     a->tags = (struct action_tags){.set = m->tags, .n_set = m->n_tags};
 }
 
+/* Returns true if a topic setting only repeats a field of the request that has its own action. */
+static bool repeats_field(const Sluice__StreamUpdate *m, const char *name)
+{
+    return (m->topic->retention_ms != 0 && strcmp(name, "retention.ms") == 0) ||
+           (m->topic->retention_bytes != 0 && strcmp(name, "retention.bytes") == 0) ||
+           (m->topic->cleanup != 0 && strcmp(name, "cleanup.policy") == 0) ||
+           (m->record_max != 0 && strcmp(name, "max.message.bytes") == 0);
+}
+
+static bool changes_other_configs(const Sluice__StreamUpdate *m)
+{
+    bool other = m->topic->replace;
+    for (size_t i = 0; i < m->topic->n_configs; i++) {
+        other = other || !repeats_field(m, m->topic->configs[i]->key);
+    }
+    for (size_t i = 0; i < m->topic->n_unset; i++) {
+        other = other || !repeats_field(m, m->topic->unset[i]);
+    }
+    return other;
+}
+
 static void stream_update(struct actions *a)
 {
     static const struct action_choice longer = {{STREAM("IncreaseStreamRetentionPeriod")}}, shorter = {{STREAM("DecreaseStreamRetentionPeriod")}},
@@ -107,6 +132,13 @@ static void stream_update(struct actions *a)
     a->subject.account = m->account;
     a->subject.stream = m->name;
     bool retention = m->retention_hours != 0; /* which way it goes is not known here, unless the request insists on one */
+    if (m->topic != NULL) {
+        static const struct action_choice configs = {
+            {{"sluice:UpdateTopicSettings", ACTION_ON_STREAM}}};
+        retention = retention || m->topic->retention_ms != 0;
+        need_if(a, m->topic->retention_bytes != 0 || m->topic->cleanup != 0, &trim_stream);
+        need_if(a, changes_other_configs(m), &configs);
+    }
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__DOWN, &longer);
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__UP, &shorter);
     need_if(a, m->limits != 0, &limits);
@@ -128,6 +160,10 @@ static void stream_reshard(struct actions *a)
     const Sluice__StreamReshard *m = (const Sluice__StreamReshard *)a->message;
     a->subject.account = m->account;
     a->subject.stream = m->name;
+    if (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
+        need(a, actions_of_shard(FRAME_PUT));
+        return;
+    }
     need(a, m->kind == SLUICE__STREAM_RESHARD__KIND__SPLIT ? &split : m->kind == SLUICE__STREAM_RESHARD__KIND__MERGE ? &merge : &count);
 }
 

@@ -26,7 +26,7 @@ enum action_on {
     ACTION_ON_CONNECTION
 };
 struct action { const char *name; enum action_on on; };
-enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 12, ACTIONS_DETAIL_MAX = 320 };
+enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 14, ACTIONS_DETAIL_MAX = 320 };
 struct action_choice { struct action any[ACTIONS_ANY_MAX + 1]; }; /* ends with a name that is NULL */
 
 /* What a message names: "", NULL or 0 where it names none. */

@@ -372,6 +372,7 @@ static void on_tick(struct env_timer *t)
         nudge(c);
     }
     reports_tick(c);
+    controller_leaders_publish(c);
     controller_usage_tick(c);
     controller_history_tick(c);
     controller_store_tick(c);

@@ -94,7 +94,7 @@ struct replica_status {
     unsigned n_peers;
     bool changing;           /* leader only: what peers shows is not committed yet */
     uint64_t write_bytes_per_s;
-    bool opened, closed, expired; /* shard.h */
+    bool opened, closed, expired, oversize; /* shard.h */
     uint64_t next_offset, log_time_ms; /* if closed */
     const struct replica_heat *heat; /* leader only, in the memory of the list that the status is in; NULL: nothing was written lately */
 };

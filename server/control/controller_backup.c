@@ -9,6 +9,7 @@
 
 #include "proto/unpack.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_topics.h"
 #include "server/keys/keys.h"
 
 /* soft limit: the last item, such as a stream with 50 consumers, may exceed it */
@@ -85,12 +86,16 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     if (s->status == STREAM_DELETING || job_stream_name_ok(s->name)) {
         return; /* hidden streams of jobs are recreated with their jobs */
     }
+    if (stream_name_of_kafka_groups(s->name)) {
+        return; /* it is created on first use, and a backup file has no items */
+    }
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupStream stream = SLUICE__BACKUP_STREAM__INIT;
     Sluice__StreamInfo info;
     Sluice__BackupConsumer consumers[CONSUMERS_MAX], *list[CONSUMERS_MAX];
     Sluice__ConsumerInfo infos[CONSUMERS_MAX];
-    struct tag_infos tags, tags_of[CONSUMERS_MAX];
+    Sluice__TopicSettings topic;
+    struct tag_infos configs, tags, tags_of[CONSUMERS_MAX];
     controller_fill_stream(&info, map, s);
     tags_fill(&tags, &s->resource, &info.n_tags, &info.tags);
     for (unsigned i = 0; i < s->n_consumers; i++) {
@@ -107,6 +112,9 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     }
     Sluice__StreamColumns *columns = stream_columns_read(s);
     info.columns = columns;
+    topic_settings_describe(&topic, &configs, s);
+    info.topic = topic_settings_are_used(s) ? &topic : NULL;
+    info.shard_count = s->by_partition ? s->n_partitions : info.shard_count;
     stream.stream = &info;
     stream.policy = s->resource.policy != NULL ? s->resource.policy : stream.policy;
     stream.consumers = list;
@@ -115,6 +123,7 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     add_item(p, &item);
     sluice__stream_columns__free_unpacked(columns, NULL);
     tags_free(&tags);
+    tags_free(&configs);
     for (unsigned i = 0; i < s->n_consumers; i++) {
         tags_free(&tags_of[i]);
     }

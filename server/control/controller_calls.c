@@ -7,6 +7,7 @@
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_store.h"
+#include "server/control/controller_topics.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -381,6 +382,7 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
     call->was_forwarded = forwarded;
     call->passed_on_by = passed_on_by;
     call->caller = *as->caller;
+    call->told = as->action != NULL && as->action[0] != '\0';
     /* Who forwards waits a little longer than the leader does, so that the leader's "still creating" comes through. */
     call->began_ms = controller_now(c);
     call->deadline_ms = call->began_ms + CALL_TIMEOUT_MS + (forwarded || controller_ready(c) ? 0 : CALL_FORWARD_MORE_MS);
@@ -439,6 +441,7 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
     Sluice__ReportReply r = SLUICE__REPORT_REPLY__INIT;
     r.map_version = c->map != NULL ? c->map->version : 0;
     r.want_complete = want_complete;
+    controller_leaders_fill(c, &r);
     answer_simple(FRAME_REPORT_REPLY, correlation, &r, reply, arg);
 }
 
@@ -577,11 +580,15 @@ static void step_waiting(struct controller *c)
                 call->state = CALL_NEW;
                 call_step(call);
                 again = true;
-            } else if (call->state == CALL_WAIT_ACTIVE || call->state == CALL_WAIT_GONE) {
+            } else if (call->state >= CALL_WAIT_ACTIVE) {
                 const struct map_stream *s = c->map != NULL ? cluster_map_stream_by_id(c->map, call->stream_id) : NULL;
                 bool over = now >= call->deadline_ms;
                 if (call->state == CALL_WAIT_ACTIVE && (s == NULL || s->status != STREAM_CREATING || over)) {
                     call_describe(call, s, FRAME_STREAM_CREATE_REPLY);
+                    again = true;
+                } else if (call->state == CALL_WAIT_SHARDS &&
+                           (s == NULL || over || partitions_are_ready(s))) {
+                    call_describe(call, s, FRAME_STREAM_RESHARD_REPLY);
                     again = true;
                 } else if (call->state == CALL_WAIT_GONE && (s == NULL || over)) {
                     call_describe(call, s, FRAME_STREAM_DELETE_REPLY);

@@ -2,6 +2,7 @@
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_store.h"
+#include "server/control/controller_topics.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,23 @@ static int check_record_max(uint32_t bytes, const char **why)
 {
     bool ok = bytes == 0 || (bytes >= RECORD_MAX_LEAST && bytes <= RECORD_MAX_MOST);
     return ok ? SLUICE_E_OK : invalid(why, "the maximum record size must be 1 MiB to 10 MiB");
+}
+
+/* Checks the topic settings, if any, and the record limit, which may be lower with them. */
+static int check_topic(struct call *call, const Sluice__TopicSettings *t, uint32_t hours,
+                       uint32_t record_max, const char **why)
+{
+    if (t == NULL || record_max > RECORD_MAX_MOST) {
+        return check_record_max(record_max, why);
+    }
+    call->level = FEATURE_LEVEL_KAFKA;
+    return topic_settings_check(t, hours, why);
+}
+
+/* Clients cannot name an action for their requests; only a node's fronts do. */
+static bool is_from_node(const struct call *call)
+{
+    return call->told || call->caller.kind == CALLER_NODE;
 }
 
 static bool retention_ok(uint32_t hours) { return hours == 0 || (hours >= 24 && hours <= 8760); }
@@ -79,11 +97,14 @@ static int check_policy(struct call *call, const char *text, size_t max, const c
 static int check_application(struct call *call, const Sluice__StreamCreate *m, const char **why)
 {
     call->level = FEATURE_LEVEL_APPLICATIONS;
-    if (!application_name_ok(m->name)) {
+    if (stream_name_of_kafka_groups(m->name)) {
+        call->level = FEATURE_LEVEL_KAFKA;
+    } else if (!application_name_ok(m->name)) {
         return invalid(why,
                        "an application name must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
     }
     bool more = m->shards != 1 || m->on_demand || m->spread || m->record_max != 0 || m->retention_hours != 0 || m->warm_mibps != 0 || m->n_tags > 0;
+    more = more || m->topic != NULL || m->by_partition || m->limits_off;
     return more ? invalid(why, "an application must have one shard and no stream settings")
            : m->replicas > STREAM_REPLICAS_MAX ? invalid(why, "at most 5 replicas are allowed")
                                                : SLUICE_E_OK;
@@ -104,6 +125,15 @@ static int check_create(struct call *call, void *message, const char **why)
     if (m->spread && !m->on_demand) {
         return invalid(why, "distribution AUTO requires an on-demand stream");
     }
+    if (m->by_partition || m->limits_off) {
+        call->level = FEATURE_LEVEL_KAFKA;
+    }
+    if (m->by_partition && m->on_demand) {
+        return invalid(why, "distribution kafka requires a provisioned stream");
+    }
+    if (m->limits_off && !is_from_node(call)) {
+        return invalid(why, "cannot create a stream without limits: update it afterwards");
+    }
     if (m->on_demand && m->shards == 0) {
         m->shards = ON_DEMAND_SHARDS;
     }
@@ -122,7 +152,7 @@ static int check_create(struct call *call, void *message, const char **why)
     if (m->replicas > STREAM_REPLICAS_MAX) {
         return invalid(why, "at most 5 replicas are allowed");
     }
-    int code = check_record_max(m->record_max, why);
+    int code = check_topic(call, m->topic, m->retention_hours, m->record_max, why);
     return code != SLUICE_E_OK ? code : check_tags(m->tags, m->n_tags, why);
 }
 
@@ -150,6 +180,9 @@ static int check_update(struct call *call, void *message, const char **why)
     if (m->distribution != 0) {
         call->level = controller_entry_level(CONTROLLER_STREAM_CHANGE_WITH);
     }
+    if (m->topic != NULL || m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
+        call->level = FEATURE_LEVEL_KAFKA;
+    }
     if (m->columns != NULL) {
         return check_columns(call, m, why);
     }
@@ -163,20 +196,26 @@ static int check_update(struct call *call, void *message, const char **why)
         return invalid(why, "the warm throughput is limited to 10000 MiB/s");
     }
     if ((unsigned)m->limits > SLUICE__STREAM_UPDATE__LIMITS__OFF || (unsigned)m->mode > SLUICE__STREAM_UPDATE__MODE__ON_DEMAND
-        || (unsigned)m->retention > SLUICE__STREAM_UPDATE__RETENTION__DOWN || (unsigned)m->distribution > SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO) {
+        || (unsigned)m->retention > SLUICE__STREAM_UPDATE__RETENTION__DOWN || (unsigned)m->distribution > SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
         return invalid(why, "unknown value for limits, mode, retention or distribution");
     }
     if (((m->metrics_on | m->metrics_off) & ~(uint32_t)METRICS_ALL) != 0) {
         return invalid(why, "unknown metrics");
     }
-    return check_record_max(m->record_max, why);
+    if (m->topic != NULL && m->topic->retention_ms != 0 && m->retention != 0) {
+        return invalid(why, "a direction can be specified only for a retention in hours");
+    }
+    return check_topic(call, m->topic, m->retention_hours, m->record_max, why);
 }
 
 static int check_reshard(struct call *call, void *message, const char **why)
 {
-    (void)call;
     const Sluice__StreamReshard *m = message;
-    if ((unsigned)m->kind > SLUICE__STREAM_RESHARD__KIND__COUNT) {
+    if (m->kind > SLUICE__STREAM_RESHARD__KIND__COUNT) {
+        call->level = FEATURE_LEVEL_KAFKA;
+    }
+    if ((unsigned)m->kind > SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE ||
+        (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE && !is_from_node(call))) {
         return invalid(why, "unknown kind of reshard");
     }
     return m->hash.len != 0 && m->hash.len != 16 ? invalid(why, "a hash key must have 16 bytes")
@@ -328,6 +367,11 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
 {
     char **stream = member(m, "stream");
     stream = stream != NULL ? stream : member(m, "name");
+    if (stream != NULL && stream_name_of_kafka_groups(*stream)) {
+        *why = "this application holds Kafka consumer groups, and only nodes can use it";
+        return !is_from_node(call) ||
+               (call->kind != FRAME_STREAM_CREATE && call->kind != FRAME_STREAM_DESCRIBE);
+    }
     bool made = call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_STREAM_DELETE, of_job = stream != NULL && job_stream_name_ok(*stream);
     *why = of_job ? "this stream belongs to a job, and is created and deleted with it"
                   : "no such stream: the name refers to an application";

@@ -1,6 +1,7 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
 #include "server/control/controller_impl.h"
 #include "server/control/controller_store.h"
+#include "server/control/controller_topics.h"
 #include "proto/unpack.h"
 
 #include <stdlib.h>
@@ -66,6 +67,9 @@ static size_t fill_shards(const struct controller *c, const struct map_stream *s
         memcpy(info->children, shard->children, shard->n_children * sizeof info->children[0]);
         info->ended_offset = shard->ended_offset;
         info->ended_ms = shard->ended_ms;
+        info->partition = shard->partition;
+        info->has_base = shard->has_base;
+        info->base_offset = shard->base;
         uint32_t damaged[REPLICAS_MAX];
         unsigned n_damaged;
         info->damage = controller_damage(c, shard->group, damaged, &n_damaged);
@@ -97,6 +101,10 @@ void controller_fill_stream(Sluice__StreamInfo *info, const struct cluster_map *
     info->limits_off = s->settings.limits_off;
     info->on_demand = s->on_demand;
     info->spread = s->spread;
+    info->partitions = s->n_partitions;
+    info->by_partition = s->by_partition;
+    uint64_t retention_ms = map_stream_retention_ms(s);
+    info->retention_ms = retention_ms % RETENTION_HOUR_MS != 0 ? retention_ms : 0;
     info->settings_version = s->settings.version;
     info->shard_count = s->n_open;
     info->target_shards = s->target;
@@ -129,6 +137,8 @@ void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x)
         info->incarnation = n->incarnation;
         info->kinesis = (char *)n->kinesis;
         info->admin = (char *)n->admin;
+        info->kafka_host = (char *)n->kafka_host;
+        info->kafka_port = n->kafka_port;
         x->list[x->n++] = info;
     }
 }
@@ -160,7 +170,8 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     Sluice__StreamReply reply = SLUICE__STREAM_REPLY__INIT;
     Sluice__StreamInfo info;
     struct shard_infos shards = {0};
-    struct tag_infos tags = {0};
+    struct tag_infos tags = {0}, configs = {0};
+    Sluice__TopicSettings topic;
     Sluice__StreamColumns *columns = NULL;
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     if (s != NULL) {
@@ -171,6 +182,11 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
         tags_fill(&tags, &told, &info.n_tags, &info.tags);
         columns = call_wants_columns(call) ? stream_columns_read(s) : NULL;
         info.columns = columns;
+        topic_settings_describe(&topic, &configs, s);
+        info.topic = s->n_partitions > 0 ? &topic : NULL;
+        if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
+            info.scaling_paused_until_ms = s->scaling_paused_until_ms;
+        }
         reply.feature_level = call_wants_columns(call) ? call->c->map->level : 0;
         reply.stream = &info;
     }
@@ -182,6 +198,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     call_answer(call, kind, &reply);
     free_shards(&shards);
     tags_free(&tags);
+    tags_free(&configs);
     sluice__stream_columns__free_unpacked(columns, NULL);
     free(nodes);
 }
@@ -201,7 +218,8 @@ static void read_list(struct call *call)
     reply.streams = list;
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
-        if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 || s->name[0] == DIRECT_MARK || map_stream_has_items(s) != m->applications) {
+        if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 || s->name[0] == DIRECT_MARK || map_stream_has_items(s) != m->applications
+            || stream_name_of_kafka_groups(s->name)) {
             continue;
         }
         if (reply.n_streams == limit) {

@@ -91,6 +91,7 @@ struct actual_group {
     struct replica_damage damaged[REPLICAS_MAX]; /* replicas that do not run yet because of it */
     uint64_t lost[LOST_MAX];    /* raft ids whose logs are lost, as their nodes say */
     bool opened, closed, expired; /* what its log says: committed, so it stays true */
+    bool oversize;              /* it has filled retention_bytes */
     uint64_t ended_offset, ended_ms; /* if closed */
     struct replica_heat *heat;  /* as told at heat_ms; NULL: nothing was written lately */
     uint64_t heat_ms;
@@ -127,6 +128,7 @@ enum call_state {
     CALL_PROPOSED,    /* in the log */
     CALL_ORDERED,     /* a shard's leader was asked (TRANSFER) */
     CALL_WAIT_ACTIVE, /* until the stream is active */
+    CALL_WAIT_SHARDS, /* until new partitions have their shards */
     CALL_WAIT_GONE    /* until the stream is deleted */
 };
 struct call {
@@ -229,6 +231,11 @@ struct controller {
     bool keys_told_closed;                            /* in the last report */
     uint64_t own_ms, report_ms;
     uint32_t reported_to;
+    /* controller_leaders.c; each may be NULL */
+    struct leader_hints *hints_received; /* from the controller's leader */
+    struct leader_hints *hints;          /* as the lanes have them */
+    uint64_t hints_map_version;
+    bool hints_dirty;
     /* reports: received */
     struct actual_node actual_nodes[NODES_MAX];
     unsigned n_actual_nodes;
@@ -300,6 +307,13 @@ int call_may_on_job(const struct call *call, const char *action, const char *acc
                     const char *name, char why[ERR_MAX]); /* 0, or DENIED */
 struct rights call_rights(const struct call *call); /* the current policies and map */
 void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2]); /* points into the call */
+
+/* controller_leaders.c */
+/* Sends the lanes new leader hints if they have changed. */
+void controller_leaders_publish(struct controller *c);
+/* On the controller's leader: lets the reply point to its hints. */
+void controller_leaders_fill(const struct controller *c, Sluice__ReportReply *reply);
+void controller_leaders_receive(struct controller *c, const Sluice__ReportReply *reply);
 
 /* controller_features.c */
 unsigned controller_features(const struct controller *c); /* what this node's program can do */

@@ -50,6 +50,7 @@ static void refresh_own(struct controller *c)
         c->own = xrealloc(c->own, c->cap_own * sizeof *c->own);
     }
     keep_heats(c);
+    c->hints_dirty = true;
     id_table_deinit(&c->own_index);
     for (unsigned i = 0; i < c->n_own; i++) {
         if (c->own[i].group != 0) {
@@ -90,8 +91,8 @@ static uintptr_t status_hash(const struct controller *c, const struct replica_st
 {
     bool progress = progress_matters(c, r);
     uint64_t words[14 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
-                                                   r->expired, r->damage, heat_word(c, r), r->changing};
-    unsigned n = 13;
+                                                   r->expired, r->damage, heat_word(c, r), r->changing, r->oversize};
+    unsigned n = 14;
     for (unsigned i = 0; i < r->n_peers && i < REPLICAS_MAX + 2; i++) {
         words[n++] = r->peers[i].raft_id;
         words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0));
@@ -130,6 +131,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->next_offset = r->next_offset;
     m->log_time_ms = r->log_time_ms;
     m->expired = r->expired;
+    m->oversize = r->oversize;
     m->damage = r->damage;
     m->changing = r->changing;
     if (r->role == GROUP_LEADER && r->heat != NULL) {
@@ -212,6 +214,8 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     m->zone = (char *)s->zone;
     m->kinesis = (char *)s->kinesis;
     m->admin = (char *)s->admin;
+    m->kafka_host = c->o.node->kafka_host;
+    m->kafka_port = c->o.node->kafka_port;
     m->stopping = c->stopping;
     m->version = (char *)SLUICE_VERSION;
     m->features = controller_features(c);
@@ -253,6 +257,7 @@ static void on_report(void *arg, int code, uint8_t kind, const void *message, si
     }
     if (r != NULL) {
         c->current_from = c->current_from != 0 ? c->current_from : r->map_version;
+        controller_leaders_receive(c, r);
         sluice__report_reply__free_unpacked(r, NULL);
     }
 }
@@ -350,6 +355,8 @@ void reports_close(struct controller *c)
     forget_groups(c);
     stream_events_forget(&c->rec.events, NULL);
     free(c->own);
+    free(c->hints);
+    free(c->hints_received);
     free(c->own_heats);
     id_table_deinit(&c->own_index);
     id_table_deinit(&c->sent);
@@ -402,6 +409,7 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
     a->seen = c->report_serial;
     a->opened = a->opened || r->opened;
     a->expired = r->expired;
+    a->oversize = r->oversize;
     if (r->closed && !a->closed) {
         a->closed = true;
         a->ended_offset = r->next_offset;
@@ -507,6 +515,22 @@ static void learn_life(struct controller *c, const struct map_node *n, const Slu
     }
 }
 
+/* Returns true, and the entry, if the map lacks the node's address for Kafka clients. */
+static bool kafka_address_changed(const struct controller *c, const struct map_node *n,
+                                  const Sluice__Report *m, struct controller_entry *e)
+{
+    const char *host = m->kafka_port == 0 ? "" : m->kafka_host[0] != '\0' ? m->kafka_host : n->host;
+    if (c->map->level < FEATURE_LEVEL_KAFKA || m->kafka_port > UINT16_MAX ||
+        strlen(host) >= sizeof n->kafka_host ||
+        (m->kafka_port == n->kafka_port && strcmp(host, n->kafka_host) == 0)) {
+        return false;
+    }
+    *e = (struct controller_entry){.kind = CONTROLLER_NODE_KAFKA,
+                                   .node = {.id = n->id, .kafka_port = (uint16_t)m->kafka_port}};
+    snprintf(e->node.kafka_host, sizeof e->node.kafka_host, "%s", host);
+    return true;
+}
+
 int reports_take(struct controller *c, const Sluice__Report *m, bool *want_complete)
 {
     *want_complete = false;
@@ -555,6 +579,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         memcpy(n->vault, m->vault[0].data, sizeof n->vault);
     }
     c->report_serial++;
+    c->hints_dirty = c->hints_dirty || m->n_replicas > 0 || m->complete;
     c->rec.stirred = c->rec.stirred || m->n_replicas > 0 || m->complete;
     for (size_t i = 0; i < m->n_replicas; i++) {
         take_replica(c, m->node, m->replicas[i]);
@@ -570,6 +595,11 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         }
     }
     *want_complete = !n->complete;
+    struct controller_entry kafka;
+    bool kafka_changed = kafka_address_changed(c, known, m, &kafka);
     learn_life(c, known, m);
+    if (kafka_changed) {
+        reconciler_propose(c, &kafka);
+    }
     return SLUICE_E_OK;
 }

@@ -1,6 +1,7 @@
 /* What each control request does on the controller's leader. */
 #include "server/control/controller_impl.h"
 #include "server/control/controller_store.h"
+#include "server/control/controller_topics.h"
 
 #include <stdlib.h>
 #include <stdio.h>
@@ -147,6 +148,12 @@ static void lead_create(struct call *call)
         e.kind = CONTROLLER_STREAM_CREATE_AUTO;
         e.distribution = DISTRIBUTION_AUTO;
     }
+    if (m->topic != NULL || m->by_partition) {
+        e.kind = CONTROLLER_TOPIC_CREATE;
+        e.distribution = m->by_partition ? DISTRIBUTION_KAFKA : e.distribution;
+        e.topic = topic_change_from_message(m->topic);
+    }
+    e.limits_off = e.limits_off || m->limits_off;
     memcpy(e.request_id, m->request_id.data, 16);
     env_random(c->o.env, e.stream_id, sizeof e.stream_id);
     snprintf(e.account, sizeof e.account, "%s", m->account);
@@ -159,6 +166,7 @@ static void lead_create(struct call *call)
     e.placement = placement;
     call_propose(call, &e, create_applied);
     free(e.tags);
+    topic_change_deinit(&e.topic);
     free(placement);
     sluice__stream_create__free_unpacked(m, NULL);
 }
@@ -172,12 +180,20 @@ static void update_applied(struct call *call, const struct controller_result *r)
     call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id), FRAME_STREAM_UPDATE_REPLY);
 }
 
+static bool makes_kafka_distribution_on_demand(const Sluice__StreamUpdate *m,
+                                               const struct map_stream *s)
+{
+    return (m->distribution != 0 ? m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA
+                                 : s->by_partition) &&
+           (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__ON_DEMAND : s->on_demand);
+}
+
 static void lead_update(struct call *call)
 {
     struct controller *c = call->c;
     Sluice__StreamUpdate *m = sluice__stream_update__unpack(unpack_memory(), call->len, call->message);
     sluice_assert(m != NULL);
-    const struct map_stream *s = cluster_map_stream(controller_fresh_map(c), m->account, m->name);
+    const struct map_stream *s = controller_find_stream(c, m->account, m->name, m->stream_id);
     struct controller_result known;
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         update_applied(call, &known); /* asked again: what it changed may have changed since */
@@ -200,6 +216,8 @@ static void lead_update(struct call *call)
         call_error(
             call, SLUICE_E_INVALID,
             "distribution AUTO requires an on-demand stream, but this stream is provisioned");
+    } else if (makes_kafka_distribution_on_demand(m, s)) {
+        call_error(call, SLUICE_E_INVALID, "distribution kafka requires a provisioned stream");
     } else if (m->warm_mibps != 0 && (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED : !s->on_demand)) {
         call_error(call, SLUICE_E_INVALID,
                    "warm throughput requires an on-demand stream, but this stream is provisioned");
@@ -212,9 +230,15 @@ static void lead_update(struct call *call)
         if (e.distribution != DISTRIBUTION_SAME) {
             e.kind = CONTROLLER_STREAM_CHANGE_WITH;
         }
+        if (m->topic != NULL || e.distribution == DISTRIBUTION_KAFKA) {
+            e.kind = CONTROLLER_TOPIC_CHANGE;
+            e.topic = topic_change_from_message(m->topic);
+            e.known = m->settings_version;
+        }
         memcpy(e.request_id, m->request_id.data, 16);
         memcpy(e.stream_id, s->id, 16);
         call_propose(call, &e, update_applied);
+        topic_change_deinit(&e.topic);
     }
     sluice__stream_update__free_unpacked(m, NULL);
 }
@@ -236,7 +260,7 @@ static void lead_delete(struct call *call)
     Sluice__StreamDelete *m = sluice__stream_delete__unpack(unpack_memory(), call->len, call->message);
     sluice_assert(m != NULL);
     struct controller_result known;
-    const struct map_stream *s = cluster_map_stream(controller_fresh_map(c), m->account, m->name);
+    const struct map_stream *s = controller_find_stream(c, m->account, m->name, m->stream_id);
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         delete_applied(call, &known);
     } else if (s == NULL) {

@@ -1,5 +1,6 @@
 /* Requests to split, to merge, and for another number of shards: what is wrong with them is said here, before anything is proposed; the machine checks again. */
 #include "server/control/controller_impl.h"
+#include "server/control/controller_topics.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,6 +82,13 @@ static int check_merge(const struct map_stream *s, const Sluice__StreamReshard *
     if (code != SLUICE_E_OK) {
         return code;
     }
+    if (s->by_partition) {
+        snprintf(why, size,
+                 "stream %.64s has distribution kafka, which needs a shard for each partition: "
+                 "change its distribution before merging",
+                 s->name);
+        return SLUICE_E_INVALID;
+    }
     if (!hash_follows(&cluster_map_shard(s, m->shard)->last, &cluster_map_shard(s, m->adjacent)->first)) {
         snprintf(why, size, "shards %u and %u of stream %.64s are not an adjacent pair: the second must begin where the first ends", m->shard, m->adjacent, s->name);
         return SLUICE_E_INVALID;
@@ -154,7 +162,12 @@ void lead_reshard(struct call *call)
     struct controller *c = call->c;
     Sluice__StreamReshard *m = sluice__stream_reshard__unpack(unpack_memory(), call->len, call->message);
     sluice_assert(m != NULL);
-    const struct map_stream *s = cluster_map_stream(controller_fresh_map(c), m->account, m->name);
+    const struct map_stream *s = controller_find_stream(c, m->account, m->name, m->stream_id);
+    if (s != NULL && reshard_is_of_partitions(m, s)) {
+        lead_partitions(call, m, s);
+        sluice__stream_reshard__free_unpacked(m, NULL);
+        return;
+    }
     struct controller_result known;
     struct controller_entry e = {.kind = CONTROLLER_RESHARD_BEGIN};
     char why[ERR_MAX] = "";

@@ -12,8 +12,9 @@
 #include <string.h>
 
 #include "server/control/controller_restore.h"
+#include "server/control/controller_topics.h"
 
-enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2 };
+enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
 
 static int refuse_stream(struct restore *x, int code, const char *reason)
 {
@@ -41,7 +42,7 @@ static bool stream_is_valid(const Sluice__StreamInfo *s)
                  s->replicas <= STREAM_REPLICAS_MAX && s->warm_mibps <= STREAM_SHARDS_MAX &&
                  s->record_max <= RECORD_MAX_MOST;
     bool keyed = s->key_id.len == (s->key[0] != '\0' ? 16 : 0) && strlen(s->key) <= KEY_NAME_BYTES;
-    return named && sized && keyed && (s->on_demand || !s->spread) &&
+    return named && sized && keyed && (s->on_demand ? !s->by_partition : !s->spread) &&
            (s->metrics & ~(uint32_t)METRICS_ALL) == 0;
 }
 
@@ -54,6 +55,13 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
     if (s->columns != NULL &&
         !query_columns_ok(s->columns->columns, s->columns->n_columns, x->text)) {
         return refuse_stream(x, SLUICE_E_INVALID, x->text);
+    }
+    if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                             "the stream has Kafka topic settings: upgrade all nodes first");
+    }
+    if (s->topic != NULL && topic_settings_check(s->topic, 0, &x->err) != SLUICE_E_OK) {
+        return SLUICE_E_INVALID;
     }
     int code = check_protection(x, s->tags, s->n_tags, b->policy);
     for (size_t i = 0; i < b->n_consumers && code == SLUICE_E_OK; i++) {
@@ -141,7 +149,15 @@ static int propose_stream(struct restore *x, const uint8_t origin[16],
     snprintf(e.name, sizeof e.name, "%s", s->name);
     set_stream_key(c->map->keys, s, old_own_key, &e);
     entry_take_tags(&e, s->tags, s->n_tags);
+    if (s->topic != NULL) {
+        e.kind = CONTROLLER_TOPIC_CREATE;
+        e.distribution = s->spread ? DISTRIBUTION_AUTO : DISTRIBUTION_BY_KEYS;
+        e.distribution = s->by_partition ? DISTRIBUTION_KAFKA : e.distribution;
+        e.retention_hours = DEFAULT_RETENTION_HOURS; /* the topic's retention takes precedence */
+        e.topic = topic_change_from_message(s->topic);
+    }
     call_propose(x->call, &e, stream_entry_applied);
+    topic_change_deinit(&e.topic);
     free(e.tags);
     free(e.placement);
     return SLUICE_E_OK;

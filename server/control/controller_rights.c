@@ -39,7 +39,11 @@ static bool front_may_create(const struct call *call, const struct rights *r)
                                     .use = FRONT_USE_CREATE,
                                     .account = m->account,
                                     .stream = m->name};
-    bool allowed = front_action_allows(r, &q);
+    /* The Kafka front has authorized the group. Its application is empty and reveals nothing. */
+    bool allowed = stream_name_of_kafka_groups(m->name)
+                       ? call->caller.kind == CALLER_USER &&
+                             strcmp(call->caller.account, m->account) == 0
+                       : front_action_allows(r, &q);
     sluice__stream_create__free_unpacked(m, NULL);
     return allowed;
 }
@@ -53,7 +57,8 @@ static int judge(struct call *call, char why[ERR_MAX])
     if (code == SLUICE_E_DENIED && front_may_create(call, &r)) {
         code = SLUICE_E_OK;
         why[0] = '\0';
-        call->level = FEATURE_LEVEL_DELEGATION; /* an older leader would refuse it */
+        /* An older leader would refuse it. */
+        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_DELEGATION);
     }
     if (code == SLUICE_E_OK && !acting_is_valid(&r, &call->caller, why)) {
         code = SLUICE_E_DENIED;
@@ -86,7 +91,6 @@ int call_allowed(struct call *call, const struct control_as *as, char why[ERR_MA
 {
     struct rights_asked *asked = &call->asked;
     why[0] = '\0';
-    call->told = as->action != NULL && as->action[0] != '\0';
     if (caller_may_all(&call->caller) && call->read && !call->told) {
         return SLUICE_E_OK; /* and nobody wants to know what it is called */
     }

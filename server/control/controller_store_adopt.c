@@ -279,6 +279,10 @@ static int prepare_shards(struct controller *c, struct controller_machine *image
     if (plan.n_usable == 0) {
         return SLUICE_E_NOT_READY;
     }
+    plan.level = c->map->level;
+    if (controller_machine_level(image) > plan.level) {
+        return SLUICE_E_NOT_SUPPORTED; /* a node is older than the cluster of the backup */
+    }
     return restore_image_prepare(image, &plan) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
 }
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/control/controller_topics.h"
 #include "server/state/reshard_plan.h"
 
 enum { PATIENCE_MS = 10000, DEAD_MS = 5000, IMPATIENCE_MS = 1000, BEGINS_MAX = 16 };
@@ -143,6 +144,7 @@ void reconcile_reshards(struct controller *c, const struct map_stream *s, struct
             prepare(c, s, x);
         }
     }
+    reconcile_partitions(c, s, nodes, n_nodes);
     if (s->target != 0) {
         scale(c, s, nodes, n_nodes);
     }

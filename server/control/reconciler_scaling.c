@@ -118,6 +118,9 @@ bool scaling_look(struct controller *c, const struct map_stream *s, struct scali
                                  .closed_max = crowded ? 0 : CLOSED_MAX,
                                  .shards_max = STREAM_SHARDS_MAX};
     scaling_plan(in, plan);
+    if (now < s->scaling_paused_until_ms) {
+        plan->n_steps = 0; /* a split would move Kafka's keys, and not relieve a hot partition */
+    }
     return true;
 }
 

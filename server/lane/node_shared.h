@@ -33,6 +33,9 @@ struct node_shared {
     struct lane *lanes[LANES_MAX];
     char host[256]; /* address of the native listener */
     uint16_t port;
+    /* the address for Kafka clients; an empty host means that of the native port in the map */
+    char kafka_host[KAFKA_HOST_MAX];
+    uint16_t kafka_port; /* 0: the node does not serve them */
     /* secret of the access key NODE_OWN_KEY, which the node's fronts use if auth is on without TLS;
      * otherwise "". Generated at each start and never disclosed */
     char own_secret[65];

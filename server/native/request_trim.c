@@ -1,5 +1,5 @@
 /* request_trim.c: FRAME_DIRECT_TRIM, with which a delivery discards direct puts that it has
- * delivered (server/shard/shard_direct.c). */
+ * delivered (server/shard/shard_direct.c), and FRAME_STREAM_TRIM (shard_trim.c). */
 #include <string.h>
 
 #include "proto/unpack.h"
@@ -30,5 +30,24 @@ void request_trim(struct request *r, const struct frame *f)
                       "only a worker that acts for the delivery may trim its records", 0, 0);
     } else {
         request_to_shard(r, shard_direct_trim);
+    }
+}
+
+void request_stream_trim(struct request *r, const struct frame *f)
+{
+    Sluice__StreamTrim *m =
+        sluice__stream_trim__unpack(unpack_memory(), f->message_len, f->message);
+    bool ok = m != NULL && m->stream_id.len == sizeof r->stream_id;
+    if (ok) {
+        memcpy(r->stream_id, m->stream_id.data, sizeof r->stream_id);
+        r->shard = m->shard;
+        r->u.cut.offset = m->offset;
+        r->u.cut.to_end = m->to_end;
+    }
+    sluice__stream_trim__free_unpacked(m, NULL);
+    if (ok) {
+        request_to_shard(r, shard_trim);
+    } else {
+        request_error(r, SLUICE_E_PROTOCOL, "malformed StreamTrim", 0, 0);
     }
 }

@@ -44,6 +44,7 @@ struct lane *lane_make(struct node *n, unsigned number)
 void lane_free(struct lane *l)
 {
     routes_deinit(&l->routes);
+    free(l->leaders);
     fetch_room_deinit(&l->fetch_room);
     sluice_assert(l->subscriptions.n == 0);
     id_table_deinit(&l->subscriptions);

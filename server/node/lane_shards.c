@@ -292,6 +292,7 @@ static void fill_status(struct shard *s, struct replica_status *st, struct repli
     st->closed = s->state.closed;
     st->next_offset = s->state.next;
     st->log_time_ms = s->state.time_ms;
+    st->oversize = s->oversize;
     st->expired = s->expired || shard_direct_drained(s);
     if (s->leading) {
         st->n_peers = group_peers(s->group, st->peers, ARRAY_LEN(st->peers));

@@ -117,6 +117,7 @@ struct request {
         struct items_proposal items;
         struct fencing fence;
         struct { uint64_t offset, state_bytes; } trim;
+        struct { struct group_propose propose; uint64_t offset; bool to_end, past_end; } cut;
         struct { struct work_taker it; struct iovec answer; } taker;
         struct iovec answer;      /* INVOKE, STATEMENT */
     } u;
@@ -183,6 +184,7 @@ void request_position(struct request *r, const struct frame *f);
 void request_resolve(struct request *r, const struct frame *f);
 void request_fence(struct request *r, const struct frame *f);
 void request_trim(struct request *r, const struct frame *f);
+void request_stream_trim(struct request *r, const struct frame *f);
 void request_items(struct request *r, const struct frame *f);
 void request_application(struct request *r, const struct frame *f);
 void request_control(struct request *r, const struct frame *f);

@@ -90,6 +90,7 @@ struct shard {
     uint64_t direct_map_version;   /* of the map that direct_deleting is from */
     bool direct_deleting;          /* its delivery is being deleted */
     bool expired;                  /* closed, and nothing is left that its retention keeps: as last seen while leading */
+    bool oversize;                 /* it has filled retention_bytes, as last seen while leading */
     STAILQ_HEAD(, items_proposal) items_in_flight; /* in the order of the log */
     struct shard_above *above;     /* its maker's; NULL: nobody */
     LIST_HEAD(, request) waiters;  /* fetches waiting for records */
@@ -152,6 +153,19 @@ bool shard_direct_deleting(struct shard *s);
 /* Returns true if it also leads, and all its records are written. */
 bool shard_direct_drained(struct shard *s);
 void shard_direct_trim(struct shard *s, struct request *r);
+
+/* shard_trim.c */
+void shard_trim(struct shard *s, struct request *r);
+/* Returns the retention period by the shard's log, or RETENTION_FOREVER_MS. */
+static inline uint64_t shard_retention_ms(const struct shard *s)
+{
+    const struct shard_settings *x = &s->state.settings;
+    uint64_t ms = (uint64_t)x->retention_hours * RETENTION_HOUR_MS - x->retention_less_ms;
+    uint64_t scale = s->lane->node->settings.time_scale;
+    return scale > 1 && ms < RETENTION_FOREVER_MS ? ms / scale : ms;
+}
+/* Returns the offset before which the stream's size limit deletes records, or 0. */
+uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m);
 
 /* shard_clock.c: time for the log: never above the median of the replicas' clocks + 5 s, never below what the log has. */
 uint64_t shard_time(struct shard *s);

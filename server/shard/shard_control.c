@@ -88,6 +88,8 @@ static void fill_settings(const struct shard *s, const struct map_stream *stream
         .producer_expiry_ms = node->producer_expiry_s * 1000
     };
     memcpy(out->key, stream->key, sizeof out->key);
+    uint32_t part_ms = (uint32_t)(map_stream_retention_ms(stream) % RETENTION_HOUR_MS);
+    out->retention_less_ms = part_ms != 0 ? RETENTION_HOUR_MS - part_ms : 0;
 }
 
 void shard_describe(const struct shard *s, const struct map_shard *m,
@@ -101,15 +103,14 @@ void shard_describe(const struct shard *s, const struct map_shard *m,
 
 uint64_t shard_expired_to(struct shard *s, uint64_t now_ms)
 {
-    uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
+    uint64_t retention_ms = shard_retention_ms(s);
     return now_ms > retention_ms ? tier_older_than(s, now_ms - retention_ms) : 0;
 }
 
 /* Returns true if shard_expired_to() is exact. Otherwise it starts loading the index. */
 static bool expiry_is_exact(const struct shard *s, uint64_t now_ms)
 {
-    uint64_t retention_ms =
-        settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
+    uint64_t retention_ms = shard_retention_ms(s);
     struct batch_query q = {.offset = UINT64_MAX,
                             .time_ms = {now_ms - min_u64(now_ms, retention_ms)}};
     bool ready = batch_log_ready(s->batches, &q);
@@ -201,14 +202,29 @@ void shard_control_step(struct shard *s)
     propose(s, &e);
 }
 
-/* A closed shard is done with when its last record, and its end itself, are older than the retention. */
-static void look_whether_expired(struct shard *s, uint64_t now_ms)
+static bool has_parent(const struct map_shard *m)
 {
-    const struct map_shard *m = s->lane->map != NULL ? cluster_map_shard_by_group(s->lane->map, s->group_id) : NULL;
+    for (unsigned i = 0; i < m->n_parents; i++) {
+        if (cluster_map_shard(m->stream, m->parents[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A closed shard is done with when its last record, and its end itself, are older than the retention. */
+static void look_whether_expired(struct shard *s, const struct map_shard *m, uint64_t now_ms)
+{
     uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
     if (shard_is_direct(s)) { /* its delivery has read it to the end, and has had time to say so */
         enum { SETTLED_HOURS = 1 };
         retention_ms = settings_retention_ms(&s->lane->node->settings, SETTLED_HOURS);
+    } else if (s->state.settings.retention_hours == RETENTION_FOREVER_HOURS) {
+        /* An empty shard links its children to its parents, whose records must be read first. */
+        enum { EMPTY_HOURS = 24 };
+        retention_ms = m == NULL || has_parent(m)
+                           ? RETENTION_FOREVER_MS
+                           : settings_retention_ms(&s->lane->node->settings, EMPTY_HOURS);
     }
     bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended && now_ms > m->ended_ms + retention_ms;
     if (expired != s->expired) {
@@ -224,17 +240,25 @@ static void trim_expired(struct shard *s)
     if (s->direct == DIRECT_UNKNOWN) {
         return; /* without the map, it may hold direct puts or a query's state, which never expire */
     }
+    const struct map_shard *m =
+        s->lane->map != NULL ? cluster_map_shard_by_group(s->lane->map, s->group_id) : NULL;
+    uint64_t oversize_to = m != NULL ? shard_oversize_to(s, m) : 0;
+    if (s->oversize != (oversize_to > 0)) {
+        s->oversize = oversize_to > 0;
+        lane_status_changed(s->lane);
+    }
     if (now_ms != 0) {
-        look_whether_expired(s, now_ms);
-    } else if (!direct) {
+        look_whether_expired(s, m, now_ms);
+    } else if (!direct && oversize_to == 0) {
         return;
     }
     uint64_t to = min_u64(direct ? tier_limit_trim(s, s->direct_done) : shard_expired_to(s, now_ms), s->state.next);
-    if (to <= s->state.first) {
+    if (max_u64(to, oversize_to) <= s->state.first) {
         return;
     }
     uint64_t step = direct ? to - s->state.first : max_u64((s->state.next - s->state.first) / TRIM_SHARE, TRIM_SMALL);
     struct shard_entry e = { .kind = SHARD_ENTRY_TRIM, .time_ms = shard_time(s), .trim = min_u64(to, s->state.first + step) };
+    e.trim = max_u64(e.trim, oversize_to); /* no clock is involved, so F31 does not limit it */
     propose(s, &e);
 }
 

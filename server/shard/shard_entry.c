@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/retention.h"
 #include "server/shard/items.h"
 
 enum { ENTRY_VERSION = 1, SETTINGS_LIMITS_OFF = 1, SETTINGS_KEY = 2, SETTINGS_ITEMS = 4 };
@@ -33,11 +34,14 @@ bool shard_identity_decode(struct shard_identity *i, const uint8_t *data)
     return i->n_parents <= SHARD_PARENTS_MAX && i->group != 0 && i->created_s < 1ull << 36 && memcmp(i->first.b, i->last.b, 16) <= 0;
 }
 
+enum { SETTINGS_FLAG_BITS = 10 };
+
 void shard_settings_encode(const struct shard_settings *s, uint8_t out[SHARD_SETTINGS_SIZE])
 {
     put_u64(out, s->version);
     put_u32(out + 8, s->retention_hours);
-    put_u32(out + 12, (s->limits_off ? SETTINGS_LIMITS_OFF : 0) | (memcmp(s->key, no_key, sizeof no_key) != 0 ? SETTINGS_KEY : 0) | (s->items ? SETTINGS_ITEMS : 0));
+    put_u32(out + 12, (s->limits_off ? SETTINGS_LIMITS_OFF : 0) | (memcmp(s->key, no_key, sizeof no_key) != 0 ? SETTINGS_KEY : 0) | (s->items ? SETTINGS_ITEMS : 0)
+                      | s->retention_less_ms << SETTINGS_FLAG_BITS);
     put_u32(out + 16, s->record_max);
     put_u32(out + 20, s->producers_max);
     put_u64(out + 24, s->producer_expiry_ms);
@@ -50,6 +54,11 @@ bool shard_settings_decode(struct shard_settings *s, const uint8_t *data, const 
     uint32_t flags = get_u32(data + 12);
     *s = (struct shard_settings){ .version = get_u64(data), .retention_hours = get_u32(data + 8), .limits_off = (flags & SETTINGS_LIMITS_OFF) != 0, .items = (flags & SETTINGS_ITEMS) != 0,
                                   .record_max = get_u32(data + 16), .producers_max = get_u32(data + 20), .producer_expiry_ms = get_u64(data + 24) };
+    s->retention_less_ms = flags >> SETTINGS_FLAG_BITS;
+    if (s->retention_less_ms >= RETENTION_HOUR_MS) {
+        return false;
+    }
+    flags &= (1u << SETTINGS_FLAG_BITS) - 1;
     bool keyed = (flags & SETTINGS_KEY) != 0;
     if (keyed) {
         memcpy(s->key, key, sizeof s->key);

@@ -10,6 +10,7 @@
 #include "server/state/key_state.h"
 #include "server/state/map_resource.h"
 #include "server/state/map_columns.h"
+#include "server/state/map_partitions.h"
 #include "server/state/map_scaling.h"
 
 struct map_index {
@@ -58,6 +59,7 @@ void cluster_map_finish(struct cluster_map *m)
             }
         }
         qsort(s->open, s->n_open, sizeof(void *), compare_first);
+        map_partitions_index(s);
     }
     qsort(x->ids, m->n_streams, sizeof(void *), compare_ids);
 }
@@ -85,6 +87,9 @@ void cluster_map_unref(struct cluster_map *m)
         free(m->streams[i].shards);
         free(m->streams[i].reshards);
         free(m->streams[i].open);
+        free(m->streams[i].partitions);
+        free(m->streams[i].chains);
+        map_resource_unref(&m->streams[i].configs);
         map_resource_unref(&m->streams[i].resource);
         for (unsigned k = 0; k < m->streams[i].n_consumers; k++) {
             map_resource_unref(&m->streams[i].consumers[k].resource);
@@ -277,6 +282,35 @@ enum replica_verdict cluster_map_verdict(const struct cluster_map *m, uint64_t g
         }
     }
     return r != NULL && r->generation > generation ? REPLICA_REPLACED : REPLICA_REMOVE;
+}
+
+bool stream_name_of_kafka_groups(const char *name)
+{
+    const size_t prefix = strlen(KAFKA_GROUPS_PREFIX);
+    if (name[0] != APPLICATION_MARK || strncmp(name, KAFKA_GROUPS_PREFIX, prefix) != 0) {
+        return false;
+    }
+    const char *n = name + prefix;
+    size_t digits = strspn(n, "0123456789");
+    return n[digits] == '\0' && (digits == 1 || (digits == 2 && n[0] != '0')) &&
+           strtoul(n, NULL, 10) < KAFKA_GROUP_STREAMS;
+}
+
+const char *map_stream_config(const struct map_stream *s, const char *name)
+{
+    for (unsigned i = 0; i < s->configs.n_tags; i++) {
+        if (strcmp(s->configs.tags[i].key, name) == 0) {
+            return s->configs.tags[i].value;
+        }
+    }
+    return NULL;
+}
+
+uint64_t map_stream_retention_ms(const struct map_stream *s)
+{
+    return s->settings.cleanup == CLEANUP_COMPACT
+               ? RETENTION_FOREVER_MS
+               : retention_period_ms(s->settings.retention_ms, s->settings.retention_hours);
 }
 
 bool map_stream_has_query_rows(const struct map_stream *s)

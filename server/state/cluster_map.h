@@ -11,9 +11,11 @@
 #include <stdint.h>
 
 #include "proto/batch.h"
+#include "proto/retention.h"
 #include "server/limits.h"
 
 enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 128, CONTROLLER_GROUP = 1 };
+enum { FEATURE_LEVEL_KAFKA = 13 };
 
 enum node_state { NODE_ALIVE, NODE_DEAD, NODE_DRAINING, NODE_REMOVED, NODE_JOINING };
 
@@ -26,6 +28,8 @@ struct map_node {
     uint64_t incarnation;    /* highest known */
     uint64_t blank_since;    /* the incarnation in which it last came with an empty disk: what earlier ones acknowledged is void (F27 asks for nothing older) */
     char kinesis[72], admin[72];
+    char kafka_host[KAFKA_HOST_MAX]; /* the address for Kafka clients */
+    uint16_t kafka_port;     /* 0: the node does not serve them */
 };
 
 /* A replica as the controller wants it. generation makes the raft id (raft/group.h). `first`: it belongs to the group's first configuration:
@@ -74,6 +78,23 @@ struct map_shard {
     uint32_t preferred_leader; /* node id */
     uint32_t generation;       /* highest generation ever issued for this group */
     struct shard_origin origin;
+    /* Valid if the stream has partitions and the shard is not `coming` (map_partitions.h). */
+    uint32_t partition;
+    uint32_t predecessor;      /* the partition's previous shard, possibly expired; or NO_SHARD */
+    bool has_base;             /* false until the predecessor has ended (K1) */
+    bool superseded;           /* a later shard of the partition has filled retention_bytes */
+    uint64_t base;             /* Kafka's offset of the shard's offset 0 */
+};
+
+#define NO_SHARD UINT32_MAX
+/* A Kafka partition: a chain of shards. */
+struct map_partition {
+    uint32_t last_shard;       /* the newest one, possibly expired; or NO_SHARD */
+    bool wanted;               /* it is idle, and the controller will give it a shard */
+    uint64_t end;              /* Kafka's offset after its ended shards; the next shard's base */
+    uint64_t added_version;    /* of the first map that had it; 0: the stream began with it */
+    const struct map_shard **shards; /* those that still exist, oldest first; only in maps */
+    unsigned n_shards;
 };
 
 /* A split (one parent, two children) or a merge (two parents, one child) on its way. Before it is decided it can only be undone, after that only go forward (rule F29). */
@@ -91,11 +112,16 @@ enum { RESHARDS_MAX = 64, SCALINGS_MAX = 10 }; /* per stream: at a time; changes
 #define SCALINGS_WINDOW_MS 86400000u
 
 enum stream_status { STREAM_CREATING, STREAM_ACTIVE, STREAM_UPDATING, STREAM_DELETING };
+enum cleanup_policy { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_COMPACT_DELETE };
 struct stream_settings {
     uint64_t version;        /* rises with every change; delivered to each shard through its own log */
-    uint32_t retention_hours;
+    uint32_t retention_hours; /* in effect, rounded up; at most RETENTION_FOREVER_HOURS */
     bool limits_off;
     uint32_t record_max;     /* bytes, key + data */
+    /* As configured. Neither kind of retention applies with CLEANUP_COMPACT. */
+    uint64_t retention_ms;   /* at most RETENTION_FOREVER_MS */
+    uint64_t retention_bytes; /* of each partition; 0: no limit */
+    enum cleanup_policy cleanup;
 };
 /* What a stream and a consumer carry beside: all of it belongs to the map. Tags in order of their keys. */
 enum { TAGS_MAX = 50, TAG_KEY_BYTES = 512, TAG_VALUE_BYTES = 1024, POLICY_BYTES = 20480, CONSUMERS_MAX = 50, ACCOUNTS_MAX = 1024 };
@@ -150,6 +176,13 @@ struct map_stream {
     struct map_scaling *scaling; /* on demand: its load and what was decided; a reference; NULL: nothing yet */
     const struct map_shard **open; /* open shards by first hash key: together they hold every key once. For cluster_map_route() */
     unsigned n_open;
+    bool by_partition;       /* distribution KAFKA: provisioned, and never merged */
+    struct map_partition *partitions; /* none below FEATURE_LEVEL_KAFKA, or if it is hidden */
+    unsigned n_partitions;
+    uint64_t first_base;     /* where new partitions begin: above 0 after a restore */
+    const struct map_shard **chains; /* the memory of the partitions' `shards` */
+    struct map_resource configs; /* its tags are the other Kafka topic settings */
+    uint64_t scaling_paused_until_ms; /* because of Kafka writes */
 };
 
 struct cluster_keys;         /* server/state/key_state.h */
@@ -203,6 +236,14 @@ const struct map_stream *cluster_map_stream(const struct cluster_map *m, const c
 static inline bool stream_name_hidden(const char *name) { return name[0] == APPLICATION_MARK || name[0] == DIRECT_MARK; }
 static inline bool map_stream_hidden(const struct map_stream *s) { return stream_name_hidden(s->name); }
 static inline bool map_stream_has_items(const struct map_stream *s) { return s->name[0] == APPLICATION_MARK; }
+/* An account's Kafka consumer groups are in the applications "@kafka:0" to "@kafka:15". */
+#define KAFKA_GROUPS_PREFIX "@kafka:"
+enum { KAFKA_GROUP_STREAMS = 16 };
+bool stream_name_of_kafka_groups(const char *name);
+/* Returns the value of a stored Kafka topic setting, or NULL if it is not set. */
+const char *map_stream_config(const struct map_stream *s, const char *name);
+/* Returns the retention period that is in effect; at most RETENTION_FOREVER_MS. */
+uint64_t map_stream_retention_ms(const struct map_stream *s);
 /* Returns true for the hidden streams whose users rely on their shards never changing. */
 bool map_stream_has_fixed_shards(const struct map_stream *s);
 bool map_stream_has_query_rows(const struct map_stream *s);

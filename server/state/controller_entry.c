@@ -328,4 +328,5 @@ void controller_entry_deinit(struct controller_entry *e)
     e->tags = e->untags = NULL;
     e->texts = e->policy = e->key_name = NULL;
     key_entry_deinit(&e->keys);
+    topic_change_deinit(&e->topic);
 }

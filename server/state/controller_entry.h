@@ -78,6 +78,15 @@
  *   ADOPT              u32 owner (0: one stream) | u64 version of the keys | u32 n
  *                      | n bytes of an image (restore_image.h)
  *
+ * Feature level 13: Kafka's protocol. LEVEL gives the existing streams their partitions.
+ *
+ *   TOPIC_CREATE       u8 distribution | change (topic_settings.h) | body of STREAM_CREATE_WITH
+ *   TOPIC_CHANGE       u8 distribution | change | u64 settings version that is required (0: any)
+ *                      | body of STREAM_CHANGE
+ *   PARTITION          16 B stream id | u8 op | u32 target | u64 end of the scaling pause (0: same)
+ *   PARTITION_SPLIT    body of RESHARD_BEGIN (target 0): a split for a wanted partition
+ *   NODE_KAFKA         u32 node | text host | u16 port
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -94,9 +103,10 @@
 #include "server/state/map_columns.h"
 #include "server/state/map_resource.h"
 #include "server/state/map_scaling.h"
+#include "server/state/topic_settings.h"
 #include "server/state/usage_report.h"
 
-enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 12 }; /* FEATURE_LEVEL: what this program can do */
+enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 13 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
 enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10, FEATURE_LEVEL_STORE = 11 };
 enum { FEATURE_LEVEL_BACKUP = 12, ADOPT_IMAGE_MAX = 15 << 20 /* a link's record has 16 MiB */ };
@@ -112,13 +122,15 @@ enum controller_entry_kind {
     CONTROLLER_STREAM_KEY = 93, CONTROLLER_ACCESS = 94, CONTROLLER_STREAM_LOAD = 95, CONTROLLER_SCALE = 96,
     CONTROLLER_STREAM_CREATE_AUTO = 97, CONTROLLER_STREAM_CHANGE_WITH = 98, CONTROLLER_USAGE = 99, CONTROLLER_JOB = 100, CONTROLLER_CHRONICLE = 101,
     CONTROLLER_STREAM_COLUMNS = 102, CONTROLLER_ADOPT = 103,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_ADOPT
+    CONTROLLER_TOPIC_CREATE = 104, CONTROLLER_TOPIC_CHANGE = 105, CONTROLLER_PARTITION = 106,
+    CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_NODE_KAFKA
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
 enum retention_way { RETENTION_ANY = 0, RETENTION_UP = 1, RETENTION_DOWN = 2 };
 enum stream_mode { MODE_SAME = 0, MODE_PROVISIONED = 1, MODE_ON_DEMAND = 2 };
-enum stream_distribution { DISTRIBUTION_SAME = 0, DISTRIBUTION_BY_KEYS = 1, DISTRIBUTION_AUTO = 2 };
+enum stream_distribution { DISTRIBUTION_SAME = 0, DISTRIBUTION_BY_KEYS = 1, DISTRIBUTION_AUTO = 2, DISTRIBUTION_KAFKA = 3 };
 /* A blank disk counts from 1 again. Its new life must lie above every earlier one, also above those that ended before the controller heard of them: so a blank life
  * begins this far above the highest known incarnation. */
 enum { BLANK_LIFE_JUMP = 1000000 };
@@ -136,6 +148,12 @@ enum reshard_step {
     RESHARD_STEP_ENDED = 2,  /* the CLOSE entry of the parent `shard` is committed; it ended at (offset, time_ms) */
     RESHARD_STEP_OPENED = 3, /* the OPEN entry of the child `shard` is committed */
     RESHARD_STEP_GONE = 4    /* the closed shard `shard` has nothing left that its retention keeps */
+};
+
+enum partition_op {
+    PARTITION_OP_ADD = 0,      /* raises the number of partitions to `target` */
+    PARTITION_OP_WRITE = 1,    /* a producer writes to the partition `target` */
+    PARTITION_OP_SUPERSEDE = 2 /* the shard `target` has filled retention_bytes */
 };
 
 struct controller_entry {
@@ -212,6 +230,8 @@ struct controller_entry {
     /* ADOPT, with `known`. A decoded entry's image lies in the bytes that it was decoded from. */
     const uint8_t *image;
     uint32_t image_len, owner;
+    struct topic_change topic;      /* TOPIC_CREATE; TOPIC_CHANGE, with `known` */
+    enum partition_op partition_op; /* PARTITION, with `target` and `time_ms` */
 };
 
 /* Appends the encoding. */
@@ -223,8 +243,8 @@ void controller_entry_deinit(struct controller_entry *e);
 /* The least feature level of the cluster with which an entry of this kind may be in its log. */
 static inline unsigned controller_entry_level(enum controller_entry_kind kind)
 {
-    if (kind == CONTROLLER_ADOPT) {
-        return FEATURE_LEVEL_BACKUP;
+    if (kind >= CONTROLLER_ADOPT) {
+        return kind == CONTROLLER_ADOPT ? (unsigned)FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_KAFKA;
     }
     return kind >= CONTROLLER_STREAM_COLUMNS ? FEATURE_LEVEL_QUERIES : kind >= CONTROLLER_JOB ? FEATURE_LEVEL_JOBS : kind >= CONTROLLER_STREAM_LOAD ? FEATURE_LEVEL_SCALING : kind >= CONTROLLER_ACCESS ? 4 : kind >= CONTROLLER_KEY_ROOT ? 3 : kind > CONTROLLER_LEVEL ? 2 : FEATURE_LEVEL_FIRST;
 }

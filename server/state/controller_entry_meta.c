@@ -29,6 +29,12 @@ static void encode_change(const struct controller_entry *e, struct out_buffer *o
     out_u32(out, e->warm_mibps);
 }
 
+static void encode_topic(const struct controller_entry *e, struct out_buffer *out)
+{
+    out_u8(out, (uint8_t)e->distribution);
+    topic_change_encode(&e->topic, out);
+}
+
 void controller_entry_meta_encode(const struct controller_entry *e, struct out_buffer *out)
 {
     switch (e->kind) {
@@ -120,6 +126,29 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_u32(out, e->image_len);
         out_append(out, e->image, e->image_len);
         break;
+    case CONTROLLER_TOPIC_CREATE:
+        encode_topic(e, out);
+        encode_create_with(e, out);
+        break;
+    case CONTROLLER_TOPIC_CHANGE:
+        encode_topic(e, out);
+        out_u64(out, e->known);
+        encode_change(e, out);
+        break;
+    case CONTROLLER_PARTITION:
+        out_bytes(out, e->stream_id, 16);
+        out_u8(out, (uint8_t)e->partition_op);
+        out_u32(out, e->target);
+        out_u64(out, e->time_ms);
+        break;
+    case CONTROLLER_PARTITION_SPLIT:
+        controller_entry_reshard_encode(e, out);
+        break;
+    case CONTROLLER_NODE_KAFKA:
+        out_u32(out, e->node.id);
+        out_text(out, e->node.kafka_host);
+        out_u16(out, e->node.kafka_port);
+        break;
     default:
         sluice_assert(controller_entry_of_keys(e->kind) && (int)e->kind - (int)CONTROLLER_KEY_ROOT == (int)e->keys.kind);
         key_entry_encode(&e->keys, out);
@@ -198,6 +227,13 @@ static void decode_resource(struct controller_entry *e, struct cursor *c)
     e->policy = cursor_long(c, POLICY_BYTES, &texts);
     c->bad |= op > POLICY_DROP || (e->policy != NULL && (e->policy[0] != '\0') != (op == POLICY_SET));
     e->policy_op = op;
+}
+
+static void decode_topic(struct controller_entry *e, struct cursor *c)
+{
+    e->distribution = cursor_u8(c);
+    c->bad |= e->distribution > DISTRIBUTION_KAFKA;
+    topic_change_decode(&e->topic, c);
 }
 
 void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
@@ -299,6 +335,32 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         e->image_len = cursor_u32(c);
         c->bad |= e->image_len == 0 || e->image_len > ADOPT_IMAGE_MAX;
         e->image = cursor_take(c, e->image_len);
+        break;
+    case CONTROLLER_TOPIC_CREATE:
+        decode_topic(e, c);
+        decode_create_with(e, c);
+        c->bad |= e->distribution == (e->on_demand ? DISTRIBUTION_KAFKA : DISTRIBUTION_AUTO);
+        break;
+    case CONTROLLER_TOPIC_CHANGE:
+        decode_topic(e, c);
+        e->known = cursor_u64(c);
+        decode_change(e, c);
+        break;
+    case CONTROLLER_PARTITION:
+        cursor_bytes(c, e->stream_id, 16);
+        e->partition_op = cursor_u8(c);
+        c->bad |= e->partition_op > PARTITION_OP_SUPERSEDE;
+        e->target = cursor_u32(c);
+        e->time_ms = cursor_u64(c);
+        break;
+    case CONTROLLER_PARTITION_SPLIT:
+        controller_entry_reshard_decode(e, c);
+        c->bad |= e->target != 0 || e->n_parents != 1;
+        break;
+    case CONTROLLER_NODE_KAFKA:
+        e->node.id = cursor_u32(c);
+        cursor_text(c, e->node.kafka_host, sizeof e->node.kafka_host);
+        e->node.kafka_port = cursor_u16(c);
         break;
     default:
         c->bad |= !controller_entry_of_keys(e->kind) || !key_entry_decode(&e->keys, (enum key_entry_kind)((int)e->kind - (int)CONTROLLER_KEY_ROOT), c);

@@ -296,6 +296,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         break;
     case CONTROLLER_RESHARD_BEGIN:
     case CONTROLLER_SCALE:
+    case CONTROLLER_PARTITION_SPLIT:
         machine_reshard_begin(m, e, r);
         break;
     case CONTROLLER_RESHARD_TARGET:
@@ -309,10 +310,12 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         break;
     case CONTROLLER_STREAM_CREATE_WITH:
     case CONTROLLER_STREAM_CREATE_AUTO:
+    case CONTROLLER_TOPIC_CREATE:
         machine_stream_create(m, e, r);
         break;
     case CONTROLLER_STREAM_CHANGE:
     case CONTROLLER_STREAM_CHANGE_WITH:
+    case CONTROLLER_TOPIC_CHANGE:
         machine_stream_change(m, e, r);
         break;
     case CONTROLLER_STREAM_DROP:
@@ -356,6 +359,12 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         break;
     case CONTROLLER_ADOPT:
         machine_adopt(m, e, r);
+        break;
+    case CONTROLLER_PARTITION:
+        machine_partition(m, e, r);
+        break;
+    case CONTROLLER_NODE_KAFKA:
+        machine_node_kafka(m, e, r);
         break;
     case CONTROLLER_USAGE:
         machine_usage(m, e, r);
@@ -418,6 +427,11 @@ static void map_beside(struct map_stream *to, const struct map_stream *from)
     to->key_name = from->key_name != NULL ? xstrdup(from->key_name) : NULL;
     to->scaling = map_scaling_ref(from->scaling);
     to->columns = map_columns_ref(from->columns);
+    to->configs = map_resource_ref(&from->configs);
+    if (from->n_partitions > 0) {
+        to->partitions = xmalloc(from->n_partitions * sizeof *to->partitions);
+        memcpy(to->partitions, from->partitions, from->n_partitions * sizeof *to->partitions);
+    }
     to->consumers = xcalloc(from->n_consumers + 1, sizeof *to->consumers);
     for (unsigned i = 0; i < from->n_consumers; i++) {
         to->consumers[i] = from->consumers[i];

@@ -6,6 +6,7 @@
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/key_draft.h"
+#include "server/state/partition_chains.h"
 
 /* Versions and ids continue above any that the lost cluster can have issued. */
 #define INDEX_JUMP (1ull << 32)
@@ -113,6 +114,9 @@ static void adopt_streams(struct controller_machine *m, struct controller_machin
         for (unsigned k = 0; k < s->n_shards; k++) {
             s->shards[k].group = m->next_group++;
         }
+        if (m->level >= FEATURE_LEVEL_KAFKA) {
+            partition_chains_begin(s);
+        }
         bool inserted = machine_stream_insert(m, s);
         sluice_assert(inserted);
         machine_usage_track(m, s->id);
@@ -125,7 +129,9 @@ void machine_adopt(struct controller_machine *m, const struct controller_entry *
                    struct controller_result *r)
 {
     struct controller_machine *image = NULL;
-    if (controller_machine_restore(&image, e->image, e->image_len) != SLUICE_E_OK) {
+    if (controller_machine_restore(&image, e->image, e->image_len) != SLUICE_E_OK ||
+        image->level > m->level) {
+        controller_machine_free(image);
         r->code = SLUICE_E_INVALID;
         return;
     }

@@ -76,6 +76,14 @@ void machine_stream_key(struct controller_machine *m, const struct controller_en
 /* controller_machine_adopt.c */
 void machine_adopt(struct controller_machine *m, const struct controller_entry *e,
                    struct controller_result *r);
+/* controller_machine_topics.c */
+void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
+                        struct controller_result *r);
+void machine_partition(struct controller_machine *m, const struct controller_entry *e,
+                       struct controller_result *r);
+/* Applies a change's Kafka settings. Returns 0, or LIMIT without changing anything. */
+int machine_configs_change(struct controller_machine *m, struct map_resource *configs,
+                           const struct topic_change *t);
 /* controller_machine_usage.c */
 /* Updates the ledger's view of a stream that has changed. */
 void machine_usage_track(struct controller_machine *m, const uint8_t stream_id[16]);
@@ -84,6 +92,9 @@ void machine_usage_time(struct controller_machine *m); /* before an entry is app
 void machine_usage_stream(struct controller_machine *m, const struct controller_entry *e); /* after it */
 /* The entry's tags as a new resource: 0 or LIMIT. */
 int machine_resource_make(struct controller_machine *m, const struct controller_entry *e, struct map_resource *out);
+/* Changes a resource within the cluster's limit. An error changes nothing. */
+int machine_resource_change(struct controller_machine *m, struct map_resource *r,
+                            const struct resource_change *change);
 void machine_resource_drop(struct controller_machine *m, struct map_resource *r);
 /* Every replica of a node whose disk is blank gets a new generation. */
 void machine_renew_replicas(struct controller_machine *m, uint32_t node);

@@ -8,15 +8,16 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/map_resource.h"
+#include "server/state/partition_chains.h"
 
 /* ---- tags and policies ---- */
 
 /* Puts the new state in place of *r, if it is within the bounds. */
-static int resource_change(struct controller_machine *m, struct map_resource *r, const struct controller_entry *e)
+int machine_resource_change(struct controller_machine *m, struct map_resource *r,
+                            const struct resource_change *change)
 {
     struct map_resource new;
-    struct resource_change change = {.tags = e->tags, .n_tags = e->n_tags, .untags = e->untags, .n_untags = e->n_untags, .policy_op = e->policy_op, .policy = e->policy};
-    int code = map_resource_change(r, &change, &new);
+    int code = map_resource_change(r, change, &new);
     if (code != SLUICE_E_OK) {
         return code;
     }
@@ -29,6 +30,12 @@ static int resource_change(struct controller_machine *m, struct map_resource *r,
     map_resource_unref(r);
     *r = new;
     return SLUICE_E_OK;
+}
+
+static int resource_change(struct controller_machine *m, struct map_resource *r, const struct controller_entry *e)
+{
+    struct resource_change change = {.tags = e->tags, .n_tags = e->n_tags, .untags = e->untags, .n_untags = e->n_untags, .policy_op = e->policy_op, .policy = e->policy};
+    return machine_resource_change(m, r, &change);
 }
 
 int machine_resource_make(struct controller_machine *m, const struct controller_entry *e, struct map_resource *out)
@@ -127,13 +134,40 @@ int machine_retention_ok(const struct map_stream *s, uint32_t hours, enum retent
     return hours < 24 || hours > 8760 || wrong_way ? SLUICE_E_INVALID : SLUICE_E_OK;
 }
 
+/* Changes the distribution KAFKA and the Kafka settings. An error changes nothing. */
+static int change_topic(struct controller_machine *m, struct map_stream *s,
+                        const struct controller_entry *e, bool on_demand)
+{
+    bool by_partition = e->distribution != DISTRIBUTION_SAME ? e->distribution == DISTRIBUTION_KAFKA
+                                                             : s->by_partition;
+    if (by_partition && on_demand) {
+        return SLUICE_E_INVALID;
+    }
+    if (by_partition && !s->by_partition && (s->n_reshards > 0 || s->target != 0)) {
+        return SLUICE_E_NOT_ACTIVE; /* a merge would leave keys without a shard */
+    }
+    if (e->known != 0 && e->known != s->settings.version) {
+        return SLUICE_E_CONFLICT;
+    }
+    int code = machine_configs_change(m, &s->configs, &e->topic);
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
+    s->by_partition = by_partition;
+    for (uint32_t i = 0; by_partition && i < s->n_partitions; i++) {
+        partition_chains_want(s, i);
+    }
+    return SLUICE_E_OK;
+}
+
 void machine_stream_change(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
     struct map_stream *s = stream_of(m, e, r);
     if (s == NULL) {
         return;
     }
-    bool record_ok = e->record_max == 0 || (e->record_max >= RECORD_MAX_LEAST && e->record_max <= RECORD_MAX_MOST);
+    bool of_topic = e->kind == CONTROLLER_TOPIC_CHANGE;
+    bool record_ok = e->record_max == 0 || ((of_topic || e->record_max >= RECORD_MAX_LEAST) && e->record_max <= RECORD_MAX_MOST);
     r->code = machine_retention_ok(s, e->retention_hours, e->way);
     bool on_demand = e->mode != MODE_SAME ? e->mode == MODE_ON_DEMAND : s->on_demand;
     bool auto_refused = e->distribution == DISTRIBUTION_AUTO && !on_demand;
@@ -141,11 +175,15 @@ void machine_stream_change(struct controller_machine *m, const struct controller
         r->code = SLUICE_E_INVALID;
         return;
     }
+    r->code = change_topic(m, s, e, on_demand);
+    if (r->code != SLUICE_E_OK) {
+        return;
+    }
     struct stream_settings now = s->settings;
-    now.retention_hours = e->retention_hours != 0 ? e->retention_hours : now.retention_hours;
+    bool changed = topic_change_apply(&e->topic, e->retention_hours, &now);
     now.limits_off = e->limits != 0 ? e->limits == 2 : now.limits_off;
     now.record_max = e->record_max != 0 ? e->record_max : now.record_max;
-    if (now.retention_hours != s->settings.retention_hours || now.limits_off != s->settings.limits_off || now.record_max != s->settings.record_max) {
+    if (changed || of_topic || now.limits_off != s->settings.limits_off || now.record_max != s->settings.record_max) {
         now.version++; /* shards hear of it through their own logs (rule F32) */
         s->settings = now;
     }
@@ -228,6 +266,9 @@ void machine_level(struct controller_machine *m, const struct controller_entry *
 {
     (void)r;
     m->level = e->level > m->level ? e->level : m->level; /* never back */
+    for (unsigned i = 0; m->level >= FEATURE_LEVEL_KAFKA && i < m->n_streams; i++) {
+        partition_chains_begin(m->streams[i]);
+    }
 }
 
 void machine_access(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)

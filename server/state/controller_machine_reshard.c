@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/settings.h"
+#include "server/state/partition_chains.h"
 #include "server/state/reshard_plan.h"
 
 /* ---- the list of shards ---- */
@@ -100,9 +101,15 @@ static int begin_ok(const struct controller_machine *m, const struct map_stream 
     if (s == NULL || s->status == STREAM_DELETING) {
         return SLUICE_E_NOT_FOUND;
     }
-    bool own = e->kind == CONTROLLER_SCALE;
+    if (e->kind == CONTROLLER_PARTITION_SPLIT && partition_chains_splits_needed(s) == 0) {
+        return SLUICE_E_CONFLICT;
+    }
+    if (s->by_partition && e->n_parents > 1) {
+        return SLUICE_E_INVALID;
+    }
+    bool own = e->kind != CONTROLLER_RESHARD_BEGIN;
     bool may = e->target == 0 ? s->status == STREAM_ACTIVE && (own || s->n_reshards == 0) : s->target == e->target && s->status == STREAM_UPDATING;
-    if (own && !s->on_demand) {
+    if (e->kind == CONTROLLER_SCALE && !s->on_demand) {
         return SLUICE_E_CONFLICT; /* its mode was changed meanwhile */
     }
     if (!may && e->target == 0) {
@@ -174,7 +181,7 @@ void machine_reshard_begin(struct controller_machine *m, const struct controller
     }
     if (e->kind == CONTROLLER_SCALE) {
         map_scaling_decided(&s->scaling, &(struct scaling_decision){.ms = m->time_ms, .reason = e->reason, .n_parents = (uint8_t)e->n_parents, .shard = e->parents[0]});
-    } else {
+    } else if (e->kind == CONTROLLER_RESHARD_BEGIN) {
         s->status = STREAM_UPDATING;
     }
 }
@@ -203,7 +210,7 @@ void machine_reshard_target(struct controller_machine *m, const struct controlle
         return;
     }
     uint64_t open = reshard_open_count(s);
-    if (e->target == 0 || e->target > STREAM_SHARDS_MAX || e->target > 2 * open || 2ull * e->target < open) {
+    if (s->by_partition || e->target == 0 || e->target > STREAM_SHARDS_MAX || e->target > 2 * open || 2ull * e->target < open) {
         r->code = SLUICE_E_INVALID;
         return;
     }
@@ -248,7 +255,7 @@ static int step_undo(struct controller_machine *m, struct map_stream *s, struct 
     return SLUICE_E_OK;
 }
 
-static int step_decide(struct map_stream *s, struct map_reshard *x)
+static int step_decide(struct map_stream *s, struct map_reshard *x, uint64_t version)
 {
     if (x->decided) {
         return SLUICE_E_CONFLICT;
@@ -263,6 +270,7 @@ static int step_decide(struct map_stream *s, struct map_reshard *x)
     for (unsigned i = 0; i < x->n_children; i++) {
         struct map_shard *child = cluster_map_shard(s, x->children[i]);
         child->coming = false;
+        partition_chains_attach(s, child, version);
     }
     return SLUICE_E_OK;
 }
@@ -298,6 +306,7 @@ static int step_ended(struct map_stream *s, struct map_reshard *x, const struct 
     parent->ended = true;
     parent->ended_offset = e->offset;
     parent->ended_ms = e->time_ms;
+    partition_chains_end(s, parent);
     finish_if_over(s, x);
     return SLUICE_E_OK;
 }
@@ -347,7 +356,7 @@ void machine_reshard_step(struct controller_machine *m, const struct controller_
         r->code = step_undo(m, s, x);
         break;
     case RESHARD_STEP_DECIDE:
-        r->code = step_decide(s, x);
+        r->code = step_decide(s, x, m->index);
         break;
     case RESHARD_STEP_ENDED:
         r->code = step_ended(s, x, e);

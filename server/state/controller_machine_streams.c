@@ -8,6 +8,7 @@
 #include "proto/error.h"
 #include "proto/job.h"
 #include "server/state/map_resource.h"
+#include "server/state/partition_chains.h"
 
 bool stream_name_ok(const char *name)
 {
@@ -63,6 +64,8 @@ void machine_stream_free(struct map_stream *s)
 {
     free(s->shards);
     free(s->reshards);
+    free(s->partitions);
+    map_resource_unref(&s->configs);
     map_resource_unref(&s->resource);
     for (unsigned i = 0; i < s->n_consumers; i++) {
         map_resource_unref(&s->consumers[i].resource);
@@ -162,6 +165,9 @@ static bool name_fits(const struct controller_machine *m, const struct controlle
     if (m->level < FEATURE_LEVEL_QUERIES && strncmp(e->name, ">query:", 7) == 0) {
         return false; /* as older programs say */
     }
+    if (stream_name_of_kafka_groups(e->name)) {
+        return m->level >= FEATURE_LEVEL_KAFKA && plain;
+    }
     return stream_name_ok(e->name) || (m->level >= FEATURE_LEVEL_APPLICATIONS && plain && application_name_ok(e->name))
            || (m->level >= FEATURE_LEVEL_JOBS && (plain || !items) && job_stream_name_ok(e->name));
 }
@@ -196,13 +202,16 @@ void machine_stream_create(struct controller_machine *m, const struct controller
         r->code = SLUICE_E_KEY_NOT_FOUND;
         return;
     }
-    struct map_resource resource;
+    struct map_resource resource, configs = {0};
     r->code = machine_resource_make(m, e, &resource);
+    r->code = r->code == SLUICE_E_OK ? machine_configs_change(m, &configs, &e->topic) : r->code;
     if (r->code != SLUICE_E_OK) {
+        machine_resource_drop(m, &resource);
         return;
     }
     struct map_stream *s = xcalloc(1, sizeof *s);
     s->resource = resource;
+    s->configs = configs;
     s->warm_mibps = e->warm_mibps;
     memcpy(s->id, e->stream_id, 16);
     memcpy(s->name, e->name, sizeof s->name);
@@ -220,6 +229,8 @@ void machine_stream_create(struct controller_machine *m, const struct controller
     s->on_demand = e->on_demand;
     s->spread = e->distribution == DISTRIBUTION_AUTO;
     s->settings = (struct stream_settings){.version = 1, .retention_hours = e->retention_hours, .limits_off = e->limits_off, .record_max = e->record_max};
+    topic_change_apply(&e->topic, e->retention_hours, &s->settings);
+    s->by_partition = e->distribution == DISTRIBUTION_KAFKA;
     s->n_shards = s->next_shard = e->shards;
     s->shards = xcalloc(e->shards, sizeof *s->shards);
     for (uint32_t i = 0; i < e->shards; i++) {
@@ -235,6 +246,9 @@ void machine_stream_create(struct controller_machine *m, const struct controller
             shard->replicas[k] = (struct map_replica){.node = e->placement[i * e->replicas + k], .generation = 1, .first = true};
         }
         shard->preferred_leader = shard->replicas[0].node;
+    }
+    if (m->level >= FEATURE_LEVEL_KAFKA) {
+        partition_chains_begin(s);
     }
     sluice_assert(machine_stream_insert(m, s));
     memcpy(r->stream_id, s->id, 16);
@@ -266,9 +280,9 @@ void machine_stream_update(struct controller_machine *m, const struct controller
         return;
     }
     struct stream_settings now = s->settings;
-    now.retention_hours = e->retention_hours != 0 ? e->retention_hours : now.retention_hours;
+    bool changed = topic_change_apply(&e->topic, e->retention_hours, &now);
     now.limits_off = e->limits != 0 ? e->limits == 2 : now.limits_off;
-    if (now.retention_hours != s->settings.retention_hours || now.limits_off != s->settings.limits_off) {
+    if (changed || now.limits_off != s->settings.limits_off) {
         now.version++;
         s->settings = now;
     }
@@ -297,6 +311,7 @@ void machine_stream_delete(struct controller_machine *m, const struct controller
         id_table_take(&m->groups, s->shards[i].group);
     }
     machine_resource_drop(m, &s->resource);
+    machine_resource_drop(m, &s->configs);
     m->resource_bytes -= s->columns != NULL ? s->columns->n : 0;
     for (unsigned i = 0; i < s->n_consumers; i++) {
         machine_resource_drop(m, &s->consumers[i].resource);

@@ -52,6 +52,8 @@ void machine_usage_stream(struct controller_machine *m, const struct controller_
     case CONTROLLER_STREAM_UPDATE:
     case CONTROLLER_STREAM_CHANGE:
     case CONTROLLER_STREAM_CHANGE_WITH:
+    case CONTROLLER_TOPIC_CREATE:
+    case CONTROLLER_TOPIC_CHANGE:
     case CONTROLLER_STREAM_DELETE:
     case CONTROLLER_STREAM_DROP:
     case CONTROLLER_CONSUMER_REGISTER:

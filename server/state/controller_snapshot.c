@@ -1,6 +1,6 @@
 /* Snapshot of the controller's machine. Pure; the same state gives the same bytes.
  *
- *   u8 version = 9, 8, 7, 6, 5, 4, 3 or 2 | u8 initialized | u16 0 | 16 B cluster id | u64 index | u64 time_ms | u64 next_group | u32 controller_generation
+ *   u8 version = 10, 9, 8, 7, 6, 5, 4, 3 or 2 | u8 initialized | u16 0 | 16 B cluster id | u64 index | u64 time_ms | u64 next_group | u32 controller_generation
  *   [9: u64 index base | u32 restored owner]
  *   [3: u32 feature level | u8 there is a token key | 32 B it | u16 accounts | accounts: text account | u8 commitment | u64 since_ms]
  *   [4: u8 there are keys | their state (keys/key_entry.c)]
@@ -9,6 +9,7 @@
  *   [7: u8 there are jobs or connections | their state (state/access_state.c)]
  *   [7: chronicle: history of metrics (metric_history.c)]
  *   u16 nodes   | nodes: node (controller_entry.h) | u8 state | u64 incarnation | u64 blank since | u8 life
+ *                 | [10: text Kafka host | u16 Kafka port]
  *   u16 members | members: u32 node | u32 generation | u8 voter | u8 first
  *   u32 streams | streams: 16 B id | text name | text account | 16 B request id | u8 status | u64 created_ms | u32 replicas | u8 on_demand
  *               | u64 settings version | u32 retention_hours | u8 limits_off | u32 record_max
@@ -23,12 +24,13 @@
  *                 u32 node | u32 generation | u8 flags (1 first, 2 joining, 4 leaving) | u32 replaces node | u32 replaces generation
  *                 | [9: u8 origin (0 none, 1 restored, 2 with the cluster)
  *                    | unless 0: place (backup_entry.h) | u64 end | u64 captured_ms]
+ *               | [10: topic_settings.h | partition_chains.h]
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
  *   resource: map_resource.h
  *
  * Versions 2, 3, 4, 5, 6, 7 and 8 are written at feature levels 1, 2, 3, 4 and 5, 6 and 7, 8, and from 9 on of the cluster: a program that does not know the next level may be the one to read it (rule F37), and what the next version
  * has more is empty then.
- * Version 9 is written from level 12 on.
+ * Version 9 is written at level 12, and version 10 from level 13 on.
  * Version 1, which is still read, is from before there were splits and merges: numbers of shards have no gaps, and `u8 closed` (0) stands where the children begin. */
 #include "server/state/controller_machine_impl.h"
 
@@ -36,8 +38,9 @@
 #include "proto/error.h"
 #include "server/state/backup_entry.h"
 #include "server/state/map_resource.h"
+#include "server/state/partition_chains.h"
 
-enum { SNAPSHOT_VERSION = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
+enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
 enum { FLAG_COMING = 1, FLAG_OPENED = 2, FLAG_CLOSED = 4, FLAG_ENDED = 8 };
 
@@ -174,12 +177,16 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
             encode_origin(&s->shards[i].origin, out);
         }
     }
+    if (version > SNAPSHOT_BEFORE_KAFKA) {
+        topic_settings_encode(s, out);
+        partition_chains_encode(s, out);
+    }
 }
 
 static uint8_t version_at(uint32_t level)
 {
     if (level >= FEATURE_LEVEL_BACKUP) {
-        return SNAPSHOT_VERSION;
+        return level >= FEATURE_LEVEL_KAFKA ? SNAPSHOT_VERSION : SNAPSHOT_BEFORE_KAFKA;
     }
     return level >= FEATURE_LEVEL_QUERIES ? SNAPSHOT_BEFORE_BACKUP : level >= FEATURE_LEVEL_JOBS ? SNAPSHOT_BEFORE_COLUMNS : level >= FEATURE_LEVEL_SCALING ? SNAPSHOT_BEFORE_JOBS : level > 3 ? SNAPSHOT_BEFORE_SCALING : level > 2 ? SNAPSHOT_BEFORE_ACCESS : level > FEATURE_LEVEL_FIRST ? SNAPSHOT_BEFORE_KEYS : SNAPSHOT_BEFORE_META;
 }
@@ -242,6 +249,10 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
         out_u64(out, m->nodes[i].incarnation);
         out_u64(out, m->nodes[i].blank_since);
         out_u8(out, m->lives[i]);
+        if (version > SNAPSHOT_BEFORE_KAFKA) {
+            out_text(out, m->nodes[i].kafka_host);
+            out_u16(out, m->nodes[i].kafka_port);
+        }
     }
     out_u16(out, (uint16_t)m->n_members);
     for (unsigned i = 0; i < m->n_members; i++) {
@@ -276,8 +287,10 @@ void controller_machine_backup(const struct controller_machine *m, struct out_bu
 
 void machine_stream_encode(const struct map_stream *s, struct out_buffer *out)
 {
-    out_u8(out, SNAPSHOT_VERSION);
-    encode_stream(s, SNAPSHOT_VERSION, out);
+    bool of_kafka = s->n_partitions > 0 || topic_settings_are_used(s);
+    uint8_t version = of_kafka ? SNAPSHOT_VERSION : SNAPSHOT_BEFORE_KAFKA;
+    out_u8(out, version);
+    encode_stream(s, version, out);
 }
 
 static void decode_numbers(uint32_t *numbers, unsigned *n, unsigned max, struct cursor *c)
@@ -487,7 +500,7 @@ static uint64_t resource_bytes(const struct map_stream *s)
     for (unsigned i = 0; i < s->n_consumers; i++) {
         bytes += map_resource_bytes(&s->consumers[i].resource);
     }
-    return bytes;
+    return bytes + map_resource_bytes(&s->configs);
 }
 
 static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uint8_t version, struct cursor *c)
@@ -503,6 +516,7 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     s->on_demand = cursor_bool(c);
     s->settings.version = cursor_u64(c);
     s->settings.retention_hours = cursor_u32(c);
+    s->settings.retention_ms = retention_period_ms(0, s->settings.retention_hours);
     s->settings.limits_off = cursor_bool(c);
     s->settings.record_max = cursor_u32(c);
     if (version > SNAPSHOT_BEFORE_META) {
@@ -535,6 +549,10 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
             decode_origin(&s->shards[i].origin, c);
         }
     }
+    if (version > SNAPSHOT_BEFORE_KAFKA) {
+        topic_settings_decode(s, c);
+        partition_chains_decode(s, c);
+    }
     s->next_shard = version > SNAPSHOT_FIRST ? s->next_shard : n;
     c->bad |= !c->bad && !reshards_fit(s);
     return s;
@@ -565,7 +583,7 @@ struct map_stream *machine_stream_copy(const struct map_stream *s)
     return copy;
 }
 
-static void decode_nodes(struct controller_machine *m, struct cursor *c)
+static void decode_nodes(struct controller_machine *m, uint8_t version, struct cursor *c)
 {
     m->n_nodes = cursor_u16(c);
     if (m->n_nodes > NODES_MAX) {
@@ -579,6 +597,10 @@ static void decode_nodes(struct controller_machine *m, struct cursor *c)
         m->nodes[i].incarnation = cursor_u64(c);
         m->nodes[i].blank_since = cursor_u64(c);
         m->lives[i] = cursor_u8(c);
+        if (version > SNAPSHOT_BEFORE_KAFKA) {
+            cursor_text(c, m->nodes[i].kafka_host, sizeof m->nodes[i].kafka_host);
+            m->nodes[i].kafka_port = cursor_u16(c);
+        }
         c->bad |= m->nodes[i].state > NODE_JOINING || m->lives[i] > LIFE_CONTROLLER_LOST || (i > 0 && m->nodes[i].id <= m->nodes[i - 1].id);
     }
     m->n_members = cursor_u16(c);
@@ -622,7 +644,7 @@ int controller_machine_restore(struct controller_machine **out, const void *data
         controller_machine_free(m);
         return code;
     }
-    decode_nodes(m, &c);
+    decode_nodes(m, version, &c);
     uint32_t streams = cursor_u32(&c);
     c.bad |= streams > CLUSTER_STREAMS_MAX;
     for (uint32_t i = 0; i < streams && !c.bad; i++) {

@@ -8,6 +8,7 @@
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/key_draft.h"
+#include "server/state/partition_chains.h"
 
 struct controller_machine *restore_image_of_stream(struct map_stream *s)
 {
@@ -95,6 +96,31 @@ static void set_origins(struct map_stream *s, const struct restore_options *plan
     free(complete);
 }
 
+/* Continues the partitions with the shards from index `first_new` on, after a gap that covers all
+ * offsets of lost records (K1). */
+static void continue_partitions(struct map_stream *s, unsigned first_new,
+                                const struct restore_options *plan)
+{
+    uint64_t jump = RESTORE_OFFSET_JUMP * plan->attempts;
+    for (unsigned i = 0; i < first_new; i++) {
+        struct map_shard *shard = &s->shards[i];
+        struct map_partition *p = &s->partitions[shard->partition];
+        if (!shard->has_base) {
+            /* Unless gaps are allowed, it has records only if its predecessor is complete. */
+            shard->base = p->end + (plan->allow_gaps ? jump : 0);
+            shard->has_base = true;
+        }
+        p->end = max_u64(p->end, shard->base + shard->ended_offset);
+    }
+    s->first_base += jump;
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        s->partitions[i].end += jump;
+    }
+    for (unsigned i = first_new; i < s->n_shards; i++) {
+        partition_chains_attach(s, &s->shards[i], 0);
+    }
+}
+
 /* Closes every shard, so that no lost record's sequence number is used again. */
 static void replace_open_shards(struct map_stream *s, const struct restore_options *plan)
 {
@@ -121,6 +147,9 @@ static void replace_open_shards(struct map_stream *s, const struct restore_optio
                 .opened = true,
                 .created_s = max_u64(machine_first_second(plan->now_ms), parent->created_s + 1)};
         }
+    }
+    if (s->n_partitions > 0) {
+        continue_partitions(s, n, plan);
     }
 }
 
@@ -149,6 +178,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
     unsigned n = 0;
     bool fits = true;
     restore_image_raise_level(image);
+    image->level = (uint32_t)max_u64(image->level, plan->level);
     image->n_nodes = image->n_members = 0;
     image->n_shards = 0;
     for (unsigned i = 0; i < image->n_streams; i++) {
@@ -159,6 +189,9 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
         }
         image->streams[n++] = s;
         fits = fits && s->next_shard + (uint64_t)RESTORE_SHARD_JUMP * plan->attempts < INT32_MAX;
+        if (image->level >= FEATURE_LEVEL_KAFKA) {
+            partition_chains_begin(s);
+        }
         end_reshards(s);
         set_origins(s, plan);
         if (!map_stream_has_fixed_shards(s)) {

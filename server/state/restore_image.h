@@ -11,6 +11,8 @@
 
 /* Shard numbers jump by this for each restore, past any that the lost cluster can have used. */
 enum { RESTORE_SHARD_JUMP = 10000 };
+/* Kafka's offsets jump likewise. */
+#define RESTORE_OFFSET_JUMP (1ull << 40)
 
 struct restore_options {
     const struct backup_table *table;
@@ -20,6 +22,7 @@ struct restore_options {
     struct backup_table *omitted;
     uint32_t attempts; /* restores that may have started from this backup, including this one */
     bool whole;        /* of the whole cluster */
+    uint32_t level;    /* the new cluster's feature level */
     uint64_t now_ms;
     struct placement_node *nodes; /* at least one is usable */
     unsigned n_nodes, n_usable;

@@ -1,0 +1,136 @@
+/* shard_trim.c: deletes records on request (STREAM_TRIM), and finds what a size limit deletes. */
+#include <string.h>
+
+#include "proto/base.h"
+#include "server/shard/tier_impl.h"
+#include "sluice.pb-c.h"
+
+/* ---- requests ---- */
+
+static void on_trim_applied(struct group_propose *p, int status)
+{
+    struct request *r = container_of(p, struct request, u.cut.propose);
+    if (status != 0) {
+        request_error(r, status, NULL, 0, 0);
+    } else if (r->u.cut.past_end) {
+        request_error(r, SLUICE_E_INVALID, "the offset is past the end of the shard", 0, 0);
+    } else {
+        Sluice__StreamTrimReply reply = SLUICE__STREAM_TRIM_REPLY__INIT;
+        reply.first_offset = r->shard_at->state.first;
+        reply.end_offset = r->shard_at->state.next;
+        request_answer(r, FRAME_STREAM_TRIM_REPLY, &reply);
+    }
+}
+
+/* An offset past the end gets an entry without effect, whose commit confirms that end (K6). */
+static int propose_trim(struct shard *s, struct request *r)
+{
+    uint64_t to = r->u.cut.to_end ? s->state.next : r->u.cut.offset;
+    r->u.cut.past_end = to > s->state.next;
+    const struct shard_entry e = {
+        .kind = SHARD_ENTRY_TRIM, .time_ms = shard_time(s), .trim = r->u.cut.past_end ? 0 : to};
+    uint8_t bytes[SHARD_ENTRY_MAX];
+    uint32_t len = (uint32_t)shard_entry_encode(&e, bytes);
+    void *data = group_buffer_alloc(len);
+    if (data == NULL) {
+        return SLUICE_E_MEMORY;
+    }
+    memcpy(data, bytes, len);
+    r->shard_at = s;
+    int code = group_propose(s->group, &r->u.cut.propose, data, len, 0, 0, 0, on_trim_applied);
+    if (code != 0) {
+        group_buffer_free(data);
+        return code;
+    }
+    s->time_in_flight = max_u64(s->time_in_flight, e.time_ms);
+    return SLUICE_E_OK;
+}
+
+/* Returns the stream, or NULL if the lane's map is older than the shard's log, as after a start. */
+static const struct map_stream *current_stream(const struct shard *s)
+{
+    const struct cluster_map *map = s->lane->map;
+    const struct map_stream *stream =
+        map != NULL ? cluster_map_stream_by_id(map, s->state.identity.stream_id) : NULL;
+    return stream != NULL && stream->settings.version >= s->state.settings.version ? stream : NULL;
+}
+
+static int check_trim(struct shard *s, const struct request *r, const char **err)
+{
+    const struct map_stream *stream = current_stream(s);
+    if (stream == NULL || !shard_clocks_heard(s)) {
+        return SLUICE_E_NOT_READY;
+    }
+    if (r->caller->kind == CALLER_NODE) {
+        return SLUICE_E_OK;
+    }
+    if (map_stream_hidden(stream)) {
+        *err = "cannot trim a stream that belongs to a job or an application";
+    } else if (stream->settings.cleanup == CLEANUP_COMPACT) {
+        *err = "cannot trim a compacted stream: change its cleanup policy first";
+    }
+    return *err != NULL ? SLUICE_E_REFUSED : SLUICE_E_OK;
+}
+
+void shard_trim(struct shard *s, struct request *r)
+{
+    if (!shard_request_ok(s, r)) {
+        return;
+    }
+    const char *err = NULL;
+    bool leads = s->ready && s->phase == SHARD_RUNNING && s->state.opened;
+    int code = leads ? check_trim(s, r, &err) : SLUICE_E_NOT_LEADER;
+    code = code == SLUICE_E_OK ? propose_trim(s, r) : code;
+    if (code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NOT_READY) {
+        shard_not_leader(s, r);
+    } else if (code != SLUICE_E_OK) {
+        request_error(r, code, err, 0, 0);
+    }
+}
+
+/* ---- retention by size ---- */
+
+/* Subtracts the extents below `end` from *missing, newest first, and returns the first offset of
+ * the one that brings it to 0. An extent that `end` cuts is not counted, nor is a page that has yet
+ * to be loaded, so that too little is deleted rather than too much. */
+/* NOLINTNEXTLINE(misc-no-recursion): a page's level is below its parent's */
+static uint64_t keep_stored_bytes(struct shard *s, const struct object_ref *refs, uint32_t n,
+                                  uint64_t end, uint64_t *missing)
+{
+    for (uint32_t i = n; i-- > 0 && end > s->state.first; end = min_u64(end, refs[i].from)) {
+        const struct object_ref *ref = &refs[i];
+        uint64_t from = ref->from;
+        struct tier_object *page;
+        if (ref->to <= end && (ref->level == 0 || ref->bytes < *missing)) {
+            *missing -= min_u64(*missing, ref->bytes);
+        } else if (ref->level > 0 && from < end &&
+                   tier_cache_meta(s, ref, 0, NULL, &page) == TIER_READY) {
+            struct object_ref inner[MANIFEST_PAGE_REFS]; /* another load may evict the page */
+            memcpy(inner, page->refs, page->n * sizeof inner[0]);
+            from = keep_stored_bytes(s, inner, page->n, end, missing);
+        }
+        if (*missing == 0) {
+            return from;
+        }
+    }
+    return 0;
+}
+
+uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m)
+{
+    const struct stream_settings *settings = &m->stream->settings;
+    uint64_t limit = settings->retention_bytes;
+    if (limit == 0 || settings->cleanup == CLEANUP_COMPACT || current_stream(s) == NULL) {
+        return 0;
+    }
+    if (m->superseded) {
+        return s->state.next;
+    }
+    uint64_t local = batch_log_bytes(s->batches);
+    if (local >= limit) {
+        return batch_log_keep_bytes(s->batches, limit);
+    }
+    const struct shard_manifest *manifest = &s->state.manifest;
+    uint64_t missing = limit - local;
+    return keep_stored_bytes(s, manifest->refs, manifest->n, manifest->released, &missing);
+}

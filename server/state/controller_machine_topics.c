@@ -1,0 +1,91 @@
+/* controller_machine_topics.c: applies the entries about Kafka's partitions, topic settings and
+ * addresses. */
+#include "proto/base.h"
+#include "proto/error.h"
+#include "server/state/controller_machine_impl.h"
+#include "server/state/partition_chains.h"
+
+void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
+                        struct controller_result *r)
+{
+    struct map_node *n = machine_node(m, e->node.id);
+    if (n == NULL) {
+        r->code = SLUICE_E_NOT_FOUND;
+        return;
+    }
+    memcpy(n->kafka_host, e->node.kafka_host, sizeof n->kafka_host);
+    n->kafka_port = e->node.kafka_port;
+}
+
+int machine_configs_change(struct controller_machine *m, struct map_resource *configs,
+                           const struct topic_change *t)
+{
+    const struct resource_change change = {.tags = t->set,
+                                           .n_tags = t->n_set,
+                                           .untags = t->replace ? configs->tags : t->unset,
+                                           .n_untags = t->replace ? configs->n_tags : t->n_unset};
+    return machine_resource_change(m, configs, &change);
+}
+
+static uint64_t count_wanted_partitions(const struct controller_machine *m)
+{
+    uint64_t n = 0;
+    for (unsigned i = 0; i < m->n_streams; i++) {
+        for (unsigned k = 0; k < m->streams[i]->n_partitions; k++) {
+            n += m->streams[i]->partitions[k].wanted;
+        }
+    }
+    return n;
+}
+
+static int add_partitions(const struct controller_machine *m, struct map_stream *s, uint32_t count)
+{
+    if (count <= s->n_partitions || count > STREAM_SHARDS_MAX) {
+        return SLUICE_E_INVALID;
+    }
+    uint64_t splits = count_wanted_partitions(m) + count - s->n_partitions;
+    if (m->n_shards + CHILDREN_MAX * splits > CLUSTER_SHARDS_MAX) {
+        return SLUICE_E_TOO_LARGE;
+    }
+    partition_chains_grow(s, count, m->index);
+    return SLUICE_E_OK;
+}
+
+static int supersede_predecessors(struct map_stream *s, uint32_t number)
+{
+    const struct map_shard *full = cluster_map_shard(s, number);
+    if (full == NULL || full->coming || s->settings.retention_bytes == 0) {
+        return SLUICE_E_CONFLICT;
+    }
+    for (struct map_shard *shard = s->shards; shard < full; shard++) {
+        if (shard->ended && shard->partition == full->partition) {
+            shard->superseded = true;
+        }
+    }
+    return SLUICE_E_OK;
+}
+
+void machine_partition(struct controller_machine *m, const struct controller_entry *e,
+                       struct controller_result *r)
+{
+    struct map_stream *s = machine_stream_by_id(m, e->stream_id);
+    memcpy(r->stream_id, e->stream_id, sizeof r->stream_id);
+    if (s == NULL || s->status == STREAM_DELETING || s->n_partitions == 0) {
+        r->code = SLUICE_E_NOT_FOUND;
+        return;
+    }
+    switch (e->partition_op) {
+    case PARTITION_OP_ADD:
+        r->code = add_partitions(m, s, e->target);
+        break;
+    case PARTITION_OP_WRITE:
+        partition_chains_want(s, e->target);
+        break;
+    case PARTITION_OP_SUPERSEDE:
+        r->code = supersede_predecessors(s, e->target);
+        break;
+    }
+    if (r->code == SLUICE_E_OK && e->time_ms != 0) {
+        s->scaling_paused_until_ms = e->time_ms;
+    }
+}
