@@ -38,8 +38,8 @@ struct kafka_topic {
 typedef void (*kafka_topics_cb)(struct kafka_call *call, void *user);
 
 /* Resolves `n` topics, audits denials, and calls `done`: inside this function unless a topic needs
- * confirmation, and otherwise within a few seconds. `topics` must stay valid until then. If the
- * call is cancelled first, `done` does not run. */
+ * confirmation, and otherwise within a few seconds. `done` also runs for a canceled call. Until
+ * then, `topics` must stay valid and the call must not be finished. */
 void kafka_topics_lookup(struct kafka_call *call, struct kafka_topic *topics, size_t n,
                          enum kafka_topic_access access, kafka_topics_cb done, void *user);
 
@@ -52,5 +52,13 @@ bool kafka_topic_find(struct kafka_call *call, struct kafka_topic *topic,
  * access. Denials are not audited, so this suits lists of all topics. */
 bool kafka_topic_is_visible(const struct kafka_call *call, const struct map_stream *stream,
                             enum kafka_topic_access access);
+
+/* Raises topic->last_partition to include a partition. */
+void kafka_topic_name_partition(struct kafka_topic *topic, int32_t partition);
+/* Returns 0 or the error of a partition in Fetch or ListOffsets, in the turn of the lookup. */
+int16_t kafka_topic_read_error(const struct kafka_topic *topic, int32_t partition);
+/* Like kafka_shard_error(), for Fetch and ListOffsets. Java's consumer fails for good on errors
+ * that Kafka does not send there, such as REQUEST_TIMED_OUT. */
+int16_t kafka_read_error(int code);
 
 #endif
