@@ -251,7 +251,7 @@ static int check_plain_private(const struct settings *s, char err[256])
 /* Whoever reads a connection on its way could say the proof of an access key, or the secret itself, once more. */
 static int check_logins(const struct settings *s, char err[256])
 {
-    const struct { const char *name, *address; } ports[] = {{"listen", s->listen}, {"admin", s->admin}};
+    const struct { const char *name, *address; } ports[] = {{"listen", s->listen}, {"admin", s->admin}, {"kafka", s->kafka}};
     for (size_t i = 0; i < ARRAY_LEN(ports) && settings_auth(s) && !settings_tls(s); i++) {
         if (ports[i].address[0] != 0 && !settings_loopback(ports[i].address)) {
             snprintf(err, 256,
@@ -268,7 +268,8 @@ static int check_logins(const struct settings *s, char err[256])
 int settings_check_plain(const struct settings *s, char err[256])
 {
     bool kinesis_tls = settings_tls(s) || s->kinesis_tls_cert[0] != 0;
-    const struct { const char *name, *address; bool tls; } ports[] = {{"listen", s->listen, settings_tls(s)}, {"kinesis", s->kinesis, kinesis_tls}, {"admin", s->admin, settings_tls(s)}};
+    const struct { const char *name, *address; bool tls; } ports[] = {{"listen", s->listen, settings_tls(s)}, {"kinesis", s->kinesis, kinesis_tls}, {"admin", s->admin, settings_tls(s)},
+        {"kafka", s->kafka, settings_tls(s)}};
     for (size_t i = 0; i < ARRAY_LEN(ports) && strcmp(s->tls, "off") != 0; i++) {
         if (!ports[i].tls && ports[i].address[0] != 0 && !settings_loopback(ports[i].address)) {
             return refuse_plain(ports[i].name, ports[i].address, err);
@@ -287,6 +288,51 @@ static bool address_ok(const char *text)
     }
     uint64_t port;
     return number_parse(colon + 1, false, &port) && port <= 65535;
+}
+
+bool settings_wildcard(const char *address)
+{
+    return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+}
+
+static int check_kafka_address(const char *name, const char *address, char err[256])
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:[]%";
+    if (address[0] == 0) {
+        return 0;
+    }
+    const char *colon = strrchr(address, ':');
+    if (colon == NULL || !address_ok(address) || address[strspn(address, allowed)] != 0 ||
+        strtoul(colon + 1, NULL, 10) == 0 || colon - address >= KAFKA_HOST_MAX) {
+        snprintf(err, 256,
+                 "setting %s: \"%.80s\" is not of the form host:port, with a host of at most %d "
+                 "characters and a port from 1 to 65535",
+                 name, address, KAFKA_HOST_MAX - 1);
+        return SLUICE_E_INVALID;
+    }
+    return 0;
+}
+
+static int check_kafka(const struct settings *s, char err[256])
+{
+    if (check_kafka_address("kafka", s->kafka, err) != 0 ||
+        check_kafka_address("kafka-advertise", s->kafka_advertise, err) != 0) {
+        return SLUICE_E_INVALID;
+    }
+    bool no_host = s->kafka_advertise[0] == 0 && s->cluster[0] == 0 && settings_wildcard(s->kafka);
+    if (no_host || settings_wildcard(s->kafka_advertise)) {
+        snprintf(err, 256,
+                 "setting kafka-advertise: clients cannot connect to %.60s; specify the host and "
+                 "port at which they reach this node",
+                 no_host ? s->kafka : s->kafka_advertise);
+        return SLUICE_E_INVALID;
+    }
+    if (s->kafka[0] != 0 && strcmp(s->kafka, s->kinesis) == 0) {
+        snprintf(err, 256, "settings kafka and kinesis have the same address; use two ports");
+        return SLUICE_E_INVALID;
+    }
+    return 0;
 }
 
 static int check_tls(const struct settings *s, char err[256])
@@ -477,6 +523,7 @@ int settings_check(const struct settings *s, char err[256])
                  s->crash_at);
     } else {
         int rc = check_tls(s, err);
+        rc = rc == 0 ? check_kafka(s, err) : rc;
         return rc == 0 ? check_cluster(s, err) : rc;
     }
     return SLUICE_E_INVALID;

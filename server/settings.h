@@ -67,6 +67,8 @@ bool settings_auth(const struct settings *s);
 uint64_t settings_accept_loss(const struct settings *s, unsigned lane);
 /* host:port that only this machine can reach. */
 bool settings_loopback(const char *address);
+/* Returns true if the host of "host:port" stands for all addresses of the machine. */
+bool settings_wildcard(const char *address);
 /* Cross-checks: addresses, bounds that relate. */
 int settings_check(const struct settings *s, char err[256]);
 /* Calls back for every setting: the text of --help. */

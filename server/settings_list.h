@@ -21,6 +21,11 @@
       "Listen address of the native protocol, used by clients and other nodes.") \
     X(TEXT, kinesis, "kinesis", "127.0.0.1:4567", 0, 0, NODE, \
       "Listen address of the Kinesis and KMS endpoint. An empty value disables it.") \
+    X(TEXT, kafka, "kafka", "", 0, 0, NODE, \
+      "Listen address for Kafka clients, such as 127.0.0.1:9092. An empty value disables it.") \
+    X(TEXT, kafka_advertise, "kafka-advertise", "", 0, 0, NODE, \
+      "Address at which Kafka clients reach this node, as host:port. The default is the kafka " \
+      "address, with this node's host in the cluster in place of 0.0.0.0 or [::].") \
     X(TEXT, admin, "admin", "127.0.0.1:4571", 0, 0, NODE, \
       "Listen address of the console, metrics and health checks. An empty value disables them.") \
     X(TEXT, console, "console", "on", 0, 0, NODE, \

@@ -59,6 +59,7 @@ void kafka_call_close(struct kafka_call *call, const char *reason);
 /* Returns zeroed memory. */
 void *kafka_call_alloc(struct kafka_call *call, size_t size);
 const char *kafka_call_strdup(struct kafka_call *call, const char *s);
+/* Truncates the result to 4,095 bytes. */
 const char *kafka_call_printf(struct kafka_call *call, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Allocates an array with the specification's defaults: KAFKA_ARRAY(call, response, topics, 3). */

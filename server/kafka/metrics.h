@@ -31,4 +31,14 @@ struct kafka_metrics {
     uint64_t requests_total[KAFKA_API_COUNT];
 };
 
+static inline void kafka_metrics_add(struct kafka_metrics *sum, const struct kafka_metrics *m)
+{
+#define X(name, type, help) sum->name += m->name;
+    KAFKA_METRICS(X)
+#undef X
+    for (size_t i = 0; i < KAFKA_API_COUNT; i++) {
+        sum->requests_total[i] += m->requests_total[i];
+    }
+}
+
 #endif

@@ -319,7 +319,7 @@ static int act(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     char why[ERR_MAX];
-    if (c->lane->metrics.connections >= c->lane->n_connections_max) {
+    if (c->lane->metrics.connections + c->lane->n_kafka_clients >= c->lane->n_connections_max) {
         connection_refuse(c, SLUICE_E_BUSY, correlation, "too many connections");
         return;
     }

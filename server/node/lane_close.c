@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "server/kafka/front.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -21,6 +22,9 @@ static void stop_here(struct lane *l, void *arg)
     l->stopping = true;
     tail_capture_abort(l);
     lane_kinesis_close(l);
+    if (l->kafka != NULL) {
+        kafka_front_stop(l->kafka);
+    }
     lane_transfer_step(l);
 }
 
@@ -31,7 +35,8 @@ void lane_stop(struct lane *l)
 
 void lane_close_step(struct lane *l)
 {
-    if (!l->closing || l->drained || l->n_shards > 0 || l->n_connections > 0 || l->kinesis != NULL) {
+    if (!l->closing || l->drained || l->n_shards > 0 || l->n_connections > 0 || l->kinesis != NULL ||
+        l->kafka != NULL) {
         return;
     }
     l->drained = true;
@@ -56,6 +61,7 @@ static void drain_here(struct lane *l, void *arg)
         work_close(l);
     }
     connections_close_all(l);
+    lane_kafka_close(l);
     struct shard *s, *next;
     LIST_FOREACH_SAFE (s, &l->shards, others, next) {
         shard_close(s, s->remove, lane_close_step);

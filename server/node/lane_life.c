@@ -14,6 +14,7 @@
 #include "proto/util/err.h"
 #include "server/application/application.h"
 #include "server/aws/endpoint/endpoint.h"
+#include "server/kafka/front.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -266,6 +267,9 @@ static void tick(struct env_timer *t)
     if (l->ticks % (LANE_CONNECTIONS_MS / LANE_TICK_MS) == 0) {
         shard_batches_tick(l);
         connections_tick(l);
+        if (l->kafka != NULL) {
+            kafka_front_tick(l->kafka);
+        }
         lane_audit_tick(l);
         if (l->number == 0 && !l->closing) {
             node_peers_keep(lane_node(l));
@@ -499,6 +503,9 @@ static void access_here(struct lane *l, void *arg)
     access_unref(l->access);
     l->access = arg;
     connections_access(l);
+    if (l->kafka != NULL) {
+        kafka_front_check_access(l->kafka);
+    }
     if (l->kinesis != NULL) {
         kinesis_access(l->kinesis);
     }

@@ -72,6 +72,13 @@ void lane_kinesis(struct lane *l, uint16_t port);
 /* Closes the lane's Kinesis endpoint during shutdown (lane_kinesis.c). Only then can the lane
  * become quiet and be drained. */
 void lane_kinesis_close(struct lane *l);
+
+/* Sets the node's advertised Kafka address, and checks that the port is free (lane_kafka.c). */
+int node_kafka_prepare(struct node_shared *n, char err[256]);
+/* Once every lane is serving: opens the Kafka port on the lanes, if it is enabled. */
+void node_kafka_open(struct node_shared *n);
+/* Closes the lane's Kafka front. The lane is not drained until that has finished. */
+void lane_kafka_close(struct lane *l);
 /* Opens the replicas recovered from the journal. This and the following functions are in
  * lane_shards.c. */
 void lane_open_recovered(struct lane *l);

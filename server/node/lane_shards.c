@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/kafka/front.h"
 #include "server/node/node_impl.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
@@ -405,7 +406,7 @@ void lane_transfer_step(struct lane *l)
             l->transfers++;
         }
     }
-    if (left == 0 && l->kinesis == NULL) {
+    if (left == 0 && l->kinesis == NULL && (l->kafka == NULL || kafka_front_is_quiet(l->kafka))) {
         l->quiet = true;
         lane_run(l->node->lanes[0], tell_quiet, NULL);
     }

@@ -252,6 +252,18 @@ static void say_requests(struct strbuf *t, const struct kinesis_metrics *k,
     }
 }
 
+static void print_kafka(struct strbuf *t, const struct kafka_metrics *k)
+{
+#define X(name, type, help) say_one(t, "kafka_" #name, type, help, k->name);
+    KAFKA_METRICS(X)
+#undef X
+    say_head(t, "kafka_requests_total", "counter", "Kafka requests.");
+    for (unsigned i = 0; i < KAFKA_API_COUNT; i++) {
+        strbuf_printf(t, "sluice_kafka_requests_total{request=\"%s\"} %" PRIu64 "\n",
+                      kafka_apis[i].name, k->requests_total[i]);
+    }
+}
+
 static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
 {
 #define X(field, name, type, help) say_one(t, "kinesis_" name, type, help, k->field);
@@ -486,6 +498,9 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
 #define X(field, name, type, help) say_one(&t, name, type, help, m->links.field);
     LINKS_METRICS(X)
 #undef X
+    if (m->has_kafka) {
+        print_kafka(&t, &m->kafka);
+    }
     if (m->has_kinesis) {
         say_kinesis(&t, &m->kinesis);
         say_cloudwatch(&t, m->cloudwatch, m->n_cloudwatch);

@@ -148,7 +148,7 @@ static const struct metric_advice *advice_of(const char *name, size_t n)
 static char *all_metrics_text(void)
 {
     struct node_metrics *m = xcalloc(1, sizeof *m);
-    m->has_kinesis = m->has_certificate = m->controller_leader = true;
+    m->has_kinesis = m->has_kafka = m->has_certificate = m->controller_leader = true;
     for (unsigned i = 0; i < METRICS_ERRORS; i++) {
         m->lanes.errors[i] = 1;
     }

@@ -187,6 +187,7 @@ static void open_controller(struct node *n)
     if (lane_kinesis_wanted(&n->shared.settings) && n->shared.lanes[0]->kinesis == NULL) {
         lane_kinesis(n->shared.lanes[0], 0);
     }
+    node_kafka_open(&n->shared);
     if (n->stop_wanted) {
         node_stop(n, n->stop_done, n->stop_arg);
     }

@@ -7,6 +7,7 @@
 #include "server/application/job_status.h"
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
+#include "server/kafka/front.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 
@@ -29,7 +30,8 @@ struct part {
     size_t n_applications;
     struct metric_sum *cloudwatch;
     size_t n_cloudwatch;
-    bool full, has_kinesis;
+    struct kafka_metrics kafka;
+    bool full, has_kinesis, has_kafka;
 };
 
 static void add_node(struct gather *g)
@@ -131,6 +133,10 @@ static void part_back(struct lane *zero, void *arg)
     } else {
         metrics_add(&g->sum, &p->metrics, NULL, NULL, NULL);
     }
+    if (p->has_kafka) {
+        g->sum.has_kafka = true;
+        kafka_metrics_add(&g->sum.kafka, &p->kafka);
+    }
     if (p->has_kinesis) {
         metrics_add_kinesis(&g->sum, &p->kinesis);
     }
@@ -152,6 +158,10 @@ static void part_here(struct lane *l, void *arg)
         groups_stats(l->groups, &p->groups);
         links_stats(groups_links(l->groups), &p->links);
         p->applications = application_stats(l, &p->n_applications);
+    }
+    p->has_kafka = l->kafka != NULL;
+    if (p->has_kafka) {
+        kafka_front_metrics(l->kafka, &p->kafka);
     }
     p->has_kinesis = l->kinesis != NULL;
     if (p->has_kinesis) {

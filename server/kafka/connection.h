@@ -1,0 +1,163 @@
+/* The front's internal structures. Handlers use call.h instead.
+ *
+ * Whatever may let a connection continue calls kafka_connection_wake(). The connection then starts
+ * calls, writes responses, runs hooks and frees memory at the end of the turn, so none of this
+ * happens inside a handler's code, and the responses of one turn share a system call. */
+#ifndef SLUICE_KAFKA_CONNECTION_H
+#define SLUICE_KAFKA_CONNECTION_H
+
+#include "server/kafka/call.h"
+
+enum {
+    /* The largest request. */
+    KAFKA_UNAUTHENTICATED_BYTES_MAX = 8 << 10,
+    KAFKA_PRODUCE_BYTES_MAX = 32 << 20,
+    KAFKA_REQUEST_BYTES_MAX = 8 << 20,
+
+    KAFKA_INPUT_SIZE = 16 << 10,           /* a larger request is read into its own buffer */
+    KAFKA_CONNECTION_HELD_MAX = 16 << 20,  /* no call starts while the others hold this much */
+    KAFKA_CONNECTION_UNSENT_MAX = 8 << 20, /* or while so many bytes of responses are unsent */
+    KAFKA_CALL_MEMORY_MAX = 64 << 20,
+
+    KAFKA_AUTHENTICATION_MS = 10000,
+    KAFKA_IDLE_MS = 600000 /* the default of Kafka's connections.max.idle.ms */
+};
+
+struct kafka_front {
+    struct lane *lane;
+    struct env_listener listener;
+    struct kafka_shard_pool *shards;            /* NULL once it has closed */
+    struct kafka_scram_cache *scram_cache;      /* NULL until it is needed */
+    TAILQ_HEAD(, kafka_connection) connections; /* the oldest first */
+    TAILQ_HEAD(, kafka_connection) parked;      /* connections that wait for the lane's memory */
+    uint64_t held;                              /* bytes of all calls */
+    uint64_t receiving;                         /* bytes reserved for incomplete large requests */
+    uint64_t quiet_at_ms;                       /* the end of the grace period of a stop */
+    void (*closed)(struct lane *l);             /* not NULL once the front is closing */
+    struct env_task close_task;
+    struct kafka_slot slots[KAFKA_SLOTS];
+    struct kafka_metrics metrics;
+    struct log_limit log_limit;
+};
+
+/* A call with the fields that handlers do not see. */
+struct kafka_exchange {
+    struct kafka_call call;
+    TAILQ_ENTRY(kafka_exchange) link;
+    LIST_HEAD(, kafka_control) controls;
+    struct kafka_request_header header;
+    uint8_t *frame; /* the request, without its length */
+    size_t frame_len;
+    struct out_buffer encoded, splices; /* the response */
+    size_t response_len, held, arena_charged;
+    bool finished;
+    bool closes;     /* the connection closes in place of this response */
+    bool bare_token; /* SASL after SaslHandshake v0, which has no headers */
+};
+
+enum kafka_connection_state {
+    KAFKA_CONNECTION_OPEN,
+    KAFKA_CONNECTION_DRAINING, /* starts no calls, and closes after the last response */
+    KAFKA_CONNECTION_CLOSING,
+    KAFKA_CONNECTION_CLOSED /* is freed when its calls have finished */
+};
+
+/* A request that does not fit into a connection's input buffer. */
+struct kafka_large_frame {
+    uint8_t *data; /* has KAFKA_INPUT_SIZE spare bytes, so one read can include the next request */
+    size_t len, received;
+    uint64_t started_ms;
+};
+
+struct kafka_connection {
+    struct env_conn conn;
+    struct env_task task;
+    struct kafka_front *front;
+    TAILQ_ENTRY(kafka_connection) link, parked_link;
+    enum kafka_connection_state state;
+    uint64_t id, accepted_ms, active_ms;
+    char peer[96];
+
+    struct caller caller; /* CALLER_NOBODY until it is authenticated */
+    char account[13];
+    struct kafka_sasl *sasl;           /* not NULL during a SASL exchange */
+    struct kafka_shard_client *shards; /* not NULL once it is authenticated */
+    struct kafka_slot slots[KAFKA_SLOTS];
+
+    TAILQ_HEAD(, kafka_exchange) calls; /* in the order of the requests */
+    unsigned n_calls, n_running;
+    bool pipelined; /* the newest call is a Produce, and so are all running ones */
+    uint64_t held, unsent;
+
+    struct env_write write;
+    struct out_buffer iovecs;
+    unsigned n_writing; /* calls in `write`, from the head of the queue */
+    uint64_t written, progress_bytes, progress_ms; /* to detect a client that does not read */
+
+    uint8_t *input; /* KAFKA_INPUT_SIZE bytes */
+    size_t input_start, input_end;
+    struct kafka_large_frame large;
+    bool reading, parked, input_ended;
+};
+
+/* ---- front.c ---- */
+
+/* Wakes the parked connections if the lane has memory for them. */
+void kafka_front_unpark(struct kafka_front *f);
+/* Continues to close the front, if it is closing. */
+void kafka_front_close_step(struct kafka_front *f);
+void kafka_slots_release(struct kafka_slot slots[KAFKA_SLOTS]);
+
+/* ---- connection.c ---- */
+
+/* Returns NULL if the connection could not be accepted. */
+struct kafka_connection *kafka_connection_accept(struct kafka_front *f);
+void kafka_connection_wake(struct kafka_connection *c);
+/* Closes the connection after the responses to the calls that have started. */
+void kafka_connection_drain(struct kafka_connection *c);
+/* Closes the connection now. Its memory stays valid until a later turn. */
+void kafka_connection_close(struct kafka_connection *c);
+/* Logs why the connection is being closed, at a limited rate. */
+void kafka_connection_log(struct kafka_connection *c, const char *reason);
+/* Counts and logs a protocol error, and drains the connection. */
+void kafka_connection_reject(struct kafka_connection *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* ---- connection_input.c ---- */
+
+/* Returns the free space for the next read, which may be 0, and sets *base. */
+size_t kafka_input_buffer(struct kafka_connection *c, void **base);
+void kafka_input_received(struct kafka_connection *c, size_t n);
+/* Starts the calls that may start now. Returns true if a complete request has to wait. */
+bool kafka_input_process(struct kafka_connection *c);
+/* Releases an incomplete request, and stops waiting for memory. */
+void kafka_input_discard(struct kafka_connection *c);
+
+/* ---- call.c, call_control.c ---- */
+
+static inline struct kafka_exchange *kafka_exchange_of(struct kafka_call *call)
+{
+    return container_of(call, struct kafka_exchange, call);
+}
+
+/* Decodes a request and runs its handler. Takes ownership of the malloc'ed frame. */
+void kafka_exchange_start(struct kafka_connection *c, uint8_t *frame, size_t len);
+void kafka_exchange_cancel(struct kafka_exchange *x);
+void kafka_exchange_free(struct kafka_exchange *x);
+/* Makes the call's controller requests fail in the next turn. */
+void kafka_controls_cancel(struct kafka_exchange *x);
+/* Frees the call's controller requests without their callbacks. */
+void kafka_controls_drop(struct kafka_exchange *x);
+
+/* ---- authentication.c ---- */
+
+/* Returns true if the connection is authenticated, or can be now without SASL. Otherwise the
+ * refusal is audited and the connection drains. */
+bool kafka_authenticate(struct kafka_connection *c);
+/* Returns true if the client still has to present credentials. */
+bool kafka_needs_credentials(const struct kafka_connection *c);
+/* Returns true if the next frame is a SASL token without a header. */
+bool kafka_sasl_expects_bare_token(const struct kafka_connection *c);
+void kafka_sasl_free(struct kafka_connection *c);
+
+#endif

@@ -1,0 +1,259 @@
+/* Admits connections, enforces their time limits, and shuts the front down. */
+#include "server/kafka/front.h"
+
+#include "server/kafka/connection.h"
+#include "server/kafka/scram_cache.h"
+#include "server/kafka/shard_call.h"
+#include "server/native/connection.h"
+
+enum { STOP_GRACE_MS = 2000 };
+
+/* ---- admission ---- */
+
+/* Returns why the lane cannot serve Kafka clients now, or NULL. */
+static const char *unavailable_reason(const struct lane *l)
+{
+    char removed[ERR_MAX];
+    if (l->map == NULL || (settings_auth(&l->node->settings) && !access_has_users(l->access))) {
+        return "the node is starting";
+    }
+    if (l->map->level < FEATURE_LEVEL_KAFKA) { /* K13 */
+        return "Kafka's protocol needs feature level 13; finish the upgrade of all nodes";
+    }
+    return lane_removed(l, removed) ? "the node was removed from the cluster" : NULL;
+}
+
+static void refuse_connection(struct kafka_connection *c, const char *reason)
+{
+    c->front->metrics.connections_refused_total++;
+    kafka_connection_log(c, reason);
+    kafka_connection_close(c);
+}
+
+/* Returns the connection to close at the limit. Clients without credentials cannot keep users out,
+ * because the oldest of them goes first. */
+static struct kafka_connection *choose_victim(struct kafka_connection *newest)
+{
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &newest->front->connections, link)
+    {
+        if (c->state < KAFKA_CONNECTION_CLOSING && c->n_running == 0 &&
+            kafka_needs_credentials(c)) {
+            return c;
+        }
+    }
+    return newest;
+}
+
+static void on_accept(struct env_listener *listener)
+{
+    struct kafka_front *f = container_of(listener, struct kafka_front, listener);
+    const struct lane *l = f->lane;
+    struct kafka_connection *c = kafka_connection_accept(f);
+    if (c == NULL) {
+        return;
+    }
+    const char *reason = unavailable_reason(l);
+    if (reason != NULL) {
+        refuse_connection(c, reason);
+    } else if (f->metrics.connections + l->metrics.connections > l->n_connections_max) {
+        refuse_connection(choose_victim(c), "too many connections; see connections-max");
+    }
+}
+
+int kafka_front_open(struct kafka_front **out, struct lane *l, const char *host, uint16_t port)
+{
+    struct kafka_front *f = xcalloc(1, sizeof *f);
+    int code = env_listen(l->env, &f->listener, host, port, l->node->n_serving > 1, on_accept);
+    if (code != 0) {
+        free(f);
+        return code;
+    }
+    f->lane = l;
+    f->shards = kafka_shard_pool_open(l);
+    TAILQ_INIT(&f->connections);
+    TAILQ_INIT(&f->parked);
+    *out = f;
+    return 0;
+}
+
+void kafka_front_check_access(struct kafka_front *f)
+{
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        if (c->state < KAFKA_CONNECTION_CLOSING && !access_still(f->lane->access, &c->caller)) {
+            f->metrics.authentication_failures_total++;
+            kafka_connection_log(c, "the user or their access key was disabled or deleted");
+            kafka_connection_close(c);
+        }
+    }
+}
+
+void kafka_front_unpark(struct kafka_front *f)
+{
+    while (!TAILQ_EMPTY(&f->parked) && f->held < f->lane->bytes_max) {
+        struct kafka_connection *c = TAILQ_FIRST(&f->parked);
+        TAILQ_REMOVE(&f->parked, c, parked_link);
+        c->parked = false;
+        kafka_connection_wake(c);
+    }
+}
+
+void kafka_front_metrics(const struct kafka_front *f, struct kafka_metrics *out)
+{
+    *out = f->metrics;
+    out->memory_bytes = f->held + f->receiving;
+}
+
+/* ---- time limits, which are those of native connections ---- */
+
+static bool sends_too_slowly(const struct kafka_connection *c, uint64_t now, bool crowded)
+{
+    size_t received = c->large.received;
+    uint64_t limit =
+        crowded ? CONNECTION_RECEIVE_CROWDED_MS + received / CONNECTION_RECEIVE_CROWDED_BYTES_PER_MS
+                : CONNECTION_RECEIVE_MS + received / CONNECTION_RECEIVE_BYTES_PER_MS;
+    return c->large.data != NULL && now - c->large.started_ms > limit;
+}
+
+/* Returns for how long the client has been reading next to nothing of its responses. */
+static uint64_t measure_stall(struct kafka_connection *c, uint64_t now)
+{
+    uint64_t unsent = env_conn_unsent(&c->conn);
+    uint64_t sent = c->written - min_u64(unsent, c->written);
+    if (unsent == 0 || sent >= c->progress_bytes + CONNECTION_STALL_BYTES) {
+        c->progress_bytes = sent;
+        c->progress_ms = now;
+    }
+    return now - c->progress_ms;
+}
+
+/* Returns the time limit that the connection has exceeded, or NULL. */
+static const char *find_timeout(struct kafka_connection *c, uint64_t now, bool crowded)
+{
+    const struct lane *l = c->front->lane;
+    bool memory_low = crowded || now < l->crowded_until_ms;
+    if (kafka_needs_credentials(c) && now - c->accepted_ms > KAFKA_AUTHENTICATION_MS) {
+        return "the client did not authenticate in time";
+    }
+    if (sends_too_slowly(c, now, crowded)) {
+        return "the client is sending a request too slowly";
+    }
+    if (measure_stall(c, now) > (memory_low ? CONNECTION_STALL_MS : KAFKA_IDLE_MS)) {
+        return "the client is not reading its responses";
+    }
+    bool waits = c->n_running > 0 && !c->pipelined && now - c->active_ms > CONNECTION_STALL_MS;
+    if (waits && crowded && c->front->held >= l->bytes_max && c->held > CONNECTION_RECEIVE_SMALL) {
+        return "a large request is waiting while memory is low";
+    }
+    return c->n_calls == 0 && now - c->active_ms > KAFKA_IDLE_MS ? "the client is idle" : NULL;
+}
+
+void kafka_front_tick(struct kafka_front *f)
+{
+    uint64_t now = env_now_ms(f->lane->env);
+    const char *unavailable = unavailable_reason(f->lane);
+    bool crowded = !TAILQ_EMPTY(&f->parked);
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        if (c->state >= KAFKA_CONNECTION_CLOSING) {
+            continue;
+        }
+        const char *timeout = find_timeout(c, now, crowded);
+        if (unavailable != NULL) {
+            refuse_connection(c, unavailable);
+        } else if (timeout != NULL) {
+            f->metrics.connections_timed_out_total++;
+            kafka_connection_log(c, timeout);
+            kafka_connection_close(c);
+        } else if (c->parked) {
+            kafka_connection_wake(c); /* a small request may fit before all are unparked */
+        }
+    }
+}
+
+/* ---- shutdown ---- */
+
+void kafka_front_stop(struct kafka_front *f)
+{
+    uint64_t grace_ms = min_u64(STOP_GRACE_MS, f->lane->node->settings.stop_timeout_ms / 2);
+    f->quiet_at_ms = env_now_ms(f->lane->env) + grace_ms;
+    env_listener_close(&f->listener);
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        if (c->pipelined) {
+            kafka_connection_drain(c);
+        } else {
+            kafka_connection_close(c);
+        }
+    }
+}
+
+bool kafka_front_is_quiet(const struct kafka_front *f)
+{
+    const struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        if (c->state < KAFKA_CONNECTION_CLOSING) {
+            return env_now_ms(f->lane->env) >= f->quiet_at_ms;
+        }
+    }
+    return true;
+}
+
+void kafka_slots_release(struct kafka_slot slots[KAFKA_SLOTS])
+{
+    for (size_t i = KAFKA_SLOTS; i-- > 0;) {
+        if (slots[i].release != NULL) {
+            slots[i].release(slots[i].state);
+        }
+        slots[i] = (struct kafka_slot){0};
+    }
+}
+
+static void free_when_unused(struct env_task *task)
+{
+    struct kafka_front *f = container_of(task, struct kafka_front, close_task);
+    if (!TAILQ_EMPTY(&f->connections)) {
+        return;
+    }
+    kafka_slots_release(f->slots); /* they may hold calls that the pool waits for */
+    if (f->shards == NULL) {
+        struct lane *l = f->lane;
+        void (*closed)(struct lane *) = f->closed;
+        sluice_assert(f->held == 0 && f->receiving == 0);
+        kafka_scram_cache_free(f->scram_cache);
+        free(f);
+        closed(l);
+    }
+}
+
+void kafka_front_close_step(struct kafka_front *f)
+{
+    if (f->closed != NULL) {
+        env_defer(f->lane->env, &f->close_task, free_when_unused);
+    }
+}
+
+static void on_pool_closed(void *arg)
+{
+    struct kafka_front *f = arg;
+    f->shards = NULL;
+    kafka_front_close_step(f);
+}
+
+void kafka_front_close(struct kafka_front *f, void (*done)(struct lane *l))
+{
+    f->closed = done;
+    env_listener_close(&f->listener);
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        kafka_connection_close(c);
+    }
+    kafka_shard_pool_close(f->shards, on_pool_closed, f);
+    kafka_front_close_step(f);
+}

@@ -1,0 +1,42 @@
+/* The table of handlers, and ApiVersions, which announces it. */
+#include "server/kafka/handlers.h"
+
+static const kafka_handler handlers[KAFKA_API_COUNT] = {
+    /* connections */
+    [KAFKA_INDEX_API_VERSIONS] = kafka_handle_api_versions,
+    [KAFKA_INDEX_SASL_HANDSHAKE] = kafka_handle_sasl_handshake,
+    [KAFKA_INDEX_SASL_AUTHENTICATE] = kafka_handle_sasl_authenticate,
+
+    /* produce/ */
+
+    /* fetch/ */
+
+    /* groups/ */
+
+    /* admin/ */
+};
+
+kafka_handler kafka_handler_find(const struct kafka_api *api)
+{
+    return handlers[api - kafka_apis];
+}
+
+void kafka_handle_api_versions(struct kafka_call *call)
+{
+    struct kafka_api_versions_response *response = call->response;
+    KAFKA_ARRAY(call, response, api_keys, KAFKA_API_COUNT);
+    response->n_api_keys = 0;
+    for (const struct kafka_api *api = kafka_apis; api < kafka_apis + KAFKA_API_COUNT; api++) {
+        if (kafka_handler_find(api) == NULL) {
+            continue;
+        }
+        struct kafka_api_versions_response_version *v = &response->api_keys[response->n_api_keys++];
+        v->api_key = api->key;
+        v->max_version = api->max_version;
+        /* librdkafka 2.0 compresses only if Produce is announced from version 0. */
+        if (api->key != KAFKA_API_PRODUCE) {
+            v->min_version = api->min_version;
+        }
+    }
+    kafka_call_respond(call);
+}

@@ -1,0 +1,57 @@
+/* The server's side of SASL PLAIN (RFC 4616) and SCRAM (RFC 5802), without channel binding. Pure:
+ * the caller supplies secrets and randomness. A client cannot request another user's identity. */
+#ifndef SLUICE_KAFKA_SASL_H
+#define SLUICE_KAFKA_SASL_H
+
+#include "server/kafka/protocol/types.h"
+
+enum {
+    SASL_NAME_MAX = 128,
+    SCRAM_ITERATIONS = 4096,
+    SCRAM_SALT_SIZE = 16,
+    SCRAM_HASH_MAX = 64,
+    SCRAM_MESSAGE_MAX = 1024, /* a client's message is shorter than this */
+    SCRAM_NONCE_MAX = 64,     /* the server's part */
+    SCRAM_FINAL_SIZE = 96
+};
+
+/* Splits a PLAIN message. The password points into it. Returns false if it is malformed. */
+bool sasl_plain_parse(struct kafka_bytes message, char name[SASL_NAME_MAX + 1],
+                      struct kafka_bytes *password);
+/* Compares in a time that does not depend on the contents. */
+bool sasl_plain_matches(struct kafka_bytes password, const char *secret);
+
+enum scram_hash { SCRAM_SHA_256, SCRAM_SHA_512 };
+
+struct scram_keys {
+    uint8_t stored[SCRAM_HASH_MAX], server[SCRAM_HASH_MAX];
+};
+
+/* One authentication. Zero it and set `hash` first. */
+struct scram_exchange {
+    enum scram_hash hash;
+    char name[SASL_NAME_MAX + 1];
+    char client_first[SCRAM_MESSAGE_MAX];
+    size_t header_len, nonce_at; /* positions in client_first */
+    char server_first[SCRAM_MESSAGE_MAX + 2 * SCRAM_NONCE_MAX];
+};
+
+/* Reads the client's first message and sets s->name. Returns false if it is malformed. */
+bool scram_read_first(struct scram_exchange *s, struct kafka_bytes message);
+/* Sets s->server_first. The nonce is printable and has no commas. */
+void scram_challenge(struct scram_exchange *s, const char *nonce,
+                     const uint8_t salt[SCRAM_SALT_SIZE]);
+/* Verifies the client's final message. If it is valid, writes the server's and returns true. */
+bool scram_verify(const struct scram_exchange *s, struct kafka_bytes message,
+                  const struct scram_keys *keys, char server_final[SCRAM_FINAL_SIZE]);
+
+/* Computes a name's salt, which is the same on all nodes, and exists for unknown names too. */
+void scram_salt(const uint8_t cluster_id[16], const char *name, uint8_t salt[SCRAM_SALT_SIZE]);
+/* Derives the keys, which takes milliseconds. Any thread may call it. */
+void scram_derive(enum scram_hash hash, const char *secret, const uint8_t salt[SCRAM_SALT_SIZE],
+                  struct scram_keys *keys);
+/* Quickly computes a value that identifies the arguments of scram_derive(). */
+void scram_fingerprint(enum scram_hash hash, const char *secret,
+                       const uint8_t salt[SCRAM_SALT_SIZE], uint8_t out[SCRAM_HASH_MAX]);
+
+#endif
