@@ -26,6 +26,10 @@
     X(TEXT, kafka_advertise, "kafka-advertise", "", 0, 0, NODE, \
       "Address at which Kafka clients reach this node, as host:port. The default is the kafka " \
       "address, with this node's host in the cluster in place of 0.0.0.0 or [::].") \
+    X(BOOL, kafka_auto_create, "kafka-auto-create", 1, 0, 1, NODE, \
+      "Create a missing topic when a Kafka client requests its metadata and may create it.") \
+    X(NUMBER, kafka_partitions, "kafka-partitions", 1, 1, 10000, STREAMS, \
+      "Number of partitions of a topic that a Kafka client creates without specifying one.") \
     X(TEXT, admin, "admin", "127.0.0.1:4571", 0, 0, NODE, \
       "Listen address of the console, metrics and health checks. An empty value disables them.") \
     X(TEXT, console, "console", "on", 0, 0, NODE, \

@@ -84,8 +84,9 @@ static void handle_error(struct kafka_control *c, const Sluice__Error *error)
 {
     int code = error != NULL && error->code != 0 ? (int)error->code : SLUICE_E_INTERNAL;
     c->unknown |= sluice_error_outcome(code) == SLUICE_UNKNOWN;
-    if (sluice_error_retry(code) != SLUICE_RETRY_NEVER && code != SLUICE_E_SHUTTING_DOWN &&
-        env_now_ms(c->call->lane->env) < c->deadline_ms) {
+    bool outdated = code == SLUICE_E_CONFLICT && c->kind == FRAME_STREAM_UPDATE;
+    if (sluice_error_retry(code) != SLUICE_RETRY_NEVER && !outdated &&
+        code != SLUICE_E_SHUTTING_DOWN && env_now_ms(c->call->lane->env) < c->deadline_ms) {
         env_timer_start_ms(&c->timer, RETRY_DELAY_MS);
     } else {
         complete(c, code, error != NULL ? error->message : "");
@@ -114,7 +115,15 @@ static void on_reply(void *arg, uint8_t kind, const void *message, size_t len)
 
 static void send_attempt(struct kafka_control *c)
 {
-    const struct control_as as = {.caller = c->call->caller};
+    /* The controller recognizes a front by the named action. It still authorizes the caller. */
+    const struct rights rights = lane_rights(c->call->lane);
+    struct rights_asked asked = {0};
+    char unused[ERR_MAX];
+    if (c->kind == FRAME_STREAM_CREATE) {
+        rights_message(&rights, c->call->caller, c->kind, c->message, c->len, &asked, unused);
+    }
+    const struct control_as as = {
+        .caller = c->call->caller, .action = asked.action, .resource = asked.resource};
     c->attempt = lane_control(c->call->lane, c->kind, c->message, c->len, &as, on_reply, c);
 }
 
