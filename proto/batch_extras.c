@@ -340,6 +340,11 @@ void batch_stamp_highest(void *batch, uint64_t highest_ms)
     put_u64((uint8_t *)batch + POS_HIGHEST_MS, highest_ms);
 }
 
+uint32_t batch_extras_length(const void *batch)
+{
+    return batch_extras_len(batch);
+}
+
 bool batch_is_extended(const void *batch)
 {
     const uint8_t *p = batch;

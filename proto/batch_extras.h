@@ -102,6 +102,8 @@ static inline int64_t batch_timestamp(const struct batch_header *h, const struct
 
 /* Writes highest_ms into an encoded batch. batch_stamp() must follow, to renew the checksum. */
 void batch_stamp_highest(void *batch, uint64_t highest_ms);
+/* Returns extras_len of an encoded header. */
+uint32_t batch_extras_length(const void *batch);
 /* Returns true if the batch uses a field that clients without Hello.extras refuse. */
 bool batch_is_extended(const void *batch);
 /* Removes those fields and the extras section from an unsealed batch with a valid header, in place.

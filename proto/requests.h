@@ -85,6 +85,8 @@
       READS) \
     X(STORE_RESTORE, 128, store_restore, store_restore, store_restore_reply, CALL, control, \
       MESSAGE, CHANGES) \
+    X(SHARD_PRODUCERS, 132, shard_producers, shard_producers, shard_producers_reply, NODES, \
+      shard_producers, NONE, READS) \
     X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */

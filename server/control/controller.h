@@ -96,6 +96,7 @@ struct replica_status {
     uint64_t write_bytes_per_s;
     bool opened, closed, expired, oversize; /* shard.h */
     uint64_t next_offset, log_time_ms; /* if closed */
+    uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     const struct replica_heat *heat; /* leader only, in the memory of the list that the status is in; NULL: nothing was written lately */
 };
 

@@ -93,6 +93,7 @@ struct actual_group {
     bool opened, closed, expired; /* what its log says: committed, so it stays true */
     bool oversize;              /* it has filled retention_bytes */
     uint64_t ended_offset, ended_ms; /* if closed */
+    uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     struct replica_heat *heat;  /* as told at heat_ms; NULL: nothing was written lately */
     uint64_t heat_ms;
     uint64_t load;              /* bytes per second that are written, over about a minute; reconciler_balance.c */

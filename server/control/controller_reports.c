@@ -130,6 +130,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->closed = r->closed;
     m->next_offset = r->next_offset;
     m->log_time_ms = r->log_time_ms;
+    m->kafka_producers = r->kafka_producers;
     m->expired = r->expired;
     m->oversize = r->oversize;
     m->damage = r->damage;
@@ -414,6 +415,7 @@ static void take_leader(struct controller *c, struct actual_group *a, uint32_t n
         a->closed = true;
         a->ended_offset = r->next_offset;
         a->ended_ms = r->log_time_ms;
+        a->kafka_producers = (uint8_t)r->kafka_producers;
     }
     const struct map_shard *s = cluster_map_shard_by_group(c->map, a->group);
     if (s != NULL && s->reshard != 0) {

@@ -24,6 +24,7 @@ static void propose_step(struct controller *c, const struct map_stream *s, enum 
         e.shard = of->shard;
         e.offset = step == RESHARD_STEP_ENDED ? a->ended_offset : 0;
         e.time_ms = step == RESHARD_STEP_ENDED ? a->ended_ms : 0;
+        e.kafka_producers = step == RESHARD_STEP_ENDED ? a->kafka_producers : 0;
     }
     reconciler_propose(c, &e);
 }

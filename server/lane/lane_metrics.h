@@ -40,6 +40,8 @@
       "CloudWatch data points dropped because the buffer filled before they were reported.") \
     X(fetch_records_total, "fetch_records_total", "counter", "Records fetched by readers.") \
     X(fetch_bytes_total, "fetch_bytes_total", "counter", "Bytes of batches fetched by readers.") \
+    X(extras_stripped_total, "extras_stripped_total", "counter", \
+      "Batches sent to older clients without their headers, timestamps and Kafka keys.") \
     X(fetch_waiting, "fetch_waiting", "gauge", "Fetches waiting for new records.") \
     X(fetch_memory_bytes, "fetch_memory_bytes", "gauge", \
       "Memory used by fetch responses that readers have not received yet.") \

@@ -65,6 +65,7 @@ struct connection {
     bool formed;                  /* a peer that named our cluster */
     struct caller caller;         /* known from the HELLO on; does not change after it */
     bool front;                   /* a node's front: each request names its own caller */
+    bool strip_extras;            /* the client has not sent Hello.extras */
     bool jobs;                    /* shared by a worker's jobs: each request names its job */
     struct rights_memo *rights;   /* request_rights.c: of a user, what he may do for certain. NULL: nothing was asked yet */
     /* peers */

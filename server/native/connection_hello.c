@@ -339,6 +339,7 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     }
     c->front = m->front;
     c->jobs = m->jobs;
+    c->strip_extras = !m->extras;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
     if (code != 0) {
         connection_refuse(c, code, correlation, why);

@@ -55,6 +55,7 @@ void request_dispatch(struct connection *c, struct frame *f)
     r->correlation = f->correlation;
     r->from_peer = c->state == CONNECTION_PEER_CONTROL;
     r->names_callers = c->names_callers;
+    r->strip_extras = c->strip_extras;
     r->caller = &c->caller;
     r->arrived_ns = env_now_ns(l->env);
     c->n_requests++;

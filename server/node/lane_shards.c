@@ -293,6 +293,7 @@ static void fill_status(struct shard *s, struct replica_status *st, struct repli
     st->closed = s->state.closed;
     st->next_offset = s->state.next;
     st->log_time_ms = s->state.time_ms;
+    st->kafka_producers = s->state.closed ? (uint8_t)dedupe_kafka_status(s->state.dedupe) : 0;
     st->oversize = s->oversize;
     st->expired = s->expired || shard_direct_drained(s);
     if (s->leading) {

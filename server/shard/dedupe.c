@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/batch.h"
+#include "proto/util/cursor.h"
 
 struct producer {
     uint8_t id[DEDUPE_ID];
@@ -23,6 +25,8 @@ struct dedupe {
     uint32_t n_buckets; /* power of two */
     struct producer *idlest, *busiest;
     struct fences fences;
+    struct dedupe *kafka; /* NULL until the partition has had a Kafka producer */
+    bool is_kafka;
 };
 
 /* Ids are random, so any of their bytes make a hash; mixing protects against ids that are not. */
@@ -52,6 +56,7 @@ void dedupe_close(struct dedupe *d)
         free(p);
         p = next;
     }
+    dedupe_close(d->kafka);
     free(d->buckets);
     fences_deinit(&d->fences);
     free(d);
@@ -132,8 +137,10 @@ static bool expired(const struct dedupe *d, const struct producer *p, uint64_t t
 
 void dedupe_expire(struct dedupe *d, uint64_t time_ms)
 {
-    while (d->idlest != NULL && expired(d, d->idlest, time_ms)) {
-        forget(d, d->idlest);
+    for (; d != NULL; d = d->kafka) {
+        while (d->idlest != NULL && expired(d, d->idlest, time_ms)) {
+            forget(d, d->idlest);
+        }
     }
 }
 
@@ -144,7 +151,116 @@ void dedupe_set_bounds(struct dedupe *d, uint32_t producers_max, uint64_t expiry
     while (d->count > producers_max) {
         forget(d, d->idlest);
     }
+    if (d->kafka != NULL) {
+        dedupe_set_bounds(d->kafka, producers_max, expiry_ms);
+    }
 }
+
+static inline void window_append(struct producer *p, const struct dedupe_numbers *numbers)
+{
+    if (p->n == DEDUPE_WINDOW) {
+        memmove(&p->window[0], &p->window[1], (DEDUPE_WINDOW - 1) * sizeof p->window[0]);
+        p->n--;
+    }
+    p->window[p->n++] = *numbers;
+}
+
+/* ---- Kafka's sequences ---- */
+
+struct dedupe *dedupe_kafka(const struct dedupe *d) { return d->kafka; }
+
+struct dedupe *dedupe_kafka_open(struct dedupe *d)
+{
+    if (d->kafka == NULL) {
+        d->kafka = dedupe_open(d->producers_max, d->expiry_ms);
+        d->kafka->is_kafka = true;
+    }
+    return d->kafka;
+}
+
+enum dedupe_kafka_status dedupe_kafka_status(const struct dedupe *d)
+{
+    if (d->kafka != NULL && d->kafka->count > 0) {
+        return DEDUPE_KAFKA_PRODUCERS;
+    }
+    return d->kafka != NULL && d->kafka->forgotten > 0 ? DEDUPE_KAFKA_FORGOTTEN : DEDUPE_KAFKA_NONE;
+}
+
+static uint64_t kafka_next_sequence(const struct dedupe_key *k)
+{
+    return (k->sequence + k->kafka_count) & BATCH_KAFKA_SEQUENCE_MAX;
+}
+
+/* Returns DEDUPE_GAP for any unexpected sequence; the caller then searches for a duplicate. */
+static enum dedupe_verdict kafka_check_order(uint32_t epoch, uint64_t next,
+                                             const struct dedupe_key *k)
+{
+    if (k->epoch < epoch) {
+        return DEDUPE_FENCED;
+    }
+    return k->sequence == (k->epoch > epoch ? 0 : next) ? DEDUPE_NEW : DEDUPE_GAP;
+}
+
+static enum dedupe_verdict kafka_decide(const struct dedupe *table, const struct dedupe_key *k,
+                                        struct dedupe_numbers *numbers)
+{
+    const struct producer *p = table != NULL ? find(table, k->id) : NULL;
+    if (p == NULL) {
+        bool may_be_forgotten = table != NULL && table->forgotten > 0;
+        return k->sequence == 0 || may_be_forgotten ? DEDUPE_NEW : DEDUPE_GAP;
+    }
+    enum dedupe_verdict v = kafka_check_order(p->epoch, p->last, k);
+    uint64_t sequence = p->last;
+    for (unsigned i = p->n; v == DEDUPE_GAP && k->epoch == p->epoch && i-- > 0;) {
+        sequence = (sequence - p->window[i].count) & BATCH_KAFKA_SEQUENCE_MAX;
+        if (sequence == k->sequence && p->window[i].count == k->kafka_count) {
+            *numbers = p->window[i];
+            return DEDUPE_DUPLICATE;
+        }
+    }
+    return v;
+}
+
+static enum dedupe_verdict kafka_decide_in_flight(struct dedupe_pending *newest,
+                                                  const struct dedupe *table,
+                                                  const struct dedupe_key *k,
+                                                  struct dedupe_numbers *numbers,
+                                                  struct dedupe_pending **found)
+{
+    enum dedupe_verdict v =
+        kafka_check_order(newest->key.epoch, kafka_next_sequence(&newest->key), k);
+    if (v != DEDUPE_GAP) {
+        return v;
+    }
+    for (struct dedupe_pending *p = newest; p != NULL; p = p->older) {
+        if (p->key.epoch == k->epoch && p->key.sequence == k->sequence &&
+            p->key.kafka_count == k->kafka_count) {
+            *found = p;
+            return DEDUPE_PENDING;
+        }
+    }
+    return kafka_decide(table, k, numbers) == DEDUPE_DUPLICATE ? DEDUPE_DUPLICATE : DEDUPE_GAP;
+}
+
+static void kafka_record(struct dedupe *table, const struct dedupe_key *k,
+                         const struct dedupe_numbers *numbers)
+{
+    struct producer *p = find(table, k->id);
+    p = p != NULL ? p : add(table, k->id);
+    list_remove(table, p);
+    list_append(table, p);
+    if (p->epoch != k->epoch || p->last != k->sequence) {
+        p->n = 0;
+    }
+    window_append(p, numbers);
+    p->epoch = k->epoch;
+    p->last = kafka_next_sequence(k);
+    while (table->count > table->producers_max) {
+        forget(table, table->idlest);
+    }
+}
+
+/* ---- native sequences ---- */
 
 /* The rule for a producer whose newest epoch and sequence are known. */
 static enum dedupe_verdict judge(uint32_t epoch, uint64_t last, const struct dedupe_key *k)
@@ -178,6 +294,9 @@ static enum dedupe_verdict judge_fenced(uint32_t epoch, uint64_t last, const str
 
 enum dedupe_verdict dedupe_decide(const struct dedupe *d, const struct dedupe_key *k, uint64_t time_ms, struct dedupe_numbers *numbers)
 {
+    if (k->kafka_count != 0) {
+        return kafka_decide(d->kafka, k, numbers);
+    }
     const struct fence *fence = fences_find(&d->fences, k->id);
     if (fence != NULL) {
         enum dedupe_verdict v = judge_fenced(fence->current.epoch, fence->last, k);
@@ -216,6 +335,10 @@ static bool record_fenced(struct fence *f, const struct dedupe_key *k, const str
 bool dedupe_record(struct dedupe *d, const struct dedupe_key *k, const struct dedupe_numbers *numbers)
 {
     dedupe_expire(d, numbers->time_ms);
+    if (k->kafka_count != 0) {
+        kafka_record(dedupe_kafka_open(d), k, numbers);
+        return true;
+    }
     struct fence *fence = fences_find(&d->fences, k->id);
     if (fence != NULL) {
         return record_fenced(fence, k, numbers);
@@ -233,11 +356,7 @@ bool dedupe_record(struct dedupe *d, const struct dedupe_key *k, const struct de
     if (p->epoch != k->epoch || p->n == 0 || k->sequence != p->last + 1) {
         p->n = 0;
     }
-    if (p->n == DEDUPE_WINDOW) {
-        memmove(&p->window[0], &p->window[1], (DEDUPE_WINDOW - 1) * sizeof p->window[0]);
-        p->n--;
-    }
-    p->window[p->n++] = *numbers;
+    window_append(p, numbers);
     p->epoch = k->epoch;
     p->last = k->sequence;
     while (d->count > d->producers_max) {
@@ -291,28 +410,35 @@ size_t dedupe_encoded_size(const struct dedupe *d)
     return n;
 }
 
+/* Writes offsets relative to `origin`. Returns the number of bytes. */
+static size_t producer_encode(const struct producer *p, uint64_t origin, uint8_t *out)
+{
+    memcpy(out, p->id, DEDUPE_ID);
+    put_u32(out + 16, p->epoch);
+    put_u64(out + 20, p->last);
+    out[28] = p->n;
+    out += PRODUCER_FIXED;
+    for (unsigned i = 0; i < p->n; i++, out += NUMBERS_SIZE) {
+        put_u64(out, p->window[i].offset - origin);
+        put_u64(out + 8, p->window[i].time_ms);
+        put_u32(out + 16, p->window[i].count);
+    }
+    return PRODUCER_FIXED + (size_t)p->n * NUMBERS_SIZE;
+}
+
 void dedupe_encode(const struct dedupe *d, uint8_t *out)
 {
     put_u64(out, d->forgotten);
     put_u32(out + 8, d->count);
     out += 12;
     for (const struct producer *p = d->idlest; p != NULL; p = p->busier) {
-        memcpy(out, p->id, DEDUPE_ID);
-        put_u32(out + 16, p->epoch);
-        put_u64(out + 20, p->last);
-        out[28] = p->n;
-        out += PRODUCER_FIXED;
-        for (unsigned i = 0; i < p->n; i++, out += NUMBERS_SIZE) {
-            put_u64(out, p->window[i].offset);
-            put_u64(out + 8, p->window[i].time_ms);
-            put_u32(out + 16, p->window[i].count);
-        }
+        out += producer_encode(p, 0, out);
     }
 }
 
 size_t dedupe_decode(struct dedupe *d, const uint8_t *data, size_t n)
 {
-    sluice_assert(d->count == 0);
+    sluice_assert(d->count == 0 || d->is_kafka);
     if (n < 12) {
         return 0;
     }
@@ -325,7 +451,8 @@ size_t dedupe_decode(struct dedupe *d, const uint8_t *data, size_t n)
         const uint8_t *in = data + pos;
         unsigned window = in[28];
         uint64_t last = get_u64(in + 20);
-        if (window == 0 || window > DEDUPE_WINDOW || window - 1 > last || find(d, in) != NULL) {
+        bool last_ok = d->is_kafka ? last <= BATCH_KAFKA_SEQUENCE_MAX : window - 1 <= last;
+        if (window == 0 || window > DEDUPE_WINDOW || !last_ok || find(d, in) != NULL) {
             return 0;
         }
         pos += PRODUCER_FIXED;
@@ -344,12 +471,70 @@ size_t dedupe_decode(struct dedupe *d, const uint8_t *data, size_t n)
     return pos;
 }
 
+/* ---- pages ---- */
+
+enum { PAGE_HEADER = 8 };
+
+static void page_begin(uint32_t skip, uint32_t total, uint64_t forgotten, uint32_t n,
+                       struct out_buffer *out)
+{
+    out_u32(out, skip);
+    out_u32(out, total);
+    out_u64(out, forgotten);
+    out_u32(out, n);
+}
+
+void dedupe_page_encode(const struct dedupe *d, uint32_t skip, uint64_t end, struct out_buffer *out)
+{
+    static const struct dedupe empty;
+    const struct dedupe *table = d->kafka != NULL ? d->kafka : &empty;
+    skip = (uint32_t)min_u64(skip, table->count);
+    uint32_t n = (uint32_t)min_u64(table->count - skip, DEDUPE_PAGE_PRODUCERS);
+    page_begin(skip, table->count, table->forgotten, n, out);
+    const struct producer *p = table->idlest;
+    for (uint32_t i = 0; i < skip + n; i++, p = p->busier) {
+        if (i >= skip) {
+            uint8_t *to = out_reserve(out, PRODUCER_FIXED + DEDUPE_WINDOW * NUMBERS_SIZE);
+            out->len += producer_encode(p, end, to);
+        }
+    }
+}
+
+void dedupe_page_encode_forgotten(uint32_t skip, struct out_buffer *out)
+{
+    page_begin(skip, skip, 1, 0, out);
+}
+
+bool dedupe_page_check(const uint8_t *page, size_t n, uint32_t *total)
+{
+    if (n <= PAGE_HEADER) {
+        return false;
+    }
+    struct dedupe *table = dedupe_open(0, 0);
+    table->is_kafka = true;
+    *total = get_u32(page + 4);
+    bool ok = dedupe_decode(table, page + PAGE_HEADER, n - PAGE_HEADER) == n - PAGE_HEADER &&
+              (uint64_t)get_u32(page) + table->count <= *total;
+    dedupe_close(table);
+    return ok;
+}
+
+void dedupe_page_apply(struct dedupe *d, const uint8_t *page, size_t n)
+{
+    struct dedupe *table = dedupe_kafka_open(d);
+    if (get_u32(page) == table->count) {
+        dedupe_decode(table, page + PAGE_HEADER, n - PAGE_HEADER);
+    }
+}
+
 /* ---- in flight ---- */
 
-static struct dedupe_pending **newest_slot(const struct dedupe_in_flight *f, const uint8_t id[DEDUPE_ID])
+static struct dedupe_pending **newest_slot(const struct dedupe_in_flight *f,
+                                           const uint8_t id[DEDUPE_ID], uint32_t kafka_count)
 {
     struct dedupe_pending *const *slot = &f->buckets[id_hash(id) % DEDUPE_BUCKETS];
-    while (*slot != NULL && memcmp((*slot)->key.id, id, DEDUPE_ID) != 0) {
+    while (*slot != NULL && (memcmp((*slot)->key.id, id, DEDUPE_ID) != 0 ||
+                             ((*slot)->key.kafka_count == 0) != (kafka_count == 0))) {
         slot = &(*slot)->chain;
     }
     return (struct dedupe_pending **)slot;
@@ -358,9 +543,12 @@ static struct dedupe_pending **newest_slot(const struct dedupe_in_flight *f, con
 enum dedupe_verdict dedupe_in_flight_decide(const struct dedupe_in_flight *f, const struct dedupe *d, const struct dedupe_key *k, uint64_t time_ms,
                                             struct dedupe_numbers *numbers, struct dedupe_pending **found)
 {
-    struct dedupe_pending *newest = *newest_slot(f, k->id);
+    struct dedupe_pending *newest = *newest_slot(f, k->id, k->kafka_count);
     if (newest == NULL) {
         return dedupe_decide(d, k, time_ms, numbers);
+    }
+    if (k->kafka_count != 0) {
+        return kafka_decide_in_flight(newest, d->kafka, k, numbers, found);
     }
     enum dedupe_verdict v = newest->run != 0 ? judge_fenced(newest->key.epoch, newest->key.sequence, k) : judge(newest->key.epoch, newest->key.sequence, k);
     if (v != DEDUPE_DUPLICATE) {
@@ -394,7 +582,7 @@ static void link_newest(struct dedupe_pending **slot, struct dedupe_pending *p)
 
 void dedupe_in_flight_add(struct dedupe_in_flight *f, const struct dedupe *d, struct dedupe_pending *p)
 {
-    struct dedupe_pending **slot = newest_slot(f, p->key.id);
+    struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
     const struct fence *fence = fences_find(&d->fences, p->key.id);
     p->run = *slot != NULL ? (*slot)->run : fence != NULL ? fence->current.run : 0;
     p->fence = false;
@@ -403,7 +591,7 @@ void dedupe_in_flight_add(struct dedupe_in_flight *f, const struct dedupe *d, st
 
 bool dedupe_in_flight_fenced(const struct dedupe_in_flight *f, const struct dedupe *d, const uint8_t id[DEDUPE_ID])
 {
-    const struct dedupe_pending *newest = *newest_slot(f, id);
+    const struct dedupe_pending *newest = *newest_slot(f, id, 0);
     return newest != NULL ? newest->run != 0 : fences_find(&d->fences, id) != NULL;
 }
 
@@ -411,7 +599,7 @@ bool dedupe_in_flight_fence(struct dedupe_in_flight *f, const struct dedupe *d, 
 {
     memset(p, 0, sizeof *p);
     fence_id(&e->source, p->key.id);
-    struct dedupe_pending **slot = newest_slot(f, p->key.id);
+    struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
     const struct fence *fence = fences_find(&d->fences, p->key.id);
     uint64_t run = 0;
     uint32_t epoch = 0;
@@ -444,7 +632,7 @@ void dedupe_in_flight_remove(struct dedupe_in_flight *f, struct dedupe_pending *
     if (p->newer != NULL) {
         p->newer->older = p->older;
     } else {
-        struct dedupe_pending **slot = newest_slot(f, p->key.id);
+        struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
         sluice_assert(*slot == p);
         if (p->older != NULL) {
             p->older->chain = p->chain;

@@ -6,6 +6,9 @@
  *
  * Fenced producers (fences.h) have a table of their own here and other rules: a batch says from where it goes on, and nobody forgets them.
  *
+ * Kafka's producers also have a table of their own, with the same limits. Their sequences count
+ * records, and they pass from shard to shard along a partition (README.md).
+ *
  * What is proposed and not yet applied lies in a second table (struct dedupe_pending), which belongs to one term of one leader (F18). */
 #ifndef SLUICE_DEDUPE_H
 #define SLUICE_DEDUPE_H
@@ -30,7 +33,8 @@ enum dedupe_verdict {
     DEDUPE_OLD        /* at or below last, but no longer in the window: what became of it is not known any more */
 };
 
-struct dedupe_key { uint8_t id[DEDUPE_ID]; uint32_t epoch; uint64_t sequence, from; }; /* from: Put.from, of fenced producers only. Not in the log: when a batch is applied it is of no matter */
+/* kafka_count: the number of records of a batch with BATCH_KAFKA_SEQUENCE, and otherwise 0. */
+struct dedupe_key { uint8_t id[DEDUPE_ID]; uint32_t epoch, kafka_count; uint64_t sequence, from; }; /* from: Put.from, of fenced producers only. Not in the log: when a batch is applied it is of no matter */
 struct dedupe_numbers { uint64_t offset, time_ms; uint32_t count; };
 
 struct dedupe *dedupe_open(uint32_t producers_max, uint64_t expiry_ms);
@@ -58,6 +62,28 @@ size_t dedupe_encoded_size(const struct dedupe *d);
 void dedupe_encode(const struct dedupe *d, uint8_t *out);
 /* Bytes used, or 0 if malformed. The bounds are those given at open. */
 size_t dedupe_decode(struct dedupe *d, const uint8_t *data, size_t n);
+
+/* What a closed shard has for the next shard of its partition. The map stores these values. */
+enum dedupe_kafka_status { DEDUPE_KAFKA_NONE, DEDUPE_KAFKA_FORGOTTEN, DEDUPE_KAFKA_PRODUCERS };
+enum dedupe_kafka_status dedupe_kafka_status(const struct dedupe *d);
+/* Returns the table of Kafka's producers, or NULL. Its `last` is the next expected sequence. */
+struct dedupe *dedupe_kafka(const struct dedupe *d);
+/* Returns that table, and creates it if necessary. This requires feature level 13. */
+struct dedupe *dedupe_kafka_open(struct dedupe *d);
+
+/* A page carries Kafka's producers to the next shard:
+ *   u32 producers before this page | u32 producers in all pages | a snapshot part
+ * Its offsets are relative to the closed shard's end, and therefore negative. */
+enum { DEDUPE_PAGE_PRODUCERS = 1024 };
+struct out_buffer;
+/* Appends the page that follows the first `skip` producers of a shard that ends at `end`. */
+void dedupe_page_encode(const struct dedupe *d, uint32_t skip, uint64_t end, struct out_buffer *out);
+/* Appends a last page, by which all producers after the first `skip` are forgotten. */
+void dedupe_page_encode_forgotten(uint32_t skip, struct out_buffer *out);
+/* Returns false if the page is malformed. *total receives the number of producers in all pages. */
+bool dedupe_page_check(const uint8_t *page, size_t n, uint32_t *total);
+/* Adds the producers of a valid page, if it is the next one. */
+void dedupe_page_apply(struct dedupe *d, const uint8_t *page, size_t n);
 
 /* A proposed batch, or a FENCE entry, embedded in the leader's bookkeeping of it. */
 struct dedupe_pending {

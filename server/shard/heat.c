@@ -205,7 +205,7 @@ static void add_draw(struct heat *h, const struct batch_draw *d, double unit,
 
 void heat_add(struct heat *h, const struct batch_header *batch)
 {
-    h->all[BYTES] += h->unit * batch_weight(batch->raw_len, batch->record_count);
+    h->all[BYTES] += h->unit * batch_header_weight(batch);
     h->all[RECORDS] += h->unit * batch->record_count;
     for (unsigned i = 0; i < h->draws.n; i++) {
         add_draw(h, &h->draws.draws[i], h->unit * h->sample_every, dominant_dimension(h));
@@ -224,7 +224,7 @@ void heat_refuse(struct heat *h, const struct batch_header *batch)
     uint64_t second = h->window_ms / 1000; /* the batch arrived in this window or just after it */
     h->refused_bits = refused_bits_at(h, second) | 1;
     h->refused_s = second;
-    h->refused[BYTES] += h->unit * batch_weight(batch->raw_len, batch->record_count);
+    h->refused[BYTES] += h->unit * batch_header_weight(batch);
     h->refused[RECORDS] += h->unit * batch->record_count;
 }
 

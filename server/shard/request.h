@@ -93,6 +93,7 @@ struct request {
     bool from_peer;
     bool from_front;              /* a node's front sent it for a user */
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
+    bool strip_extras;            /* its client has not sent Hello.extras */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
     struct delegation *delegation; /* owned; NULL unless sent for a user or for a job */
@@ -111,7 +112,8 @@ struct request {
         struct put put;
         struct fetch fetch;
         struct { int kind; bool shared; uint64_t time_ms, offset; char sequence[64];
-                 struct tier_waiter store; } position;
+                 int64_t found_ms; struct tier_waiter store; } position;
+        struct { uint32_t skip; } producers;
         struct { struct dedupe_key key; bool confirmed; } resolve;
         struct subscribe subscribe;
         struct items_proposal items;
@@ -182,6 +184,7 @@ void request_put(struct request *r, const struct frame *f);
 void request_fetch(struct request *r, const struct frame *f);
 void request_position(struct request *r, const struct frame *f);
 void request_resolve(struct request *r, const struct frame *f);
+void request_shard_producers(struct request *r, const struct frame *f);
 void request_fence(struct request *r, const struct frame *f);
 void request_trim(struct request *r, const struct frame *f);
 void request_stream_trim(struct request *r, const struct frame *f);

@@ -104,10 +104,12 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         shard_restore_stop(s);
         s->next_in_flight = s->state.next;
         s->time_in_flight = s->state.time_ms;
+        s->highest_in_flight = s->state.highest_ms;
         s->close_in_flight = s->state.closed;
         count_fences(s, dedupe_fences(s->state.dedupe)->n);
     }
     if (effects & SHARD_EFFECT_OPEN) {
+        shard_inherit_stop(s);
         s->opened_ms = env_now_ms(s->lane->env);
         lane_announce(s->lane, s->group_id, true, s->state.identity.stream_id, s->state.identity.shard);
         lane_status_changed(s->lane);
@@ -195,6 +197,7 @@ static void sink_role(void *arg)
             s->next_in_flight = s->state.next;
         }
         s->time_in_flight = s->state.time_ms;
+        s->highest_in_flight = s->state.highest_ms;
         s->clocks.seen_ms = 0;
         s->close_in_flight = s->state.closed;
         log_info(&s->lane->log, "became shard leader", "group=%llu term=%llu next=%llu",
@@ -252,6 +255,7 @@ static void finish_close(struct shard *s)
     l->n_shards--;
     l->metrics.time_ahead -= s->time_ahead;
     count_fences(s, 0);
+    shard_inherit_stop(s);
     tier_free(s);
     batch_log_close(s->batches);
     shard_state_deinit(&s->state);

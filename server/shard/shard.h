@@ -40,6 +40,7 @@ enum shard_phase { SHARD_RUNNING, SHARD_CLOSING };
 
 struct heat;
 struct heat_rates;
+struct shard_inheritance;
 struct shard_tier;
 
 /* Where the lane counts the shard's figures of this minute (shard_usage.c). */
@@ -73,6 +74,7 @@ struct shard {
     uint64_t in_flight_term;      /* the term that the fields below belong to */
     uint64_t next_in_flight;      /* offset after everything proposed */
     uint64_t time_in_flight;
+    uint64_t highest_in_flight;   /* batch_header.highest_ms of the last proposed batch */
     bool close_in_flight;
     struct dedupe_in_flight *in_flight; /* made with the first leadership */
     STAILQ_HEAD(, request) queue;
@@ -103,6 +105,7 @@ struct shard {
     bool time_ahead;               /* its log's time is more than a minute ahead of the clocks: counted in the lane's metrics */
     struct usage_entry *usage;     /* the stream's, of the lane; NULL: nothing was counted yet */
     struct shard_meters meters;
+    struct shard_inheritance *inheritance; /* shard_inherit.c; NULL unless it copies producers */
     /* For reports. */
     bool caught_up;
     bool late;                     /* came to this node when it was already up: of a new shard, or moved here */
@@ -217,6 +220,7 @@ void shard_push_credit(struct lane *l, uint64_t id, uint64_t bytes, bool over);
 void shard_push_deny(struct lane *l, uint64_t id);
 /* shard_read.c */
 void shard_position(struct shard *s, struct request *r);
+void shard_reply_position(struct shard *s, struct request *r, uint64_t offset);
 void shard_resolve(struct shard *s, struct request *r);
 /* Returns true if the index is in memory that the trim horizon, `offset` (UINT64_MAX: none) and a
  * search for `time_ms` (0: none) need. Otherwise it pins the shard, loads the index, and calls
@@ -264,6 +268,23 @@ bool shard_is_restoring(const struct shard *s);
 /* Continues the restore on a ready leader. Call it on every tick until the shard has opened. */
 void shard_restore_step(struct shard *s, const struct map_shard *m);
 void shard_restore_stop(struct shard *s);
+
+/* ---- shard_inherit.c ---- */
+
+/* Returns true once the log has the Kafka producers of the partition's previous shard (K5). Until
+ * then, call it on every tick of a ready leader, and propose *e if its page is set. That page is
+ * valid until the next call. */
+bool shard_inherit_step(struct shard *s, const struct map_shard *m, struct shard_entry *e);
+void shard_inherit_stop(struct shard *s);
+/* Serves SHARD_PRODUCERS. */
+void shard_send_producers(struct shard *s, struct request *r);
+
+/* ---- shard_timestamps.c ---- */
+
+/* Returns highest_ms for the next batch, which batch_check() has accepted. */
+uint64_t shard_next_highest(const struct shard *s, const struct batch_header *h, uint64_t time_ms);
+/* Serves a Position request of the kind AT_TIMESTAMP. */
+void shard_find_timestamp(struct shard *s, struct request *r);
 
 /* ---- shard_rewind.c ---- */
 

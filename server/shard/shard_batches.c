@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/batch_extras.h"
 #include "server/shard/shard.h"
 
 enum { OPEN_HERE_BYTES = 96 << 10,  /* some 30 us, which it takes to wake a helper thread */
@@ -143,7 +144,7 @@ static void read_over(struct shard_batches_read *read)
     struct shard_batches *b = read->owner;
     struct lane *l = b->shard->lane;
     if (read->read.status == 0 && read->code == 0) {
-        fetch_room_settle(&l->fetch_room, &b->claim, read->bytes);
+        fetch_room_settle(&l->fetch_room, &b->claim, read->bytes + read->stripped);
         room_changed(l);
     }
     b->done(b);
@@ -155,6 +156,12 @@ static bool took_batch(struct shard_batches_read *read, void *at, size_t len)
     struct shard *s = read->owner->shard;
     const struct batch_read *r = &read->read;
     if (read->code == 0) {
+        if (read->owner->strip_extras && batch_is_extended(at)) {
+            size_t removed = len - batch_strip(at);
+            s->lane->metrics.extras_stripped_total += removed > 0;
+            read->stripped += removed;
+            len -= removed;
+        }
         struct iovec *last = read->n > 0 ? &read->iov[read->n - 1] : NULL;
         if (last != NULL && (uint8_t *)last->iov_base + last->iov_len == at) {
             last->iov_len += len;
@@ -304,16 +311,17 @@ static void read_finished(struct shard_batches_read *read)
     if (r->status == 0 && r->n == 0) {
         r->status = -EIO;
     }
-    bool sealed = false;
+    bool copy = false;
     uint64_t bytes = 0;
     read->opened_to = r->next_offset;
     for (unsigned i = 0; r->status == 0 && i < r->n; i++) {
         read->iov[i] = (struct iovec){ .iov_base = (void *)(uintptr_t)r->reads[i].data, .iov_len = r->reads[i].place.len };
         bytes += r->reads[i].place.len;
         read->opened_to -= r->counts[i];
-        sealed |= batch_is_sealed(r->reads[i].data);
+        copy |= batch_is_sealed(r->reads[i].data) ||
+                (read->owner->strip_extras && batch_is_extended(r->reads[i].data));
     }
-    if (!sealed && read->stored == NULL) { /* a slow client must not pin the store's cache */
+    if (!copy && read->stored == NULL) { /* a slow client must not pin the store's cache */
         read->n = r->n;
         read->bytes = bytes;
         read_over(read);
@@ -394,7 +402,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     read->owner = b;
     read->stored = stored;
     read->n = read->n_opened = 0;
-    read->bytes = 0;
+    read->bytes = read->stripped = 0;
     read->opened = NULL;
     read->code = 0;
     read->why = NULL;
@@ -442,7 +450,7 @@ uint64_t shard_batches_weight(const struct shard_batches *b, uint64_t from)
         for (; batch < over; batch += get_u32(batch + 4)) {
             uint32_t count = get_u32(batch + 24);
             uint64_t first = get_u64(batch + 16), begin = max_u64(first, from), end = min_u64(first + count, to);
-            uint64_t weight = batch_weight(get_u32(batch + 28), count);
+            uint64_t weight = batch_weight(get_u32(batch + 28), count) + batch_extras_length(batch);
             bytes += end > begin ? weight * (end - first) / count - weight * (begin - first) / count : 0; /* so the parts of a batch add up to it */
         }
     }

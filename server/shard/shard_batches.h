@@ -23,6 +23,7 @@ struct shard_batches_read {
     struct iovec iov[BATCH_READ_MAX];    /* the answer: its batches, one after another */
     unsigned n;
     uint64_t bytes;
+    uint64_t stripped;                   /* bytes of removed extras, which are still allocated */
     struct shard_batches *owner;
     struct tier_object *stored;          /* pins released batches until they are copied, or NULL */
     /* Of sealed ones. */
@@ -38,6 +39,7 @@ struct shard_batches {
     struct fetch_claim claim;
     struct tier_waiter store;            /* waits for the object store, without holding any room */
     struct shard *shard;
+    bool strip_extras;                   /* the reader refuses the fields of feature level 13 */
     struct shard_batches_read *read;                                        /* NULL: nothing was begun */
     void (*room)(struct shard_batches *b);                                  /* it has its turn: ask again, or let it pass */
     void (*refused)(struct shard_batches *b, int code, const char *why);    /* it waited too long, or the shard or its connection ends: the owner ends it */

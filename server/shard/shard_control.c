@@ -39,6 +39,7 @@ static void control_done(struct group_propose *p, int status)
 static enum env_point point_of(enum shard_entry_kind kind)
 {
     switch (kind) {
+    case SHARD_ENTRY_PRODUCERS:
     case SHARD_ENTRY_OPEN: return POINT_SHARD_OPEN;
     case SHARD_ENTRY_CLOSE: return POINT_SHARD_CLOSE;
     case SHARD_ENTRY_SETTINGS: return POINT_SHARD_SETTINGS;
@@ -53,11 +54,15 @@ static bool try_propose(struct shard *s, const struct shard_entry *e)
     }
     uint8_t bytes[SHARD_ENTRY_MAX];
     size_t n = shard_entry_encode(e, bytes);
-    void *data = group_buffer_alloc(n);
+    void *data = group_buffer_alloc(n + e->page_len);
     if (data == NULL) {
         return false;
     }
     memcpy(data, bytes, n);
+    if (e->page != NULL) {
+        memcpy((uint8_t *)data + n, e->page, e->page_len);
+        n += e->page_len;
+    }
     if (group_propose(s->group, &s->control, data, (uint32_t)n, 0, 0, 0, control_done) != 0) {
         group_buffer_free(data);
         return false;
@@ -195,6 +200,14 @@ void shard_control_step(struct shard *s)
     }
     uint64_t from_ms;
     if (m == NULL || !may_open(s, m, &from_ms)) {
+        return;
+    }
+    struct shard_entry producers = {.kind = SHARD_ENTRY_PRODUCERS};
+    if (!shard_inherit_step(s, m, &producers)) {
+        if (producers.page != NULL) {
+            propose(s, &producers);
+        }
+        stay_due(s);
         return;
     }
     struct shard_entry e = { .kind = SHARD_ENTRY_OPEN, .time_ms = max_u64(shard_time(s), from_ms) };

@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/retention.h"
+#include "server/shard/dedupe.h"
 #include "server/shard/items.h"
 
 enum { ENTRY_VERSION = 1, SETTINGS_LIMITS_OFF = 1, SETTINGS_KEY = 2, SETTINGS_ITEMS = 4 };
@@ -102,6 +103,7 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
         return SHARD_ENTRY_HEADER + 20;
     case SHARD_ENTRY_TICK:
     case SHARD_ENTRY_CLOCK:
+    case SHARD_ENTRY_PRODUCERS:
         return SHARD_ENTRY_HEADER;
     case SHARD_ENTRY_OPEN:
         shard_identity_encode(&e->identity, body);
@@ -204,6 +206,10 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         e->trim = len == 16 ? get_u64(body) : 0;
         e->offset = len == 16 ? get_u64(body + 8) : 0;
         return len == 16;
+    case SHARD_ENTRY_PRODUCERS:
+        e->page = body;
+        e->page_len = len;
+        return dedupe_page_check(body, len, &(uint32_t){0});
     case SHARD_ENTRY_RESTORED:
         e->snapshot = body;
         e->snapshot_len = len;

@@ -15,6 +15,7 @@
  *   RETRACT  body = u64 stored                      the store has lost records from there on
  *   RESTORING body = u64 offset                     an empty shard takes a backup's batches from there
  *   RESTORED body = snapshot (shard_state.h)        replaces OPEN in a restored shard
+ *   PRODUCERS body = page (dedupe.h)                before OPEN: the predecessor's Kafka producers
  *   OPEN     body = identity | settings             the first entry of every shard: who it is; before it no batch is taken
  *   identity = u64 group | 16 stream id | u32 shard | u32 n_parents | u32 parents[2] | u64 created_s | 16 first hash key | 16 last hash key
  *   settings = u64 version | u32 retention_hours | u32 flags (1: limits off, 2: sealed by a KMS key, 4: items) | u32 record_max | u32 producers_max | u64 producer_expiry_ms
@@ -24,7 +25,7 @@
  *
  * Feature level 1 has exactly these, but for flag 2, which the controller does not give out below level 3, CLOCK, which needs level 5, and flag 4 and ITEMS, which only applications have (level 7), and FENCE and FORGET (level 8); a kind or version that is not known stops the replica (ENV_EXIT_FORMAT), because skipping it would make
  * replicas differ. STORED, PAGED, RELEASE and RETRACT need a store, and thus level 11.
- * RESTORING and RESTORED need level 12. */
+ * RESTORING and RESTORED need level 12, and PRODUCERS needs level 13. */
 #ifndef SLUICE_SHARD_ENTRY_H
 #define SLUICE_SHARD_ENTRY_H
 
@@ -40,7 +41,7 @@ enum shard_entry_kind { SHARD_ENTRY_SETTINGS = 2, SHARD_ENTRY_TRIM = 3, SHARD_EN
                         SHARD_ENTRY_ITEMS = 8, SHARD_ENTRY_FENCE = 9, SHARD_ENTRY_FORGET = 10,
                         SHARD_ENTRY_STORED = 11, SHARD_ENTRY_PAGED = 12, SHARD_ENTRY_RELEASE = 13,
                         SHARD_ENTRY_RETRACT = 14, SHARD_ENTRY_RESTORING = 15,
-                        SHARD_ENTRY_RESTORED = 16 };
+                        SHARD_ENTRY_RESTORED = 16, SHARD_ENTRY_PRODUCERS = 17 };
 enum { SHARD_CLOCK_LEVEL = 5, SHARD_FENCE_LEVEL = 8, SHARD_ITEMS_SEALED_LEVEL = 8 }; /* feature levels of the cluster from which on CLOCK, FENCE and FORGET, and ITEMS with sealed values may be proposed */
 enum { SHARD_ENTRY_HEADER = 16, SHARD_IDENTITY_SIZE = 80, SHARD_SETTINGS_SIZE = 32, SHARD_KEY_SIZE = 16,
        SHARD_ENTRY_MAX = SHARD_ENTRY_HEADER + SHARD_IDENTITY_SIZE + SHARD_SETTINGS_SIZE + SHARD_KEY_SIZE,
@@ -77,9 +78,12 @@ struct shard_entry {
     uint64_t offset;                      /* RELEASE, RETRACT, RESTORING */
     const uint8_t *snapshot;              /* RESTORED: it lies in the entry's bytes */
     size_t snapshot_len;
+    const uint8_t *page;                  /* PRODUCERS: it points into the entry */
+    size_t page_len;
 };
 
-/* Bytes written. ITEMS, which has no largest size, is written by shard_entry_items(). */
+/* For PRODUCERS, the caller appends the page.
+ * Bytes written. ITEMS, which has no largest size, is written by shard_entry_items(). */
 size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_MAX]);
 /* False: malformed or of an unknown version or kind. */
 bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n);

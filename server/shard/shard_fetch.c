@@ -298,6 +298,7 @@ void shard_fetch(struct shard *s, struct request *r)
 {
     r->shard_at = s;
     r->u.fetch.batches = (struct shard_batches){ .shard = s, .room = room, .refused = refused, .done = read_done };
+    r->u.fetch.batches.strip_extras = r->strip_extras;
     if (!shard_request_ok(s, r)) {
         return;
     }

@@ -339,6 +339,7 @@ static void begin(struct shard *s, struct request *r)
     u->heartbeat_ms = q->heartbeat_ms;
     u->pushed_ms = now;
     u->batches = (struct shard_batches){ .shard = s, .room = room, .refused = refused, .done = read_done };
+    u->batches.strip_extras = r->strip_extras;
     LIST_INSERT_HEAD(&s->subscriptions, u, others);
     id_table_put(&l->subscriptions, u->id, u);
     l->metrics.subscriptions++;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/batch_extras.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
@@ -194,6 +195,13 @@ static int propose_batch(struct shard *s, struct request *r, uint64_t time_ms, c
     if (rc != 0) {
         return rc;
     }
+    if (put->header.n_timestamps != 0 || s->highest_in_flight != 0) {
+        if (put->header.max_timestamp_ms > time_ms + BATCH_TIMESTAMP_AHEAD_MS) {
+            return SLUICE_E_TIMESTAMP;
+        }
+        put->header.highest_ms = shard_next_highest(s, &put->header, time_ms);
+        batch_stamp_highest(r->payload, put->header.highest_ms);
+    }
     put->first_offset = s->next_in_flight;
     put->time_ms = time_ms;
     batch_stamp(r->payload, put->first_offset, time_ms, group_next_index(s->group), s->state.settings.version);
@@ -282,7 +290,7 @@ static bool step_put(struct shard *s, struct request *r)
         return false; /* perhaps all clocks are; it would get a time of before, and be trimmed at once if that is long ago */
     }
     if (shard_limited(s)) {
-        uint64_t wait = max_u64(quota_wait_ms(&s->bytes, batch_weight(put->header.raw_len, put->header.record_count), now_ms), quota_wait_ms(&s->records, put->header.record_count, now_ms));
+        uint64_t wait = max_u64(quota_wait_ms(&s->bytes, batch_header_weight(&put->header), now_ms), quota_wait_ms(&s->records, put->header.record_count, now_ms));
         if (wait > 0) {
             s->lane->metrics.put_throttled_total++;
             shard_refused(s, METER_WRITE_EXCEEDED, put->header.record_count);
@@ -326,8 +334,9 @@ static bool step_put(struct shard *s, struct request *r)
     env_point(s->lane->env, POINT_PUT_PROPOSED);
     s->next_in_flight += put->header.record_count;
     s->time_in_flight = time_ms;
+    s->highest_in_flight = put->header.highest_ms;
     if (shard_limited(s)) {
-        quota_take(&s->bytes, batch_weight(put->header.raw_len, put->header.record_count), now_ms);
+        quota_take(&s->bytes, batch_header_weight(&put->header), now_ms);
         quota_take(&s->records, put->header.record_count, now_ms);
     }
     if (key_of(put, &put->pending.key)) {
@@ -388,6 +397,37 @@ void shard_put_closed(struct shard *s)
     }
 }
 
+/* Returns 0 if every node can read extras and Kafka's sequences (K13). The shard's own log can prove
+ * that, so that a node without the controller still serves (F36). */
+static int check_feature_level(const struct shard *s, const struct request *r, const char **why)
+{
+    const struct cluster_map *map = s->lane->map;
+    if ((map != NULL && map->level >= FEATURE_LEVEL_KAFKA) || s->state.highest_ms != 0 ||
+        dedupe_kafka(s->state.dedupe) != NULL) {
+        return 0;
+    }
+    *why = "record headers and timestamps need feature level 13: finish the cluster's upgrade";
+    /* A front sends them only at that level, so its map is newer than this one. */
+    return map == NULL || r->from_front ? SLUICE_E_NOT_READY : SLUICE_E_NOT_SUPPORTED;
+}
+
+/* A split or a lower size limit must not reject the retry of a stored Kafka batch. Returns true if
+ * the put was such a retry. */
+static bool settle_refused_retry(struct shard *s, struct request *r)
+{
+    struct put *put = &r->u.put;
+    struct dedupe_key key;
+    struct dedupe_numbers numbers;
+    struct dedupe_pending *found;
+    if (batch_header_decode(&put->header, r->payload, r->payload_len, true, NULL) != 0 ||
+        !key_of(put, &key) || key.kafka_count == 0) {
+        return false;
+    }
+    enum dedupe_verdict v =
+        dedupe_in_flight_decide(s->in_flight, s->state.dedupe, &key, 0, &numbers, &found);
+    return (v == DEDUPE_DUPLICATE || v == DEDUPE_PENDING) && settle_producer(s, r, 0);
+}
+
 /* Everything about the batch that does not depend on what else is in flight. True: fine; false: answered. */
 static bool check_batch(struct shard *s, struct request *r)
 {
@@ -405,7 +445,13 @@ static bool check_batch(struct shard *s, struct request *r)
     if (rc == 0 && (hash_compare(&h->hash_min, &state->identity.first) < 0 || hash_compare(&h->hash_max, &state->identity.last) > 0)) {
         rc = SLUICE_E_WRONG_SHARD;
     }
+    if (rc == 0 && (h->extras_len | h->flags) != 0) {
+        rc = check_feature_level(s, r, &why);
+    }
     if (rc != 0) {
+        if ((rc == SLUICE_E_WRONG_SHARD || rc == SLUICE_E_TOO_LARGE) && settle_refused_retry(s, r)) {
+            return false;
+        }
         request_error(r, rc, why, 0, 0);
         return false;
     }

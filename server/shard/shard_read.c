@@ -106,6 +106,7 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.previous_ms = shard_previous_ms(s, offset);
     reply.first_offset = shard_first_readable(s);
     reply.end_offset = s->state.next;
+    reply.timestamp_ms = r->u.position.found_ms;
     reply.closed = s->state.closed;
     reply.written_bytes = s->written_bytes;
     reply.read_records = s->read_records;
@@ -113,6 +114,11 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.entries_behind = entries_behind(s, &reply.bytes_behind);
     reply.millis_behind = shard_millis_behind(s, offset);
     request_answer(r, FRAME_POSITION_REPLY, &reply);
+}
+
+void shard_reply_position(struct shard *s, struct request *r, uint64_t offset)
+{
+    answer_position(s, r, offset);
 }
 
 static void latest_confirmed(struct group_fresh *g, int status)
@@ -260,6 +266,7 @@ void shard_position(struct shard *s, struct request *r)
     case SLUICE__POSITION__KIND__TRIM_HORIZON:
     case SLUICE__POSITION__KIND__AT_TIME:
     case SLUICE__POSITION__KIND__AT_OFFSET: answer_place(s, r); return;
+    case SLUICE__POSITION__KIND__AT_TIMESTAMP: shard_find_timestamp(s, r); return;
     default: request_error(r, SLUICE_E_INVALID, "unknown kind of position", 0, 0); return;
     }
 }

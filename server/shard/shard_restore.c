@@ -263,6 +263,9 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
     state->manifest.released = state->manifest.stored;
     shard_describe(s, m, &state->identity, &state->settings);
     dedupe_mark_forgotten(state->dedupe); /* so that no stored batch counts as never written */
+    if (m->stream->n_partitions > 0) {
+        dedupe_mark_forgotten(dedupe_kafka_open(state->dedupe));
+    }
     if (m->origin.with_cluster) {
         lower_fences(dedupe_fences(state->dedupe), s->lane->map);
     }

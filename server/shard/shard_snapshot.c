@@ -15,7 +15,9 @@ enum {
     FLAG_MANIFEST = 4,
     FLAG_RESTORING = 8,
     FLAG_RESTORED = 16,
-    FLAGS_KNOWN = 31,
+    FLAG_HIGHEST = 256,
+    FLAG_KAFKA = 512,
+    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -35,7 +37,10 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     size_t fences = fences_encoded_size(dedupe_fences(s->dedupe)), more = items > 0 ? items : fences;
     sluice_assert(items == 0 || fences == 0);
     bool tiered = s->manifest.n > 0;
-    size_t at_dedupe = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    const struct dedupe *kafka = dedupe_kafka(s->dedupe);
+    size_t at_highest = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    size_t at_kafka = at_highest + (s->highest_ms != 0 ? sizeof s->highest_ms : 0);
+    size_t at_dedupe = at_kafka + (kafka != NULL ? dedupe_encoded_size(kafka) : 0);
     size_t n = at_dedupe + dedupe + (more > 0 ? more + 4 : 0) + key + CRC_SIZE;
     uint8_t *out = calloc(1, n);
     if (out == NULL || n > UINT32_MAX) {
@@ -45,7 +50,9 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     put_u16(out, items > 0 ? SNAPSHOT_VERSION_ITEMS : fences > 0 ? SNAPSHOT_VERSION_FENCES : SNAPSHOT_VERSION);
     put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) |
                                 (tiered ? FLAG_MANIFEST : 0) | (s->restoring ? FLAG_RESTORING : 0) |
-                                (s->restored ? FLAG_RESTORED : 0)));
+                                (s->restored ? FLAG_RESTORED : 0) |
+                                (s->highest_ms != 0 ? FLAG_HIGHEST : 0) |
+                                (kafka != NULL ? FLAG_KAFKA : 0)));
     put_u32(out + 4, (uint32_t)n);
     shard_identity_encode(&s->identity, out + AT_IDENTITY);
     memcpy(out + AT_SETTINGS, settings, sizeof settings);
@@ -58,6 +65,12 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     put_u32(out + AT_CHILDREN + 8, s->children[1]);
     if (tiered) {
         manifest_encode(&s->manifest, out + FIXED_SIZE);
+    }
+    if (s->highest_ms != 0) {
+        put_u64(out + at_highest, s->highest_ms);
+    }
+    if (kafka != NULL) {
+        dedupe_encode(kafka, out + at_kafka);
     }
     dedupe_encode(s->dedupe, out + at_dedupe);
     if (items > 0) {
@@ -142,6 +155,15 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     struct cursor rest = {.p = data + FIXED_SIZE, .left = n - CRC_SIZE - key - FIXED_SIZE};
     if ((flags & FLAG_MANIFEST) != 0) {
         manifest_decode(&s->manifest, &rest, s->first, s->next);
+    }
+    if ((flags & FLAG_HIGHEST) != 0) {
+        s->highest_ms = cursor_u64(&rest);
+        rest.bad |= s->highest_ms == 0;
+    }
+    if ((flags & FLAG_KAFKA) != 0) {
+        size_t used = dedupe_decode(dedupe_kafka_open(s->dedupe), rest.p, rest.left);
+        rest.bad |= used == 0;
+        cursor_take(&rest, used);
     }
     if (rest.bad) {
         return false;

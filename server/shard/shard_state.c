@@ -32,6 +32,7 @@ bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k)
     k->epoch = h->producer_epoch;
     k->sequence = h->producer_sequence;
     k->from = 0;
+    k->kafka_count = (h->flags & BATCH_KAFKA_SEQUENCE) != 0 ? h->record_count : 0;
     return true;
 }
 
@@ -55,6 +56,7 @@ void shard_state_batch(struct shard_state *s, const struct batch_header *h)
     sluice_assert(h->time_ms >= s->time_ms);
     s->next += h->record_count;
     advance_time(s, h->time_ms);
+    s->highest_ms = h->highest_ms;
     struct dedupe_key k;
     if (shard_batch_key(h, &k)) {
         struct dedupe_numbers numbers = { .offset = h->first_offset, .time_ms = h->time_ms, .count = h->record_count };
@@ -138,7 +140,7 @@ static unsigned end_restore(struct shard_state *s, const struct shard_entry *e)
 unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
 {
     advance_time(s, e->time_ms);
-    if (!s->closed) { /* a closed shard goes on telling what it took, as long as it exists (F21) */
+    if (s->opened && !s->closed) { /* a closed shard goes on telling what it took, as long as it exists (F21) */
         dedupe_expire(s->dedupe, s->time_ms);
     }
     switch (e->kind) {
@@ -195,6 +197,11 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
         return begin_restore(s, e->offset);
     case SHARD_ENTRY_RESTORED:
         return end_restore(s, e);
+    case SHARD_ENTRY_PRODUCERS:
+        if (!s->opened) {
+            dedupe_page_apply(s->dedupe, e->page, e->page_len);
+        }
+        return 0;
     case SHARD_ENTRY_ITEMS:
         return write_items(s, e);
     case SHARD_ENTRY_FENCE:

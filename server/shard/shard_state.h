@@ -21,6 +21,7 @@ struct shard_state {
     struct shard_settings settings;
     uint64_t first, next;             /* offsets kept: [first, next) */
     uint64_t time_ms;                 /* log time: of the last entry; only CLOCK sets it back */
+    uint64_t highest_ms;              /* of the last batch's header */
     uint64_t reshard;                 /* of the CLOSE entry */
     uint32_t n_children, children[SHARD_CHILDREN_MAX];
     struct shard_manifest manifest;         /* replicas have the offsets [manifest.released, next) */
@@ -45,9 +46,11 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e);
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 
 /* ---- snapshot (shard_snapshot.c) ----
- * u16 version | u16 flags (1 opened, 2 closed, 4 manifest, 8 restoring, 16 restored)
+ * u16 version | u16 flags (1 opened, 2 closed, 4 manifest, 8 restoring, 16 restored,
+ *   256 highest timestamp, 512 Kafka's producers)
  * | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
  * | [flag 4: manifest (manifest.h), if it has references]
+ * | [flag 256: u64 highest_ms] | [flag 512: Kafka's producers (dedupe.h)]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]
  * | [16 B id of the KMS key: shard_entry.h] | u32 CRC32C of all before
  * Version 1 is written where there is neither; nowhere are both. */

@@ -61,13 +61,13 @@ void shard_refused(struct shard *s, enum meter meter, uint64_t n)
 void shard_used_put(struct shard *s, const struct batch_header *h)
 {
     const struct shard_measured measured[] = {
-        {METER_INCOMING_BYTES, (double)batch_weight(h->raw_len, h->record_count)},
+        {METER_INCOMING_BYTES, (double)batch_header_weight(h)},
         {METER_INCOMING_RECORDS, h->record_count},
         {METER_WRITE_EXCEEDED, 0}};
     add_measurements(s, measured, ARRAY_LEN(measured));
     uint64_t *n = count_of(s, &s->usage, 0)->n;
     n[USAGE_RECORDS_IN] += h->record_count;
-    n[USAGE_BYTES_IN] += batch_weight(h->raw_len, h->record_count);
+    n[USAGE_BYTES_IN] += batch_header_weight(h);
     n[USAGE_KIB_IN] += h->kib;
     n[USAGE_PUT_UNITS] += h->put_units;
 }

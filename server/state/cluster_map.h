@@ -82,6 +82,7 @@ struct map_shard {
     uint32_t partition;
     uint32_t predecessor;      /* the partition's previous shard, possibly expired; or NO_SHARD */
     bool has_base;             /* false until the predecessor has ended (K1) */
+    uint8_t kafka_producers;   /* once it has ended: enum dedupe_kafka_status (K5) */
     bool superseded;           /* a later shard of the partition has filled retention_bytes */
     uint64_t base;             /* Kafka's offset of the shard's offset 0 */
 };

@@ -130,6 +130,9 @@ void controller_entry_encode(const struct controller_entry *e, struct out_buffer
         out_u32(out, e->shard);
         out_u64(out, e->offset);
         out_u64(out, e->time_ms);
+        if (e->kafka_producers != 0) {
+            out_u8(out, e->kafka_producers);
+        }
         break;
     default:
         controller_entry_meta_encode(e, out);
@@ -278,6 +281,10 @@ static void decode_body(struct controller_entry *e, struct cursor *c)
         e->shard = cursor_u32(c);
         e->offset = cursor_u64(c);
         e->time_ms = cursor_u64(c);
+        if (e->step == RESHARD_STEP_ENDED && c->left > 0) {
+            e->kafka_producers = cursor_u8(c);
+            c->bad |= e->kafka_producers == 0;
+        }
         break;
     default:
         controller_entry_meta_decode(e, c);

@@ -19,6 +19,7 @@
  *                    | u32 each | 16 B first hash key of the upper child (split, else 0) | u32 replicas | children * replicas * u16 node
  *   RESHARD_TARGET   16 B stream id | u32 target: open shards, all of the same width
  *   RESHARD_STEP     16 B stream id | u8 step | u64 reshard | u32 shard | u64 offset | u64 time_ms
+ *                    | [ENDED, level 13: u8 kafka_producers, unless it is 0]
  *
  * Feature level 2 (rule F37: no entry above the level that every node can do is ever proposed; LEVEL raises it):
  *
@@ -183,6 +184,7 @@ struct controller_entry {
     uint32_t target, n_parents, parents[PARENTS_MAX];
     struct hash128 at;
     enum reshard_step step;
+    uint8_t kafka_producers;       /* RESHARD_STEP_ENDED: see map_shard */
     uint64_t reshard, offset, time_ms;
     uint32_t shard;
     /* VOTERS */

@@ -306,6 +306,7 @@ static int step_ended(struct map_stream *s, struct map_reshard *x, const struct 
     parent->ended = true;
     parent->ended_offset = e->offset;
     parent->ended_ms = e->time_ms;
+    parent->kafka_producers = e->kafka_producers;
     partition_chains_end(s, parent);
     finish_if_over(s, x);
     return SLUICE_E_OK;

@@ -151,6 +151,7 @@ void partition_chains_encode(const struct map_stream *s, struct out_buffer *out)
             out_u32(out, shard->predecessor);
             out_u8(out, shard->has_base);
             out_u8(out, shard->superseded);
+            out_u8(out, shard->kafka_producers);
             out_u64(out, shard->base);
         }
     }
@@ -181,6 +182,7 @@ void partition_chains_decode(struct map_stream *s, struct cursor *c)
             shard->predecessor = cursor_u32(c);
             shard->has_base = cursor_bool(c);
             shard->superseded = cursor_bool(c);
+            shard->kafka_producers = cursor_u8(c);
             shard->base = cursor_u64(c);
             c->bad |= shard->partition >= n || (shard->superseded && !shard->ended);
         }

@@ -30,7 +30,8 @@ unsigned partition_chains_splits_needed(const struct map_stream *s);
  *   u8 distribution KAFKA | u64 scaling_paused_until_ms | u64 first_base | u32 partitions
  *   | each: u32 last_shard | u8 wanted | u64 end | u64 added_version
  *   | unless there are none, each shard that is not coming:
- *     u32 partition | u32 predecessor | u8 has_base | u8 superseded | u64 base */
+ *     u32 partition | u32 predecessor | u8 has_base | u8 superseded | u8 kafka_producers
+ *     | u64 base */
 void partition_chains_encode(const struct map_stream *s, struct out_buffer *out);
 void partition_chains_decode(struct map_stream *s, struct cursor *c);
 

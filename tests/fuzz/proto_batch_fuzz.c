@@ -2,9 +2,24 @@
  * what lies behind those checks is reached. What the full check accepts must read back record by record. */
 #include "fuzz.h"
 
-#include "proto/batch.h"
+#include "proto/batch_extras.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
+
+static void read_extras(const struct batch_header *h, const uint8_t *p, bool must_work)
+{
+    struct batch_extras_reader r;
+    struct batch_extras x;
+    bool ok = true;
+    batch_extras_open(&r, h, p);
+    for (uint32_t i = 0; ok && i < h->record_count; i++) {
+        ok = batch_extras_next(&r, &x) && batch_headers_ok(&x);
+        if (ok && x.key != NULL) {
+            (void)crc32c(0, x.key, x.key_len);
+        }
+    }
+    sluice_assert(!must_work || (ok && r.p == r.end));
+}
 
 static void read_all(const uint8_t *p, size_t n, bool must_work)
 {
@@ -15,6 +30,7 @@ static void read_all(const uint8_t *p, size_t n, bool must_work)
     int code = batch_reader_open(&r, p, n, &scratch, &scratch_size, &why);
     sluice_assert((code == SLUICE_E_OK) == (why == NULL));
     if (code == SLUICE_E_OK) {
+        read_extras(&r.header, p, must_work);
         uint64_t bytes = 0;
         uint32_t count = 0;
         struct batch_record rec;
@@ -45,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (data[0] & 2) {
             put_u32(p + 4, (uint32_t)n);
             if (p[2] == BATCH_PLAIN) {
-                put_u32(p + 28, (uint32_t)n - BATCH_HEADER_SIZE);
+                put_u32(p + 28, (uint32_t)n - BATCH_HEADER_SIZE - batch_extras_length(p));
             }
         }
         if (data[0] & 1) {
@@ -65,6 +81,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (batch_check(p, n, 1 << 20, &scratch, &scratch_size, &h, NULL) == SLUICE_E_OK) {
         batch_stamp(p, 5, 6, 7, 8);
         read_all(p, n, true);
+        read_all(p, batch_strip(p), true);
+        sluice_assert(!batch_is_extended(p));
     }
     free(scratch);
     free(p);

@@ -37,6 +37,16 @@ static void entry(const uint8_t *p, size_t n)
         shard_state_deinit(&s);
         return;
     }
+    if (e.kind == SHARD_ENTRY_PRODUCERS) {
+        struct shard_state s;
+        shard_state_init(&s);
+        shard_state_entry(&s, &e);
+        uint32_t count = dedupe_count(dedupe_kafka(s.dedupe));
+        shard_state_entry(&s, &e);
+        sluice_assert(dedupe_count(dedupe_kafka(s.dedupe)) == count);
+        shard_state_deinit(&s);
+        return;
+    }
     uint8_t again[SHARD_ENTRY_MAX];
     size_t len = shard_entry_encode(&e, again);
     struct shard_entry e2;

@@ -468,6 +468,7 @@ CLUSTER = [
     for_nodes("forward", forward),
     for_nodes("report", lambda t: {"node": 1, "stopping": True}),
     for_nodes("form", lambda t: {"node": 4, "blank": True}),
+    for_nodes("shard_producers", lambda t: {"shard": 1}),
     for_nodes("job_progress", lambda t: {"groups": [2]}),
     for_nodes("usage_report"),
     for_nodes("chronicle_report"),

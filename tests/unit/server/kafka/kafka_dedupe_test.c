@@ -1,0 +1,232 @@
+/* Kafka's sequence rules in a shard's state machine, its snapshot, and the PRODUCERS entry. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "proto/util/cursor.h"
+#include "server/shard/shard_state.h"
+#include "server/shard/tail.h"
+#include "tests/unit/golden.h"
+
+#define DAY_MS 86400000ull
+enum { NOW_MS = 5000, PRODUCERS_MAX = 4096 };
+
+static void apply_open(struct shard_state *s, uint64_t time_ms)
+{
+    const struct shard_settings settings = {.version = 1,
+                                            .retention_hours = 24,
+                                            .record_max = 1 << 20,
+                                            .producers_max = PRODUCERS_MAX,
+                                            .producer_expiry_ms = 30 * DAY_MS};
+    shard_state_entry(s, &(struct shard_entry){.kind = SHARD_ENTRY_OPEN,
+                                               .time_ms = time_ms,
+                                               .identity.group = 7,
+                                               .settings = settings});
+}
+
+static struct shard_state open_state(void)
+{
+    struct shard_state s;
+    shard_state_init(&s);
+    apply_open(&s, 0);
+    return s;
+}
+
+/* A count of 0 makes a native key. */
+static struct dedupe_key key(uint32_t producer, uint32_t epoch, uint64_t sequence, uint32_t count)
+{
+    struct dedupe_key k = {.epoch = epoch, .sequence = sequence, .kafka_count = count};
+    put_u32(k.id, producer);
+    return k;
+}
+
+static enum dedupe_verdict decide(const struct shard_state *s, struct dedupe_key k)
+{
+    return dedupe_decide(s->dedupe, &k, NOW_MS, &(struct dedupe_numbers){0});
+}
+
+static int64_t stored_offset(const struct shard_state *s, struct dedupe_key k)
+{
+    struct dedupe_numbers n;
+    assert_int_equal(dedupe_decide(s->dedupe, &k, NOW_MS, &n), DEDUPE_DUPLICATE);
+    return (int64_t)n.offset;
+}
+
+static void store(struct shard_state *s, struct dedupe_key k)
+{
+    assert_int_equal(decide(s, k), DEDUPE_NEW);
+    struct batch_header h = {.first_offset = s->next,
+                             .record_count = (uint32_t)max_u64(k.kafka_count, 1),
+                             .time_ms = NOW_MS,
+                             .highest_ms = 4000,
+                             .producer_epoch = k.epoch,
+                             .producer_sequence = k.sequence,
+                             .flags = k.kafka_count > 0 ? BATCH_KAFKA_SEQUENCE : 0};
+    memcpy(h.producer_id, k.id, sizeof k.id);
+    shard_state_batch(s, &h);
+}
+
+static void reload(struct shard_state *s,
+                   uint8_t *(*encode)(const struct shard_state *, uint32_t *))
+{
+    uint32_t n;
+    uint8_t *bytes = encode(s, &n);
+    shard_state_deinit(s);
+    shard_state_init(s);
+    assert_true(shard_snapshot_decode(s, bytes, n));
+    free(bytes);
+}
+
+static void sequences_count_records(void **state)
+{
+    (void)state;
+    struct shard_state s = open_state();
+    assert_int_equal(decide(&s, key(1, 0, 3, 3)), DEDUPE_GAP);
+    for (uint64_t i = 0; i < 9; i++) {
+        store(&s, key(1, 0, 3 * i, 3));
+    }
+    reload(&s, shard_snapshot_encode);
+    for (uint64_t i = 1; i < 9; i++) {
+        assert_int_equal(stored_offset(&s, key(1, 0, 3 * i, 3)), 3 * i);
+    }
+    const struct dedupe_key gaps[] = {key(1, 0, 0, 3),  key(1, 0, 24, 2), key(1, 0, 25, 2),
+                                      key(1, 0, 28, 1), key(1, 1, 24, 3), key(1, 1, 27, 1),
+                                      key(2, 0, 1, 1)};
+    for (size_t i = 0; i < ARRAY_LEN(gaps); i++) {
+        assert_int_equal(decide(&s, gaps[i]), DEDUPE_GAP);
+    }
+    store(&s, key(1, 1, 0, 1));
+    assert_int_equal(decide(&s, key(1, 0, 27, 1)), DEDUPE_FENCED);
+    shard_state_deinit(&s);
+}
+
+static void forgotten_producers_continue_and_sequences_wrap(void **state)
+{
+    (void)state;
+    struct shard_state s = open_state();
+    store(&s, key(1, 0, 0, 1));
+    for (uint32_t i = 1; i <= PRODUCERS_MAX + 1; i++) {
+        store(&s, key(i, 0, 0, 0)); /* native producers evict only each other */
+    }
+    assert_int_equal(stored_offset(&s, key(1, 0, 0, 1)), 0);
+    assert_int_equal(decide(&s, key(2, 0, 9, 1)), DEDUPE_GAP);
+    for (uint32_t i = 2; i <= PRODUCERS_MAX + 1; i++) {
+        store(&s, key(i, 0, 0, 1));
+    }
+    uint64_t offset = s.next;
+    store(&s, key(1, 0, INT32_MAX - 2, 1));
+    store(&s, key(1, 0, INT32_MAX - 1, 2));
+    reload(&s, shard_snapshot_encode);
+    store(&s, key(1, 0, 0, 5));
+    assert_int_equal(stored_offset(&s, key(1, 0, INT32_MAX - 1, 2)), offset + 1);
+    shard_state_entry(&s, &(struct shard_entry){.kind = SHARD_ENTRY_TICK, .time_ms = 31 * DAY_MS});
+    assert_int_equal(dedupe_kafka_status(s.dedupe), DEDUPE_KAFKA_FORGOTTEN);
+    shard_state_deinit(&s);
+}
+
+static void batches_in_flight_count(void **state)
+{
+    (void)state;
+    struct shard_state s = open_state();
+    store(&s, key(1, 0, 0, 2));
+    struct dedupe_in_flight f = {0};
+    struct dedupe_pending pending[] = {{.key = key(1, 0, 2, 3)}, {.key = key(1, 0, 5, 4)}};
+    struct dedupe_pending *found = NULL;
+    dedupe_in_flight_add(&f, s.dedupe, &pending[0]);
+    dedupe_in_flight_add(&f, s.dedupe, &pending[1]);
+    const struct {
+        struct dedupe_key key;
+        enum dedupe_verdict verdict;
+    } cases[] = {{key(1, 0, 0, 2), DEDUPE_DUPLICATE},
+                 {key(1, 0, 2, 3), DEDUPE_PENDING},
+                 {key(1, 0, 2, 1), DEDUPE_GAP},
+                 {key(1, 0, 9, 1), DEDUPE_NEW},
+                 {key(1, 0, 6, 0), DEDUPE_UNKNOWN}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct dedupe_numbers n;
+        assert_int_equal(dedupe_in_flight_decide(&f, s.dedupe, &cases[i].key, NOW_MS, &n, &found),
+                         cases[i].verdict);
+    }
+    assert_ptr_equal(found, &pending[0]);
+    dedupe_in_flight_clear(&f);
+    shard_state_deinit(&s);
+}
+
+static struct out_buffer encode_entry(const struct shard_state *parent, uint32_t skip)
+{
+    struct out_buffer out = {0};
+    uint8_t head[SHARD_ENTRY_MAX];
+    out_append(&out, head,
+               shard_entry_encode(&(struct shard_entry){.kind = SHARD_ENTRY_PRODUCERS}, head));
+    dedupe_page_encode(parent->dedupe, skip, parent->next, &out);
+    return out;
+}
+
+static void pages_apply_once_and_in_order(void **state)
+{
+    (void)state;
+    enum { COUNT = 2500 };
+    struct shard_state parent = open_state(), child;
+    shard_state_init(&child);
+    for (uint32_t i = 1; i <= COUNT; i++) {
+        store(&parent, key(i, 0, 0, 1));
+    }
+    const uint32_t pages[] = {1, 0, 0, 2, 1, 2, 0};
+    for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
+        struct out_buffer bytes = encode_entry(&parent, pages[i] * DEDUPE_PAGE_PRODUCERS);
+        struct shard_entry e;
+        assert_true(shard_entry_decode(&e, bytes.data, bytes.len));
+        shard_state_entry(&child, &e);
+        reload(&child, shard_snapshot_encode);
+        out_free(&bytes);
+    }
+    apply_open(&child, 20 * DAY_MS); /* the configured expiry applies, and not the default */
+    for (uint32_t i = 1; i <= COUNT; i++) {
+        assert_int_equal(stored_offset(&child, key(i, 0, 0, 1)), (int64_t)i - 1 - COUNT);
+    }
+    assert_int_equal(decide(&child, key(COUNT + 1, 0, 1, 1)), DEDUPE_GAP);
+    shard_state_deinit(&parent);
+    shard_state_deinit(&child);
+}
+
+static void assert_golden(const char *name, const uint8_t *bytes, size_t n)
+{
+    uint8_t golden[512];
+    assert_int_equal(golden_read(name, golden, sizeof golden), 1 + n);
+    assert_memory_equal(golden + 1, bytes, n);
+}
+
+static void formats_match_the_golden_files(void **state)
+{
+    (void)state;
+    struct shard_state s = open_state();
+    store(&s, key(1, 0, 0, 3));
+    uint32_t n;
+    uint8_t *snapshot = shard_snapshot_encode(&s, &n);
+    assert_golden("server_shard_fuzz.kafka_snapshot", snapshot, n);
+    struct out_buffer entry = encode_entry(&s, 0);
+    assert_golden("server_shard_fuzz.producers", entry.data, entry.len);
+    for (size_t len = 0; len < entry.len; len++) {
+        assert_false(shard_entry_decode(&(struct shard_entry){0}, entry.data, len));
+    }
+    reload(&s, tail_snapshot_encode);
+    assert_int_equal(s.highest_ms, 4000);
+    out_free(&entry);
+    free(snapshot);
+    shard_state_deinit(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sequences_count_records),
+        cmocka_unit_test(forgotten_producers_continue_and_sequences_wrap),
+        cmocka_unit_test(batches_in_flight_count),
+        cmocka_unit_test(pages_apply_once_and_in_order),
+        cmocka_unit_test(formats_match_the_golden_files),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
