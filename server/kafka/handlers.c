@@ -8,6 +8,8 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_SASL_AUTHENTICATE] = kafka_handle_sasl_authenticate,
 
     /* produce/ */
+    [KAFKA_INDEX_PRODUCE] = kafka_handle_produce,
+    [KAFKA_INDEX_INIT_PRODUCER_ID] = kafka_handle_init_producer_id,
 
     /* fetch/ */
 

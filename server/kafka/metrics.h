@@ -16,6 +16,10 @@
     X(sent_bytes_total, "counter", "Bytes sent to Kafka clients.") \
     X(memory_bytes, "gauge", "Memory held by Kafka requests and responses, without fetched records.") \
     /* produce/ */ \
+    X(produce_records_total, "counter", "Records of Kafka producers that were acknowledged, including retries of stored ones.") \
+    X(produce_errors_total, "counter", "Batches of Kafka producers that were refused, or whose outcome is unknown.") \
+    X(produce_dropped_records_total, "counter", "Records with acks=0 that were refused, or whose outcome is unknown.") \
+    X(produce_forwarded_total, "counter", "Batches of Kafka producers that arrived at another node than the shard's leader.") \
     \
     /* fetch/ */ \
     \

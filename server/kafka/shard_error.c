@@ -15,6 +15,8 @@ int16_t kafka_shard_error(int code, bool unknown)
         return KAFKA_E_INVALID_REQUEST;
     case SLUICE_E_WRONG_SHARD:
         return KAFKA_E_INVALID_RECORD;
+    case SLUICE_E_TIMESTAMP:
+        return KAFKA_E_INVALID_TIMESTAMP;
     case SLUICE_E_TOO_LARGE:
         return KAFKA_E_MESSAGE_TOO_LARGE;
     case SLUICE_E_PRODUCER_FENCED:

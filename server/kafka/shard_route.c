@@ -1,9 +1,10 @@
 /* See shard_route.h. */
 #include "server/kafka/shard_route.h"
 
+#include "server/lane/leader_hints.h"
 #include "server/shard/shard.h"
 
-enum { HINT_LIFETIME_MS = 5000 };
+enum { HINT_LIFETIME_MS = 2000 };
 
 static const struct map_shard *find_in_map(const struct lane *l, const uint8_t stream_id[16],
                                            uint32_t shard)
@@ -29,9 +30,7 @@ uint32_t kafka_router_leader(const struct kafka_router *r, const uint8_t stream_
     if (hint->group == s->group && env_now_ms(l->env) < hint->expires_ms) {
         return hint->node;
     }
-    /* A replica on another lane either leads or names the leader. */
-    return routes_group(&l->routes, s->group) != NULL ? l->node->identity.node_id
-                                                      : cluster_map_node_with(l->map, s);
+    return lane_shard_leader(l, s);
 }
 
 void kafka_router_set_leader(struct kafka_router *r, const uint8_t stream_id[16], uint32_t shard,

@@ -1,0 +1,46 @@
+/* What a lane remembers about each producer, per connection and partition, so that a failed batch
+ * causes neither a sequence error nor reordering in the batches after it (K4). No I/O. */
+#ifndef SLUICE_KAFKA_PRODUCERS_H
+#define SLUICE_KAFKA_PRODUCERS_H
+
+#include "proto/list.h"
+#include "server/id_table.h"
+#include "server/kafka/produce/record_batch.h"
+
+enum { KAFKA_PRODUCER_MEMORY_MS = 30000, KAFKA_PRODUCERS_MAX = 1 << 17 };
+
+struct kafka_producer {
+    uint64_t key, used_ms;
+    TAILQ_ENTRY(kafka_producer) by_use;
+    uint64_t confirmed_group; /* the shard that stored the last batch; 0 after a failure */
+    /* Until retry_until_ms, the client is expected to resend [retry_first, retry_end). */
+    uint64_t retry_until_ms;
+    uint32_t retry_first, retry_end;
+    bool blocks_next;       /* the last batch failed, and its successor must fail too */
+    uint32_t next_sequence; /* of that successor */
+    uint32_t forwarded;     /* batches in a row that went to another node */
+};
+
+struct kafka_producers {
+    struct id_table by_key;
+    TAILQ_HEAD(, kafka_producer) by_use; /* least recently used first */
+};
+
+void kafka_producers_init(struct kafka_producers *all);
+void kafka_producers_deinit(struct kafka_producers *all);
+/* Finds or adds a producer, and forgets old ones. The key is not 0, and covers the epoch. The
+ * result is valid until the next call. */
+struct kafka_producer *kafka_producers_get(struct kafka_producers *all, uint64_t key,
+                                           uint64_t now_ms);
+
+/* Returns true if the batch directly follows one that failed. It must not be sent, because a shard
+ * that has forgotten producers would accept it as the producer's first. */
+bool kafka_producer_is_blocked(const struct kafka_producer *p, const struct kafka_record_batch *b);
+/* Records that a shard has stored the batch. Outcomes must be recorded in the order of arrival. */
+void kafka_producer_stored(struct kafka_producer *p, const struct kafka_record_batch *b,
+                           uint64_t group);
+/* Records that the batch failed with a KAFKA_E_ code. Returns the code for the client. */
+int16_t kafka_producer_failed(struct kafka_producer *p, const struct kafka_record_batch *b,
+                              int16_t error, uint64_t now_ms);
+
+#endif

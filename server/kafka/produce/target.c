@@ -1,0 +1,60 @@
+/* See target.h. */
+#include "server/kafka/produce/target.h"
+
+#include "proto/md5.h"
+
+/* The stored id covers the user, so that nobody can fence another user's producer or take its
+ * sequences. Changing this function would make retries across an upgrade duplicates. */
+static void derive_producer_id(const struct caller *caller, int64_t kafka_id, uint8_t out[16])
+{
+    char input[sizeof kafka_id + sizeof caller->account + sizeof caller->user];
+    put_u64(input, (uint64_t)kafka_id);
+    char *end = mempcpy(input + sizeof kafka_id, caller->account, strlen(caller->account) + 1);
+    end = mempcpy(end, caller->user, strlen(caller->user));
+    md5(input, (size_t)(end - input), out);
+}
+
+static bool config_is(const struct map_stream *s, const char *name, const char *expected)
+{
+    const char *value = map_stream_config(s, name);
+    return value != NULL && strcmp(value, expected) == 0;
+}
+
+/* Returns now_ms plus `sign` times the setting, or `unlimited` if the setting has no effect. */
+static int64_t timestamp_limit(const char *setting, int64_t now_ms, int sign, int64_t unlimited)
+{
+    int64_t ms = setting != NULL ? strtoll(setting, NULL, 10) : -1;
+    return ms < 0 || ms > INT64_MAX - now_ms ? unlimited : now_ms + sign * ms;
+}
+
+struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
+                                           const struct map_shard *shard,
+                                           const struct kafka_record_batch *batch,
+                                           uint8_t producer_id[16])
+{
+    const struct map_stream *s = shard->stream;
+    int64_t now_ms = (int64_t)env_wall_ms(call->lane->env);
+    const char *before = map_stream_config(s, "message.timestamp.before.max.ms");
+    const char *after = map_stream_config(s, "message.timestamp.after.max.ms");
+    bool as_producer = map_stream_config(s, "compression.type") == NULL ||
+                       config_is(s, "compression.type", "producer");
+    struct kafka_batch_target t = {
+        .identity = {.stream_id = s->id, .shard = shard->shard},
+        .first = shard->first,
+        .last = shard->last,
+        .random = env_random_u64(call->lane->env),
+        .earliest_ms = timestamp_limit(before, now_ms, -1, INT64_MIN),
+        .latest_ms = timestamp_limit(after, now_ms, 1, INT64_MAX),
+        .log_append_time = config_is(s, "message.timestamp.type", "LogAppendTime"),
+        .keys_required = s->settings.cleanup != CLEANUP_DELETE,
+        .compress = as_producer ? batch->codec != KAFKA_CODEC_NONE
+                                : !config_is(s, "compression.type", "uncompressed")};
+    if (batch->producer_id >= 0) {
+        derive_producer_id(call->caller, batch->producer_id, producer_id);
+        t.identity.producer_id = producer_id;
+        t.identity.producer_epoch = batch->epoch;
+        t.identity.producer_sequence = batch->sequence;
+        t.identity.flags = BATCH_KAFKA_SEQUENCE;
+    }
+    return t;
+}

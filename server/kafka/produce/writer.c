@@ -1,0 +1,413 @@
+/* See writer.h. A writer exists while it has writes. Its queue holds the started ones, and then
+ * those that wait. Outcomes are handled in the queue's order, whatever the order of the replies. */
+#include "server/kafka/produce/writer.h"
+
+#include "proto/md5.h"
+#include "server/control/write_notice.h"
+#include "server/kafka/produce/budget.h"
+#include "server/kafka/produce/producers.h"
+#include "server/kafka/produce/target.h"
+#include "server/kafka/shard_call.h"
+#include "server/shard/shard.h"
+#include "server/state/map_partitions.h"
+#include "sluice.pb-c.h"
+
+enum {
+    IN_FLIGHT_MAX = 64,
+    IN_FLIGHT_BYTES_MAX = 8 << 20,
+    FAILOVER_HOLD_MS = 2000, /* how long a batch waits for a leader or for a new shard */
+    HOLD_PERCENT = 90,       /* of the timeout, so that the client still waits for the refusal */
+    REPLY_TIMEOUT_MIN_MS = 1000,
+    RETRY_MIN_MS = 5,
+    RETRY_DEFAULT_MS = 25,
+    RETRY_MAX_MS = 1000,
+    FORWARDS_BEFORE_REDIRECT = 200,
+    DECOMPRESSOR_KEPT_MAX = 2 << 20
+};
+
+#define AFTER_FAILURE "an earlier batch of this producer failed; retry in order"
+
+struct kafka_writers {
+    struct lane *lane;
+    uint64_t salt; /* keeps clients from choosing keys that collide */
+    struct id_table by_key;
+    struct kafka_producers producers;
+    struct kafka_budget budget;
+    struct kafka_decompressor decompressor;
+};
+
+struct kafka_writer {
+    struct kafka_writers *all;
+    uint64_t key;
+    TAILQ_HEAD(, kafka_write) writes;
+    struct kafka_write *next; /* the first write that has not started */
+    unsigned in_flight;
+    size_t in_flight_bytes;
+    bool draining;            /* a started write has failed */
+    bool paused;              /* until retry_timer runs */
+    uint64_t single_until_ms; /* after throttling, only one write is in flight */
+    struct env_timer retry_timer;
+    struct kafka_budget_waiter waiter;
+};
+
+static void writer_step(struct kafka_writer *w);
+
+static uint64_t now_ms(const struct kafka_write *write)
+{
+    return env_now_ms(write->call->lane->env);
+}
+
+static struct kafka_producer *producer_of(const struct kafka_write *write)
+{
+    return kafka_producers_get(&write->writer->all->producers, write->producer_key, now_ms(write));
+}
+
+/* Returns the time from which the batch is no longer sent. */
+static uint64_t send_deadline_ms(const struct kafka_write *write)
+{
+    const struct kafka_call *call = write->call;
+    if (call->canceled && (write->wants_response || call->lane->stopping)) {
+        return 0;
+    }
+    return write->arrived_ms + (uint64_t)write->timeout_ms * HOLD_PERCENT / 100;
+}
+
+/* ---- sending ---- */
+
+static void refuse_for_now(struct kafka_write *write, const char *message)
+{
+    write->refusal =
+        (struct kafka_refusal){.error = KAFKA_E_NOT_LEADER_OR_FOLLOWER, .message = message};
+}
+
+static void record_failure(struct kafka_write *write, const struct kafka_shard_result *r)
+{
+    struct kafka_attempt *a = &write->attempt;
+    int16_t error = kafka_shard_error(r->code, r->unknown);
+    const char *message = sluice_error_text(r->code);
+    if (error == KAFKA_E_NOT_LEADER_OR_FOLLOWER) {
+        a->code = r->code;
+        a->retry_after_ms = r->retry_after_ms;
+    } else if (r->code == SLUICE_E_WRONG_SHARD) {
+        message = "a value is a KPL aggregate with keys outside the partition's hash range, which "
+                  "the KCL would drop; send its records separately";
+    } else if (strcmp(message, r->error) != 0) {
+        message = kafka_call_strdup(write->call, r->error);
+    }
+    write->refusal = (struct kafka_refusal){.error = error, .message = message};
+    write->writer->draining = true;
+}
+
+static void put_replied(const struct kafka_shard_result *r, void *user)
+{
+    struct kafka_write *write = user;
+    struct kafka_writer *w = write->writer;
+    struct kafka_attempt *a = &write->attempt;
+    a->in_flight = false;
+    a->maybe_stored = r->code == 0 || r->unknown;
+    w->in_flight--;
+    w->in_flight_bytes -= a->bytes;
+    kafka_budget_release(&w->all->budget, a->bytes);
+    if (r->code == 0) {
+        const Sluice__PutReply *reply = (const Sluice__PutReply *)r->reply;
+        write->response->base_offset = (int64_t)(a->base + reply->first_offset);
+        write->response->log_start_offset = (int64_t)a->start_offset;
+        write->response->log_append_time_ms = a->log_append_time ? (int64_t)reply->time_ms : -1;
+    } else {
+        record_failure(write, r);
+    }
+    kafka_shard_call_free(r->call);
+    writer_step(w);
+}
+
+/* Returns the stored form of the batch, or NULL with write->refusal set. */
+static void *convert_batch(struct kafka_write *write, const struct map_shard *shard)
+{
+    struct kafka_writers *all = write->writer->all;
+    struct kafka_attempt *a = &write->attempt;
+    uint8_t producer_id[16];
+    struct kafka_batch_target target =
+        kafka_target_for(write->call, shard, &write->batch, producer_id);
+    struct kafka_converted stored;
+    write->refusal =
+        kafka_record_batch_convert(&write->batch, &target, &all->decompressor, &stored);
+    a->bytes = stored.len;
+    a->log_append_time = target.log_append_time;
+    kafka_budget_charge(&all->budget, stored.len, stored.work);
+    if (all->decompressor.len > DECOMPRESSOR_KEPT_MAX) {
+        kafka_decompressor_reset(&all->decompressor);
+    }
+    return stored.data;
+}
+
+static void send_put(struct kafka_write *write, const struct map_shard *shard)
+{
+    struct kafka_writer *w = write->writer;
+    struct kafka_attempt *a = &write->attempt;
+    void *stored = convert_batch(write, shard);
+    if (stored == NULL) {
+        return;
+    }
+    Sluice__Put put = SLUICE__PUT__INIT;
+    put.stream_id = (ProtobufCBinaryData){sizeof write->stream_id, write->stream_id};
+    put.shard = shard->shard;
+    put.pipelined = w->in_flight > 0 && write->batch.producer_id < 0;
+    uint64_t end_ms = write->arrived_ms + write->timeout_ms;
+    uint64_t left_ms = end_ms - min_u64(end_ms, now_ms(write));
+    const struct kafka_shard_request request = {
+        .kind = FRAME_PUT,
+        .message = &put.base,
+        .payload = stored,
+        .payload_len = a->bytes,
+        .route = KAFKA_ROUTE_NODE,
+        .node = a->node,
+        .timeout_ms = (uint32_t)max_u64(left_ms, REPLY_TIMEOUT_MIN_MS)};
+    a->in_flight = true;
+    w->in_flight++;
+    w->in_flight_bytes += a->bytes;
+    kafka_shard_call(kafka_call_shards(write->call), &request, put_replied, write);
+}
+
+/* Finds the partition's open shard and its leader. Returns NULL if there is no such shard now. */
+static const struct map_shard *locate_shard(struct kafka_write *write)
+{
+    struct kafka_call *call = write->call;
+    const struct map_stream *s = cluster_map_stream_by_id(call->lane->map, write->stream_id);
+    const struct map_partition *p = s != NULL ? map_partition(s, write->response->index) : NULL;
+    if (p == NULL) {
+        return NULL;
+    }
+    write_notice_send(call->lane, call->caller, s, (uint32_t)write->response->index);
+    const struct map_shard *shard = map_partition_open_shard(p);
+    if (shard != NULL) {
+        write->attempt.group = shard->group;
+        write->attempt.base = shard->base;
+        write->attempt.start_offset = map_partition_start(p);
+        write->attempt.node = kafka_shard_leader(kafka_call_shards(call), s->id, shard->shard);
+    }
+    return shard;
+}
+
+/* Returns true if the write may be sent while earlier ones are in flight. */
+static bool may_pipeline(const struct kafka_write *write, const struct kafka_producer *producer)
+{
+    const struct kafka_attempt *a = &write->attempt;
+    const struct kafka_attempt *first = &TAILQ_FIRST(&write->writer->writes)->attempt;
+    return a->node == first->node && a->group == first->group &&
+           producer->confirmed_group == a->group && now_ms(write) >= write->writer->single_until_ms;
+}
+
+/* Counts a forwarded batch. Returns true, once, if the client should look up the leader instead.
+ * That is left to idempotent producers, whose retries keep their order. */
+static bool should_redirect(const struct kafka_write *write, struct kafka_producer *producer)
+{
+    const struct lane *l = write->call->lane;
+    if (write->attempt.node == l->node->identity.node_id) {
+        producer->forwarded = 0;
+        return false;
+    }
+    write->call->metrics->produce_forwarded_total++;
+    const struct map_node *leader = cluster_map_node(l->map, write->attempt.node);
+    return ++producer->forwarded == FORWARDS_BEFORE_REDIRECT && write->batch.producer_id >= 0 &&
+           write->wants_response && leader != NULL && leader->kafka_port != 0;
+}
+
+/* Sends or refuses the write. Returns false if it has to wait. */
+static bool try_write(struct kafka_writer *w, struct kafka_write *write)
+{
+    if (now_ms(write) >= send_deadline_ms(write)) {
+        refuse_for_now(write, "the request timed out before the batch could be written");
+        return true;
+    }
+    const struct map_shard *shard = locate_shard(write);
+    struct kafka_producer *producer = producer_of(write);
+    if (write != TAILQ_FIRST(&w->writes) && (shard == NULL || !may_pipeline(write, producer))) {
+        return false;
+    }
+    if (kafka_producer_is_blocked(producer, &write->batch)) {
+        refuse_for_now(write, AFTER_FAILURE);
+    } else if (shard == NULL) {
+        refuse_for_now(write, "the partition has no open shard yet");
+        write->attempt.code = SLUICE_E_NOT_READY;
+    } else if (!kafka_budget_admit(&w->all->budget, &w->waiter)) {
+        return false;
+    } else if (should_redirect(write, producer)) {
+        refuse_for_now(write, "another node leads the partition");
+    } else {
+        send_put(write, shard);
+    }
+    return true;
+}
+
+static bool start_next(struct kafka_writer *w)
+{
+    struct kafka_write *write = w->next;
+    if (write == TAILQ_FIRST(&w->writes)) {
+        w->draining = false;
+    }
+    if (write == NULL || w->draining || w->paused || w->waiter.waiting ||
+        w->in_flight >= IN_FLIGHT_MAX || w->in_flight_bytes >= IN_FLIGHT_BYTES_MAX) {
+        return false;
+    }
+    if (write->refusal.error == 0) {
+        if (!try_write(w, write)) {
+            return false;
+        }
+        write->attempt.tried = true;
+    }
+    w->draining = write->refusal.error != 0;
+    w->next = TAILQ_NEXT(write, queue);
+    return true;
+}
+
+/* ---- outcomes ---- */
+
+static uint64_t retry_delay_ms(const struct kafka_attempt *a)
+{
+    uint64_t ms = a->retry_after_ms != 0 ? a->retry_after_ms : RETRY_DEFAULT_MS;
+    return min_u64(max_u64(ms, RETRY_MIN_MS), RETRY_MAX_MS);
+}
+
+/* Returns true if the first write was surely not stored, has time left, and was not overtaken. */
+static bool may_retry(const struct kafka_writer *w, const struct kafka_write *first)
+{
+    if (first->attempt.code == 0) {
+        return false;
+    }
+    for (const struct kafka_write *e = first; e != w->next; e = TAILQ_NEXT(e, queue)) {
+        if (e->attempt.maybe_stored) {
+            return false;
+        }
+    }
+    uint64_t deadline_ms = send_deadline_ms(first);
+    if (first->attempt.code != SLUICE_E_THROTTLED && first->wants_response) {
+        deadline_ms = min_u64(deadline_ms, first->arrived_ms + FAILOVER_HOLD_MS);
+    }
+    return now_ms(first) + retry_delay_ms(&first->attempt) < deadline_ms;
+}
+
+static void retry_due(struct env_timer *t)
+{
+    struct kafka_writer *w = container_of(t, struct kafka_writer, retry_timer);
+    env_timer_close(t);
+    w->paused = false;
+    writer_step(w);
+}
+
+/* Makes all started writes start again after a delay. Returns false if memory is short. */
+static bool schedule_retry(struct kafka_writer *w, struct kafka_write *first)
+{
+    if (env_timer_init(w->all->lane->env, &w->retry_timer, retry_due) != 0) {
+        return false;
+    }
+    env_timer_start_ms(&w->retry_timer, retry_delay_ms(&first->attempt));
+    w->paused = true;
+    if (first->attempt.code == SLUICE_E_THROTTLED) {
+        w->single_until_ms = now_ms(first) + SHARD_PIPELINE_PAUSE_MS;
+    }
+    producer_of(first)->confirmed_group = 0;
+    for (struct kafka_write *e = first; e != w->next; e = TAILQ_NEXT(e, queue)) {
+        if (e->attempt.tried) {
+            e->attempt = (struct kafka_attempt){0};
+            e->refusal = (struct kafka_refusal){0};
+        }
+    }
+    w->next = first;
+    return true;
+}
+
+/* Finishes the first write if its outcome is final. */
+static bool finish_first(struct kafka_writer *w)
+{
+    struct kafka_write *write = TAILQ_FIRST(&w->writes);
+    if (write == NULL || write == w->next || write->attempt.in_flight) {
+        return false;
+    }
+    if (may_retry(w, write) && (w->in_flight > 0 || schedule_retry(w, write))) {
+        return false;
+    }
+    struct kafka_producer *producer = producer_of(write);
+    int16_t error = write->refusal.error;
+    if (error == 0) {
+        kafka_producer_stored(producer, &write->batch, write->attempt.group);
+    } else if (kafka_producer_failed(producer, &write->batch, error, now_ms(write)) != error) {
+        refuse_for_now(write, AFTER_FAILURE);
+    }
+    TAILQ_REMOVE(&w->writes, write, queue);
+    write->done(write);
+    return true;
+}
+
+static void writer_step(struct kafka_writer *w)
+{
+    while (finish_first(w) || start_next(w)) {
+    }
+    if (TAILQ_EMPTY(&w->writes)) {
+        id_table_take(&w->all->by_key, w->key);
+        free(w);
+    }
+}
+
+static void budget_available(struct kafka_budget_waiter *waiter)
+{
+    writer_step(container_of(waiter, struct kafka_writer, waiter));
+}
+
+/* ---- a lane's writers ---- */
+
+static void writers_free(void *state)
+{
+    struct kafka_writers *all = state;
+    id_table_deinit(&all->by_key);
+    kafka_producers_deinit(&all->producers);
+    kafka_budget_deinit(&all->budget);
+    kafka_decompressor_reset(&all->decompressor);
+    free(all);
+}
+
+static struct kafka_writers *writers_of(struct kafka_call *call)
+{
+    struct kafka_slot *slot = kafka_lane_slot(call, KAFKA_SLOT_PRODUCE);
+    if (slot->state == NULL) {
+        struct kafka_writers *all = xcalloc(1, sizeof *all);
+        all->lane = call->lane;
+        all->salt = env_random_u64(call->lane->env);
+        kafka_producers_init(&all->producers);
+        kafka_budget_init(&all->budget, call->lane->env, call->lane->bytes_max);
+        *slot = (struct kafka_slot){all, writers_free};
+    }
+    return slot->state;
+}
+
+/* Returns a table key, which is never 0. A collision would only make two writes wait for each other
+ * or cause a retry, because each write has its own caller and destination. */
+static uint64_t hash_key(const void *data, size_t len)
+{
+    uint8_t digest[16];
+    md5(data, len, digest);
+    return get_u64(digest) | 1;
+}
+
+void kafka_write_start(struct kafka_write *write)
+{
+    struct kafka_writers *all = writers_of(write->call);
+    const uint64_t partition[] = {all->salt, write->call->connection_id,
+                                  hash_key(write->topic, strnlen(write->topic, NAME_MAX_LEN)),
+                                  (uint64_t)write->response->index};
+    uint64_t key = hash_key(partition, sizeof partition);
+    const uint64_t producer[] = {key, (uint64_t)write->batch.producer_id, write->batch.epoch};
+    write->producer_key = hash_key(producer, sizeof producer);
+    struct kafka_writer *w = id_table_get(&all->by_key, key);
+    if (w == NULL) {
+        w = xmalloc(sizeof *w);
+        *w = (struct kafka_writer){.all = all, .key = key, .waiter.resume = budget_available};
+        TAILQ_INIT(&w->writes);
+        id_table_put(&all->by_key, key, w);
+    }
+    write->writer = w;
+    TAILQ_INSERT_TAIL(&w->writes, write, queue);
+    if (w->next == NULL) {
+        w->next = write;
+    }
+    writer_step(w);
+}
