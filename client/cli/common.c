@@ -350,7 +350,9 @@ int cli_reshard(struct cli *c, const Sluice__StreamReshard *m, bool no_wait, Slu
     uint64_t end = env_clock_ns(c->env) + WAIT_MS * 1000000ull;
     sluice_assert(reply != NULL);
     while (!no_wait && !reshard_over(reply->stream, m)) {
-        as_before = reply->stream->status == SLUICE__STREAM_INFO__STATUS__ACTIVE ? as_before + 1 : 0;
+        const Sluice__StreamInfo *s = reply->stream;
+        bool growing = s->by_partition && s->shard_count < s->partitions; /* it stays ACTIVE */
+        as_before = s->status == SLUICE__STREAM_INFO__STATUS__ACTIVE && !growing ? as_before + 1 : 0;
         cli_free(reply);
         if (as_before == UNDONE_POLLS) {
             return cli_error("resharding was rolled back because the new shards did not elect "

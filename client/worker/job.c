@@ -12,6 +12,7 @@
 #include "proto/connection.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/retention.h"
 #include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
@@ -148,7 +149,9 @@ static int check_source_stream(struct job *j, const char *stream, uint64_t *rete
     int code = job_request(j, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code == 0) {
         const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply.message;
-        uint64_t ms = r->stream != NULL ? (uint64_t)r->stream->retention_hours * 3600000 : 0;
+        uint64_t ms = r->stream != NULL
+                          ? retention_period_ms(r->stream->retention_ms, r->stream->retention_hours)
+                          : 0;
         *retention_ms = *retention_ms == 0 ? ms : min_u64(*retention_ms, ms);
         protobuf_c_message_free_unpacked(reply.message, NULL);
         return 0;

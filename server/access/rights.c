@@ -64,6 +64,13 @@ static void of_stream(const struct rights *r, const char *account, const char *n
     t->carries = s != NULL ? &s->resource : NULL;
 }
 
+void rights_stream_arn(const struct rights *r, const struct map_stream *s, char out[RIGHTS_ARN_MAX])
+{
+    struct thing t = {.arn = "*"};
+    of_stream(r, s->account, s->name, s, &t);
+    memcpy(out, t.arn, sizeof t.arn);
+}
+
 /* c NULL: there is none of that name. Policies name the time of its registration by a wildcard. */
 static void of_consumer(const struct thing *stream, const char *name, const struct map_consumer *c, struct thing *t)
 {

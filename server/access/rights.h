@@ -60,4 +60,8 @@ bool rights_may_describe_job(const struct rights *r, const struct caller *caller
                              const char *account, int kind, const char *name);
 bool rights_on_key(const struct rights *r, const struct caller *caller, const char *action, const struct cluster_key *k);
 
+/* Writes the ARN by which policies and the audit log name a stream. */
+void rights_stream_arn(const struct rights *r, const struct map_stream *s,
+                       char out[RIGHTS_ARN_MAX]);
+
 #endif

@@ -134,6 +134,9 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     x->reply.events = x->event_list;
     x->reply.on_demand = s->on_demand;
     x->reply.now_ms = controller_time(call->c);
+    if (s->scaling_paused_until_ms > x->reply.now_ms) {
+        x->reply.paused_until_ms = s->scaling_paused_until_ms;
+    }
     if (!s->settings.limits_off) {
         const struct write_limits limits = settings_write_limits(&call->c->o.node->settings);
         x->reply.shard_bytes_per_s = limits.bytes_per_s;

@@ -1,17 +1,15 @@
 /* write_notice.c: see write_notice.h. */
 #include "server/control/write_notice.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
 #include "server/lane/lane.h"
 #include "server/state/map_partitions.h"
 
-enum { NOTICE_INTERVAL_MS = 1000, STREAM_ARN_MAX = 320 };
+enum { NOTICE_INTERVAL_MS = 1000 };
 
 static void send_notice(struct lane *l, const struct caller *caller, const struct map_stream *s,
                         uint32_t partition)
@@ -24,10 +22,9 @@ static void send_notice(struct lane *l, const struct caller *caller, const struc
     m.target = partition;
     uint8_t *packed = xmalloc(sluice__stream_reshard__get_packed_size(&m));
     size_t len = sluice__stream_reshard__pack(&m, packed);
-    const char *region = l->node->settings.region;
-    char arn[STREAM_ARN_MAX];
-    snprintf(arn, sizeof arn, "arn:%s:kinesis:%.64s:%s:stream/%s", aws_partition(region), region,
-             s->account, s->name);
+    const struct rights rights = lane_rights(l);
+    char arn[RIGHTS_ARN_MAX];
+    rights_stream_arn(&rights, s, arn);
     const struct control_as as = {.caller = caller, .action = "kafka:Produce", .resource = arn};
     lane_control(l, FRAME_STREAM_RESHARD, packed, len, &as, NULL, NULL);
     free(packed);

@@ -1,4 +1,6 @@
 /* shard_trim.c: deletes records on request (STREAM_TRIM), and finds what a size limit deletes. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"
@@ -7,9 +9,29 @@
 
 /* ---- requests ---- */
 
+static void audit_trim(const struct shard *s, const struct request *r, int code)
+{
+    const struct map_stream *stream = cluster_map_stream_by_id(s->lane->map, r->stream_id);
+    if (stream == NULL || r->caller->kind == CALLER_NODE) {
+        return;
+    }
+    const struct rights rights = lane_rights(s->lane);
+    char arn[RIGHTS_ARN_MAX], detail[ERR_MAX];
+    rights_stream_arn(&rights, stream, arn);
+    snprintf(detail, sizeof detail, "shard %u before offset %" PRIu64, r->shard, r->u.cut.offset);
+    const struct audit_event event = {.action = "sluice:TrimStream",
+                                      .resource = arn,
+                                      .detail = detail,
+                                      .caller = r->caller,
+                                      .outcome = code == 0 ? AUDIT_DONE : AUDIT_FAILED,
+                                      .reason = code == 0 ? NULL : sluice_error_text(code)};
+    lane_audit(s->lane, &event);
+}
+
 static void on_trim_applied(struct group_propose *p, int status)
 {
     struct request *r = container_of(p, struct request, u.cut.propose);
+    audit_trim(r->shard_at, r, r->u.cut.past_end ? SLUICE_E_INVALID : status);
     if (status != 0) {
         request_error(r, status, NULL, 0, 0);
     } else if (r->u.cut.past_end) {
@@ -26,6 +48,7 @@ static void on_trim_applied(struct group_propose *p, int status)
 static int propose_trim(struct shard *s, struct request *r)
 {
     uint64_t to = r->u.cut.to_end ? s->state.next : r->u.cut.offset;
+    r->u.cut.offset = to;
     r->u.cut.past_end = to > s->state.next;
     const struct shard_entry e = {
         .kind = SHARD_ENTRY_TRIM, .time_ms = shard_time(s), .trim = r->u.cut.past_end ? 0 : to};

@@ -264,6 +264,12 @@ SHARDS = [
         lambda t: t.group() | {"streams": [t.stream, t.output_stream]},
         fresh="application",
     ),
+    native(
+        "stream_trim",
+        "sluice:TrimStream stream",
+        lambda t: t.shard() | {"to_end": True},
+        fresh="stream",
+    ),
     native("direct_trim", "", lambda t: t.shard(f">{t.delivery}") | {"offset": 1}, closed=DENIED),
 ]
 
@@ -287,6 +293,18 @@ STREAMS = [
         "shorter",
         "kinesis:DecreaseStreamRetentionPeriod",
         {"retention_hours": 24, "retention": "DOWN"},
+    ),
+    update(
+        "exact-retention",
+        "kinesis:IncreaseStreamRetentionPeriod stream;kinesis:DecreaseStreamRetentionPeriod",
+        {"topic": {"retention_ms": 24 * 3600000}},
+    ),
+    update("retention-size", "sluice:TrimStream", {"topic": {"retention_bytes": 1 << 40}}),
+    update("cleanup", "sluice:TrimStream", {"topic": {"cleanup": "COMPACT_DELETE"}}),
+    update(
+        "topic-settings",
+        "sluice:UpdateTopicSettings",
+        {"topic": {"configs": [{"key": "segment.ms", "value": "1000"}]}},
     ),
     update("limits", "sluice:UpdateStreamLimits", {"limits": "OFF"}),
     update("record-size", "kinesis:UpdateMaxRecordSize", {"record_max": 2 << 20}),
@@ -351,6 +369,10 @@ STREAMS = [
     reshard("SPLIT", "SplitShard", shard=0),
     reshard("MERGE", "MergeShards", shard=0, adjacent=1),
     reshard("COUNT", "UpdateShardCount", target=1),
+    reshard("PARTITIONS", "UpdateShardCount", target=3),
+    native(
+        "stream_reshard.KAFKA_WRITE", "", lambda t: stream(t, kind="KAFKA_WRITE"), closed="INVALID"
+    ),
     native(
         "consumer_register",
         "kinesis:RegisterStreamConsumer stream",

@@ -17,7 +17,7 @@ rejected() { # STATUS MESSAGE ARGUMENT...
 same "version as a command" "$("$sluice" --version)" "$("$sluice" version)"
 rejected 2 "not '2MB'. Write a whole number followed by B, KiB" stream create s --record-max 2MB
 rejected 2 "not '1.5d'. Write a whole number followed by ms, s" stream create s --retention 1.5d
-rejected 2 "not '5m'$" stream create s --retention 5m
+rejected 2 "not '5s'$" stream create s --retention 5s
 rejected 1 "not a URL" --endpoint "http://$SLUICE_ENDPOINTS" stream list
 rejected 1 "Remove the whitespace" --endpoint "$SLUICE_ENDPOINTS, $SLUICE_ENDPOINTS" stream list
 rejected 1 "in brackets" --endpoint ::1 stream list

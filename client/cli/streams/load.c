@@ -313,6 +313,11 @@ static int run_explain(struct cli *c)
         if (r->n_decisions == 0) {
             printf("No shards have been split or merged yet.\n");
         }
+        if (r->paused_until_ms != 0) {
+            char until[32];
+            cli_time_text(r->paused_until_ms, until);
+            printf("Scaling is paused until %s because of Kafka writes.\n", until);
+        }
         printf(r->n_next > 0 ? "Next:\n" : "No splits or merges are planned.\n");
         for (size_t i = 0; i < r->n_next; i++) {
             print_decision(r->next[i], false);

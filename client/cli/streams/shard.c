@@ -35,6 +35,12 @@ static int list(struct cli *c)
                                              known ? json_integer((json_int_t)s->end_offset) : json_null(), "damage",
                                              s->damage == 0 ? json_null() : json_string(s->damage == 1 ? "repairing" : "all copies"), "bytes_behind",
                                              known ? json_integer((json_int_t)s->bytes_behind) : json_null()));
+        if (reply->stream->partitions > 0) {
+            json_t *row = json_array_get(all, i);
+            json_object_set_new(row, "partition", json_integer(s->partition));
+            json_object_set_new(row, "base_offset",
+                                s->has_base ? json_integer((json_int_t)s->base_offset) : json_null());
+        }
         cli_table_cell(&t, "%u", s->shard);
         cli_table_cell(&t, "%s", s->damage > 1 ? "damaged" : s->damage == 1 ? "repairing" : s->open ? "open" : "closed");
         if (s->leader != 0) {

@@ -1,5 +1,6 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/app.h"
+#include "client/cli/streams/stream_topic.h"
 
 #include <stdlib.h>
 
@@ -25,7 +26,9 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
     json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:b}", "name", s->name, "account", s->account, "id", id, "status",
                           status_text((int)s->status), "retention_hours", (int)s->retention_hours, "replicas", (int)s->replicas, "created", created,
                           "limits", s->limits_off ? "off" : "kinesis", "on_demand", s->on_demand);
-    json_object_set_new(j, "distribution", json_string(s->spread ? "auto" : "keys"));
+    json_object_set_new(j, "distribution",
+                        json_string(s->spread ? "auto" : s->by_partition ? "kafka" : "keys"));
+    stream_topic_add_json(j, s);
     json_object_set_new(j, "record_max", json_integer((json_int_t)s->record_max));
     json_object_set_new(j, "consumers", json_integer((json_int_t)s->consumers));
     json_object_set_new(j, "key", s->key[0] != '\0' ? json_string(s->key) : json_null());
@@ -52,6 +55,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
     cli_time_text(s->created_ms, created);
     uint64_t records;
     bool known = cli_records(s, &records);
+    char retention[UNITS_TEXT_MAX];
     unsigned open = 0, leaderless = 0;
     for (size_t i = 0; i < s->n_shards; i++) {
         const Sluice__ShardInfo *sh = s->shards[i];
@@ -59,15 +63,18 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
         leaderless += sh->open && sh->leader == 0;
     }
     printf("name        %s\nstatus      %s\nid          %s\ncreated     %s\nmode        "
-           "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %u h\nlimits      %s\n"
+           "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %s\nlimits      %s\n"
            "records     %s%llu%s\nrecord max  %u KiB\nconsumers   %u\n",
            s->name, status_text((int)s->status), id, created,
-           s->on_demand ? "on-demand" : "provisioned", s->spread ? ", distribution auto" : "",
+           s->on_demand ? "on-demand" : "provisioned",
+           s->spread ? ", distribution auto" : s->by_partition ? ", distribution kafka" : "",
            s->n_shards > 0 ? s->n_shards : s->shard_count, open,
-           leaderless > 0 ? ", some without a leader" : "", s->replicas, s->retention_hours,
+           leaderless > 0 ? ", some without a leader" : "", s->replicas,
+           stream_retention_text(s, retention),
            s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
-           known ? "" : " (some shard leaders did not respond)", s->record_max / 1024,
+           known ? "" : " (some shard leaders did not respond)", (s->record_max + 1023) / 1024,
            s->consumers);
+    stream_topic_print(s);
     if (s->key[0] != '\0') {
         char key[37];
         cli_uuid(&s->key_id, key);
@@ -97,9 +104,13 @@ static bool parse_limits(struct cli *c, Sluice__StreamUpdate__Limits *out)
 static bool parse_distribution(struct cli *c, Sluice__StreamUpdate__Distribution *out)
 {
     const char *text = cli_value(c, "distribution");
+    if (text != NULL && strcmp(text, "kafka") == 0) {
+        *out = SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
+        return true;
+    }
     bool spread = text != NULL && strcmp(text, "auto") == 0;
     if (text != NULL && !spread && strcmp(text, "keys") != 0) {
-        cli_usage(c, "--distribution: expected auto or keys, not '%s'", text);
+        cli_usage(c, "--distribution: expected auto, keys or kafka, not '%s'", text);
         return false;
     }
     *out = text == NULL ? SLUICE__STREAM_UPDATE__DISTRIBUTION__AS_IS
@@ -149,10 +160,11 @@ static bool parse_mode(struct cli *c, bool *on_demand)
 static int create(struct cli *c)
 {
     bool on_demand;
-    uint64_t shards, hours, replicas, record_max, warm;
+    struct stream_topic_options topic;
+    uint64_t shards, replicas, record_max, warm;
     if (!parse_mode(c, &on_demand) ||
         !cli_number(c, "shards", on_demand ? 0 : 1, 1, 10000, &shards) ||
-        !cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, 24, 8760, &hours) ||
+        !stream_topic_parse(c, &topic) ||
         !cli_number(c, "replicas", 0, 1, 7, &replicas) || !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) ||
         !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
@@ -176,7 +188,9 @@ static int create(struct cli *c)
     m.name = (char *)(uintptr_t)c->words[0];
     m.shards = (uint32_t)(warm > ON_DEMAND_SHARDS ? warm : shards);
     m.warm_mibps = (uint32_t)warm;
-    m.retention_hours = (uint32_t)hours;
+    m.retention_hours = topic.retention_hours;
+    m.topic = topic.topic;
+    m.by_partition = distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     m.replicas = (uint32_t)replicas;
     m.on_demand = on_demand;
     m.spread = spread;
@@ -193,8 +207,9 @@ static int create(struct cli *c)
     if (status != 0) {
         return status;
     }
+    status = m.topic != NULL || m.by_partition ? stream_topic_confirm(reply->stream) : CLI_DONE;
     cli_free(reply);
-    status = set_limits(c, limits);
+    status = status == CLI_DONE ? set_limits(c, limits) : status;
     if (status != 0) {
         return status;
     }
@@ -242,11 +257,13 @@ const struct cli_command cli_stream_create = {
      {"mode", "provisioned|on-demand",
       "provisioned (default): you choose the number of shards; on-demand: the cluster splits and "
       "merges them, starting with 4"},
-     {"distribution", "auto|keys",
+     {"distribution", "auto|keys|kafka",
       "keys (default): the partition key selects the shard; auto (on-demand only): records are "
-      "spread evenly over the shards"},
+      "spread evenly over the shards; kafka (provisioned only): the key selects the shard as in "
+      "Kafka's Java client"},
      {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
-     {"retention", "DURATION", "how long records are retained, 24h to 365d (default 24h)"},
+     {"retention", "DURATION", "how long records are retained, 1m to forever (default 24h)"},
+     STREAM_TOPIC_OPTIONS,
      {"replicas", "N", "replicas per shard (default: the nodes' replicas setting)"},
      {"limits", "kinesis|off",
       "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the nodes' limits "
@@ -260,8 +277,9 @@ const struct cli_command cli_stream_create = {
 
 static int update(struct cli *c)
 {
-    uint64_t hours, shards, record_max, warm;
-    if (!cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, 24, 8760, &hours) ||
+    struct stream_topic_options topic;
+    uint64_t shards, record_max, warm;
+    if (!stream_topic_parse(c, &topic) ||
         !cli_number(c, "shards", 0, 1, 10000, &shards) ||
         !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) || !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
@@ -276,7 +294,7 @@ static int update(struct cli *c)
     if (!parse_limits(c, &limits) || !parse_distribution(c, &distribution)) {
         return CLI_USAGE;
     }
-    bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || hours != 0 || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
+    bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || topic.retention_hours != 0 || topic.topic != NULL || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
     if (!settings && shards == 0) {
         return cli_usage(c, "nothing to change");
     }
@@ -285,7 +303,8 @@ static int update(struct cli *c)
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
-    m.retention_hours = (uint32_t)hours;
+    m.retention_hours = topic.retention_hours;
+    m.topic = topic.topic;
     m.limits = limits;
     m.distribution = distribution;
     m.record_max = (uint32_t)record_max;
@@ -297,6 +316,9 @@ static int update(struct cli *c)
     }
     Sluice__StreamReply *reply = NULL;
     int status = settings ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
+    if (status == 0 && m.topic != NULL) {
+        status = stream_topic_confirm(reply->stream);
+    }
     if (status == 0 && shards != 0) {
         cli_free(reply);
         Sluice__StreamReshard to = SLUICE__STREAM_RESHARD__INIT;
@@ -327,21 +349,23 @@ const struct cli_command cli_stream_update = {
     1,
     1,
     "Update a stream's settings.",
-    {{"retention", "DURATION", "how long records are retained, 24h to 365d"},
+    {{"retention", "DURATION", "how long records are retained, 1m to forever"},
+     STREAM_TOPIC_OPTIONS,
      {"limits", "kinesis|off", "write limits per shard: 1 MiB/s and 1,000 records/s, or none"},
      {"record-max", "SIZE", "maximum size of a record and its key, 1MiB to 10MiB"},
      {"mode", "provisioned|on-demand",
       "provisioned: you choose the number of shards; on-demand: the cluster splits and merges "
       "them"},
-     {"distribution", "auto|keys",
+     {"distribution", "auto|keys|kafka",
       "keys: the partition key selects the shard; auto (on-demand only): new records are spread "
-      "evenly over the shards"},
+      "evenly over the shards; kafka (provisioned only): the key selects the shard as in Kafka's "
+      "Java client"},
      {"warm", "N",
       "on-demand only: throughput in MiB/s that the stream can accept regardless of its recent "
       "load; 0 turns this off"},
      {"shards", "N",
       "new number of open shards, from half to twice the current number. The key range is divided "
-      "equally"},
+      "equally. With distribution kafka: any higher number"},
      {"no-wait", NULL, "do not wait for the new shards"}},
     update};
 
@@ -372,7 +396,8 @@ static int list(struct cli *c)
             cli_table_cell(&t, "%s", s->name);
             cli_table_cell(&t, "%s", status_text((int)s->status));
             cli_table_cell(&t, "%u", s->shard_count); /* open ones */
-            cli_table_cell(&t, "%u h", s->retention_hours);
+            char retention[UNITS_TEXT_MAX];
+            cli_table_cell(&t, "%s", stream_retention_text(s, retention));
             cli_table_cell(&t, "%s", s->limits_off ? "off" : "kinesis");
             snprintf(after, sizeof after, "%s", s->name);
         }

@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
+#include "proto/retention.h"
 #include "proto/util/err.h"
 
 enum {
@@ -100,7 +101,7 @@ static bool read_shard_info(const Sluice__StreamReply *r, const struct sluice_co
             out->task.created_s = one->created_s;
             out->closed = !one->open;
             out->ended_ms = one->ended_ms;
-            out->retention_ms = (uint64_t)info->retention_hours * 3600000;
+            out->retention_ms = retention_period_ms(info->retention_ms, info->retention_hours);
             return true;
         }
     }

@@ -135,7 +135,7 @@ void kinesis_DescribeStreamSummary(struct call *c)
     write_common(c, w, s);
     aws_member_write_integer(w, "OpenShardCount", s->n_open);
     aws_member_write_integer(w, "ConsumerCount", s->n_consumers);
-    aws_member_write_integer(w, "MaxRecordSizeInKiB", s->settings.record_max / 1024);
+    aws_member_write_integer(w, "MaxRecordSizeInKiB", (s->settings.record_max + 1023) / 1024);
     if (s->on_demand && s->warm_mibps > 0) {
         call_write_warm(c, w, s);
     }

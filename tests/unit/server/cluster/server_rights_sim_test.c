@@ -144,6 +144,8 @@ STORY(whatever_he_sends)
     connect.connection = &connection;
     connect.change = SLUICE__CONNECTION_CHANGE__CHANGE__DELETE;
     Sluice__ConnectionList connections = SLUICE__CONNECTION_LIST__INIT;
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
     Sluice__DirectTrim direct = SLUICE__DIRECT_TRIM__INIT;
     direct.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
     Sluice__Fence fence = SLUICE__FENCE__INIT;
@@ -160,6 +162,7 @@ STORY(whatever_he_sends)
     const struct { uint8_t kind; const void *message; } requests[] = {
         {FRAME_STATEMENT, &(Sluice__Statement)SLUICE__STATEMENT__INIT}, {FRAME_INVOKE, &invoke}, {FRAME_WORK_TAKE, &(Sluice__WorkTake)SLUICE__WORK_TAKE__INIT}, {FRAME_WORK_DONE, &done},
         {FRAME_CONNECTION_TEST, &(Sluice__ConnectionTest)SLUICE__CONNECTION_TEST__INIT},
+        {FRAME_STREAM_TRIM, &trim},
         {FRAME_STORE_CHANGE, &store},
         {FRAME_STORE_RESTORE, &restore},
         {FRAME_STORE_DESCRIBE, &(Sluice__StoreDescribe)SLUICE__STORE_DESCRIBE__INIT},

@@ -1,0 +1,207 @@
+/* stream_topic.c: see stream_topic.h. */
+#include "client/cli/streams/stream_topic.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "proto/retention.h"
+
+enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, DAYS_MAX = 36500, TIME_TEXT_SIZE = 32 };
+#define DURATION_MAX_MS ((uint64_t)DAYS_MAX * UNITS_DAY_MS)
+#define SIZE_MAX_BYTES (1ull << 50)
+
+static const char *const cleanup_names[] = {"unknown", "delete", "compact", "compact,delete"};
+
+/* ---- options ---- */
+
+static bool option_is(const struct cli *c, const char *name, const char *value)
+{
+    return cli_value(c, name) != NULL && strcmp(cli_value(c, name), value) == 0;
+}
+
+static bool parse_retention(struct cli *c, struct stream_topic_options *out)
+{
+    const char *text = cli_value(c, "retention");
+    uint64_t n;
+    if (option_is(c, "retention", "forever")) {
+        out->settings.retention_ms = -1;
+        return true;
+    }
+    /* A short period needs its unit, so that "7" does not delete what seven days would keep. */
+    if (text == NULL || cli_parse_number(text, &n)) {
+        bool valid = cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, KINESIS_MIN_HOURS,
+                                     KINESIS_MAX_HOURS, &n);
+        out->retention_hours = (uint32_t)n;
+        return valid;
+    }
+    if (!cli_duration_in(c, "retention", 1, 0, RETENTION_MIN_MS, DURATION_MAX_MS, &n)) {
+        return false;
+    }
+    uint64_t hours = n / UNITS_HOUR_MS;
+    if (n % UNITS_HOUR_MS == 0 && hours >= KINESIS_MIN_HOURS && hours <= KINESIS_MAX_HOURS) {
+        out->retention_hours = (uint32_t)hours;
+    } else {
+        out->settings.retention_ms = (int64_t)n;
+    }
+    return true;
+}
+
+static bool parse_size(struct cli *c, Sluice__TopicSettings *t)
+{
+    enum { SIZE_MIN_BYTES = 1024 };
+    if (option_is(c, "retention-size", "unlimited")) {
+        t->retention_bytes = -1;
+        return true;
+    }
+    uint64_t bytes;
+    bool valid = cli_size(c, "retention-size", 0, SIZE_MIN_BYTES, SIZE_MAX_BYTES, &bytes);
+    t->retention_bytes = (int64_t)bytes;
+    return valid;
+}
+
+static bool parse_cleanup(struct cli *c, Sluice__TopicSettings *t)
+{
+    for (size_t i = 1; i < ARRAY_LEN(cleanup_names); i++) {
+        if (option_is(c, "cleanup", cleanup_names[i])) {
+            t->cleanup = (Sluice__TopicSettings__Cleanup)i;
+        }
+    }
+    if (t->cleanup == 0 && cli_value(c, "cleanup") != NULL) {
+        cli_usage(c, "--cleanup: expected delete or compact, not '%s'", cli_value(c, "cleanup"));
+        return false;
+    }
+    return true;
+}
+
+static bool parse_compaction(struct cli *c, struct stream_topic_options *out)
+{
+    static const struct {
+        const char *option, *config;
+        uint64_t min_ms;
+    } durations[STREAM_TOPIC_CONFIGS] = {{"min-compaction-lag", "min.compaction.lag.ms", 0},
+                                         {"max-compaction-lag", "max.compaction.lag.ms", 1},
+                                         {"tombstone-retention", "delete.retention.ms", 0}};
+    for (size_t i = 0; i < ARRAY_LEN(durations); i++) {
+        uint64_t ms;
+        if (!cli_duration_in(c, durations[i].option, 1, 0, durations[i].min_ms, DURATION_MAX_MS,
+                             &ms)) {
+            return false;
+        }
+        if (cli_value(c, durations[i].option) != NULL) {
+            snprintf(out->values[i], sizeof out->values[i], "%" PRIu64, ms);
+            sluice__tag__init(&out->configs[i]);
+            out->configs[i].key = (char *)(uintptr_t)durations[i].config;
+            out->configs[i].value = out->values[i];
+            out->list[out->settings.n_configs++] = &out->configs[i];
+        }
+    }
+    return true;
+}
+
+bool stream_topic_parse(struct cli *c, struct stream_topic_options *out)
+{
+    *out = (struct stream_topic_options){.settings = SLUICE__TOPIC_SETTINGS__INIT};
+    out->settings.configs = out->list;
+    bool valid = parse_retention(c, out) && parse_size(c, &out->settings) &&
+                 parse_cleanup(c, &out->settings) && parse_compaction(c, out);
+    if (sluice__topic_settings__get_packed_size(&out->settings) > 0) {
+        out->topic = &out->settings;
+    }
+    return valid;
+}
+
+int stream_topic_confirm(const Sluice__StreamInfo *s)
+{
+    if (s->topic != NULL) {
+        return CLI_DONE;
+    }
+    return cli_error("an older node ignored the retention, cleanup or distribution options, and "
+                     "stream '%s' retains records for %u h. Upgrade all nodes, and then update it",
+                     s->name, s->retention_hours);
+}
+
+/* ---- output ---- */
+
+const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_TEXT_MAX])
+{
+    if (s->retention_ms != 0) {
+        return units_format_duration(s->retention_ms, text);
+    }
+    snprintf(text, UNITS_TEXT_MAX, "%u h", s->retention_hours);
+    return s->retention_hours == RETENTION_FOREVER_HOURS ? "forever" : text;
+}
+
+static const char *cleanup_name(const Sluice__TopicSettings *t)
+{
+    return cleanup_names[(size_t)t->cleanup < ARRAY_LEN(cleanup_names) ? t->cleanup : 0];
+}
+
+/* Returns true for a setting whose current value is in a field of its own. Its stored value is what
+ * a Kafka client once set. */
+static bool has_own_field(const Sluice__Tag *config)
+{
+    static const char *const names[] = {"retention.ms", "retention.bytes", "cleanup.policy",
+                                        "max.message.bytes"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(config->key, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void stream_topic_print(const Sluice__StreamInfo *s)
+{
+    const Sluice__TopicSettings *t = s->topic;
+    char size[UNITS_TEXT_MAX], until[TIME_TEXT_SIZE];
+    if (t == NULL) {
+        return;
+    }
+    if (s->by_partition || s->partitions != s->shard_count) {
+        printf("partitions  %u (%u idle)\n", s->partitions, s->partitions - s->shard_count);
+    }
+    if (t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE) {
+        printf("cleanup     %s\n", cleanup_name(t));
+    }
+    if (t->retention_bytes > 0 && t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT) {
+        printf("size limit  %s per partition\n",
+               units_format_size((uint64_t)t->retention_bytes, size));
+    }
+    if (s->scaling_paused_until_ms != 0) {
+        cli_time_text(s->scaling_paused_until_ms, until);
+        printf("scaling     paused until %s because of Kafka writes\n", until);
+    }
+    const char *label = "settings";
+    for (size_t i = 0; i < t->n_configs; i++) {
+        if (!has_own_field(t->configs[i])) {
+            printf("%-12s%s = %s\n", label, t->configs[i]->key, t->configs[i]->value);
+            label = "";
+        }
+    }
+}
+
+void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s)
+{
+    const Sluice__TopicSettings *t = s->topic;
+    uint64_t ms = retention_period_ms(s->retention_ms, s->retention_hours);
+    json_object_set_new(to, "retention_ms",
+                        json_integer(ms < RETENTION_FOREVER_MS ? (json_int_t)ms : -1));
+    json_object_set_new(to, "partitions",
+                        s->partitions > 0 ? json_integer(s->partitions) : json_null());
+    if (t == NULL) {
+        return;
+    }
+    json_t *settings = json_object();
+    for (size_t i = 0; i < t->n_configs; i++) {
+        if (!has_own_field(t->configs[i])) {
+            json_object_set_new(settings, t->configs[i]->key, json_string(t->configs[i]->value));
+        }
+    }
+    char until[TIME_TEXT_SIZE];
+    cli_time_text(s->scaling_paused_until_ms, until);
+    json_object_set_new(to, "retention_bytes", json_integer(t->retention_bytes));
+    json_object_set_new(to, "cleanup", json_string(cleanup_name(t)));
+    json_object_set_new(to, "topic_settings", settings);
+    json_object_set_new(to, "scaling_paused_until",
+                        s->scaling_paused_until_ms != 0 ? json_string(until) : json_null());
+}

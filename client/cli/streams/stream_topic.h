@@ -1,0 +1,42 @@
+/* stream_topic.h: the options and output of `sluice stream` for retention, compaction and Kafka's
+ * partitions. */
+#ifndef SLUICE_CLI_STREAM_TOPIC_H
+#define SLUICE_CLI_STREAM_TOPIC_H
+
+#include "client/cli/cli.h"
+
+/* clang-format off */
+/* The options that `create` and `update` share. */
+#define STREAM_TOPIC_OPTIONS \
+    {"retention-size", "SIZE|unlimited", \
+     "delete the oldest records of each partition above this size (initially unlimited)"}, \
+    {"cleanup", "delete|compact", \
+     "delete (initially): records expire; compact: the newest record of each key is kept for " \
+     "Kafka clients, and retention does not apply"}, \
+    {"min-compaction-lag", "DURATION", "how long a record is exempt from compaction"}, \
+    {"max-compaction-lag", "DURATION", "how long a record can wait for compaction"}, \
+    {"tombstone-retention", "DURATION", "how long compaction keeps a key's null value"}
+/* clang-format on */
+
+enum { STREAM_TOPIC_CONFIGS = 3 };
+struct stream_topic_options {
+    /* Set for a retention that Kinesis allows, because nodes of every version accept that. */
+    uint32_t retention_hours;
+    Sluice__TopicSettings *topic; /* NULL if no option needs it; points into this struct */
+    Sluice__TopicSettings settings;
+    Sluice__Tag configs[STREAM_TOPIC_CONFIGS], *list[STREAM_TOPIC_CONFIGS];
+    char values[STREAM_TOPIC_CONFIGS][UNITS_TEXT_MAX];
+};
+
+/* Parses --retention and STREAM_TOPIC_OPTIONS. Returns false after printing a usage error. */
+bool stream_topic_parse(struct cli *c, struct stream_topic_options *out);
+/* Returns CLI_DONE if a reply's stream is from a cluster with topic settings. Otherwise it prints
+ * an error, because an older node ignores them. */
+int stream_topic_confirm(const Sluice__StreamInfo *s);
+
+/* Returns the retention in effect: "48 h", "90m" or "forever". */
+const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_TEXT_MAX]);
+void stream_topic_print(const Sluice__StreamInfo *s);
+void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s);
+
+#endif

@@ -1,0 +1,345 @@
+/* Tests Kafka's partitions and topic settings in the controller's machine. SEEDS=n runs more. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "proto/error.h"
+#include "server/shard/shard_entry.h"
+#include "server/state/map_partitions.h"
+#include "server/state/restore_image.h"
+#include "server_machine_fixture.h"
+#include "tests/unit/golden.h"
+
+enum { STEPS = 300, SHARDS_MAX = 1000, PARTITIONS_MAX = 400, GOLDEN_MAX = 4096 };
+
+struct partition_world {
+    struct controller_machine *machine;
+    struct cluster_map *map;
+    const struct map_stream *stream;
+    uint64_t index;
+    unsigned random;
+    /* What clients may have seen. */
+    struct {
+        bool seen;
+        uint32_t partition;
+        uint64_t base;
+    } shards[SHARDS_MAX];
+    uint64_t ends[PARTITIONS_MAX];
+    unsigned n_partitions;
+};
+
+static unsigned draw(struct partition_world *w, unsigned below)
+{
+    w->random = w->random * 1664525u + 1013904223u;
+    return (w->random >> 8) % below;
+}
+
+static void refresh_map(struct partition_world *w)
+{
+    cluster_map_unref(w->map);
+    w->map = controller_machine_map(w->machine);
+    w->stream = &w->map->streams[0];
+}
+
+static int apply_entry(struct partition_world *w, struct controller_entry e)
+{
+    static uint32_t placement[] = {1, 1, 1, 1};
+    struct out_buffer out = {0};
+    struct controller_result r;
+    memset(e.stream_id, 1, sizeof e.stream_id);
+    e.replicas = 1;
+    e.placement = placement;
+    controller_entry_encode(&e, &out);
+    assert_int_equal(controller_machine_apply(w->machine, ++w->index, out.data, out.len, &r), 0);
+    out_free(&out);
+    refresh_map(w);
+    return r.code;
+}
+#define APPLY(w, name, ...) \
+    apply_entry(w, (struct controller_entry){.kind = CONTROLLER_##name, __VA_ARGS__})
+
+static void close_world(struct partition_world *w)
+{
+    cluster_map_unref(w->map);
+    controller_machine_free(w->machine);
+}
+
+/* ---- formats and settings ---- */
+
+static void open_golden(struct partition_world *w)
+{
+    uint8_t bytes[GOLDEN_MAX];
+    size_t size = golden_read("server_controller_fuzz.topics", bytes, sizeof bytes);
+    *w = (struct partition_world){.machine = controller_machine_new()};
+    for (size_t at = 1; at < size; at += 2u + get_u16(bytes + at)) {
+        const uint8_t *entry = bytes + at + 2;
+        size_t len = get_u16(bytes + at);
+        struct controller_entry e;
+        struct out_buffer out = {0};
+        for (size_t cut = 0; cut < len; cut++) {
+            assert_int_equal(controller_entry_decode(&e, entry, cut), SLUICE_E_INVALID);
+        }
+        assert_int_equal(controller_entry_decode(&e, entry, len), 0);
+        controller_entry_encode(&e, &out);
+        assert_int_equal(out.len, len);
+        assert_memory_equal(out.data, entry, len);
+        assert_int_equal(apply_entry(w, e), 0);
+        controller_entry_deinit(&e);
+        out_free(&out);
+    }
+}
+
+static void golden_entries_give_the_golden_state(void **state)
+{
+    (void)state;
+    struct partition_world w;
+    uint8_t bytes[GOLDEN_MAX];
+    struct out_buffer out = {0};
+    open_golden(&w);
+    assert_int_equal(machine_through_snapshot(&w.machine, 1), 10);
+    refresh_map(&w);
+    assert_string_equal(w.map->nodes[0].kafka_host, "k1");
+    assert_int_equal(w.map->nodes[0].kafka_port, 9092);
+    assert_true(w.stream->settings.retention_hours == 1 && w.stream->settings.record_max == 1000);
+    size_t len = golden_read("controller_stream_topic", bytes, sizeof bytes);
+    machine_stream_encode(w.stream, &out);
+    assert_memory_equal(out.data + out.len - len, bytes, len);
+    out_free(&out);
+    close_world(&w);
+}
+
+static void shard_settings_have_an_exact_retention(void **state)
+{
+    (void)state;
+    uint8_t golden[SHARD_SETTINGS_SIZE], again[SHARD_SETTINGS_SIZE];
+    struct shard_settings s;
+    golden_read("shard_settings_minutes", golden, sizeof golden);
+    assert_true(shard_settings_decode(&s, golden, NULL));
+    assert_true(s.retention_hours == 1 && s.retention_less_ms == 3510000 && s.limits_off);
+    shard_settings_encode(&s, again);
+    assert_memory_equal(again, golden, sizeof golden);
+    s.retention_less_ms = RETENTION_HOUR_MS;
+    shard_settings_encode(&s, again);
+    assert_false(shard_settings_decode(&s, again, NULL));
+}
+
+static void a_refused_change_changes_nothing(void **state)
+{
+    (void)state;
+    struct partition_world w;
+    struct map_tag many[TAGS_MAX];
+    char names[TAGS_MAX][8];
+    for (unsigned i = 0; i < TAGS_MAX; i++) {
+        snprintf(names[i], sizeof names[i], "n%u", i);
+        many[i] = (struct map_tag){names[i], names[i]};
+    }
+    open_golden(&w);
+    struct topic_change t = {.retention_ms = RETENTION_MIN_MS, .set = many, .n_set = TAGS_MAX};
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = t), SLUICE_E_LIMIT);
+    t.replace = true;
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = t, .known = 1), SLUICE_E_CONFLICT);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = t, .mode = MODE_ON_DEMAND), SLUICE_E_INVALID);
+    assert_int_equal(APPLY(&w, PARTITION, .target = 3), SLUICE_E_INVALID);
+    assert_int_equal(APPLY(&w, RESHARD_TARGET, .target = 1), SLUICE_E_INVALID);
+    assert_true(w.stream->settings.version == 2 && w.stream->settings.retention_ms == 90000);
+    assert_string_equal(map_stream_config(w.stream, "b"), "2");
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = t, .known = 2), 0);
+    assert_null(map_stream_config(w.stream, "b"));
+    close_world(&w);
+}
+
+static void no_retention_applies_to_a_compacted_stream(void **state)
+{
+    (void)state;
+    struct partition_world w;
+    open_golden(&w);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = CLEANUP_COMPACT + 1), 0);
+    assert_int_equal(APPLY(&w, STREAM_UPDATE, .retention_hours = 48), 0);
+    assert_int_equal(w.stream->settings.retention_hours, RETENTION_FOREVER_HOURS);
+    assert_int_equal(APPLY(&w, STREAM_CHANGE, .retention_hours = 30, .way = RETENTION_DOWN), 0);
+    assert_int_equal(w.stream->settings.retention_hours, RETENTION_FOREVER_HOURS);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = CLEANUP_DELETE + 1), 0);
+    assert_int_equal(w.stream->settings.retention_hours, 30);
+    close_world(&w);
+}
+
+/* ---- K1 under random histories ---- */
+
+static uint64_t records_of(uint32_t shard)
+{
+    return shard * 7 % 4; /* some shards are empty */
+}
+
+static void begin_reshard(struct partition_world *w)
+{
+    unsigned i = draw(w, w->stream->n_open);
+    const struct map_shard *shard = w->stream->open[i];
+    struct controller_entry e = {
+        .kind = CONTROLLER_SCALE, .n_parents = 1, .parents = {shard->shard}};
+    if (i + 1 < w->stream->n_open && draw(w, 2) == 0) {
+        e.parents[e.n_parents++] = w->stream->open[i + 1]->shard;
+    } else {
+        hash_middle(&shard->first, &shard->last, &e.at);
+        e.kind = draw(w, 3) == 0 ? CONTROLLER_PARTITION_SPLIT : e.kind;
+    }
+    apply_entry(w, e);
+}
+
+static void advance_reshard(struct partition_world *w)
+{
+    const struct map_reshard x = w->stream->reshards[draw(w, w->stream->n_reshards)];
+    uint32_t parent = x.parents[draw(w, x.n_parents)], child = x.children[draw(w, x.n_children)];
+    if (!x.decided) {
+        APPLY(w, RESHARD_STEP, .reshard = x.id,
+              .step = draw(w, 5) == 0 ? RESHARD_STEP_UNDO : RESHARD_STEP_DECIDE);
+    } else if (APPLY(w, RESHARD_STEP, .reshard = x.id, .step = RESHARD_STEP_ENDED, .shard = parent,
+                     .offset = records_of(parent)) != 0) {
+        APPLY(w, RESHARD_STEP, .reshard = x.id, .step = RESHARD_STEP_OPENED, .shard = child);
+    }
+}
+
+static void take_random_step(struct partition_world *w)
+{
+    unsigned choice = draw(w, 100), n = w->stream->n_partitions;
+    if (choice < 1) {
+        APPLY(w, PARTITION, .partition_op = PARTITION_OP_ADD, .target = n + 2);
+    } else if (choice < 6) {
+        APPLY(w, PARTITION, .partition_op = PARTITION_OP_WRITE, .target = draw(w, n + 1));
+    } else if (choice < 16) { /* in any order, as when an older shard has no leader */
+        APPLY(w, RESHARD_STEP, .step = RESHARD_STEP_GONE,
+              .shard = w->stream->shards[draw(w, w->stream->n_shards)].shard);
+    } else if (choice < 17) {
+        machine_through_snapshot(&w->machine, 997);
+    } else if (choice < 40 || w->stream->n_reshards == 0) {
+        begin_reshard(w);
+    } else {
+        advance_reshard(w);
+    }
+}
+
+/* A shard begins where its partition ended, and keeps its offsets. */
+static void check_shard(struct partition_world *w, const struct map_shard *shard)
+{
+    const struct map_shard *parent = cluster_map_shard(w->stream, shard->parents[0]);
+    /* If the lower child expired before the LEVEL entry, the upper one can take its place. */
+    if (shard->n_parents > 0 && parent != NULL &&
+        cluster_map_shard(w->stream, parent->children[0]) != NULL) {
+        assert_int_equal(shard->partition == parent->partition,
+                         hash_compare(&shard->first, &parent->first) == 0);
+    }
+    if (!shard->has_base) {
+        assert_false(w->shards[shard->shard].seen || parent == NULL || parent->ended);
+        return;
+    }
+    if (!w->shards[shard->shard].seen) {
+        w->shards[shard->shard].seen = true;
+        w->shards[shard->shard].partition = shard->partition;
+        w->shards[shard->shard].base = w->ends[shard->partition];
+        w->ends[shard->partition] += records_of(shard->shard);
+    }
+    assert_int_equal(shard->partition, w->shards[shard->shard].partition);
+    assert_int_equal(shard->base, w->shards[shard->shard].base);
+    const struct map_partition *p = map_partition(w->stream, shard->partition);
+    for (uint64_t i = 0, offset; i < records_of(shard->shard); i++) {
+        assert_ptr_equal(map_partition_locate(p, shard->base + i, &offset), shard);
+        assert_int_equal(offset, i);
+    }
+    assert_true(shard->ended || map_partition_end_shard(p) == shard);
+    assert_true(shard->closed || (map_partition_open_shard(p) == shard && !p->wanted));
+}
+
+static void check_partitions(struct partition_world *w)
+{
+    const struct map_stream *s = w->stream;
+    assert_in_range(s->n_partitions, max_u64(w->n_partitions, s->n_open), PARTITIONS_MAX);
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        if (!s->shards[i].coming) {
+            check_shard(w, &s->shards[i]);
+        }
+    }
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        const struct map_partition *p = &s->partitions[i];
+        assert_true(map_partition_end_shard(p) != NULL || p->end == w->ends[i]);
+        if (i >= w->n_partitions) {
+            assert_int_equal(p->added_version, w->n_partitions > 0 ? w->map->version : 0);
+        }
+    }
+    w->n_partitions = s->n_partitions;
+}
+
+/* The backup has no records, so a restore must not reuse any offset. */
+static void check_restore(struct partition_world *w)
+{
+    struct backup_table table = {0}, omitted = {0};
+    struct placement_node node = {.id = 1, .zone = "", .usable = true};
+    const struct restore_options plan = {.table = &table,
+                                         .omitted = &omitted,
+                                         .attempts = 2,
+                                         .nodes = &node,
+                                         .n_nodes = 1,
+                                         .n_usable = 1};
+    assert_true(restore_image_prepare(w->machine, &plan));
+    machine_through_snapshot(&w->machine, 997);
+    refresh_map(w);
+    assert_int_equal(w->stream->n_partitions, w->n_partitions);
+    for (unsigned i = 0; i < w->n_partitions; i++) {
+        const struct map_partition *p = &w->stream->partitions[i];
+        uint64_t offset;
+        const struct map_shard *next = map_partition_locate(p, w->ends[i], &offset);
+        assert_int_equal(p->end >> 40, 2);
+        assert_true(next == map_partition_open_shard(p) && offset == 0);
+        assert_true(map_partition_is_idle(p) || next->base == p->end);
+    }
+    assert_int_equal(APPLY(w, PARTITION, .target = w->n_partitions + 1), 0);
+    assert_int_equal(w->stream->partitions[w->n_partitions].end >> 40, 2);
+    backup_table_deinit(&omitted);
+}
+
+static void run_history(unsigned seed)
+{
+    struct partition_world w = {.machine = controller_machine_new(), .random = seed};
+    APPLY(&w, INIT, .nodes = &(struct map_node){.id = 1}, .n_nodes = 1, .n_voters = 1);
+    APPLY(&w, LEVEL, .level = FEATURE_LEVEL_BACKUP);
+    APPLY(&w, STREAM_CREATE, .account = "000000000000", .name = "s", .shards = 1 + seed % 4,
+          .retention_hours = 24, .on_demand = true);
+    assert_int_equal(APPLY(&w, STREAM_ACTIVE, .done = false), 0);
+    for (unsigned n = seed % 3 == 0 ? 0 : draw(&w, STEPS); n > 0; n--) {
+        take_random_step(&w);
+    }
+    struct out_buffer out = {0};
+    machine_stream_encode(w.stream, &out); /* K13 */
+    assert_true(out.data[0] == 9 && machine_through_snapshot(&w.machine, 997) == 9);
+    out_free(&out);
+    APPLY(&w, LEVEL, .level = FEATURE_LEVEL_KAFKA);
+    check_partitions(&w);
+    for (unsigned i = 0; i < STEPS; i++) {
+        take_random_step(&w);
+        check_partitions(&w);
+    }
+    check_restore(&w);
+    close_world(&w);
+}
+
+static void an_offset_names_one_record_forever(void **state)
+{
+    (void)state;
+    const char *seeds = getenv("SEEDS");
+    for (unsigned seed = 1; seed <= (seeds != NULL ? strtoul(seeds, NULL, 10) : 100); seed++) {
+        run_history(seed);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(golden_entries_give_the_golden_state),
+        cmocka_unit_test(shard_settings_have_an_exact_retention),
+        cmocka_unit_test(a_refused_change_changes_nothing),
+        cmocka_unit_test(no_retention_applies_to_a_compacted_stream),
+        cmocka_unit_test(an_offset_names_one_record_forever),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
