@@ -16,6 +16,14 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     /* groups/ */
 
     /* admin/ */
+    [KAFKA_INDEX_METADATA] = kafka_handle_metadata,
+    [KAFKA_INDEX_DESCRIBE_CLUSTER] = kafka_handle_describe_cluster,
+    [KAFKA_INDEX_CREATE_TOPICS] = kafka_handle_create_topics,
+    [KAFKA_INDEX_DELETE_TOPICS] = kafka_handle_delete_topics,
+    [KAFKA_INDEX_CREATE_PARTITIONS] = kafka_handle_create_partitions,
+    [KAFKA_INDEX_DESCRIBE_CONFIGS] = kafka_handle_describe_configs,
+    [KAFKA_INDEX_ALTER_CONFIGS] = kafka_handle_alter_configs,
+    [KAFKA_INDEX_INCREMENTAL_ALTER_CONFIGS] = kafka_handle_incremental_alter_configs,
 };
 
 kafka_handler kafka_handler_find(const struct kafka_api *api)

@@ -64,6 +64,20 @@ bool kafka_topic_is_visible(const struct kafka_call *call, const struct map_stre
     return is_topic(call, stream) && authorize_name(call, stream->name, access, &asked, err) == 0;
 }
 
+bool kafka_topic_is_internal(const struct kafka_call *call, const char *name)
+{
+    return name != NULL && strcmp(name, KAFKA_INTERNAL_TOPIC) == 0 &&
+           cluster_map_stream(call->lane->map, call->account, name) == NULL;
+}
+
+bool kafka_topic_shows_internal(const struct kafka_call *call, const char *name)
+{
+    struct rights_asked asked;
+    char err[ERR_MAX];
+    return kafka_topic_is_internal(call, name) &&
+           authorize_name(call, name, KAFKA_TOPIC_DESCRIBE, &asked, err) == 0;
+}
+
 /* Sets topic->stream if the map has the topic and the caller has access. Returns the error. */
 static int16_t resolve_topic(struct kafka_call *call, struct kafka_topic *topic,
                              enum kafka_topic_access access)
@@ -84,6 +98,9 @@ static int16_t resolve_topic(struct kafka_call *call, struct kafka_topic *topic,
     int code = authorize_name(call, name != NULL ? name : s->name, access, &asked, err);
     if (code == SLUICE_E_DENIED) {
         kafka_call_audit_denial(call, &asked, err);
+        return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
+    }
+    if (s == NULL && kafka_topic_is_internal(call, name)) {
         return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
     }
     if (code != 0 || !is_topic(call, s)) {

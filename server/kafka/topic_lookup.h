@@ -61,4 +61,12 @@ int16_t kafka_topic_read_error(const struct kafka_topic *topic, int32_t partitio
  * that Kafka does not send there, such as REQUEST_TIMED_OUT. */
 int16_t kafka_read_error(int code);
 
+/* Stands for the hidden streams of the groups (admin/README.md). Lookups refuse it with
+ * TOPIC_AUTHORIZATION_FAILED. */
+#define KAFKA_INTERNAL_TOPIC "__consumer_offsets"
+/* Returns true if `name`, which may be NULL, is that of the internal topic and of no stream. */
+bool kafka_topic_is_internal(const struct kafka_call *call, const char *name);
+/* Like kafka_topic_is_internal(), but the caller must also be allowed to describe the topic. */
+bool kafka_topic_shows_internal(const struct kafka_call *call, const char *name);
+
 #endif

@@ -1,0 +1,175 @@
+/* AlterConfigs and IncrementalAlterConfigs. The changes to a topic are applied to its current
+ * settings, and stored by one controller entry on condition that those are still current. */
+#include "server/kafka/admin/batch.h"
+#include "server/kafka/admin/topic_settings.h"
+#include "server/kafka/handlers.h"
+
+static int16_t replace_values(const struct admin_item *item, struct topic_values *values,
+                              char err[ERR_MAX])
+{
+    const struct kafka_alter_configs_request *request = item->call->request;
+    const struct kafka_alter_configs_request_resource *r = &request->resources[item->index];
+    int16_t error = 0;
+    topic_values_reset(values);
+    for (int32_t i = 0; i < r->n_configs && error == 0; i++) {
+        const char *value = r->configs[i].value;
+        error = topic_values_change(values, value != NULL ? TOPIC_SET : TOPIC_DELETE,
+                                    r->configs[i].name, value, err);
+    }
+    return error;
+}
+
+static int16_t edit_values(const struct admin_item *item, struct topic_values *values,
+                           char err[ERR_MAX])
+{
+    const struct kafka_incremental_alter_configs_request *request = item->call->request;
+    const struct kafka_incremental_alter_configs_request_resource *r =
+        &request->resources[item->index];
+    int16_t error = 0;
+    for (int32_t i = 0; i < r->n_configs && error == 0; i++) {
+        error = topic_values_change(values, r->configs[i].config_operation, r->configs[i].name,
+                                    r->configs[i].value, err);
+    }
+    return error;
+}
+
+/* What distinguishes the two requests. */
+struct alter_mode {
+    int16_t (*apply)(const struct admin_item *item, struct topic_values *values, char err[ERR_MAX]);
+    bool validate_only;
+};
+
+static void alter_topic(struct admin_item *item);
+
+static void on_settings_stored(struct kafka_call *call, const struct kafka_control_result *r,
+                               void *arg)
+{
+    if (r->code == SLUICE_E_CONFLICT && admin_batch_may_continue(call)) {
+        alter_topic(arg);
+    } else {
+        admin_item_control_done(call, r, arg);
+    }
+}
+
+static void store_values(struct admin_item *item, const struct topic_values *values,
+                         bool validate_only)
+{
+    const struct stream_settings *current = &item->topic.stream->settings;
+    struct topic_changes changes;
+    topic_values_encode(values, false, &changes);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.account = (char *)item->call->account;
+    m.name = (char *)item->topic.name;
+    m.stream_id = (ProtobufCBinaryData){sizeof item->topic.id, item->topic.id};
+    m.settings_version = current->version;
+    m.topic = &changes.topic;
+    m.record_max = changes.record_max;
+    if (m.topic->retention_ms != 0) {
+        /* With a direction, the caller needs only the permission for that direction. */
+        bool shorter = m.topic->retention_ms > 0 &&
+                       (uint64_t)m.topic->retention_ms <
+                           retention_period_ms(current->retention_ms, current->retention_hours);
+        m.retention =
+            shorter ? SLUICE__STREAM_UPDATE__RETENTION__DOWN : SLUICE__STREAM_UPDATE__RETENTION__UP;
+    }
+    if (!admin_item_authorize(item, FRAME_STREAM_UPDATE, &m.base)) {
+        return;
+    }
+    if (validate_only || m.topic->n_configs + m.topic->n_unset == 0) {
+        admin_item_finish(item, 0, NULL);
+    } else {
+        kafka_call_control(item->call, FRAME_STREAM_UPDATE, &m.base, on_settings_stored, item);
+    }
+}
+
+static void alter_resolved_topic(struct admin_item *item)
+{
+    const struct admin_batch *batch = item->call->state;
+    const struct alter_mode *mode = batch->state;
+    struct topic_values values;
+    char err[ERR_MAX];
+    topic_values_load(&values, &item->call->lane->node->settings, item->topic.stream);
+    int16_t error = mode->apply(item, &values, err);
+    if (error == 0) {
+        error = topic_values_check(&values, err);
+    }
+    if (error != 0) {
+        admin_item_finish(item, error, err);
+    } else {
+        store_values(item, &values, mode->validate_only);
+    }
+}
+
+static void alter_topic(struct admin_item *item)
+{
+    item->topic.fresh = true;
+    admin_item_lookup(item, KAFKA_TOPIC_DESCRIBE, alter_resolved_topic);
+}
+
+static void select_resource(struct admin_item *item, int8_t type, const char *name)
+{
+    if (type == KAFKA_RESOURCE_TOPIC) {
+        item->topic.name = name;
+    } else {
+        item->error = KAFKA_E_INVALID_REQUEST;
+        item->message = "only the settings of topics can be changed: configure the nodes instead";
+    }
+}
+
+static void alter_all(struct kafka_call *call, struct alter_mode mode,
+                      void (*report)(struct kafka_call *call))
+{
+    struct admin_batch *batch = call->state;
+    batch->state = memcpy(kafka_call_alloc(call, sizeof mode), &mode, sizeof mode);
+    admin_batch_refuse_duplicates(call);
+    admin_batch_run(call, alter_topic, report);
+}
+
+static void report_replacements(struct kafka_call *call)
+{
+    const struct admin_batch *batch = call->state;
+    const struct kafka_alter_configs_request *request = call->request;
+    struct kafka_alter_configs_response *response = call->response;
+    KAFKA_ARRAY(call, response, responses, batch->n);
+    for (size_t i = 0; i < batch->n; i++) {
+        response->responses[i] = (struct kafka_alter_configs_response_resource){
+            batch->items[i].error, batch->items[i].message, request->resources[i].resource_type,
+            request->resources[i].resource_name};
+    }
+}
+
+void kafka_handle_alter_configs(struct kafka_call *call)
+{
+    const struct kafka_alter_configs_request *request = call->request;
+    struct admin_batch *batch = admin_batch_new(call, (size_t)request->n_resources);
+    for (size_t i = 0; i < batch->n; i++) {
+        select_resource(&batch->items[i], request->resources[i].resource_type,
+                        request->resources[i].resource_name);
+    }
+    alter_all(call, (struct alter_mode){replace_values, request->validate_only},
+              report_replacements);
+}
+
+static void report_edits(struct kafka_call *call)
+{
+    const struct admin_batch *batch = call->state;
+    const struct kafka_incremental_alter_configs_request *request = call->request;
+    struct kafka_incremental_alter_configs_response *response = call->response;
+    KAFKA_ARRAY(call, response, responses, batch->n);
+    for (size_t i = 0; i < batch->n; i++) {
+        response->responses[i] = (struct kafka_incremental_alter_configs_response_resource){
+            batch->items[i].error, batch->items[i].message, request->resources[i].resource_type,
+            request->resources[i].resource_name};
+    }
+}
+
+void kafka_handle_incremental_alter_configs(struct kafka_call *call)
+{
+    const struct kafka_incremental_alter_configs_request *request = call->request;
+    struct admin_batch *batch = admin_batch_new(call, (size_t)request->n_resources);
+    for (size_t i = 0; i < batch->n; i++) {
+        select_resource(&batch->items[i], request->resources[i].resource_type,
+                        request->resources[i].resource_name);
+    }
+    alter_all(call, (struct alter_mode){edit_values, request->validate_only}, report_edits);
+}

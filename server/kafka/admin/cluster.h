@@ -1,0 +1,27 @@
+/* The cluster as Kafka clients see it. A broker is a live node with a Kafka port. */
+#ifndef SLUICE_KAFKA_ADMIN_CLUSTER_H
+#define SLUICE_KAFKA_ADMIN_CLUSTER_H
+
+#include "server/kafka/call.h"
+
+/* Bits of the fields named authorized_operations. */
+enum {
+    KAFKA_MAY_READ = 1 << 3,
+    KAFKA_MAY_WRITE = 1 << 4,
+    KAFKA_MAY_CREATE = 1 << 5,
+    KAFKA_MAY_DELETE = 1 << 6,
+    KAFKA_MAY_ALTER = 1 << 7,
+    KAFKA_MAY_DESCRIBE = 1 << 8,
+    KAFKA_MAY_DESCRIBE_CONFIGS = 1 << 10,
+    KAFKA_MAY_ALTER_CONFIGS = 1 << 11,
+    KAFKA_MAY_IDEMPOTENT_WRITE = 1 << 12
+};
+
+/* Fills in all of a Metadata response but the topics. */
+void admin_describe_brokers(struct kafka_call *call, bool with_operations,
+                            struct kafka_metadata_response *response);
+/* Returns the highest replication factor that a new topic can have. */
+uint32_t admin_replicas_max(const struct lane *l);
+uint32_t admin_replicas_default(const struct lane *l);
+
+#endif

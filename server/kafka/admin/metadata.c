@@ -1,0 +1,262 @@
+/* Metadata: the brokers, and the partitions of the topics that the caller may see. */
+#include <stdio.h>
+
+#include "server/kafka/admin/cluster.h"
+#include "server/kafka/admin/create_topics.h"
+#include "server/kafka/handlers.h"
+#include "server/lane/leader_hints.h"
+#include "server/state/map_partitions.h"
+
+enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing topics again */
+
+/* ---- partitions ---- */
+
+static bool is_broker(const struct kafka_metadata_response *response, int32_t node)
+{
+    for (int32_t i = 0; i < response->n_brokers; i++) {
+        if (response->brokers[i].node_id == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_replica(const struct cluster_map *map, const struct map_replica *replica,
+                        struct kafka_metadata_response_partition *out)
+{
+    const struct map_node *node = cluster_map_node(map, replica->node);
+    int32_t id = (int32_t)replica->node;
+    out->replica_nodes[out->n_replica_nodes++] = id;
+    if (node == NULL || node->state == NODE_DEAD || node->state == NODE_REMOVED) {
+        out->offline_replicas[out->n_offline_replicas++] = id;
+    } else if (!replica->joining) {
+        out->isr_nodes[out->n_isr_nodes++] = id;
+    }
+}
+
+/* Lists each node once. As in Kafka, the preferred leader comes first. */
+static void add_replicas(const struct cluster_map *map, const struct map_shard *shard,
+                         struct kafka_metadata_response_partition *out)
+{
+    const struct map_replica *preferred = cluster_map_replica(shard, shard->preferred_leader);
+    if (preferred != NULL) {
+        add_replica(map, preferred, out);
+    }
+    for (unsigned i = 0; i < shard->n_replicas; i++) {
+        const struct map_replica *replica = &shard->replicas[i];
+        if (replica != preferred && replica == cluster_map_replica(shard, replica->node)) {
+            add_replica(map, replica, out);
+        }
+    }
+}
+
+/* Any broker can serve any partition, but the shard's leader or a replica saves a hop. */
+static int32_t choose_broker(const struct kafka_call *call, const struct map_shard *shard,
+                             const struct kafka_metadata_response_partition *partition)
+{
+    const struct kafka_metadata_response *response = call->response;
+    int32_t node = shard != NULL ? (int32_t)lane_shard_leader(call->lane, shard) : -1;
+    for (int32_t i = 0; !is_broker(response, node); i++) {
+        if (i == partition->n_isr_nodes) {
+            return response->controller_id;
+        }
+        node = partition->isr_nodes[i];
+    }
+    return node;
+}
+
+/* `shard` is NULL for an idle partition whose shards have all expired. */
+static void describe_partition(struct kafka_call *call, unsigned number,
+                               const struct map_shard *shard,
+                               struct kafka_metadata_response_partition *out)
+{
+    size_t capacity = max_u64(shard != NULL ? shard->n_replicas : 0, 1);
+    out->partition_index = (int32_t)number;
+    out->replica_nodes = kafka_call_alloc(call, 3 * capacity * sizeof(int32_t));
+    out->isr_nodes = out->replica_nodes + capacity;
+    out->offline_replicas = out->isr_nodes + capacity;
+    if (shard != NULL) {
+        add_replicas(call->lane->map, shard, out);
+    }
+    out->leader_id = choose_broker(call, shard, out);
+    if (out->leader_id < 0) {
+        out->error_code = KAFKA_E_LEADER_NOT_AVAILABLE;
+    } else if (shard == NULL) {
+        add_replica(call->lane->map, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
+    }
+}
+
+/* ---- topics ---- */
+
+static int32_t topic_operations(const struct kafka_call *call, const struct map_stream *s)
+{
+    static const struct {
+        const char *action;
+        int32_t bit;
+    } actions[] = {{"kinesis:CreateStream", KAFKA_MAY_CREATE},
+                   {"kinesis:DeleteStream", KAFKA_MAY_DELETE},
+                   {"kinesis:UpdateShardCount", KAFKA_MAY_ALTER},
+                   {"sluice:UpdateTopicSettings", KAFKA_MAY_ALTER_CONFIGS}};
+    int32_t bits = KAFKA_MAY_DESCRIBE | KAFKA_MAY_DESCRIBE_CONFIGS;
+    bits |= kafka_topic_is_visible(call, s, KAFKA_TOPIC_READ) ? KAFKA_MAY_READ : 0;
+    bits |= kafka_topic_is_visible(call, s, KAFKA_TOPIC_WRITE) ? KAFKA_MAY_WRITE : 0;
+    for (size_t i = 0; i < ARRAY_LEN(actions); i++) {
+        if (kafka_call_may(call, actions[i].action, KAFKA_ON_TOPIC, s->name)) {
+            bits |= actions[i].bit;
+        }
+    }
+    return bits;
+}
+
+static void describe_stream(struct kafka_call *call, const struct map_stream *s,
+                            struct kafka_metadata_response_topic *out)
+{
+    const struct kafka_metadata_request *request = call->request;
+    out->name = s->name;
+    memcpy(out->topic_id, s->id, sizeof out->topic_id);
+    KAFKA_ARRAY(call, out, partitions, s->n_partitions);
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        describe_partition(call, i, map_partition_last(&s->partitions[i]), &out->partitions[i]);
+    }
+    if (request->include_topic_authorized_operations) {
+        out->topic_authorized_operations = topic_operations(call, s);
+    }
+}
+
+/* Partition N of the internal topic stands for the hidden stream "@kafka:N". Returns false if the
+ * account has none of those yet. */
+static bool describe_internal_topic(struct kafka_call *call,
+                                    struct kafka_metadata_response_topic *out)
+{
+    const struct map_shard *shards[KAFKA_GROUP_STREAMS];
+    bool exists = false;
+    for (unsigned i = 0; i < KAFKA_GROUP_STREAMS; i++) {
+        char name[NAME_MAX_LEN];
+        snprintf(name, sizeof name, KAFKA_GROUPS_PREFIX "%u", i);
+        const struct map_stream *s = cluster_map_stream(call->lane->map, call->account, name);
+        shards[i] = s != NULL ? cluster_map_shard(s, 0) : NULL;
+        exists = exists || shards[i] != NULL;
+    }
+    if (!exists) {
+        return false;
+    }
+    out->name = KAFKA_INTERNAL_TOPIC;
+    out->is_internal = true;
+    KAFKA_ARRAY(call, out, partitions, KAFKA_GROUP_STREAMS);
+    for (unsigned i = 0; i < KAFKA_GROUP_STREAMS; i++) {
+        describe_partition(call, i, shards[i], &out->partitions[i]);
+    }
+    return true;
+}
+
+static void describe_all_topics(struct kafka_call *call)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct kafka_metadata_response *response = call->response;
+    const struct cluster_map *map = call->lane->map;
+    admin_describe_brokers(call, request->include_cluster_authorized_operations, response);
+    KAFKA_ARRAY(call, response, topics, map->n_streams + 1);
+    int32_t n = 0;
+    for (unsigned i = 0; i < map->n_streams && !kafka_call_is_full(call); i++) {
+        if (kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_DESCRIBE)) {
+            describe_stream(call, &map->streams[i], &response->topics[n++]);
+        }
+    }
+    if (kafka_topic_shows_internal(call, KAFKA_INTERNAL_TOPIC) &&
+        describe_internal_topic(call, &response->topics[n])) {
+        n++;
+    }
+    response->n_topics = n;
+}
+
+static void describe_requested_topic(struct kafka_call *call, struct kafka_topic *topic,
+                                     struct kafka_metadata_response_topic *out)
+{
+    out->name = topic->name;
+    if (topic->name == NULL) {
+        memcpy(out->topic_id, topic->id, sizeof out->topic_id);
+    }
+    if (kafka_topic_shows_internal(call, topic->name)) {
+        bool exists = describe_internal_topic(call, out);
+        out->error_code = exists ? KAFKA_E_NONE : KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION;
+    } else if (topic->error != 0) {
+        out->error_code = topic->error;
+    } else {
+        describe_stream(call, topic->stream, out);
+    }
+}
+
+/* ---- the request ---- */
+
+/* A topic that is refused for good stays unknown. After any other outcome it may exist. */
+static void note_creation(const struct admin_item *item)
+{
+    struct kafka_topic *topic = item->state;
+    if (item->error == KAFKA_E_INVALID_TOPIC_EXCEPTION) {
+        topic->error = item->error;
+    } else if (item->error == 0 || item->error == KAFKA_E_TOPIC_ALREADY_EXISTS ||
+               item->error == KAFKA_E_REQUEST_TIMED_OUT) {
+        topic->error = 0;
+    }
+}
+
+static void describe_requested_topics(struct kafka_call *call)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct kafka_metadata_response *response = call->response;
+    const struct admin_batch *creations = call->state;
+    struct kafka_topic *topics = creations->state;
+    for (size_t i = 0; i < creations->n; i++) {
+        note_creation(&creations->items[i]);
+    }
+    admin_describe_brokers(call, request->include_cluster_authorized_operations, response);
+    KAFKA_ARRAY(call, response, topics, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics && !kafka_call_is_full(call); i++) {
+        if (creations->n > 0 && topics[i].error == 0) {
+            kafka_topic_find(call, &topics[i], KAFKA_TOPIC_DESCRIBE); /* the map has changed */
+        }
+        describe_requested_topic(call, &topics[i], &response->topics[i]);
+    }
+}
+
+static void create_missing_topics(struct kafka_call *call, void *user)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct kafka_topic *topics = user, *missing[AUTOMATIC_CREATIONS_MAX];
+    bool enabled =
+        request->allow_auto_topic_creation && call->lane->node->settings.kafka_auto_create;
+    size_t n = 0;
+    for (int32_t i = 0; enabled && i < request->n_topics && n < ARRAY_LEN(missing); i++) {
+        if (topics[i].error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION &&
+            kafka_call_may(call, "kinesis:CreateStream", KAFKA_ON_TOPIC, topics[i].name)) {
+            missing[n++] = &topics[i];
+        }
+    }
+    struct admin_batch *creations = admin_batch_new(call, n);
+    creations->state = topics;
+    for (size_t i = 0; i < n; i++) {
+        creations->items[i].topic.name = missing[i]->name;
+        creations->items[i].state = missing[i];
+    }
+    admin_batch_run(call, admin_create_default_topic, describe_requested_topics);
+}
+
+void kafka_handle_metadata(struct kafka_call *call)
+{
+    static const uint8_t no_id[16];
+    const struct kafka_metadata_request *request = call->request;
+    if (request->n_topics < 0 || (request->n_topics == 0 && call->version == 0)) {
+        describe_all_topics(call);
+        kafka_call_respond(call);
+        return;
+    }
+    size_t n = (size_t)request->n_topics;
+    struct kafka_topic *topics = kafka_call_alloc(call, n * sizeof *topics);
+    for (size_t i = 0; i < n; i++) {
+        /* The Java client sends an empty name with an id. */
+        bool by_id = memcmp(request->topics[i].topic_id, no_id, sizeof no_id) != 0;
+        topics[i].name = by_id ? NULL : request->topics[i].name;
+        memcpy(topics[i].id, request->topics[i].topic_id, sizeof topics[i].id);
+    }
+    kafka_topics_lookup(call, topics, n, KAFKA_TOPIC_DESCRIBE, create_missing_topics, topics);
+}
