@@ -68,6 +68,9 @@
     X(METRICS, 96, metrics, metrics, metrics_reply, CALL, control, MESSAGE, READS) /* reads the metric history, or lists the metrics */ \
     X(CHRONICLE_REPORT, 98, chronicle_report, chronicle_report, empty, NODES, control, NONE, READS) /* reports a node's metrics to the controller's leader */ \
     X(DIRECT_TRIM, 102, direct_trim, direct_trim, direct_trim_reply, CALL, trim, SHARD, CHANGES) /* trims processed records from a job's hidden stream */ \
+    X(COMPACTION, 170, compaction, compaction, compaction_reply, CALL, compaction, SHARD, READS) \
+    X(COMPACTION_TRIM, 172, compaction_trim, compaction, compaction_reply, CALL, compaction, \
+      SHARD, CHANGES) \
     X(BACKUP, 104, backup, backup, backup_reply, CALL, control, MESSAGE, CHANGES) /* copies the controller's state; CHANGES only so that it is audited */ \
     X(RESTORE, 106, restore, restore, restore_reply, CALL, control, MESSAGE, CHANGES) /* restores keys, users, connections and jobs from a backup */ \
     X(INVOKE, 108, invoke, invoke, invoke_reply, CALL, invoke, MESSAGE, READS) /* calls a function on a worker; payloads: event, result */ \

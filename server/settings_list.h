@@ -159,6 +159,9 @@
     X(SIZE, fetch_memory, "fetch-memory", 134217728, 1048576, 1099511627776, NODE, \
       "Memory limit for fetch responses that readers have not received yet. At the limit, " \
       "further fetches wait.") \
+    X(SIZE, compaction_memory, "compaction-memory", 67108864, 1024, 1099511627776, NODE, \
+      "Memory limit for the keys of compaction passes, at 32 bytes each. A partition with more " \
+      "new keys takes several passes.") \
     X(TEXT, store_directory, "store-directory", "", 0, 0, NODE, \
       "Directory under which the cluster's object store may lie if its URL starts with " \
       "file://. All nodes must see the same files there.") \

@@ -63,6 +63,7 @@ const struct action_choice *actions_of_shard(uint8_t kind)
     case FRAME_APPLICATION_SYNC:
     case FRAME_APPLICATION_CHECKPOINT: return &use;
     case FRAME_DIRECT_TRIM: return &trim;
+    case FRAME_COMPACTION_TRIM:
     case FRAME_STREAM_TRIM: return &trim_stream;
     case FRAME_APPLICATION: return actions_looking();
     case FRAME_APPLICATION_STREAMS:
@@ -71,6 +72,7 @@ const struct action_choice *actions_of_shard(uint8_t kind)
     case FRAME_FENCE:
     case FRAME_RESOLVE: return &put;
     case FRAME_FETCH: return &fetch;
+    case FRAME_COMPACTION:
     case FRAME_POSITION: return &position;
     case FRAME_SUBSCRIBE: return &subscribe;
     default: return NULL;
@@ -87,6 +89,12 @@ static const struct action_choice describe = {{STREAM("DescribeStream"), STREAM(
 /* Who works for an application makes it, too. */
 static const struct action_choice application_use = {{APPLICATION("UseApplication")}}, application_delete = {{APPLICATION("DeleteApplication")}};
 static bool of_application(const char *stream) { return stream[0] == '@'; }
+
+bool actions_apply_to_copy(const struct action_choice *c)
+{
+    return c == &describe || c == actions_of_shard(FRAME_FETCH) ||
+           c == actions_of_shard(FRAME_COMPACTION) || c == actions_of_shard(FRAME_COMPACTION_TRIM);
+}
 
 static void stream_create(struct actions *a)
 {

@@ -46,6 +46,8 @@ struct actions {
 
 /* Requests for a shard: PUT, FENCE, FETCH, POSITION, RESOLVE (on the stream), SUBSCRIBE (on the consumer), ITEMS and APPLICATION_... (on the application). NULL: another kind. */
 const struct action_choice *actions_of_shard(uint8_t kind);
+/* Returns true if this permission on a stream also covers the stream's compacted copy. */
+bool actions_apply_to_copy(const struct action_choice *c);
 /* What it takes to look at an application. */
 const struct action_choice *actions_looking(void);
 /* Any other request, by its message. False: malformed, or no such request of clients; nothing is to be freed then. */

@@ -16,6 +16,7 @@
 #include "proto/aws_partition.h"
 #include "proto/util/err.h"
 #include "server/state/key_state.h"
+#include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
 /* What one action is done to. */
@@ -209,11 +210,30 @@ static bool may_describe_job(const struct rights *r, const struct caller *caller
     return kind != SLUICE__JOB_KIND__JOB_NONE && rights_may_describe_job(r, caller, s != NULL ? s->account : m->account, kind, job);
 }
 
+/* Returns the stream that is authorized instead of its compacted copy, or NULL. */
+static const struct map_stream *source_of_copy(const struct rights *r,
+                                               const struct action_choice *c,
+                                               const struct action_subject *m)
+{
+    const struct map_stream *s = stream_of(r, m);
+    const char *stream = s != NULL ? s->name : m->stream_id == NULL ? m->stream : "";
+    return stream[0] == DIRECT_MARK && actions_apply_to_copy(c)
+               ? map_copy_source(r->map, s != NULL ? s->account : m->account, stream)
+               : NULL;
+}
+
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
 static int choose(const struct rights *r, const struct caller *caller,
                   const struct action_choice *c, const struct action_subject *m, bool *lasting,
                   struct rights_asked *asked, char why[ERR_MAX])
 {
+    const struct map_stream *source = source_of_copy(r, c, m);
+    struct action_subject of_source;
+    if (source != NULL) {
+        of_source = *m;
+        of_source.stream_id = source->id;
+        m = &of_source;
+    }
     int code = of_own_job(r, caller, m) ? 0 : SLUICE_E_DENIED;
     for (const struct action *a = c->any; a->name != NULL && code != 0; a++) {
         bool first = a == c->any, some = a->on == ACTION_ON_CONSUMER && m->consumer_id == 0 && m->consumer[0] == '\0';
@@ -289,11 +309,18 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
     if (r->access == NULL || r->map == NULL) {
         return not_ready(why);
     }
+    if (stream_name_of_copy(s->name) &&
+        (!actions_apply_to_copy(c) || map_copy_source(r->map, s->account, s->name) == NULL)) {
+        name(asked, c->any[0].name, &(struct thing){.arn = "*"});
+        return err_code(SLUICE_E_DENIED, why, "no policy can allow this on a compacted copy");
+    }
     const struct action_subject m = {.account = s->account, .stream = s->name, .stream_id = s->id, .consumer = "", .consumer_id = consumer, .job = "", .connection = ""};
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
     bool key_lasting = true;
     if (code == 0 && uses_key) {
+        const struct map_stream *source = map_copy_source(r->map, s->account, s->name);
+        s = source != NULL ? source : s;
         code = rights_stream_key(r, caller, kind == FRAME_PUT, s, &key_lasting, asked, why);
     }
     if (lasting != NULL) {

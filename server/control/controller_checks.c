@@ -11,6 +11,7 @@
 #include "proto/utf8.h"
 #include "server/policy/policy.h"
 #include "server/state/tag_text.h"
+#include "server/state/map_compaction.h"
 
 /* ---- checks: 0, or a code with *why ---- */
 
@@ -384,7 +385,8 @@ static bool changes_key_of_direct_puts(const struct call *call, const void *mess
     const Sluice__StreamUpdate *m = message;
     const char *job;
     return call->kind == FRAME_STREAM_UPDATE && m->name[0] == DIRECT_MARK && m->encryption != 0 &&
-           m->columns == NULL && job_of_records(m->name, &job) == SLUICE__JOB_KIND__DELIVERY;
+           m->columns == NULL && !stream_name_of_copy(m->name) &&
+           job_of_records(m->name, &job) == SLUICE__JOB_KIND__DELIVERY;
 }
 
 /* What a message says; the check may complete it, too. */

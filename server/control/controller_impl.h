@@ -410,6 +410,12 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
                              char err[ERR_MAX]);
 /* reconciler_jobs.c */
 void reconcile_jobs(struct controller *c, const struct cluster_map *map);
+/* Names and places the stream that `e` creates, with at most e->replicas, and proposes it. */
+void reconciler_create_hidden(struct controller *c, const char *account, const char *name,
+                              struct controller_entry *e);
+void reconciler_delete_hidden(struct controller *c, const struct map_stream *s);
+/* reconciler_compaction.c */
+void reconcile_compaction(struct controller *c, const struct cluster_map *map);
 /* The hidden streams of a job: "@delivery:logs", and ">logs" if it has records (job_has_records()). */
 enum { JOB_STREAMS = 2 };
 unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1]);

@@ -187,6 +187,9 @@ bool store_catalog_needs(struct controller *c, const uint8_t stream_id[16], cons
 /* Iterates over an account's restorable streams, the last deleted first. *position starts at 0. */
 const struct deleted_stream *store_catalog_next_deleted(struct controller *c, const char *account,
                                                         size_t *position);
+/* Returns the compacted copy of such a stream, or NULL. It was deleted later and is still kept. */
+const struct map_stream *store_catalog_deleted_copy(struct controller *c,
+                                                    const struct map_stream *source);
 
 /* ---- controller_store_restore.c, controller_store_adopt.c: STORE_RESTORE ---- */
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err);

@@ -11,6 +11,7 @@
 #include "server/keys/secret.h"
 #include "server/lane/lane.h"
 #include "server/state/restore_image.h"
+#include "server/state/map_compaction.h"
 
 enum { REPLY_ROWS_MAX = 10000 };
 
@@ -373,12 +374,22 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
 
 void store_adopt_stream(struct call *call, const struct map_stream *deleted)
 {
+    if (map_stream_copy(call->c->map, deleted) != NULL) {
+        call_wait(call); /* the compacted copy is about to follow it into the catalog */
+        return;
+    }
     struct backup_table omitted = {0};
     const struct restore_options plan = {
         .table = &call->c->store->rounds.catalog.table, .omitted = &omitted, .attempts = 1};
     struct map_stream *s = machine_stream_copy(deleted);
     s->status = STREAM_CREATING; /* the copy may be from the moment of its deletion */
     struct controller_machine *image = restore_image_of_stream(s);
+    const struct map_stream *compacted = store_catalog_deleted_copy(call->c, deleted);
+    if (compacted != NULL) {
+        s = machine_stream_copy(compacted);
+        s->status = STREAM_CREATING;
+        restore_image_add_stream(image, s);
+    }
     int code = prepare_shards(call->c, image, plan);
     if (code != SLUICE_E_OK) {
         call_error(call, code, NULL);

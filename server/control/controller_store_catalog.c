@@ -1,9 +1,11 @@
 /* controller_store_catalog.c: decides which sections a state object locates. */
 #include "server/control/controller_store.h"
+#include "server/state/map_compaction.h"
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
 {
-    return s->status != STREAM_DELETING && !store_config_excludes(c->store->config.m, s->id);
+    return s->status != STREAM_DELETING &&
+           !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s));
 }
 
 bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
@@ -59,7 +61,8 @@ static void note_deleted(struct controller *c)
     struct cluster_map *before = x->catalog_map, *map = controller_fresh_map(c);
     for (unsigned i = 0; before != NULL && before != map && i < before->n_streams; i++) {
         const struct map_stream *s = &before->streams[i];
-        if (!map_stream_hidden(s) && cluster_map_stream_by_id(map, s->id) == NULL &&
+        if ((!map_stream_hidden(s) || stream_name_of_copy(s->name)) &&
+            cluster_map_stream_by_id(map, s->id) == NULL &&
             backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
             forget_deleted(&x->catalog, s->id);
             backup_catalog_add_deleted(&x->catalog, s, controller_time(c));
@@ -78,8 +81,23 @@ const struct deleted_stream *store_catalog_next_deleted(struct controller *c, co
     }
     while (*position < catalog->n_deleted) {
         const struct deleted_stream *d = &catalog->deleted[catalog->n_deleted - ++*position];
-        if (strcmp(d->stream->account, account) == 0 && is_kept(c, d)) {
+        if (strcmp(d->stream->account, account) == 0 && !map_stream_hidden(d->stream) &&
+            is_kept(c, d)) {
             return d;
+        }
+    }
+    return NULL;
+}
+
+const struct map_stream *store_catalog_deleted_copy(struct controller *c,
+                                                    const struct map_stream *source)
+{
+    const struct backup_catalog *catalog = &c->store->rounds.catalog;
+    char name[COPY_NAME_SIZE];
+    copy_stream_name(source->id, name);
+    for (size_t i = catalog->n_deleted; i-- > 0;) {
+        if (strcmp(catalog->deleted[i].stream->name, name) == 0) {
+            return catalog->deleted[i].stream;
         }
     }
     return NULL;
@@ -93,7 +111,8 @@ static void carry_over(struct controller *c, struct backup_catalog *next)
     for (size_t i = 0; i < old->table.n; i++) {
         const struct backup_entry *e = &old->table.v[i];
         const struct map_stream *s = cluster_map_stream_by_id(c->map, e->stream_id);
-        if (s != NULL && !store_config_excludes(c->store->config.m, s->id) &&
+        if (s != NULL &&
+            !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s)) &&
             cluster_map_shard(s, e->shard) != NULL) {
             backup_table_add(&next->table, e);
         }

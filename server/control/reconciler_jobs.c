@@ -19,7 +19,7 @@
 
 enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };
 
-static void delete_stream(struct controller *c, const struct map_stream *s)
+void reconciler_delete_hidden(struct controller *c, const struct map_stream *s)
 {
     if (s->status != STREAM_DELETING) { /* reconcile_stream() completes the deletion */
         struct controller_entry e = {.kind = CONTROLLER_STREAM_DELETE};
@@ -28,13 +28,12 @@ static void delete_stream(struct controller *c, const struct map_stream *s)
     }
 }
 
-static void create_hidden_stream(struct controller *c, const char *account, const char *name,
-                                 const Sluice__JobInfo *job)
+void reconciler_create_hidden(struct controller *c, const char *account, const char *name,
+                              struct controller_entry *e)
 {
-    bool records = name[0] == DIRECT_MARK, direct = records && job->delivery != NULL;
     struct placement_node nodes[NODES_MAX];
     unsigned usable = controller_placement(c, nodes, true);
-    uint32_t replicas = (uint32_t)min_u64(c->settings->replicas, STREAM_REPLICAS_MAX);
+    uint32_t replicas = (uint32_t)min_u64(e->replicas, STREAM_REPLICAS_MAX);
     if (usable < replicas) { /* too few nodes are up, so include those that are down */
         usable = controller_placement(c, nodes, false);
         replicas = (uint32_t)min_u64(replicas, usable);
@@ -47,30 +46,38 @@ static void create_hidden_stream(struct controller *c, const char *account, cons
                                                                  : err);
         return;
     }
+    uint32_t *placement = xcalloc((size_t)e->shards * replicas, sizeof *placement);
+    e->replicas = replicas;
+    e->placement = placement;
+    env_random(c->o.env, e->stream_id, sizeof e->stream_id);
+    snprintf(e->account, sizeof e->account, "%s", account);
+    snprintf(e->name, sizeof e->name, "%s", name);
+    for (uint32_t i = 0; i < e->shards; i++) {
+        placement_choose(nodes, c->map->n_nodes, replicas, (uint32_t)c->map->next_group + i,
+                         &placement[i * replicas]);
+    }
+    reconciler_propose(c, e);
+    free(placement);
+}
+
+static void create_hidden_stream(struct controller *c, const char *account, const char *name,
+                                 const Sluice__JobInfo *job)
+{
+    bool records = name[0] == DIRECT_MARK, direct = records && job->delivery != NULL;
     uint32_t shards = direct                          ? ON_DEMAND_SHARDS
                       : records && job->query != NULL ? job->query->partitions
                                                       : 1;
-    uint32_t *placement = xcalloc((size_t)shards * replicas, sizeof *placement);
     struct controller_entry e = {
         .kind = direct ? CONTROLLER_STREAM_CREATE_AUTO : CONTROLLER_STREAM_CREATE,
         .shards = shards,
-        .replicas = replicas,
+        .replicas = (uint32_t)c->settings->replicas,
         .on_demand = direct,
         .distribution = direct ? DISTRIBUTION_AUTO : DISTRIBUTION_SAME,
         .retention_hours = records ? RECORDS_HOURS : APPLICATION_HOURS,
         .limits_off = (records && !direct) || strcmp(c->settings->limits, "off") == 0,
         .record_max = (uint32_t)c->settings->record_max,
-        .placement = placement,
     };
-    env_random(c->o.env, e.stream_id, sizeof e.stream_id);
-    snprintf(e.account, sizeof e.account, "%s", account);
-    snprintf(e.name, sizeof e.name, "%s", name);
-    for (uint32_t i = 0; i < shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, replicas, (uint32_t)c->map->next_group + i,
-                         &placement[i * replicas]);
-    }
-    reconciler_propose(c, &e);
-    free(placement);
+    reconciler_create_hidden(c, account, name, &e);
 }
 
 static void remove_job_object(struct controller *c, const struct access_object *o)
@@ -131,7 +138,7 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
         const struct map_stream *s = cluster_map_stream(map, o->account, names[i]);
         n_existing += s != NULL;
         if (job->deleting && s != NULL) {
-            delete_stream(c, s);
+            reconciler_delete_hidden(c, s);
         } else if (!job->deleting && s == NULL) {
             create_hidden_stream(c, o->account, names[i], job);
         }

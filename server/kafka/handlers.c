@@ -12,6 +12,8 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_INIT_PRODUCER_ID] = kafka_handle_init_producer_id,
 
     /* fetch/ */
+    [KAFKA_INDEX_FETCH] = kafka_handle_fetch,
+    [KAFKA_INDEX_LIST_OFFSETS] = kafka_handle_list_offsets,
 
     /* groups/ */
 

@@ -90,6 +90,7 @@ struct lane {
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
     struct lane_store *store;       /* server/store/lane_store.h; NULL: the cluster has none */
     struct lane_tier *tier;         /* uploads and cached objects (server/shard/tier.h), or NULL */
+    struct lane_compaction *compaction; /* server/kafka/compaction/; NULL until it leads a copy */
     unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;

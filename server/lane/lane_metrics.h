@@ -47,6 +47,15 @@
       "Memory used by fetch responses that readers have not received yet.") \
     X(fetch_memory_waiting, "fetch_memory_waiting", "gauge", "Fetches waiting for memory.") \
     X(fetch_memory_waits_total, "fetch_memory_waits_total", "counter", "Fetches that had to wait for memory.") \
+    X(compactions_total, "compactions_total", "counter", "Completed compaction passes.") \
+    X(compaction_removed_records_total, "compaction_removed_records_total", "counter", \
+      "Superseded records and expired tombstones that compaction has removed.") \
+    X(compaction_failures_total, "compaction_failures_total", "counter", \
+      "Times that a compactor started over after an error.") \
+    X(compactors_failing, "compactors_failing", "gauge", \
+      "Compactors that have not recovered from an error yet.") \
+    X(compacted_bytes, "compacted_bytes", "gauge", \
+      "Bytes of keys, values and headers in the compacted copies that this node leads.") \
     X(subscriptions, "subscriptions", "gauge", "Open subscriptions to shards that this node leads.") \
     X(subscriptions_total, "subscriptions_total", "counter", "Subscriptions accepted.") \
     X(push_records_total, "push_records_total", "counter", "Records pushed to subscribers.") \

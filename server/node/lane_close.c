@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "server/kafka/front.h"
+#include "server/kafka/compaction/compactor.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -39,6 +40,9 @@ void lane_close_step(struct lane *l)
         l->kafka != NULL) {
         return;
     }
+    if (l->compaction != NULL) {
+        return;
+    }
     l->drained = true;
     tier_close(l);
     lane_store_close(l);
@@ -60,6 +64,7 @@ static void drain_here(struct lane *l, void *arg)
     if (l->number == 0) {
         work_close(l);
     }
+    compaction_close(l);
     connections_close_all(l);
     lane_kafka_close(l);
     struct shard *s, *next;

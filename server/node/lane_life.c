@@ -15,6 +15,7 @@
 #include "server/application/application.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "server/kafka/front.h"
+#include "server/kafka/compaction/compactor.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -266,6 +267,7 @@ static void tick(struct env_timer *t)
     }
     if (l->ticks % (LANE_CONNECTIONS_MS / LANE_TICK_MS) == 0) {
         shard_batches_tick(l);
+        compaction_tick(l);
         connections_tick(l);
         if (l->kafka != NULL) {
             kafka_front_tick(l->kafka);

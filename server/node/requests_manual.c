@@ -25,6 +25,8 @@ static const struct {
     {FRAME_STREAM_DESCRIBE, "Describe a stream and its shards"},
     {FRAME_STREAM_RESHARD, "Split a shard, merge two shards, or change the shard count"},
     {FRAME_STREAM_TRIM, "Delete the records of a shard before an offset"},
+    {FRAME_COMPACTION, "Get the status of a stream's compaction, and locate compacted records"},
+    {FRAME_COMPACTION_TRIM, "Delete compacted records before an offset"},
     {FRAME_STREAM_LOAD, "Get each shard's write load and the stream's scaling state"},
     {FRAME_CLUSTER_STATUS, "Get the status of nodes, leaders and operations in progress"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},

@@ -120,6 +120,7 @@ struct request {
         struct fencing fence;
         struct { uint64_t offset, state_bytes; } trim;
         struct { struct group_propose propose; uint64_t offset; bool to_end, past_end; } cut;
+        struct { uint32_t partition; uint64_t offset; int64_t time_ms; } compaction;
         struct { struct work_taker it; struct iovec answer; } taker;
         struct iovec answer;      /* INVOKE, STATEMENT */
     } u;
@@ -188,6 +189,7 @@ void request_shard_producers(struct request *r, const struct frame *f);
 void request_fence(struct request *r, const struct frame *f);
 void request_trim(struct request *r, const struct frame *f);
 void request_stream_trim(struct request *r, const struct frame *f);
+void request_compaction(struct request *r, const struct frame *f); /* server/kafka/compaction/ */
 void request_items(struct request *r, const struct frame *f);
 void request_application(struct request *r, const struct frame *f);
 void request_control(struct request *r, const struct frame *f);

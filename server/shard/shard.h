@@ -86,7 +86,7 @@ struct shard {
     bool control_busy, control_due; /* due: could not be proposed */
     uint32_t fences_in_flight, fences_looked, fences_counted; /* FENCE entries; how many of the fenced producers were looked at, and how many are in the lane's metrics */
     bool fences_due, forgetting;   /* are their applications and sources still there? A FORGET is in flight */
-    enum { DIRECT_UNKNOWN, DIRECT_NO, DIRECT_PUTS, DIRECT_CODE, DIRECT_ROWS } direct; /* shard_direct.c */
+    enum { DIRECT_UNKNOWN, DIRECT_NO, DIRECT_PUTS, DIRECT_CODE, DIRECT_ROWS, DIRECT_COPY } direct; /* shard_direct.c */
     uint64_t direct_done;          /* before it all is delivered, as a worker has said */
     uint64_t direct_state_bytes;   /* the size of a query partition's state, as last reported */
     uint64_t direct_map_version;   /* of the map that direct_deleting is from */

@@ -51,6 +51,12 @@ static void go_on(struct env_task *t)
     l->metrics.fetch_memory_waiting = l->fetch_room.waiting;
 }
 
+void shard_batches_charge(struct lane *l, int64_t bytes)
+{
+    l->fetch_room.used += (uint64_t)bytes;
+    room_changed(l);
+}
+
 void shard_batches_reject(struct shard *s, int code)
 {
     struct fetch_claim *c, *next;

@@ -69,6 +69,8 @@ int shard_key_code(const struct shard *s, int code, const char **why);
 /* A stored batch as readers get it: plain, and surely the one of that offset in this shard. out has room for n bytes; *len: what it takes. 0, or a code with its reason. */
 int shard_open_batch(struct shard *s, const void *batch, size_t n, uint64_t offset, void *out, size_t *len, const char **why);
 
+/* Counts memory outside any read against the lane's limit. A negative number releases it. */
+void shard_batches_charge(struct lane *l, int64_t bytes);
 /* Every one of this shard's that waits for room is refused. */
 void shard_batches_reject(struct shard *s, int code);
 /* Once a second: those that waited too long for memory; tells every lane if memory is short. */

@@ -13,6 +13,7 @@
 #include "proto/job.h"
 #include "server/control/job_lookup.h"
 #include "server/shard/shard.h"
+#include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
 /* Space for eight archives of the maximum size: the one in use, and those uploaded since the last
@@ -35,6 +36,7 @@ bool shard_direct_look(struct shard *s)
                                    ? job_of_records(stream->name, &job)
                                    : SLUICE__JOB_KIND__JOB_NONE;
         s->direct = stream == NULL                       ? DIRECT_UNKNOWN
+                    : stream_name_of_copy(stream->name)  ? DIRECT_COPY
                     : kind == SLUICE__JOB_KIND__JOB_NONE ? DIRECT_NO
                     : kind == SLUICE__JOB_KIND__FUNCTION ? DIRECT_CODE
                     : kind == SLUICE__JOB_KIND__QUERY    ? DIRECT_ROWS
@@ -126,7 +128,7 @@ void shard_direct_trim(struct shard *s, struct request *r)
         shard_not_leader(s, r);
         return;
     }
-    if (!shard_is_direct(s)) {
+    if (!shard_is_direct(s) || s->direct == DIRECT_COPY) {
         request_error(r, SLUICE_E_INVALID, "only a job's streams can be trimmed on request", 0, 0);
         return;
     }

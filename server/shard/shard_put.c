@@ -217,6 +217,13 @@ static int propose_batch(struct shard *s, struct request *r, uint64_t time_ms, c
 static bool refused_direct(struct shard *s, struct request *r)
 {
     char why[200];
+    if (s->direct == DIRECT_COPY) { /* the expected offset fences a deposed compactor (K14) */
+        bool refused = r->caller->kind != CALLER_NODE || r->u.put.from != s->next_in_flight;
+        if (refused) {
+            request_error(r, SLUICE_E_REFUSED, "only its compactor may write to this stream", 0, 0);
+        }
+        return refused;
+    }
     if (shard_direct_deleting(s)) {
         request_error(r, SLUICE_E_NOT_ACTIVE, "the delivery is being deleted", 0, 0);
         return true;

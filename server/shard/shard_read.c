@@ -108,6 +108,10 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.end_offset = s->state.next;
     reply.timestamp_ms = r->u.position.found_ms;
     reply.closed = s->state.closed;
+    reply.highest_ms =
+        s->state.highest_ms != 0 ? s->state.highest_ms : shard_previous_ms(s, s->state.next);
+    reply.settings_version = s->state.settings.version;
+    reply.stored_bytes = batch_log_bytes(s->batches);
     reply.written_bytes = s->written_bytes;
     reply.read_records = s->read_records;
     reply.read_bytes = s->read_bytes;

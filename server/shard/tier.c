@@ -99,6 +99,13 @@ uint64_t tier_limit_trim(struct shard *s, uint64_t to)
     return to;
 }
 
+bool tier_backup_has_trim(const struct shard *s, uint64_t first)
+{
+    const struct lane *l = s->lane;
+    return !lane_store_includes(l, s->state.identity.stream_id) || !l->store->backs_up ||
+           (s->tier != NULL && s->tier->backup.first >= first);
+}
+
 uint64_t tier_needed_bytes(const struct shard *s)
 {
     bool held = s->tier != NULL && s->tier->backup.trim_limit_until_ms != 0;

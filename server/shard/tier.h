@@ -45,6 +45,8 @@ void tail_capture_abort(struct lane *l);
 const char *shard_restore_error(const struct shard *s);
 /* Lowers a trim that a job has requested, if the backup's checkpoints may still need the rows. */
 uint64_t tier_limit_trim(struct shard *s, uint64_t to);
+/* Returns true if the shard has no backup, or a complete round began after its trim to `first`. */
+bool tier_backup_has_trim(const struct shard *s, uint64_t first);
 /* Returns the size of the local batches, without those that only tier_limit_trim() keeps. */
 uint64_t tier_needed_bytes(const struct shard *s);
 

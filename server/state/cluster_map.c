@@ -12,6 +12,7 @@
 #include "server/state/map_columns.h"
 #include "server/state/map_partitions.h"
 #include "server/state/map_scaling.h"
+#include "server/state/map_compaction.h"
 
 struct map_index {
     struct id_table groups;         /* group -> struct map_shard */
@@ -321,5 +322,6 @@ bool map_stream_has_query_rows(const struct map_stream *s)
 bool map_stream_has_fixed_shards(const struct map_stream *s)
 {
     return map_stream_has_items(s) || map_stream_has_query_rows(s) ||
+           stream_name_of_copy(s->name) ||
            strncmp(s->name, ">function:", strlen(">function:")) == 0;
 }

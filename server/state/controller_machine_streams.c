@@ -9,6 +9,7 @@
 #include "proto/job.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
+#include "server/state/map_compaction.h"
 
 bool stream_name_ok(const char *name)
 {
@@ -34,6 +35,9 @@ bool application_name_ok(const char *marked)
 bool job_stream_name_ok(const char *name)
 {
     static const char *const marks[] = {"@delivery:", "@mapping:", "@query:", "@function:", ">function:", ">query:", ">"};
+    if (stream_name_of_copy(name)) {
+        return true;
+    }
     for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
         size_t n = strlen(marks[i]);
         if (strncmp(name, marks[i], n) == 0) {
@@ -164,6 +168,9 @@ static bool name_fits(const struct controller_machine *m, const struct controlle
     bool items = e->name[0] == APPLICATION_MARK;
     if (m->level < FEATURE_LEVEL_QUERIES && strncmp(e->name, ">query:", 7) == 0) {
         return false; /* as older programs say */
+    }
+    if (stream_name_of_copy(e->name)) {
+        return m->level >= FEATURE_LEVEL_KAFKA && !e->on_demand;
     }
     if (stream_name_of_kafka_groups(e->name)) {
         return m->level >= FEATURE_LEVEL_KAFKA && plain;

@@ -21,6 +21,12 @@ struct controller_machine *restore_image_of_stream(struct map_stream *s)
     return m;
 }
 
+void restore_image_add_stream(struct controller_machine *image, struct map_stream *s)
+{
+    bool inserted = machine_stream_insert(image, s);
+    sluice_assert(inserted);
+}
+
 void restore_image_raise_level(struct controller_machine *image)
 {
     image->level = (uint32_t)max_u64(image->level, FEATURE_LEVEL_BACKUP);

@@ -30,6 +30,8 @@ struct restore_options {
 
 /* Returns an image with only this stream, which it takes over. */
 struct controller_machine *restore_image_of_stream(struct map_stream *s);
+/* Adds a stream with another name to such an image, which takes it over. */
+void restore_image_add_stream(struct controller_machine *image, struct map_stream *s);
 /* Turns a backup's machine into an image. Afterwards it can only be changed by the functions below,
  * encoded, turned into a map, or freed. Returns false if it exceeds the cluster's limits. */
 bool restore_image_prepare(struct controller_machine *image, const struct restore_options *plan);

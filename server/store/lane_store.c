@@ -10,6 +10,7 @@
 #include "server/state/controller_entry.h"
 #include "server/store/store_claim.h"
 #include "server/store/store_config.h"
+#include "server/state/map_compaction.h"
 
 _Static_assert(STORE_LEVEL == (int)FEATURE_LEVEL_STORE, "shards and controller use one level");
 
@@ -71,7 +72,7 @@ bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16])
     const struct map_stream *s =
         l->store != NULL ? cluster_map_stream_by_id(l->map, stream_id) : NULL;
     return s != NULL && !map_stream_has_items(s) && (!map_stream_hidden(s) || l->store->backs_up) &&
-           !store_config_excludes(l->store->config->m, stream_id);
+           !store_config_excludes(l->store->config->m, map_stream_store_id(l->map, s));
 }
 
 bool lane_store_is_short_of_space(const struct lane *l, uint32_t node)

@@ -1,4 +1,4 @@
-/* Finds a partition's start, its end, or the first record at a time, as Kafka offsets.
+/* Finds a partition's start and end, as Kafka offsets.
  *
  * A query follows the partition's chain of shards and its compacted copy. The start and the end
  * come from leaders that a quorum has confirmed, so they reflect every acknowledged request. */
@@ -12,25 +12,21 @@ struct kafka_shard_client;
 struct lane;
 
 enum kafka_offsets_kind {
-    KAFKA_OFFSETS_RANGE,   /* `start` and `end` */
-    KAFKA_OFFSETS_START,   /* only `start` */
-    KAFKA_OFFSETS_END,     /* only `end` */
-    KAFKA_OFFSETS_AT_TIME, /* `offset` and `timestamp` of the first record at or after a time */
-    KAFKA_OFFSETS_MAX_TIME /* `offset` and `timestamp` of the first record with the highest time */
+    KAFKA_OFFSETS_RANGE, /* `start` and `end` */
+    KAFKA_OFFSETS_START, /* only `start` */
+    KAFKA_OFFSETS_END,   /* only `end` */
 };
 
 struct kafka_offsets_request {
     const uint8_t *stream_id; /* 16 bytes; copied */
     uint32_t partition;
     enum kafka_offsets_kind kind;
-    int64_t time_ms; /* for KAFKA_OFFSETS_AT_TIME */
 };
 
-/* Values that were not requested or do not exist are -1. */
+/* Values that were not requested are -1. */
 struct kafka_offsets {
     int code; /* 0 or a SLUICE_E_ code, which kafka_shard_error(code, false) translates */
     int64_t start, end;
-    int64_t offset, timestamp;
 };
 
 typedef void (*kafka_offsets_cb)(const struct kafka_offsets *result, void *user);

@@ -1,0 +1,114 @@
+/* The native requests for a compacted copy: COMPACTION locates records and reports the status, and
+ * COMPACTION_TRIM deletes records. Only a confirmed leader knows the newest manifest (K6). */
+#include "proto/unpack.h"
+#include "server/kafka/compaction/compactor_impl.h"
+
+enum { RETRY_AFTER_MS = 50 };
+
+static void add_status(const struct compactor *c, Sluice__CompactionReply *reply)
+{
+    for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
+        reply->records += c->manifest.partitions[i].records;
+        reply->bytes += c->manifest.partitions[i].bytes;
+        reply->tombstones += c->manifest.partitions[i].tombstones;
+    }
+    reply->committed_ms = c->manifest.committed_ms;
+    reply->running = c->pass != NULL;
+    reply->waits_for_backup = c->waits_for_backup;
+    if (c->code != 0) {
+        reply->error = (char *)c->error;
+    }
+}
+
+static void send_reply(const struct compactor *c, struct request *r, const struct copy_partition *p)
+{
+    Sluice__CompactionReply reply = SLUICE__COMPACTION_REPLY__INIT;
+    reply.start = p->start;
+    reply.end = p->end;
+    reply.position = copy_index_find_offset(p, r->u.compaction.offset);
+    reply.position_limit = p->position_limit;
+    reply.time_offset = copy_index_find_time(p, r->u.compaction.time_ms);
+    reply.highest_ms = p->n_index > 0 ? p->index[p->n_index - 1].highest_ms : -1;
+    add_status(c, &reply);
+    request_answer(r, r->kind + 1, &reply);
+}
+
+/* Only a pass deletes records, so the request fails with BUSY until one has done so. */
+static void trim_copy(struct compactor *c, struct request *r, uint32_t slot)
+{
+    const struct map_stream *source = partition_link_stream(&c->read.link);
+    const struct copy_partition *p = copy_manifest_partition(&c->manifest, slot);
+    uint64_t start = min_u64(r->u.compaction.offset, p->end);
+    if (source->settings.cleanup == CLEANUP_COMPACT) {
+        request_error(r, SLUICE_E_REFUSED,
+                      "cannot trim a compacted stream: change its cleanup policy first", 0, 0);
+        return;
+    }
+    /* Until a review under these settings, an earlier pass could still copy the records. */
+    bool reviewed = c->settings_version == source->settings.version;
+    if (reviewed && start <= p->start) {
+        send_reply(c, r, p);
+        return;
+    }
+    if (reviewed && slot < c->n_goals) {
+        c->goals[slot].start = max_u64(c->goals[slot].start, start);
+    }
+    if (c->idle) {
+        compactor_next(c, compaction_review);
+    }
+    request_error(r, SLUICE_E_BUSY, "the compacted copy is being rewritten", 0, RETRY_AFTER_MS);
+}
+
+static void on_copy_leader_confirmed(struct group_fresh *fresh, int status)
+{
+    struct request *r = container_of(fresh, struct request, fresh);
+    if (!shard_confirmed(r->shard_at, r, status)) {
+        return;
+    }
+    struct compactor *c = compactor_for(r->shard_at);
+    uint32_t partition = r->u.compaction.partition;
+    if (c != NULL && !c->loaded && c->code != 0) {
+        request_error(r, c->code, c->error, 0, RETRY_AFTER_MS);
+    } else if (c == NULL || !c->loaded) {
+        request_error(r, SLUICE_E_NOT_READY, "the compacted copy is being opened", 0,
+                      RETRY_AFTER_MS);
+    } else if (partition % c->n_shards != c->shard) {
+        request_error(r, SLUICE_E_INVALID, "the partition belongs to another shard", 0, 0);
+    } else if (r->kind == FRAME_COMPACTION_TRIM) {
+        trim_copy(c, r, partition / c->n_shards);
+    } else {
+        send_reply(c, r, copy_manifest_partition(&c->manifest, partition / c->n_shards));
+    }
+}
+
+static void run_compaction_request(struct shard *s, struct request *r)
+{
+    if (!shard_request_ok(s, r)) {
+        return;
+    }
+    if (s->direct != DIRECT_COPY && s->direct != DIRECT_UNKNOWN) {
+        request_error(r, SLUICE_E_INVALID, "the stream is not a compacted copy", 0, 0);
+        return;
+    }
+    compactor_for(s); /* loads the manifest during the quorum round */
+    shard_confirm_leader(s, r, on_copy_leader_confirmed);
+}
+
+void request_compaction(struct request *r, const struct frame *f)
+{
+    Sluice__Compaction *m = sluice__compaction__unpack(unpack_memory(), f->message_len, f->message);
+    bool ok = m != NULL && m->stream_id.len == sizeof r->stream_id;
+    if (ok) {
+        memcpy(r->stream_id, m->stream_id.data, sizeof r->stream_id);
+        r->shard = m->shard;
+        r->u.compaction.partition = m->partition;
+        r->u.compaction.offset = m->offset;
+        r->u.compaction.time_ms = m->time_ms;
+    }
+    sluice__compaction__free_unpacked(m, NULL);
+    if (ok) {
+        request_to_shard(r, run_compaction_request);
+    } else {
+        request_error(r, SLUICE_E_PROTOCOL, "malformed Compaction", 0, 0);
+    }
+}

@@ -1,0 +1,291 @@
+/* The life of compactors: their start and end, their steps and retries, and loading the manifest. */
+#include "server/kafka/compaction/compactor.h"
+
+#include "server/kafka/compaction/compactor_impl.h"
+#include "server/kafka/map_confirm.h"
+
+enum {
+    STEP_PAUSE_MS = 1, /* lets the lane serve clients between the steps */
+    RETRY_MS = 500,
+    RETRIES_MAX = 60,
+    RESTART_DOUBLINGS_MAX = 13 /* about an hour: each abandoned pass leaves data on the disk */
+};
+
+static void load_manifest(struct compactor *c, const struct compactor_view *v);
+
+static bool make_view(struct shard *s, struct compactor_view *v)
+{
+    if (s == NULL || !s->ready || s->phase != SHARD_RUNNING || !shard_is_direct(s) ||
+        s->direct != DIRECT_COPY || s->lane->stopping) {
+        return false;
+    }
+    const struct cluster_map *map = s->lane->map;
+    *v = (struct compactor_view){.shard = s, .copy = cluster_map_shard_by_group(map, s->group_id)};
+    if (v->copy != NULL) {
+        v->source = map_copy_source(map, v->copy->stream->account, v->copy->stream->name);
+    }
+    return v->source != NULL && v->source->status != STREAM_DELETING;
+}
+
+static bool still_leads(const struct compactor *c, struct compactor_view *v)
+{
+    return make_view(shard_find(c->lane, c->group), v) && v->shard->term == c->term;
+}
+
+static void free_compactor(struct compactor *c)
+{
+    compaction_pass_free(c);
+    partition_read_cancel(&c->read);
+    kafka_offsets_cancel(c->range);
+    kafka_map_confirm_cancel(c->confirm);
+    kafka_shard_client_close(c->read.link.client);
+    env_timer_close(&c->timer);
+    copy_manifest_deinit(&c->manifest);
+    id_table_take(&c->lane->compaction->by_group, c->group);
+    LIST_REMOVE(c, others);
+    free(c->goals);
+    free(c);
+}
+
+/* ---- steps ---- */
+
+static void run_step(struct env_timer *timer)
+{
+    struct compactor *c = container_of(timer, struct compactor, timer);
+    struct compactor_view v;
+    if (!still_leads(c, &v)) {
+        free_compactor(c);
+        return;
+    }
+    if (c->pass != NULL && v.source->settings.version != c->settings_version) {
+        compaction_pass_free(c); /* the policy or the key may have changed */
+        c->step = compaction_review;
+    }
+    c->idle = false;
+    c->step(c, &v);
+}
+
+void compactor_wait(struct compactor *c, compactor_step step, uint64_t delay_ms)
+{
+    c->step = step;
+    c->retries = 0;
+    c->idle = false;
+    env_timer_start_ms(&c->timer, delay_ms);
+}
+
+void compactor_next(struct compactor *c, compactor_step step)
+{
+    compactor_wait(c, step, STEP_PAUSE_MS);
+}
+
+void compactor_restart(struct compactor *c, const char *action, int code)
+{
+    const struct map_stream *source = partition_link_stream(&c->read.link);
+    c->code = err_code(code, c->error, "cannot %s: %s", action, sluice_error_text(code));
+    log_warn(&c->lane->log, "compaction failed and will start over",
+             "stream=%s group=%llu reason=\"%s\"", source != NULL ? source->name : "",
+             (unsigned long long)c->group, c->error);
+    c->lane->metrics.compaction_failures_total++;
+    unsigned doublings = c->pass != NULL ? c->restarts++ : 0;
+    compaction_pass_free(c);
+    compactor_wait(c, load_manifest,
+                   (uint64_t)RETRY_MS << min_u64(doublings, RESTART_DOUBLINGS_MAX));
+}
+
+void compactor_retry(struct compactor *c, const char *action, int code)
+{
+    if (c->retries++ == RETRIES_MAX) {
+        compactor_restart(c, action, code);
+        return;
+    }
+    c->code = err_code(code, c->error, "cannot %s: %s", action, sluice_error_text(code));
+    env_timer_start_ms(&c->timer, RETRY_MS);
+}
+
+void compactor_select(struct compactor *c, uint32_t slot)
+{
+    c->slot = slot;
+    c->next_shard = 0;
+    c->read.link.partition = c->shard + slot * c->n_shards;
+    c->read.from_leader = false;
+}
+
+void compactor_query_start(struct compactor *c, kafka_offsets_cb cb)
+{
+    const struct partition_link *link = &c->read.link;
+    const struct kafka_offsets_request request = {link->stream_id, link->partition,
+                                                  KAFKA_OFFSETS_START};
+    c->range = kafka_offsets_query(c->lane, link->client, &request, cb, c);
+}
+
+/* ---- loading ---- */
+
+static void read_control_record(struct compactor *c, const struct compactor_view *v);
+
+static void finish_loading(struct compactor *c)
+{
+    c->loaded = true;
+    c->trimmed = false;
+    compactor_next(c, compaction_review);
+}
+
+static int follow_control_record(struct compactor *c, const struct stored_record *control)
+{
+    if (control->offset <= control->record.offset) { /* the last pass was abandoned */
+        c->manifest_end = control->offset;
+        compactor_next(c, read_control_record);
+        return 0;
+    }
+    struct copy_manifest manifest;
+    int code = copy_manifest_decode(&manifest, control->record.data, control->record.data_len);
+    if (code == 0) {
+        copy_manifest_deinit(&c->manifest);
+        c->manifest = manifest;
+        finish_loading(c);
+    }
+    return code;
+}
+
+static void on_control_record(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct compactor *c = compactor_of(link);
+    struct stored_records records = {.pieces = r->body,
+                                     .n_pieces = r->n_body,
+                                     .in_copy = true,
+                                     .partition = CONTROL_PARTITION,
+                                     .scratch = &c->lane->scratch,
+                                     .scratch_size = &c->lane->scratch_size};
+    struct stored_record control;
+    int code = r->code;
+    if (code == 0) {
+        code = stored_records_next(&records, &control) ? follow_control_record(c, &control)
+                                                       : SLUICE_E_CORRUPT;
+    }
+    if (code != 0) {
+        compactor_retry(c, "read the manifest of the compacted copy", code);
+    }
+}
+
+static void read_control_record(struct compactor *c, const struct compactor_view *v)
+{
+    if (c->manifest_end == 0) {
+        finish_loading(c);
+        return;
+    }
+    Sluice__Fetch m = SLUICE__FETCH__INIT;
+    m.stream_id = shard_stream_id(v->copy);
+    m.shard = c->shard;
+    m.offset = c->manifest_end - 1;
+    m.max_records = 1;
+    const struct kafka_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
+    partition_link_send(&c->read.link, &request, on_control_record);
+}
+
+static void load_manifest(struct compactor *c, const struct compactor_view *v)
+{
+    if (v->shard->next_in_flight != v->shard->state.next || !STAILQ_EMPTY(&v->shard->queue)) {
+        compactor_wait(c, load_manifest, RETRY_MS); /* a put that timed out may still commit */
+        return;
+    }
+    c->position = c->manifest_end = v->shard->state.next;
+    c->step = read_control_record;
+    read_control_record(c, v);
+}
+
+/* ---- the lane's compactors ---- */
+
+static struct compactor *start_compactor(struct lane *l, const struct compactor_view *v)
+{
+    struct compactor *c = xcalloc(1, sizeof *c);
+    if (env_timer_init(l->env, &c->timer, run_step) != 0) {
+        free(c);
+        return NULL;
+    }
+    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
+    struct kafka_shard_client *client =
+        kafka_shard_client_open(l->compaction->pool, &node, v->source->account);
+    c->lane = l;
+    c->group = v->shard->group_id;
+    c->term = v->shard->term;
+    c->shard = v->copy->shard;
+    c->n_shards = v->copy->stream->n_shards;
+    c->read.link = partition_link_make(l, client, v->source->id, 0);
+    LIST_INSERT_HEAD(&l->compaction->compactors, c, others);
+    id_table_put(&l->compaction->by_group, c->group, c);
+    load_manifest(c, v);
+    return c;
+}
+
+struct compactor *compactor_for(struct shard *s)
+{
+    struct lane *l = s->lane;
+    struct compactor_view v;
+    if (l->closing || !make_view(s, &v)) {
+        return NULL;
+    }
+    if (l->compaction == NULL) {
+        l->compaction = xcalloc(1, sizeof *l->compaction);
+        l->compaction->pool = kafka_shard_pool_open_for_node(l);
+    }
+    struct compactor *c = id_table_get(&l->compaction->by_group, s->group_id);
+    if (c != NULL && c->term == s->term) {
+        return c;
+    }
+    if (c != NULL) {
+        free_compactor(c);
+    }
+    return start_compactor(l, &v);
+}
+
+static void tick_compactor(struct compactor *c)
+{
+    struct compactor_view v;
+    if (!still_leads(c, &v)) {
+        free_compactor(c);
+        return;
+    }
+    if (c->idle && v.source->settings.version != c->settings_version) {
+        compactor_next(c, compaction_review);
+    }
+    c->lane->metrics.compactors_failing += c->code != 0;
+    for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
+        c->lane->metrics.compacted_bytes += c->manifest.partitions[i].bytes;
+    }
+}
+
+void compaction_tick(struct lane *l)
+{
+    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+        if (shard_is_direct(s) && s->direct == DIRECT_COPY) {
+            compactor_for(s);
+        }
+    }
+    l->metrics.compactors_failing = l->metrics.compacted_bytes = 0;
+    struct compactor *c = l->compaction != NULL ? LIST_FIRST(&l->compaction->compactors) : NULL;
+    while (c != NULL) {
+        struct compactor *next = LIST_NEXT(c, others);
+        tick_compactor(c);
+        c = next;
+    }
+}
+
+static void on_pool_closed(void *arg)
+{
+    struct lane *l = arg;
+    id_table_deinit(&l->compaction->by_group);
+    free(l->compaction);
+    l->compaction = NULL;
+    lane_close_step(l);
+}
+
+void compaction_close(struct lane *l)
+{
+    if (l->compaction == NULL) {
+        return;
+    }
+    for (struct compactor *c = LIST_FIRST(&l->compaction->compactors), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, others);
+        free_compactor(c);
+    }
+    kafka_shard_pool_close(l->compaction->pool, on_pool_closed, l);
+}

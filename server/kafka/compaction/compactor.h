@@ -1,0 +1,13 @@
+/* Runs a compactor for each shard of a compacted copy that the lane leads (README.md). It also runs
+ * on nodes without a Kafka port. */
+#ifndef SLUICE_KAFKA_COMPACTOR_H
+#define SLUICE_KAFKA_COMPACTOR_H
+
+struct lane;
+
+/* Starts and stops compactors, and updates their gauges. Call it every second. */
+void compaction_tick(struct lane *l);
+/* Stops all compactors. Once l->compaction is NULL, lane_close_step() runs. */
+void compaction_close(struct lane *l);
+
+#endif

@@ -1,0 +1,181 @@
+/* See batch_encoder.h. */
+#include "server/kafka/fetch/batch_encoder.h"
+
+#include <endian.h>
+#include <lz4frame.h>
+
+#include "proto/crc32c.h"
+#include "proto/error.h"
+#include "proto/util/varint.h"
+
+/* Positions in a record batch's header. The fields that are not named here are -1. */
+enum {
+    AT_BASE_OFFSET = 0,
+    AT_LENGTH = 8,
+    AT_LEADER_EPOCH = 12,
+    AT_MAGIC = 16,
+    AT_CRC = 17,
+    AT_ATTRIBUTES = 21,
+    AT_LAST_DELTA = 23,
+    AT_BASE_TIME = 27,
+    AT_MAX_TIME = 35,
+    AT_COUNT = 57,
+    HEADER_SIZE = 61
+};
+enum { MAGIC = 2, ATTRIBUTE_LZ4 = 3, ATTRIBUTE_APPEND_TIME = 8 };
+enum { RECORD_OVERHEAD_MAX = 1 + VARINT_BYTES_MAX + 5 * 5 }; /* attributes, time and five int32 */
+
+struct batch_summary {
+    uint64_t first_offset, last_offset;
+    int64_t first_ms, max_ms;
+    uint32_t count;
+    uint16_t attributes;
+};
+
+bool batch_encoder_reserve(struct batch_encoder *e, size_t n)
+{
+    if (n <= e->capacity - e->len) {
+        return true;
+    }
+    size_t capacity = max_u64(e->len + n, e->len + e->len / 2);
+    uint8_t *data = realloc(e->data, capacity);
+    if (data != NULL) {
+        e->data = data;
+        e->capacity = capacity;
+    }
+    return data != NULL;
+}
+
+void batch_encoder_shrink(struct batch_encoder *e)
+{
+    uint8_t *data = e->capacity > 2 * e->len + 1 ? realloc(e->data, e->len + 1) : NULL;
+    if (data != NULL) {
+        e->data = data;
+        e->capacity = e->len + 1;
+    }
+}
+
+static size_t varint_length(uint64_t v)
+{
+    return (size_t)(70 - __builtin_clzll(v | 1)) / 7;
+}
+
+static uint8_t *write_field(uint8_t *p, uint64_t prefix, const void *bytes, size_t n)
+{
+    p += varint_write(p, prefix);
+    return n > 0 ? mempcpy(p, bytes, n) : p;
+}
+
+static uint8_t *write_record(uint8_t *p, const struct stored_record *r,
+                             const struct batch_summary *b)
+{
+    const struct batch_extras *x = &r->extras;
+    uint32_t key_len = 0, data_len = r->record.data_len;
+    const uint8_t *key = batch_kafka_key(&r->record, x, &key_len);
+    key_len = key != NULL ? key_len : 0;
+    uint64_t time = zigzag((uint64_t)r->timestamp_ms - (uint64_t)b->first_ms);
+    uint64_t offset = zigzag(r->offset - b->first_offset);
+    uint64_t key_prefix = zigzag(key != NULL ? key_len : UINT64_MAX);
+    uint64_t data_prefix = zigzag(x->null_value ? UINT64_MAX : data_len);
+    uint64_t headers = zigzag(x->n_headers);
+    size_t len = 1 + varint_length(time) + varint_length(offset) + varint_length(key_prefix) +
+                 key_len + varint_length(data_prefix) + data_len + varint_length(headers) +
+                 x->headers_len;
+    p += varint_write(p, zigzag(len));
+    *p++ = 0;
+    p += varint_write(p, time);
+    p += varint_write(p, offset);
+    p = write_field(p, key_prefix, key, key_len);
+    p = write_field(p, data_prefix, r->record.data, data_len);
+    return write_field(p, headers, x->headers, x->headers_len);
+}
+
+/* Compresses in place and returns the new length, which is n if that gains nothing. */
+static size_t compress_records(uint8_t *records, size_t n)
+{
+    /* The Java client refuses linked blocks. */
+    const LZ4F_preferences_t options = {.frameInfo.blockMode = LZ4F_blockIndependent};
+    size_t capacity = LZ4F_compressFrameBound(n, &options);
+    void *frame = malloc(capacity);
+    size_t len = frame != NULL ? LZ4F_compressFrame(frame, capacity, records, n, &options) : n;
+    if (!LZ4F_isError(len) && len < n) {
+        memcpy(records, frame, len);
+        n = len;
+    }
+    free(frame);
+    return n;
+}
+
+static void finish_batch(struct batch_encoder *e, const struct batch_summary *b, size_t plain_len)
+{
+    uint8_t *p = e->data + e->len;
+    size_t len = plain_len;
+    if (e->lz4 && b->count > 0) {
+        len = HEADER_SIZE + compress_records(p + HEADER_SIZE, plain_len - HEADER_SIZE);
+    }
+    uint16_t attributes = b->attributes | (len < plain_len ? ATTRIBUTE_LZ4 : 0);
+    memset(p, 0xff, HEADER_SIZE);
+    put_u64(p + AT_BASE_OFFSET, htobe64(b->first_offset));
+    put_u32(p + AT_LENGTH, htobe32((uint32_t)(len - AT_LEADER_EPOCH)));
+    p[AT_MAGIC] = MAGIC;
+    put_u16(p + AT_ATTRIBUTES, htobe16(attributes));
+    put_u32(p + AT_LAST_DELTA, htobe32((uint32_t)(b->last_offset - b->first_offset)));
+    put_u64(p + AT_BASE_TIME, htobe64((uint64_t)b->first_ms));
+    put_u64(p + AT_MAX_TIME, htobe64((uint64_t)b->max_ms));
+    put_u32(p + AT_COUNT, htobe32(b->count));
+    put_u32(p + AT_CRC, htobe32(crc32c(0, p + AT_ATTRIBUTES, len - AT_ATTRIBUTES)));
+    e->len += len;
+    e->plain_len += plain_len;
+    e->next_offset = b->last_offset + 1;
+}
+
+int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit)
+{
+    struct stored_record r;
+    if (!stored_records_next_in_batch(records, &r)) {
+        return records->damaged ? SLUICE_E_CORRUPT : 0;
+    }
+    const struct batch_header *h = &records->reader.header;
+    size_t overhead = (size_t)h->record_count * (RECORD_OVERHEAD_MAX - BATCH_RECORD_HEADER);
+    if (!batch_encoder_reserve(e, overhead + HEADER_SIZE + h->raw_len + h->extras_len)) {
+        return SLUICE_E_MEMORY;
+    }
+    struct batch_summary b = {.first_offset = r.offset,
+                              .first_ms = r.timestamp_ms,
+                              .max_ms = r.timestamp_ms,
+                              .attributes = e->append_time ? ATTRIBUTE_APPEND_TIME : 0};
+    uint8_t *start = e->data + e->len, *p = start + HEADER_SIZE;
+    do {
+        if (r.offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */
+            return SLUICE_E_CORRUPT;
+        }
+        p = write_record(p, &r, &b);
+        if ((size_t)(p - start) > limit) {
+            return SLUICE_E_TOO_LARGE;
+        }
+        b.count++;
+        b.last_offset = r.offset;
+        b.max_ms = r.timestamp_ms > b.max_ms ? r.timestamp_ms : b.max_ms;
+        b.attributes = r.extras.has_timestamp ? 0 : b.attributes;
+    } while (stored_records_next_in_batch(records, &r));
+    if (records->damaged) {
+        return SLUICE_E_CORRUPT;
+    }
+    finish_batch(e, &b, (size_t)(p - start));
+    return 0;
+}
+
+int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t limit)
+{
+    if (limit < HEADER_SIZE) {
+        return SLUICE_E_TOO_LARGE;
+    }
+    if (!batch_encoder_reserve(e, HEADER_SIZE)) {
+        return SLUICE_E_MEMORY;
+    }
+    uint64_t last = next_offset - 1;
+    const struct batch_summary b = {
+        .first_offset = last, .last_offset = last, .first_ms = -1, .max_ms = -1};
+    finish_batch(e, &b, HEADER_SIZE);
+    return 0;
+}

@@ -1,0 +1,30 @@
+/* Encodes stored batches as Kafka record batches (magic 2), one for one. Pure.
+ *
+ * The batches name no producer, and their leader epoch is -1. */
+#ifndef SLUICE_KAFKA_BATCH_ENCODER_H
+#define SLUICE_KAFKA_BATCH_ENCODER_H
+
+#include "server/kafka/fetch/stored_records.h"
+
+/* Initially zero, except for the options. The caller frees `data`. */
+struct batch_encoder {
+    bool lz4;         /* compresses each batch that gets smaller by it */
+    bool append_time; /* marks batches without producer timestamps as LogAppendTime */
+    uint8_t *data;
+    size_t len, capacity;
+    size_t plain_len;     /* `len` without compression */
+    uint64_t next_offset; /* after the last batch */
+};
+
+/* Makes space for n more bytes. It is optional, and returns false if memory is short. */
+bool batch_encoder_reserve(struct batch_encoder *e, size_t n);
+/* Frees unused space if there is much of it. */
+void batch_encoder_shrink(struct batch_encoder *e);
+/* Appends the remaining records of the current stored batch, if it has any. Returns 0, TOO_LARGE if
+ * they need more than `limit` bytes uncompressed, CORRUPT or MEMORY. An error appends nothing. */
+int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit);
+/* Appends a batch without records, which moves a consumer to `next_offset`. Returns 0, TOO_LARGE or
+ * MEMORY. */
+int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t limit);
+
+#endif

@@ -1,0 +1,346 @@
+/* Fetch: reads all partitions of a request without waiting, and then waits in long polls until the
+ * response has min_bytes. fetch_partition.c fills the partitions. */
+#include "server/kafka/fetch/fetch_impl.h"
+#include "server/kafka/handlers.h"
+
+enum {
+    PARTITIONS_MAX = 32768,
+    RESPONSE_BYTES_MAX = 16 << 20,
+    READS_IN_FLIGHT_MAX = 64,
+    WAIT_MAX_MS = 60000,
+    TICK_MS = 100,
+    RETRY_DELAY_MS = 50,   /* some clients repeat a failed request without any delay */
+    SLOW_READ_MS = 500,    /* a read delays the records of other partitions at most this long */
+    READ_TIMEOUT_MS = 5000 /* after max_wait_ms */
+};
+
+void fetch_fail_partition(struct fetch_partition *p, int16_t error)
+{
+    struct kafka_fetch *f = p->fetch;
+    p->out->error_code = error;
+    f->deadline_ms = min_u64(f->deadline_ms, f->began_ms + RETRY_DELAY_MS);
+    fetch_partition_set_state(p, PARTITION_DONE);
+}
+
+static struct fetch_partition *first_in_state(struct kafka_fetch *f,
+                                              enum fetch_partition_state state)
+{
+    return TAILQ_FIRST(&f->lists[state]);
+}
+
+static struct fetch_partition *partition_in_order(struct kafka_fetch *f, size_t i)
+{
+    return &f->partitions[(f->first + i) % f->n_partitions];
+}
+
+static uint64_t policies_version(const struct lane *l)
+{
+    return l->access != NULL ? access_version(l->access) : 0;
+}
+
+/* ---- the response ---- */
+
+/* Records may have waited for min_bytes since they were read (K12). */
+static void reauthorize_topics(struct kafka_fetch *f)
+{
+    const struct kafka_fetch_request *request = f->call->request;
+    const struct lane *l = f->call->lane;
+    if (f->access_version == policies_version(l) && f->map_version == l->map->version) {
+        return;
+    }
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        struct kafka_topic *topic = &f->topics[i];
+        if (topic->error == 0) {
+            topic->name = NULL;
+            topic->last_partition = 0;
+            kafka_topic_find(f->call, topic, KAFKA_TOPIC_READ);
+        }
+    }
+}
+
+static void fill_partition(struct fetch_partition *p, bool timed_out)
+{
+    static const uint8_t no_records[1];
+    struct kafka_fetch_response_partition_data *out = p->out;
+    bool unread = p->state == PARTITION_QUEUED || p->state == PARTITION_READING;
+    p->skipped |= p->state == PARTITION_QUEUED && p->encoder.len == 0;
+    if (p->topic->error != 0) {
+        out->error_code = kafka_topic_read_error(p->topic, out->partition_index);
+    } else if (unread && timed_out && p->encoder.len == 0) {
+        out->error_code = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
+    }
+    out->records = (struct kafka_bytes){no_records, 0}; /* some clients refuse null */
+    if (out->error_code != 0) {
+        out->high_watermark = out->log_start_offset = -1;
+    } else if (p->encoder.len > 0) {
+        out->records = (struct kafka_bytes){p->encoder.data, p->encoder.len};
+        if (out->high_watermark < (int64_t)p->encoder.next_offset) {
+            out->high_watermark = (int64_t)p->encoder.next_offset;
+        }
+    }
+    out->last_stable_offset = out->high_watermark;
+}
+
+static void send_response(struct kafka_fetch *f, bool timed_out)
+{
+    struct fetch_connection *c = f->connection;
+    reauthorize_topics(f);
+    memset(&c->skipped, 0, sizeof c->skipped);
+    for (size_t i = f->n_partitions; i-- > 0;) {
+        struct fetch_partition *p = partition_in_order(f, i);
+        partition_read_cancel(&p->read);
+        if (p->watch != NULL) {
+            p->watch->waiter = NULL;
+        }
+        fill_partition(p, timed_out);
+        c->metrics->fetch_bytes_total += p->out->records.len;
+        c->metrics->fetch_out_of_range_total += p->out->error_code == KAFKA_E_OFFSET_OUT_OF_RANGE;
+        if (p->skipped) {
+            memcpy(c->skipped.stream_id, p->topic->id, sizeof c->skipped.stream_id);
+            c->skipped.partition = p->read.link.partition;
+            c->skipped.alone = p->alone;
+        }
+    }
+    env_timer_close(&f->timer);
+    kafka_call_respond(f->call);
+}
+
+static void release_records(struct kafka_call *call)
+{
+    struct kafka_fetch *f = call->state;
+    for (size_t i = 0; i < f->n_partitions; i++) {
+        free(f->partitions[i].encoder.data);
+    }
+    fetch_memory_charge(f->connection, -(int64_t)f->bytes);
+}
+
+/* ---- waiting ---- */
+
+/* Retries paused partitions, and lets others use the space that slow reads have reserved. */
+static void run_tick(struct kafka_fetch *f)
+{
+    struct fetch_partition *p;
+    for (p = first_in_state(f, PARTITION_READING); p != NULL; p = TAILQ_NEXT(p, same_state)) {
+        fetch_partition_unreserve(p);
+    }
+    while ((p = first_in_state(f, PARTITION_PAUSED)) != NULL) {
+        fetch_partition_set_state(p, PARTITION_QUEUED);
+    }
+}
+
+static void start_reads(struct kafka_fetch *f)
+{
+    while (f->n_reading < READS_IN_FLIGHT_MAX) {
+        struct fetch_partition *p = first_in_state(f, PARTITION_QUEUED);
+        if (p == NULL || !fetch_partition_read(p)) {
+            return;
+        }
+    }
+}
+
+static void start_watches(struct kafka_fetch *f)
+{
+    struct fetch_partition *p;
+    while ((p = first_in_state(f, PARTITION_AT_END)) != NULL) {
+        struct fetch_watch *w = fetch_watch_start(f->connection, &p->read);
+        if (w != NULL) {
+            w->start = p->out->log_start_offset;
+            fetch_partition_watch(p, w);
+        } else {
+            fetch_partition_set_state(p, PARTITION_PAUSED);
+        }
+    }
+}
+
+/* Returns true if there is no reason to wait for more records. */
+static bool is_satisfied(const struct kafka_fetch *f, uint64_t now_ms)
+{
+    return f->bytes >= f->min_bytes || f->full || now_ms >= f->deadline_ms ||
+           (f->bytes > 0 && fetch_room_crowded(&f->call->lane->fetch_room));
+}
+
+/* Only this task finishes the call, so the task is never queued when the call is freed. */
+static void step_fetch(struct env_task *task)
+{
+    struct kafka_fetch *f = container_of(task, struct kafka_fetch, task);
+    uint64_t now_ms = env_now_ms(f->call->lane->env);
+    f->stepping = true;
+    if (f->call->canceled || now_ms >= f->deadline_ms + READ_TIMEOUT_MS) {
+        send_response(f, true);
+        return;
+    }
+    bool tick = now_ms >= f->tick_ms;
+    if (tick) {
+        f->tick_ms = now_ms + TICK_MS;
+        run_tick(f);
+    }
+    start_reads(f);
+    bool satisfied = is_satisfied(f, now_ms), slow = now_ms >= f->began_ms + SLOW_READ_MS;
+    if (satisfied && (f->n_reading == 0 || (f->bytes > 0 && slow))) {
+        send_response(f, false);
+        return;
+    }
+    /* Reads in flight usually make the long polls unnecessary. */
+    if (f->n_reading == 0 || (tick && f->bytes < f->min_bytes)) {
+        start_watches(f);
+    }
+    bool ticks = f->n_reading > 0 || f->bytes > 0 || first_in_state(f, PARTITION_PAUSED) != NULL;
+    uint64_t wake_ms =
+        min_u64(ticks ? f->tick_ms : UINT64_MAX, satisfied ? UINT64_MAX : f->deadline_ms);
+    env_timer_start_ms(&f->timer, wake_ms - now_ms);
+    f->stepping = false;
+}
+
+void fetch_schedule(struct kafka_fetch *f)
+{
+    if (!f->stepping) {
+        env_defer(f->call->lane->env, &f->task, step_fetch);
+    }
+}
+
+static void on_fetch_timer(struct env_timer *timer)
+{
+    fetch_schedule(container_of(timer, struct kafka_fetch, timer));
+}
+
+static void on_fetch_canceled(struct kafka_call *call)
+{
+    fetch_schedule(call->state);
+}
+
+/* ---- the request ---- */
+
+static size_t clamp_field(int32_t value, size_t max)
+{
+    return value > 0 ? min_u64((uint64_t)value, max) : 0;
+}
+
+static bool topic_has_setting(const struct kafka_topic *topic, const char *name, const char *value)
+{
+    const char *actual = topic->stream != NULL ? map_stream_config(topic->stream, name) : NULL;
+    return actual != NULL && strcmp(actual, value) == 0;
+}
+
+static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
+                      const struct kafka_fetch_request_topic *in,
+                      struct kafka_fetch_response_fetchable_topic *out)
+{
+    struct kafka_call *call = f->call;
+    const struct batch_encoder encoder = {
+        .lz4 = topic_has_setting(topic, "compression.type", "lz4"),
+        .append_time = topic_has_setting(topic, "message.timestamp.type", "LogAppendTime")};
+    /* The error makes the client refresh its metadata, and so discover the new partitions. */
+    if (topic->error == 0 && fetch_connection_sees_growth(f->connection, topic->stream)) {
+        topic->error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
+    }
+    out->topic = in->topic;
+    KAFKA_ARRAY(call, out, partitions, in->n_partitions);
+    for (int32_t i = 0; i < in->n_partitions; i++) {
+        const struct kafka_fetch_request_partition *wanted = &in->partitions[i];
+        struct fetch_partition *p = &f->partitions[f->n_partitions++];
+        p->fetch = f;
+        p->topic = topic;
+        p->out = &out->partitions[i];
+        p->out->partition_index = wanted->partition;
+        p->out->high_watermark = -1;
+        p->max_bytes = clamp_field(wanted->partition_max_bytes, f->max_bytes);
+        p->encoder = encoder;
+        p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
+        p->read.link = partition_link_make(call->lane, kafka_call_shards(call), topic->id,
+                                           (uint32_t)wanted->partition);
+        TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
+    }
+}
+
+static void choose_first_partition(struct kafka_fetch *f)
+{
+    const struct fetch_connection *c = f->connection;
+    for (size_t i = 0; i < f->n_partitions; i++) {
+        const struct partition_link *link = &f->partitions[i].read.link;
+        if (link->partition == c->skipped.partition &&
+            memcmp(link->stream_id, c->skipped.stream_id, sizeof link->stream_id) == 0) {
+            f->first = i;
+            f->partitions[i].alone = c->skipped.alone;
+            return;
+        }
+    }
+}
+
+static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
+{
+    int16_t error = kafka_topic_read_error(p->topic, p->out->partition_index);
+    if (error != 0 || p->read.offset > INT64_MAX) {
+        fetch_fail_partition(p, error != 0 ? error : (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE);
+        return;
+    }
+    bool waits = f->min_bytes > 0 && f->deadline_ms > f->began_ms;
+    struct fetch_watch *w = waits ? fetch_watch_find(f->connection, &p->read) : NULL;
+    if (w != NULL) {
+        p->out->log_start_offset = w->start;
+        fetch_partition_watch(p, w);
+    } else {
+        fetch_partition_set_state(p, PARTITION_QUEUED);
+    }
+}
+
+static void on_fetch_topics(struct kafka_call *call, void *user)
+{
+    struct kafka_fetch *f = user;
+    const struct kafka_fetch_request *request = call->request;
+    struct kafka_fetch_response *response = call->response;
+    if (env_timer_init(call->lane->env, &f->timer, on_fetch_timer) != 0) {
+        kafka_call_close(call, "the node is out of memory");
+        return;
+    }
+    f->access_version = policies_version(call->lane);
+    f->map_version = call->lane->map->version;
+    f->began_ms = env_now_ms(call->lane->env);
+    f->tick_ms = f->began_ms + TICK_MS;
+    f->deadline_ms = f->began_ms + clamp_field(request->max_wait_ms, WAIT_MAX_MS);
+    f->min_bytes = clamp_field(request->min_bytes, RESPONSE_BYTES_MAX);
+    f->max_bytes = clamp_field(request->max_bytes, RESPONSE_BYTES_MAX);
+    for (unsigned i = 0; i < PARTITION_STATES; i++) {
+        TAILQ_INIT(&f->lists[i]);
+    }
+    KAFKA_ARRAY(call, response, responses, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        add_topic(f, &f->topics[i], &request->topics[i], &response->responses[i]);
+    }
+    choose_first_partition(f);
+    for (size_t i = 0; i < f->n_partitions; i++) {
+        queue_partition(f, partition_in_order(f, i));
+    }
+    call->state = f;
+    call->cancel = on_fetch_canceled;
+    call->cleanup = release_records;
+    fetch_schedule(f);
+}
+
+void kafka_handle_fetch(struct kafka_call *call)
+{
+    const struct kafka_fetch_request *request = call->request;
+    struct kafka_fetch_response *response = call->response;
+    if (request->session_epoch > 0) { /* an incremental fetch, although none is ever offered */
+        response->error_code = KAFKA_E_FETCH_SESSION_ID_NOT_FOUND;
+        kafka_call_respond(call);
+        return;
+    }
+    size_t n_topics = (size_t)request->n_topics, n_partitions = 0;
+    struct kafka_topic *topics = kafka_call_alloc(call, n_topics * sizeof *topics);
+    for (size_t i = 0; i < n_topics; i++) {
+        topics[i].name = request->topics[i].topic;
+        for (int32_t k = 0; k < request->topics[i].n_partitions; k++, n_partitions++) {
+            kafka_topic_name_partition(&topics[i], request->topics[i].partitions[k].partition);
+        }
+    }
+    if (n_partitions > PARTITIONS_MAX) {
+        kafka_call_close(call, "a Fetch request names more than 32,768 partitions");
+        return;
+    }
+    struct kafka_fetch *f = kafka_call_alloc(call, sizeof *f);
+    f->call = call;
+    f->connection = fetch_connection_of(call);
+    f->topics = topics;
+    f->partitions = kafka_call_alloc(call, n_partitions * sizeof *f->partitions);
+    kafka_topics_lookup(call, topics, n_topics, KAFKA_TOPIC_READ, on_fetch_topics, f);
+}

@@ -1,0 +1,153 @@
+/* See fetch_connection.h. */
+#include "server/kafka/fetch/fetch_connection.h"
+
+#include "server/shard/shard_batches.h"
+
+enum {
+    WATCH_MS = 5000,
+    WATCH_BYTES = 64 << 10, /* small, because all of a request's long polls may end at once */
+    STREAMS_TRACKED_MAX = 16384,
+    ESTIMATE_WINDOW_BYTES = 4 << 20
+};
+
+static void free_watch(struct fetch_watch *w)
+{
+    w->connection->metrics->fetch_long_polls--;
+    partition_read_cancel(&w->read);
+    free(w);
+}
+
+static void release_connection(void *state)
+{
+    struct fetch_connection *c = state;
+    for (size_t i = 0; i < c->watches.cap; i++) {
+        if (c->watches.slots[i].id != 0) {
+            free_watch(c->watches.slots[i].value);
+        }
+    }
+    id_table_deinit(&c->watches);
+    id_table_deinit(&c->partition_counts);
+    free(c);
+}
+
+struct fetch_connection *fetch_connection_of(struct kafka_call *call)
+{
+    struct kafka_slot *slot = kafka_connection_slot(call, KAFKA_SLOT_FETCH);
+    if (slot->state == NULL) {
+        struct fetch_connection *c = xmalloc(sizeof *c);
+        *c = (struct fetch_connection){.lane = call->lane, .metrics = call->metrics};
+        *slot = (struct kafka_slot){c, release_connection};
+    }
+    return slot->state;
+}
+
+bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_stream *s)
+{
+    uint64_t key = get_u64(s->id) | 1;
+    uintptr_t previous = (uintptr_t)id_table_get(&c->partition_counts, key);
+    if (previous == s->n_partitions) {
+        return false;
+    }
+    if (c->partition_counts.n == STREAMS_TRACKED_MAX) {
+        id_table_deinit(&c->partition_counts);
+    }
+    id_table_put(&c->partition_counts, key, (void *)(uintptr_t)s->n_partitions);
+    return previous != 0;
+}
+
+/* ---- long polls ---- */
+
+/* Returns the Raft group of the open shard that has the read's offset, or 0. */
+static uint64_t watched_group(const struct partition_read *read)
+{
+    const struct map_partition *p = partition_link_partition(&read->link);
+    const struct map_shard *shard = p != NULL ? map_partition_end_shard(p) : NULL;
+    return shard != NULL && read->offset >= shard->base ? shard->group : 0;
+}
+
+struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct partition_read *read)
+{
+    struct fetch_watch *w = id_table_get(&c->watches, watched_group(read));
+    return w != NULL && w->waiter == NULL && w->read.offset == read->offset ? w : NULL;
+}
+
+static void on_watch_result(struct partition_read *read, struct partition_records *result)
+{
+    struct fetch_watch *w = container_of(read, struct fetch_watch, read);
+    id_table_take(&w->connection->watches, w->group);
+    if (w->waiter != NULL) {
+        w->waiter->offset = read->offset;
+        w->waiter->cb(w->waiter, result);
+    }
+    free_watch(w);
+}
+
+struct fetch_watch *fetch_watch_start(struct fetch_connection *c, const struct partition_read *read)
+{
+    uint64_t group = watched_group(read);
+    struct fetch_watch *w = id_table_get(&c->watches, group);
+    if (group == 0 || (w != NULL && (w->waiter != NULL || w->read.offset == read->offset))) {
+        return fetch_watch_find(c, read);
+    }
+    if (w != NULL) {
+        free_watch(w);
+    }
+    w = xmalloc(sizeof *w);
+    *w = (struct fetch_watch){.read = {.link = read->link,
+                                       .offset = read->offset,
+                                       .max_bytes = WATCH_BYTES,
+                                       .wait_ms = WATCH_MS,
+                                       .from_leader = read->from_leader},
+                              .connection = c,
+                              .group = group};
+    c->metrics->fetch_long_polls++;
+    id_table_put(&c->watches, group, w);
+    partition_read_start(&w->read, on_watch_result);
+    return id_table_get(&c->watches, group);
+}
+
+/* ---- memory ---- */
+
+static size_t free_memory(const struct fetch_connection *c)
+{
+    const struct fetch_room *memory = &c->lane->fetch_room;
+    return memory->max - min_u64(memory->used, memory->max);
+}
+
+size_t fetch_memory_share(const struct fetch_connection *c)
+{
+    size_t share = free_memory(c) / FETCH_ROOM_SHARE;
+    return share - min_u64(c->held, share);
+}
+
+size_t fetch_memory_for_first_batch(const struct fetch_connection *c)
+{
+    if (c->held > 0) {
+        return fetch_memory_share(c);
+    }
+    /* One batch may exceed the limit, so that small responses cannot starve a large batch. */
+    return c->metrics->fetch_memory_bytes <= c->lane->fetch_room.max / 2 ? SIZE_MAX
+                                                                         : free_memory(c);
+}
+
+void fetch_memory_charge(struct fetch_connection *c, int64_t bytes)
+{
+    c->held += (size_t)bytes;
+    c->metrics->fetch_memory_bytes += (uint64_t)bytes;
+    shard_batches_charge(c->lane, bytes);
+}
+
+uint32_t fetch_estimate_stored(const struct fetch_connection *c, size_t limit)
+{
+    return (uint32_t)(c->encoded > c->stored ? limit * c->stored / c->encoded : limit);
+}
+
+void fetch_estimate_update(struct fetch_connection *c, size_t stored, size_t encoded)
+{
+    if (c->encoded > ESTIMATE_WINDOW_BYTES) {
+        c->stored /= 2;
+        c->encoded /= 2;
+    }
+    c->stored += stored;
+    c->encoded += encoded;
+}

@@ -1,0 +1,64 @@
+/* The state of one Fetch request, shared by fetch.c and fetch_partition.c. */
+#ifndef SLUICE_KAFKA_FETCH_IMPL_H
+#define SLUICE_KAFKA_FETCH_IMPL_H
+
+#include "server/kafka/fetch/batch_encoder.h"
+#include "server/kafka/fetch/fetch_connection.h"
+#include "server/kafka/topic_lookup.h"
+
+enum fetch_partition_state {
+    PARTITION_DONE,
+    PARTITION_QUEUED,   /* to be read */
+    PARTITION_READING,  /* a request that does not wait for records is in flight */
+    PARTITION_AT_END,   /* needs a long poll, unless the response is ready */
+    PARTITION_WATCHING, /* has a long poll */
+    PARTITION_PAUSED,   /* is idle or lacks memory, and is read again at the next tick */
+    PARTITION_STATES
+};
+
+struct fetch_partition {
+    struct kafka_fetch *fetch;
+    const struct kafka_topic *topic;
+    struct kafka_fetch_response_partition_data *out;
+    enum fetch_partition_state state;
+    TAILQ_ENTRY(fetch_partition) same_state;
+    struct partition_read read;
+    struct fetch_watch *watch;
+    struct batch_encoder encoder; /* its next_offset is where the next read starts */
+    size_t max_bytes;
+    size_t reserved; /* of the response, for the read in flight */
+    unsigned reads;
+    bool alone;   /* its next read reserves the whole response */
+    bool skipped; /* the response had no space for its first batch */
+};
+
+struct kafka_fetch {
+    struct kafka_call *call;
+    struct fetch_connection *connection;
+    struct kafka_topic *topics;
+    struct fetch_partition *partitions;
+    size_t n_partitions, first; /* they are read in order from `first`, and then from 0 */
+    TAILQ_HEAD(, fetch_partition) lists[PARTITION_STATES];
+    unsigned n_reading;
+    size_t min_bytes, max_bytes, bytes, reserved; /* of records, without compression */
+    bool full;                                    /* records were left for the next request */
+    uint64_t began_ms, deadline_ms, tick_ms;      /* by the monotonic clock */
+    uint64_t access_version, map_version;         /* by which the topics were authorized */
+    struct env_timer timer;
+    struct env_task task;
+    bool stepping;
+};
+
+/* Continues the request at the end of the turn, so that one response covers all of its events. */
+void fetch_schedule(struct kafka_fetch *f);
+/* Ends the partition with an error, and shortens the request's wait. */
+void fetch_fail_partition(struct fetch_partition *p, int16_t error);
+
+void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_state state);
+/* Starts on a queued partition. Returns false if reads in flight have reserved the space. */
+bool fetch_partition_read(struct fetch_partition *p);
+/* Makes the partition the waiter of a long poll. */
+void fetch_partition_watch(struct fetch_partition *p, struct fetch_watch *w);
+void fetch_partition_unreserve(struct fetch_partition *p);
+
+#endif

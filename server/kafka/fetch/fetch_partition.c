@@ -1,0 +1,196 @@
+/* Fills one partition of a Fetch response. Stored batches are encoded and released as soon as they
+ * arrive, so a request never holds a shard's memory while it waits for another shard. */
+#include "server/kafka/fetch/fetch_impl.h"
+
+enum { READS_MAX = 16 }; /* of one partition, once the response has min_bytes */
+
+void fetch_partition_set_state(struct fetch_partition *p, enum fetch_partition_state state)
+{
+    struct kafka_fetch *f = p->fetch;
+    f->n_reading -= p->state == PARTITION_READING;
+    f->n_reading += state == PARTITION_READING;
+    TAILQ_REMOVE(&f->lists[p->state], p, same_state);
+    TAILQ_INSERT_TAIL(&f->lists[state], p, same_state);
+    p->state = state;
+}
+
+void fetch_partition_unreserve(struct fetch_partition *p)
+{
+    p->fetch->reserved -= p->reserved;
+    p->reserved = 0;
+}
+
+static size_t remaining(size_t limit, size_t used)
+{
+    return limit - min_u64(used, limit);
+}
+
+static size_t response_space(const struct kafka_fetch *f)
+{
+    return min_u64(remaining(f->max_bytes, f->bytes), fetch_memory_share(f->connection));
+}
+
+/* Returns the limit for the partition's next batch. Its first batch may exceed its own limit, and
+ * the response's first batch may exceed the response's (K11). */
+static size_t batch_limit(const struct fetch_partition *p)
+{
+    const struct kafka_fetch *f = p->fetch;
+    if (f->bytes == 0) {
+        return fetch_memory_for_first_batch(f->connection);
+    }
+    size_t own = p->encoder.len > 0 ? remaining(p->max_bytes, p->encoder.plain_len) : SIZE_MAX;
+    return min_u64(own, response_space(f));
+}
+
+/* ---- the high watermark ---- */
+
+static void raise_watermark(struct fetch_partition *p, int64_t end)
+{
+    p->out->high_watermark = end > p->out->high_watermark ? end : p->out->high_watermark;
+}
+
+static void on_watermark(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct fetch_partition *p = container_of(link, struct fetch_partition, read.link);
+    if (r->code == 0) {
+        const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
+        raise_watermark(p, (int64_t)(p->read.base + reply->end_offset));
+    }
+    fetch_partition_set_state(p, PARTITION_DONE);
+    fetch_schedule(p->fetch);
+}
+
+/* Ends a partition that may have more records, after finding its end if no read has revealed it. */
+static void finish_partition(struct fetch_partition *p)
+{
+    const struct map_partition *partition = partition_link_partition(&p->read.link);
+    p->fetch->full = true;
+    fetch_partition_set_state(p, PARTITION_DONE);
+    if (p->out->high_watermark >= 0 || partition == NULL) {
+        return;
+    }
+    const struct map_shard *shard = map_partition_end_shard(partition);
+    if (shard == NULL) {
+        raise_watermark(p, (int64_t)partition->end);
+        return;
+    }
+    p->read.base = shard->base;
+    fetch_partition_set_state(p, PARTITION_READING);
+    partition_link_position(&p->read.link, shard, SLUICE__POSITION__KIND__TRIM_HORIZON, 0,
+                            on_watermark);
+}
+
+static void stop_for_space(struct fetch_partition *p)
+{
+    if (p->fetch->bytes == 0) {
+        fetch_partition_set_state(p, PARTITION_PAUSED);
+    } else {
+        p->skipped = p->encoder.len == 0;
+        finish_partition(p);
+    }
+}
+
+/* ---- records ---- */
+
+/* Appends the current stored batch, or with NULL a batch that skips to the read's offset. */
+static int append_batch(struct fetch_partition *p, struct stored_records *records)
+{
+    struct kafka_fetch *f = p->fetch;
+    struct batch_encoder *e = &p->encoder;
+    size_t before = e->plain_len, limit = batch_limit(p);
+    int code = records != NULL ? batch_encoder_add(e, records, limit)
+                               : batch_encoder_add_gap(e, p->read.offset, limit);
+    size_t added = e->plain_len - before;
+    f->bytes += added;
+    fetch_memory_charge(f->connection, (int64_t)added);
+    if (records != NULL && added > 0) {
+        fetch_estimate_update(f->connection, records->reader.header.total_len, added);
+    }
+    return code;
+}
+
+static int append_result(struct fetch_partition *p, struct partition_records *result)
+{
+    struct batch_encoder *e = &p->encoder;
+    if (result->bytes == 0) {
+        return p->read.offset > e->next_offset ? append_batch(p, NULL) : 0;
+    }
+    /* One allocation for the expected size avoids copies. */
+    size_t expected =
+        result->bytes > p->read.max_bytes / 2 ? min_u64(p->reserved, p->max_bytes) : 0;
+    expected = max_u64(expected, result->bytes);
+    (void)batch_encoder_reserve(e, expected + expected / 8);
+    int code = 0;
+    while (code == 0 && stored_records_next_batch(&result->records)) {
+        code = append_batch(p, &result->records);
+    }
+    batch_encoder_shrink(e);
+    return result->records.damaged ? SLUICE_E_CORRUPT : code;
+}
+
+/* A shard returns a limited number of batches, so small ones take several reads. */
+static bool wants_another_read(const struct fetch_partition *p)
+{
+    const struct kafka_fetch *f = p->fetch;
+    return f->bytes < f->min_bytes ||
+           (p->encoder.plain_len < p->max_bytes / 2 && p->reads < READS_MAX);
+}
+
+static void on_partition_read(struct partition_read *read, struct partition_records *result)
+{
+    struct fetch_partition *p = container_of(read, struct fetch_partition, read);
+    int code = result->code != 0 ? result->code : append_result(p, result);
+    p->watch = NULL;
+    fetch_partition_unreserve(p);
+    raise_watermark(p, result->end);
+    if (result->start >= 0) {
+        p->out->log_start_offset = result->start;
+    }
+    if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_MEMORY) {
+        p->alone = p->encoder.len == 0;
+        stop_for_space(p);
+    } else if (code != 0 && p->encoder.len == 0) {
+        fetch_fail_partition(p, result->out_of_range ? (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE
+                                                     : kafka_read_error(code));
+    } else if (code == 0 && result->end >= 0 && p->encoder.next_offset >= (uint64_t)result->end) {
+        fetch_partition_set_state(p, PARTITION_AT_END);
+    } else if (code == 0 && wants_another_read(p)) {
+        fetch_partition_set_state(p, PARTITION_QUEUED);
+    } else {
+        finish_partition(p); /* the next request reports any error */
+    }
+    read->offset = p->encoder.next_offset;
+    fetch_schedule(p->fetch);
+}
+
+bool fetch_partition_read(struct fetch_partition *p)
+{
+    struct kafka_fetch *f = p->fetch;
+    size_t wanted = remaining(p->max_bytes, p->encoder.plain_len), space = response_space(f);
+    if (f->reserved > 0 && f->reserved + wanted > space) {
+        return false;
+    }
+    bool nearly_full = f->bytes >= f->min_bytes && space < min_u64(wanted, f->bytes) / 2;
+    if (nearly_full || batch_limit(p) == 0) {
+        stop_for_space(p);
+        return true;
+    }
+    wanted = min_u64(wanted, space);
+    p->reserved = max_u64(p->alone ? f->max_bytes : wanted, 1);
+    p->alone = false;
+    p->reads++;
+    f->reserved += p->reserved;
+    p->read.max_bytes = fetch_estimate_stored(f->connection, wanted);
+    fetch_partition_set_state(p, PARTITION_READING);
+    partition_read_start(&p->read, on_partition_read);
+    return true;
+}
+
+void fetch_partition_watch(struct fetch_partition *p, struct fetch_watch *w)
+{
+    p->watch = w;
+    p->read.cb = on_partition_read;
+    w->waiter = &p->read;
+    raise_watermark(p, (int64_t)p->read.offset);
+    fetch_partition_set_state(p, PARTITION_WATCHING);
+}

@@ -1,0 +1,163 @@
+/* ListOffsets: the earliest and latest offsets of partitions, and searches by timestamp. */
+#include "server/kafka/fetch/partition_offsets.h"
+#include "server/kafka/fetch/time_search.h"
+#include "server/kafka/handlers.h"
+#include "server/kafka/topic_lookup.h"
+
+enum { TIME_LATEST = -1, TIME_EARLIEST = -2, VERSION_WITH_HIGHEST = 7 };
+enum { LOOKUPS_MAX = 32, LIST_TIMEOUT_MS = 20000 };
+
+/* Resolves one partition after another. */
+struct offset_lookup {
+    struct list_offsets *list;
+    struct kafka_list_offsets_response_partition *out;
+    struct kafka_offsets_query *query;
+    struct time_search search;
+};
+
+struct list_offsets {
+    struct kafka_call *call;
+    struct kafka_topic *topics;
+    int32_t topic, partition; /* the next position in the request */
+    unsigned in_flight;
+    struct env_timer timer;
+    struct offset_lookup lookups[LOOKUPS_MAX];
+};
+
+static void start_next_lookup(struct offset_lookup *x);
+
+static void finish_list(struct kafka_call *call)
+{
+    struct list_offsets *list = call->state;
+    for (unsigned i = 0; i < LOOKUPS_MAX; i++) {
+        kafka_offsets_cancel(list->lookups[i].query);
+        time_search_cancel(&list->lookups[i].search);
+    }
+    env_timer_close(&list->timer);
+    kafka_call_respond(call);
+}
+
+static void on_list_timeout(struct env_timer *timer)
+{
+    finish_list(container_of(timer, struct list_offsets, timer)->call);
+}
+
+static void finish_lookup(struct offset_lookup *x, int code, int64_t offset, int64_t timestamp_ms)
+{
+    x->out->error_code = kafka_read_error(code);
+    if (code == 0) {
+        x->out->offset = offset;
+        x->out->timestamp = timestamp_ms;
+    }
+    x->list->in_flight--;
+    start_next_lookup(x);
+    if (x->list->in_flight == 0) {
+        finish_list(x->list->call);
+    }
+}
+
+static void on_offsets(const struct kafka_offsets *result, void *user)
+{
+    struct offset_lookup *x = user;
+    x->query = NULL;
+    finish_lookup(x, result->code, result->end >= 0 ? result->end : result->start, -1);
+}
+
+static void on_time_found(struct time_search *search, int code)
+{
+    finish_lookup(container_of(search, struct offset_lookup, search), code, search->offset,
+                  search->timestamp_ms);
+}
+
+static void start_lookup(struct offset_lookup *x, const uint8_t stream_id[16], int64_t time_ms)
+{
+    struct kafka_call *call = x->list->call;
+    const struct partition_link link = partition_link_make(
+        call->lane, kafka_call_shards(call), stream_id, (uint32_t)x->out->partition_index);
+    x->list->in_flight++;
+    if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
+        const struct kafka_offsets_request request = {stream_id, link.partition,
+                                                      time_ms == TIME_LATEST ? KAFKA_OFFSETS_END
+                                                                             : KAFKA_OFFSETS_START};
+        x->query = kafka_offsets_query(link.lane, link.client, &request, on_offsets, x);
+    } else {
+        time_search_start(&x->search, &link, time_ms, on_time_found);
+    }
+}
+
+static void start_next_lookup(struct offset_lookup *x)
+{
+    struct list_offsets *list = x->list;
+    const struct kafka_list_offsets_request *request = list->call->request;
+    struct kafka_list_offsets_response *response = list->call->response;
+    for (; list->topic < request->n_topics; list->topic++, list->partition = 0) {
+        const struct kafka_list_offsets_request_topic *t = &request->topics[list->topic];
+        while (list->partition < t->n_partitions) {
+            int32_t i = list->partition++;
+            x->out = &response->topics[list->topic].partitions[i];
+            if (x->out->error_code == KAFKA_E_LEADER_NOT_AVAILABLE) {
+                start_lookup(x, list->topics[list->topic].id, t->partitions[i].timestamp);
+                return;
+            }
+        }
+    }
+}
+
+/* A valid partition has LEADER_NOT_AVAILABLE, which clients retry, until its lookup ends. */
+static int16_t initial_error(const struct kafka_call *call, const struct kafka_topic *topic,
+                             const struct kafka_list_offsets_request_partition *p)
+{
+    int16_t error = kafka_topic_read_error(topic, p->partition_index);
+    int64_t lowest = call->version >= VERSION_WITH_HIGHEST ? TIME_SEARCH_HIGHEST : TIME_EARLIEST;
+    if (error != 0) {
+        return error;
+    }
+    return p->timestamp < lowest ? KAFKA_E_UNSUPPORTED_VERSION : KAFKA_E_LEADER_NOT_AVAILABLE;
+}
+
+static void on_list_topics(struct kafka_call *call, void *user)
+{
+    struct list_offsets *list = user;
+    const struct kafka_list_offsets_request *request = call->request;
+    struct kafka_list_offsets_response *response = call->response;
+    KAFKA_ARRAY(call, response, topics, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        const struct kafka_list_offsets_request_topic *in = &request->topics[i];
+        struct kafka_list_offsets_response_topic *out = &response->topics[i];
+        out->name = in->name;
+        KAFKA_ARRAY(call, out, partitions, in->n_partitions);
+        for (int32_t k = 0; k < in->n_partitions; k++) {
+            out->partitions[k].partition_index = in->partitions[k].partition_index;
+            out->partitions[k].error_code =
+                initial_error(call, &list->topics[i], &in->partitions[k]);
+        }
+    }
+    if (!call->canceled && env_timer_init(call->lane->env, &list->timer, on_list_timeout) == 0) {
+        env_timer_start_ms(&list->timer, LIST_TIMEOUT_MS);
+        call->cancel = finish_list;
+        for (unsigned i = 0; i < LOOKUPS_MAX; i++) {
+            list->lookups[i].list = list;
+            start_next_lookup(&list->lookups[i]);
+        }
+    }
+    if (list->in_flight == 0) {
+        finish_list(call);
+    }
+}
+
+void kafka_handle_list_offsets(struct kafka_call *call)
+{
+    const struct kafka_list_offsets_request *request = call->request;
+    size_t n = (size_t)request->n_topics;
+    struct list_offsets *list = call->state = kafka_call_alloc(call, sizeof *list);
+    list->call = call;
+    list->topics = kafka_call_alloc(call, n * sizeof *list->topics);
+    for (size_t i = 0; i < n; i++) {
+        list->topics[i].name = request->topics[i].name;
+        for (int32_t k = 0; k < request->topics[i].n_partitions; k++) {
+            kafka_topic_name_partition(&list->topics[i],
+                                       request->topics[i].partitions[k].partition_index);
+        }
+    }
+    kafka_topics_lookup(call, list->topics, n, KAFKA_TOPIC_OFFSETS, on_list_topics, list);
+}

@@ -1,0 +1,221 @@
+/* See partition_offsets.h. A query finds the start in the shards, then in the copy, and then the
+ * end. The copy comes second because compaction commits it before it trims the shards. */
+#include "server/kafka/fetch/partition_offsets.h"
+
+#include <stdlib.h>
+
+#include "server/kafka/fetch/partition_link.h"
+#include "server/kafka/map_confirm.h"
+
+struct kafka_offsets_query {
+    struct partition_link link;
+    enum kafka_offsets_kind kind;
+    struct kafka_offsets result;
+    uint32_t next_shard; /* the search for the start continues at this number */
+    uint64_t base;       /* of the shard that is being queried */
+    struct kafka_map_confirm *confirm;
+    bool started, map_confirmed;
+    kafka_offsets_cb cb; /* NULL: canceled before it started */
+    void *user;
+};
+
+static void find_start(struct kafka_offsets_query *q);
+static void find_start_in_copy(struct kafka_offsets_query *q);
+static void find_end(struct kafka_offsets_query *q);
+
+static struct kafka_offsets_query *query_of(struct partition_link *link)
+{
+    return container_of(link, struct kafka_offsets_query, link);
+}
+
+static void finish_query(struct kafka_offsets_query *q, int code)
+{
+    const struct kafka_offsets result = {
+        .code = code,
+        .start = code == 0 ? q->result.start : -1,
+        .end = code == 0 && q->kind != KAFKA_OFFSETS_START ? q->result.end : -1};
+    kafka_offsets_cb cb = q->cb;
+    void *user = q->user;
+    free(q);
+    cb(&result, user);
+}
+
+/* Confirms the map for the stream with this name, or with NULL for the partition's stream. */
+static void confirm_map(struct kafka_offsets_query *q, const char *name, kafka_map_confirm_cb cb)
+{
+    const struct kafka_map_question question = {kafka_shard_client_caller(q->link.client),
+                                                partition_link_stream(&q->link)->account, name,
+                                                q->link.stream_id};
+    q->confirm = kafka_map_confirm(q->link.lane, &question, cb, q);
+}
+
+/* ---- the end ---- */
+
+static void on_shard_end(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct kafka_offsets_query *q = query_of(link);
+    const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
+    if (r->code != 0 || reply->closed) { /* a shard that this map lacks may have continued it */
+        finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_READY);
+        return;
+    }
+    q->result.end = (int64_t)(q->base + reply->end_offset);
+    finish_query(q, 0);
+}
+
+static void on_idle_confirmed(int code, void *user)
+{
+    struct kafka_offsets_query *q = user;
+    q->confirm = NULL;
+    q->map_confirmed = true;
+    if (code != 0) {
+        finish_query(q, code);
+    } else {
+        find_end(q);
+    }
+}
+
+static void find_end(struct kafka_offsets_query *q)
+{
+    const struct map_partition *p = partition_link_partition(&q->link);
+    const struct map_shard *shard = p != NULL ? map_partition_end_shard(p) : NULL;
+    if (p == NULL) {
+        finish_query(q, SLUICE_E_NOT_FOUND);
+    } else if (q->kind == KAFKA_OFFSETS_START || q->result.end >= 0) {
+        finish_query(q, 0);
+    } else if (shard != NULL) {
+        q->base = shard->base;
+        partition_link_position(&q->link, shard, SLUICE__POSITION__KIND__LATEST, 0, on_shard_end);
+    } else if (!q->map_confirmed) {
+        confirm_map(q, NULL, on_idle_confirmed);
+    } else {
+        q->result.end = (int64_t)p->end;
+        finish_query(q, 0);
+    }
+}
+
+/* ---- the start ---- */
+
+static void on_copy_range(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct kafka_offsets_query *q = query_of(link);
+    const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
+    const struct map_stream *s = partition_link_stream(link);
+    if (r->code != 0 || s == NULL) {
+        finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_FOUND);
+        return;
+    }
+    /* The copy has expired once retention has deleted a later record. */
+    uint64_t start = (uint64_t)q->result.start;
+    if (copy->start < copy->end && (s->settings.cleanup == CLEANUP_COMPACT || start <= copy->end)) {
+        q->result.start = (int64_t)min_u64(start, copy->start);
+    }
+    find_end(q);
+}
+
+static void on_copy_confirmed(int code, void *user)
+{
+    struct kafka_offsets_query *q = user;
+    q->confirm = NULL;
+    if (code == 0) {
+        find_start_in_copy(q);
+    } else if (code == SLUICE_E_NOT_FOUND) {
+        find_end(q);
+    } else {
+        finish_query(q, code);
+    }
+}
+
+static void find_start_in_copy(struct kafka_offsets_query *q)
+{
+    const struct map_stream *s = partition_link_stream(&q->link);
+    const struct map_shard *copy = partition_link_copy(&q->link);
+    if (q->result.start > 0 && copy != NULL) {
+        partition_link_locate(&q->link, copy, 0, 0, on_copy_range);
+    } else if (q->result.start > 0 && s != NULL && s->settings.cleanup == CLEANUP_COMPACT) {
+        char name[COPY_NAME_SIZE];
+        copy_stream_name(s->id, name);
+        confirm_map(q, name, on_copy_confirmed);
+    } else {
+        find_end(q);
+    }
+}
+
+static void on_shard_start(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct kafka_offsets_query *q = query_of(link);
+    const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
+    const struct map_stream *s = partition_link_stream(link);
+    /* With newer settings, the records may have moved to a copy that this map lacks. */
+    if (r->code != 0 || s == NULL || reply->settings_version > s->settings.version) {
+        finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_READY);
+        return;
+    }
+    if (reply->first_offset > 0) {
+        q->result.start = (int64_t)(q->base + reply->first_offset);
+    }
+    if (!reply->closed) {
+        q->result.end = (int64_t)(q->base + reply->end_offset);
+    }
+    if (reply->closed && reply->first_offset == reply->end_offset) {
+        find_start(q);
+    } else {
+        find_start_in_copy(q);
+    }
+}
+
+static void find_start(struct kafka_offsets_query *q)
+{
+    const struct map_shard *shard = partition_link_shard_from(&q->link, q->next_shard);
+    if (shard == NULL) {
+        find_start_in_copy(q);
+        return;
+    }
+    q->next_shard = shard->shard + 1;
+    q->base = shard->base;
+    partition_link_position(&q->link, shard, SLUICE__POSITION__KIND__LATEST, 0, on_shard_start);
+}
+
+static void start_query(struct lane *l, void *arg)
+{
+    (void)l;
+    struct kafka_offsets_query *q = arg;
+    if (q->cb == NULL) {
+        free(q);
+        return;
+    }
+    q->started = true;
+    const struct map_partition *p = partition_link_partition(&q->link);
+    if (p == NULL || q->kind == KAFKA_OFFSETS_END) {
+        find_end(q);
+    } else {
+        q->result.start = (int64_t)map_partition_start(p);
+        find_start(q);
+    }
+}
+
+struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct kafka_shard_client *client,
+                                                const struct kafka_offsets_request *request,
+                                                kafka_offsets_cb cb, void *user)
+{
+    struct kafka_offsets_query *q = xmalloc(sizeof *q);
+    *q = (struct kafka_offsets_query){
+        .link = partition_link_make(l, client, request->stream_id, request->partition),
+        .kind = request->kind,
+        .result = {.start = -1, .end = -1},
+        .cb = cb,
+        .user = user};
+    lane_run(l, start_query, q);
+    return q;
+}
+
+void kafka_offsets_cancel(struct kafka_offsets_query *query)
+{
+    if (query != NULL && !query->started) {
+        query->cb = NULL;
+    } else if (query != NULL) {
+        partition_link_cancel(&query->link);
+        kafka_map_confirm_cancel(query->confirm);
+        free(query);
+    }
+}

@@ -1,0 +1,47 @@
+/* Reads the first records at or after a Kafka offset, from a partition's shards or from its
+ * compacted copy. A read of existing records in a shard takes one request and no quorum round. */
+#ifndef SLUICE_KAFKA_PARTITION_READ_H
+#define SLUICE_KAFKA_PARTITION_READ_H
+
+#include "server/kafka/fetch/partition_link.h"
+#include "server/kafka/fetch/stored_records.h"
+
+struct partition_read;
+
+/* Valid during the callback. */
+struct partition_records {
+    int code;          /* 0 or a SLUICE_E_ code */
+    bool out_of_range; /* with an error: confirmed leaders have found the offset invalid (K6) */
+    size_t bytes;      /* as stored; 0 at the partition's end, which then is the read's `offset` */
+    struct stored_records records; /* it uses the lane's scratch memory */
+    int64_t start, end;            /* of the partition; -1 if the read has not revealed them */
+};
+
+/* The callback may restart or free the read. */
+typedef void (*partition_read_cb)(struct partition_read *read, struct partition_records *result);
+
+struct partition_read {
+    /* Set by the owner. The other fields start as zero. */
+    struct partition_link link;
+    uint64_t offset;     /* the read advances it past gaps, but not past the records it returns */
+    uint32_t max_bytes;  /* of stored batches; the first batch may exceed it */
+    uint32_t wait_ms;    /* for records at the end of an open shard */
+    uint64_t copy_below; /* offsets below this come from the copy even if a shard has them */
+    bool from_leader;    /* also set by the read if this node's replica fails */
+
+    partition_read_cb cb;
+    uint32_t shard;
+    uint64_t base;
+    uint64_t gap_end; /* the shards have no records from `offset` up to here */
+    uint64_t copy_position, copy_limit, copy_end;
+    int64_t copy_start;
+    unsigned steps;
+    struct kafka_offsets_query *range;
+};
+
+/* Starts a read. `cb` runs once, and inside this function if no shard needs to be queried. */
+void partition_read_start(struct partition_read *read, partition_read_cb cb);
+/* Cancels the callback, and any request on the read's link. An idle read is allowed. */
+void partition_read_cancel(struct partition_read *read);
+
+#endif

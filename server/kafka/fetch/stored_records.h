@@ -1,0 +1,48 @@
+/* Iterates over the stored batches of a fetch reply, and gives each record its Kafka offset. Pure.
+ *
+ * A record of a compacted copy has its origin in its explicit hash key, big-endian:
+ *   4 bytes that keep the key in the shard's range | u32 partition | u64 Kafka offset */
+#ifndef SLUICE_KAFKA_STORED_RECORDS_H
+#define SLUICE_KAFKA_STORED_RECORDS_H
+
+#include <sys/uio.h>
+
+#include "proto/batch_extras.h"
+
+struct stored_record {
+    uint64_t offset; /* Kafka's */
+    int64_t timestamp_ms;
+    struct batch_record record;
+    struct batch_extras extras;
+};
+
+struct stored_records {
+    /* Set by the caller. The other fields start as zero. */
+    const struct iovec *pieces; /* each holds whole batches */
+    unsigned n_pieces;
+    uint64_t from; /* records before this Kafka offset are skipped */
+    uint64_t base; /* of the shard, unless `in_copy` */
+    bool in_copy;
+    uint32_t partition; /* with `in_copy`: records of other partitions are skipped */
+    void **scratch;     /* as for batch_reader_open() */
+    size_t *scratch_size;
+
+    bool damaged;               /* the iteration has ended at a malformed batch */
+    struct batch_reader reader; /* its header is the current batch's */
+    struct batch_extras_reader extras;
+    unsigned piece;
+    size_t position;
+};
+
+/* Opens the next batch and verifies its checksums. Returns false at the end, or if it is damaged. */
+bool stored_records_next_batch(struct stored_records *s);
+/* Reads a record of the current batch, valid until the next batch is opened. Returns false at the
+ * batch's end, or if it is damaged. */
+bool stored_records_next_in_batch(struct stored_records *s, struct stored_record *out);
+/* Like stored_records_next_in_batch(), but continues with the following batches. */
+bool stored_records_next(struct stored_records *s, struct stored_record *out);
+
+/* Writes a record's origin into a hash key of the copy's shard. */
+void stored_origin_encode(struct hash128 *hash, uint32_t partition, uint64_t offset);
+
+#endif

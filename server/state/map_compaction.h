@@ -1,0 +1,29 @@
+/* Finds the compacted copy of a stream, and the settings of its compaction, in a cluster map. Pure.
+ *
+ * The copy is the hidden stream ">compact:ID" in the same account, where ID is the source's id in
+ * hex. Its shards never change, and shard `partition % n_shards` holds a partition. */
+#ifndef SLUICE_MAP_COMPACTION_H
+#define SLUICE_MAP_COMPACTION_H
+
+#include "proto/compaction.h"
+#include "server/state/cluster_map.h"
+
+struct compaction_settings {
+    uint64_t min_lag_ms, max_lag_ms, delete_retention_ms; /* at most RETENTION_FOREVER_MS */
+    double dirty_ratio;
+};
+
+/* Returns true if the name is that of a compacted copy. */
+bool stream_name_of_copy(const char *name);
+/* Returns the stream's copy, or NULL if it has none. */
+const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s);
+/* Returns the stream whose copy has this name, or NULL. The copy need not exist. */
+const struct map_stream *map_copy_source(const struct cluster_map *m, const char *account,
+                                         const char *name);
+/* Returns the id under which a stream is excluded from the object store. A copy follows its
+ * source. */
+const uint8_t *map_stream_store_id(const struct cluster_map *m, const struct map_stream *s);
+/* Returns the stream's topic settings, with defaults for those that are missing or invalid. */
+struct compaction_settings map_compaction_settings(const struct map_stream *s);
+
+#endif
