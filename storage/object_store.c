@@ -16,10 +16,27 @@ struct object_request *object_request_new(enum object_op op, const char *name)
     return r;
 }
 
+struct object_request *object_request_read_back(struct object_request *put)
+{
+    struct object_request *r = object_request_new(OBJECT_GET, put->name);
+    r->expected = put->data != NULL ? put->data : xmalloc(1);
+    r->expected_len = put->len;
+    r->len = put->len + 1; /* reveals a longer object */
+    put->data = NULL;
+    return r;
+}
+
+void object_request_compare(struct object_request *r)
+{
+    r->identical = r->expected != NULL && r->len == r->expected_len &&
+                   (r->len == 0 || memcmp(r->data, r->expected, r->len) == 0);
+}
+
 void object_request_free(struct object_request *r)
 {
     if (r != NULL) {
         free(r->data);
+        free(r->expected);
         free(r->entries);
         free(r);
     }

@@ -64,6 +64,10 @@ struct object_request {
     uint8_t *data;                /* freed with the request; set it to NULL to take it over */
     struct object_entry *entries; /* the same */
     size_t n_entries;
+    /* Of a read-back: the bytes that were written, which the store takes over, and the result. */
+    uint8_t *expected;
+    size_t expected_len;
+    bool identical;
     /* 0, -EEXIST or -ENOENT as above, -EACCES if the store refuses the credentials, or -EIO. After
      * -EIO the outcome of a put or deletion is unknown, and it may still take effect later. */
     int status;
@@ -78,6 +82,9 @@ struct object_request {
 
 /* Returns a request that is zeroed except for the operation and the name. */
 struct object_request *object_request_new(enum object_op op, const char *name);
+/* Returns a get that reads back the object of a completed put, and takes over the put's data. Its
+ * result is `identical` instead of `data`, so a backend need not hold a second copy. */
+struct object_request *object_request_read_back(struct object_request *put);
 /* Frees a request that is not in flight. Accepts NULL. */
 void object_request_free(struct object_request *r);
 
@@ -92,6 +99,9 @@ void object_request_cancel(struct object_request *r);
 void object_store_close(struct object_store *store);
 
 /* ---- backends ---- */
+
+/* Sets `identical` for a read-back that has the object in `data`. Ignores other requests. */
+void object_request_compare(struct object_request *r);
 
 struct object_store_ops {
     void (*submit)(struct object_store *store, struct object_request *r);

@@ -296,6 +296,7 @@ static void move_result(struct object_request *r, struct object_request *from)
         r->data = from->data;
         r->len = from->len;
         from->data = NULL;
+        object_request_compare(r);
     } else if (r->op == OBJECT_LIST) {
         r->entries = from->entries;
         r->n_entries = from->n_entries;

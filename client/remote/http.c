@@ -24,7 +24,7 @@ enum {
     RESPONSE_MAX = 1 << 20,
     RETRY_AFTER_MAX_S = 3600,
     SUBDOMAIN_MAX = 63,
-    BULK_BUFFER = 256 << 10, /* bytes per system call for large responses */
+    BULK_BUFFER = 256 << 10, /* bytes per system call for large bodies */
     /* interval between checks for cancellation while all connections are in use */
     CANCEL_POLL_MS = 100
 };
@@ -363,6 +363,7 @@ static struct curl_slist *build_headers(struct remote *r, const struct remote_re
             .region = r->o.region,
             .service = r->o.service,
             .tls = r->tls,
+            .unsigned_body = q->unsigned_body,
             .now_s = (uint64_t)time(NULL),
         };
         if (!sign_request(&s, signature_headers, text)) {
@@ -412,6 +413,9 @@ static void configure_handle(struct remote *r, CURL *c, struct remote_transfer *
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, r->o.no_verify ? 0L : 2L);
     if (q->response_max >= RESPONSE_MAX) {
         curl_easy_setopt(c, CURLOPT_BUFFERSIZE, (long)BULK_BUFFER);
+    }
+    if (q->body_len > BULK_BUFFER) {
+        curl_easy_setopt(c, CURLOPT_UPLOAD_BUFFERSIZE, (long)BULK_BUFFER);
     }
     if (r->o.no_proxy) {
         curl_easy_setopt(c, CURLOPT_PROXY, "");
@@ -524,7 +528,8 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
         status = fail_call(a, SLUICE_E_INVALID, "%s: %s", r->origin, err);
     } else {
         struct remote_transfer call = {
-            q, {.a = a, .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX}};
+            q,
+            {.a = a, .sink = q->sink, .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX}};
         configure_handle(r, c, &call, url.data, headers, error);
         CURLcode code = curl_easy_perform(c);
         long http = 0;

@@ -56,6 +56,12 @@ struct remote_key {
     const char *session_token; /* NULL or "" if there is none */
 };
 
+/* Receives a response's body as it arrives, instead of a buffer. The call may still fail. */
+struct remote_sink {
+    void (*write)(void *user, size_t position, const void *data, size_t n);
+    void *user;
+};
+
 struct remote_request {
     const char *method; /* HTTP method, such as "GET" */
     /* URL-encoded, with a leading '/'; NULL to use the address's path and query */
@@ -78,12 +84,15 @@ struct remote_request {
     void *user;
     const struct remote_key *key; /* signs the request in place of the remote's key; may be NULL */
     const char *subdomain;        /* DNS labels that precede the address's host; may be NULL */
+    bool unsigned_body;           /* S3: the signature omits the body even without TLS */
+    const struct remote_sink *sink; /* takes the body of a 2xx response; may be NULL */
 };
 
 struct remote_response {
     int status;      /* HTTP status; 0 if no complete response arrived */
     bool received;   /* if status is 0: whether the server may have received the request */
     char error[256]; /* if status is 0: the error message */
+    size_t streamed; /* bytes that were passed to the request's sink */
     uint8_t *body;   /* NUL-terminated; body_len does not count the NUL */
     size_t body_len;
     uint64_t retry_after_ms; /* the server's Retry-After, capped at one hour; 0 if absent */

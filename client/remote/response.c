@@ -20,9 +20,14 @@ static size_t announced_length(const struct response_builder *g)
 bool response_add_body(struct response_builder *g, const void *data, size_t n)
 {
     struct remote_response *a = g->a;
-    if (n > g->max - a->body_len) {
+    if (n > g->max - a->body_len - a->streamed) {
         g->too_large = true;
         return false;
+    }
+    if (g->sink != NULL && g->succeeded && n > 0) {
+        g->sink->write(g->sink->user, a->streamed, data, n);
+        a->streamed += n;
+        return true;
     }
     if (a->body_len + n + 1 > g->body_capacity) {
         size_t guess = a->body_len == 0 && n > 0 ? announced_length(g) + 1 : 2 * g->body_capacity;
@@ -40,7 +45,9 @@ bool response_add_body(struct response_builder *g, const void *data, size_t n)
 bool response_add_header(struct response_builder *g, const char *line, size_t n)
 {
     if (n >= 5 && memcmp(line, "HTTP/", 5) == 0) {
+        const char *space = memchr(line, ' ', n - 1);
         g->begun = true;
+        g->succeeded = space != NULL && space[1] == '2';
         g->headers_len = 0;
         if (g->a->headers != NULL) {
             g->a->headers[0] = '\0';

@@ -6,10 +6,12 @@
 
 struct response_builder {
     struct remote_response *a;
+    const struct remote_sink *sink;         /* may be NULL */
     size_t max;                             /* maximum size of the body, in bytes */
     size_t body_capacity, headers_capacity; /* allocated sizes of the body and header buffers */
     size_t headers_len;
     bool begun;     /* a status line has arrived */
+    bool succeeded; /* the last status line has a status of 2xx */
     bool too_large; /* the body exceeded `max`, or the headers exceeded 64 KiB */
 };
 

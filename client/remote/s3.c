@@ -384,17 +384,19 @@ static int send_object(struct s3 *s, const struct s3_object *o, bool with_crc,
                                .n_headers = n_headers,
                                .body = o->data,
                                .body_len = o->len,
+                               .unsigned_body = with_crc,
                                .cancel = o->cancel};
     return s3_call(s, o->bucket, o->key, &q, a, &xml, err);
 }
 
-/* A store that does not know the CRC may also close the connection before it has the whole body. */
+/* A store that does not know the CRC may also close the connection before it has the whole body.
+ * A bucket policy that requires signed bodies yields 403. */
 static int send_with_checksum(struct s3 *s, const struct s3_object *o, struct remote_response *a,
                               struct s3_error *err)
 {
     if (o->prefer_crc && !atomic_load(&s->needs_md5)) {
         int e = send_object(s, o, true, a, err);
-        bool refused = a->status == 400 || a->status == 501;
+        bool refused = a->status == 400 || a->status == 403 || a->status == 501;
         if (!refused && !(e == SLUICE_E_NO_CONNECTION && a->received)) {
             return e;
         }

@@ -39,8 +39,9 @@ struct s3_object {
      * object may be this very one, if a broken connection made libcurl repeat the request. Some
      * stores ignore the condition. */
     bool if_absent;
-    /* Sends a CRC-32C instead of an MD5, which costs as much as the rest of an upload. Some stores
-     * ignore it, so the caller must verify the object. One that refuses it gets the MD5. */
+    /* Signs a CRC-32C of the data instead of its MD5 and SHA-256, which cost more than the rest of
+     * an upload. Some stores ignore it, so the caller must verify the object. A store that refuses
+     * it gets the hashes. */
     bool prefer_crc;
 };
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err);
@@ -54,6 +55,9 @@ struct s3_range {
     uint64_t offset;
     size_t len; /* at least 1 */
     const atomic_bool *cancel;
+    /* Optionally takes the bytes in place of s3_part.data. If the call fails, they may be other
+     * bytes, and more than `len`. */
+    const struct remote_sink *sink;
 };
 struct s3_part {
     uint8_t *data; /* the caller frees it */

@@ -9,15 +9,15 @@
 /* Returns true if the response holds exactly the requested bytes, and sets *size to the object's
  * size. A store may return the whole object instead of a range that covers it. */
 static bool is_requested_range(const struct s3_range *r, const struct remote_response *a,
-                               uint64_t *size)
+                               size_t len, uint64_t *size)
 {
     size_t n;
     if (remote_response_header(a, "etag", &n) == NULL) {
         return false;
     }
     if (a->status == 200) {
-        *size = a->body_len;
-        return r->offset == 0 && a->body_len <= r->len &&
+        *size = len;
+        return r->offset == 0 && len <= r->len &&
                (remote_response_header(a, "content-length", &n) != NULL ||
                 remote_response_header(a, "transfer-encoding", &n) != NULL);
     }
@@ -27,8 +27,8 @@ static bool is_requested_range(const struct s3_range *r, const struct remote_res
         return false;
     }
     *size = got.size;
-    return got.first == r->offset && got.last - got.first + 1 == a->body_len &&
-           a->body_len == min_u64(r->len, got.size - got.first);
+    return got.first == r->offset && got.last - got.first + 1 == len &&
+           len == min_u64(r->len, got.size - got.first);
 }
 
 int s3_get_range(struct s3 *s, const struct s3_range *r, struct s3_part *out, struct s3_error *err)
@@ -45,6 +45,7 @@ int s3_get_range(struct s3 *s, const struct s3_range *r, struct s3_part *out, st
                                .headers = &header,
                                .n_headers = 1,
                                .response_max = max_u64(r->len, S3_ERROR_MAX),
+                               .sink = r->sink,
                                .cancel = r->cancel};
     struct remote_response a;
     struct s3_response xml;
@@ -57,11 +58,12 @@ int s3_get_range(struct s3 *s, const struct s3_range *r, struct s3_part *out, st
         return e;
     }
     uint64_t size = 0;
-    if (e != 0 || !is_requested_range(r, &a, &size)) {
+    size_t len = r->sink != NULL ? a.streamed : a.body_len;
+    if (e != 0 || !is_requested_range(r, &a, len, &size)) {
         remote_response_free(&a);
         return s3_fail_unconfirmed(err, "is not the requested range of an object");
     }
-    *out = (struct s3_part){.data = a.body, .len = a.body_len, .object_size = size};
+    *out = (struct s3_part){.data = a.body, .len = len, .object_size = size};
     a.body = NULL;
     remote_response_free(&a);
     return 0;

@@ -59,7 +59,7 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     char stamp[CALENDAR_BASIC_MAX], payload[SIGV4_HEX], hash[SIGV4_HEX], signature[SIGV4_HEX];
     calendar_format_basic(stamp, (int64_t)q->now_s);
     bool s3 = strcmp(q->service, "s3") == 0;
-    if (s3 && q->tls) {
+    if (s3 && (q->tls || q->unsigned_body)) {
         snprintf(payload, sizeof payload, "UNSIGNED-PAYLOAD");
     } else {
         hash_to_hex(q->body, q->body_len, payload);

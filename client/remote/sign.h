@@ -20,6 +20,7 @@ struct sign_request {
     const char *session_token; /* NULL, or the X-Amz-Security-Token that the caller sends */
     bool tls; /* with TLS, S3 payloads are not signed, because TLS already protects them */
     uint64_t now_s;
+    bool unsigned_body; /* an S3 payload is not signed without TLS either */
 };
 
 /* Fills `headers` with the signature headers, whose values point into `text`. Returns false if the

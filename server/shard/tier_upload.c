@@ -9,7 +9,7 @@
 #include "server/shard/tier_impl.h"
 
 enum {
-    UPLOADS_MAX = 4, /* per lane; each holds its object twice while it is compared */
+    UPLOADS_MAX = 4, /* per lane; each holds its object until that is read back */
     READ_BYTES = 1 << 20,
     READS_PER_TURN = 2,
     URGENT_AGE_MS = 60000, /* replaces the hour while a replica is short of space */
@@ -36,8 +36,6 @@ struct tier_upload {
     uint64_t limit, salt;
     struct object_ref ref;
     struct object_request *request;
-    uint8_t *data; /* the object, while it is read back */
-    size_t len;
 };
 
 static void build(struct tier_upload *u);
@@ -58,7 +56,6 @@ static void free_upload(struct tier_upload *u)
 {
     struct shard *s = u->shard;
     free_source(u);
-    free(u->data);
     free(u);
     s->lane->tier->uploads--;
     shard_unpin(s);
@@ -162,14 +159,12 @@ static void read_back_done(struct object_request *r)
     u->request = NULL;
     if (r->status != 0) {
         fail_request(u, r->name, r->status == -ENOENT ? "the object has disappeared" : r->error);
-    } else if (r->len != u->len || memcmp(r->data, u->data, u->len) != 0) {
+    } else if (!r->identical) {
         fail_request(u, r->name, "the store returned other data than it was given");
     } else {
         s->lane->metrics.store_uploads_total++;
-        s->lane->metrics.store_uploaded_bytes_total += u->len;
+        s->lane->metrics.store_uploaded_bytes_total += r->expected_len;
         s->lane->tier->backoff_ms = 0;
-        free(u->data);
-        u->data = NULL;
         u->step = UPLOADED;
         shard_control_step(s);
     }
@@ -183,12 +178,8 @@ static void put_done(struct object_request *r)
     if (r->status != 0 && r->status != -EEXIST) { /* a proxy may have repeated the request */
         fail_request(u, r->name, r->error);
     } else {
-        struct object_request *get = object_request_new(OBJECT_GET, r->name);
-        get->len = u->len + 1;
-        u->data = r->data;
-        r->data = NULL;
         u->step = VERIFYING;
-        submit(u, get, read_back_done);
+        submit(u, object_request_read_back(r), read_back_done);
     }
     object_request_free(r);
 }
@@ -203,7 +194,7 @@ static void put(struct tier_upload *u, uint8_t *data, size_t len)
     tier_object_name(&shard, &u->ref, name);
     struct object_request *r = object_request_new(OBJECT_PUT, name);
     r->data = data;
-    r->len = u->len = len;
+    r->len = len;
     u->step = PUTTING;
     quota_take(&l->tier->rate, len, env_now_ms(l->env));
     submit(u, r, put_done);

@@ -306,6 +306,7 @@ static void execute_request(struct store_backend *b, struct store_call *call,
         close(root);
     }
     if (code == 0) {
+        object_request_compare(r);
         return;
     }
     r->status = code == EEXIST                                       ? -EEXIST

@@ -50,21 +50,51 @@ static int put_object(struct s3_store *s, struct object_request *r, struct s3_er
     return s3_put(s->s3, &o, err);
 }
 
+static void compare_piece(void *user, size_t position, const void *data, size_t n)
+{
+    struct object_request *r = user;
+    r->identical = r->identical && position + n <= r->expected_len &&
+                   memcmp(r->expected + position, data, n) == 0;
+}
+
+static void copy_piece(void *user, size_t position, const void *data, size_t n)
+{
+    struct object_request *r = user;
+    if (position + n <= r->len) {
+        memcpy(r->data + position, data, n);
+    }
+}
+
 static int get_object(struct s3_store *s, struct object_request *r, struct s3_error *err)
 {
     char key[KEY_SIZE];
+    bool compares = r->expected != NULL;
+    const struct remote_sink sink = {compares ? compare_piece : copy_piece, r};
     const struct s3_range range = {.bucket = s->bucket,
                                    .key = format_key(s, r->name, key),
                                    .offset = r->offset,
                                    .len = max_u64(r->len, 1), /* HTTP has no empty range */
-                                   .cancel = &r->cancelled};
+                                   .cancel = &r->cancelled,
+                                   .sink = compares || r->data != NULL ? &sink : NULL};
     struct s3_part part;
+    r->identical = compares;
     int code = s3_get_range(s->s3, &range, &part, err);
-    if (code == 0) {
-        r->len = min_u64(r->len, part.len);
-        r->data = xrealloc(part.data, r->len + 1); /* releases the spare capacity */
+    if (code != 0) {
+        return code;
     }
-    return code;
+    r->len = min_u64(r->len, part.len);
+    if (range.sink != NULL) {
+        free(part.data);
+    } else {
+        r->data = part.data;
+    }
+    if (compares) {
+        r->identical = r->identical && r->len == r->expected_len;
+    } else {
+        r->data = xrealloc(r->data, r->len + 1); /* releases the spare capacity */
+        r->data[r->len] = '\0';
+    }
+    return 0;
 }
 
 struct s3_store_listing {
@@ -264,7 +294,8 @@ struct store_backend *store_s3_open(const char *location, const struct store_opt
                                     char err[ERR_MAX])
 {
     struct s3_store *s = xcalloc(1, sizeof *s);
-    s->base = (struct store_backend){execute_request, close_backend, .interruptible = true};
+    s->base = (struct store_backend){execute_request, close_backend, .interruptible = true,
+                                     .fills_buffers = true};
     if (!parse_location(s, location, err) || !open_client(s, o, err)) {
         close_backend(&s->base);
         return NULL;

@@ -14,6 +14,7 @@ enum {
     THREADS_MAX = 32,
     /* Threads for puts, listings and deletions. The others stay available for gets. */
     BACKGROUND_THREADS_MAX = 16,
+    LOOP_BUFFER_MAX = 16 << 20,
     IDLE_SECONDS = 120
 };
 
@@ -81,6 +82,7 @@ static void free_call(struct store_call *c)
     if (c->work.op != OBJECT_PUT) {
         free(c->work.data);
     }
+    free(c->work.expected);
     free(c->work.entries);
     object_request_free(c->request);
     free(c);
@@ -248,6 +250,7 @@ static void complete_finished_call(struct store_threads *s, struct store_call *c
         free(r->data);
         r->data = work->data;
         r->len = work->len;
+        r->identical = work->identical;
         work->data = NULL;
     } else if (r->status == 0 && r->op == OBJECT_LIST) {
         free(r->entries);
@@ -341,6 +344,19 @@ static bool request_is_valid(const struct object_request *r)
     return false;
 }
 
+/* The loop frees what a get returns. If it also allocates that buffer, malloc reuses its pages. The
+ * arenas of many threads would return them to the kernel, and fault them in again. */
+static void prepare_get(const struct store_threads *s, struct object_request *r,
+                        struct object_request *work)
+{
+    work->expected = r->expected;
+    work->expected_len = r->expected_len;
+    r->expected = NULL;
+    if (s->backend->fills_buffers && work->expected == NULL && work->len <= LOOP_BUFFER_MAX) {
+        work->data = xmalloc(work->len + 1);
+    }
+}
+
 static struct store_call *create_call(struct store_threads *s, struct object_request *r)
 {
     struct store_call *c = xcalloc(1, sizeof *c);
@@ -356,6 +372,8 @@ static struct store_call *create_call(struct store_threads *s, struct object_req
         c->work.status = err_code(-EIO, c->work.error, "invalid object name or request size");
     } else if (r->op == OBJECT_PUT) {
         c->work.data = r->data;
+    } else if (r->op == OBJECT_GET) {
+        prepare_get(s, r, &c->work);
     } else if (r->op == OBJECT_DELETE && r->n_entries > 0) {
         c->work.n_entries = r->n_entries;
         c->work.entries = xcalloc(r->n_entries, sizeof *r->entries);

@@ -19,6 +19,8 @@ struct store_backend {
     /* True if execute() always returns within a second of a cancellation. Only then may it read a
      * put's r->data directly, because the timeout of a put waits for it. */
     bool interruptible;
+    /* A get may come with `data`, a buffer of len + 1 bytes for its result. */
+    bool fills_buffers;
 };
 
 /* Takes ownership of the backend, also on failure. Returns NULL and fills `err` on failure. */

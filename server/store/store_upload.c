@@ -2,24 +2,20 @@
 #include "server/store/store_upload.h"
 
 #include <errno.h>
-#include <stdlib.h>
-#include <string.h>
 
 static void finish(struct object_request *r, const char *error)
 {
     struct store_upload *u = r->user;
     u->request = NULL;
-    store_upload_cancel(u);
     u->done(u, r->name, error);
     object_request_free(r);
 }
 
 static void on_read_back(struct object_request *r)
 {
-    const struct store_upload *u = r->user;
     if (r->status != 0) {
         finish(r, r->status == -ENOENT ? "the object has disappeared" : r->error);
-    } else if (r->len != u->len || memcmp(r->data, u->data, u->len) != 0) {
+    } else if (!r->identical) {
         finish(r, "the store returned other data than it was given");
     } else {
         finish(r, "");
@@ -37,10 +33,7 @@ static void on_written(struct object_request *r)
         finish(r, "the store was closed");
         return;
     }
-    u->data = r->data;
-    r->data = NULL;
-    u->request = object_request_new(OBJECT_GET, r->name);
-    u->request->len = u->len + 1;
+    u->request = object_request_read_back(r);
     object_request_free(r);
     object_store_submit(*u->store, u->request, on_read_back, u);
 }
@@ -56,7 +49,5 @@ void store_upload_start(struct store_upload *u, const char *name, uint8_t *data,
 void store_upload_cancel(struct store_upload *u)
 {
     object_request_cancel(u->request);
-    free(u->data);
     u->request = NULL;
-    u->data = NULL;
 }

@@ -10,9 +10,8 @@ struct store_upload {
     struct object_store *const *store;
     /* `error` is "" if the store has returned the same bytes. */
     void (*done)(struct store_upload *u, const char *name, const char *error);
-    struct object_request *request; /* private, as are the rest */
-    uint8_t *data;
-    size_t len;
+    struct object_request *request; /* private */
+    size_t len;                     /* of the last object */
 };
 
 /* Takes over `data`. *u->store must not be NULL now. `done` is called later. */

@@ -48,7 +48,9 @@ class Store(http.server.BaseHTTPRequestHandler):
             return None
         key_id, scope, names, signature = match.groups()
         lines = "".join(f"{name}:{self.headers[name]}\n" for name in names.split(";"))
-        payload = hashlib.sha256(self.body).hexdigest()
+        payload = self.headers["X-Amz-Content-Sha256"]
+        if payload != "UNSIGNED-PAYLOAD":
+            payload = hashlib.sha256(self.body).hexdigest()
         canonical = "\n".join([self.command, path, sort_query(query), lines, names, payload])
         digest = hashlib.sha256(canonical.encode()).hexdigest()
         text = "\n".join(["AWS4-HMAC-SHA256", self.headers["X-Amz-Date"], scope, digest])

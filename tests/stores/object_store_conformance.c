@@ -50,6 +50,39 @@ static void test_one_concurrent_put_wins(void **state)
     object_store_close(store);
 }
 
+/* Reads "a" back as if `len` bytes had been put, with the one at `changed` inverted. */
+static bool is_identical(struct object_store *store, size_t len, size_t changed)
+{
+    struct object_request *put = put_request("a", len, 1);
+    if (changed < len) {
+        put->data[changed] ^= 0xff;
+    }
+    struct object_request *get = execute(store, object_request_read_back(put), 0);
+    bool identical = get->identical;
+    object_request_free(put);
+    object_request_free(get);
+    return identical;
+}
+
+static void test_read_back_compares_every_byte(void **state)
+{
+    (void)state;
+    enum { LEN = (1 << 20) + 7 };
+    struct object_store *store = open_prefix("compare");
+    struct object_request *lost = put_request("a", LEN, 1);
+    expect_status(store, object_request_read_back(lost), -ENOENT);
+    object_request_free(lost);
+    expect_status(store, put_request("a", LEN, 1), 0);
+    assert_true(is_identical(store, LEN, SIZE_MAX));
+    assert_false(is_identical(store, LEN, 0));
+    assert_false(is_identical(store, LEN, LEN / 2));
+    assert_false(is_identical(store, LEN, LEN - 1));
+    assert_false(is_identical(store, LEN - 1, SIZE_MAX));
+    assert_false(is_identical(store, LEN + 1, SIZE_MAX));
+    assert_false(is_identical(store, 0, SIZE_MAX));
+    object_store_close(store);
+}
+
 static void test_ranges(void **state)
 {
     (void)state;
@@ -206,6 +239,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_put_keeps_existing_object),
         cmocka_unit_test(test_one_concurrent_put_wins),
+        cmocka_unit_test(test_read_back_compares_every_byte),
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_list),
         cmocka_unit_test(test_delete),

@@ -52,6 +52,18 @@ static void test_crc_falls_back_to_md5(void **state)
     assert_int_equal(s3_put(*state, &o, &err), SLUICE_E_DENIED);
 }
 
+static void test_body_is_signed_if_the_bucket_requires_it(void **state)
+{
+    (void)state;
+    void *fresh; /* a client that has not fallen back yet */
+    assert_int_equal(open_store(&fresh), 0);
+    struct s3_error err;
+    const struct s3_object o = {
+        .bucket = "signed", .key = "k", .data = "123456789", .len = 9, .prefer_crc = true};
+    assert_int_equal(s3_put(fresh, &o, &err), 0);
+    close_store(&fresh);
+}
+
 static void test_multipart_upload(void **state)
 {
     assert_put(*state, "good", TWO_PARTS, "");
@@ -83,6 +95,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_put), cmocka_unit_test(test_crc_falls_back_to_md5),
+        cmocka_unit_test(test_body_is_signed_if_the_bucket_requires_it),
         cmocka_unit_test(test_multipart_upload), cmocka_unit_test(test_other_requests)};
     return cmocka_run_group_tests(tests, open_store, close_store);
 }

@@ -47,6 +47,9 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.respond(PAGE, etag=self.command != "GET")
         elif bucket == "anything":
             self.respond(etag=False)
+        elif bucket == "signed":
+            signed = self.headers["X-Amz-Content-Sha256"] == hashlib.sha256(body).hexdigest()
+            self.respond(status=200 if signed else 403)
         elif bucket == "crc":
             # The check value of CRC-32C, which the test's body "123456789" has.
             expected = base64.b64encode(bytes.fromhex("e3069283")).decode()
