@@ -61,6 +61,15 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Serves Kafka's protocol on port 9092.
+kafka:
+  enabled: false
+  # Address at which clients reach each node. {pod} is the pod's number, from 0, as in
+  # "kafka-{pod}.example.com:9092". The host is added to the node's certificate.
+  advertise: ""        # default: the pod's DNS name, which works within the Kubernetes cluster
+  # Creates a Service for each node, for clients outside the cluster. Annotations can use {pod}.
+  nodeServices: {enabled: false, type: LoadBalancer, annotations: {}}
+
 metrics:
   serviceMonitor: {enabled: false, labels: {}}   # requires the Prometheus Operator
   prometheusRule: {enabled: false, labels: {}}   # alerts; requires the Prometheus Operator

@@ -38,6 +38,10 @@ settings: {memory: 4294967296, account: 123456789012, log-format: json, stop-tim
 tls: {certManager: {enabled: true, issuerRef: {name: company, kind: ClusterIssuer}}, hosts: [streams.example, 10.0.0.1]}
 persistence: {size: 1Ti, storageClass: fast}
 store: {existingClaim: shared}
+kafka:
+  enabled: true
+  advertise: "kafka-{pod}.example:9092"
+  nodeServices: {enabled: true, annotations: {hostname: "kafka-{pod}.example"}}
 serviceAccount: {annotations: {eks.amazonaws.com/role-arn: role}}
 worker: {settings: {memory: 1GiB}}
 service: {type: LoadBalancer, annotations: {a: b}}
@@ -58,6 +62,9 @@ check "the alerts are those of deploy/monitoring" grep -q 'alert: SluiceNodeNotR
 for text in 'claimName: "shared"' 'SLUICE_STORE_DIRECTORY, value: /store' 'role-arn: role'; do
     check "the object store's values give $text" grep -q "$text" "$work/rendered.yaml"
 done
+for text in 'SLUICE_KAFKA, value' 'name: sluice-kafka-4' 'hostname: kafka-4.example' '{port: kafka}'; do
+    check "Kafka's values give $text" grep -qF "$text" "$work/rendered.yaml"
+done
 check "the grace period is longer than stop-timeout-ms" grep -q 'terminationGracePeriodSeconds: 95' "$work/rendered.yaml"
 
 release=$(printf 'a%.0s' {1..51})-b
@@ -68,6 +75,7 @@ check "an unknown value is refused" refused --set replicas=3
 check "a misspelt setting of nodes, too" refused --set settings.log-fromat=json
 check "one of workers" refused --set worker.settings.statments=3
 check "a setting that is the chart's own" refused --set settings.node-id=3
+check "one Kafka address for three nodes" refused --set kafka.enabled=true,kafka.advertise=a:9092
 check "and half a node" refused --set replicaCount=2.5
 
 # nodes OPTION...: prints the StatefulSet without its replica count.

@@ -68,3 +68,6 @@ state_of() {
     done <"$run/nodes"
     echo "$found"
 }
+
+# Prints this pod's address for Kafka clients, if the chart's values specify one.
+kafka_address() { printf '%s\n' "${KAFKA_ADVERTISE:-}" | sed "s/{pod}/${POD_NAME##*-}/g"; }

@@ -17,4 +17,8 @@ if [ "$TLS" = true ]; then
     export SLUICE_TLS_CERT="$run/node-$number.pem" SLUICE_TLS_KEY="$run/node-$number.key"
     export SLUICE_TLS_CA="$run/ca.pem" SLUICE_TLS_CLIENTS_CA="$run/clients-ca.pem"
 fi
+if [ -n "${SLUICE_KAFKA:-}" ]; then
+    kafka=$(kafka_address)
+    export SLUICE_KAFKA_ADVERTISE="${kafka:-$POD_NAME.$HEADLESS:9092}"
+fi
 exec sluiced

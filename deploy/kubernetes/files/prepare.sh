@@ -4,7 +4,8 @@
 number=$((${POD_NAME##*-} + 1))
 address=$POD_NAME.$HEADLESS:4570
 
-certificate node "$number" "$POD_NAME.$HEADLESS,$HOSTS"
+kafka=$(kafka_address)
+certificate node "$number" "$POD_NAME.$HEADLESS,$HOSTS${kafka:+,${kafka%:*}}"
 certificate user admin --account "$ACCOUNT"
 
 : >"$run/zone"

@@ -14,5 +14,5 @@ spec:
         - podSelector:
             matchLabels: {{- include "sluice.selector" . | nindent 14 }}
         {{- with .Values.networkPolicy.from }}{{ toYaml . | nindent 8 }}{{ end }}
-      ports: [{port: native}, {port: kinesis}, {port: admin}]
+      ports: [{port: native}, {port: kinesis}, {port: admin}{{ if (.Values.kafka).enabled }}, {port: kafka}{{ end }}]
 {{- end }}

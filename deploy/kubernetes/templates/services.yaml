@@ -16,6 +16,9 @@ spec:
     - {name: native, port: 4570, targetPort: native}
     - {name: kinesis, port: 4567, targetPort: kinesis}
     - {name: admin, port: 4571, targetPort: admin}
+    {{- if (.Values.kafka).enabled }}
+    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- end }}
 ---
 # Gives each node a stable DNS name.
 apiVersion: v1
@@ -33,3 +36,6 @@ spec:
     - {name: native, port: 4570, targetPort: native}
     - {name: kinesis, port: 4567, targetPort: kinesis}
     - {name: admin, port: 4571, targetPort: admin}
+    {{- if (.Values.kafka).enabled }}
+    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- end }}

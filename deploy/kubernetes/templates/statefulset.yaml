@@ -1,5 +1,9 @@
 {{- $name := include "sluice.name" . }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
+{{- $advertise := (.Values.kafka).advertise | default "" }}
+{{- if and $advertise (gt (int .Values.replicaCount) 1) (not (contains "{pod}" $advertise)) }}
+{{- fail "kafka.advertise must contain {pod}, because each node needs its own address" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -56,6 +60,9 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: KUBERNETES_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: ZONE_LABEL, value: {{ .Values.rackAwareness.enabled | ternary .Values.rackAwareness.nodeLabel "" | quote }}}
+            {{- if (.Values.kafka).enabled }}
+            - {name: KAFKA_ADVERTISE, value: {{ $advertise | quote }}}
+            {{- end }}
             - {name: HOSTS, value: "{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }},localhost,127.0.0.1{{ range .Values.tls.hosts }},{{ . }}{{ end }}"}
             {{- include "sluice.env" . | nindent 12 }}
           volumeMounts:
@@ -74,6 +81,10 @@ spec:
             - {name: SLUICE_LISTEN, value: "0.0.0.0:4570"}
             - {name: SLUICE_KINESIS, value: "0.0.0.0:4567"}
             - {name: SLUICE_ADMIN, value: "0.0.0.0:4571"}
+            {{- if (.Values.kafka).enabled }}
+            - {name: SLUICE_KAFKA, value: "0.0.0.0:9092"}
+            - {name: KAFKA_ADVERTISE, value: {{ $advertise | quote }}}
+            {{- end }}
             {{- if not .Values.tls.enabled }}
             - {name: SLUICE_TLS, value: "off"}
             - {name: SLUICE_AUTH, value: "off"}
@@ -87,6 +98,9 @@ spec:
             - {name: native, containerPort: 4570}
             - {name: kinesis, containerPort: 4567}
             - {name: admin, containerPort: 4571}
+            {{- if (.Values.kafka).enabled }}
+            - {name: kafka, containerPort: 9092}
+            {{- end }}
           startupProbe: # up to 20 minutes to read the journals
             httpGet: {path: /health/live, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 2

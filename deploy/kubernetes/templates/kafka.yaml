@@ -1,0 +1,22 @@
+{{- if and (.Values.kafka).enabled ((.Values.kafka).nodeServices).enabled }}
+{{- $name := include "sluice.name" . }}
+{{- $_ := required "kafka.nodeServices needs kafka.advertise" .Values.kafka.advertise }}
+{{- range $pod := until (int .Values.replicaCount) }}
+# Kafka clients connect to each node directly.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-kafka-{{ $pod }}
+  labels: {{- include "sluice.labels" $ | nindent 4 }}
+  {{- with $.Values.kafka.nodeServices.annotations }}
+  annotations: {{- toYaml . | replace "{pod}" (toString $pod) | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $.Values.kafka.nodeServices.type | default "LoadBalancer" }}
+  publishNotReadyAddresses: true # a node can lead shards before it is ready
+  selector: {statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $pod }}}
+  ports:
+    - {name: kafka, port: 9092, targetPort: kafka}
+---
+{{- end }}
+{{- end }}
