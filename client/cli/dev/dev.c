@@ -8,7 +8,7 @@
 #include "client/cli/dev/host.h"
 #include "client/common/program_path.h"
 
-enum { READY_POLL_MS = 25, READY_NOTICE_MS = 10000, IDLE_MS = 60000 };
+enum { READY_POLL_MS = 25, READY_NOTICE_MS = 10000, IDLE_MS = 60000, KAFKA_PORT = 9092 };
 enum dev_port { PORT_NATIVE, PORT_KINESIS, PORT_CONSOLE, PORTS };
 
 static const struct {
@@ -20,6 +20,9 @@ struct dev_cluster {
     bool demo;
     uint16_t ports[PORTS];
     char addresses[PORTS][24];
+    uint16_t kafka_port;      /* 0 if it is disabled */
+    bool kafka_required;      /* the port was specified, so it is an error if it is in use */
+    char kafka_address[24];   /* "" if the port is not served */
     bool is_default_endpoint; /* the caller's `sluice` commands reach this cluster */
     char self[PATH_MAX], node[PATH_MAX], worker[PATH_MAX];
     bool has_worker, sql_sandboxed, functions_sandboxed;
@@ -47,6 +50,31 @@ static bool parse_ports(const struct cli *c, struct dev_cluster *d)
     return true;
 }
 
+static bool kafka_port_collides(const struct dev_cluster *d)
+{
+    for (int i = 0; i < PORTS; i++) {
+        if (d->ports[i] == d->kafka_port) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool parse_kafka_port(const struct cli *c, struct dev_cluster *d)
+{
+    uint64_t port;
+    if (!cli_number(c, "kafka-port", KAFKA_PORT, 0, 65535, &port)) {
+        return false;
+    }
+    d->kafka_port = (uint16_t)port;
+    d->kafka_required = port != 0 && cli_value(c, "kafka-port") != NULL;
+    if (d->kafka_required && kafka_port_collides(d)) {
+        cli_usage(c, "--kafka-port must differ from the other ports");
+        return false;
+    }
+    return true;
+}
+
 /* ---- checks before the start ---- */
 
 static bool check_ports(const struct dev_cluster *d)
@@ -56,6 +84,19 @@ static bool check_ports(const struct dev_cluster *d)
             return false;
         }
     }
+    return true;
+}
+
+/* The default port is optional, because Apache Kafka or another `sluice dev` may have it. */
+static bool check_kafka_port(struct dev_cluster *d)
+{
+    if (d->kafka_port == 0 || kafka_port_collides(d)) {
+        return true;
+    }
+    if (!dev_port_claim(d->kafka_port, d->kafka_required ? "kafka-port" : NULL)) {
+        return !d->kafka_required;
+    }
+    snprintf(d->kafka_address, sizeof d->kafka_address, DEV_HOST ":%u", d->kafka_port);
     return true;
 }
 
@@ -116,7 +157,8 @@ static bool check_host(struct dev_cluster *d, const char *directory)
         cli_error("cannot start the node: %s", err);
         return false;
     }
-    return dev_directory_check_unused(directory) && check_ports(d) && check_jobs(d);
+    return dev_directory_check_unused(directory) && check_ports(d) && check_kafka_port(d) &&
+           check_jobs(d);
 }
 
 /* ---- starting ---- */
@@ -128,6 +170,7 @@ static bool start_node(struct dev_cluster *d)
                           "--data", d->directory.data,
                           "--listen", d->addresses[PORT_NATIVE],
                           "--kinesis", d->addresses[PORT_KINESIS],
+                          "--kafka", d->kafka_address,
                           "--admin", d->addresses[PORT_CONSOLE],
                           NULL};
     /* clang-format on */
@@ -173,25 +216,29 @@ static bool start_worker(struct dev_cluster *d)
 static void print_json(const struct dev_cluster *d)
 {
     /* A path that is not valid UTF-8 is omitted. */
-    cli_print_json(
-        json_pack("{s:s+, s:s, s:s+, s:o*, s:o*, s:o*, s:b, s:b, s:b}", "console", "http://",
-                  d->addresses[PORT_CONSOLE], "native", d->addresses[PORT_NATIVE], "kinesis",
-                  "http://", d->addresses[PORT_KINESIS], "directory",
-                  json_string(d->directory.root), "logs", json_string(d->directory.logs), "files",
-                  json_string(d->directory.files), "worker", d->has_worker, "functions_sandboxed",
-                  d->functions_sandboxed, "sql_sandboxed", d->sql_sandboxed));
+    cli_print_json(json_pack(
+        "{s:s+, s:s, s:s+, s:o*, s:o*, s:o*, s:b, s:b, s:b, s:s*}", "console", "http://",
+        d->addresses[PORT_CONSOLE], "native", d->addresses[PORT_NATIVE], "kinesis", "http://",
+        d->addresses[PORT_KINESIS], "directory", json_string(d->directory.root), "logs",
+        json_string(d->directory.logs), "files", json_string(d->directory.files), "worker",
+        d->has_worker, "functions_sandboxed", d->functions_sandboxed, "sql_sandboxed",
+        d->sql_sandboxed, "kafka", d->kafka_address[0] != '\0' ? d->kafka_address : NULL));
 }
 
 static void print_text(const struct dev_cluster *d)
 {
+    const char *no_kafka =
+        d->kafka_port == 0 ? "off" : "off: its port is in use; choose another with --kafka-port";
     printf("Sluice " SLUICE_VERSION " is ready. Press Ctrl-C to stop it.\n\n"
            "  Console      http://%s\n"
            "  Native API   %s\n"
            "  Kinesis API  http://%s\n"
+           "  Kafka API    %s\n"
            "  Data         %s\n"
            "  Logs         %s\n\n",
            d->addresses[PORT_CONSOLE], d->addresses[PORT_NATIVE], d->addresses[PORT_KINESIS],
-           d->directory.root, d->directory.logs);
+           d->kafka_address[0] != '\0' ? d->kafka_address : no_kafka, d->directory.root,
+           d->directory.logs);
     puts("Authentication is off: any user of this machine can connect.");
     if (d->has_worker && !(d->functions_sandboxed && d->sql_sandboxed)) {
         printf("%s run with your permissions, without a sandbox.\n",
@@ -220,7 +267,7 @@ static int run_dev(struct cli *c)
     if (directory[0] == '\0') {
         return cli_usage(c, "--dir cannot be empty");
     }
-    if (!parse_ports(c, &d)) {
+    if (!parse_ports(c, &d) || !parse_kafka_port(c, &d)) {
         return CLI_USAGE;
     }
     d.is_default_endpoint = dev_environment_reset(d.addresses[PORT_NATIVE]);
@@ -252,5 +299,6 @@ const struct cli_command cli_dev_command = {
      {"dir", "DIR", "directory for data, logs and delivered files (default: ./sluice-dev)"},
      {"port", "PORT", "port of the native API (default: 4570)"},
      {"kinesis-port", "PORT", "port of the Kinesis API (default: 4567)"},
+     {"kafka-port", "PORT", "port for Kafka clients, or 0 for none (default: 9092, if it is free)"},
      {"console-port", "PORT", "port of the console, metrics and health checks (default: 4571)"}},
     run_dev};

@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "client/cli/cli.h"
@@ -102,6 +103,18 @@ static struct sockaddr_in loopback_address(uint16_t port)
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
+static void report_port_error(uint16_t port, const char *option)
+{
+    if (option != NULL && errno == EADDRINUSE) {
+        cli_error("port %u is already in use: stop the program that uses it, or choose another "
+                  "port with --%s",
+                  port, option);
+    } else if (option != NULL) {
+        cli_error("cannot listen on " DEV_HOST ":%u: %s. Choose another port with --%s", port,
+                  strerror(errno), option);
+    }
+}
+
 bool dev_port_check(uint16_t port, const char *option)
 {
     const struct sockaddr_in address = loopback_address(port);
@@ -109,18 +122,30 @@ bool dev_port_check(uint16_t port, const char *option)
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool usable = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
                   bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
-    if (!usable && errno == EADDRINUSE) {
-        cli_error("port %u is already in use: stop the program that uses it, or choose another "
-                  "port with --%s",
-                  port, option);
-    } else if (!usable) {
-        cli_error("cannot listen on " DEV_HOST ":%u: %s. Choose another port with --%s", port,
-                  strerror(errno), option);
+    if (!usable) {
+        report_port_error(port, option);
     }
     if (fd >= 0) {
         close(fd);
     }
     return usable;
+}
+
+bool dev_port_claim(uint16_t port, const char *option)
+{
+    if (!dev_port_check(port, option)) {
+        return false;
+    }
+    /* An abstract socket's name is a lock with the scope of a port. Its descriptor stays open. */
+    struct sockaddr_un lock = {.sun_family = AF_UNIX};
+    snprintf(lock.sun_path + 1, sizeof lock.sun_path - 1, "sluice-dev-port-%u", port);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && bind(fd, (const struct sockaddr *)&lock, sizeof lock) != 0) {
+        report_port_error(port, option);
+        close(fd);
+        return false;
+    }
+    return true;
 }
 
 bool dev_node_is_ready(uint16_t console_port)

@@ -26,6 +26,9 @@ bool dev_directory_check_unused(const char *path);
 
 /* Checks that a loopback port can be used. `option` is the option that selects another port. */
 bool dev_port_check(uint16_t port, const char *option);
+/* Like dev_port_check(), and keeps every other `sluice dev` from claiming the port while this one
+ * runs, even before the node listens. Prints nothing if `option` is NULL. */
+bool dev_port_claim(uint16_t port, const char *option);
 /* Returns true if the node's health check passes. Prints nothing, and waits about 2 s at most. */
 bool dev_node_is_ready(uint16_t console_port);
 
