@@ -66,10 +66,14 @@ void controller_features_step(struct controller *c)
     }
     struct controller_entry e = {.kind = CONTROLLER_LEVEL, .level = controller_features(c)};
     unsigned level = controller_machine_level(c->machine);
+    /* The highest common level: a new cluster with an older node needs keys and users, too. */
+    while (e.level > level && one_below(c, e.level) != NULL) {
+        e.level--;
+    }
     if (level >= controller_entry_level(CONTROLLER_TOKEN_KEY) && !controller_machine_has_token_key(c->machine)) {
         e.kind = CONTROLLER_TOKEN_KEY;
         env_random(c->o.env, e.token_key, sizeof e.token_key);
-    } else if (level >= e.level || one_below(c, e.level) != NULL) {
+    } else if (level >= e.level) {
         return;
     }
     c->feature_proposed = controller_propose(c, &e, proposed, c) == SLUICE_E_OK;
