@@ -16,7 +16,8 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 #   expat        answers of S3, which are XML; used by client/remote alone, which the node links for its object store
 #   libseccomp   the filter of system calls that a node puts itself under; used by server/node/sandbox_calls.c alone. It knows the calls of each processor
 #   jansson      JSON output of the CLI and status pages; configuration and lines of the log agent
-#   PCRE2        users' patterns on log lines, with a bound on the work of a match; used by client/agent alone
+#   PCRE2        users' patterns on log lines, with a bound on the work of a match; used by client/agent,
+#                and by server/kafka/groups for subscriptions to topics by pattern
 #   libcbor      CBOR of the Kinesis endpoint, its streaming decoder alone; used by server/aws
 #   SQLite       checkpoints of the Kinesis Agent, read once by client/agent
 #   zlib         CRC32 of event stream frames, in server/aws; logs that were compressed before they were read, in client/agent
@@ -27,7 +28,7 @@ option(SLUICE_TSAN "ThreadSanitizer" OFF)
 option(SLUICE_FUZZ "build the fuzz targets (clang only)" OFF)
 option(SLUICE_CLI "build the sluice command (needs libarchive)" ON)
 option(SLUICE_WORKER "build sluice-worker (needs libpq, ICU, jq and others)" ON)
-option(SLUICE_AGENT "build sluice-agent (needs PCRE2 and SQLite)" ON)
+option(SLUICE_AGENT "build sluice-agent (needs SQLite)" ON)
 option(SLUICE_SQL "build sluice-query (needs libedit)" ON)
 option(SLUICE_TESTS "build the tests" ON)
 option(SLUICE_WERROR "warnings are errors" OFF)
@@ -100,6 +101,7 @@ pkg_check_modules(P11KIT REQUIRED IMPORTED_TARGET p11-kit-1)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET libseccomp)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)

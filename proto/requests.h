@@ -90,6 +90,12 @@
       MESSAGE, CHANGES) \
     X(SHARD_PRODUCERS, 132, shard_producers, shard_producers, shard_producers_reply, NODES, \
       shard_producers, NONE, READS) \
+    X(KAFKA_COORDINATE, 150, kafka_coordinate, kafka_coordinate, kafka_coordinate_reply, OWN, \
+      kafka_coordinate, SHARD, CHANGES) /* only from a node's Kafka front */ \
+    X(KAFKA_GROUPS, 152, kafka_groups, kafka_groups, kafka_groups_reply, CALL, kafka_groups, \
+      MESSAGE, READS) \
+    X(KAFKA_GROUP_CHANGE, 154, kafka_group_change, kafka_group_change, kafka_group_change_reply, \
+      CALL, kafka_group_change, MESSAGE, CHANGES) \
     X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */

@@ -18,6 +18,7 @@
 #define USER(name) {"iam:" name, ACTION_ON_USER}
 #define POLICY(name) {"iam:" name, ACTION_ON_POLICY}
 #define APPLICATION(name) {"sluice:" name, ACTION_ON_APPLICATION}
+#define KAFKA_GROUP(verb) {"sluice:" verb "Application", ACTION_ON_KAFKA_GROUP}
 #define ALL(name) {name, ACTION_ON_ALL}
 #define CLUSTER(name) {name, ACTION_ON_CLUSTER}
 
@@ -59,6 +60,7 @@ const struct action_choice *actions_of_shard(uint8_t kind)
                                       position = {{STREAM("GetShardIterator"), STREAM("GetRecords"), CONSUMER("SubscribeToShard")}}, subscribe = {{CONSUMER("SubscribeToShard")}};
     static const struct action_choice use = {{APPLICATION("UseApplication")}}, reset = {{APPLICATION("ResetApplication")}}, trim = {{{"sluice:TrimDirectPuts", ACTION_ON_STREAM}}};
     switch (kind) {
+    case FRAME_KAFKA_COORDINATE:
     case FRAME_ITEMS:
     case FRAME_APPLICATION_SYNC:
     case FRAME_APPLICATION_CHECKPOINT: return &use;
@@ -422,6 +424,39 @@ static void invoke(struct actions *a) { a->n = actions_invoke(a, a->all); }
 static void work_take(struct actions *a) { a->n = actions_work(a->all); }
 static void work_done(struct actions *a) { a->n = actions_work(a->all); }
 static void statement(struct actions *a) { a->n = actions_statement(a, a->all); }
+
+/* ---- Kafka consumer groups ---- */
+
+const struct action_choice *actions_of_kafka_group(enum kafka_group_action action)
+{
+    static const struct action_choice choices[] = {
+        [KAFKA_GROUP_FIND] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Describe"), KAFKA_GROUP("Reset"),
+                               KAFKA_GROUP("Delete")}},
+        [KAFKA_GROUP_USE] = {{KAFKA_GROUP("Use")}},
+        [KAFKA_GROUP_DESCRIBE] = {{KAFKA_GROUP("Describe"), KAFKA_GROUP("Use")}},
+        [KAFKA_GROUP_SET_OFFSETS] = {{KAFKA_GROUP("Use"), KAFKA_GROUP("Reset")}},
+        [KAFKA_GROUP_RESET] = {{KAFKA_GROUP("Reset")}},
+        [KAFKA_GROUP_DELETE] = {{KAFKA_GROUP("Delete")}}};
+    return &choices[action];
+}
+
+static void kafka_groups(struct actions *a)
+{
+    static const struct action_choice list = {{ALL("kinesis:ListStreams")}};
+    const Sluice__KafkaGroups *m = (const Sluice__KafkaGroups *)a->message;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->group;
+    need(a, m->group[0] == '\0' ? &list : actions_of_kafka_group(KAFKA_GROUP_DESCRIBE));
+}
+
+static void kafka_group_change(struct actions *a)
+{
+    const Sluice__KafkaGroupChange *m = (const Sluice__KafkaGroupChange *)a->message;
+    bool deletes = m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
+    a->subject.account = m->account;
+    a->subject.kafka_group = m->group;
+    need(a, actions_of_kafka_group(deletes ? KAFKA_GROUP_DELETE : KAFKA_GROUP_RESET));
+}
 
 /* ---- the cluster ---- */
 

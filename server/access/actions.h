@@ -23,14 +23,16 @@ enum action_on {
     ACTION_ON_USER, ACTION_ON_POLICY,
     ACTION_ON_APPLICATION, /* of the hidden stream that is named; nothing, if another one is */
     ACTION_ON_JOB,         /* a delivery, mapping or query, with the ARN that AWS gives it */
-    ACTION_ON_CONNECTION
+    ACTION_ON_CONNECTION,
+    ACTION_ON_KAFKA_GROUP
 };
 struct action { const char *name; enum action_on on; };
 enum { ACTIONS_ANY_MAX = 9, ACTIONS_ALL_MAX = 14, ACTIONS_DETAIL_MAX = 320 };
 struct action_choice { struct action any[ACTIONS_ANY_MAX + 1]; }; /* ends with a name that is NULL */
 
 /* What a message names: "", NULL or 0 where it names none. */
-struct action_subject { const char *account, *stream, *consumer, *key, *alias, *user, *policy; const uint8_t *stream_id; uint64_t consumer_id; const char *job, *connection; int job_kind; /* Sluice__JobKind */ };
+struct action_subject { const char *account, *stream, *consumer, *key, *alias, *user, *policy; const uint8_t *stream_id; uint64_t consumer_id; const char *job, *connection; int job_kind; /* Sluice__JobKind */
+                        const char *kafka_group; };
 /* Tags that the request sets or takes away; all lie in the message. */
 struct action_tags { Sluice__Tag *const *set; size_t n_set; char *const *drop; size_t n_drop; };
 struct actions {
@@ -50,6 +52,15 @@ const struct action_choice *actions_of_shard(uint8_t kind);
 bool actions_apply_to_copy(const struct action_choice *c);
 /* What it takes to look at an application. */
 const struct action_choice *actions_looking(void);
+enum kafka_group_action {
+    KAFKA_GROUP_FIND, /* its coordinator */
+    KAFKA_GROUP_USE,
+    KAFKA_GROUP_DESCRIBE,
+    KAFKA_GROUP_SET_OFFSETS, /* a commit from outside the group, which is how a reset ends */
+    KAFKA_GROUP_RESET,
+    KAFKA_GROUP_DELETE
+};
+const struct action_choice *actions_of_kafka_group(enum kafka_group_action action);
 /* Any other request, by its message. False: malformed, or no such request of clients; nothing is to be freed then. */
 bool actions_read(struct actions *a, uint8_t kind, const void *message, size_t n);
 void actions_free(struct actions *a);

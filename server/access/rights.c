@@ -146,6 +146,9 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
     case ACTION_ON_POLICY: arn(r, t, "iam", m->account, "policy/", m->policy); break;
     case ACTION_ON_JOB: of_job(r, m->account, m->job_kind, m->job, t); break;
     case ACTION_ON_CONNECTION: arn(r, t, "sluice", m->account, "connection/", m->connection); break;
+    case ACTION_ON_KAFKA_GROUP:
+        arn(r, t, "sluice", m->account, "kafka-group/", m->kafka_group);
+        break;
     }
 }
 
@@ -314,6 +317,9 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
         name(asked, c->any[0].name, &(struct thing){.arn = "*"});
         return err_code(SLUICE_E_DENIED, why, "no policy can allow this on a compacted copy");
     }
+    if (kind == FRAME_KAFKA_COORDINATE && stream_name_of_kafka_groups(s->name)) {
+        return 0; /* the coordinator authorizes the caller for each group */
+    }
     const struct action_subject m = {.account = s->account, .stream = s->name, .stream_id = s->id, .consumer = "", .consumer_id = consumer, .job = "", .connection = ""};
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
@@ -347,6 +353,25 @@ int rights_shard_by_name(const struct rights *r, const struct caller *caller, ui
     const struct action_subject m = {
         .account = account, .stream = stream, .consumer = "", .job = "", .connection = ""};
     return choose(r, caller, actions_of_shard(kind), &m, NULL, asked, why);
+}
+
+int rights_kafka_group(const struct rights *r, const struct caller *caller,
+                       enum kafka_group_action action, const char *account, const char *group,
+                       struct rights_asked *asked, char reason[ERR_MAX])
+{
+    const struct action_choice *c = actions_of_kafka_group(action);
+    struct thing t = {.arn = "*"};
+    arn(r, &t, "sluice", account, "kafka-group/", group);
+    name(asked, c->any[0].name, &t);
+    reason[0] = '\0';
+    if (caller_may_all(caller)) {
+        return 0;
+    }
+    if (r->access == NULL || r->map == NULL) {
+        return not_ready(reason);
+    }
+    const struct action_subject m = {.account = account, .stream = "", .kafka_group = group};
+    return choose(r, caller, c, &m, NULL, asked, reason);
 }
 
 /* Tags of the message, for conditions. */

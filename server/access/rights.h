@@ -36,6 +36,10 @@ int rights_shard_by_name(const struct rights *r, const struct caller *caller, ui
 int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
                       const struct map_stream *s, bool *lasting, struct rights_asked *asked,
                       char why[ERR_MAX]);
+/* An action on a Kafka consumer group, which need not exist. *asked is always filled in. */
+int rights_kafka_group(const struct rights *r, const struct caller *caller,
+                       enum kafka_group_action action, const char *account, const char *group,
+                       struct rights_asked *asked, char reason[ERR_MAX]);
 /* Any other request, by its message, which names its account. *asked is filled in if a right is needed. PROTOCOL: malformed, or no such request. */
 int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind,
                    const void *message, size_t n, struct rights_asked *asked, char why[ERR_MAX]);

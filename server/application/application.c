@@ -383,6 +383,17 @@ static void on_shard_closed(struct shard_above *above)
     free(a);
 }
 
+/* Kafka's groups also use shards with items, and only the map distinguishes the two. */
+static bool is_application(const struct shard *s)
+{
+    if (s->above != NULL) {
+        return s->above->role == on_role_change;
+    }
+    return s->state.settings.items && s->lane->map != NULL &&
+           cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id) != NULL &&
+           shard_kafka_groups_stream(s) == NULL;
+}
+
 struct application *application_of(struct shard *s)
 {
     if (s->above == NULL) {
@@ -423,6 +434,14 @@ void application_request(struct shard *s, struct request *r)
         request_error(r, SLUICE_E_INVALID, "this is a stream, not an application", 0, 0);
         return;
     }
+    if (shard_kafka_groups_stream(s) != NULL) {
+        request_error(r, SLUICE_E_DENIED, KAFKA_GROUPS_REFUSAL, 0, 0);
+        return;
+    }
+    if (!is_application(s)) {
+        shard_not_leader(s, r);
+        return;
+    }
     struct application *a = application_of(s);
     if (a->n_waiting == APPLICATION_REQUESTS_MAX) {
         request_error(r, SLUICE_E_BUSY, NULL, 0, 100);
@@ -443,7 +462,7 @@ void application_tick(struct lane *l)
     struct shard *s;
     LIST_FOREACH(s, &l->shards, others)
     {
-        if (s->ready && s->phase == SHARD_RUNNING && s->state.opened && s->state.settings.items) {
+        if (s->ready && s->phase == SHARD_RUNNING && s->state.opened && is_application(s)) {
             struct application *a = application_of(s);
             if (application_prepare(a)) {
                 application_job_cleanup(a);
@@ -474,8 +493,9 @@ struct application_stats *application_stats(struct lane *l, size_t *n)
     *n = 0;
     LIST_FOREACH(s, &l->shards, others)
     {
-        struct application *a =
-            s->above != NULL ? container_of(s->above, struct application, above) : NULL;
+        struct application *a = s->above != NULL && is_application(s)
+                                    ? container_of(s->above, struct application, above)
+                                    : NULL;
         const struct leases *t = a != NULL && s->ready ? a->leases : NULL;
         const struct map_stream *own =
             t != NULL ? cluster_map_stream_by_id(t->map, s->state.identity.stream_id) : NULL;

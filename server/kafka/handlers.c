@@ -16,6 +16,19 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_LIST_OFFSETS] = kafka_handle_list_offsets,
 
     /* groups/ */
+    [KAFKA_INDEX_FIND_COORDINATOR] = kafka_handle_find_coordinator,
+    [KAFKA_INDEX_JOIN_GROUP] = kafka_handle_join_group,
+    [KAFKA_INDEX_SYNC_GROUP] = kafka_handle_sync_group,
+    [KAFKA_INDEX_HEARTBEAT] = kafka_handle_heartbeat,
+    [KAFKA_INDEX_LEAVE_GROUP] = kafka_handle_leave_group,
+    [KAFKA_INDEX_DESCRIBE_GROUPS] = kafka_handle_describe_groups,
+    [KAFKA_INDEX_LIST_GROUPS] = kafka_handle_list_groups,
+    [KAFKA_INDEX_DELETE_GROUPS] = kafka_handle_delete_groups,
+    [KAFKA_INDEX_OFFSET_COMMIT] = kafka_handle_offset_commit,
+    [KAFKA_INDEX_OFFSET_FETCH] = kafka_handle_offset_fetch,
+    [KAFKA_INDEX_OFFSET_DELETE] = kafka_handle_offset_delete,
+    [KAFKA_INDEX_CONSUMER_GROUP_HEARTBEAT] = kafka_handle_consumer_group_heartbeat,
+    [KAFKA_INDEX_CONSUMER_GROUP_DESCRIBE] = kafka_handle_consumer_group_describe,
 
     /* admin/ */
     [KAFKA_INDEX_METADATA] = kafka_handle_metadata,

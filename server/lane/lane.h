@@ -87,6 +87,7 @@ struct lane {
     struct kinesis *kinesis;        /* while its port is served; NULL: none */
     struct kafka_front *kafka;      /* server/kafka/front.h; NULL: the port is not served */
     unsigned n_kafka_clients;       /* authenticated; n_connections includes all of Kafka's */
+    struct kafka_group_pools *kafka_group_pools; /* server/kafka/groups/lane_pools.h, or NULL */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
     struct lane_store *store;       /* server/store/lane_store.h; NULL: the cluster has none */
     struct lane_tier *tier;         /* uploads and cached objects (server/shard/tier.h), or NULL */

@@ -116,7 +116,7 @@
 /* clang-format on */
 
 enum {
-    METRICS_KINDS = 64,
+    METRICS_KINDS = 128,
     METRICS_ERRORS = 48,
     METRICS_BUCKETS = 22,
     METRICS_FIRST_BUCKET_NS = 50000

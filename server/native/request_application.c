@@ -7,9 +7,7 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-/* Reads stream id and shard, which are the first two fields of all application messages. Returns
- * false if the message is malformed. */
-static bool read_shard(struct request *r, const struct frame *f)
+bool request_read_shard(struct request *r, const struct frame *f)
 {
     const ProtobufCMessageDescriptor *d = request_info(r->kind)->message;
     ProtobufCMessage *m = protobuf_c_message_unpack(d, unpack_memory(), f->message_len, f->message);
@@ -29,7 +27,7 @@ static bool read_shard(struct request *r, const struct frame *f)
 
 void request_application(struct request *r, const struct frame *f)
 {
-    if (!read_shard(r, f)) {
+    if (!request_read_shard(r, f)) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed message", 0, 0);
         return;
     }

@@ -16,6 +16,7 @@
 #include "server/aws/endpoint/endpoint.h"
 #include "server/kafka/front.h"
 #include "server/kafka/compaction/compactor.h"
+#include "server/kafka/groups/coordinator.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -264,6 +265,7 @@ static void tick(struct env_timer *t)
     tier_tick(l, retention);
     if (l->ticks % (APPLICATION_TICK_MS / LANE_TICK_MS) == 0 && !l->closing) {
         application_tick(l);
+        kafka_coordinators_tick(l);
     }
     if (l->ticks % (LANE_CONNECTIONS_MS / LANE_TICK_MS) == 0) {
         shard_batches_tick(l);

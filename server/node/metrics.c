@@ -384,6 +384,36 @@ static void say_applications(struct strbuf *t, const struct node_metrics *m)
     }
 }
 
+/* X("name", condition, format, value, "help"): a gauge for each Kafka consumer group `g`. */
+#define KAFKA_GROUP_METRICS(X) \
+    X("kafka_group_members", true, "%" PRIu64, g->members, "Members of the Kafka consumer group.") \
+    X("kafka_group_generation", true, "%" PRIu64, g->generation, \
+      "Generation or epoch of the Kafka consumer group. It increases with each rebalance.") \
+    X("kafka_group_lag_records", g->lag_known, "%" PRIu64, g->records_behind, \
+      "Records after the committed offsets of the Kafka consumer group.") \
+    X("kafka_group_lag_seconds", g->lag_known, "%.3f", (double)g->millis_behind / 1e3, \
+      "Age of the oldest record that the Kafka consumer group has not committed yet.")
+
+static void print_kafka_groups(struct strbuf *t, const struct kafka_group_stats *s, size_t limit)
+{
+    say_one(t, "kafka_groups", "gauge", "Kafka consumer groups that this node coordinates.",
+            s->groups);
+    say_one(t, "kafka_coordinator_used_percent", "gauge",
+            "Used capacity of this node's fullest coordinator of Kafka consumer groups.",
+            s->fullest_percent);
+#define X(metric, condition, format, value, help) \
+    say_head(t, metric, "gauge", help); \
+    for (size_t i = 0; i < min_u64(s->n_samples, limit); i++) { \
+        const struct kafka_group_sample *g = &s->samples[i]; \
+        if (condition) { \
+            strbuf_printf(t, "sluice_" metric "{group=\"%s\",account=\"%s\"} " format "\n", \
+                          g->label, g->account, value); \
+        } \
+    }
+    KAFKA_GROUP_METRICS(X)
+#undef X
+}
+
 /* Stuck jobs have a sample even if the node leads more applications than the limit. */
 static void print_jobs(struct strbuf *t, const struct node_metrics *m)
 {
@@ -498,6 +528,9 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
 #define X(field, name, type, help) say_one(&t, name, type, help, m->links.field);
     LINKS_METRICS(X)
 #undef X
+    if (m->has_kafka || m->kafka_groups.groups > 0) {
+        print_kafka_groups(&t, &m->kafka_groups, m->applications_max);
+    }
     if (m->has_kafka) {
         print_kafka(&t, &m->kafka);
     }

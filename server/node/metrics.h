@@ -15,6 +15,7 @@
 #include "server/aws/endpoint/endpoint.h"
 #include "server/aws/query/metric_series.h"
 #include "server/control/controller.h"
+#include "server/kafka/groups/stats.h"
 #include "server/kafka/metrics.h"
 #include "server/lane/lane_metrics.h"
 #include "storage/journal.h"
@@ -28,6 +29,7 @@ struct node_metrics {
     bool has_kinesis;
     struct kafka_metrics kafka;
     bool has_kafka;
+    struct kafka_group_stats kafka_groups;
     /* Of the node; filled on lane 0. */
     uint32_t node_id, n_lanes;
     uint64_t incarnation, uptime_ms, disk_free, map_version;

@@ -69,6 +69,14 @@ static const struct metric_advice {
      "An application is falling behind. It will miss records that expire before it reads them.",
      "Start more consumer instances, or add shards.", "SluiceApplicationLags",
      "sluice_application_lag_seconds > 3600", "10m", "warning"},
+    {"kafka_group_lag_seconds", "above 1 hour while it has members",
+     "A Kafka consumer group is falling behind. It will miss records that expire unread.",
+     "Start more consumers, or add partitions.", "SluiceKafkaGroupLags",
+     "sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0", "10m", "warning"},
+    {"kafka_coordinator_used_percent", "above 80",
+     "At 100, the coordinator refuses new groups, members and offsets.",
+     "Delete Kafka consumer groups that you no longer need.", "SluiceKafkaCoordinatorFull",
+     "sluice_kafka_coordinator_used_percent > 80", "10m", "warning"},
     {"replicas_given_up_total", "increasing", "A replica is too slow to keep up.",
      "Replace its disk, or drain the node.", NULL, NULL, NULL, NULL},
     {"shards_time_ahead", "above 0 for 10 minutes", "A node's clock was set incorrectly.",
@@ -169,6 +177,8 @@ static char *all_metrics_text(void)
         .name = "query:a", .account = "000000000000", .job_kind = SLUICE__JOB_KIND__QUERY};
     m->applications = &application;
     m->n_applications = m->applications_max = 1;
+    struct kafka_group_sample group = {.label = "g", .account = "000000000000", .lag_known = true};
+    m->kafka_groups = (struct kafka_group_stats){.samples = &group, .n_samples = 1};
     char labels[] = "namespace=\"a\",metric=\"m\",dimensions=\"\",unit=\"\",account=\"a\"";
     struct metric_sum series = {.labels = labels};
     m->cloudwatch = &series;

@@ -28,6 +28,7 @@ struct part {
     struct kinesis_metrics kinesis;
     struct application_stats *applications;
     size_t n_applications;
+    struct kafka_group_stats kafka_groups;
     struct metric_sum *cloudwatch;
     size_t n_cloudwatch;
     struct kafka_metrics kafka;
@@ -99,6 +100,7 @@ static void finish(struct gather *g)
     g->done(g->arg, &g->sum);
     free(g->sum.by_stream);
     free(g->sum.applications);
+    free(g->sum.kafka_groups.samples);
     metric_sums_free(g->sum.cloudwatch, g->sum.n_cloudwatch);
     free(g);
 }
@@ -141,6 +143,7 @@ static void part_back(struct lane *zero, void *arg)
         metrics_add_kinesis(&g->sum, &p->kinesis);
     }
     add_applications(&g->sum, p);
+    kafka_group_stats_merge(&g->sum.kafka_groups, &p->kafka_groups);
     add_cloudwatch(&g->sum, p);
     free(p);
     if (--g->left == 0) {
@@ -158,6 +161,7 @@ static void part_here(struct lane *l, void *arg)
         groups_stats(l->groups, &p->groups);
         links_stats(groups_links(l->groups), &p->links);
         p->applications = application_stats(l, &p->n_applications);
+        p->kafka_groups = kafka_group_stats_collect(l);
     }
     p->has_kafka = l->kafka != NULL;
     if (p->has_kafka) {

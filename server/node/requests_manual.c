@@ -35,6 +35,8 @@ static const struct {
     {FRAME_POSITION, "Resolve a read position to an offset"},
     {FRAME_RESOLVE, "Get the outcome of a producer's put"},
     {FRAME_PING, "Check that the node responds"},
+    {FRAME_KAFKA_GROUPS, "List Kafka consumer groups, or describe one with its lag"},
+    {FRAME_KAFKA_GROUP_CHANGE, "Reset or delete a Kafka consumer group"},
     {FRAME_CONSUMER_REGISTER, "Register a consumer"},
     {FRAME_CONSUMER_REMOVE, "Remove a consumer"},
     {FRAME_CONSUMER_LIST, "List a stream's consumers"},

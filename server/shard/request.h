@@ -201,6 +201,12 @@ void request_job_status(struct request *r, const struct frame *f);
 void request_job_progress(struct request *r, const struct frame *f);
 void request_work_take(struct request *r, const struct frame *f);
 void request_work_done(struct request *r, const struct frame *f);
+/* Sets r->stream_id and r->shard from the message's first two fields. False: it is malformed. */
+bool request_read_shard(struct request *r, const struct frame *f);
+/* server/kafka/groups/ */
+void request_kafka_coordinate(struct request *r, const struct frame *f);
+void request_kafka_groups(struct request *r, const struct frame *f);
+void request_kafka_group_change(struct request *r, const struct frame *f);
 /* request_subscribe.c */
 void request_subscribe(struct request *r, const struct frame *f);
 void request_credit(struct connection *c, const struct frame *f);

@@ -16,6 +16,16 @@ enum { REPLY_BYTES_MAX = 3 << 20 };
 
 /* ---- interface for services on top of the shard ---- */
 
+const struct map_stream *shard_kafka_groups_stream(const struct shard *s)
+{
+    if (!s->state.settings.items || s->lane->map == NULL) {
+        return NULL;
+    }
+    const struct map_stream *own =
+        cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id);
+    return own != NULL && stream_name_of_kafka_groups(own->name) ? own : NULL;
+}
+
 bool shard_item(const struct shard *s, const void *key, size_t key_len, struct item *out)
 {
     *out = (struct item){.key = key, .key_len = (uint32_t)key_len};
@@ -295,6 +305,10 @@ static void read_items(struct shard *s, struct request *r, bool confirm)
 void shard_items(struct shard *s, struct request *r)
 {
     if (!shard_request_ok(s, r)) {
+        return;
+    }
+    if (shard_kafka_groups_stream(s) != NULL) {
+        request_error(r, SLUICE_E_DENIED, KAFKA_GROUPS_REFUSAL, 0, 0);
         return;
     }
     Sluice__Items *m = message_of(r);

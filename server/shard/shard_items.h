@@ -10,7 +10,13 @@
 #include "raft/group.h"
 #include "server/shard/items.h"
 
+struct map_stream;
 struct shard;
+
+/* Returns the shard's stream in the lane's map if it holds Kafka consumer groups, or else NULL.
+ * Only their coordinator may use its items. */
+const struct map_stream *shard_kafka_groups_stream(const struct shard *s);
+#define KAFKA_GROUPS_REFUSAL "this application holds Kafka consumer groups: only nodes can use it"
 
 /* Looks up an item, like items_get(). *out is valid until the caller returns to the loop. Returns
  * false if it does not exist. */

@@ -43,7 +43,7 @@ same "the archive exports only what the headers declare" "" "$undeclared"
 
 # The server and the library configure without the dependencies of the other programs.
 cat >"$work/pkg-config" <<<'#!/bin/bash
-[[ ! $* =~ libarchive|libpq|microhttpd|snappy|icu-|pcre2|sqlite|libedit|cmocka ]] &&
+[[ ! $* =~ libarchive|libpq|microhttpd|icu-|sqlite|libedit|cmocka ]] &&
     exec pkg-config "$@"'
 chmod +x "$work/pkg-config"
 configure=(cmake -S "$root" -G Ninja -DPKG_CONFIG_EXECUTABLE="$work/pkg-config")

@@ -1,0 +1,95 @@
+/* Maps group requests to actions, and audits denials and changes. */
+#include "server/kafka/groups/authorize.h"
+
+#include "proto/error.h"
+#include "proto/frame.h"
+#include "server/kafka/groups/requests.h"
+
+static void audit_denial(const struct kafka_group_caller *c, int code,
+                         const struct rights_asked *asked, const char *reason)
+{
+    if (code == SLUICE_E_DENIED) {
+        lane_audit(c->lane, &(struct audit_event){.action = asked->action,
+                                                  .resource = asked->resource,
+                                                  .caller = c->caller,
+                                                  .outcome = AUDIT_DENIED,
+                                                  .reason = reason});
+    }
+}
+
+bool kafka_group_allows(const struct kafka_group_caller *c, enum kafka_group_action action,
+                        const char *group)
+{
+    const struct rights rights = lane_rights(c->lane);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    int code = rights_kafka_group(&rights, c->caller, action, c->account, group, &asked, reason);
+    audit_denial(c, code, &asked, reason);
+    return code == 0;
+}
+
+static enum kafka_group_action action_of(const struct kafka_api *api, const void *request)
+{
+    switch (api->key) {
+    case KAFKA_API_OFFSET_FETCH:
+    case KAFKA_API_DESCRIBE_GROUPS:
+    case KAFKA_API_CONSUMER_GROUP_DESCRIBE:
+        return KAFKA_GROUP_DESCRIBE;
+    case KAFKA_API_OFFSET_DELETE:
+    case KAFKA_API_DELETE_GROUPS:
+        return KAFKA_GROUP_DELETE;
+    case KAFKA_API_OFFSET_COMMIT: {
+        const struct kafka_offset_commit_request *q = request;
+        return q->generation_id_or_member_epoch < 0 ? KAFKA_GROUP_SET_OFFSETS : KAFKA_GROUP_USE;
+    }
+    default:
+        return KAFKA_GROUP_USE;
+    }
+}
+
+bool kafka_group_allows_request(const struct kafka_group_caller *c, const struct kafka_api *api,
+                                const void *request)
+{
+    return api->key == KAFKA_API_LIST_GROUPS ||
+           kafka_group_allows(c, action_of(api, request), kafka_group_request_name(api, request));
+}
+
+bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_group_check check,
+                              const char *name)
+{
+    if (caller_may_all(c->caller)) {
+        return true;
+    }
+    const struct rights rights = lane_rights(c->lane);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    if (check == KAFKA_CHECK_LISTED_GROUP) {
+        return rights_kafka_group(&rights, c->caller, KAFKA_GROUP_DESCRIBE, c->account, name,
+                                  &asked, reason) == 0;
+    }
+    if (stream_name_hidden(name)) {
+        return false;
+    }
+    int code =
+        rights_shard_by_name(&rights, c->caller, FRAME_POSITION, c->account, name, &asked, reason);
+    if (check == KAFKA_CHECK_TOPIC) {
+        audit_denial(c, code, &asked, reason);
+    }
+    return code == 0;
+}
+
+void kafka_group_audit_change(const struct kafka_group_caller *c, enum kafka_group_action action,
+                              const char *group, const char *detail, const char *failure)
+{
+    const struct rights rights = lane_rights(c->lane);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    rights_kafka_group(&rights, c->caller, action, c->account, group, &asked, reason);
+    const struct audit_event event = {.action = asked.action,
+                                      .resource = asked.resource,
+                                      .detail = detail,
+                                      .caller = c->caller,
+                                      .outcome = failure == NULL ? AUDIT_DONE : AUDIT_FAILED,
+                                      .reason = failure};
+    lane_audit(c->lane, &event);
+}

@@ -1,0 +1,26 @@
+/* Decides what a caller may do with groups and their topics, by the lane's policies. */
+#ifndef SLUICE_KAFKA_GROUPS_AUTHORIZE_H
+#define SLUICE_KAFKA_GROUPS_AUTHORIZE_H
+
+#include "server/kafka/groups/table.h"
+#include "server/lane/lane.h"
+
+struct kafka_group_caller {
+    struct lane *lane;
+    const struct caller *caller;
+    const char *account; /* of the groups and topics */
+};
+
+/* These return true if the caller has permission, and audit a denial. */
+bool kafka_group_allows(const struct kafka_group_caller *c, enum kafka_group_action action,
+                        const char *group);
+bool kafka_group_allows_request(const struct kafka_group_caller *c, const struct kafka_api *api,
+                                const void *request);
+/* Implements kafka_group_op.allows. Denials of listed topics and groups are not audited. */
+bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_group_check check,
+                              const char *name);
+/* Writes a change to the audit log. `failure` is NULL if it succeeded. */
+void kafka_group_audit_change(const struct kafka_group_caller *c, enum kafka_group_action action,
+                              const char *group, const char *detail, const char *failure);
+
+#endif

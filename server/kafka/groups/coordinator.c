@@ -1,0 +1,426 @@
+/* Applies requests in batches, one batch at a time.
+ *
+ *   waiting -> apply_batch() -> log entries, or a quorum round if nothing changed -> replies
+ *
+ * No reply is thus based on uncommitted or outdated state (K8). The table is discarded when the
+ * term ends or a write fails, and is loaded from the items on the next use. */
+#include "server/kafka/groups/coordinator.h"
+
+#include "server/kafka/groups/coordinator_request.h"
+#include "server/kafka/groups/items.h"
+#include "server/kafka/groups/lag.h"
+
+enum {
+    WAITING_MAX = 4000,
+    REQUEST_BYTES_MAX = 64 << 20,  /* of all requests that have no reply yet */
+    SMALL_REQUEST_BYTES = 4 << 10, /* exempt from that limit, so that heartbeats continue */
+    REPLY_BYTES_MAX = 16 << 20,    /* of the memory that a batch's responses use */
+    MEASURING_MAX = 4,             /* further queries get the lag of the last measurement */
+    MEASURING_MS = 1000,
+    TICK_MIN_MS = 20,
+    LOG_PERIOD_MS = 10000,
+    RETRY_AFTER_MS = 100
+};
+
+struct kafka_coordinator {
+    struct shard_above above;
+    struct shard *shard;
+    uint64_t term;
+    struct kafka_groups *table;       /* NULL: not loaded */
+    struct kafka_group_ops measuring; /* queries that wait for their lag */
+    struct kafka_group_ops waiting;   /* for the next batch */
+    unsigned n_measuring, n_waiting;
+    size_t request_bytes;
+    bool busy; /* a batch is in flight */
+    bool expiry_due;
+    struct kafka_group_list writes; /* of the batch */
+    size_t n_proposed;
+    struct items_proposal proposal;
+    struct group_fresh fresh;
+    struct env_timer timer;
+    struct kafka_lag_run *lag; /* the periodic measurement */
+    struct log_limit log_limit;
+};
+
+static void start_batch(struct kafka_coordinator *c);
+static void propose_next_entry(struct kafka_coordinator *c);
+
+static struct kafka_coordinator_request *pop_request(struct kafka_group_ops *ops)
+{
+    struct kafka_group_op *op = STAILQ_FIRST(ops);
+    STAILQ_REMOVE_HEAD(ops, next);
+    return container_of(op, struct kafka_coordinator_request, op);
+}
+
+/* Sending a reply can admit new requests, so the list is emptied first. */
+static void reply_to_all(struct kafka_coordinator *c, struct kafka_group_ops *list, int code)
+{
+    struct kafka_group_ops ops = STAILQ_HEAD_INITIALIZER(ops);
+    STAILQ_CONCAT(&ops, list);
+    while (!STAILQ_EMPTY(&ops)) {
+        struct kafka_coordinator_request *q = pop_request(&ops);
+        c->request_bytes -= q->native->message_len;
+        kafka_lag_cancel(q->lag);
+        kafka_coordinator_request_reply(q, c->shard, code);
+    }
+}
+
+static void reject_waiting(struct kafka_coordinator *c, int code)
+{
+    STAILQ_CONCAT(&c->waiting, &c->measuring);
+    c->n_waiting = c->n_measuring = 0;
+    reply_to_all(c, &c->waiting, code);
+}
+
+/* ---- the table ---- */
+
+static bool is_leader(const struct shard *s)
+{
+    return s->ready && s->phase == SHARD_RUNNING && s->state.opened && !s->lane->closing;
+}
+
+static void log_failure(struct kafka_coordinator *c, const char *message, int code)
+{
+    struct lane *l = c->shard->lane;
+    if (log_limit_ok(&c->log_limit, env_now_ms(l->env), 1, LOG_PERIOD_MS)) {
+        log_error(&l->log, message, "group=%llu error=\"%s\"",
+                  (unsigned long long)c->shard->group_id, sluice_error_text(code));
+    }
+}
+
+static void discard_table(struct kafka_coordinator *c)
+{
+    struct kafka_group_ops applied = STAILQ_HEAD_INITIALIZER(applied);
+    kafka_lag_cancel(c->lag);
+    c->lag = NULL;
+    env_timer_stop(&c->timer);
+    if (c->table != NULL) {
+        kafka_groups_free(c->table, &applied);
+        c->table = NULL;
+    }
+    reject_waiting(c, SLUICE_E_NOT_LEADER);
+    reply_to_all(c, &applied, SLUICE_E_UNKNOWN_OUTCOME);
+}
+
+struct kafka_item_reader {
+    const struct shard *shard;
+    struct item last;
+    void *decrypted;
+    int code;
+};
+
+static bool read_next_item(void *arg, struct item *item)
+{
+    struct kafka_item_reader *reader = arg;
+    if (!shard_items_next(reader->shard, "", 0, reader->last.key, reader->last.key_len, item)) {
+        return false;
+    }
+    const char *err;
+    reader->last = *item;
+    free(reader->decrypted);
+    reader->code = shard_item_open(reader->shard, item, &reader->decrypted, &err);
+    return reader->code == 0;
+}
+
+static int load_table(struct kafka_coordinator *c, const char *account)
+{
+    struct kafka_groups *t = kafka_groups_new(account);
+    t->now_ms = env_now_ms(c->shard->lane->env);
+    struct kafka_item_reader reader = {.shard = c->shard, .last.key = (const uint8_t *)""};
+    bool valid = kafka_groups_load(t, read_next_item, &reader);
+    free(reader.decrypted);
+    int code = reader.code != 0 || valid ? reader.code : SLUICE_E_CORRUPT;
+    if (code == 0) {
+        c->table = t;
+        return 0;
+    }
+    log_failure(c, "cannot load Kafka consumer groups", code);
+    struct kafka_group_ops none = STAILQ_HEAD_INITIALIZER(none);
+    kafka_groups_free(t, &none);
+    return code;
+}
+
+/* Loads the table if necessary, and gives it the map and the time. Returns 0 or an error code. */
+static int prepare_table(struct kafka_coordinator *c)
+{
+    struct shard *s = c->shard;
+    const struct map_stream *own = shard_kafka_groups_stream(s);
+    if (!is_leader(s) || own == NULL) {
+        return SLUICE_E_NOT_LEADER;
+    }
+    if (!shard_clocks_heard(s) || (c->table == NULL && c->busy)) {
+        return SLUICE_E_BUSY;
+    }
+    int code = c->table == NULL ? load_table(c, own->account) : 0;
+    if (code == 0) {
+        c->table->map = s->lane->map;
+        c->table->now_ms = env_now_ms(s->lane->env);
+        c->table->wall_ms = shard_time(s);
+    }
+    return code;
+}
+
+/* ---- batches ---- */
+
+static void schedule_tick(struct kafka_coordinator *c)
+{
+    if (c->table != NULL && c->table->deadline_ms != UINT64_MAX) {
+        uint64_t now_ms = env_now_ms(c->shard->lane->env);
+        env_timer_start_ms(&c->timer,
+                           max_u64(c->table->deadline_ms, now_ms + TICK_MIN_MS) - now_ms);
+    }
+}
+
+static void finish_batch(struct kafka_coordinator *c, int code)
+{
+    kafka_group_writes_free(&c->writes);
+    if (code != 0) {
+        discard_table(c);
+    } else if (c->table != NULL) {
+        reply_to_all(c, &c->table->finished, 0);
+    }
+    c->busy = false;
+    schedule_tick(c);
+    if (c->n_waiting > 0) {
+        start_batch(c);
+    }
+}
+
+static void on_leader_confirmed(struct group_fresh *fresh, int code)
+{
+    finish_batch(container_of(fresh, struct kafka_coordinator, fresh), code);
+}
+
+static void fail_write(struct kafka_coordinator *c, int code)
+{
+    if (code != SLUICE_E_UNKNOWN_OUTCOME && code != SLUICE_E_NOT_LEADER &&
+        code != SLUICE_E_NOT_READY && code != SLUICE_E_BUSY) {
+        log_failure(c, "cannot store Kafka consumer groups", code);
+    }
+    finish_batch(c, code);
+}
+
+static void on_entry_committed(struct items_proposal *proposal, int code)
+{
+    struct kafka_coordinator *c = container_of(proposal, struct kafka_coordinator, proposal);
+    if (code != 0) {
+        fail_write(c, code);
+    } else if (c->table != NULL && c->n_proposed < c->writes.n) {
+        propose_next_entry(c);
+    } else {
+        finish_batch(c, 0);
+    }
+}
+
+static void propose_next_entry(struct kafka_coordinator *c)
+{
+    struct item_write *entry = xmalloc(ITEMS_WRITES_MAX * sizeof *entry);
+    size_t n = kafka_group_writes_entry(&c->writes, c->n_proposed, entry);
+    c->n_proposed += n;
+    const char *err;
+    int code = shard_items_write(c->shard, &c->proposal, entry, n, &err, on_entry_committed);
+    free(entry);
+    if (code != 0) {
+        fail_write(c, code);
+    }
+}
+
+static void apply_batch(struct kafka_coordinator *c)
+{
+    struct kafka_groups *t = c->table;
+    for (size_t bytes = 0; c->n_waiting > 0 && bytes < REPLY_BYTES_MAX; c->n_waiting--) {
+        struct kafka_coordinator_request *q = pop_request(&c->waiting);
+        kafka_coordinator_request_apply(q, t);
+        bytes += q->op.arena.total + q->op.encoded.len;
+    }
+    /* Timeouts come last, so that a slow batch does not expel members whose heartbeats waited. */
+    if (t->deadline_ms <= t->now_ms) {
+        kafka_groups_tick(t);
+    }
+    if (c->expiry_due) {
+        c->expiry_due = false;
+        kafka_groups_expire(t, shard_expiry_time(c->shard));
+    }
+}
+
+static void start_batch(struct kafka_coordinator *c)
+{
+    if (c->busy) {
+        return;
+    }
+    int code = prepare_table(c);
+    if (code != 0) {
+        reject_waiting(c, code);
+        schedule_tick(c);
+        return;
+    }
+    c->busy = true;
+    apply_batch(c);
+    c->writes = kafka_groups_collect_writes(c->table);
+    c->n_proposed = 0;
+    if (c->writes.n > 0) {
+        propose_next_entry(c);
+    } else if (!STAILQ_EMPTY(&c->table->finished)) {
+        group_fresh_read(c->shard->group, &c->fresh, on_leader_confirmed);
+    } else {
+        finish_batch(c, 0);
+    }
+}
+
+static void on_tick_due(struct env_timer *timer)
+{
+    start_batch(container_of(timer, struct kafka_coordinator, timer));
+}
+
+/* ---- lifetime ---- */
+
+static void on_role_change(struct shard_above *above)
+{
+    struct kafka_coordinator *c = container_of(above, struct kafka_coordinator, above);
+    const struct shard *s = c->shard;
+    if (s->term != c->term || !s->leading || s->phase != SHARD_RUNNING) {
+        c->term = s->term;
+        discard_table(c);
+    }
+}
+
+static void on_shard_closed(struct shard_above *above)
+{
+    struct kafka_coordinator *c = container_of(above, struct kafka_coordinator, above);
+    sluice_assert(!c->busy && c->table == NULL && c->request_bytes == 0);
+    env_timer_close(&c->timer);
+    free(c);
+}
+
+static struct kafka_coordinator *find_coordinator(const struct shard *s)
+{
+    bool found = s->above != NULL && s->above->role == on_role_change;
+    return found ? container_of(s->above, struct kafka_coordinator, above) : NULL;
+}
+
+/* Returns NULL unless this replica leads a stream of groups. */
+static struct kafka_coordinator *open_coordinator(struct shard *s)
+{
+    if (!is_leader(s) || shard_kafka_groups_stream(s) == NULL) {
+        return NULL;
+    }
+    if (s->above != NULL) {
+        return find_coordinator(s);
+    }
+    struct kafka_coordinator *c = xcalloc(1, sizeof *c);
+    if (env_timer_init(s->lane->env, &c->timer, on_tick_due) != 0) {
+        free(c);
+        return NULL;
+    }
+    c->above = (struct shard_above){.role = on_role_change, .closed = on_shard_closed};
+    c->shard = s;
+    c->term = s->term;
+    STAILQ_INIT(&c->measuring);
+    STAILQ_INIT(&c->waiting);
+    s->above = &c->above;
+    return c;
+}
+
+const struct kafka_groups *kafka_coordinator_table(const struct shard *s)
+{
+    const struct kafka_coordinator *c = find_coordinator(s);
+    return c != NULL ? c->table : NULL;
+}
+
+static void on_periodic_lag(void *arg)
+{
+    ((struct kafka_coordinator *)arg)->lag = NULL;
+}
+
+void kafka_coordinators_tick(struct lane *l)
+{
+    for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+        struct kafka_coordinator *c = open_coordinator(s);
+        if (c == NULL) {
+            continue;
+        }
+        c->expiry_due = true;
+        start_batch(c);
+        if (c->table != NULL && c->lag == NULL) {
+            c->lag = kafka_lag_start(&(struct kafka_lag_options){.lane = l,
+                                                                 .table = c->table,
+                                                                 .group = "",
+                                                                 .deadline_ms = UINT64_MAX,
+                                                                 .done = on_periodic_lag,
+                                                                 .arg = c});
+        }
+    }
+}
+
+/* ---- requests ---- */
+
+static void enqueue(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
+{
+    STAILQ_INSERT_TAIL(&c->waiting, &q->op, next);
+    c->n_waiting++;
+    start_batch(c);
+}
+
+static void on_query_lag(void *arg)
+{
+    struct kafka_coordinator_request *q = arg;
+    struct kafka_coordinator *c = q->coordinator;
+    q->lag = NULL;
+    STAILQ_REMOVE(&c->measuring, &q->op, kafka_group_op, next);
+    c->n_measuring--;
+    enqueue(c, q);
+}
+
+static void admit(struct kafka_coordinator *c, struct kafka_coordinator_request *q)
+{
+    q->coordinator = c;
+    c->request_bytes += q->native->message_len;
+    if (q->message->query != NULL && c->n_measuring < MEASURING_MAX && prepare_table(c) == 0) {
+        const struct kafka_lag_options options = {.lane = c->shard->lane,
+                                                  .table = c->table,
+                                                  .group = q->message->query->group,
+                                                  .deadline_ms = c->table->now_ms + MEASURING_MS,
+                                                  .done = on_query_lag,
+                                                  .arg = q};
+        q->lag = kafka_lag_start(&options);
+    }
+    if (q->lag != NULL) {
+        STAILQ_INSERT_TAIL(&c->measuring, &q->op, next);
+        c->n_measuring++;
+    } else {
+        enqueue(c, q);
+    }
+}
+
+static void serve_request(struct shard *s, struct request *r)
+{
+    if (!shard_request_ok(s, r)) {
+        return;
+    }
+    struct kafka_coordinator *c = open_coordinator(s);
+    if (c == NULL) {
+        shard_not_leader(s, r);
+        return;
+    }
+    if (c->n_waiting >= WAITING_MAX ||
+        (r->message_len > SMALL_REQUEST_BYTES && c->request_bytes > REQUEST_BYTES_MAX)) {
+        request_error(r, SLUICE_E_BUSY, NULL, 0, RETRY_AFTER_MS);
+        return;
+    }
+    struct kafka_coordinator_request *q =
+        kafka_coordinator_request_open(r, shard_kafka_groups_stream(s));
+    if (q != NULL) {
+        admit(c, q);
+    }
+}
+
+void request_kafka_coordinate(struct request *r, const struct frame *f)
+{
+    if (!r->from_front && r->caller->kind != CALLER_NODE) {
+        request_error(r, SLUICE_E_DENIED, "only a node's Kafka front may send this request", 0, 0);
+    } else if (!request_read_shard(r, f)) {
+        request_error(r, SLUICE_E_PROTOCOL, "malformed KafkaCoordinate", 0, 0);
+    } else if (request_keep_message(r, f)) {
+        request_to_shard(r, serve_request);
+    }
+}

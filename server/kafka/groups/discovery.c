@@ -1,0 +1,120 @@
+/* FindCoordinator and ListGroups. Every node relays requests for every group, so a group's broker
+ * is only the one that saves a hop, and the one that lists the group. */
+#include "server/kafka/groups/authorize.h"
+#include "server/kafka/groups/relay.h"
+#include "server/kafka/groups/requests.h"
+#include "server/kafka/handlers.h"
+#include "server/lane/leader_hints.h"
+
+enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, FIND_LISTS_KEYS_VERSION = 4 };
+
+static bool is_broker(const struct map_node *node)
+{
+    return node != NULL && node->kafka_port != 0 && node->state != NODE_DEAD &&
+           node->state != NODE_REMOVED;
+}
+
+/* Returns the stream's leader, or NULL if the stream is missing or its leader is not a broker. */
+static const struct map_node *find_leading_broker(const struct lane *l, const struct map_stream *s)
+{
+    if (s == NULL || s->n_shards == 0) {
+        return NULL;
+    }
+    const struct map_node *node = cluster_map_node(l->map, lane_shard_leader(l, s->shards));
+    return is_broker(node) ? node : NULL;
+}
+
+/* ---- FindCoordinator ---- */
+
+static int16_t find_coordinator(struct kafka_call *call,
+                                struct kafka_find_coordinator_response_coordinator *out)
+{
+    const struct kafka_find_coordinator_request *q = call->request;
+    const struct kafka_group_caller caller = {call->lane, call->caller, call->account};
+    const struct lane *l = call->lane;
+    if (q->key_type == KEY_TRANSACTION) {
+        out->error_message = "Sluice does not support transactions: remove transactional.id, and "
+                             "disable exactly-once processing";
+        return KAFKA_E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    }
+    if (q->key_type != KEY_GROUP) {
+        out->error_message = "Sluice has coordinators only for consumer groups";
+        return KAFKA_E_INVALID_REQUEST;
+    }
+    if (strlen(out->key) > KAFKA_GROUP_NAME_MAX) {
+        out->error_message = "a group's name must have at most 400 bytes";
+        return KAFKA_E_INVALID_GROUP_ID;
+    }
+    if (!kafka_group_allows(&caller, KAFKA_GROUP_FIND, out->key)) {
+        out->error_message = "the caller needs sluice:UseApplication on the group";
+        return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
+    }
+    const struct map_node *node = find_leading_broker(
+        l, kafka_group_stream(l->map, call->account, kafka_group_slot(out->key)));
+    if (node == NULL) {
+        node = cluster_map_node(l->map, l->node->identity.node_id);
+    }
+    if (!is_broker(node)) {
+        return KAFKA_E_COORDINATOR_NOT_AVAILABLE;
+    }
+    out->node_id = (int32_t)node->id;
+    out->host = node->kafka_host;
+    out->port = node->kafka_port;
+    return 0;
+}
+
+void kafka_handle_find_coordinator(struct kafka_call *call)
+{
+    const struct kafka_find_coordinator_request *q = call->request;
+    struct kafka_find_coordinator_response *r = call->response;
+    bool lists_keys = call->version >= FIND_LISTS_KEYS_VERSION;
+    KAFKA_ARRAY(call, r, coordinators, lists_keys ? q->n_coordinator_keys : 1);
+    for (int32_t i = 0; i < r->n_coordinators; i++) {
+        struct kafka_find_coordinator_response_coordinator *out = &r->coordinators[i];
+        out->key = lists_keys ? q->coordinator_keys[i] : q->key;
+        out->node_id = out->port = -1;
+        out->error_message = NULL;
+        out->error_code = find_coordinator(call, out);
+    }
+    if (!lists_keys) {
+        r->error_code = r->coordinators->error_code;
+        r->error_message = r->coordinators->error_message;
+        r->node_id = r->coordinators->node_id;
+        r->host = r->coordinators->host;
+        r->port = r->coordinators->port;
+    }
+    kafka_call_respond(call);
+}
+
+/* ---- ListGroups, which clients send to every broker ---- */
+
+static bool lists_slot(struct kafka_call *call, int32_t slot, void *request)
+{
+    (void)request;
+    const struct lane *l = call->lane;
+    const struct kafka_list_groups_response *r = call->response;
+    const struct map_stream *s = kafka_group_stream(l->map, call->account, (unsigned)slot);
+    const struct map_node *node = find_leading_broker(l, s);
+    for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
+        node = is_broker(&l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
+    }
+    return r->error_code == 0 && s != NULL &&
+           (node == NULL || node->id == l->node->identity.node_id);
+}
+
+static void merge_listed(struct kafka_call *call, int32_t slot, void *response)
+{
+    (void)slot;
+    struct kafka_list_groups_response *r = call->response, *part = response, before = *r;
+    r->error_code = part->error_code;
+    KAFKA_ARRAY(call, r, groups, r->error_code == 0 ? before.n_groups + part->n_groups : 0);
+    for (int32_t i = 0; i < r->n_groups; i++) {
+        r->groups[i] = i < before.n_groups ? before.groups[i] : part->groups[i - before.n_groups];
+    }
+}
+
+void kafka_handle_list_groups(struct kafka_call *call)
+{
+    kafka_relay_start(call, (struct kafka_relay_plan){KAFKA_GROUP_STREAMS, call->version,
+                                                      lists_slot, merge_listed});
+}

@@ -1,0 +1,47 @@
+/* Sends one request to a coordinator as the caller, wherever that coordinator runs.
+ *
+ * It creates the hidden stream if that is missing, so the caller must already be authorized for the
+ * group. A request that certainly had no effect is retried for a few seconds. */
+#ifndef SLUICE_KAFKA_GROUPS_EXCHANGE_H
+#define SLUICE_KAFKA_GROUPS_EXCHANGE_H
+
+#include "server/kafka/groups/authorize.h"
+#include "server/kafka/shard_call.h"
+#include "sluice.pb-c.h"
+
+/* The owner zeroes it and sets the first fields. What they point to must outlive the exchange. */
+struct kafka_group_exchange {
+    struct kafka_group_caller caller;
+    struct kafka_shard_client *client;
+    unsigned slot;
+
+    /* Either a native query, or a Kafka request whose response is decoded into the arena. */
+    Sluice__KafkaGroups *query;
+    const struct kafka_api *api;
+    int16_t version;
+    const void *request;
+    void *response;
+    struct arena *arena;
+    const char *client_id;
+
+    /* Runs once, in a later turn, with 0 or a SLUICE_E_ code. It may close the exchange. */
+    void (*done)(struct kafka_group_exchange *x, int code);
+    void *user;
+
+    /* Results, valid until the exchange is closed. */
+    Sluice__KafkaGroupsReply *groups;
+    const char *error; /* may be NULL */
+
+    struct kafka_shard_call *call;
+    struct lane_control *creation;
+    struct env_timer timer;
+    uint64_t deadline_ms;
+    bool created;
+};
+
+/* Returns 0, or SLUICE_E_MEMORY, and then `done` does not run. */
+int kafka_group_exchange_start(struct kafka_group_exchange *x);
+/* Frees the results or cancels the exchange, which can then be started again. */
+void kafka_group_exchange_close(struct kafka_group_exchange *x);
+
+#endif

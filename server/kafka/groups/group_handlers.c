@@ -1,0 +1,200 @@
+/* The Kafka front's handlers for requests that name groups. */
+#include "server/kafka/groups/relay.h"
+#include "server/kafka/groups/requests.h"
+#include "server/kafka/handlers.h"
+#include "server/kafka/topic_lookup.h"
+
+enum { FETCH_HAS_ERROR_VERSION = 2, FETCH_LISTS_GROUPS_VERSION = 8 };
+
+static void relay_whole(struct kafka_call *call)
+{
+    kafka_relay_start(call, (struct kafka_relay_plan){.n_parts = 1, .version = call->version});
+}
+
+void kafka_handle_join_group(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+void kafka_handle_sync_group(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+void kafka_handle_heartbeat(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+void kafka_handle_leave_group(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+void kafka_handle_consumer_group_heartbeat(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+void kafka_handle_offset_delete(struct kafka_call *call)
+{
+    relay_whole(call);
+}
+
+/* ---- requests with a list of groups ---- */
+
+/* Defines a function that relays each element of `inputs` to get one element of `outputs`. */
+#define DEFINE_RELAY_EACH(name, inputs, outputs) \
+    static bool split_##name(struct kafka_call *call, int32_t index, void *request) \
+    { \
+        (void)call; \
+        struct kafka_##name##_request *part = request; \
+        part->inputs += index; \
+        part->n_##inputs = 1; \
+        return true; \
+    } \
+    static void merge_##name(struct kafka_call *call, int32_t index, void *response) \
+    { \
+        struct kafka_##name##_response *whole = call->response, *part = response; \
+        sluice_assert(part->n_##outputs == 1); \
+        whole->outputs[index] = part->outputs[0]; \
+    } \
+    static void relay_##name(struct kafka_call *call) \
+    { \
+        const struct kafka_##name##_request *q = call->request; \
+        struct kafka_##name##_response *r = call->response; \
+        KAFKA_ARRAY(call, r, outputs, q->n_##inputs); \
+        kafka_relay_start(call, (struct kafka_relay_plan){q->n_##inputs, call->version, \
+                                                          split_##name, merge_##name}); \
+    }
+
+DEFINE_RELAY_EACH(describe_groups, groups, groups)
+DEFINE_RELAY_EACH(consumer_group_describe, group_ids, groups)
+DEFINE_RELAY_EACH(delete_groups, groups_names, results)
+DEFINE_RELAY_EACH(offset_fetch, groups, groups)
+
+void kafka_handle_describe_groups(struct kafka_call *call)
+{
+    relay_describe_groups(call);
+}
+
+void kafka_handle_consumer_group_describe(struct kafka_call *call)
+{
+    relay_consumer_group_describe(call);
+}
+
+void kafka_handle_delete_groups(struct kafka_call *call)
+{
+    relay_delete_groups(call);
+}
+
+/* ---- OffsetFetch, whose older versions have the group's fields at the top level ---- */
+
+static bool split_old_fetch(struct kafka_call *call, int32_t index, void *request)
+{
+    (void)index;
+    struct kafka_offset_fetch_request *q = request;
+    struct kafka_offset_fetch_request_group *group = KAFKA_ARRAY(call, q, groups, 1);
+    group->group_id = q->group_id;
+    group->n_topics = -1;
+    if (q->n_topics >= 0) {
+        KAFKA_ARRAY(call, group, topics, q->n_topics);
+    }
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        group->topics[i].name = q->topics[i].name;
+        group->topics[i].partition_indexes = q->topics[i].partition_indexes;
+        group->topics[i].n_partition_indexes = q->topics[i].n_partition_indexes;
+    }
+    return true;
+}
+
+static void fail_each_partition(struct kafka_call *call, int16_t error)
+{
+    const struct kafka_offset_fetch_request *q = call->request;
+    struct kafka_offset_fetch_response *r = call->response;
+    KAFKA_ARRAY(call, r, topics, q->n_topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        struct kafka_offset_fetch_response_topic *out = &r->topics[i];
+        out->name = q->topics[i].name;
+        KAFKA_ARRAY(call, out, partitions, q->topics[i].n_partition_indexes);
+        for (int32_t k = 0; k < out->n_partitions; k++) {
+            out->partitions[k].partition_index = q->topics[i].partition_indexes[k];
+            out->partitions[k].committed_offset = -1;
+            out->partitions[k].error_code = error;
+        }
+    }
+}
+
+static void merge_old_fetch(struct kafka_call *call, int32_t index, void *response)
+{
+    (void)index;
+    struct kafka_offset_fetch_response *r = call->response, *part = response;
+    sluice_assert(part->n_groups == 1);
+    const struct kafka_offset_fetch_response_group *group = part->groups;
+    r->error_code = group->error_code;
+    if (r->error_code != 0 && call->version < FETCH_HAS_ERROR_VERSION) {
+        fail_each_partition(call, r->error_code);
+        return;
+    }
+    KAFKA_ARRAY(call, r, topics, group->n_topics);
+    for (int32_t i = 0; i < group->n_topics; i++) {
+        struct kafka_offset_fetch_response_topic *out = &r->topics[i];
+        out->name = group->topics[i].name;
+        KAFKA_ARRAY(call, out, partitions, group->topics[i].n_partitions);
+        for (int32_t k = 0; k < out->n_partitions; k++) {
+            const struct kafka_offset_fetch_response_partitions *p =
+                &group->topics[i].partitions[k];
+            out->partitions[k] = (struct kafka_offset_fetch_response_partition){
+                .partition_index = p->partition_index,
+                .committed_offset = p->committed_offset,
+                .committed_leader_epoch = p->committed_leader_epoch,
+                .metadata = p->metadata,
+                .error_code = p->error_code};
+        }
+    }
+}
+
+void kafka_handle_offset_fetch(struct kafka_call *call)
+{
+    if (call->version >= FETCH_LISTS_GROUPS_VERSION) {
+        relay_offset_fetch(call);
+    } else {
+        kafka_relay_start(call, (struct kafka_relay_plan){1, FETCH_LISTS_GROUPS_VERSION,
+                                                          split_old_fetch, merge_old_fetch});
+    }
+}
+
+/* ---- OffsetCommit ---- */
+
+static void on_topics_resolved(struct kafka_call *call, void *user)
+{
+    const struct kafka_offset_commit_request *q = call->request;
+    const struct kafka_topic *topics = user;
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        if (topics[i].error == KAFKA_E_LEADER_NOT_AVAILABLE) {
+            kafka_group_response_fail(call->api, q, call->response, &call->arena,
+                                      KAFKA_E_NOT_COORDINATOR);
+            kafka_call_respond(call);
+            return;
+        }
+    }
+    relay_whole(call);
+}
+
+/* The lookup confirms this node's map if it lacks a partition (K6). The coordinator reports that
+ * partition as unknown only if its own map is at least as new. */
+void kafka_handle_offset_commit(struct kafka_call *call)
+{
+    const struct kafka_offset_commit_request *q = call->request;
+    struct kafka_topic *topics = kafka_call_alloc(call, (size_t)q->n_topics * sizeof *topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        topics[i].name = q->topics[i].name;
+        for (int32_t k = 0; k < q->topics[i].n_partitions; k++) {
+            if (q->topics[i].partitions[k].partition_index > topics[i].last_partition) {
+                topics[i].last_partition = q->topics[i].partitions[k].partition_index;
+            }
+        }
+    }
+    kafka_topics_lookup(call, topics, (size_t)q->n_topics, KAFKA_TOPIC_OFFSETS, on_topics_resolved,
+                        topics);
+}

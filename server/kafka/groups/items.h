@@ -1,0 +1,56 @@
+/* How a table is stored as the items of its hidden stream, from feature level 13 on. Pure.
+ *
+ *   key                                               value
+ *   "g/" group NUL | u8 chunk                         up to 256 KiB of `group`
+ *   "o/" group NUL | topic NUL | big-endian u32 partition   `offset`
+ *
+ *   group     = u8 version 1 | u8 consumer protocol | u8 classic state | i32 generation
+ *               | u64 active ms | string protocol type | string protocol
+ *               | u32 n | n * (profile | i32 epoch | i32 previous epoch) | member leader
+ *               | u32 n | n * topic
+ *   profile   = string id, client id, host, instance id | u32 session ms | u32 rebalance ms
+ *               | u32 n | n * (string protocol | bytes metadata) | bytes assignment
+ *               | string rack, assignor, regex | u32 n | n * string topic
+ *               | u32 n | n * string matched topic
+ *   topic     = 16 bytes id | string name | u8 subscribed
+ *               | u32 n | n * (member owner | member target | i32 epoch | u8 revoking)
+ *   offset    = u8 version 1 | i64 offset | i32 leader epoch | u64 committed ms
+ *               | u32 first partitions | 16 bytes topic id | u64 topic created ms
+ *               | u64 map version | bytes metadata
+ *   member    = u16 index + 1, or 0 for none
+ *   string    = u16 size with the NUL, or 0 for null | characters | NUL
+ *   bytes     = u32 length | bytes
+ *
+ * Values are little-endian. */
+#ifndef SLUICE_KAFKA_GROUPS_ITEMS_H
+#define SLUICE_KAFKA_GROUPS_ITEMS_H
+
+#include "server/kafka/groups/group.h"
+#include "server/shard/items.h"
+
+struct kafka_group_write {
+    struct out_buffer key, value; /* an empty value removes the item */
+    bool same_entry;              /* it must be atomic with the previous write */
+    bool new_entry;               /* an earlier write may have the same key */
+};
+
+/* Returns the writes for all changes since the last call. If they cannot all be stored, the table
+ * must be freed and loaded again. */
+struct kafka_group_list kafka_groups_collect_writes(struct kafka_groups *t);
+/* Fills in the log entry that starts with the write `first`, and returns its number of writes.
+ * The items are consistent after each entry. */
+size_t kafka_group_writes_entry(const struct kafka_group_list *writes, size_t first,
+                                struct item_write entry[ITEMS_WRITES_MAX]);
+void kafka_group_writes_free(struct kafka_group_list *writes);
+
+/* Loads a new table, and starts its members' timeouts. `next` returns the decrypted items by key,
+ * each valid until its next call, and false at the end. Returns false if an item is malformed. */
+bool kafka_groups_load(struct kafka_groups *t, bool (*next)(void *arg, struct item *item),
+                       void *arg);
+
+/* These schedule the removal of stored items. */
+void kafka_group_items_remove(const struct kafka_group *g);
+void kafka_group_items_remove_offset(const struct kafka_group *g,
+                                     const struct kafka_group_offset *o);
+
+#endif

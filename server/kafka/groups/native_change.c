@@ -1,0 +1,333 @@
+/* The native request KAFKA_GROUP_CHANGE. It takes the steps of Kafka's own tool: a reset finds the
+ * offsets and sends OffsetCommit without a generation, and a deletion sends DeleteGroups. */
+#include "proto/unpack.h"
+#include "proto/utf8.h"
+#include "server/kafka/fetch/partition_offsets.h"
+#include "server/kafka/groups/exchange.h"
+#include "server/kafka/groups/lane_pools.h"
+#include "server/kafka/groups/requests.h"
+#include "server/kafka/groups/summary.h"
+#include "server/shard/request.h"
+
+enum {
+    COMMIT_VERSION = 8,
+    DELETE_VERSION = 2,
+    RESET_PARTITIONS_MAX = 20000, /* so that the reply fits a frame */
+    RETRY_AFTER_MS = 100
+};
+
+struct kafka_group_change {
+    struct kafka_group_exchange exchange;
+    struct request *request;
+    Sluice__KafkaGroupChange *message;
+    struct arena arena;
+
+    Sluice__KafkaGroups describe;
+    struct kafka_offset_commit_request commit;
+    uint8_t (*stream_ids)[16]; /* of the commit's topics */
+    size_t n_partitions;
+    int32_t topic, partition; /* whose offset is being found */
+    bool searching;           /* by time */
+};
+
+static void find_next_offset(struct kafka_group_change *c);
+
+static void free_change(struct kafka_group_change *c)
+{
+    kafka_group_exchange_close(&c->exchange);
+    kafka_shard_client_close(c->exchange.client);
+    sluice__kafka_group_change__free_unpacked(c->message, NULL);
+    arena_deinit(&c->arena);
+    free(c);
+}
+
+static void fail_change(struct kafka_group_change *c, int code, const char *message)
+{
+    request_error(c->request, code, message, 0, RETRY_AFTER_MS);
+    free_change(c);
+}
+
+static void send_reply(struct kafka_group_change *c)
+{
+    Sluice__KafkaGroupChangeReply reply = SLUICE__KAFKA_GROUP_CHANGE_REPLY__INIT;
+    reply.partitions = kafka_array_new(&c->arena, NULL, sizeof(void *), c->n_partitions);
+    for (int32_t i = 0; i < c->commit.n_topics; i++) {
+        const struct kafka_offset_commit_request_topic *topic = &c->commit.topics[i];
+        for (int32_t k = 0; k < topic->n_partitions; k++) {
+            Sluice__KafkaGroupPartition *out = kafka_array_new(&c->arena, NULL, sizeof *out, 1);
+            sluice__kafka_group_partition__init(out);
+            out->stream = kafka_message_string(topic->name);
+            out->partition = (uint32_t)k;
+            out->offset = topic->partitions[k].committed_offset;
+            reply.partitions[reply.n_partitions++] = out;
+        }
+    }
+    request_answer(c->request, FRAME_KAFKA_GROUP_CHANGE_REPLY, &reply);
+    free_change(c);
+}
+
+/* ---- the coordinator ---- */
+
+static int16_t find_first_error(const struct kafka_group_exchange *x)
+{
+    if (x->api->key == KAFKA_API_DELETE_GROUPS) {
+        const struct kafka_delete_groups_response *r = x->response;
+        sluice_assert(r->n_results == 1);
+        return r->results->error_code;
+    }
+    const struct kafka_offset_commit_response *r = x->response;
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        for (int32_t k = 0; k < r->topics[i].n_partitions; k++) {
+            if (r->topics[i].partitions[k].error_code != 0) {
+                return r->topics[i].partitions[k].error_code;
+            }
+        }
+    }
+    return 0;
+}
+
+static int translate_error(int16_t error, const char **message)
+{
+    switch (error) {
+    case 0:
+        return 0;
+    case KAFKA_E_GROUP_ID_NOT_FOUND:
+        *message = KAFKA_NO_SUCH_GROUP;
+        return SLUICE_E_NOT_FOUND;
+    case KAFKA_E_NON_EMPTY_GROUP:
+    case KAFKA_E_UNKNOWN_MEMBER_ID:
+        *message = "the group has members: stop its consumers first";
+        return SLUICE_E_IN_USE;
+    case KAFKA_E_INVALID_COMMIT_OFFSET_SIZE:
+        *message = "not all offsets were reset, because the group's coordinator is full";
+        return SLUICE_E_LIMIT;
+    default:
+        *message = "not all offsets were reset, because streams or permissions changed meanwhile";
+        return SLUICE_E_CONFLICT;
+    }
+}
+
+static void on_changed(struct kafka_group_exchange *x, int code)
+{
+    struct kafka_group_change *c = container_of(x, struct kafka_group_change, exchange);
+    const char *failure = NULL;
+    if (code != 0) {
+        failure = x->error != NULL ? x->error : sluice_error_text(code);
+    } else {
+        code = translate_error(find_first_error(x), &failure);
+    }
+    if (x->api->key == KAFKA_API_OFFSET_COMMIT) { /* the coordinator audits deletions */
+        kafka_group_audit_change(&x->caller, KAFKA_GROUP_RESET, c->message->group,
+                                 c->message->stream, failure);
+    }
+    if (code != 0) {
+        fail_change(c, code, failure);
+    } else {
+        send_reply(c);
+    }
+}
+
+static void start_exchange(struct kafka_group_change *c,
+                           void (*done)(struct kafka_group_exchange *x, int code))
+{
+    kafka_group_exchange_close(&c->exchange);
+    c->exchange.done = done;
+    int code = kafka_group_exchange_start(&c->exchange);
+    if (code != 0) {
+        fail_change(c, code, NULL);
+    }
+}
+
+static void send_change(struct kafka_group_change *c, int key, int16_t version, const void *request)
+{
+    struct kafka_group_exchange *x = &c->exchange;
+    x->query = NULL;
+    x->api = kafka_api_find(key);
+    x->version = version;
+    x->request = request;
+    x->response = kafka_array_new(&c->arena, x->api->response, x->api->response->size, 1);
+    start_exchange(c, on_changed);
+}
+
+static void start_delete(struct kafka_group_change *c)
+{
+    struct kafka_delete_groups_request *q = kafka_array_new(&c->arena, NULL, sizeof *q, 1);
+    KAFKA_ARENA_ARRAY(&c->arena, q, groups_names, 1);
+    q->groups_names[0] = c->message->group;
+    send_change(c, KAFKA_API_DELETE_GROUPS, DELETE_VERSION, q);
+}
+
+/* ---- resetting ---- */
+
+/* A search by time follows the query for the end, which is the result if it finds no record. */
+static void on_offsets(const struct kafka_offsets *result, void *user)
+{
+    struct kafka_group_change *c = user;
+    if (result->code != 0 || c->request->home->stopping) {
+        bool permanent =
+            result->code != 0 && sluice_error_retry(result->code) == SLUICE_RETRY_NEVER;
+        fail_change(c, permanent ? result->code : SLUICE_E_NOT_READY, NULL);
+        return;
+    }
+    Sluice__Position__Kind kind = c->message->start->kind;
+    struct kafka_offset_commit_request_partition *p =
+        &c->commit.topics[c->topic].partitions[c->partition];
+    p->partition_index = c->partition;
+    if (!c->searching) {
+        p->committed_offset =
+            kind == SLUICE__POSITION__KIND__TRIM_HORIZON ? result->start : result->end;
+    } else if (result->offset >= 0) {
+        p->committed_offset = result->offset;
+    }
+    c->searching = !c->searching && kind == SLUICE__POSITION__KIND__AT_TIME;
+    c->partition += !c->searching;
+    find_next_offset(c);
+}
+
+static void find_next_offset(struct kafka_group_change *c)
+{
+    while (c->topic < c->commit.n_topics &&
+           c->partition == c->commit.topics[c->topic].n_partitions) {
+        c->topic++;
+        c->partition = 0;
+    }
+    if (c->topic == c->commit.n_topics) {
+        send_change(c, KAFKA_API_OFFSET_COMMIT, COMMIT_VERSION, &c->commit);
+        return;
+    }
+    const struct kafka_offsets_request request = {
+        .stream_id = c->stream_ids[c->topic],
+        .partition = (uint32_t)c->partition,
+        .kind = c->searching ? KAFKA_OFFSETS_AT_TIME : KAFKA_OFFSETS_RANGE,
+        .time_ms = (int64_t)min_u64(c->message->start->time_ms, INT64_MAX)};
+    kafka_offsets_query(c->request->home, c->exchange.client, &request, on_offsets, c);
+}
+
+static int add_stream(struct kafka_group_change *c, size_t index, const char *name,
+                      const char **message)
+{
+    const struct kafka_group_caller *caller = &c->exchange.caller;
+    if (!kafka_group_passes_check(caller, KAFKA_CHECK_TOPIC, name)) {
+        *message = "resetting a group needs permission to read the stream";
+        return SLUICE_E_DENIED;
+    }
+    const struct map_stream *s = cluster_map_stream(caller->lane->map, caller->account, name);
+    if (s == NULL || map_stream_hidden(s) || s->status == STREAM_DELETING) {
+        *message = "no such stream";
+        return SLUICE_E_NOT_FOUND;
+    }
+    c->n_partitions += s->n_partitions;
+    if (c->n_partitions > RESET_PARTITIONS_MAX) {
+        *message = "the group has too many partitions: reset one stream at a time";
+        return SLUICE_E_LIMIT;
+    }
+    struct kafka_offset_commit_request_topic *topic = &c->commit.topics[index];
+    char *copy = kafka_array_new(&c->arena, NULL, 1, sizeof s->name);
+    topic->name = memcpy(copy, s->name, sizeof s->name);
+    KAFKA_ARENA_ARRAY(&c->arena, topic, partitions, s->n_partitions);
+    memcpy(c->stream_ids[index], s->id, sizeof s->id);
+    return 0;
+}
+
+static void reset_streams(struct kafka_group_change *c, char *const *names, size_t n)
+{
+    kafka_init(&kafka_offset_commit_request_type, &c->commit);
+    c->commit.group_id = c->message->group;
+    KAFKA_ARENA_ARRAY(&c->arena, &c->commit, topics, n);
+    c->stream_ids = kafka_array_new(&c->arena, NULL, sizeof *c->stream_ids, n);
+    for (size_t i = 0; i < n; i++) {
+        const char *message;
+        int code = add_stream(c, i, names[i], &message);
+        if (code != 0) {
+            fail_change(c, code, message);
+            return;
+        }
+    }
+    find_next_offset(c);
+}
+
+static void on_described(struct kafka_group_exchange *x, int code)
+{
+    struct kafka_group_change *c = container_of(x, struct kafka_group_change, exchange);
+    if (code != 0) {
+        fail_change(c, code, x->error);
+    } else if (x->groups->n_groups == 0) {
+        fail_change(c, SLUICE_E_NOT_FOUND, KAFKA_NO_SUCH_GROUP);
+    } else if (x->groups->groups[0]->n_streams == 0) {
+        fail_change(c, SLUICE_E_INVALID,
+                    "the group has no offsets in a stream that the caller may read: name a stream");
+    } else {
+        reset_streams(c, x->groups->groups[0]->streams, x->groups->groups[0]->n_streams);
+    }
+}
+
+/* ---- the request ---- */
+
+static const char *find_invalid_field(const Sluice__KafkaGroupChange *m)
+{
+    size_t len = strlen(m->group);
+    if (len == 0 || len > KAFKA_GROUP_NAME_MAX || !utf8_valid(m->group, len)) {
+        return "a group's name must have 1 to 400 bytes of UTF-8";
+    }
+    if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE) {
+        return m->stream[0] != '\0' ? "a deletion removes the whole group: omit the stream" : NULL;
+    }
+    if (m->change != SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
+        return "the change must be RESET or DELETE";
+    }
+    bool valid = m->start != NULL && (m->start->kind == SLUICE__POSITION__KIND__TRIM_HORIZON ||
+                                      m->start->kind == SLUICE__POSITION__KIND__LATEST ||
+                                      m->start->kind == SLUICE__POSITION__KIND__AT_TIME);
+    return valid ? NULL : "a reset needs a start: TRIM_HORIZON, LATEST or AT_TIME";
+}
+
+static void start_change(struct kafka_group_change *c)
+{
+    Sluice__KafkaGroupChange *m = c->message;
+    struct lane *l = c->request->home;
+    c->exchange = (struct kafka_group_exchange){
+        .caller = {l, c->request->caller, m->account},
+        .client = kafka_group_client_open(l, c->request->caller, m->account),
+        .slot = kafka_group_slot(m->group),
+        .arena = &c->arena};
+    if (m->stream[0] != '\0') {
+        reset_streams(c, &m->stream, 1);
+    } else if (kafka_group_stream(l->map, m->account, c->exchange.slot) == NULL) {
+        fail_change(c, SLUICE_E_NOT_FOUND, KAFKA_NO_SUCH_GROUP);
+    } else if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE) {
+        start_delete(c);
+    } else {
+        sluice__kafka_groups__init(&c->describe);
+        c->describe.group = m->group;
+        c->exchange.query = &c->describe;
+        start_exchange(c, on_described);
+    }
+}
+
+void request_kafka_group_change(struct request *r, const struct frame *f)
+{
+    struct kafka_group_change *c = xcalloc(1, sizeof *c);
+    arena_init(&c->arena, SIZE_MAX);
+    c->request = r;
+    if (f->message_len <= KAFKA_NATIVE_MESSAGE_MAX) {
+        c->message =
+            sluice__kafka_group_change__unpack(unpack_memory(), f->message_len, f->message);
+    }
+    if (c->message == NULL) {
+        fail_change(c, SLUICE_E_PROTOCOL, "malformed or oversized KafkaGroupChange");
+        return;
+    }
+    request_default_account(r, &c->message->account);
+    const char *invalid = find_invalid_field(c->message);
+    if (!request_message_allowed(r, &c->message->base)) {
+        free_change(c);
+    } else if (invalid != NULL) {
+        fail_change(c, SLUICE_E_INVALID, invalid);
+    } else if (r->home->map == NULL) {
+        fail_change(c, SLUICE_E_NOT_READY, "the node has no cluster map yet");
+    } else if (r->home->map->level < FEATURE_LEVEL_KAFKA) {
+        fail_change(c, SLUICE_E_NOT_SUPPORTED, "Kafka consumer groups need feature level 13");
+    } else {
+        start_change(c);
+    }
+}

@@ -1,0 +1,126 @@
+/* Keeps a group's offsets in order, and derives those of new partitions. */
+#include "server/kafka/groups/offsets.h"
+
+#include "server/kafka/groups/items.h"
+
+static int compare_offsets(const void *a, const void *b)
+{
+    const struct kafka_group_offset *x = a, *y = b;
+    int order = strcmp(x->topic, y->topic);
+    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+struct kafka_group_offset *kafka_group_offset_find(const struct kafka_group *g, const char *topic,
+                                                   uint32_t partition, size_t *index)
+{
+    const struct kafka_group_offset key = {.topic = topic, .partition = partition};
+    return kafka_group_list_search(&g->offsets, &key, compare_offsets, index);
+}
+
+const struct kafka_group_offset *kafka_group_offset_first(const struct kafka_group *g,
+                                                          const char *topic)
+{
+    size_t index;
+    kafka_group_offset_find(g, topic, 0, &index);
+    const struct kafka_group_offset *o = index < g->offsets.n ? g->offsets.at[index] : NULL;
+    return o != NULL && strcmp(o->topic, topic) == 0 ? o : NULL;
+}
+
+const struct kafka_group_offset *
+kafka_group_offset_next_topic(const struct kafka_group *g,
+                              const struct kafka_group_offset *previous)
+{
+    size_t index = 0;
+    if (previous != NULL) {
+        kafka_group_offset_find(g, previous->topic, UINT32_MAX, &index);
+    }
+    return index < g->offsets.n ? g->offsets.at[index] : NULL;
+}
+
+struct kafka_group_offset kafka_group_position(const struct kafka_group *g, const char *topic,
+                                               int32_t partition)
+{
+    size_t index;
+    const struct kafka_group_offset *o =
+        kafka_group_offset_find(g, topic, (uint32_t)partition, &index);
+    if (o != NULL) {
+        return *o;
+    }
+    /* The map is not consulted, because the client may know a newer partition than it has. */
+    const struct kafka_group_offset *first = kafka_group_offset_first(g, topic);
+    bool added_later = first != NULL && partition >= (int64_t)first->first_partitions;
+    return (struct kafka_group_offset){
+        .offset = added_later ? 0 : -1, .leader_epoch = -1, .metadata = {(const uint8_t *)"", 0}};
+}
+
+static size_t offset_bytes(const struct kafka_group *g, const struct kafka_group_offset *o)
+{
+    return o != NULL ? KAFKA_ITEM_COST + strlen(g->name) + strlen(o->topic) + o->metadata.len : 0;
+}
+
+bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_group_offset *offset)
+{
+    size_t index;
+    size_t old_bytes =
+        offset_bytes(g, kafka_group_offset_find(g, offset->topic, offset->partition, &index));
+    size_t new_bytes = offset_bytes(g, offset);
+    return new_bytes <= old_bytes || kafka_group_table_fits(g, new_bytes - old_bytes);
+}
+
+void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset)
+{
+    size_t name_size = strlen(offset->topic) + 1, index;
+    struct kafka_group_offset *copy = xmalloc(sizeof *copy + name_size + offset->metadata.len);
+    uint8_t *metadata = (uint8_t *)(copy + 1) + name_size;
+    *copy = *offset;
+    copy->topic = memcpy(copy + 1, offset->topic, name_size);
+    copy->metadata.data = metadata;
+    if (offset->metadata.len > 0) {
+        memcpy(metadata, offset->metadata.data, offset->metadata.len);
+    }
+    struct kafka_group_offset *old =
+        kafka_group_offset_find(g, copy->topic, copy->partition, &index);
+    g->table->bytes = g->table->bytes + offset_bytes(g, copy) - offset_bytes(g, old);
+    g->lag_ms = 0;
+    if (old == NULL) {
+        kafka_group_list_insert(&g->offsets, index, copy);
+    } else {
+        copy->stored = old->stored;
+        g->offsets.at[index] = copy;
+        free(old);
+    }
+}
+
+void kafka_group_offset_remove(struct kafka_group *g, size_t index)
+{
+    struct kafka_group_offset *o = g->offsets.at[index];
+    if (o->stored) {
+        kafka_group_items_remove_offset(g, o);
+    }
+    g->table->bytes -= offset_bytes(g, o);
+    kafka_group_list_remove(&g->offsets, index);
+    free(o);
+}
+
+/* A restore restarts the versions of the map, so a topic's successor is also recognized by time. */
+static bool topic_was_deleted(const struct kafka_groups *t, const struct kafka_group_offset *o)
+{
+    const struct map_stream *s = kafka_groups_topic(t, o->topic);
+    if (s != NULL && memcmp(s->id, o->topic_id, sizeof s->id) == 0) {
+        return false;
+    }
+    return t->map->version >= o->map_version || (s != NULL && s->created_ms > o->topic_created_ms);
+}
+
+void kafka_group_offsets_prune(struct kafka_group *g)
+{
+    if (g->offsets_map_version == g->table->map->version) {
+        return;
+    }
+    g->offsets_map_version = g->table->map->version;
+    for (size_t i = g->offsets.n; i-- > 0;) {
+        if (topic_was_deleted(g->table, g->offsets.at[i])) {
+            kafka_group_offset_remove(g, i);
+        }
+    }
+}

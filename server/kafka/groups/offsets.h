@@ -1,0 +1,36 @@
+/* The committed offsets of a group. */
+#ifndef SLUICE_KAFKA_GROUPS_OFFSETS_H
+#define SLUICE_KAFKA_GROUPS_OFFSETS_H
+
+#include "server/kafka/groups/group.h"
+
+/* ---- offset_requests.c ---- */
+
+int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op *op);
+int16_t kafka_group_fetch_offsets(struct kafka_group *g, struct kafka_group_op *op);
+int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op *op);
+
+/* ---- offsets.c ---- */
+
+/* Returns the offset or NULL, and sets *index to its place in g->offsets. */
+struct kafka_group_offset *kafka_group_offset_find(const struct kafka_group *g, const char *topic,
+                                                   uint32_t partition, size_t *index);
+/* Returns the group's first offset of a topic, or NULL. */
+const struct kafka_group_offset *kafka_group_offset_first(const struct kafka_group *g,
+                                                          const char *topic);
+/* Returns the first offset of the topic after that of `previous`, which is NULL at the start. */
+const struct kafka_group_offset *
+kafka_group_offset_next_topic(const struct kafka_group *g,
+                              const struct kafka_group_offset *previous);
+/* Returns where the group continues in a partition: at its committed offset, at the start if the
+ * partition was added after the first commit (K7), and otherwise at the offset -1. */
+struct kafka_group_offset kafka_group_position(const struct kafka_group *g, const char *topic,
+                                               int32_t partition);
+bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_group_offset *offset);
+/* Copies an offset into the group. */
+void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset);
+void kafka_group_offset_remove(struct kafka_group *g, size_t index);
+/* Removes the offsets of deleted topics. */
+void kafka_group_offsets_prune(struct kafka_group *g);
+
+#endif

@@ -1,0 +1,68 @@
+/* Collects the metrics from the tables and their last lag measurements. */
+#include "server/kafka/groups/stats.h"
+
+#include "server/kafka/groups/coordinator.h"
+#include "server/kafka/groups/summary.h"
+#include "server/shard/shard.h"
+
+static void escape_label(const char *name, char *out)
+{
+    for (; *name != '\0'; name++) {
+        if (strchr("\"\\\n", *name) != NULL) {
+            *out++ = '\\';
+        }
+        *out++ = (char)(*name == '\n' ? 'n' : *name);
+    }
+    *out = '\0';
+}
+
+static struct kafka_group_sample sample_group(const struct kafka_group *g)
+{
+    struct kafka_group_sample sample = {.members = g->members.n,
+                                        .generation = (uint64_t)g->generation};
+    escape_label(g->name, sample.label);
+    memcpy(sample.account, g->table->account, sizeof sample.account);
+    for (size_t i = 0; i < g->n_lags; i++) {
+        sample.lag_known |= g->lags[i].lag_known;
+        sample.records_behind += g->lags[i].records_behind;
+        sample.millis_behind = max_u64(sample.millis_behind, g->lags[i].millis_behind);
+    }
+    return sample;
+}
+
+struct kafka_group_stats kafka_group_stats_collect(const struct lane *l)
+{
+    struct kafka_group_stats stats = {0};
+    struct out_buffer samples = {0};
+    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+        const struct kafka_groups *t = kafka_coordinator_table(s);
+        if (t == NULL) {
+            continue;
+        }
+        uint64_t percent =
+            max_u64(100 * t->bytes / KAFKA_GROUPS_BYTES_MAX, 100 * t->groups.n / KAFKA_GROUPS_MAX);
+        stats.fullest_percent = max_u64(stats.fullest_percent, percent);
+        stats.groups += t->groups.n;
+        for (size_t i = 0; i < t->groups.n && stats.n_samples < l->node->settings.stream_metrics;
+             i++) {
+            const struct kafka_group_sample sample = sample_group(t->groups.at[i]);
+            out_bytes(&samples, &sample, sizeof sample);
+            stats.n_samples++;
+        }
+    }
+    stats.samples = (struct kafka_group_sample *)samples.data;
+    return stats;
+}
+
+void kafka_group_stats_merge(struct kafka_group_stats *sum, struct kafka_group_stats *part)
+{
+    sum->groups += part->groups;
+    sum->fullest_percent = max_u64(sum->fullest_percent, part->fullest_percent);
+    if (part->n_samples > 0) {
+        size_t size = sizeof *sum->samples;
+        sum->samples = xrealloc(sum->samples, (sum->n_samples + part->n_samples) * size);
+        memcpy(sum->samples + sum->n_samples, part->samples, part->n_samples * size);
+        sum->n_samples += part->n_samples;
+    }
+    free(part->samples);
+}

@@ -1,0 +1,29 @@
+/* The metrics of the groups that a node coordinates. */
+#ifndef SLUICE_KAFKA_GROUPS_STATS_H
+#define SLUICE_KAFKA_GROUPS_STATS_H
+
+#include "server/kafka/groups/table.h"
+
+struct lane;
+
+struct kafka_group_sample {
+    char label[2 * KAFKA_GROUP_NAME_MAX + 1]; /* the name, escaped for Prometheus */
+    char account[16];
+    uint64_t members, generation;
+    bool lag_known; /* of at least one partition */
+    uint64_t records_behind, millis_behind;
+};
+
+struct kafka_group_stats {
+    uint64_t groups;
+    uint64_t fullest_percent;           /* of a coordinator's limit on bytes or groups */
+    struct kafka_group_sample *samples; /* malloc'ed */
+    size_t n_samples;
+};
+
+/* Returns the lane's numbers, with samples for at most `stream-metrics` groups. */
+struct kafka_group_stats kafka_group_stats_collect(const struct lane *l);
+/* Adds `part` to `sum`, and frees its samples. */
+void kafka_group_stats_merge(struct kafka_group_stats *sum, struct kafka_group_stats *part);
+
+#endif

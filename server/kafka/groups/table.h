@@ -1,0 +1,91 @@
+/* The consumer groups of one coordinator, as a state machine without a clock or I/O.
+ *
+ * The owner sets the map and the time, applies operations and ticks, stores the resulting writes
+ * (items.h), and only then sends the responses of the finished operations (K8). */
+#ifndef SLUICE_KAFKA_GROUPS_TABLE_H
+#define SLUICE_KAFKA_GROUPS_TABLE_H
+
+#include "proto/list.h"
+#include "server/kafka/protocol/codec.h"
+#include "server/state/cluster_map.h"
+
+enum {
+    KAFKA_GROUP_NAME_MAX = 400, /* bytes; the group's ARN must fit RIGHTS_ARN_MAX */
+    KAFKA_GROUP_MEMBERS_MAX = 2000,
+    KAFKA_GROUP_PROTOCOLS_MAX = 16,     /* that one classic member offers */
+    KAFKA_GROUP_PARTITIONS_MAX = 50000, /* that the coordinator assigns in one group */
+    KAFKA_GROUP_BYTES_MAX = 3 << 20,    /* of members and assignments, which fit one log entry */
+    KAFKA_GROUP_METADATA_MAX = 4096,    /* bytes with one committed offset */
+    KAFKA_GROUPS_MAX = 4096,            /* in one table */
+    KAFKA_GROUPS_BYTES_MAX = 11 << 20,  /* of one table; safely below ITEMS_BYTES_MAX */
+
+    KAFKA_INITIAL_REBALANCE_DELAY_MS = 500, /* so that members that start together join together */
+
+    /* These are Kafka's defaults. */
+    KAFKA_SESSION_MIN_MS = 6000,
+    KAFKA_SESSION_MAX_MS = 1800000,
+    KAFKA_CONSUMER_SESSION_MS = 45000,
+    KAFKA_CONSUMER_HEARTBEAT_MS = 5000,
+    KAFKA_GROUP_RETENTION_MS = 7 * 24 * 3600 * 1000,
+    KAFKA_UNUSED_GROUP_RETENTION_MS = 600000 /* for a group without offsets */
+};
+
+enum kafka_group_check {
+    KAFKA_CHECK_TOPIC,        /* may the caller read a topic that the request names? */
+    KAFKA_CHECK_LISTED_TOPIC, /* may the caller read a topic that the table found? */
+    KAFKA_CHECK_LISTED_GROUP  /* may the caller describe this group? */
+};
+
+/* A request for one group, or ListGroups. The owner has authorized the caller for that group. */
+struct kafka_group_op {
+    const struct kafka_api *api;
+    int16_t version;
+    const void *request; /* OffsetFetch in the form of version 8 and later */
+    const char *client_id, *client_host;
+    uint8_t random[16];      /* for a new member's id */
+    uint64_t map_version;    /* of the front */
+    uint64_t access_version; /* changes with the policies */
+    bool (*allows)(struct kafka_group_op *op, enum kafka_group_check check, const char *name);
+    struct arena arena; /* without a limit; the owner initializes and frees it */
+
+    void *response;            /* the table's, until the operation is finished */
+    int16_t error;             /* output: the error of the request as a whole */
+    struct out_buffer encoded; /* output: the response; the owner frees it */
+    STAILQ_ENTRY(kafka_group_op) next;
+};
+STAILQ_HEAD(kafka_group_ops, kafka_group_op);
+
+/* An array of pointers. */
+struct kafka_group_list {
+    void **at;
+    size_t n;
+};
+
+struct kafka_groups {
+    /* The owner sets these before each call. */
+    const struct cluster_map *map;
+    uint64_t now_ms, wall_ms; /* monotonic for timeouts; the log's time for retention */
+
+    struct kafka_group_ops finished; /* the owner removes them */
+    uint64_t deadline_ms;            /* when a tick is due; UINT64_MAX: never */
+
+    char account[16];
+    struct kafka_group_list groups;   /* by name */
+    struct kafka_group_list changed;  /* groups that need writes */
+    struct kafka_group_list removals; /* of items (struct kafka_group_write) */
+    size_t bytes;                     /* at least the size of the items */
+};
+
+struct kafka_groups *kafka_groups_new(const char *account);
+/* Frees the table, and appends its finished and waiting operations to `abandoned`. */
+void kafka_groups_free(struct kafka_groups *t, struct kafka_group_ops *abandoned);
+
+/* Applies an operation for which kafka_group_request_name() is not NULL. It is finished at once,
+ * except that JoinGroup and SyncGroup may wait for other operations or for a tick. */
+void kafka_groups_apply(struct kafka_groups *t, struct kafka_group_op *op);
+/* Handles the timeouts that have passed, and sets deadline_ms. */
+void kafka_groups_tick(struct kafka_groups *t);
+/* Deletes the offsets of deleted topics, and the groups that have expired at `expiry_ms`. */
+void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms);
+
+#endif
