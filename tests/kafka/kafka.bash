@@ -83,3 +83,13 @@ kafka_up_secure() {
 
 # Checks, at the end of a test, that no node has crashed.
 kafka_check_nodes() { ! on_sluice || nodes_well "$dir"; }
+
+# kafka_tool STATUS CLASS ARGUMENT...: runs one of Kafka's command-line tools, as `exits` does.
+kafka_tool() {
+    local class=org.apache.kafka.tools.$2
+    [[ $2 != kafka.* ]] || class=$2
+    exits "$1" "${java[@]}" "$class" --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" "${@:3}"
+}
+
+# read_topic TOPIC [KCAT OPTION...]: prints all of its records.
+read_topic() { timeout 60 kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -C -e -q -t "$@" 2>/dev/null; }

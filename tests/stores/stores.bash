@@ -1,6 +1,6 @@
 # stores.bash: delivery destinations on loopback. Source it after tests/integration/common.bash; do
 # not run it.
-. "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
+declare -F cluster_up >/dev/null || . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 stores=$repo/tests/stores
 
 # free_port: prints a port that is currently unused
@@ -61,7 +61,8 @@ postgres_start() {
         cd "$folder" || exit
         "${as[@]}" "$programs/initdb" -D data -U postgres -E UTF8 --locale C -A scram-sha-256 --pwfile password -N >/dev/null &&
             "${as[@]}" "$programs/postgres" -D data -k "$folder" -p "$port" -c listen_addresses=127.0.0.1 -c fsync=off \
-                -c ssl=on -c "ssl_cert_file=$folder/server.pem" -c "ssl_key_file=$folder/server.key"
+                -c ssl=on -c "ssl_cert_file=$folder/server.pem" -c "ssl_key_file=$folder/server.key" \
+                -c "wal_level=${postgres_wal_level:-replica}"
         rm -rf "$folder"
     ) >"$work/postgres.log" 2>&1 &
     local starter=$!

@@ -1,0 +1,65 @@
+// Tests the producer, consumer and admin client of KafkaJS.
+import { createRequire } from 'node:module'
+import { equal, run, until } from '../compat/harness.mjs'
+
+const require = createRequire(`${process.env.COMPAT_MODULES}/any.js`)
+const { Kafka, CompressionTypes, ConfigResourceTypes, logLevel } = require('kafkajs')
+const brokers = process.env.KAFKA_BOOTSTRAP_SERVERS.split(',')
+const kafka = new Kafka({ brokers, logLevel: logLevel.ERROR })
+const admin = kafka.admin(), topic = 'kafkajs', groupId = 'kafkajs'
+
+const describe = (partition, m) => `${partition} ${m.key} ${m.value} ${m.timestamp} ${m.headers.h}`
+const byPartition = lines => lines.toSorted((a, b) => a[0] - b[0])
+
+async function createTopic() {
+    await admin.connect()
+    const configEntries = [{ name: 'retention.ms', value: '3600000' }]
+    const topics = [{ topic, numPartitions: 2, configEntries }]
+    equal('created', await admin.createTopics({ topics }), true)
+    const { resources } = await admin.describeConfigs({
+        resources: [{ type: ConfigResourceTypes.TOPIC, name: topic, configNames: ['retention.ms'] }],
+    })
+    equal('its retention', resources[0].configEntries.map(e => e.configValue), ['3600000'])
+}
+
+async function produce(idempotent, compression) {
+    const messages = Array.from({ length: 100 }, (_, i) => ({
+        partition: i % 2, key: i % 7 ? `k${i}` : null, value: i % 11 ? 'v'.repeat(i) : null,
+        timestamp: Date.now() - i, headers: { h: ['a', `${compression}`] },
+    }))
+    const producer = kafka.producer({ idempotent })
+    await producer.connect()
+    await producer.send({ topic, compression, messages })
+    await producer.disconnect()
+    return messages.map(m => describe(m.partition, m))
+}
+
+async function consume(count) {
+    const consumer = kafka.consumer({ groupId }), lines = []
+    await consumer.connect()
+    await consumer.subscribe({ topic, fromBeginning: true })
+    await consumer.run({ eachMessage: async e => lines.push(describe(e.partition, e.message)) })
+    await until(20000, () => lines.length >= count)
+    await consumer.disconnect()
+    return lines
+}
+
+async function writeAndResume() {
+    for (const options of [[false, CompressionTypes.None], [true, CompressionTypes.GZIP]]) {
+        const sent = await produce(...options)
+        equal('the new records', byPartition(await consume(sent.length)), byPartition(sent))
+    }
+    const [{ partitions }] = await admin.fetchOffsets({ groupId, topics: [topic] })
+    equal('committed offsets', partitions.map(p => p.offset), ['100', '100'])
+}
+
+async function deleteEverything() {
+    await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: '30' }] })
+    const ranges = (await admin.fetchTopicOffsets(topic)).map(p => `${p.low}-${p.high}`)
+    equal('offsets', ranges.sort(), ['0-100', '30-100'])
+    await admin.deleteGroups([groupId])
+    equal('groups', (await admin.listGroups()).groups, [])
+    await admin.deleteTopics({ topics: [topic] })
+}
+
+await run('KafkaJS', createTopic, writeAndResume, deleteEverything)
