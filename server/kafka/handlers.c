@@ -39,6 +39,8 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_DESCRIBE_CONFIGS] = kafka_handle_describe_configs,
     [KAFKA_INDEX_ALTER_CONFIGS] = kafka_handle_alter_configs,
     [KAFKA_INDEX_INCREMENTAL_ALTER_CONFIGS] = kafka_handle_incremental_alter_configs,
+    [KAFKA_INDEX_DELETE_RECORDS] = kafka_handle_delete_records,
+    [KAFKA_INDEX_DESCRIBE_LOG_DIRS] = kafka_handle_describe_log_dirs,
 };
 
 kafka_handler kafka_handler_find(const struct kafka_api *api)

@@ -86,9 +86,8 @@ kafka_check_nodes() { ! on_sluice || nodes_well "$dir"; }
 
 # kafka_tool STATUS CLASS ARGUMENT...: runs one of Kafka's command-line tools, as `exits` does.
 kafka_tool() {
-    local class=org.apache.kafka.tools.$2
-    [[ $2 != kafka.* ]] || class=$2
-    exits "$1" "${java[@]}" "$class" --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" "${@:3}"
+    exits "$1" "${java[@]}" "org.apache.kafka.tools.$2" \
+        --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" "${@:3}"
 }
 
 # read_topic TOPIC [KCAT OPTION...]: prints all of its records.

@@ -4,7 +4,7 @@
 
 must "Kafka is installed" kafka_java_ready
 must "the server starts" kafka_up
-configs=kafka.admin.ConfigCommand groups=consumer.group.ConsumerGroupCommand
+groups=consumer.group.ConsumerGroupCommand
 
 # prints PATTERN CLASS ARGUMENT...; fails PATTERN CLASS ARGUMENT...
 prints() { kafka_tool 0 "${@:2}" && says "$1"; }
@@ -20,10 +20,10 @@ check "topics --list" prints '^t$' TopicCommand --list
 check "topics --describe" prints 'PartitionCount: 3.*retention.ms=3600000' TopicCommand --describe
 check "it lists the leaders" says 'Partition: 2.*Leader: [1-3].*Isr: [1-3]'
 
-check "configs --alter" kafka_tool 0 $configs --alter --topic t \
+check "configs --alter" kafka_tool 0 ConfigCommand --alter --topic t \
     --add-config retention.bytes=5000000 --delete-config retention.ms
-check "configs --describe" prints 'retention.bytes=5000000' $configs --describe --entity-type topics
-check "configs of a broker" prints 'num.partitions=1' $configs --describe --broker 1 --all
+check "configs --describe" prints 'retention.bytes=5000000' ConfigCommand --describe --entity-type topics
+check "configs of a broker" prints 'num.partitions=1' ConfigCommand --describe --broker 1 --all
 
 check "console-consumer" kafka_tool 0 consumer.ConsoleConsumer --topic t --group g \
     --from-beginning --max-messages 6
@@ -36,12 +36,13 @@ check "consumer-groups --delete" prints successful $groups --delete --group g
 
 echo '{"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 3}]}' >"$work/trim"
 check "delete-records" prints 'low_watermark: 3' DeleteRecordsCommand --offset-json-file "$work/trim"
-check "get-offsets" prints '^t:0:3$' GetOffsetShell --topic t --time earliest
+check "get-offsets" prints '^t:0:3$' GetOffsetShell --time earliest
 check "log-dirs" prints '"partition":"t-0","size":[1-9]' LogDirsCommand --describe --topic-list t
 check "broker-api-versions" prints 'Metadata\(3\): 0 to' BrokerApiVersionsCommand
 check "cluster cluster-id" exits 0 "${java[@]}" org.apache.kafka.tools.ClusterTool cluster-id \
     --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS"
 check "producer-perf-test" prints '^1000 records sent' ProducerPerformance --topic t \
     --num-records 1000 --record-size 100 --throughput -1
+check "topics --describe, with the internal topic" prints __consumer_offsets TopicCommand --describe
 check "topics --delete" kafka_tool 0 TopicCommand --delete --topic t
 kafka_check_nodes

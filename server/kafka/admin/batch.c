@@ -90,6 +90,7 @@ static void cancel_shard_requests(struct kafka_call *call)
     for (struct admin_item *item = batch->items; item < batch->items + batch->n; item++) {
         if (item->shard_call != NULL || item->query != NULL) {
             kafka_shard_call_free(item->shard_call);
+            kafka_offsets_cancel(item->query);
             admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, NULL);
         }
     }

@@ -21,13 +21,13 @@ static bool is_broker(const struct kafka_metadata_response *response, int32_t no
     return false;
 }
 
-static void add_replica(const struct cluster_map *map, const struct map_replica *replica,
+static void add_replica(const struct lane *l, const struct map_replica *replica,
                         struct kafka_metadata_response_partition *out)
 {
-    const struct map_node *node = cluster_map_node(map, replica->node);
+    const struct map_node *node = cluster_map_node(l->map, replica->node);
     int32_t id = (int32_t)replica->node;
     out->replica_nodes[out->n_replica_nodes++] = id;
-    if (node == NULL || node->state == NODE_DEAD || node->state == NODE_REMOVED) {
+    if (node == NULL || admin_node_is_offline(l, node)) {
         out->offline_replicas[out->n_offline_replicas++] = id;
     } else if (!replica->joining) {
         out->isr_nodes[out->n_isr_nodes++] = id;
@@ -35,17 +35,17 @@ static void add_replica(const struct cluster_map *map, const struct map_replica 
 }
 
 /* Lists each node once. As in Kafka, the preferred leader comes first. */
-static void add_replicas(const struct cluster_map *map, const struct map_shard *shard,
+static void add_replicas(const struct lane *l, const struct map_shard *shard,
                          struct kafka_metadata_response_partition *out)
 {
     const struct map_replica *preferred = cluster_map_replica(shard, shard->preferred_leader);
     if (preferred != NULL) {
-        add_replica(map, preferred, out);
+        add_replica(l, preferred, out);
     }
     for (unsigned i = 0; i < shard->n_replicas; i++) {
         const struct map_replica *replica = &shard->replicas[i];
         if (replica != preferred && replica == cluster_map_replica(shard, replica->node)) {
-            add_replica(map, replica, out);
+            add_replica(l, replica, out);
         }
     }
 }
@@ -76,13 +76,13 @@ static void describe_partition(struct kafka_call *call, unsigned number,
     out->isr_nodes = out->replica_nodes + capacity;
     out->offline_replicas = out->isr_nodes + capacity;
     if (shard != NULL) {
-        add_replicas(call->lane->map, shard, out);
+        add_replicas(call->lane, shard, out);
     }
     out->leader_id = choose_broker(call, shard, out);
     if (out->leader_id < 0) {
         out->error_code = KAFKA_E_LEADER_NOT_AVAILABLE;
     } else if (shard == NULL) {
-        add_replica(call->lane->map, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
+        add_replica(call->lane, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
     }
 }
 

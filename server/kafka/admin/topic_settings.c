@@ -31,7 +31,7 @@ enum {
 #define INT_FROM(least) .type = KAFKA_CONFIG_INT, .min = (least), .max = INT32_MAX
 #define INT_IN(least, most) .type = KAFKA_CONFIG_INT, .min = (least), .max = (most)
 #define LONG_FROM(least) .type = KAFKA_CONFIG_LONG, .min = (least), .max = INT64_MAX
-#define LONG_ONLY(value) .type = KAFKA_CONFIG_LONG, .min = (value), .max = (value)
+#define LONG_UP_TO(most) .type = KAFKA_CONFIG_LONG, .max = (most)
 #define ONE_OF(kind, list) .type = KAFKA_CONFIG_##kind, .choices = (list)
 
 const struct topic_setting topic_settings[] = {
@@ -55,16 +55,14 @@ const struct topic_setting topic_settings[] = {
     {"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", "0.5",
      "The share of new records at which a partition is compacted.", .type = KAFKA_CONFIG_DOUBLE},
     {"compression.type", "compression.type", "producer",
-     "With lz4, consumers receive compressed batches. The other values have no effect.",
+     "Every codec is stored as LZ4. Only with lz4 do consumers receive compressed batches.",
      ONE_OF(STRING, "producer,uncompressed,gzip,snappy,lz4,zstd")},
-
-    /* Other values would promise something that Sluice does not do. */
     {"message.timestamp.type", "log.message.timestamp.type", "CreateTime",
-     "Records keep the producer's timestamp.", ONE_OF(STRING, "CreateTime")},
+     "Whether records keep the producer's timestamp.", ONE_OF(STRING, "CreateTime,LogAppendTime")},
     {"message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms", "3600000",
-     "How far a timestamp may be in the future.", LONG_ONLY(RETENTION_HOUR_MS)},
+     "How far a timestamp may be in the future.", LONG_UP_TO(RETENTION_HOUR_MS)},
     {"message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms", NEVER,
-     "How far a timestamp may be in the past.", LONG_ONLY(INT64_MAX)},
+     "How far a timestamp may be in the past.", LONG_FROM(0)},
     {"unclean.leader.election.enable", "unclean.leader.election.enable", "false",
      "A replica that lacks acknowledged records never leads.", ONE_OF(BOOLEAN, "false")},
 
@@ -182,8 +180,6 @@ static int16_t refuse_value(const struct topic_setting *s, char err[ERR_MAX])
         err_set(err, "invalid value for %s: the supported values are %s", s->name, s->choices);
     } else if (s->type == KAFKA_CONFIG_DOUBLE) {
         err_set(err, "invalid value for %s: it must be from 0 to 1", s->name);
-    } else if (s->min == s->max) {
-        err_set(err, "invalid value for %s: only %s is supported", s->name, s->initial);
     } else {
         err_set(err, "invalid value for %s: it must be %san integer from %" PRId64 " to %" PRId64,
                 s->name, s->unlimited ? "-1 or " : "", s->min, s->max);

@@ -115,6 +115,15 @@ static int16_t initial_error(const struct kafka_call *call, const struct kafka_t
     return p->timestamp < lowest ? KAFKA_E_UNSUPPORTED_VERSION : KAFKA_E_LEADER_NOT_AVAILABLE;
 }
 
+/* Tools list the offsets of all topics, including the internal one, which has no records. */
+static void report_empty_partition(int64_t time_ms,
+                                   struct kafka_list_offsets_response_partition *out)
+{
+    bool exists = out->partition_index >= 0 && out->partition_index < KAFKA_GROUP_STREAMS;
+    out->error_code = exists ? KAFKA_E_NONE : KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION;
+    out->offset = exists && (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) ? 0 : -1;
+}
+
 static void on_list_topics(struct kafka_call *call, void *user)
 {
     struct list_offsets *list = user;
@@ -124,12 +133,16 @@ static void on_list_topics(struct kafka_call *call, void *user)
     for (int32_t i = 0; i < request->n_topics; i++) {
         const struct kafka_list_offsets_request_topic *in = &request->topics[i];
         struct kafka_list_offsets_response_topic *out = &response->topics[i];
+        bool is_internal = kafka_topic_shows_internal(call, in->name);
         out->name = in->name;
         KAFKA_ARRAY(call, out, partitions, in->n_partitions);
         for (int32_t k = 0; k < in->n_partitions; k++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
             out->partitions[k].error_code =
                 initial_error(call, &list->topics[i], &in->partitions[k]);
+            if (is_internal) {
+                report_empty_partition(in->partitions[k].timestamp, &out->partitions[k]);
+            }
         }
     }
     if (!call->canceled && env_timer_init(call->lane->env, &list->timer, on_list_timeout) == 0) {

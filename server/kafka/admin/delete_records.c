@@ -1,0 +1,161 @@
+/* DeleteRecords. The offset is checked against the partition's confirmed end before anything is
+ * deleted. The shards are then trimmed oldest first, so a failure never leaves a gap. */
+#include "server/kafka/admin/batch.h"
+#include "server/kafka/fetch/partition_offsets.h"
+#include "server/kafka/handlers.h"
+#include "server/kafka/shard_call.h"
+#include "server/state/map_partitions.h"
+#include "sluice.pb-c.h"
+
+enum { UP_TO_END = -1 };
+
+struct record_deletion {
+    struct kafka_delete_records_response_partition_result *result;
+    int64_t target;     /* the requested start */
+    int64_t trimmed_to; /* the start once the pending trim has succeeded */
+};
+
+static void query_offsets(struct admin_item *item, enum kafka_offsets_kind kind,
+                          kafka_offsets_cb cb)
+{
+    const struct kafka_offsets_request request = {.stream_id = item->topic.id,
+                                                  .partition = (uint32_t)item->topic.last_partition,
+                                                  .kind = kind};
+    item->query =
+        kafka_offsets_query(item->call->lane, kafka_call_shards(item->call), &request, cb, item);
+}
+
+static void on_new_start(const struct kafka_offsets *offsets, void *user)
+{
+    struct admin_item *item = user;
+    struct record_deletion *deletion = item->state;
+    item->query = NULL;
+    if (offsets->code != 0 || offsets->start < deletion->target) {
+        admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, NULL);
+        return;
+    }
+    deletion->result->low_watermark = offsets->start;
+    admin_item_finish(item, 0, NULL);
+}
+
+static void trim_next_shard(struct admin_item *item);
+
+static void on_shard_trimmed(const struct kafka_shard_result *r, void *user)
+{
+    struct admin_item *item = user;
+    item->shard_call = NULL;
+    if (r->code == 0) {
+        trim_next_shard(item);
+    } else if (r->code == SLUICE_E_REFUSED) {
+        admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
+    } else {
+        admin_item_finish(item, kafka_shard_error(r->code, r->unknown), NULL);
+    }
+    kafka_shard_call_free(r->call);
+}
+
+/* Returns the oldest shard that still has records to delete, or NULL. */
+static const struct map_shard *find_next_shard(const struct admin_item *item)
+{
+    const struct record_deletion *deletion = item->state;
+    const struct map_stream *s = cluster_map_stream_by_id(item->call->lane->map, item->topic.id);
+    if (s == NULL || deletion->trimmed_to >= deletion->target) {
+        return NULL;
+    }
+    uint64_t offset;
+    const struct map_shard *shard = map_partition_locate(
+        map_partition(s, item->topic.last_partition), (uint64_t)deletion->trimmed_to, &offset);
+    return shard != NULL && shard->base < (uint64_t)deletion->target ? shard : NULL;
+}
+
+static void trim_next_shard(struct admin_item *item)
+{
+    struct record_deletion *deletion = item->state;
+    const struct map_shard *shard = find_next_shard(item);
+    if (shard == NULL) {
+        query_offsets(item, KAFKA_OFFSETS_START, on_new_start);
+        return;
+    }
+    Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof item->topic.id, item->topic.id};
+    m.shard = shard->shard;
+    m.offset = min_u64((uint64_t)deletion->target - shard->base,
+                       shard->ended ? shard->ended_offset : UINT64_MAX);
+    deletion->trimmed_to = (int64_t)(shard->base + m.offset);
+    const struct kafka_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
+    item->shard_call =
+        kafka_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
+}
+
+static void on_partition_end(const struct kafka_offsets *offsets, void *user)
+{
+    struct admin_item *item = user;
+    struct record_deletion *deletion = item->state;
+    item->query = NULL;
+    if (offsets->code != 0) {
+        admin_item_finish(item, kafka_shard_error(offsets->code, false), NULL);
+    } else if (deletion->target < UP_TO_END || deletion->target > offsets->end) {
+        admin_item_finish(item, KAFKA_E_OFFSET_OUT_OF_RANGE, NULL);
+    } else {
+        if (deletion->target == UP_TO_END) {
+            deletion->target = offsets->end;
+        }
+        trim_next_shard(item);
+    }
+}
+
+static void check_partition(struct admin_item *item)
+{
+    const struct map_stream *s = item->topic.stream;
+    if (!kafka_call_allowed(item->call, "sluice:TrimStream", KAFKA_ON_TOPIC, s->name)) {
+        admin_item_finish(item, KAFKA_E_TOPIC_AUTHORIZATION_FAILED, NULL);
+    } else if (map_partition(s, item->topic.last_partition) == NULL) {
+        admin_item_finish(item, KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+    } else if (s->settings.cleanup == CLEANUP_COMPACT) {
+        admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
+    } else {
+        query_offsets(item, KAFKA_OFFSETS_END, on_partition_end);
+    }
+}
+
+static void delete_from_partition(struct admin_item *item)
+{
+    admin_item_lookup(item, KAFKA_TOPIC_OFFSETS, check_partition);
+}
+
+static void report_partitions(struct kafka_call *call)
+{
+    const struct admin_batch *batch = call->state;
+    for (size_t i = 0; i < batch->n; i++) {
+        const struct record_deletion *deletion = batch->items[i].state;
+        deletion->result->error_code = batch->items[i].error;
+    }
+}
+
+void kafka_handle_delete_records(struct kafka_call *call)
+{
+    const struct kafka_delete_records_request *request = call->request;
+    struct kafka_delete_records_response *response = call->response;
+    size_t n = 0;
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        n += (size_t)request->topics[i].n_partitions;
+    }
+    struct admin_item *item = admin_batch_new(call, n)->items;
+    struct record_deletion *deletion = kafka_call_alloc(call, n * sizeof *deletion);
+    KAFKA_ARRAY(call, response, topics, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        const struct kafka_delete_records_request_topic *t = &request->topics[i];
+        response->topics[i].name = t->name;
+        KAFKA_ARRAY(call, &response->topics[i], partitions, t->n_partitions);
+        for (int32_t k = 0; k < t->n_partitions; k++, item++, deletion++) {
+            deletion->target = t->partitions[k].offset;
+            deletion->result = &response->topics[i].partitions[k];
+            deletion->result->partition_index = t->partitions[k].partition_index;
+            deletion->result->low_watermark = -1;
+            item->topic.name = t->name;
+            item->topic.last_partition = t->partitions[k].partition_index;
+            item->state = deletion;
+        }
+    }
+    admin_batch_run(call, delete_from_partition, report_partitions);
+}
