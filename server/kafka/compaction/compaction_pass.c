@@ -3,7 +3,7 @@
  * and commits the new generation (K14). */
 #include "client/aggregate.h"
 #include "server/kafka/compaction/compactor_impl.h"
-#include "server/kafka/compaction/key_table.h"
+#include "server/kafka/compaction/key_index.h"
 
 enum {
     READ_BYTES = 256 << 10,
@@ -14,7 +14,7 @@ enum {
 
 struct compaction_pass {
     struct copy_manifest manifest; /* of the new generation */
-    struct key_table keys;
+    struct key_index keys;
     struct aggregate_reader aggregate;
     struct batch_builder builder;
     struct copy_index_entry batch; /* describes the builder's records */
@@ -41,7 +41,7 @@ void compaction_pass_free(struct compactor *c)
 {
     if (c->pass != NULL) {
         copy_manifest_deinit(&c->pass->manifest);
-        key_table_deinit(&c->pass->keys);
+        key_index_deinit(&c->pass->keys);
         aggregate_reader_deinit(&c->pass->aggregate);
         batch_builder_deinit(&c->pass->builder);
         free(c->pass);
@@ -205,7 +205,7 @@ static bool is_obsolete(struct compactor *c, const struct stored_record *r, bool
     if (*tombstone && c->removes_tombstones && r->offset < old_partition(c)->tombstones_below) {
         return true;
     }
-    return key != NULL && key_table_supersedes(&c->pass->keys, key, len, r->offset);
+    return key != NULL && key_index_supersedes(&c->pass->keys, key, len, r->offset);
 }
 
 static int copy_record(struct compactor *c, const struct stored_record *r,
@@ -265,7 +265,7 @@ static void copy_records(struct compactor *c, const struct compactor_view *v)
     } else {
         new_partition(c)->position_limit = c->position;
         batch_builder_reset(&c->pass->builder);
-        key_table_deinit(&c->pass->keys);
+        key_index_deinit(&c->pass->keys);
         compactor_select(c, c->slot + 1);
         compactor_next(c, start_partition);
     }
@@ -276,7 +276,7 @@ static int collect_key(struct compactor *c, const struct stored_record *r,
 {
     uint32_t len = 0;
     const uint8_t *key = compaction_key(c, r, &len);
-    if (key != NULL && !key_table_put(&c->pass->keys, key, len, r->offset)) {
+    if (key != NULL && !key_index_put(&c->pass->keys, key, len, r->offset)) {
         return SLUICE_E_TOO_LARGE;
     }
     new_partition(c)->newest_ms = max_u64(new_partition(c)->newest_ms, h->time_ms);
@@ -300,12 +300,12 @@ static void collect_keys(struct compactor *c, const struct compactor_view *v)
 {
     (void)v;
     struct lane *l = c->lane;
-    struct key_table *keys = &c->pass->keys;
+    struct key_index *keys = &c->pass->keys;
     if (c->read.offset >= new_partition(c)->end) {
         c->read.offset = new_partition(c)->start;
         compactor_next(c, copy_records);
     } else if (keys->capacity > 0 ||
-               key_table_init(keys, c->goals[c->slot].dirty,
+               key_index_init(keys, c->goals[c->slot].dirty,
                               lane_part(l, l->node->settings.compaction_memory),
                               env_random_u64(l->env))) {
         partition_read_start(&c->read, on_keys_to_collect);

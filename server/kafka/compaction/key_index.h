@@ -1,26 +1,26 @@
 /* The newest offset of each key, in a fixed amount of memory. Pure.
  *
  * A key is identified by 128 bits of a salted SHA-256, so producers cannot arrange collisions. */
-#ifndef SLUICE_KAFKA_KEY_TABLE_H
-#define SLUICE_KAFKA_KEY_TABLE_H
+#ifndef SLUICE_KAFKA_KEY_INDEX_H
+#define SLUICE_KAFKA_KEY_INDEX_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 /* All zero is a table without keys or capacity. */
-struct key_table {
-    struct key_table_slot *slots;
+struct key_index {
+    struct key_index_slot *slots;
     size_t capacity, n;
     uint64_t salt;
 };
 
 /* Makes space for `keys` keys of 32 bytes each, within `max_bytes`. Returns false without memory. */
-bool key_table_init(struct key_table *t, uint64_t keys, uint64_t max_bytes, uint64_t salt);
-void key_table_deinit(struct key_table *t);
+bool key_index_init(struct key_index *t, uint64_t keys, uint64_t max_bytes, uint64_t salt);
+void key_index_deinit(struct key_index *t);
 /* Sets a key's offset. Returns false, and changes nothing, if the key is new and the table full. */
-bool key_table_put(struct key_table *t, const void *key, size_t len, uint64_t offset);
+bool key_index_put(struct key_index *t, const void *key, size_t len, uint64_t offset);
 /* Returns true if the table has the key with a higher offset. */
-bool key_table_supersedes(const struct key_table *t, const void *key, size_t len, uint64_t offset);
+bool key_index_supersedes(const struct key_index *t, const void *key, size_t len, uint64_t offset);
 
 #endif

@@ -1,5 +1,5 @@
-/* See key_table.h. Open addressing with linear probing, at most three quarters full. */
-#include "server/kafka/compaction/key_table.h"
+/* See key_index.h. Open addressing with linear probing, at most three quarters full. */
+#include "server/kafka/compaction/key_index.h"
 
 #include <stdlib.h>
 
@@ -8,28 +8,28 @@
 
 enum { DIGEST_SIZE = 16, CAPACITY_MIN = 4 };
 
-struct key_table_slot {
+struct key_index_slot {
     uint8_t digest[DIGEST_SIZE];
     uint64_t next_offset; /* after the key's newest record; 0: the slot is empty */
 };
 
-bool key_table_init(struct key_table *t, uint64_t keys, uint64_t max_bytes, uint64_t salt)
+bool key_index_init(struct key_index *t, uint64_t keys, uint64_t max_bytes, uint64_t salt)
 {
     size_t capacity = min_u64((keys / 3 + 1) * 4, max_bytes / sizeof *t->slots);
     capacity = max_u64(capacity, CAPACITY_MIN);
-    *t = (struct key_table){.slots = calloc(capacity, sizeof *t->slots), .salt = salt};
+    *t = (struct key_index){.slots = calloc(capacity, sizeof *t->slots), .salt = salt};
     t->capacity = t->slots != NULL ? capacity : 0;
     return t->slots != NULL;
 }
 
-void key_table_deinit(struct key_table *t)
+void key_index_deinit(struct key_index *t)
 {
     free(t->slots);
-    *t = (struct key_table){0};
+    *t = (struct key_index){0};
 }
 
 /* Returns the key's slot, or the empty one where it belongs. */
-static struct key_table_slot *find_slot(const struct key_table *t, const void *key, size_t len,
+static struct key_index_slot *find_slot(const struct key_index *t, const void *key, size_t len,
                                         uint8_t digest[CRYPT_HASH])
 {
     const struct crypt_bytes parts[] = {{&t->salt, sizeof t->salt}, {key, len}};
@@ -41,10 +41,10 @@ static struct key_table_slot *find_slot(const struct key_table *t, const void *k
     return &t->slots[i];
 }
 
-bool key_table_put(struct key_table *t, const void *key, size_t len, uint64_t offset)
+bool key_index_put(struct key_index *t, const void *key, size_t len, uint64_t offset)
 {
     uint8_t digest[CRYPT_HASH];
-    struct key_table_slot *slot = t->capacity > 0 ? find_slot(t, key, len, digest) : NULL;
+    struct key_index_slot *slot = t->capacity > 0 ? find_slot(t, key, len, digest) : NULL;
     if (slot == NULL || (slot->next_offset == 0 && t->n >= t->capacity / 4 * 3)) {
         return false;
     }
@@ -54,7 +54,7 @@ bool key_table_put(struct key_table *t, const void *key, size_t len, uint64_t of
     return true;
 }
 
-bool key_table_supersedes(const struct key_table *t, const void *key, size_t len, uint64_t offset)
+bool key_index_supersedes(const struct key_index *t, const void *key, size_t len, uint64_t offset)
 {
     uint8_t digest[CRYPT_HASH];
     return t->n > 0 && find_slot(t, key, len, digest)->next_offset > offset + 1;
