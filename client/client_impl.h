@@ -182,6 +182,10 @@ struct stream {
     uint8_t id[16];
     uint32_t record_max;  /* 0: not told */
     bool on_demand, spread; /* spread: distribution AUTO */
+    bool is_topic;          /* it can change to distribution KAFKA */
+    /* Only with distribution KAFKA: the open shard of each partition, or NULL if it is idle. */
+    const struct shard **partitions;
+    uint32_t n_partitions;
     uint64_t map_version; /* the cluster's, so it goes on over a deletion; what is older is not taken: a shard that is closed stays closed */
     unsigned older;       /* maps in a row that were older and of another stream */
     unsigned stale;       /* maps in a row that were older */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "client/client_impl.h"
+#include "client/partitions.h"
 #include "proto/util/backoff.h"
 
 enum { REFRESH_MIN_MS = 50, REFRESH_TIMEOUT_MS = 3000, OLDER_MAX = 100 };
@@ -27,6 +28,7 @@ static void stream_free(struct stream *s)
 {
     env_timer_close(&s->timer);
     shards_free(s->shards, s->n_shards);
+    free(s->partitions);
     free(s->name);
     free(s);
 }
@@ -198,6 +200,7 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     shards_free(s->shards, s->n_shards);
     s->shards = shards;
     s->n_shards = info->n_shards;
+    partitions_update(s, info);
     memcpy(s->id, info->id.data, sizeof s->id);
     s->known = true;
     for (size_t i = 0; i < reply->n_nodes; i++) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/partitions.h"
 #include "client/producer_impl.h"
 
 enum {
@@ -329,6 +330,8 @@ static void producer_map_changed(struct stream_watch *w, int code, const char *m
             producer_fail(p, code, message); /* nothing could be put in all that time */
         } else if (!p->open || p->closed_queues > 0) {
             stream_refresh(p->stream);
+        } else if (p->map_wait_ns != 0) { /* the next put requests the map again, or times out */
+            env_defer(p->client->env, &p->task, producer_task);
         }
         return;
     }
@@ -468,6 +471,13 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r,
         in_turn = *r;
         in_turn.hash = &hash;
         r = &in_turn;
+    } else if (p->stream->n_partitions > 0 || p->map_wanted != 0) {
+        in_turn = *r;
+        r = &in_turn;
+        int code = partitions_route(p, &in_turn, x, &hash);
+        if (code != 0) {
+            return code;
+        }
     } else if (r->hash != NULL || own != NULL) {
         hash = r->hash != NULL ? *r->hash : *own;
     } else {
@@ -537,6 +547,7 @@ static void producer_tick(struct env_timer *t)
     p->ticking = false;
     uint64_t now = env_now_ns(p->client->env);
     bool may_change = p->stream->on_demand && p->options.distribution == SLUICE_AS_STREAM;
+    may_change = may_change || p->stream->is_topic;
     if (p->open && may_change && now - p->stream->map_ns >= (uint64_t)MAP_MS * 1000000u) {
         stream_refresh(p->stream);
     }

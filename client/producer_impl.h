@@ -116,6 +116,8 @@ struct sluice_producer {
     uint32_t turn;          /* distribution AUTO: the queue that the present batch goes to */
     bool turn_over;         /* the next record goes to another one */
     uint64_t hash_number;   /* what the last record's hash key was made of */
+    uint64_t map_wanted;    /* puts wait for a map of this version (partitions.h); 0: none */
+    uint64_t map_wait_ns;   /* since when a put has waited for a map; 0: none waits */
     LIST_HEAD(, queue) dirty;
     struct env_task task;
     struct env_timer tick;

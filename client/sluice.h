@@ -188,7 +188,7 @@ typedef void (*sluice_put_cb)(const struct sluice_put_result *r, void *user);
 /* Which shards records go to. */
 enum sluice_distribution {
     SLUICE_AS_STREAM = 0, /* as the stream's distribution says; a change is followed within 30 s */
-    SLUICE_BY_KEYS = 1,   /* each to the shard of its hash key */
+    SLUICE_BY_KEYS = 1,   /* each to the shard of its hash key, or of its Kafka partition */
     SLUICE_AUTO = 2       /* whole batches to the open shards in turn, whatever the keys are */
 };
 

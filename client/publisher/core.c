@@ -174,7 +174,7 @@ static const char *rejection_message(const struct sluice_publisher_stream *s, in
     if (s->producer == NULL) {
         return s->failed_text;
     }
-    if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID) {
+    if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID || code == SLUICE_E_NOT_READY) {
         sluice_producer_error(s->producer, &message);
     }
     return message;

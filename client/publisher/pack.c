@@ -245,6 +245,10 @@ int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
     if (s->core->options.aggregate_bytes == 0 || !p->open || p->error != 0 || !keyed) {
         return put_unaggregated(s, r, x, own, cb, user, created_ns);
     }
+    if (p->stream->n_partitions > 0) { /* an aggregate would follow the hash ranges instead */
+        pack_send(s, true);
+        return put_unaggregated(s, r, x, own, cb, user, created_ns);
+    }
     struct batch_record in = *r;
     if (producer_spreads(p)) {
         const struct sluice_record sizes = {.key_len = r->key_len, .data_len = r->data_len};

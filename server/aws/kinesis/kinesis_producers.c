@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/partitions.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_put.h"
@@ -229,6 +230,10 @@ bool put_producer_choose(struct put_call *p, const struct map_stream *s)
             return false;
         }
         p->producer = producer_open(all, client, s);
+    }
+    if (p->producer != NULL) {
+        partitions_expect(p->producer->producer, s->by_partition ? s->n_partitions : 0,
+                          all->k->lane->map->version);
     }
     return true;
 }
