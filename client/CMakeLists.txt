@@ -11,7 +11,8 @@ endif()
 # Code that the programs share. It is not part of libsluice.
 file(GLOB COMMON_SOURCES CONFIGURE_DEPENDS common/*.c common/rows/*.c)
 add_library(sluice_common STATIC ${COMMON_SOURCES})
-target_link_libraries(sluice_common PUBLIC sluice_client PRIVATE PkgConfig::CRYPTO m)
+target_link_libraries(sluice_common PUBLIC sluice_client PkgConfig::JANSSON
+    PRIVATE PkgConfig::CRYPTO m)
 
 # The block format of reference tables, which workers write and the SQL engine reads.
 add_library(sluice_block STATIC query/engine/block.c)

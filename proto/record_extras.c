@@ -36,7 +36,7 @@ const char *extras_check(const struct batch_extras *x, const void *key, size_t k
     return NULL;
 }
 
-static void write_key_and_headers(const struct batch_extras *x, uint8_t *out)
+struct batch_extras extras_copy_bytes(const struct batch_extras *x, uint8_t *out)
 {
     if (x->key_len > 0) {
         memcpy(out, x->key, x->key_len);
@@ -44,6 +44,10 @@ static void write_key_and_headers(const struct batch_extras *x, uint8_t *out)
     if (x->headers_len > 0) {
         memcpy(out + x->key_len, x->headers, x->headers_len);
     }
+    struct batch_extras copy = *x;
+    copy.key = x->key != NULL ? out : NULL;
+    copy.headers = out + x->key_len;
+    return copy;
 }
 
 static size_t copy_padding(const void *memory)
@@ -63,11 +67,7 @@ const struct batch_extras *extras_copy(const struct batch_extras *x, void *memor
     }
     void *aligned = (uint8_t *)memory + copy_padding(memory);
     struct batch_extras *copy = aligned;
-    uint8_t *bytes = (uint8_t *)(copy + 1);
-    write_key_and_headers(x, bytes);
-    *copy = *x;
-    copy->key = x->key != NULL ? bytes : NULL;
-    copy->headers = bytes + x->key_len;
+    *copy = extras_copy_bytes(x, (uint8_t *)(copy + 1));
     return copy;
 }
 
@@ -82,7 +82,7 @@ void extras_pack(const struct batch_extras *x, void *out)
     put_u64(p + AT_TIMESTAMP, x->has_timestamp ? (uint64_t)x->timestamp_ms : 0);
     put_u32(p + AT_KEY_LEN, x->key_len);
     put_u32(p + AT_HEADER_COUNT, x->n_headers);
-    write_key_and_headers(x, p + EXTRAS_PACKED_FIXED);
+    extras_copy_bytes(x, p + EXTRAS_PACKED_FIXED);
 }
 
 bool extras_unpack(const void *packed, size_t n, struct batch_extras *x)

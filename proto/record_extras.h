@@ -4,7 +4,7 @@
  *   flags: 1 has a timestamp, 2 has a key, 4 the value is null
  *
  * Numbers are little-endian, and headers are as in batch_extras.h. Dead letters store the packed
- * form, so a change needs a new flag. Every function accepts NULL for a record without extras. */
+ * form, so a change needs a new flag. NULL stands for a record without extras. */
 #ifndef SLUICE_RECORD_EXTRAS_H
 #define SLUICE_RECORD_EXTRAS_H
 
@@ -31,6 +31,10 @@ bool extras_key_matches(const struct batch_extras *x, const void *key, size_t ke
 /* Returns NULL if a record with this partition key and data size can have x, or else the reason. */
 const char *extras_check(const struct batch_extras *x, const void *key, size_t key_len,
                          size_t data_len);
+
+/* Copies the key and headers of x, which must not be NULL, into extras_bytes() bytes at `out`.
+ * Returns extras that point there. */
+struct batch_extras extras_copy_bytes(const struct batch_extras *x, uint8_t *out);
 
 static inline size_t extras_copy_size(const struct batch_extras *x)
 {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum source_state { SOURCE_LIVE, SOURCE_WAITS, SOURCE_IDLE, SOURCE_ENDED };
 
@@ -28,11 +29,20 @@ struct merge_block *merge_block_copy(const struct sluice_records *r)
     size_t bytes = 0;
     for (size_t i = 0; i < r->n; i++) {
         bytes += r->v[i].key_len + r->v[i].data_len;
+        bytes += r->extras != NULL ? sizeof *r->extras + extras_bytes(&r->extras[i]) : 0;
     }
     struct merge_block *b = xmalloc(sizeof *b + r->n * sizeof *b->v + bytes);
     *b = (struct merge_block){.time_ms = r->time_ms, .shard_created_s = r->shard_created_s, .shard = r->shard, .n = r->n, .bytes = bytes,
                               .v = (struct batch_record *)(void *)(b + 1)};
     uint8_t *p = (uint8_t *)(b->v + r->n);
+    if (r->extras != NULL) {
+        b->extras = (struct batch_extras *)(void *)p;
+        p += r->n * sizeof *b->extras;
+        for (size_t i = 0; i < r->n; i++) {
+            b->extras[i] = extras_copy_bytes(&r->extras[i], p);
+            p += extras_bytes(&r->extras[i]);
+        }
+    }
     for (size_t i = 0; i < r->n; i++) {
         b->v[i] = r->v[i];
         b->v[i].key = memcpy(p, r->v[i].key, r->v[i].key_len);

@@ -19,6 +19,7 @@ struct merge_block {
     uint32_t shard;
     size_t n, bytes;
     struct batch_record *v; /* point into the block itself */
+    struct batch_extras *extras; /* in the block too; NULL: none */
 };
 struct merge_block *merge_block_copy(const struct sluice_records *r); /* free() */
 

@@ -16,8 +16,12 @@ int64_t consume_convert_record(const struct sluice_consumer_shard *s,
                                .data = r->data,
                                .key_len = (uint32_t)r->key_len,
                                .data_len = (uint32_t)r->data_len};
-    *one = (struct sluice_records){
-        .shard = s->shard, .shard_created_s = s->created_s, .time_ms = r->time_ms, .n = 1, .v = v};
+    *one = (struct sluice_records){.shard = s->shard,
+                                   .shard_created_s = s->created_s,
+                                   .time_ms = r->time_ms,
+                                   .n = 1,
+                                   .v = v,
+                                   .extras = r->extras};
     return r->subs > 1 ? (int64_t)r->sub : RECORDS_PLAIN;
 }
 

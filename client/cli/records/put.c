@@ -11,14 +11,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/records/record_input.h"
 #include "client/cli/records/unacked.h"
 #include "client/common/lines.h"
+#include "client/common/moment.h"
 #include "proto/util/err.h"
 
 enum { PROGRESS_MS = 250, LIMITS_TOLD_S = 2, INTERRUPT_MS = 2000, LINE_MAX_BYTES = BATCH_RECORD_BYTES_MAX, REST_BYTES_MAX = 256 << 20 };
 
 /* Lines that wait for their outcome at a time. A busy shard takes 1,000 a second: more of them could time out only because they were read too early. */
 enum { WAITING_PER_S = 500, WAITING_MAX = 50000 };
+
+enum { JSON_EXPANSION = 7 }; /* an escaped byte takes up to six, and there are other members */
 
 struct putting {
     struct cli *cli;
@@ -27,6 +31,9 @@ struct putting {
     regex_t regex;
     bool by_regex;
     bool deletes; /* each line is the partition key of a delete record */
+    bool json;    /* each line is a record as `get --format json` prints it */
+    struct record_input parsed;  /* the current line, with `json` */
+    struct extras_buffer common; /* the extras of every record, without `json` */
     uint64_t key_seed, key_count;
     struct cli_input input;
     bool eof, told_encoding;
@@ -196,7 +203,7 @@ static size_t spread_key(struct putting *p, char out[16])
 /* The line without the carriage return that Windows puts before its end. That one is never part of a key. */
 static size_t text_len(struct putting *p)
 {
-    bool cr = !p->input.raw && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
+    bool cr = !p->json && !p->input.raw && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
     if (cr && !p->crlf && !p->told_crlf) {
         p->told_crlf = true;
         note(p,
@@ -205,6 +212,24 @@ static size_t text_len(struct putting *p)
              (unsigned long long)p->n_lines + 1);
     }
     return p->line_len - cr;
+}
+
+/* Parses the current line into p->parsed. Returns false if it has failed. */
+static bool parse_json_line(struct putting *p)
+{
+    char err[ERR_MAX];
+    char message[ERR_MAX];
+    record_input_free(&p->parsed);
+    if (record_input_parse_line(&p->parsed, p->line, p->line_len, err)) {
+        return true;
+    }
+    p->n_lines++;
+    if (p->rest != NULL) {
+        unacked_add(p->rest, p->line, p->line_len);
+    }
+    err_set(message, "the line %s", err);
+    fail_line(p, p->n_lines, SLUICE_E_INVALID, SLUICE_REJECTED, message);
+    return false;
 }
 
 static bool put_line(struct putting *p)
@@ -220,7 +245,13 @@ static bool put_line(struct putting *p)
     size_t text = text_len(p);
     struct sluice_record r = {.data = p->line, .data_len = p->crlf ? text : p->line_len, .key = p->key};
     regmatch_t m[2] = {{.rm_so = 0, .rm_eo = (regoff_t)text}, {.rm_so = -1}};
-    if (p->deletes) {
+    const struct batch_extras *x = p->json ? &p->parsed.buffer.extras : &p->common.extras;
+    if (p->json) {
+        if (!parse_json_line(p)) {
+            return true;
+        }
+        r = p->parsed.record;
+    } else if (p->deletes) {
         r = (struct sluice_record){.key = p->line, .key_len = text, .data = ""};
     } else if (p->key != NULL) {
         r.key_len = strlen(p->key);
@@ -233,7 +264,8 @@ static bool put_line(struct putting *p)
         r.key = spread;
         r.key_len = spread_key(p, spread);
     }
-    int code = sluice_producer_put(p->producer, &r, put_done, line_tag(p->n_lines + 1, r.data_len));
+    int code = sluice_producer_put_extras(p->producer, &r, x, put_done,
+                                          line_tag(p->n_lines + 1, r.data_len));
     if (code == SLUICE_E_BUSY) {
         if (r.key == spread) {
             p->key_count--;
@@ -442,6 +474,26 @@ static int report(struct putting *p)
     return p->unknown > 0 ? CLI_UNKNOWN : status;
 }
 
+/* Reads --format and the options for extras. Returns the exit status. */
+static int parse_record_options(struct putting *p, struct cli *c)
+{
+    static const char *const data_only[] = {"key", "key-regex", "delete", "header", "timestamp"};
+    const char *format = cli_value(c, "format");
+    p->json = format != NULL && strcmp(format, "json") == 0;
+    if (format != NULL && !p->json && strcmp(format, "data") != 0) {
+        return cli_usage(c, "--format: expected data or json");
+    }
+    for (size_t i = 0; p->json && i < ARRAY_LEN(data_only); i++) {
+        if (cli_value(c, data_only[i]) != NULL) {
+            return cli_usage(c, "--format json cannot be combined with --%s", data_only[i]);
+        }
+    }
+    if (cli_flag(c, "null") && !p->deletes) {
+        return cli_usage(c, "--null requires --delete");
+    }
+    return record_input_parse_options(c, &p->common) ? CLI_DONE : CLI_USAGE;
+}
+
 static int put(struct cli *c)
 {
     struct putting *p = xcalloc(1, sizeof *p);
@@ -460,6 +512,9 @@ static int put(struct cli *c)
     }
     if (p->key != NULL && (p->key[0] == '\0' || strlen(p->key) > BATCH_KEY_MAX)) {
         return cli_usage(c, "--key: expected 1 to %d bytes", BATCH_KEY_MAX);
+    }
+    if (parse_record_options(p, c) != CLI_DONE) {
+        return CLI_USAGE;
     }
     if (!cli_duration_in(c, "timeout", UNITS_SECOND_MS, 120, 0, 1000000000, &timeout_s)) {
         return CLI_USAGE;
@@ -489,7 +544,7 @@ static int put(struct cli *c)
     p->key_seed = env_random_u64(c->env);
     p->input.env = c->env;
     input_open(&p->input);
-    lines_init(&p->lines, LINE_MAX_BYTES);
+    lines_init(&p->lines, (size_t)LINE_MAX_BYTES * (p->json ? JSON_EXPANSION : 1));
     bool typed = isatty(p->input.fd) == 1;
     p->draws = isatty(STDERR_FILENO) == 1 && !typed;
     if (typed) {
@@ -532,6 +587,8 @@ static int put(struct cli *c)
     if (p->by_regex) {
         regfree(&p->regex);
     }
+    record_input_free(&p->parsed);
+    extras_buffer_free(&p->common);
     unacked_close(p->rest);
     lines_deinit(&p->lines);
     input_close(&p->input);
@@ -559,6 +616,11 @@ const struct cli_command cli_put_command = {
       "the whole match if there is no group"},
      {"delete", NULL,
       "treat each line as a partition key, and write a delete record (empty data) for it"},
+     {"null", NULL, "with --delete: write null values, which are tombstones for Kafka clients"},
+     {"header", "NAME[=VALUE]", "add a header to each record; can be repeated"},
+     {"timestamp", "TIME", "set the producer timestamp of each record: " MOMENT_FORMS},
+     {"format", "data|json",
+      "each line is a record's data (default), or a whole record as 'get --format json' prints it"},
      {"timeout", "DURATION", "stop retrying a line after this time (default 2m; 0: never)"},
      {"rest", "FILE",
       "save the unacknowledged lines and the unread input to this file. To resume, use that file "

@@ -84,6 +84,7 @@ static void give(struct records *g, const struct sluice_records *b)
         struct sluice_records one = *b;
         one.v = &inside;
         one.n = 1;
+        one.extras = NULL;
         for (uint32_t sub = 0; !g->done && aggregate_next(&g->aggregate, &inside); sub++) {
             give_one(g, &one, 0, sub);
         }
@@ -94,7 +95,9 @@ static void give_merged(struct records *g)
 {
     unsigned source;
     for (struct merge_block *b; !g->done && (b = merge_pop(g->merge, &source)) != NULL; free(b)) {
-        const struct sluice_records r = {.shard = b->shard, .shard_created_s = b->shard_created_s, .time_ms = b->time_ms, .n = b->n, .v = b->v};
+        const struct sluice_records r = {.shard = b->shard, .shard_created_s = b->shard_created_s,
+                                         .time_ms = b->time_ms, .n = b->n, .v = b->v,
+                                         .extras = b->extras};
         give(g, &r);
         struct records_shard *s = g->shards[source];
         if (s->paused && !s->ended && merge_source_bytes(g->merge, source) < BUFFERED_MAX / 2) {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/cli/records/records.h"
+#include "client/common/extras_json.h"
 #include "proto/base64.h"
 
 enum { OUT_BYTES = 256 << 10 };
@@ -84,6 +85,7 @@ char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequenc
     }
     json_bytes(j, "key", "key_base64", b->v[i].key, b->v[i].key_len);
     json_bytes(j, "data", "data_base64", b->v[i].data, b->v[i].data_len);
+    extras_json_set_member(j, sluice_record_extras(b, i));
     char *text = json_dumps(j, JSON_COMPACT);
     json_decref(j);
     return text;

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "client/cli/records/filter.h"
+#include "client/cli/records/record_input.h"
 #include "client/common/moment.h"
 #include "client/transform/transform.h"
-#include "proto/base64.h"
 #include "proto/util/strbuf.h"
 
 struct transform_command {
@@ -19,8 +19,8 @@ struct transform_command {
 
 static int copy_record(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
 {
-    return sluice_transform_put(s,
-                                &(struct sluice_record){.data = r->data, .data_len = r->data_len});
+    return sluice_transform_put_extras(
+        s, &(struct sluice_record){.data = r->data, .data_len = r->data_len}, r->extras);
 }
 
 /* ---- responses ---- */
@@ -54,9 +54,10 @@ static bool abort_on_record(const struct filter_batch *p, size_t i, const char *
     return false;
 }
 
-static bool put_output(const struct filter_batch *p, size_t i, const struct sluice_record *r)
+static bool put_output(const struct filter_batch *p, size_t i, const struct sluice_record *r,
+                       const struct batch_extras *x)
 {
-    int code = sluice_transform_put(p->shard, r);
+    int code = sluice_transform_put_extras(p->shard, r, x);
     if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID) {
         return report_record_error(
             p, i,
@@ -67,54 +68,35 @@ static bool put_output(const struct filter_batch *p, size_t i, const struct slui
     return code == 0; /* the library reports other errors */
 }
 
-/* Reads a JSON member that is given as text (`name`) or as base64 (`name_base64`), the forms in
- * which records are printed. The caller frees *own. Returns false if the base64 member is
- * invalid. */
-static bool read_json_member(const json_t *j, const char *name, const char *name_base64,
-                             const void **out, size_t *len, char **own)
+static bool put_object(const struct filter_batch *p, size_t i, json_t *j)
 {
-    const json_t *text = json_object_get(j, name), *coded = json_object_get(j, name_base64);
-    if (json_is_string(text)) {
-        *out = json_string_value(text);
-        *len = json_string_length(text);
-    } else if (text != NULL) { /* other values are serialized as JSON */
-        *out = *own = json_dumps(text, JSON_COMPACT | JSON_ENCODE_ANY);
-        *len = strlen(*own);
-    } else if (json_is_string(coded)) {
-        size_t bad_at;
-        *own = xmalloc(json_string_length(coded) + 1);
-        *out = *own;
-        return base64_decode((uint8_t *)*own, json_string_value(coded), json_string_length(coded),
-                             len, &bad_at) == BASE64_OK;
+    struct record_input in = {0};
+    char err[ERR_MAX];
+    bool good = record_input_parse(&in, j, err);
+    if (good) {
+        good = put_output(p, i, &in.record, &in.buffer.extras);
     } else {
-        return coded == NULL;
+        char what[ERR_MAX];
+        err_set(what, "the output %s", err);
+        abort_on_record(p, i, what);
     }
-    return true;
+    record_input_free(&in);
+    return good;
 }
 
-static bool put_object(const struct filter_batch *p, size_t i, const json_t *j)
+/* Puts a line as the new data of record i, which keeps its key, headers and timestamp. */
+static bool put_line(const struct filter_batch *p, size_t i, const char *line, size_t len)
 {
-    struct sluice_record r = {0};
-    char *key = NULL, *data = NULL;
-    bool good =
-        json_is_object(j) && read_json_member(j, "key", "key_base64", &r.key, &r.key_len, &key) &&
-        read_json_member(j, "data", "data_base64", &r.data, &r.data_len, &data) && r.data != NULL;
-    if (good) {
-        good = put_output(p, i, &r);
-    } else {
-        abort_on_record(p, i,
-                        "the output must be an object with \"data\" (or \"data_base64\") and an "
-                        "optional \"key\", or an array of such objects");
-    }
-    free(key);
-    free(data);
-    return good;
+    const struct batch_extras *source = p->records->v[i].extras;
+    struct batch_extras x = source != NULL ? *source : (struct batch_extras){0};
+    x.null_value = false;
+    return put_output(p, i, &(struct sluice_record){.data = line, .data_len = len}, &x);
 }
 
 static bool put_json_response(const struct filter_batch *p, size_t i, const char *line, size_t len)
 {
     json_error_t err;
-    json_t *j = json_loadb(line, len, JSON_DECODE_ANY, &err);
+    json_t *j = json_loadb(line, len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &err);
     bool good = true;
     if (j == NULL) {
         char what[300];
@@ -153,9 +135,7 @@ static bool on_response(void *arg, size_t i, const char *line, size_t len)
     if (sluice_transform_of(p->shard, &p->records->v[i]) != 0) {
         return false;
     }
-    return p->t->consume.json
-               ? put_json_response(p, i, line, len)
-               : put_output(p, i, &(struct sluice_record){.data = line, .data_len = len});
+    return p->t->consume.json ? put_json_response(p, i, line, len) : put_line(p, i, line, len);
 }
 
 /* ---- lines ---- */

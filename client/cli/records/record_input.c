@@ -1,0 +1,104 @@
+/* record_input.c: see record_input.h. */
+#include "client/cli/records/record_input.h"
+
+#include <stdlib.h>
+
+#include "client/common/moment.h"
+#include "proto/base64.h"
+#include "proto/utf8.h"
+
+/* Reads a JSON member that is given as text (`name`) or as base64 (`name_base64`), the forms in
+ * which records are printed. The caller frees *own. Returns false if the base64 member is
+ * invalid. */
+static bool read_json_member(const json_t *j, const char *name, const char *name_base64,
+                             const void **out, size_t *len, char **own)
+{
+    const json_t *text = json_object_get(j, name), *coded = json_object_get(j, name_base64);
+    if (json_is_string(text)) {
+        *out = json_string_value(text);
+        *len = json_string_length(text);
+    } else if (text != NULL) { /* other values are serialized as JSON */
+        *out = *own = json_dumps(text, JSON_COMPACT | JSON_ENCODE_ANY);
+        *len = strlen(*own);
+    } else if (json_is_string(coded)) {
+        size_t bad_at;
+        *own = xmalloc(json_string_length(coded) + 1);
+        *out = *own;
+        return base64_decode((uint8_t *)*own, json_string_value(coded), json_string_length(coded),
+                             len, &bad_at) == BASE64_OK;
+    } else {
+        return coded == NULL;
+    }
+    return true;
+}
+
+bool record_input_parse(struct record_input *in, json_t *object, char err[ERR_MAX])
+{
+    struct sluice_record *r = &in->record;
+    struct batch_extras *x = &in->buffer.extras;
+    char reason[ERR_MAX];
+    in->object = json_incref(object);
+    if (!read_json_member(object, "key", "key_base64", &r->key, &r->key_len, &in->key) ||
+        !read_json_member(object, "data", "data_base64", &r->data, &r->data_len, &in->data) ||
+        r->data == NULL) {
+        return err_fail(err, "must be an object with \"data\" (or \"data_base64\"), and optionally "
+                             "\"key\" and \"extras\"");
+    }
+    if (!extras_json_parse(json_object_get(object, "extras"), &in->buffer, reason)) {
+        return err_fail(err, "is invalid: %s", reason);
+    }
+    if (r->key_len == 0 && x->key != NULL) {
+        sluice_record_set_kafka_key(r, x, x->key, x->key_len, in->digest);
+    } else if (!extras_key_matches(x, r->key, r->key_len)) {
+        x->key = NULL;
+        x->key_len = 0;
+    }
+    x->null_value = x->null_value && r->data_len == 0;
+    return true;
+}
+
+bool record_input_parse_line(struct record_input *in, const char *line, size_t len,
+                             char err[ERR_MAX])
+{
+    json_error_t error;
+    json_t *object = json_loadb(line, len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    if (object == NULL) {
+        utf8_tame(error.text, strlen(error.text), "");
+        return err_fail(err, "is not valid JSON: %s", error.text);
+    }
+    bool ok = record_input_parse(in, object, err);
+    json_decref(object);
+    return ok;
+}
+
+void record_input_free(struct record_input *in)
+{
+    extras_buffer_free(&in->buffer);
+    json_decref(in->object);
+    free(in->key);
+    free(in->data);
+    *in = (struct record_input){0};
+}
+
+bool record_input_parse_options(struct cli *c, struct extras_buffer *out)
+{
+    const char *time = cli_value(c, "timestamp");
+    uint64_t ms = 0;
+    if (time != NULL && (!cli_parse_time(c, time, &ms) || ms > INT64_MAX)) {
+        cli_usage(c, "--timestamp: expected a time: " MOMENT_FORMS);
+        return false;
+    }
+    out->extras = (struct batch_extras){.has_timestamp = time != NULL,
+                                        .timestamp_ms = (int64_t)ms,
+                                        .null_value = cli_flag(c, "null")};
+    unsigned at = 0;
+    for (const char *given; (given = cli_each_value(c, "header", &at)) != NULL;) {
+        struct batch_record_header h = {.name = given, .name_len = (uint32_t)strcspn(given, "=")};
+        if (given[h.name_len] == '=') {
+            h.value = given + h.name_len + 1;
+            h.value_len = (uint32_t)strlen(h.value);
+        }
+        extras_buffer_add_header(out, &h);
+    }
+    return true;
+}
