@@ -9,6 +9,7 @@
 
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum {
     TIMEOUT_MS = 10000,
@@ -47,7 +48,8 @@ static int put_part(struct dead_letter_write *w, size_t len)
 static bool put_parts(struct dead_letter_write *w)
 {
     while (w->next < w->n && w->err[0] == '\0') {
-        size_t left = w->v[w->next].record.data_len - w->next_offset;
+        const struct sluice_consumer_record *r = &w->v[w->next].record;
+        size_t left = extras_packed_size(r->extras) + r->data_len - w->next_offset;
         size_t len = min_u64(left, w->part_bytes);
         int code = put_part(w, len);
         if (code == SLUICE_E_BUSY) {

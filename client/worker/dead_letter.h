@@ -24,8 +24,8 @@ struct dead_letter {
     uint32_t result;
 };
 
-/* Appends the dead letter that carries the `len` bytes at `offset` of the record's data. `job` is
- * a full name such as "delivery:logs". Pure. */
+/* Appends the dead letter that carries the `len` bytes at `offset` of the record's contents: its
+ * packed extras, followed by its data. `job` is a full name such as "delivery:logs". Pure. */
 void dead_letter_format(const struct dead_letter *d, const char *job, uint64_t failed_ms,
                         size_t offset, size_t len, struct strbuf *out);
 

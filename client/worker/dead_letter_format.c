@@ -1,11 +1,13 @@
 /* dead_letter_format.c: the JSON of a dead letter, which client/cli/jobs/dead_letter_parts.c reads.
  * The members are a released format. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "client/worker/dead_letter.h"
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/crc32c.h"
+#include "proto/record_extras.h"
 #include "proto/utf8.h"
 #include "proto/util/json_escape.h"
 
@@ -44,6 +46,22 @@ static void add_key(struct strbuf *out, const struct sluice_consumer_record *r)
     }
 }
 
+/* Adds the extras within a range of the contents, and makes it a range of the data. */
+static void add_extras(struct strbuf *out, const struct batch_extras *x, size_t *offset,
+                       size_t *len)
+{
+    size_t size = extras_packed_size(x);
+    size_t from = min_u64(*offset, size);
+    size_t n = min_u64(*len, size - from);
+    uint8_t *packed = xmalloc(size);
+    extras_pack(x, packed);
+    strbuf_printf(out, ",\"extras_size\":%zu,\"extras_offset\":%zu", size, from);
+    add_base64(out, "extras_packed", packed + from, n);
+    free(packed);
+    *offset -= from;
+    *len -= n;
+}
+
 void dead_letter_format(const struct dead_letter *d, const char *job, uint64_t failed_ms,
                         size_t offset, size_t len, struct strbuf *out)
 {
@@ -66,6 +84,9 @@ void dead_letter_format(const struct dead_letter *d, const char *job, uint64_t f
     add_string(out, "error_code", d->code, CODE_MAX);
     add_string(out, "error_message", d->message, MESSAGE_MAX);
     add_key(out, r);
+    if (r->extras != NULL) {
+        add_extras(out, r->extras, &offset, &len);
+    }
     if (d->result != 0) {
         strbuf_printf(out, ",\"result\":%" PRIu32, d->result);
     }

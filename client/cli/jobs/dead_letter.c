@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/cli/jobs/dead_letter_reader.h"
+#include "client/common/extras_json.h"
 #include "client/common/moment.h"
 #include "proto/base64.h"
 #include "proto/job.h"
@@ -83,6 +84,7 @@ static void print_letter(const struct cli *c, const struct failed_letter *l)
     char *data = xmalloc(size + 1);
     base64_encode(data, l->data.data, l->data.len);
     json_object_set_new(l->members, "data", json_stringn_nocheck(data, size));
+    extras_json_set_member(l->members, extras_or_null(&l->extras));
     cli_print_json(json_incref(l->members));
     free(data);
 }
@@ -147,7 +149,8 @@ static void replay_letter(struct letter_replay *p, const struct failed_letter *l
     const struct sluice_record record = {
         .key = l->key.data, .key_len = l->key.len, .data = l->data.data, .data_len = l->data.len};
     int code;
-    while ((code = sluice_producer_put(p->producer, &record, on_put_done, p)) == SLUICE_E_BUSY) {
+    while ((code = sluice_producer_put_extras(p->producer, &record, &l->extras, on_put_done, p)) ==
+           SLUICE_E_BUSY) {
         env_uv_run(p->cli->env);
     }
     if (code != 0) {
@@ -248,8 +251,8 @@ const struct cli_command cli_dead_letter_replay = {
     "STREAM [RECORD]",
     1,
     2,
-    "Replay failed records into a stream. The records keep their original keys and data. The dead "
-    "letters are not removed, so a second replay writes them again.",
+    "Replay failed records into a stream. The records keep their original keys, data, headers "
+    "and timestamps. The dead letters are not removed, so a second replay writes them again.",
     {{"to", "DEST",
       "destination stream, or delivery:NAME for a delivery that accepts direct puts (required)"},
      JOB_OPTION,

@@ -24,6 +24,7 @@ void failed_letter_free(struct failed_letter *l)
         json_decref(l->members);
         strbuf_free(&l->key);
         strbuf_free(&l->data);
+        strbuf_free(&l->packed);
         free(l->id);
         free(l);
     }
@@ -53,6 +54,24 @@ static bool read_key(struct failed_letter *l)
     return append_base64(&l->key, json_object_get(l->members, "partition_key_base64"));
 }
 
+static bool read_extras(struct failed_letter *l)
+{
+    json_int_t size = 0;
+    json_int_t at = 0;
+    json_t *packed = NULL;
+    if (json_unpack(l->members, "{s?I, s?I, s?o}", "extras_size", &size, "extras_offset", &at,
+                    "extras_packed", &packed) != 0 ||
+        at < 0 || at > size || size > EXTRAS_PACKED_MAX ||
+        (packed != NULL && !append_base64(&l->packed, packed))) {
+        return false;
+    }
+    l->extras_size = (size_t)size;
+    l->extras_offset = (size_t)at;
+    json_object_del(l->members, "extras_offset");
+    json_object_del(l->members, "extras_packed");
+    return l->packed.len <= (size_t)(size - at);
+}
+
 /* Parses one part, and sets *offset to the position of its data. Returns NULL if it is none. */
 static struct failed_letter *parse_part(const void *record, size_t len, size_t *offset)
 {
@@ -73,7 +92,7 @@ static struct failed_letter *parse_part(const void *record, size_t len, size_t *
                     &l->message, "result", &result, "size", &size, "crc32c", &crc, "offset",
                     &at) != 0 ||
         format != 1 || !seqno_parse(sequence, &number) || size < 0 ||
-        size > BATCH_RECORD_BYTES_MAX || at < 0 || at > size || !read_key(l) ||
+        size > BATCH_RECORD_BYTES_MAX || at < 0 || at > size || !read_key(l) || !read_extras(l) ||
         !append_base64(&l->data, json_object_get(l->members, "data")) ||
         l->data.len > (size_t)(size - at)) {
         failed_letter_free(l);
@@ -85,8 +104,8 @@ static struct failed_letter *parse_part(const void *record, size_t len, size_t *
     l->is_result = result != 0;
     snprintf(l->record, sizeof l->record, "%.63s.%u", sequence, (unsigned)sub);
     struct strbuf id = {0};
-    strbuf_printf(&id, "%.100s %.200s %s %lld %zu %x", l->job, stream, l->record, (long long)result,
-                  l->size, l->crc);
+    strbuf_printf(&id, "%.100s %.200s %s %lld %zu %x %zu", l->job, stream, l->record,
+                  (long long)result, l->size, l->crc, l->extras_size);
     l->id = strbuf_detach(&id);
     json_object_del(l->members, "offset");
     json_object_del(l->members, "data");
@@ -101,6 +120,14 @@ static struct failed_letter *remove_open(struct dead_letter_parts *p, size_t i)
     return l;
 }
 
+static void join_bytes(struct strbuf *all, const struct strbuf *part, size_t offset)
+{
+    if (offset <= all->len && part->len > 0) {
+        strbuf_truncate(all, offset);
+        strbuf_add(all, part->data, part->len);
+    }
+}
+
 /* Joins a part with the earlier ones. Takes ownership of it, and returns the joined dead letter. */
 static struct failed_letter *join_part(struct dead_letter_parts *p, struct failed_letter *part,
                                        size_t offset)
@@ -111,13 +138,12 @@ static struct failed_letter *join_part(struct dead_letter_parts *p, struct faile
     }
     if (i == p->n_open) {
         strbuf_truncate(&part->data, offset == 0 ? part->data.len : 0);
+        strbuf_truncate(&part->packed, part->extras_offset == 0 ? part->packed.len : 0);
         return part;
     }
     struct failed_letter *l = remove_open(p, i);
-    if (offset <= l->data.len) {
-        strbuf_truncate(&l->data, offset);
-        strbuf_add(&l->data, part->data.data, part->data.len);
-    }
+    join_bytes(&l->packed, &part->packed, part->extras_offset);
+    join_bytes(&l->data, &part->data, offset);
     failed_letter_free(part);
     return l;
 }
@@ -137,7 +163,9 @@ struct failed_letter *dead_letter_parts_add(struct dead_letter_parts *p, const v
         return NULL;
     }
     l = join_part(p, l, offset);
-    if (l->data.len == l->size && crc32c(0, l->data.data, l->size) == l->crc) {
+    if (l->data.len == l->size && crc32c(0, l->data.data, l->size) == l->crc &&
+        l->packed.len == l->extras_size &&
+        extras_unpack(l->packed.data, l->packed.len, &l->extras)) {
         if (json_object_size(p->seen) == SEEN_MAX) {
             json_object_clear(p->seen);
         }

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "proto/record_extras.h"
 #include "proto/util/strbuf.h"
 
 /* A failed record, with all of its bytes. */
@@ -21,9 +22,11 @@ struct failed_letter {
     char record[80]; /* "SEQUENCE.SUB" */
     bool is_result;
     struct strbuf key, data;
+    struct batch_extras extras;
     /* private */
     char *id;
-    size_t size;
+    struct strbuf packed; /* the extras */
+    size_t size, extras_size, extras_offset;
     uint32_t crc;
 };
 void failed_letter_free(struct failed_letter *l);

@@ -12,6 +12,7 @@
 #include "client/query/engine/lockdown.h"
 #include "client/query/engine/wire.h"
 #include "client/query/kinesis/kinesis.h"
+#include "proto/record_extras.h"
 #include "proto/util/cursor.h"
 #include "proto/util/err.h"
 
@@ -27,6 +28,7 @@ struct engine_server {
     struct engine_task **tasks; /* indexed by the task numbers that the caller assigns */
     size_t n_tasks;
     struct engine_record *records;
+    struct batch_extras *extras; /* of `records` */
     size_t cap_records;
     struct out_buffer body, reply;
     struct wire_head head; /* header of the reply */
@@ -182,6 +184,7 @@ static bool read_records(struct engine_server *s, const struct wire_head *h, str
     if (h->n > s->cap_records) {
         s->cap_records = (size_t)h->n * 2;
         s->records = xrealloc(s->records, s->cap_records * sizeof *s->records);
+        s->extras = xrealloc(s->extras, s->cap_records * sizeof *s->extras);
     }
     for (uint32_t i = 0; i < h->n && !c->bad; i++) {
         struct wire_record w;
@@ -196,6 +199,11 @@ static bool read_records(struct engine_server *s, const struct wire_head *h, str
                                                    .key = cursor_take(c, w.key_len),
                                                    .data = NULL};
             s->records[i].data = cursor_take(c, w.data_len);
+            if (w.extras_len > 0) {
+                const uint8_t *packed = cursor_take(c, w.extras_len);
+                c->bad = c->bad || !extras_unpack(packed, w.extras_len, &s->extras[i]);
+                s->records[i].extras = &s->extras[i];
+            }
         }
     }
     return !c->bad && c->left == 0;
@@ -358,6 +366,7 @@ int command_engine(int n, char **args)
     }
     free(s.tasks);
     free(s.records);
+    free(s.extras);
     out_free(&s.body);
     out_free(&s.reply);
     return 0;

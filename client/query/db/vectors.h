@@ -6,6 +6,7 @@
 
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/stream_columns.h"
+#include "proto/batch_extras.h"
 
 void vector_null(struct duckdb *d, void *vector, uint64_t row);
 /* Stores a string in the given row of the vector, or NULL if it is not valid UTF-8. */
@@ -15,6 +16,7 @@ struct vector_record {
     const void *key, *data;
     uint32_t key_len, data_len, shard;
     uint64_t offset, time_ms, shard_created_s;
+    const struct batch_extras *extras; /* may be NULL */
 };
 void vector_stream_column(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
                           const struct vector_record *r);

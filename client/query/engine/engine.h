@@ -15,6 +15,7 @@
 
 #include "client/query/plan/plan.h"
 #include "proto/batch.h"
+#include "proto/batch_extras.h"
 #include "proto/util/err.h"
 
 enum {
@@ -77,6 +78,7 @@ struct engine_record {
     uint32_t key_len, data_len;
     uint64_t offset, time_ms;
     uint32_t sub;
+    const struct batch_extras *extras; /* may be NULL */
 };
 struct engine_input {
     const struct engine_record *records; /* in order; a call without any only advances the time */

@@ -55,7 +55,16 @@ static bool init_columns(struct record_format *f, const struct record_options *o
     f->columns = xcalloc(o->n_columns + 1, sizeof *f->columns);
     for (size_t i = 0; i < o->n_columns; i++) {
         struct record_column *c = &f->columns[f->n++];
-        *c = (struct record_column){.declared = o->columns[i], .type = &o->types[i], .index = i};
+        *c = (struct record_column){.declared = o->columns[i], .type = &o->types[i]};
+        c->metadata = o->is_table ? NULL : metadata_find_path(c->declared->path);
+        if (c->metadata != NULL && c->type->id != c->metadata->type_id) {
+            return err_fail(err, "column %s: the path %s needs the type %s", c->declared->name,
+                            c->metadata->path, c->metadata->type);
+        }
+        if (c->metadata != NULL) {
+            continue;
+        }
+        c->index = f->n_in_data++;
         f->inferred |= c->declared->inferred != 0;
         if (!value_type_known(c->type)) {
             return err_fail(err,
@@ -90,8 +99,8 @@ bool record_format_init(struct record_format *f, const struct record_options *o,
         return strcmp(f->syntax.separator.p, row_separator) != 0 ||
                err_fail(err, "the separators of columns and of rows must differ");
     }
-    f->has_several_rows =
-        (o->splits_json && f->n > 0 && !f->inferred) || row_path[0] != '\0' || f->flattened != NULL;
+    f->has_several_rows = (o->splits_json && f->n_in_data > 0 && !f->inferred) ||
+                          row_path[0] != '\0' || f->flattened != NULL;
     return json_path_parse(row_path, &f->row_path) ||
            err_fail(err, "%s is not a supported row path. Write it like $.order or $.items[0:]",
                     row_path);

@@ -10,13 +10,13 @@ struct record_reader *record_reader_open(const struct record_format *f, const ui
     struct record_reader *r = xmalloc(sizeof *r);
     *r = (struct record_reader){.format = f,
                                 .wanted = xcalloc(n + 1, sizeof *r->wanted),
-                                .n_wanted = n,
                                 .borrows_text = borrows_text,
                                 .values = xcalloc(n + 1, sizeof *r->values),
                                 .rows_cap = 1};
     for (size_t i = 0; i < n; i++) {
-        r->wanted[i].column = &f->columns[columns[i]];
-        r->wanted[i].vector_index = vectors[i];
+        const struct record_column *c = &f->columns[columns[i]];
+        size_t at = c->metadata != NULL ? n - ++r->n_metadata : r->n_wanted++;
+        r->wanted[at] = (struct record_wanted){.column = c, .vector_index = vectors[i]};
     }
     if (f->csv) {
         record_csv_init(r);
@@ -123,7 +123,7 @@ const struct record_notices *record_reader_notices(const struct record_reader *r
 void record_reader_begin_chunk(struct record_reader *r, struct duckdb *d, void *chunk)
 {
     r->duckdb = d;
-    for (size_t i = 0; i < r->n_wanted; i++) {
+    for (size_t i = 0; i < r->n_wanted + r->n_metadata; i++) {
         struct record_wanted *w = &r->wanted[i];
         w->vector = d->data_chunk_get_vector(chunk, w->vector_index);
         w->data = d->vector_get_data(w->vector);
@@ -175,5 +175,13 @@ void record_reader_store(struct record_reader *r, size_t index, uint64_t row)
         } else {
             store_null(r->duckdb, w, row);
         }
+    }
+}
+
+void record_reader_store_metadata(struct record_reader *r, const struct vector_record *record,
+                                  uint64_t row)
+{
+    for (size_t i = r->n_wanted; i < r->n_wanted + r->n_metadata; i++) {
+        metadata_store(r->duckdb, r->wanted[i].vector, row, r->wanted[i].column->metadata, record);
     }
 }

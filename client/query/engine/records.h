@@ -10,6 +10,7 @@
 #include "client/query/db/cells.h"
 #include "client/query/engine/csv_rows.h"
 #include "client/query/engine/json_path.h"
+#include "client/query/engine/record_metadata.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
@@ -43,11 +44,12 @@ struct record_column {
     /* JSON: the number of steps up to and including a [0:] in the middle of the path, or 0 */
     size_t n_array_steps;
     size_t index; /* CSV: the position in a row, or SIZE_MAX if the column is absent */
+    const struct metadata_column *metadata; /* NULL: the value is in the data */
 };
 
 struct record_format {
     struct record_column *columns;
-    size_t n;
+    size_t n, n_in_data; /* all columns, and those that are not metadata */
     bool csv, rejects_duplicates, booleans_are_numbers, is_table;
     bool inferred; /* at least one column was inferred */
     bool has_several_rows;
@@ -101,5 +103,8 @@ const struct record_notices *record_reader_notices(const struct record_reader *r
 void record_reader_begin_chunk(struct record_reader *r, struct duckdb *d, void *chunk);
 /* Stores row `index` of the current record as row `row` of the chunk. */
 void record_reader_store(struct record_reader *r, size_t index, uint64_t row);
+/* Stores the metadata columns, which record_reader_store() omits, in a row of the chunk. */
+void record_reader_store_metadata(struct record_reader *r, const struct vector_record *record,
+                                  uint64_t row);
 
 #endif

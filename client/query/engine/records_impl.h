@@ -48,7 +48,7 @@ struct record_slot {
 struct record_reader {
     const struct record_format *format;
     struct record_wanted *wanted;
-    size_t n_wanted;
+    size_t n_wanted, n_metadata; /* the metadata columns follow the others in `wanted` */
     bool borrows_text;
     struct duckdb *duckdb;
 

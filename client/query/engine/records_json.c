@@ -188,7 +188,7 @@ static const char *capture_members(struct record_reader *r, const struct path_no
         }
     }
     if (has_other_member && node == &r->root) {
-        r->notices.unknown_member = r->format->inferred && r->n_wanted == r->format->n;
+        r->notices.unknown_member = r->format->inferred && r->n_wanted == r->format->n_in_data;
     }
     return e.p;
 }

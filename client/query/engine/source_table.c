@@ -40,6 +40,7 @@ static void *begin_scan(struct table *t, const uint64_t *columns, size_t n)
         } else if (columns[i] - HEADS < count_declared(r)) {
             declared[n_wanted] = columns[i] - HEADS;
             vectors[n_wanted++] = i;
+            s->reads_built_in |= r->format.columns[columns[i] - HEADS].metadata != NULL;
         } else if (columns[i] < t->n) { /* otherwise DuckDB needs only the row count */
             s->built_in[columns[i] - HEADS - count_declared(r)] = (int64_t)i;
             s->reads_built_in = true;
@@ -115,7 +116,9 @@ static void store_built_in(const struct engine *e, const struct source_scan *s, 
                                          .shard = o->shard,
                                          .offset = x->offset,
                                          .time_ms = x->time_ms,
-                                         .shard_created_s = o->created_s};
+                                         .shard_created_s = o->created_s,
+                                         .extras = x->extras};
+    record_reader_store_metadata(s->reader, &record, row);
     struct duckdb *d = e->duckdb;
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         if (s->built_in[i] >= 0) {

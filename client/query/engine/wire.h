@@ -18,7 +18,7 @@
  * WIRE_RESTORE  The body is a piece of state.
  * WIRE_RUN      a: tip_ms, b: number of cuts, c: closed_ms, n: number of records, flags: enum
  *               wire_run_flag. The body has the cuts (uint64_t), and then each struct wire_record
- *               with key and data.
+ *               with key, data and packed extras (proto/record_extras.h).
  *               The reply has n times a struct wire_output with key and data, and a: rows, b: late,
  *               c: failed, d: engine_state_bytes(). An output's target is one of engine.h, or
  *               WIRE_LOG for a line of the log.
@@ -65,7 +65,7 @@ struct wire_task {
 };
 struct wire_record {
     uint64_t offset, time_ms;
-    uint32_t sub, key_len, data_len, zero;
+    uint32_t sub, key_len, data_len, extras_len;
 };
 struct wire_output {
     uint64_t record;

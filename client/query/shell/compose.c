@@ -59,6 +59,28 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
                               in->stream, in->stream);
 }
 
+/* Declares the metadata columns that the statements name. Returns true if any was new. */
+static bool add_metadata_columns(Sluice__Query *q)
+{
+    unsigned named = metadata_find_names(q->text);
+    bool added = false;
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        Sluice__QueryInput *in = q->inputs[i];
+        Sluice__StreamColumns list = {.columns = in->columns, .n_columns = in->n_columns};
+        for (size_t k = 0; k < METADATA_KINDS; k++) {
+            const struct metadata_column *c = &metadata_columns[k];
+            if ((named >> k & 1) != 0 && !columns_contain(list.columns, list.n_columns, c->name)) {
+                columns_add(&list, c->name, strlen(c->name), c->type, strlen(c->type))->path =
+                    xstrdup(c->path);
+                added = true;
+            }
+        }
+        in->columns = list.columns;
+        in->n_columns = list.n_columns;
+    }
+    return added;
+}
+
 /* ---- source streams ---- */
 
 static bool is_known_source(const struct compose_context *x, const char *name)
@@ -299,6 +321,12 @@ static bool plan_and_check(const struct compose_context *x, bool found)
 {
     struct duckdb *d = duckdb_start(PLANNER_MEMORY, 1, x->err);
     struct plan *p = d != NULL ? plan_make(d, x->q, x->err) : NULL;
+    if (d != NULL && p == NULL && add_metadata_columns(x->q)) { /* a valid query never changes */
+        duckdb_end(d);
+        x->err[0] = '\0';
+        d = duckdb_start(PLANNER_MEMORY, 1, x->err);
+        p = d != NULL ? plan_make(d, x->q, x->err) : NULL;
+    }
     bool ok = p != NULL;
     for (size_t i = 0; ok && i < p->n_targets; i++) {
         ok = check_target(x, &p->targets[i]);

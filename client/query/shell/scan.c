@@ -6,6 +6,7 @@
 
 #include "client/aggregate.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 #include "proto/util/err.h"
 #include "storage/env.h"
 #include "storage/env_uv.h"
@@ -28,15 +29,14 @@ struct shard_reader {
     char err[ERR_MAX];
 };
 
-static size_t append_bytes(struct shard_reader *x, const void *p, size_t n)
+static uint8_t *extend_bytes(struct shard_reader *x, size_t n)
 {
     if (x->n_bytes + n > x->cap_bytes) {
         x->cap_bytes = (x->n_bytes + n) * 2;
         x->bytes = xrealloc(x->bytes, x->cap_bytes);
     }
-    memcpy(x->bytes + x->n_bytes, p, n);
     x->n_bytes += n;
-    return x->n_bytes - n;
+    return x->bytes + x->n_bytes - n;
 }
 
 static void add_row(struct shard_reader *x, const struct batch_record *r, uint64_t offset,
@@ -46,10 +46,20 @@ static void add_row(struct shard_reader *x, const struct batch_record *r, uint64
         x->cap = x->cap * 2 + 1024;
         x->rows = xrealloc(x->rows, x->cap * sizeof *x->rows);
     }
-    append_bytes(x, r->key, r->key_len);
-    append_bytes(x, r->data, r->data_len);
+    memcpy(extend_bytes(x, r->key_len), r->key, r->key_len);
+    memcpy(extend_bytes(x, r->data_len), r->data, r->data_len);
     x->rows[x->n++] = (struct scan_row){
         .offset = offset, .time_ms = time_ms, .key_len = r->key_len, .data_len = r->data_len};
+}
+
+/* Attaches extras, which may be NULL, to the last row. */
+static void add_extras(struct shard_reader *x, const struct batch_extras *extras)
+{
+    if (extras != NULL) {
+        size_t size = extras_packed_size(extras);
+        extras_pack(extras, extend_bytes(x, size));
+        x->rows[x->n - 1].extras_len = (uint32_t)size;
+    }
 }
 
 static void on_records(struct sluice_reader *r, const struct sluice_records *b, void *user)
@@ -64,6 +74,7 @@ static void on_records(struct sluice_reader *r, const struct sluice_records *b, 
         x->next_offset = b->v[i].offset + 1;
         if (!aggregate_open(&x->aggregate, b->v[i].data, b->v[i].data_len)) {
             add_row(x, &b->v[i], b->v[i].offset, b->time_ms);
+            add_extras(x, sluice_record_extras(b, i));
             continue;
         }
         for (uint32_t sub = 0; aggregate_next(&x->aggregate, &inside); sub++) {
@@ -144,7 +155,7 @@ int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const ch
         struct scan_row *r = &x->rows[i];
         r->key = p;
         r->data = p + r->key_len;
-        p = r->data + r->data_len;
+        p = r->data + r->data_len + r->extras_len;
     }
     *rows = x->rows;
     return (int64_t)x->n;

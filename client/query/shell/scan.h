@@ -11,7 +11,8 @@ struct scan_row {
     uint64_t offset, time_ms;
     const uint8_t *key, *data;
     uint32_t key_len, data_len;
-    uint32_t sub; /* position within an aggregated record */
+    uint32_t sub;        /* position within an aggregated record */
+    uint32_t extras_len; /* of the packed extras, which follow the data */
 };
 
 struct scan_options {

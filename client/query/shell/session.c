@@ -10,6 +10,7 @@
 #include "client/query/shell/conditions.h"
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/sql.h"
+#include "client/query/engine/record_metadata.h"
 #include "client/query/plan/script.h"
 #include "client/query/shell/rewrite.h"
 #include "client/query/shell/translate.h"
@@ -45,6 +46,7 @@ void session_close(struct sql_session *s)
     duckdb_end(s->duckdb);
     free(s->prepared);
     free(s->executed);
+    free(s->with_metadata);
     json_decref(s->aggregates);
 }
 
@@ -226,7 +228,7 @@ static bool resolve_streams(struct sql_session *s, const char *statement, char e
     return err[0] == '\0';
 }
 
-bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX])
+static bool prepare_statement(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
     char *bare = statement_bare(statement), *draft = translate_draft(bare);
     free(s->prepared);
@@ -238,6 +240,38 @@ bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_
     free(draft);
     free(bare);
     return ok;
+}
+
+static bool prepared_is_valid(struct sql_session *s)
+{
+    char err[ERR_MAX] = "";
+    char *sql = rewrite_statement(s, s->prepared, err);
+    if (sql == NULL) {
+        return false;
+    }
+    rows_explain(s->duckdb, sql, err);
+    free(sql);
+    return err[0] == '\0';
+}
+
+/* Metadata columns are added only for a statement that is invalid without them, so they never
+ * change the meaning of another. A repeated statement keeps its views, as follow.c requires. */
+bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX])
+{
+    unsigned named = metadata_find_names(statement);
+    if (s->with_metadata == NULL || strcmp(s->with_metadata, statement) != 0) {
+        free(s->with_metadata);
+        s->with_metadata = NULL;
+        bool ok = streams_set_metadata(&s->streams, s->defined_metadata, err) &&
+                  prepare_statement(s, statement, err);
+        if (named == 0 || (ok && prepared_is_valid(s))) {
+            return ok;
+        }
+        s->with_metadata = xstrdup(statement);
+        s->defined_metadata |= creates_definition(statement) ? named : 0;
+    }
+    return streams_set_metadata(&s->streams, s->defined_metadata | named, err) &&
+           prepare_statement(s, statement, err);
 }
 
 /* ---- running ---- */

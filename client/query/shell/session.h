@@ -23,6 +23,8 @@ struct sql_session {
     char *executed;       /* the SQL that the last statement ran as, after rewrite.h */
     bool has_definitions; /* the user may have created views or macros, which can read streams */
     json_t *aggregates;   /* set of the names of aggregate functions; empty until it is needed */
+    char *with_metadata;  /* the last statement, if it needed metadata columns; otherwise NULL */
+    unsigned defined_metadata; /* the set of metadata columns that views and macros use */
 };
 
 struct session_options {

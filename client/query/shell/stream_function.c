@@ -17,6 +17,7 @@
 #include "client/query/shell/streams.h"
 #include "client/query/db/vectors.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 #include "proto/util/err.h"
 
 enum { THREADS_MAX = 16 };
@@ -27,6 +28,8 @@ struct stream_bind_data {
     struct stream_table *table;
     const struct declared_columns *columns;
     struct declared_columns *inferred; /* owns `columns`, unless the table does */
+    const struct metadata_column *metadata[METADATA_KINDS]; /* undeclared; they follow `columns` */
+    size_t n_metadata;
 };
 
 struct stream_scan_global {
@@ -35,8 +38,9 @@ struct stream_scan_global {
     uint64_t *wanted;  /* the indexes of the columns that the statement needs */
     size_t *wanted_at; /* index in the output chunk of each of them */
     size_t n_wanted;
-    /* index in the output chunk of each built-in column; -1 if it is not needed */
-    int64_t column[STREAM_COLUMNS + RECORD_COLUMNS];
+    /* index in the output chunk of each metadata and built-in column; -1 if it is not needed */
+    int64_t column[METADATA_KINDS + STREAM_COLUMNS + RECORD_COLUMNS];
+    const int64_t *built_in; /* the part of `column` after the metadata columns */
 };
 
 struct stream_scan_local {
@@ -63,6 +67,25 @@ static void add_column(void *info, const char *name, int type)
     void *t = api->create_logical_type(type);
     api->bind_add_result_column(info, name, t);
     api->destroy_logical_type(&t);
+}
+
+static void add_metadata_columns(void *info, struct stream_bind_data *b)
+{
+    const Sluice__StreamColumns *own = b->columns->columns;
+    for (size_t i = 0; i < METADATA_KINDS; i++) {
+        const struct metadata_column *c = &metadata_columns[i];
+        if ((b->streams->metadata >> i & 1) == 0 ||
+            columns_contain(own->columns, own->n_columns, c->name)) {
+            continue;
+        }
+        void *type = api->create_logical_type(c->type_id);
+        if (c->type_id == DUCKDB_VARCHAR) {
+            api->logical_type_set_alias(type, c->type);
+        }
+        api->bind_add_result_column(info, c->name, type);
+        api->destroy_logical_type(&type);
+        b->metadata[b->n_metadata++] = c;
+    }
 }
 
 static void free_bind_data(void *p)
@@ -96,6 +119,7 @@ static void stream_bind(void *info)
         api->bind_add_result_column(info, names[i], b->columns->types[i].logical);
     }
     columns_free_names(names);
+    add_metadata_columns(info, b);
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         add_column(info, stream_columns[i],
                    i == STREAM_ARRIVAL_TIME ? DUCKDB_TIMESTAMP_TZ : DUCKDB_VARCHAR);
@@ -126,6 +150,7 @@ static void init_global(void *info)
     size_t n = api->init_get_column_count(info);
     size_t n_columns = b->columns->format.n;
     a->bind_data = b;
+    a->built_in = a->column + b->n_metadata;
     a->wanted = xcalloc(n + 1, sizeof *a->wanted);
     a->wanted_at = xcalloc(n + 1, sizeof *a->wanted_at);
     memset(a->column, 0xff, sizeof a->column);
@@ -229,6 +254,22 @@ static bool more_rows(struct stream_scan_local *o, struct stream_scan_global *al
     return true;
 }
 
+static void put_metadata(const struct stream_scan_local *o, const struct stream_scan_global *all,
+                         void *chunk, uint64_t row, struct vector_record record)
+{
+    const struct scan_row *r = &o->rows[o->at - 1];
+    struct batch_extras extras;
+    extras_unpack(r->data + r->data_len, r->extras_len, &extras);
+    record.extras = &extras;
+    record_reader_store_metadata(o->reader, &record, row);
+    for (size_t i = 0; i < o->bind_data->n_metadata; i++) {
+        if (all->column[i] >= 0) {
+            metadata_store(api, api->data_chunk_get_vector(chunk, (uint64_t)all->column[i]), row,
+                           o->bind_data->metadata[i], &record);
+        }
+    }
+}
+
 static void put_stream_columns(const struct stream_scan_local *o,
                                const struct stream_scan_global *all, void *chunk, uint64_t row,
                                const struct scan_row *r)
@@ -241,9 +282,13 @@ static void put_stream_columns(const struct stream_scan_local *o,
                                          .offset = r->offset,
                                          .time_ms = r->time_ms,
                                          .shard_created_s = scan_shard_created_s(o->scan)};
+    const struct record_format *format = &o->bind_data->columns->format;
+    if (o->bind_data->n_metadata > 0 || format->n_in_data < format->n) {
+        put_metadata(o, all, chunk, row, record);
+    }
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
-        if (all->column[i] >= 0) {
-            vector_stream_column(api, api->data_chunk_get_vector(chunk, (uint64_t)all->column[i]),
+        if (all->built_in[i] >= 0) {
+            vector_stream_column(api, api->data_chunk_get_vector(chunk, (uint64_t)all->built_in[i]),
                                  row, (enum stream_column)i, &record);
         }
     }
@@ -364,7 +409,7 @@ static void fill_chunk(void *info, void *chunk)
             const struct record_columns_row current = {&o->rows[o->at - 1], o->shard->shard,
                                                        o->rows_at_offset++, o->failed};
             put_stream_columns(o, all, chunk, row, &o->rows[o->at - 1]);
-            record_columns_write(api, chunk, row, all->column + STREAM_COLUMNS, &current);
+            record_columns_write(api, chunk, row, all->built_in + STREAM_COLUMNS, &current);
             record_reader_store(o->reader, o->next_row++, row++);
             continue;
         }

@@ -299,6 +299,18 @@ bool streams_refresh_views(struct streams *s, char err[ERR_MAX])
     return renewed;
 }
 
+bool streams_set_metadata(struct streams *s, unsigned metadata, char err[ERR_MAX])
+{
+    bool changed = s->metadata != metadata;
+    s->metadata = metadata;
+    for (size_t i = 0; changed && i < s->n_tables; i++) {
+        if (s->tables[i]->view_is_current && !create_view(s, s->tables[i], err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool streams_resample(struct streams *s)
 {
     struct sluice *handle;

@@ -61,6 +61,7 @@ struct streams {
     struct sluice_client_options client;
     /* always infer columns from the newest records, even if some are declared */
     bool ignore_declared;
+    unsigned metadata; /* the set of undeclared metadata columns that all views have */
     atomic_uint_fast64_t read_records, read_bytes; /* totals over all statements */
     pthread_mutex_t lock;                          /* protects the fields below */
     struct stream_table **tables;
@@ -83,6 +84,10 @@ struct stream_table *streams_table(struct streams *s, const char *name, char err
 /* Recreates the views of tables whose columns were widened. Returns false if there are none, or on
  * failure, which fills err. */
 bool streams_refresh_views(struct streams *s, char err[ERR_MAX]);
+
+/* Gives all views this set of metadata columns (record_metadata.h). Returns false and fills err on
+ * failure. */
+bool streams_set_metadata(struct streams *s, unsigned metadata, char err[ERR_MAX]);
 
 /* Samples the newest records of the last statement's streams again. Returns true if they have new
  * members, which streams_refresh_views() then turns into columns. */

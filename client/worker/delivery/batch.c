@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "client/common/extras_json.h"
 #include "client/worker/functions/event.h"
 #include "proto/base.h"
 #include "proto/base64.h"
@@ -69,24 +70,27 @@ void batch_add(struct batch *b, const struct sluice_consumer_record *r)
         b->cap = max_u64(64, b->cap * 2);
         b->v = xrealloc(b->v, b->cap * sizeof *b->v);
     }
-    uint8_t *data = arena_alloc(b, r->data_len + r->key_len);
+    uint8_t *data = arena_alloc(b, r->data_len + r->key_len + extras_copy_size(r->extras));
     if (r->data_len > 0) {
         memcpy(data, r->data, r->data_len);
     }
     if (r->key_len > 0) {
         memcpy(data + r->data_len, r->key, r->key_len);
     }
+    const struct batch_extras *extras = extras_copy(r->extras, data + r->data_len + r->key_len);
     b->v[b->n++] = (struct sink_record){.data = data,
                                         .len = r->data_len,
                                         .key = data + r->data_len,
                                         .key_len = r->key_len,
                                         .offset = r->offset,
                                         .sub = r->sub,
-                                        .time_ms = r->time_ms};
+                                        .time_ms = r->time_ms,
+                                        .extras = extras};
     b->first = b->taken++ == 0 ? *r : b->first;
     b->last = *r;
     /* only the positions of `first` and `last` are used */
     b->last.data = b->last.key = b->first.data = b->first.key = NULL;
+    b->last.extras = b->first.extras = NULL;
     b->bytes += r->data_len;
 }
 
@@ -163,6 +167,7 @@ static struct sink_record failure_line(struct batch *b, const struct failed_reco
     free(line);
     strbuf_putc(&text, ',');
     event_format_key(&text, r->key, r->key_len); /* a delete record has nothing else */
+    extras_json_add_member(&text, r->extras);
     strbuf_printf(&text, "%s%s}\n", r->detail != NULL ? "," : "",
                   r->detail != NULL ? r->detail : "");
     struct sink_record out = *r;

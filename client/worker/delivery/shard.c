@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/extras_json.h"
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
@@ -237,9 +238,11 @@ static size_t transform_chunk_size(const struct delivery_shard *s)
 {
     const struct batch *b = &s->batch;
     size_t bytes = 0, i = s->transformed;
-    while (i < b->n && i - s->transformed < TRANSFORM_RECORDS_MAX &&
-           (i == s->transformed || bytes + b->v[i].len <= s->delivery->transform.buffer_bytes)) {
-        bytes += b->v[i++].len;
+    for (; i < b->n && i - s->transformed < TRANSFORM_RECORDS_MAX; i++) {
+        bytes += b->v[i].len + extras_json_member_size(b->v[i].extras);
+        if (i > s->transformed && bytes > s->delivery->transform.buffer_bytes) {
+            break;
+        }
     }
     return min_u64(i - s->transformed, s->transformed < s->bisect_end ? s->bisect_size : SIZE_MAX);
 }
@@ -335,6 +338,9 @@ static enum shard_result write_records(struct delivery_shard *s)
                                now(s) - s->retry_from_ms >= d->retry_ms;
         s->attempts++;
         d->to.sink->write(d->to.open, &c.batch);
+        if (c.batch.retries_refused) {
+            shard_drop_tombstones(&c.batch);
+        }
         shard_log_warning(s, c.batch.warning);
         s->retry_from_ms = c.batch.restart_retry_time ? now(s) : s->retry_from_ms;
         bool give_up =

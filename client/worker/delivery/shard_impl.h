@@ -75,6 +75,9 @@ const struct sink_record *shard_name_stuck_record(struct delivery_shard *s,
                                                   const struct sink_record *v, size_t n);
 /* Removes from the batch, and counts, the records that a user has asked to skip. */
 void shard_remove_skipped(struct delivery_shard *s);
+/* Drops the refused tombstones that cannot delete anything. They have no data, and would otherwise
+ * block a delivery without a failure target. */
+void shard_drop_tombstones(struct sink_batch *b);
 /* Call this before the transformation replaces the records' data. */
 void shard_keep_originals(struct delivery_shard *s);
 /* Writes the next failed records to the dead-letter stream. Returns false and fills `err` on

@@ -3,6 +3,7 @@
 
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum { MEMORY_STEP = 64 << 10, SPARE_BATCH_BYTES = 256 << 10, REPORT_WAIT_MS = 10000 };
 
@@ -10,7 +11,8 @@ enum { MEMORY_STEP = 64 << 10, SPARE_BATCH_BYTES = 256 << 10, REPORT_WAIT_MS = 1
  * of the object. */
 static size_t record_memory(const struct sluice_consumer_record *r)
 {
-    return 2 * (r->data_len + r->key_len + sizeof(struct sink_record));
+    return 2 * (r->data_len + r->key_len + sizeof(struct sink_record)) +
+           extras_copy_size(r->extras);
 }
 
 /* Returns the bytes that were reserved: at least `bytes`, or 0. */

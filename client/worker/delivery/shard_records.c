@@ -7,7 +7,9 @@
 #include <stdlib.h>
 
 #include "client/worker/delivery/shard_impl.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 /* A write that fails is repeated as a whole, so these limit the repeated dead letters. */
 enum { DEAD_LETTERS_MAX = 1000, DEAD_LETTER_BYTES_MAX = 4 << 20 };
@@ -86,6 +88,24 @@ void shard_remove_skipped(struct delivery_shard *s)
     }
 }
 
+void shard_drop_tombstones(struct sink_batch *b)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        struct sink_record *r = &b->v[i];
+        if (r->outcome != SINK_REFUSED || r->len > 0 || r->extras == NULL ||
+            !r->extras->null_value) {
+            continue;
+        }
+        bool no_deletes = r->code != NULL && (strcmp(r->code, "NoDocument") == 0 ||
+                                              strcmp(r->code, "HttpEndpoint.InvalidRecord") == 0);
+        if (no_deletes || batch_key_is_null(r->key, r->key_len)) {
+            r->outcome = SINK_DROPPED;
+            sink_warn(b, "Kafka tombstones count as dropped if the destination does not delete by "
+                         "key, or if they have no key");
+        }
+    }
+}
+
 void shard_keep_originals(struct delivery_shard *s)
 {
     struct batch *b = &s->batch;
@@ -114,7 +134,8 @@ static struct dead_letter make_dead_letter(const struct delivery_shard *s,
                                            .data_len = r->len,
                                            .offset = r->offset,
                                            .sub = r->sub,
-                                           .time_ms = r->time_ms},
+                                           .time_ms = r->time_ms,
+                                           .extras = r->extras},
                                 .code = f->record.code != NULL ? f->record.code : f->failure,
                                 .message = f->record.message,
                                 .attempts = f->attempts};
@@ -138,7 +159,7 @@ bool shard_write_dead_letters(struct delivery_shard *s, char err[ERR_MAX])
                            bytes < DEAD_LETTER_BYTES_MAX;
          n++) {
         v[n] = make_dead_letter(s, &b->failed[b->n_dead_letters + n]);
-        bytes += v[n].record.data_len;
+        bytes += v[n].record.data_len + extras_bytes(v[n].record.extras);
     }
     bool written = s->ops.dead_letters(s->ops.user, v, n, err);
     if (written) {

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "proto/batch_extras.h"
 #include "proto/jobs/destination.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
@@ -20,7 +21,7 @@ enum sink_outcome {
     SINK_WRITTEN,
     SINK_RETRY,   /* temporary failure: the whole record is passed again later */
     SINK_REFUSED, /* permanent failure: the record goes to the failure target */
-    SINK_DROPPED, /* set only by transformations: the record is filtered out */
+    SINK_DROPPED, /* filtered out by a transformation, or a tombstone that has no effect */
     /* The destination kept another record with the same key instead. A record that an earlier
      * attempt of the same batch wrote is SINK_WRITTEN. */
     SINK_DUPLICATE
@@ -52,6 +53,7 @@ struct sink_record {
     const char *detail;
     const struct sink_key *keys;
     size_t n_keys;
+    const struct batch_extras *extras; /* of the source record; NULL: none */
 };
 
 struct sink_batch {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/extras_json.h"
 #include "client/worker/delivery/transform.h"
 #include "client/worker/functions/event.h"
 #include "client/worker/functions/functions.h"
@@ -81,6 +82,7 @@ static json_t *record_json(const struct sink_batch *b, const struct sink_record 
                                json_pack("{s:I, s:s, s:I}", "approximateArrivalTimestamp",
                                          (json_int_t)r->time_ms, "sequenceNumber", sequence,
                                          "subsequenceNumber", (json_int_t)r->sub));
+        extras_json_set_member(metadata, r->extras);
         json_object_set_new(o, "kinesisRecordMetadata", metadata);
     }
     return o;

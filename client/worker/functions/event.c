@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/extras_json.h"
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/base64.h"
@@ -62,6 +63,7 @@ size_t event_record_size(const struct event_source *s, const struct sluice_consu
 {
     struct strbuf counter = strbuf_fixed(NULL, 0);
     event_format_key(&counter, r->key, r->key_len);
+    extras_json_add_member(&counter, r->extras);
     return RECORD_OVERHEAD + names_size(s) + base64_encoded_size(r->data_len) + counter.dropped;
 }
 
@@ -72,6 +74,7 @@ static void put_record(struct strbuf *t, const struct event_source *s,
     event_sequence(s, r, sequence);
     strbuf_printf(t, "{\"kinesis\":{\"kinesisSchemaVersion\":\"1.0\",");
     event_format_key(t, r->key, r->key_len);
+    extras_json_add_member(t, r->extras);
     strbuf_printf(t, ",\"sequenceNumber\":\"%s\",\"data\":\"", sequence);
     size_t encoded = base64_encoded_size(r->data_len);
     base64_encode(strbuf_reserve(t, encoded), r->data, r->data_len);

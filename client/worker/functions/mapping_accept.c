@@ -249,6 +249,7 @@ static bool accept_stored(struct mapping_shard *s, const struct sluice_consumer_
         return accept_record(s, l, r);
     }
     struct sluice_consumer_record user = *r;
+    user.extras = NULL;
     struct batch_record part = {0};
     for (user.sub = 0, user.subs = reader->n; aggregate_next(reader, &part); user.sub++) {
         user.key = part.key;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 void key_group_init(struct key_group *l, struct sluice_consumer_position from)
 {
@@ -13,12 +14,14 @@ void key_group_init(struct key_group *l, struct sluice_consumer_position from)
 /* A record needs memory for its own copy and for its share of the event. */
 size_t key_group_record_memory(const struct sluice_consumer_record *r, size_t size)
 {
-    return sizeof(struct group_record) + r->key_len + r->data_len + size;
+    return sizeof(struct group_record) + r->key_len + r->data_len + extras_copy_size(r->extras) +
+           size;
 }
 
 size_t key_group_add(struct key_group *l, const struct sluice_consumer_record *r, size_t size)
 {
-    struct group_record *one = xmalloc(sizeof *one + r->key_len + r->data_len);
+    struct group_record *one =
+        xmalloc(sizeof *one + r->key_len + r->data_len + extras_copy_size(r->extras));
     uint8_t *key = (uint8_t *)(one + 1), *data = key + r->key_len;
     *one = (struct group_record){.r = *r, .size = size, .memory = key_group_record_memory(r, size)};
     if (r->key_len > 0) {
@@ -29,6 +32,7 @@ size_t key_group_add(struct key_group *l, const struct sluice_consumer_record *r
     }
     one->r.key = key;
     one->r.data = data;
+    one->r.extras = extras_copy(r->extras, data + r->data_len);
     STAILQ_INSERT_TAIL(&l->records, one, next);
     l->last = one;
     l->n++;

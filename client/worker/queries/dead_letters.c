@@ -3,6 +3,7 @@
 
 #include "client/worker/queries/batch.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum { BUFFERED_BYTES = 8 << 20 };
 
@@ -17,16 +18,20 @@ bool query_dead_letters_add(struct query_batch *b, const struct dead_letter *let
         list->capacity = 2 * list->capacity + 16;
         list->v = xrealloc(list->v, list->capacity * sizeof *list->v);
     }
-    /* One allocation has the message, the key and the data. */
+    /* One allocation has the message, the key, the data and the extras. */
     struct strbuf copy = {0};
     size_t message_size = strlen(letter->message) + 1;
     strbuf_add(&copy, letter->message, message_size);
     strbuf_add(&copy, r->key, r->key_len);
     strbuf_add(&copy, r->data_len > 0 ? r->data : "", r->data_len);
+    size_t extras_size = extras_copy_size(r->extras);
+    const struct batch_extras *extras = extras_copy(r->extras, strbuf_reserve(&copy, extras_size));
+    strbuf_commit(&copy, extras_size);
     list->bytes += sizeof *letter + copy.len;
     struct dead_letter *d = &list->v[list->n++];
     *d = *letter;
     d->attempts = 1;
+    d->record.extras = extras;
     d->message = strbuf_detach(&copy);
     d->record.key = d->message + message_size;
     d->record.data = d->message + message_size + r->key_len;

@@ -8,7 +8,9 @@
 
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 enum { PIPE_BYTES = 1 << 20 };
 
@@ -186,20 +188,28 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
                              .c = in->closed_ms,
                              .len = in->n_cuts * sizeof *in->cuts};
     for (size_t i = 0; i < in->n; i++) {
-        head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len;
+        head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len +
+                    extras_packed_size(in->v[i].extras);
     }
     bool ok = query_pipe_begin_request(e, &head) &&
               query_pipe_put(e, in->cuts, in->n_cuts * sizeof *in->cuts);
+    struct strbuf packed = {0};
     for (size_t i = 0; i < in->n && ok; i++) {
         const struct sluice_consumer_record *r = &in->v[i];
         const struct wire_record one = {.offset = r->offset,
                                         .time_ms = r->time_ms,
                                         .sub = r->sub,
                                         .key_len = (uint32_t)r->key_len,
-                                        .data_len = (uint32_t)r->data_len};
+                                        .data_len = (uint32_t)r->data_len,
+                                        .extras_len = (uint32_t)extras_packed_size(r->extras)};
         ok = query_pipe_put(e, &one, sizeof one) && query_pipe_put(e, r->key, r->key_len) &&
              query_pipe_put(e, r->data, r->data_len);
+        if (ok && r->extras != NULL) {
+            extras_pack(r->extras, strbuf_reserve(&packed, one.extras_len));
+            ok = query_pipe_put(e, packed.data, one.extras_len);
+        }
     }
+    strbuf_free(&packed);
     return ok;
 }
 

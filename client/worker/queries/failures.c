@@ -115,6 +115,7 @@ static bool add_result_letter(struct query_batch *b, const struct sluice_consume
                                  .result = b->number};
     letter.record.data = row->data;
     letter.record.data_len = row->data_len;
+    letter.record.extras = NULL;
     bool has_key = row->key_len > 0 && row->key_len <= BATCH_KEY_MAX;
     if (has_key || letter.record.key_len == 0) {
         letter.record.key = has_key ? row->key : "-";

@@ -7,6 +7,7 @@
 #include "client/query/engine/engine.h"
 #include "client/unpack.h"
 #include "proto/base.h"
+#include "proto/record_extras.h"
 
 enum {
     FETCH_BYTES = 1 << 20,
@@ -33,7 +34,8 @@ static void range_add(struct original_range *r, const struct batch_record *from,
         r->capacity = 2 * r->capacity + 16;
         r->v = xrealloc(r->v, r->capacity * sizeof *r->v);
     }
-    uint8_t *bytes = xmalloc((size_t)from->key_len + from->data_len + 1);
+    size_t size = (size_t)from->key_len + from->data_len + extras_copy_size(position.extras);
+    uint8_t *bytes = xmalloc(size + 1);
     memcpy(bytes, from->key, from->key_len);
     if (from->data_len > 0) {
         memcpy(bytes + from->key_len, from->data, from->data_len);
@@ -42,13 +44,14 @@ static void range_add(struct original_range *r, const struct batch_record *from,
     position.key_len = from->key_len;
     position.data = bytes + from->key_len;
     position.data_len = from->data_len;
+    position.extras = extras_copy(position.extras, bytes + from->key_len + from->data_len);
     r->v[r->n++] = position;
-    r->bytes += sizeof position + position.key_len + position.data_len;
+    r->bytes += sizeof position + size;
 }
 
 /* Adds a stored record, or the user records of an aggregate, as the consumer delivers them. */
 static void range_add_stored(struct original_range *r, const struct batch_record *stored,
-                             uint64_t time_ms)
+                             const struct batch_extras *extras, uint64_t time_ms)
 {
     struct sluice_consumer_record at = {.offset = stored->offset, .time_ms = time_ms, .subs = 1};
     struct aggregate_reader aggregate = {0};
@@ -58,6 +61,7 @@ static void range_add_stored(struct original_range *r, const struct batch_record
             range_add(r, &one, at);
         }
     } else {
+        at.extras = extras;
         range_add(r, stored, at);
     }
     aggregate_reader_deinit(&aggregate);
@@ -75,7 +79,7 @@ static bool range_unpack(struct original_range *r, const struct sluice_fetched *
         struct sluice_records batch = {0};
         code = unpack_batch(&unpacker, f->data + at, f->offset, until, &batch, &len, &reason);
         for (size_t i = 0; code == 0 && i < batch.n && r->bytes < RANGE_BYTES; i++) {
-            range_add_stored(r, &batch.v[i], batch.time_ms);
+            range_add_stored(r, &batch.v[i], sluice_record_extras(&batch, i), batch.time_ms);
         }
     }
     unpacker_free(&unpacker);
@@ -88,6 +92,7 @@ static bool range_fetch(struct query_originals *o, struct original_range *r, uin
 {
     /* Only a confirmed leader can show that a record is missing. */
     const struct sluice_fetch_options options = {.offset = r->from,
+                                                 .extras = true,
                                                  .from_horizon = true,
                                                  .fresh = true,
                                                  .max_bytes = FETCH_BYTES,
