@@ -7,7 +7,8 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 add_subdirectory(../.. sluice EXCLUDE_FROM_ALL)
 
 file(GLOB sources CONFIGURE_DEPENDS src/*.c)
-add_library(native MODULE ${sources})
+# The archive hides the symbols of record_extras.c, whose header is not installed.
+add_library(native MODULE ${sources} ../../proto/record_extras.c)
 set_target_properties(native PROPERTIES PREFIX "" OUTPUT_NAME _native SUFFIX .abi3.so)
 target_compile_definitions(native PRIVATE Py_LIMITED_API=0x030A0000
     SLUICE_VERSION="${SKBUILD_PROJECT_VERSION}")

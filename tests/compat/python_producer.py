@@ -314,5 +314,58 @@ def full_buffer_fails_or_is_canceled(stream):
     assert [put.data for put in failed] == [b"x" * 900] * 2
 
 
+# ---- headers, timestamps and Kafka keys ----
+
+
+def kafka_fields(record):
+    return record.kafka_key, record.data, record.headers, record.timestamp_ms, record.null_value
+
+
+@scenario()
+def extras_reach_every_reader(stream):
+    headers = [("a", b"1"), ("a", None), ("", b""), ("\udcff", b"\0\xff")]
+    wanted = [
+        (b"k", b"plain", [], None, False),
+        (b"k", b"x", headers, 0, False),
+        (None, b"x", [("text", "é".encode())], None, False),
+        (b"\xfe" * 2000, b"", [], 5, True),
+        (b"", b"x", headers, None, False),
+    ]
+    client = sluice.Client()
+    source, target = stream + "-source", stream + "-target"
+    client.create_stream(source, 1)
+    client.create_stream(target, 1)
+    with sluice.Producer(aggregate_bytes=10000) as producer:
+        producer.put(source, "k", b"plain")
+        producer.put(source, "k", b"x", headers=iter(headers), timestamp_ms=0)
+        producer.put(source, sluice.KafkaKey(None), b"x", headers={"text": "é"})
+        producer.put(source, sluice.KafkaKey(b"\xfe" * 2000), b"", timestamp_ms=5, null_value=True)
+    client.put(source, sluice.KafkaKey(b""), b"x", headers=headers)
+    assert [kafka_fields(r) for r in pickle.loads(pickle.dumps(client.read(source)))] == wanted
+
+    def keep(r):
+        return sluice.KafkaOutput(r.data, None, r.headers, r.timestamp_ms, r.null_value)
+
+    with sluice.Transform(stream, source, target, keep):
+        assert until(20, lambda: len(client.read(target)) == len(wanted))
+    assert [kafka_fields(r) for r in client.read(target)] == wanted
+
+
+@scenario()
+def bad_extras_fail_alone(stream):
+    failed = []
+    with sluice.Producer(on_error=failed.append) as producer:
+        raises(ValueError, lambda: producer.put(stream, "k", b"x", null_value=True))
+        raises(TypeError, lambda: producer.put(stream, "k", b"x", headers=["ab"]))
+        raises(TypeError, lambda: producer.put(stream, "k", b"x", headers={"a": 1}))
+        raises(TypeError, lambda: producer.put(stream, "k", b"x", timestamp_ms=1.5))
+        producer.put(stream, "k", b"future", headers={"a": b"1"}, timestamp_ms=1 << 60)
+        producer.put(stream, "k", b"large", headers={"a": bytes(2 << 20)})
+        producer.put(stream, "k", b"good")
+    assert [error.name for _, _, _, _, error in failed] == ["TIMESTAMP", "TOO_LARGE"]
+    assert (failed[0].headers, failed[0].timestamp_ms) == ((("a", b"1"),), 1 << 60)
+    assert stored_data(stream) == [b"good"]
+
+
 if __name__ == "__main__":
     main("Python producers")

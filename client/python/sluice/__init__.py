@@ -14,18 +14,21 @@ SLUICE_ENDPOINTS, SLUICE_CA, SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SEC
 """
 
 from ._errors import Error
+from ._extras import KafkaKey
 from ._native import Record
 from ._native import version as __version__
 from .client import Client, ShardInfo, StreamInfo
 from .consumer import Consumer, Processor, Shard
 from .producer import FailedPut, Producer, PutFuture, PutResult
-from .transform import Output, Transform, transform
+from .transform import KafkaOutput, Output, Transform, transform
 
 __all__ = [
     "Client",
     "Consumer",
     "Error",
     "FailedPut",
+    "KafkaKey",
+    "KafkaOutput",
     "Output",
     "Processor",
     "Producer",

@@ -9,6 +9,7 @@ from collections.abc import Generator
 from typing import Any, NamedTuple
 
 from ._errors import Error, shutting_down
+from ._extras import Extras, Header, Key
 
 
 class PutResult(NamedTuple):
@@ -23,15 +24,22 @@ class PutResult(NamedTuple):
     """True if an earlier attempt had already stored the record."""
 
 
-class FailedPut(NamedTuple):
-    """A record that was not acknowledged, with the arguments of its put."""
-
+class _FailedPutFields(NamedTuple):
     stream: str
-    key: str | bytes
+    key: Key
     data: bytes
     explicit_hash_key: int | None
     error: Error
     """If ``error.unknown`` is true, the record may have been stored."""
+
+
+class FailedPut(_FailedPutFields):
+    """A record that was not acknowledged, with the arguments of its put."""
+
+    # These are not items of the tuple, which programs may unpack.
+    headers: tuple[Header, ...] = ()
+    timestamp_ms: int | None = None
+    null_value: bool = False
 
 
 class PutFuture(concurrent.futures.Future[PutResult]):
@@ -41,7 +49,7 @@ class PutFuture(concurrent.futures.Future[PutResult]):
     """
 
     _stream: str
-    _record: tuple[str | bytes, bytes, int | None] | None = None  # kept only for on_error
+    _record: tuple[Key, bytes, int | None, Extras] | None = None  # kept only for on_error
     _pid: int | None = None  # the process that completes the future
 
     def __await__(self) -> Generator[Any, None, PutResult]:

@@ -23,7 +23,8 @@ from typing import NamedTuple
 
 from . import _native, _process
 from ._callables import require_finished
-from ._errors import Error, key_bytes, log, shutting_down
+from ._errors import Error, log, shutting_down
+from ._extras import Extras, Key, encode
 from ._failures import failures
 from ._results import FailedPut, PutFuture, PutResult
 
@@ -83,7 +84,7 @@ class Sender:
     # ---- puts ----
 
     def submit(
-        self, stream: str, key: str | bytes, data: bytes, explicit_hash_key: int | None
+        self, stream: str, key: Key, data: bytes, explicit_hash_key: int | None, extras: Extras
     ) -> tuple[PutFuture, int]:
         """Queues a record without blocking. Returns its future, and a ticket or 0.
 
@@ -94,10 +95,12 @@ class Sender:
         future = PutFuture()
         future._stream = stream
         if self._options.on_error is not None:
-            future._record = key, data, explicit_hash_key
+            future._record = key, data, explicit_hash_key, extras
         at = None if explicit_hash_key is None else explicit_hash_key.to_bytes(16, "big")
+        partition_key, packed = encode(key, data, extras)
+        waits = self._options.waits_when_full
         ticket = _native.producer_put(
-            self._native, stream, key_bytes(key), data, at, future, self._options.waits_when_full
+            self._native, stream, partition_key, data, at, packed, future, waits
         )
         return future, ticket
 
@@ -277,13 +280,16 @@ class Sender:
             self._changed.notify_all()
 
     def _report_failure(
-        self, stream: str, record: tuple[str | bytes, bytes, int | None] | None, error: Error
+        self, stream: str, record: tuple[Key, bytes, int | None, Extras] | None, error: Error
     ) -> None:
         self.failed += 1
         if self._options.on_error is None or record is None:
             failures.add(stream, error)
             return
+        key, data, explicit_hash_key, extras = record
+        failed = FailedPut(stream, key, data, explicit_hash_key, error)
+        failed.headers, failed.timestamp_ms, failed.null_value = extras
         try:
-            require_finished(self._options.on_error(FailedPut(stream, *record, error)))
+            require_finished(self._options.on_error(failed))
         except BaseException as e:  # noqa: BLE001 (the failure is logged instead)
             failures.add(stream, error, f"; on_error raised {e!r}")

@@ -11,7 +11,8 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from . import _native
-from ._errors import Error, Start, key_bytes, position, shutting_down
+from ._errors import Error, Start, position, shutting_down
+from ._extras import Headers, Key, collect, encode
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -113,10 +114,20 @@ class Client:
             more = more and bool(page)
         return streams
 
-    def put(self, stream: str, key: str | bytes, data: bytes) -> str:
+    def put(
+        self,
+        stream: str,
+        key: Key,
+        data: bytes,
+        *,
+        headers: Headers | None = None,
+        timestamp_ms: int | None = None,
+        null_value: bool = False,
+    ) -> str:
         """Stores one record. Returns its sequence number once a majority has it on disk."""
+        partition_key, extras = encode(key, data, collect(headers, timestamp_ms, null_value))
         with self._connection() as native:
-            return _native.client_put(native, stream, key_bytes(key), data)
+            return _native.client_put(native, stream, partition_key, data, extras)
 
     def read(
         self,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Literal
 from . import _process
 from ._callables import require_plain_function
 from ._errors import Error, shutting_down
+from ._extras import Headers, Key, collect
 from ._results import FailedPut, PutFuture, PutResult
 from ._sender import CLOSE_S, INTERRUPTED_STALL_S, Sender, SenderOptions
 
@@ -82,14 +83,24 @@ class Producer:
         return self._sender
 
     def put(
-        self, stream: str, key: str | bytes, data: bytes, *, explicit_hash_key: int | None = None
+        self,
+        stream: str,
+        key: Key,
+        data: bytes,
+        *,
+        explicit_hash_key: int | None = None,
+        headers: Headers | None = None,
+        timestamp_ms: int | None = None,
+        null_value: bool = False,
     ) -> PutFuture:
         """Queues a record and returns its future.
 
         ``explicit_hash_key`` (0 to 2**128 - 1) selects the shard if given; otherwise ``key`` does.
+        ``headers`` is a mapping or a list of pairs. ``null_value`` makes empty data a tombstone.
         """
         sender = self._own_sender()
-        future, ticket = sender.submit(stream, key, data, explicit_hash_key)
+        extras = collect(headers, timestamp_ms, null_value)
+        future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
         if ticket != 0:
             sender.wait_for_space(ticket)
         if _process.exiting and not sender.on_result_thread():
@@ -97,7 +108,15 @@ class Producer:
         return future
 
     async def put_async(
-        self, stream: str, key: str | bytes, data: bytes, *, explicit_hash_key: int | None = None
+        self,
+        stream: str,
+        key: Key,
+        data: bytes,
+        *,
+        explicit_hash_key: int | None = None,
+        headers: Headers | None = None,
+        timestamp_ms: int | None = None,
+        null_value: bool = False,
     ) -> PutResult:
         """Puts a record and awaits its outcome. A full buffer does not block the event loop.
 
@@ -105,7 +124,8 @@ class Producer:
         it still waits for buffer space.
         """
         sender = self._own_sender()
-        future, ticket = sender.submit(stream, key, data, explicit_hash_key)
+        extras = collect(headers, timestamp_ms, null_value)
+        future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
         try:
             return await future
         except asyncio.CancelledError:

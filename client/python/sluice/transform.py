@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypedDict
 from . import _native
 from ._callables import require_finished, require_plain_function
 from ._errors import Start, key_bytes, position
+from ._extras import Headers, Key, collect, encode
 from ._handler import Handler
 from ._worker import NativeOptions, Worker, names
 from .processor import Processor, Shard
@@ -27,7 +28,18 @@ class Output(NamedTuple):
     """Selects the shard instead of the key; 0 to 2**128 - 1."""
 
 
-Outputs: TypeAlias = bytes | Output | Iterable[bytes | Output] | None
+class KafkaOutput(NamedTuple):
+    """A record for the target stream, with the fields of a Kafka record."""
+
+    data: bytes
+    key: Key | None = None
+    """None: the key of the input record."""
+    headers: Headers | None = None
+    timestamp_ms: int | None = None
+    null_value: bool = False
+
+
+Outputs: TypeAlias = bytes | Output | KafkaOutput | Iterable[bytes | Output | KafkaOutput] | None
 Function: TypeAlias = Callable[[_native.Record], Outputs]
 
 
@@ -139,8 +151,8 @@ class _Handler(Handler):
         records: list[_native.Record],
         millis_behind: int,
         expired: int,
-    ) -> list[tuple[int, bytes | None, bytes, bytes | None]]:
-        """Returns the outputs as (index of the input record, key, data, explicit hash key)."""
+    ) -> list[tuple[int, bytes | None, bytes, bytes | None, bytes]]:
+        """Returns the outputs as (index of the input record, key, data, hash key, extras)."""
         self.enter_callback()
         self.warn_expired(state[0], expired)
         return [
@@ -150,14 +162,21 @@ class _Handler(Handler):
         ]
 
 
-def _normalize_outputs(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, bytes | None]]:
+def _normalize_outputs(
+    outputs: Outputs,
+) -> Iterator[tuple[bytes | None, bytes, bytes | None, bytes]]:
     if outputs is None:
         return
     if not isinstance(outputs, Iterable):
         require_finished(outputs)
     # These types are iterable, but are not meant as several outputs. Empty ones would vanish.
-    single = isinstance(outputs, (bytes, Output, str, bytearray, memoryview, dict))
+    single = isinstance(outputs, (bytes, Output, KafkaOutput, str, bytearray, memoryview, dict))
     for one in (outputs,) if single else outputs:
+        if isinstance(one, KafkaOutput):
+            extras = collect(one.headers, one.timestamp_ms, one.null_value)
+            partition_key, packed = encode(b"" if one.key is None else one.key, one.data, extras)
+            yield partition_key, one.data, None, packed
+            continue
         if not isinstance(one, (bytes, Output)):
             raise TypeError(f"an output must be bytes or a sluice.Output, not {type(one).__name__}")
         data, key, at = one if isinstance(one, Output) else Output(one)
@@ -167,4 +186,5 @@ def _normalize_outputs(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, 
             None if key is None else key_bytes(key),
             data,
             None if at is None else at.to_bytes(16, "big"),
+            b"",
         )

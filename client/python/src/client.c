@@ -249,17 +249,20 @@ static PyObject *client_put(PyObject *self, PyObject *args)
     PyObject *capsule;
     const char *stream, *key, *data;
     Py_ssize_t key_len, data_len;
-    if (!PyArg_ParseTuple(args, "Osy#y#", &capsule, &stream, &key, &key_len, &data, &data_len)) {
+    struct batch_extras extras;
+    if (!PyArg_ParseTuple(args, "Osy#y#O&", &capsule, &stream, &key, &key_len, &data, &data_len,
+                          native_parse_extras, &extras)) {
         return NULL;
     }
     struct sluice *s = get_connection(capsule);
     if (s == NULL) {
         return NULL;
     }
+    const struct sluice_record r = {key, (size_t)key_len, data, (size_t)data_len, NULL};
     char sequence[SEQNO_TEXT_MAX];
     int code;
     Py_BEGIN_ALLOW_THREADS
-    code = sluice_put(s, stream, key, (size_t)key_len, data, (size_t)data_len, sequence);
+    code = sluice_put_extras(s, stream, &r, &extras, sequence);
     Py_END_ALLOW_THREADS
     if (PyErr_Occurred() != NULL) {
         return NULL;
@@ -295,6 +298,7 @@ static bool flush_records(struct py_read *r)
 static bool append_record(struct py_read *r, const struct sluice_records *b, size_t i)
 {
     const struct batch_record *v = &b->v[i];
+    const struct batch_extras *extras = sluice_record_extras(b, i);
     PyObject *record = native_record_new(&(struct native_record){.key = v->key,
                                                                  .key_len = v->key_len,
                                                                  .data = v->data,
@@ -303,7 +307,8 @@ static bool append_record(struct py_read *r, const struct sluice_records *b, siz
                                                                  .created_s = b->shard_created_s,
                                                                  .time_ms = b->time_ms,
                                                                  .shard = b->shard,
-                                                                 .subs = 1});
+                                                                 .subs = 1,
+                                                                 .extras = extras});
     r->list = r->list != NULL ? r->list : PyList_New(0);
     r->failed = record == NULL || r->list == NULL || PyList_Append(r->list, record) != 0;
     Py_XDECREF(record);

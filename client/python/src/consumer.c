@@ -81,7 +81,8 @@ static PyObject *records_to_list(const struct sluice_consumer_shard *s,
                                                                      .time_ms = v->time_ms,
                                                                      .shard = s->shard,
                                                                      .sub = v->sub,
-                                                                     .subs = v->subs});
+                                                                     .subs = v->subs,
+                                                                     .extras = v->extras});
         if (record == NULL) {
             Py_CLEAR(list);
         } else {

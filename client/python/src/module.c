@@ -72,6 +72,7 @@ PyMODINIT_FUNC PyInit__native(void)
     }
     if (!native_record_init_type(module) ||
         PyModule_AddFunctions(module, native_client_methods) != 0 ||
+        PyModule_AddFunctions(module, native_extras_methods) != 0 ||
         PyModule_AddFunctions(module, native_producer_methods) != 0 ||
         PyModule_AddFunctions(module, native_consumer_methods) != 0 ||
         PyModule_AddStringConstant(module, "version", SLUICE_VERSION) != 0) {

@@ -9,6 +9,7 @@
 #include <Python.h>
 
 #include "client/sluice.h"
+#include "proto/record_extras.h"
 
 /* ---- module.c ---- */
 
@@ -21,6 +22,15 @@ PyObject *native_raise_outcome(int code, const char *message, enum sluice_outcom
  * *out. Returns false with an exception set on error. */
 bool native_position(PyObject *tuple, struct sluice_position *out);
 
+/* ---- extras.c ---- */
+
+/* An "O&" converter from packed bytes to a struct batch_extras, which points into them. */
+int native_parse_extras(PyObject *packed, void *out);
+/* Returns the packed bytes, which are empty if x is NULL. */
+PyObject *native_pack_extras(const struct batch_extras *x);
+/* Returns a list of (str, bytes or None). */
+PyObject *native_list_headers(const struct batch_extras *x);
+
 /* ---- record.c ---- */
 
 struct sluice_consumer_record;
@@ -29,6 +39,7 @@ struct native_record {
     size_t key_len, data_len;
     uint64_t offset, created_s, time_ms; /* created_s is the creation time of the shard */
     uint32_t shard, sub, subs;
+    const struct batch_extras *extras; /* may be NULL */
 };
 PyObject *native_record_new(const struct native_record *r);
 /* Gets a Record's offset and sub-record numbers, for a checkpoint. Returns false with an exception
@@ -54,6 +65,7 @@ int native_transform(struct sluice_consumer_shard *s, const struct sluice_consum
 
 /* ---- functions of the module, each described in sluice/_native.pyi ---- */
 
-extern PyMethodDef native_client_methods[], native_producer_methods[], native_consumer_methods[];
+extern PyMethodDef native_client_methods[], native_producer_methods[], native_consumer_methods[],
+    native_extras_methods[];
 
 #endif

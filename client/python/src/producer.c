@@ -35,6 +35,7 @@ struct py_put {
     PyObject *future;
     struct sluice_publisher_stream *stream;
     struct sluice_record record; /* without the hash */
+    struct batch_extras extras;
     bool has_hash;
     struct hash128 hash;
 };
@@ -170,7 +171,7 @@ static int publish(const struct py_put *put)
 {
     struct sluice_record r = put->record;
     r.hash = put->has_hash ? &put->hash : NULL;
-    return sluice_publisher_put(put->stream, &r, put_done, put->future);
+    return sluice_publisher_put_extras(put->stream, &r, &put->extras, put_done, put->future);
 }
 
 static const char *rejection_message(int code)
@@ -226,9 +227,9 @@ static int start_waiting(struct py_producer *p, struct py_put *put)
     return 0;
 }
 
-/* producer_put(producer, stream, key, data, hash key or None, future, may_wait): queues a record.
- * producer_results() later returns its result together with the future. Returns 0 if the record is
- * in the buffer, or its ticket if it waits for space. */
+/* producer_put(producer, stream, key, data, hash key or None, extras, future, may_wait): queues a
+ * record. producer_results() later returns its result together with the future. Returns 0 if the
+ * record is in the buffer, or its ticket if it waits for space. */
 static PyObject *producer_put(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -237,8 +238,9 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     const char *stream, *key, *data, *hash;
     Py_ssize_t key_len, data_len, hash_len;
     int may_wait;
-    if (!PyArg_ParseTuple(args, "Osy#y#z#Op", &capsule, &stream, &key, &key_len, &data, &data_len,
-                          &hash, &hash_len, &put.future, &may_wait)) {
+    if (!PyArg_ParseTuple(args, "Osy#y#z#O&Op", &capsule, &stream, &key, &key_len, &data, &data_len,
+                          &hash, &hash_len, native_parse_extras, &put.extras, &put.future,
+                          &may_wait)) {
         return NULL;
     }
     struct py_producer *p = get_open_producer(capsule);

@@ -7,6 +7,7 @@
 
 struct py_record {
     PyObject_HEAD PyObject *data, *key; /* Python bytes objects */
+    PyObject *extras;                   /* packed bytes, or NULL */
     uint64_t offset, created_s, time_ms;
     uint32_t shard, sub, subs;
 };
@@ -62,6 +63,48 @@ static PyObject *get_arrival(PyObject *self, void *closure)
     return PyLong_FromUnsignedLongLong(((struct py_record *)self)->time_ms);
 }
 
+static struct batch_extras read_extras(PyObject *self)
+{
+    struct batch_extras x = {0};
+    PyObject *packed = ((struct py_record *)self)->extras;
+    if (packed != NULL) {
+        extras_unpack(PyBytes_AsString(packed), (size_t)PyBytes_Size(packed), &x);
+    }
+    return x;
+}
+
+static PyObject *get_headers(PyObject *self, void *closure)
+{
+    (void)closure;
+    const struct batch_extras x = read_extras(self);
+    return native_list_headers(&x);
+}
+
+static PyObject *get_timestamp(PyObject *self, void *closure)
+{
+    (void)closure;
+    const struct batch_extras x = read_extras(self);
+    return x.has_timestamp ? PyLong_FromLongLong(x.timestamp_ms) : Py_NewRef(Py_None);
+}
+
+static PyObject *get_null_value(PyObject *self, void *closure)
+{
+    (void)closure;
+    return PyBool_FromLong(read_extras(self).null_value);
+}
+
+static PyObject *get_kafka_key(PyObject *self, void *closure)
+{
+    (void)closure;
+    PyObject *key = ((struct py_record *)self)->key;
+    const struct batch_record stored = {.key = (const uint8_t *)PyBytes_AsString(key),
+                                        .key_len = (uint32_t)PyBytes_Size(key)};
+    const struct batch_extras x = read_extras(self);
+    uint32_t len = 0;
+    const uint8_t *bytes = batch_kafka_key(&stored, &x, &len);
+    return Py_BuildValue("y#", bytes, (Py_ssize_t)len);
+}
+
 static PyGetSetDef members[] = {
     {"data", get_data, NULL, "The record's data, as bytes.", NULL},
     {"partition_key", get_key, NULL, "The partition key.", NULL},
@@ -71,6 +114,10 @@ static PyGetSetDef members[] = {
      "The index within an aggregated record; 0 if the record was not aggregated.", NULL},
     {"shard", get_shard, NULL, "The shard number.", NULL},
     {"arrival_ms", get_arrival, NULL, "Arrival time, in milliseconds since the Unix epoch.", NULL},
+    {"headers", get_headers, NULL, "The headers, as a list of (name, bytes or None).", NULL},
+    {"timestamp_ms", get_timestamp, NULL, "The producer's timestamp, or None.", NULL},
+    {"null_value", get_null_value, NULL, "True for a Kafka tombstone, whose data is empty.", NULL},
+    {"kafka_key", get_kafka_key, NULL, "The key that Kafka clients see: bytes or None.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
@@ -91,6 +138,7 @@ static void dealloc(PyObject *self)
     struct py_record *r = (struct py_record *)self;
     Py_XDECREF(r->data);
     Py_XDECREF(r->key);
+    Py_XDECREF(r->extras);
     PyTypeObject *type = Py_TYPE(self);
     freefunc release = (freefunc)PyType_GetSlot(type, Py_tp_free);
     release(self);
@@ -120,7 +168,8 @@ PyObject *native_record_new(const struct native_record *from)
     r->shard = from->shard;
     r->sub = from->sub;
     r->subs = from->subs;
-    if (r->data == NULL || r->key == NULL) {
+    r->extras = from->extras != NULL ? native_pack_extras(from->extras) : NULL;
+    if (r->data == NULL || r->key == NULL || (from->extras != NULL && r->extras == NULL)) {
         Py_DECREF(r);
         return NULL;
     }
@@ -133,22 +182,26 @@ static PyObject *reduce_record(PyObject *self, PyObject *unused)
 {
     (void)unused;
     const struct py_record *r = (struct py_record *)self;
-    return Py_BuildValue("O(OOKKKIII)", restore_function, r->key, r->data,
-                         (unsigned long long)r->offset, (unsigned long long)r->created_s,
-                         (unsigned long long)r->time_ms, r->shard, r->sub, r->subs);
+    return Py_BuildValue(r->extras != NULL ? "O(OOKKKIIIO)" : "O(OOKKKIII)", restore_function,
+                         r->key, r->data, (unsigned long long)r->offset,
+                         (unsigned long long)r->created_s, (unsigned long long)r->time_ms, r->shard,
+                         r->sub, r->subs, r->extras);
 }
 
 static PyObject *record_restore(PyObject *self, PyObject *args)
 {
     (void)self;
     struct native_record r;
+    struct batch_extras extras = {0};
     const char *key, *data;
     Py_ssize_t key_len, data_len;
     unsigned long long offset, created_s, time_ms;
-    if (!PyArg_ParseTuple(args, "y#y#KKKIII", &key, &key_len, &data, &data_len, &offset, &created_s,
-                          &time_ms, &r.shard, &r.sub, &r.subs)) {
+    if (!PyArg_ParseTuple(args, "y#y#KKKIII|O&", &key, &key_len, &data, &data_len, &offset,
+                          &created_s, &time_ms, &r.shard, &r.sub, &r.subs, native_parse_extras,
+                          &extras)) {
         return NULL;
     }
+    r.extras = extras_or_null(&extras);
     r.key = key;
     r.key_len = (size_t)key_len;
     r.data = data;

@@ -9,16 +9,17 @@ struct py_transform_output {
     Py_ssize_t input_index; /* index of the input record that this output was derived from */
     struct sluice_record record;
     struct hash128 hash;
+    struct batch_extras extras;
 };
 
-/* Parses the tuple (input index, key or None, data, hash key or None) into *o, which then points
- * into the tuple's objects. Returns false with an exception set on error. */
+/* Parses the tuple (input index, key or None, data, hash key or None, extras) into *o, which then
+ * points into the tuple's objects. Returns false with an exception set on error. */
 static bool read_output(PyObject *tuple, size_t records, struct py_transform_output *o)
 {
     const char *key, *data, *hash;
     Py_ssize_t key_len, data_len, hash_len;
-    if (!PyArg_ParseTuple(tuple, "nz#y#z#", &o->input_index, &key, &key_len, &data, &data_len,
-                          &hash, &hash_len)) {
+    if (!PyArg_ParseTuple(tuple, "nz#y#z#O&", &o->input_index, &key, &key_len, &data, &data_len,
+                          &hash, &hash_len, native_parse_extras, &o->extras)) {
         return false;
     }
     if (o->input_index < 0 || (size_t)o->input_index >= records ||
@@ -43,7 +44,7 @@ static int put_all(struct sluice_consumer_shard *s, const struct sluice_consumer
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++) {
         code = sluice_transform_of(s, &r->v[v[i].input_index]);
-        code = code == 0 ? sluice_transform_put(s, &v[i].record) : code;
+        code = code == 0 ? sluice_transform_put_extras(s, &v[i].record, &v[i].extras) : code;
     }
     return code;
 }
