@@ -21,6 +21,7 @@ static const struct overview_row left_rows[] = {
     {"shard", "Split and merge shards"},
     {"consumer", "Register push consumers"},
     {"app", "Manage consumer groups"},
+    {"group", "Manage Kafka's groups"},
     {NULL, "Records"},
     {"put", "Write lines as records"},
     {"get", "Print records"},
@@ -63,7 +64,7 @@ static int print_row(const struct overview_row *row, FILE *to)
 void cli_help_overview(FILE *to)
 {
     _Static_assert(ARRAY_LEN(left_rows) >= ARRAY_LEN(right_rows), "the left column is the longer");
-    fputs(CLI_USAGE_LINE "\n", to);
+    fputs(CLI_USAGE_LINE, to);
     for (size_t i = 0; i < ARRAY_LEN(left_rows); i++) {
         int width = print_row(&left_rows[i], to);
         if (i < ARRAY_LEN(right_rows)) {

@@ -26,6 +26,7 @@ struct top_node {
 struct top_application {
     char name[256];
     bool known;             /* the fields below are: it answered */
+    bool is_kafka_group;    /* `shards` and `held` do not apply */
     size_t workers, shards, held;
     struct app_lag lag;
     const char *state;      /* of a job; NULL: the application belongs to none */

@@ -4,6 +4,7 @@
 #include "client/cli/cluster/top.h"
 #include "client/cli/jobs/job.h"
 #include "proto/job.h"
+#include "proto/utf8.h"
 
 static void fetch_application(struct cli *c, struct top_application *out)
 {
@@ -53,6 +54,28 @@ static void add_job_states(struct cli *c, Sluice__JobKind kind, struct top_look 
     free(names);
 }
 
+static void add_kafka_groups(struct cli *c, struct top_look *out)
+{
+    Sluice__KafkaGroupsReply *reply = group_try_list(c);
+    if (reply == NULL) {
+        return;
+    }
+    size_t n = min_u64(reply->n_groups, TOP_APPLICATIONS_MAX);
+    out->applications =
+        xrealloc(out->applications, (out->n_applications + n + 1) * sizeof *out->applications);
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__KafkaGroupInfo *g = reply->groups[i];
+        struct top_application *a = &out->applications[out->n_applications++];
+        *a = (struct top_application){
+            .known = true, .is_kafka_group = true, .workers = g->member_count, .lag = group_lag(g)};
+        snprintf(a->name, sizeof a->name, "kafka-group:%s", g->name);
+        for (size_t len = strlen(a->name); !utf8_valid(a->name, len);) { /* it was truncated */
+            a->name[--len] = '\0';
+        }
+    }
+    cli_free(reply);
+}
+
 void top_applications(struct cli *c, struct top_look *out)
 {
     Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
@@ -77,6 +100,7 @@ void top_applications(struct cli *c, struct top_look *out)
     for (Sluice__JobKind kind = SLUICE__JOB_KIND__DELIVERY; job_noun(kind)[0] != '\0'; kind++) {
         add_job_states(c, kind, out);
     }
+    add_kafka_groups(c, out);
     cli_free(reply);
 }
 
@@ -103,8 +127,13 @@ void top_applications_print(FILE *to, const struct top_look *now)
             continue;
         }
         cli_table_cell(&t, "%zu", a->workers);
-        cli_table_cell(&t, "%zu", a->shards);
-        cli_table_cell(&t, "%zu", a->held);
+        if (a->is_kafka_group) {
+            cli_table_cell(&t, "-");
+            cli_table_cell(&t, "-");
+        } else {
+            cli_table_cell(&t, "%zu", a->shards);
+            cli_table_cell(&t, "%zu", a->held);
+        }
         if (a->lag.known) {
             cli_table_cell(&t, "%llu", (unsigned long long)a->lag.records);
             cli_table_cell(&t, "%s", cli_duration(a->lag.millis, time));

@@ -99,13 +99,13 @@ static json_t *known_number(bool known, uint64_t n)
     return known ? json_integer((json_int_t)n) : json_null();
 }
 
-static json_t *lag_json(struct app_lag l)
+json_t *app_lag_json(struct app_lag l)
 {
     return json_pack("{s:o, s:o}", "records", known_number(l.known, l.records), "ms",
                      known_number(l.known, l.millis));
 }
 
-static void lag_cells(struct cli_table *t, struct app_lag l)
+void app_lag_cells(struct cli_table *t, struct app_lag l)
 {
     char text[32];
     if (l.known) {
@@ -179,11 +179,11 @@ static int list_one(struct cli *c, const char *name, json_t *all, struct cli_tab
         json_array_append_new(all, json_pack("{s:s, s:o, s:I, s:o}", "name", name, "streams",
                                              strings_to_json(d.info->streams, d.info->n_streams),
                                              "workers", (json_int_t)d.info->n_workers, "behind",
-                                             lag_json(lag)));
+                                             app_lag_json(lag)));
         cli_table_cell(t, "%s", name);
         cli_table_cell(t, "%s", streams);
         cli_table_cell(t, "%zu", d.info->n_workers);
-        lag_cells(t, lag);
+        app_lag_cells(t, lag);
     }
     app_free(&d);
     return status;
@@ -219,11 +219,21 @@ static int list(struct cli *c)
         more = reply->more && reply->n_streams > 0;
         cli_free(reply);
     }
-    return print_or_drop(c, status, all, &t);
+    status = print_or_drop(c, status, all, &t);
+    if (status == CLI_DONE && !c->json) {
+        group_print_summary(c);
+    }
+    return status;
 }
 
 const struct cli_command cli_app_list = {
-    "app", "list", "", 0, 0, "List the applications with their streams and lag.", {{.name = NULL}},
+    "app",
+    "list",
+    "",
+    0,
+    0,
+    "List the applications with their streams and lag. A second table shows Kafka groups.",
+    {{.name = NULL}},
     list};
 
 /* ---- describe ---- */
@@ -249,7 +259,7 @@ static json_t *info_json(const struct app_description *d)
                      x->name, "streams", strings_to_json(x->streams, x->n_streams), "start", start,
                      "run", (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms, "shards",
                      (json_int_t)d->n_leases, "held", (json_int_t)held, "done", (json_int_t)done,
-                     "still", (json_int_t)app_lag(d).stalled, "behind", lag_json(app_lag(d)),
+                     "still", (json_int_t)app_lag(d).stalled, "behind", app_lag_json(app_lag(d)),
                      "workers", workers, "notes", strings_to_json(x->notes, x->n_notes));
 }
 
@@ -343,7 +353,7 @@ static json_t *lease_json(const Sluice__Lease *l)
         (json_int_t)l->id->shard, "worker", l->worker, "counter", (json_int_t)l->counter,
         "checkpoint",
         known_number(l->checkpoint != NULL, l->checkpoint != NULL ? l->checkpoint->offset : 0),
-        "done", is_done(l), "behind", lag_json(lease_lag(l)), "waiting", l->waiting, "still_ms",
+        "done", is_done(l), "behind", app_lag_json(lease_lag(l)), "waiting", l->waiting, "still_ms",
         (json_int_t)l->still_ms);
 }
 
@@ -415,7 +425,7 @@ static int lag(struct cli *c)
             cli_table_cell(&t, "%s", l->id->stream);
             cli_table_cell(&t, "%u", l->id->shard);
             cli_table_cell(&t, "%s", l->worker[0] != '\0' ? l->worker : "none");
-            lag_cells(&t, lease_lag(l));
+            app_lag_cells(&t, lease_lag(l));
             state_text(l, state);
             cli_table_cell(&t, "%s", state);
         }

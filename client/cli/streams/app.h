@@ -34,6 +34,15 @@ struct app_lag {
     bool known;
 };
 struct app_lag app_lag(const struct app_description *a);
+json_t *app_lag_json(struct app_lag l);
+void app_lag_cells(struct cli_table *t, struct app_lag l); /* adds two: records and time */
+
+/* group.c: Kafka's consumer groups, which are shown with the applications. */
+struct app_lag group_lag(const Sluice__KafkaGroupInfo *g);
+/* Returns the first page of groups (cli_free), or NULL if they cannot be listed. Prints nothing. */
+Sluice__KafkaGroupsReply *group_try_list(struct cli *c);
+/* Prints that page as a table, unless it is empty. */
+void group_print_summary(struct cli *c);
 
 /* Returns CLI_DONE if no job and no application with live consumer instances reads the stream.
  * Otherwise prints the readers and returns the exit status. Readers that the user may not describe

@@ -1,0 +1,338 @@
+/* sluice group list|describe|lag|reset|delete: the consumer groups of Kafka clients.
+ *
+ * Clients choose the names of groups and members, so those are printed only through tables, which
+ * replace control characters. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "client/cli/jobs/job.h"
+#include "client/cli/streams/app.h"
+#include "client/common/moment.h"
+#include "proto/utf8.h"
+#include "proto/util/strbuf.h"
+
+enum { OPTIONAL_TIMEOUT_MS = 3000 };
+
+/* ---- formatting ---- */
+
+/* Returns a JSON string. If the name is not UTF-8, its non-ASCII bytes become '?'. */
+static json_t *name_json(const char *name)
+{
+    char *copy = xstrdup(name);
+    bool valid = utf8_valid(name, strlen(name));
+    for (char *p = copy; !valid && *p != '\0'; p++) {
+        *p = (unsigned char)*p <= INT8_MAX ? *p : '?';
+    }
+    json_t *json = json_string(copy);
+    free(copy);
+    return json;
+}
+
+struct app_lag group_lag(const Sluice__KafkaGroupInfo *g)
+{
+    return (struct app_lag){
+        .known = g->lag_known, .records = g->records_behind, .millis = g->millis_behind};
+}
+
+static json_t *group_json(const Sluice__KafkaGroupInfo *g)
+{
+    json_t *streams = json_array();
+    for (size_t i = 0; i < g->n_streams; i++) {
+        json_array_append_new(streams, json_string(g->streams[i]));
+    }
+    return json_pack("{s:o, s:s, s:s, s:o, s:I, s:o}", "name", name_json(g->name), "state",
+                     g->state, "type", g->type, "streams", streams, "member_count",
+                     (json_int_t)g->member_count, "behind", app_lag_json(group_lag(g)));
+}
+
+static struct cli_table begin_table(const char *const *titles, unsigned n)
+{
+    struct cli_table t = {.columns = n};
+    for (unsigned i = 0; i < n; i++) {
+        cli_table_cell(&t, "%s", titles[i]);
+    }
+    return t;
+}
+
+static struct cli_table begin_group_table(void)
+{
+    static const char *const titles[] = {"KAFKA GROUP",    "STREAMS",     "MEMBERS",
+                                         "RECORDS BEHIND", "TIME BEHIND", "STATE"};
+    return begin_table(titles, ARRAY_LEN(titles));
+}
+
+static void add_group_row(struct cli_table *t, const Sluice__KafkaGroupInfo *g)
+{
+    struct strbuf streams = {0};
+    for (size_t i = 0; i < g->n_streams; i++) {
+        strbuf_printf(&streams, "%s%s", i > 0 ? ", " : "", g->streams[i]);
+    }
+    cli_table_cell(t, "%s", g->name);
+    cli_table_cell(t, "%s", streams.len > 0 ? streams.data : "-");
+    cli_table_cell(t, "%u", g->member_count);
+    app_lag_cells(t, group_lag(g));
+    cli_table_cell(t, "%s", g->state);
+    strbuf_free(&streams);
+}
+
+static int print_partitions(struct cli *c, Sluice__KafkaGroupPartition *const *v, size_t n)
+{
+    static const char *const titles[] = {"STREAM",         "PARTITION",   "OFFSET",
+                                         "RECORDS BEHIND", "TIME BEHIND", "MEMBER"};
+    struct cli_table t = begin_table(titles, ARRAY_LEN(titles));
+    json_t *all = json_array();
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__KafkaGroupPartition *p = v[i];
+        const struct app_lag lag = {
+            .known = p->lag_known, .records = p->records_behind, .millis = p->millis_behind};
+        json_t *offset = p->offset >= 0 ? json_integer(p->offset) : json_null();
+        json_t *end = p->lag_known ? json_integer((json_int_t)p->end_offset) : json_null();
+        json_array_append_new(all, json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "stream", p->stream,
+                                             "partition", (json_int_t)p->partition, "offset",
+                                             offset, "end_offset", end, "behind", app_lag_json(lag),
+                                             "member", name_json(p->member)));
+        cli_table_cell(&t, "%s", p->stream);
+        cli_table_cell(&t, "%u", p->partition);
+        if (p->offset >= 0) {
+            cli_table_cell(&t, "%" PRId64, p->offset);
+        } else {
+            cli_table_cell(&t, "none");
+        }
+        app_lag_cells(&t, lag);
+        cli_table_cell(&t, "%s", p->member[0] != '\0' ? p->member : "none");
+    }
+    return cli_print_list(c, all, &t);
+}
+
+/* ---- list ---- */
+
+Sluice__KafkaGroupsReply *group_try_list(struct cli *c)
+{
+    const Sluice__KafkaGroups m = SLUICE__KAFKA_GROUPS__INIT;
+    const struct sluice_call_options o = {.timeout_ms = OPTIONAL_TIMEOUT_MS, .once = true};
+    Sluice__KafkaGroupsReply *reply;
+    return cli_ask(c, FRAME_KAFKA_GROUPS, &m.base, &o, &reply, NULL, 0) == 0 ? reply : NULL;
+}
+
+void group_print_summary(struct cli *c)
+{
+    Sluice__KafkaGroupsReply *reply = group_try_list(c);
+    if (reply == NULL) {
+        return;
+    }
+    if (reply->n_groups > 0) {
+        struct cli_table t = begin_group_table();
+        for (size_t i = 0; i < reply->n_groups; i++) {
+            add_group_row(&t, reply->groups[i]);
+        }
+        putchar('\n');
+        cli_table_print(&t, stdout);
+    }
+    if (reply->more) {
+        fputs("sluice: there are more Kafka groups; see 'sluice group list'\n", stderr);
+    }
+    cli_free(reply);
+}
+
+static char *stream_option(const struct cli *c)
+{
+    const char *stream = cli_value(c, "stream");
+    return (char *)(uintptr_t)(stream != NULL ? stream : "");
+}
+
+static int run_list(struct cli *c)
+{
+    Sluice__KafkaGroups m = SLUICE__KAFKA_GROUPS__INIT;
+    struct cli_table t = begin_group_table();
+    json_t *all = json_array();
+    m.stream = stream_option(c);
+    m.after = xstrdup("");
+    while (m.after != NULL) {
+        Sluice__KafkaGroupsReply *reply;
+        int status = cli_request(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply);
+        free(m.after);
+        if (status != CLI_DONE) {
+            json_decref(all);
+            cli_table_free(&t);
+            return status;
+        }
+        size_t n = reply->n_groups;
+        for (size_t i = 0; i < n; i++) {
+            add_group_row(&t, reply->groups[i]);
+            json_array_append_new(all, group_json(reply->groups[i]));
+        }
+        m.after = reply->more && n > 0 ? xstrdup(reply->groups[n - 1]->name) : NULL;
+        cli_free(reply);
+    }
+    return cli_print_list(c, all, &t);
+}
+
+/* ---- one group ---- */
+
+static int print_group_json(const Sluice__KafkaGroupInfo *g)
+{
+    json_t *members = json_array();
+    for (size_t i = 0; i < g->n_members; i++) {
+        const Sluice__KafkaGroupMember *m = g->members[i];
+        json_array_append_new(
+            members, json_pack("{s:o, s:o, s:o, s:s, s:I}", "id", name_json(m->id), "instance_id",
+                               name_json(m->instance_id), "client_id", name_json(m->client_id),
+                               "host", m->host, "partitions", (json_int_t)m->partitions));
+    }
+    json_t *json = group_json(g);
+    json_object_update_new(
+        json, json_pack("{s:o, s:o, s:i, s:I, s:o}", "protocol_type", name_json(g->protocol_type),
+                        "assignor", name_json(g->assignor), "generation", g->generation,
+                        "coordinator", (json_int_t)g->coordinator, "members", members));
+    cli_print_json(json);
+    return CLI_DONE;
+}
+
+static int print_group(struct cli *c, const Sluice__KafkaGroupInfo *g)
+{
+    static const char *const titles[] = {"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"};
+    if (c->json) {
+        return print_group_json(g);
+    }
+    struct cli_table t = begin_group_table();
+    add_group_row(&t, g);
+    cli_table_print(&t, stdout);
+    printf("\n%s protocol, generation %d, coordinated by node %u\n", g->type, g->generation,
+           g->coordinator);
+    if (g->n_members == 0) {
+        return CLI_DONE;
+    }
+    t = begin_table(titles, ARRAY_LEN(titles));
+    for (size_t i = 0; i < g->n_members; i++) {
+        const Sluice__KafkaGroupMember *m = g->members[i];
+        cli_table_cell(&t, "%s", m->id);
+        cli_table_cell(&t, "%s", m->instance_id[0] != '\0' ? m->instance_id : "-");
+        cli_table_cell(&t, "%s", m->client_id);
+        cli_table_cell(&t, "%s", m->host);
+        cli_table_cell(&t, "%u", m->partitions);
+    }
+    putchar('\n');
+    cli_table_print(&t, stdout);
+    return CLI_DONE;
+}
+
+static int print_lag(struct cli *c, const Sluice__KafkaGroupInfo *g)
+{
+    return print_partitions(c, g->partitions, g->n_partitions);
+}
+
+static int show_group(struct cli *c, int (*print)(struct cli *c, const Sluice__KafkaGroupInfo *g))
+{
+    if (!cli_named(c, 0, "group")) {
+        return CLI_USAGE;
+    }
+    Sluice__KafkaGroups m = SLUICE__KAFKA_GROUPS__INIT;
+    Sluice__KafkaGroupsReply *reply;
+    m.group = (char *)(uintptr_t)c->words[0];
+    int status = cli_request(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply);
+    if (status == CLI_DONE) {
+        status = reply->n_groups > 0
+                     ? print(c, reply->groups[0])
+                     : cli_error("group '%s' does not exist; see 'sluice group list'", m.group);
+        cli_free(reply);
+    }
+    return status;
+}
+
+static int run_describe(struct cli *c)
+{
+    return show_group(c, print_group);
+}
+
+static int run_lag(struct cli *c)
+{
+    return show_group(c, print_lag);
+}
+
+/* ---- changes ---- */
+
+static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
+{
+    if (!cli_named(c, 0, "group")) {
+        return CLI_USAGE;
+    }
+    Sluice__KafkaGroupChangeReply *reply;
+    m->group = (char *)(uintptr_t)c->words[0];
+    int status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m->base, NULL, &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
+        print_partitions(c, reply->partitions, reply->n_partitions);
+    } else if (c->json) {
+        cli_print_json(json_pack("{s:o}", "deleted", name_json(m->group)));
+    } else {
+        fprintf(stderr, "deleted %s\n", m->group);
+    }
+    cli_free(reply);
+    return CLI_DONE;
+}
+
+static int run_reset(struct cli *c)
+{
+    Sluice__KafkaGroupChange m = SLUICE__KAFKA_GROUP_CHANGE__INIT;
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
+    m.stream = stream_option(c);
+    m.start = &start;
+    if (cli_value(c, "start") == NULL) {
+        return cli_usage(c, "--start is required: oldest, latest or a time");
+    }
+    if (cli_value(c, "stream") != NULL && m.stream[0] == '\0') { /* it would mean all streams */
+        return cli_usage(c, "--stream: the name is empty");
+    }
+    return cli_start_position(c, &start) ? change_group(c, &m) : CLI_USAGE;
+}
+
+static int run_delete(struct cli *c)
+{
+    Sluice__KafkaGroupChange m = SLUICE__KAFKA_GROUP_CHANGE__INIT;
+    m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
+    return change_group(c, &m);
+}
+
+const struct cli_command cli_group_list = {
+    "group",
+    "list",
+    "",
+    0,
+    0,
+    "List the consumer groups of Kafka clients with their lag.",
+    {{"stream", "STREAM", "list only the groups that read this stream"}},
+    run_list};
+const struct cli_command cli_group_describe = {
+    "group",          "describe",  "NAME", 1, 1, "Show a Kafka group's state and members.",
+    {{.name = NULL}}, run_describe};
+const struct cli_command cli_group_lag = {
+    "group",
+    "lag",
+    "NAME",
+    1,
+    1,
+    "Show a Kafka group's committed offset and lag per partition.",
+    {{.name = NULL}},
+    run_lag};
+const struct cli_command cli_group_reset = {
+    "group",
+    "reset",
+    "NAME",
+    1,
+    1,
+    "Move a Kafka group to another position. The group must have no members.",
+    {{"start", "POSITION", "the new position: oldest, latest, or a producer time: " MOMENT_FORMS},
+     {"stream", "STREAM", "reset only this stream, and create the group if necessary"}},
+    run_reset};
+const struct cli_command cli_group_delete = {
+    "group",
+    "delete",
+    "NAME",
+    1,
+    1,
+    "Delete a Kafka group and its offsets. The group must have no members.",
+    {{.name = NULL}},
+    run_delete};
