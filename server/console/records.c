@@ -1,4 +1,4 @@
-/* Serves /api/records, which returns some records of each shard in readable form, and /api/put.
+/* Serves /api/records, which returns some records of each shard in readable form.
  *
  *   "stream"    the stream's name
  *   "shards"    [{"shard": 0, "offset": 17}, ...] to continue from; default: all open shards.
@@ -20,13 +20,12 @@
 #include <string.h>
 
 #include "client/aggregate.h"
+#include "client/common/extras_json.h"
 #include "proto/base.h"
-#include "proto/base64.h"
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
-#include "proto/util/strbuf.h"
 #include "server/console/console_impl.h"
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
@@ -38,6 +37,7 @@ enum {
     /* bytes fetched from all shards together when filtering by text or key */
     SEARCH_BYTES = 4 << 20,
     DATA_SHOWN_MAX = 16 << 10, /* record data is truncated to this many bytes */
+    HEADERS_SHOWN_MAX = 100,
     WAIT_MS_MAX = 20000,
     TIMEOUT_MS = 15000
 };
@@ -92,10 +92,23 @@ static void set_bytes(json_t *o, const char *name, const void *p, size_t n)
     json_object_set_new(o, name, text);
 }
 
+/* Omits headers and keys that are too large, and reports their size instead. The number of headers
+ * is always limited, because their JSON needs a hundred times more memory than they do. */
+static void set_extras(json_t *o, struct batch_extras x, bool whole)
+{
+    if (x.n_headers > HEADERS_SHOWN_MAX || (!whole && extras_bytes(&x) > DATA_SHOWN_MAX)) {
+        json_object_set_new(o, "extras_omitted", json_integer((json_int_t)extras_bytes(&x)));
+        x.key = NULL;
+        x.n_headers = 0;
+    }
+    extras_json_set_member(o, &x);
+}
+
 /* Adds a record to the result if it matches the filters. For part of an aggregated record, `sub` is
  * its index and `subs` the number of parts; otherwise `subs` is 0. */
-static void add_record(struct shard_scan *s, const struct batch_record *r, uint64_t time_ms,
-                       uint64_t created_s, uint32_t sub, uint32_t subs)
+static void add_record(struct shard_scan *s, const struct batch_record *r,
+                       const struct batch_extras *x, uint64_t time_ms, uint64_t created_s,
+                       uint32_t sub, uint32_t subs)
 {
     struct record_scan *l = s->scan;
     if (!contains(r->data, r->data_len, l->text) ||
@@ -119,6 +132,9 @@ static void add_record(struct shard_scan *s, const struct batch_record *r, uint6
     }
     set_bytes(o, "key", r->key, r->key_len);
     set_bytes(o, "data", r->data, n);
+    if (x != NULL) {
+        set_extras(o, *x, l->whole);
+    }
     if (subs > 0) {
         json_object_set_new(o, "sub", json_integer(sub));
         json_object_set_new(o, "subs", json_integer(subs));
@@ -126,17 +142,18 @@ static void add_record(struct shard_scan *s, const struct batch_record *r, uint6
     json_array_append_new(l->records, o);
 }
 
-static void add_stored_record(struct shard_scan *s, const struct batch_record *r, uint64_t time_ms,
-                              uint64_t created_s, struct aggregate_reader *a)
+static void add_stored_record(struct shard_scan *s, const struct batch_record *r,
+                              const struct batch_extras *x, uint64_t time_ms, uint64_t created_s,
+                              struct aggregate_reader *a)
 {
     if (!aggregate_open(a, r->data, r->data_len)) {
-        add_record(s, r, time_ms, created_s, 0, 0);
+        add_record(s, r, x, time_ms, created_s, 0, 0);
         return;
     }
     struct batch_record inside;
     for (uint32_t i = 0; aggregate_next(a, &inside); i++) {
         inside.offset = r->offset;
-        add_record(s, &inside, time_ms, created_s, i, a->n);
+        add_record(s, &inside, NULL, time_ms, created_s, i, a->n);
     }
 }
 
@@ -154,7 +171,10 @@ static void read_batches(struct shard_scan *s, const struct sluice_fetched *f)
         if (batch_reader_open_verified(&b, f->data + at, n, &scratch, &size, NULL) != 0) {
             break;
         }
-        while (!full && batch_reader_next(&b, &r) > 0) {
+        struct batch_extras_reader extras;
+        struct batch_extras x;
+        batch_extras_open(&extras, &b.header, f->data + at);
+        while (!full && batch_reader_next(&b, &r) > 0 && batch_extras_next(&extras, &x)) {
             if (r.offset < s->offset) {
                 continue;
             }
@@ -165,7 +185,8 @@ static void read_batches(struct shard_scan *s, const struct sluice_fetched *f)
             }
             s->from_ms = s->from_ms > 0 ? s->from_ms : b.header.time_ms;
             s->to_ms = b.header.time_ms;
-            add_stored_record(s, &r, b.header.time_ms, f->shard_created_s, &aggregate);
+            add_stored_record(s, &r, extras_or_null(&x), b.header.time_ms, f->shard_created_s,
+                              &aggregate);
             s->offset = r.offset + 1;
             full = json_array_size(l->records) - before >= l->per_shard;
         }
@@ -278,6 +299,7 @@ static void fetch_all(struct record_scan *l, uint64_t wait_ms)
         const struct sluice_fetch_options o = {
             .offset = s->offset,
             .from_horizon = true,
+            .extras = true,
             .max_bytes = (uint32_t)max_u64(FETCH_BYTES, searches ? SEARCH_BYTES / l->n : 0),
             .wait_ms = (uint32_t)wait_ms,
             .timeout_ms = TIMEOUT_MS};
@@ -531,122 +553,5 @@ void records_request(struct console_call *k)
         fetch_all(l, 0);
     } else {
         resolve_start_offsets(l);
-    }
-}
-
-/* ---- putting a record ---- */
-
-struct console_put {
-    struct console_call *call;
-    struct sluice_producer *producer;
-    struct strbuf key, data;
-    bool sent;
-};
-
-static void console_put_free(void *work)
-{
-    struct console_put *p = work;
-    if (p->producer != NULL) {
-        sluice_producer_close(p->producer);
-    }
-    strbuf_free(&p->key);
-    strbuf_free(&p->data);
-    free(p);
-}
-
-static void put_done(const struct sluice_put_result *r, void *user)
-{
-    struct console_put *p = user;
-    struct console_call *k = p->call;
-    char number[SEQNO_TEXT_MAX];
-    if (r->code != 0) {
-        console_fail(k, r->code, r->message, NULL);
-    } else {
-        sluice_put_sequence(r, number);
-        console_reply(k, json_pack("{s:i,s:s,s:I,s:I}", "shard", (int)r->shard, "sequence", number,
-                                   "time_ms", (json_int_t)r->time_ms, "offset",
-                                   (json_int_t)r->offset));
-    }
-}
-
-static void try_put(struct sluice_producer *producer, void *user)
-{
-    struct console_put *p = user;
-    struct console_call *k = p->call;
-    const struct sluice_record r = {
-        .key = p->key.data, .key_len = p->key.len, .data = p->data.data, .data_len = p->data.len};
-    if (p->sent || k->http == NULL) {
-        return;
-    }
-    int code = sluice_producer_put(producer, &r, put_done, p);
-    p->sent = code == 0;
-    if (code != 0 && code != SLUICE_E_BUSY) {
-        const char *err = "";
-        sluice_producer_error(producer, &err);
-        console_fail(k, code, err, NULL);
-    }
-}
-
-/* Reads the member `name`, or decodes the member `encoded_name`. Returns false if the call has
- * failed. */
-static bool read_put_bytes(struct console_call *k, const char *name, const char *encoded_name,
-                           struct strbuf *out)
-{
-    const char *encoded = console_text(k, encoded_name);
-    size_t n = strlen(encoded), decoded = 0, bad_at;
-    char err[ERR_MAX];
-    strbuf_puts(out, console_text(k, name));
-    if (n > 0 && out->len > 0) {
-        err_set(err, "'%s' and '%s' cannot be combined", name, encoded_name);
-    } else if (base64_decode((uint8_t *)strbuf_reserve(out, n), encoded, n, &decoded, &bad_at) !=
-               BASE64_OK) {
-        err_set(err, "'%s' is not valid base64", encoded_name);
-    } else {
-        strbuf_commit(out, decoded);
-        return true;
-    }
-    console_fail(k, SLUICE_E_INVALID, err, NULL);
-    return false;
-}
-
-void put_request(struct console_call *k)
-{
-    static const struct console_member members[] = {{"stream", CONSOLE_TEXT, 0, 0},
-                                                    {"key", CONSOLE_TEXT, 0, 0},
-                                                    {"data", CONSOLE_TEXT, 0, 0},
-                                                    {"key_base64", CONSOLE_TEXT, 0, 0},
-                                                    {"data_base64", CONSOLE_TEXT, 0, 0}};
-    if (!console_check_input(k, members, ARRAY_LEN(members))) {
-        return;
-    }
-    if (!json_is_string(json_object_get(k->input, "data")) &&
-        !json_is_string(json_object_get(k->input, "data_base64"))) {
-        console_fail(k, SLUICE_E_INVALID, "'data' is missing", NULL);
-        return;
-    }
-    if (k->console->read_only) {
-        console_fail(k, SLUICE_E_DENIED, "the console of this node is read-only", NULL);
-        return;
-    }
-    const struct map_stream *s = console_stream(k, console_text(k, "stream"), FRAME_PUT);
-    struct front_client *client = s != NULL ? console_client(k) : NULL;
-    if (client == NULL) {
-        return;
-    }
-    struct console_put *p = xcalloc(1, sizeof *p);
-    p->call = k;
-    k->work = p;
-    k->end = console_put_free;
-    if (!read_put_bytes(k, "key", "key_base64", &p->key) ||
-        !read_put_bytes(k, "data", "data_base64", &p->data)) {
-        return;
-    }
-    const struct sluice_producer_options o = {
-        .delivery_timeout_ms = TIMEOUT_MS, .writable = try_put, .user = p};
-    int code = front_producer_open(client, s->name, &o, &p->producer);
-    if (code != 0) {
-        console_fail(k, code, NULL, NULL);
-    } else {
-        try_put(p->producer, p);
     }
 }

@@ -7,11 +7,13 @@ import { may } from "./may";
 import type { Where } from "./pages";
 import { errorBanner } from "./parts";
 import { type From, type Reader, reader } from "./reader";
+import { parseExtras, renderExtras } from "./record_extras";
 import type { Row } from "./types";
 
 const FOLLOWED_ROWS_MAX = 500;
 const HEX_LINES = 1024;
 const JSON_DEPTH_MAX = 100;
+const NO_KEY_HEX = "ff";
 
 /**
  * Indents JSON by changing only whitespace; parsing and printing it would lose digits and duplicate
@@ -73,6 +75,7 @@ function recordDetails(stream: string, first: Row): HTMLElement {
   let r = first;
   const text = h("pre", { tabindex: 0 });
   const buttons = h("span");
+  const extras = h("div.extras");
   const facts = h("p.quiet");
   const errorView = errorBanner();
   const show = (format: string): void => {
@@ -112,6 +115,7 @@ function recordDetails(stream: string, first: Row): HTMLElement {
         ),
       ],
     );
+    fill(extras, renderExtras(r));
     show(formats[0]![0]);
   };
   const whole = async (): Promise<void> => {
@@ -125,7 +129,7 @@ function recordDetails(stream: string, first: Row): HTMLElement {
     draw();
   };
   draw();
-  return h("div", {}, buttons, text, facts, errorView.element);
+  return h("div", {}, buttons, text, extras, facts, errorView.element);
 }
 
 /** Formats an arrival time, without the date if it is today. */
@@ -133,6 +137,8 @@ const when = (ms: number): string =>
   instant(ms).slice(instant(ms).slice(0, 10) === instant(nodeTime()).slice(0, 10) ? 11 : 5);
 
 function line(stream: string, r: Row): HTMLElement[] {
+  const key = r.key ?? `0x${r.key_hex ?? ""}`;
+  const data = (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 400);
   const below = h("tr.inside", { hidden: true }, h("td", { colspan: 4 }));
   const open = h(
     "button.plain",
@@ -154,8 +160,8 @@ function line(stream: string, r: Row): HTMLElement[] {
       { title: `${instant(r.time_ms)} UTC` },
       h("td.mono", {}, open),
       h("td.n", {}, r.shard),
-      h("td.mono.key", {}, r.key ?? `0x${r.key_hex ?? ""}`),
-      h("td.mono.data", {}, (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 400)),
+      h("td.mono.key", {}, r.key_hex === NO_KEY_HEX ? h("span.quiet", {}, "no key") : key),
+      h("td.mono.data", {}, r.extras?.null_value ? h("span.quiet", {}, "tombstone") : data),
     ),
     below,
   ];
@@ -164,6 +170,8 @@ function line(stream: string, r: Row): HTMLElement[] {
 function putForm(stream: string, put: () => void): HTMLElement {
   const key = h("input", { name: "put_key", required: true, size: 14 });
   const data = h("textarea", { name: "put_data", required: true, rows: 3 });
+  const headers = h("textarea", { name: "put_headers", rows: 2 });
+  const timestamp = h("input", { name: "put_timestamp", type: "datetime-local", step: 1 });
   const status = h("p", { role: "status" });
   const errorView = errorBanner();
   const button = h("button.main", { type: "submit" }, "Put");
@@ -183,6 +191,7 @@ function putForm(stream: string, put: () => void): HTMLElement {
             stream,
             key: key.value,
             data: data.value,
+            extras: parseExtras(headers.value, timestamp.value),
           })
             .then(
               (r) => {
@@ -206,6 +215,8 @@ function putForm(stream: string, put: () => void): HTMLElement {
       },
       h("label", {}, "Partition key", key),
       h("label.full", {}, "Data", data),
+      h("label.full", {}, "Headers (optional, one NAME=VALUE per line)", headers),
+      h("label", {}, "Producer timestamp (optional, UTC)", timestamp),
       button,
       status,
       errorView.element,

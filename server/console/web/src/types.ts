@@ -41,6 +41,7 @@ export interface ShardInfo {
   end_offset: number;
   ended_ms: number;
   damage: number;
+  partition: number;
 }
 export interface StreamInfo {
   name: string;
@@ -60,6 +61,11 @@ export interface StreamInfo {
   consumers: number;
   key: string;
   spread: boolean;
+  partitions: number;
+  by_partition: boolean;
+  retention_ms: number;
+  scaling_paused_until_ms: number;
+  topic?: { retention_bytes: number; cleanup: string; configs: { key: string; value: string }[] };
 }
 export interface HotKey {
   hash: string;
@@ -95,6 +101,19 @@ export interface StreamLoad {
   shard_records_per_s: number;
   now_ms: number;
 }
+export interface Header {
+  name?: string;
+  name_base64?: string;
+  value?: string | null;
+  value_base64?: string;
+}
+export interface Extras {
+  timestamp_ms?: number;
+  null_value?: boolean;
+  key?: string;
+  key_base64?: string;
+  headers?: Header[];
+}
 export interface Row {
   shard: number;
   sequence: string;
@@ -107,6 +126,9 @@ export interface Row {
   data_hex?: string;
   sub?: number;
   subs?: number;
+  extras?: Extras;
+  /** The size of headers and a Kafka key that were too large to include. */
+  extras_omitted?: number;
 }
 /**
  * The result of reading one shard. The range [from, offset) was read, and `from_ms` and `to_ms` are

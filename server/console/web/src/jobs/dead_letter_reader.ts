@@ -6,6 +6,7 @@ import { concatBytes, crc32c, fromBase64 } from "./checksum";
 
 const INCOMPLETE_MAX = 64; // dead letters that are kept while they wait for more parts
 const RECORD_BYTES_MAX = 10 << 20;
+const EXTRAS_BYTES_MAX = RECORD_BYTES_MAX + 17;
 const PAGE_RECORDS = 200;
 
 export interface DeadLetter {
@@ -22,11 +23,15 @@ export interface DeadLetter {
   isResult: boolean;
   key: Uint8Array;
   data: Uint8Array;
+  /** Headers, timestamp, null value and Kafka key, packed for the call `put`. */
+  extras: Uint8Array;
 }
 interface Part extends DeadLetter {
   size: number;
   crc: number;
   offset: number;
+  extrasSize: number;
+  extrasOffset: number;
 }
 
 function asText(value: unknown): string {
@@ -50,10 +55,13 @@ function parsePart(json: string): Part | null {
     const [job, stream] = [asText(m["job"]), asText(m["stream"])];
     const record = `${asText(m["sequence_number"])}.${asCount(m["sub_sequence_number"])}`;
     const result = asCount(m["result"] ?? 0);
+    const extrasSize = asCount(m["extras_size"] ?? 0, EXTRAS_BYTES_MAX);
+    const extras = fromBase64(asText(m["extras_packed"] ?? ""));
+    const extrasOffset = asCount(m["extras_offset"] ?? 0, extrasSize - extras.length);
     if (m["dead_letter"] !== 1 || !/^\d+\.\d+$/.test(record) || offset + data.length > size)
       return null;
     return {
-      id: JSON.stringify([job, stream, record, result, size, crc]),
+      id: JSON.stringify([job, stream, record, result, size, crc, extrasSize]),
       job,
       stream,
       record,
@@ -70,10 +78,18 @@ function parsePart(json: string): Part | null {
       size,
       crc,
       offset,
+      extras,
+      extrasSize,
+      extrasOffset,
     };
   } catch {
     return null;
   }
+}
+
+function joinBytes(part: Uint8Array, offset: number, before: Uint8Array = new Uint8Array()) {
+  const continues = offset <= before.length && part.length > 0;
+  return continues ? concatBytes([before.subarray(0, offset), part]) : before;
 }
 
 export class DeadLetterReader {
@@ -138,13 +154,12 @@ export class DeadLetterReader {
     if (part === null || this.seen.has(part.id) || (this.job !== "" && part.job !== this.job))
       return null;
     // An interrupted worker starts again with the first part, and may cut the record differently.
-    const before = this.open.get(part.id)?.data ?? new Uint8Array();
+    const before = this.open.get(part.id);
     this.open.delete(part.id);
-    part.data =
-      part.offset <= before.length
-        ? concatBytes([before.subarray(0, part.offset), part.data])
-        : before;
-    if (part.data.length === part.size && crc32c(part.data) === part.crc) {
+    part.data = joinBytes(part.data, part.offset, before?.data);
+    part.extras = joinBytes(part.extras, part.extrasOffset, before?.extras);
+    const complete = part.data.length === part.size && part.extras.length === part.extrasSize;
+    if (complete && crc32c(part.data) === part.crc) {
       this.seen.add(part.id);
       return part;
     }

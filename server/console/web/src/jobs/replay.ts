@@ -1,4 +1,4 @@
-// Puts failed records into a stream again, with their original keys and bytes.
+// Puts failed records into a stream again, with their original keys, bytes and headers.
 import { ApiError, call, type Session } from "../api";
 import { fill, h } from "../dom";
 import { bytes, number, plural } from "../format";
@@ -57,7 +57,7 @@ export async function replay(r: Replay): Promise<string> {
   const putRemaining = async (destination: string, signal: AbortSignal): Promise<void> => {
     if (!isDestination(destination) || destination === r.from)
       throw new Error("Enter the name of another stream, or delivery:NAME.");
-    if (r.letters.some((l) => l.data.length > RECORD_BYTES_MAX))
+    if (r.letters.some((l) => l.data.length + l.extras.length > RECORD_BYTES_MAX))
       throw new Error(
         `Replay records larger than ${bytes(RECORD_BYTES_MAX)} with 'sluice dead-letter replay'.`,
       );
@@ -68,6 +68,7 @@ export async function replay(r: Replay): Promise<string> {
           stream: toStream(destination),
           key_base64: toBase64(letter.key),
           data_base64: toBase64(letter.data),
+          extras_packed: toBase64(letter.extras),
         });
       } catch (e) {
         if (e instanceof ApiError && e.unknown) r.onOutcome(letter, "unknown");

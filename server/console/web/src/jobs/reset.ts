@@ -16,7 +16,7 @@ export const resetPermission = (application: string): PermissionCheck => ({
   stream: `@${application}`,
 });
 
-function confirmPosition(
+export function confirmPosition(
   title: string,
   action: string,
   explanation: string,

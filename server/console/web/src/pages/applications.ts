@@ -9,6 +9,7 @@ import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
 import { card, figure, table, tag, errorBanner } from "../parts";
+import { kafkaGroup, kafkaGroupsCard } from "./kafka_groups";
 
 interface Lease {
   id: { stream: string; shard: number };
@@ -157,8 +158,11 @@ function detail(name: string, where: Where): Page {
 
 export function applications(where: Where): Page {
   if (where.path[0] !== undefined) return detail(where.path[0], where);
+  const group = where.query.get("group");
+  if (group) return kafkaGroup(where.session, group);
+  const groups = kafkaGroupsCard(where.session, "");
   const errorView = errorBanner();
-  const body = h("section.card");
+  const body = h("section.card.spaced");
   const close = poll(
     4000,
     async (signal) => {
@@ -223,7 +227,11 @@ export function applications(where: Where): Page {
       ),
       errorView.element,
       body,
+      groups.element,
     ),
-    close,
+    close(): void {
+      close();
+      groups.close();
+    },
   };
 }

@@ -1,8 +1,8 @@
 // One stream: its shards, their load and lineage, its traffic, records and settings.
-import { type ApiError, call } from "../api";
+import { type ApiError, call, nodeTime } from "../api";
 import { type Child, h, update } from "../dom";
 import { events, timeline, key } from "../events";
-import { bytes, duration, number, percent, plural, time } from "../format";
+import { bytes, number, percent, plural, time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -11,8 +11,10 @@ import { streamFlows } from "../pipeline/stream_flows";
 import { records } from "../records";
 import { color, heat, legend, lineage, rangeBar } from "../shards";
 import { storeCard } from "../store";
+import { formatRetention, isCompacted } from "../topic";
 import { traffic } from "../traffic";
 import type { ShardInfo, StreamInfo, StreamLoad } from "../types";
+import { kafkaGroupsCard } from "./kafka_groups";
 import { settings } from "./stream_settings";
 
 const SHARDS_LISTED = 50;
@@ -96,6 +98,9 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
         },
         { name: "Records/s", cell: (x) => rate(x, "records_per_s"), number: true },
         { name: "Throttled/s", cell: (x) => rate(x, "refused_records_per_s"), number: true },
+        ...(s.partitions > 0
+          ? [{ name: "Kafka partition", cell: (x: ShardInfo) => x.partition, number: true }]
+          : []),
         { name: "Leader", cell: (x) => (x.leader ? `node ${x.leader}` : tag("none", "bad")) },
         ...(actions.split || actions.merge
           ? [
@@ -176,7 +181,9 @@ function shape(
           hot[0] && hot[0].permille > 500
             ? ["One key causes most of the load: ", key(hot[0]), ". More shards will not help."]
             : s.on_demand
-              ? "The stream will add shards automatically."
+              ? s.scaling_paused_until_ms > nodeTime()
+                ? "Automatic scaling is paused because of Kafka writes."
+                : "The stream will add shards automatically."
               : "Split the hottest shards, or switch the stream to on-demand mode.",
         ),
       ),
@@ -248,7 +255,8 @@ const describe = (s: StreamInfo): string =>
   [
     s.on_demand ? "on demand" : "provisioned",
     plural(s.replicas, "replica"),
-    `retention ${duration(s.retention_hours * 3600000)}`,
+    ...(s.by_partition ? [plural(s.partitions, "partition")] : []),
+    isCompacted(s) ? "compacted" : `retention ${formatRetention(s)}`,
     ...(s.target_shards > 0 ? [`resharding to ${plural(s.target_shards, "shard")}`] : []),
   ].join(", ");
 
@@ -279,6 +287,7 @@ function shards(
     ? traffic(() => Promise.resolve([name]))
     : null;
   const store = storeCard(where.session, name);
+  const groups = kafkaGroupsCard(where.session, name);
   const close = poll(
     2000,
     async (signal) => {
@@ -288,11 +297,12 @@ function shards(
       ]);
       const s = described.stream;
       onDescribed(s);
+      const merge = actions.merge && !s.by_partition;
       const [summary, details] = shape(
         s,
         load,
         Math.max(220, body.clientWidth - 38),
-        s.on_demand ? { ...actions, split: false, merge: false } : actions,
+        s.on_demand ? { ...actions, split: false, merge: false } : { ...actions, merge },
       );
       update(top, summary);
       update(body, details);
@@ -300,11 +310,13 @@ function shards(
     },
     errorView,
   );
+  const readers = [flows.element, groups.element];
   return {
-    element: h("div", {}, top, flows.element, body, store?.element, charts?.element),
+    element: h("div", {}, top, readers, body, store?.element, charts?.element),
     close(): void {
       close();
       flows.close();
+      groups.close();
       store?.close();
       charts?.close();
     },

@@ -6,6 +6,7 @@ import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
 import { card, form, table } from "../parts";
+import { formatDistribution, formatExactRetention, topicSettings } from "../topic";
 import type { StreamInfo } from "../types";
 import { columnsCard } from "./stream_columns";
 
@@ -121,7 +122,8 @@ export function settings(
       onDescribed(s);
       const rows: [string, string][] = [
         ["Created", time(s.created_ms)],
-        ["Retention", plural(s.retention_hours, "hour")],
+        ["Retention", formatExactRetention(s)],
+        ...topicSettings(s),
         [
           "Capacity",
           s.on_demand
@@ -132,7 +134,7 @@ export function settings(
         ["Maximum record size", bytes(s.record_max)],
         ["Replicas", String(s.replicas)],
         ["Encryption key", s.key || "the cluster key, if encryption at rest is on"],
-        ["Record distribution", s.spread ? "evenly across shards" : "by partition key"],
+        ["Record distribution", formatDistribution(s)],
       ];
       update(
         facts,

@@ -1,11 +1,12 @@
 // The Streams page: the list of streams, or the stream that the path names.
 import { type ApiError, call, type Session } from "../api";
 import { fill, h, update } from "../dom";
-import { bytes, duration, number, time } from "../format";
+import { bytes, number, time } from "../format";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
 import { type Column, form, table, tag, errorBanner } from "../parts";
 import { estimateSizes, type WriteRate, writeRates } from "../stream_stats";
+import { formatRetention } from "../topic";
 import type { StreamInfo } from "../types";
 import { stream } from "./stream";
 
@@ -38,7 +39,7 @@ function columns(rateOf: RateOf, sizes: Map<string, number>): Column<StreamInfo>
     { name: "Size", cell: size, number: true },
     { name: "Shards", cell: (s) => number(s.shard_count), number: true },
     { name: "Capacity mode", cell: (s) => (s.on_demand ? "on demand" : "provisioned") },
-    { name: "Retention", cell: (s) => duration(s.retention_hours * 3600000) },
+    { name: "Retention", cell: formatRetention },
     { name: "Created", cell: (s) => time(s.created_ms) },
   ];
 }

@@ -1,0 +1,41 @@
+// Describes a stream's retention and the settings that it has as a Kafka topic.
+import { bytes, duration, plural } from "./format";
+import type { StreamInfo } from "./types";
+
+const MINUTE_MS = 60000;
+const HOUR_MS = 3600000;
+const FOREVER_HOURS = 1000000;
+
+const retentionMs = (s: StreamInfo): number => s.retention_ms || s.retention_hours * HOUR_MS;
+
+export const formatRetention = (s: StreamInfo): string =>
+  s.retention_hours >= FOREVER_HOURS ? "forever" : duration(retentionMs(s));
+
+export const isCompacted = (s: StreamInfo): boolean => s.topic?.cleanup === "COMPACT";
+
+/** Like formatRetention(), without rounding. */
+export function formatExactRetention(s: StreamInfo): string {
+  const ms = retentionMs(s);
+  if (s.retention_hours >= FOREVER_HOURS) return "forever";
+  if (ms % HOUR_MS === 0) return plural(ms / HOUR_MS, "hour");
+  return ms % MINUTE_MS === 0 ? plural(ms / MINUTE_MS, "minute") : `${ms} ms`;
+}
+
+export function formatDistribution(s: StreamInfo): string {
+  if (s.by_partition) return "by Kafka partition (murmur2)";
+  return s.spread ? "evenly across shards" : "by partition key";
+}
+
+/** Returns rows for the table of settings; none before feature level 13. */
+export function topicSettings(s: StreamInfo): [string, string][] {
+  if (!s.partitions) return [];
+  const idle = s.partitions - s.shards.filter((x) => x.open).length;
+  const size = isCompacted(s) ? 0 : (s.topic?.retention_bytes ?? 0);
+  const both = s.topic?.cleanup === "COMPACT_DELETE";
+  return [
+    ["Retention by size", size > 0 ? `${bytes(size)} per partition` : "no limit"],
+    ["Cleanup policy", both ? "compact, delete" : isCompacted(s) ? "compact" : "delete"],
+    ["Kafka partitions", `${s.partitions}${idle > 0 ? ` (${idle} idle)` : ""}`],
+    ...(s.topic?.configs ?? []).map((c): [string, string] => [c.key, c.value]),
+  ];
+}
