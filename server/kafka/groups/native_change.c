@@ -3,6 +3,7 @@
 #include "proto/unpack.h"
 #include "proto/utf8.h"
 #include "server/kafka/fetch/partition_offsets.h"
+#include "server/kafka/fetch/time_search.h"
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/lane_pools.h"
 #include "server/kafka/groups/requests.h"
@@ -28,6 +29,7 @@ struct kafka_group_change {
     size_t n_partitions;
     int32_t topic, partition; /* whose offset is being found */
     bool searching;           /* by time */
+    struct time_search search;
 };
 
 static void find_next_offset(struct kafka_group_change *c);
@@ -176,12 +178,18 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
     if (!c->searching) {
         p->committed_offset =
             kind == SLUICE__POSITION__KIND__TRIM_HORIZON ? result->start : result->end;
-    } else if (result->offset >= 0) {
-        p->committed_offset = result->offset;
+    } else if (c->search.offset >= 0) {
+        p->committed_offset = c->search.offset;
     }
     c->searching = !c->searching && kind == SLUICE__POSITION__KIND__AT_TIME;
     c->partition += !c->searching;
     find_next_offset(c);
+}
+
+static void on_time_found(struct time_search *search, int code)
+{
+    on_offsets(&(struct kafka_offsets){.code = code},
+               container_of(search, struct kafka_group_change, search));
 }
 
 static void find_next_offset(struct kafka_group_change *c)
@@ -195,12 +203,16 @@ static void find_next_offset(struct kafka_group_change *c)
         send_change(c, KAFKA_API_OFFSET_COMMIT, COMMIT_VERSION, &c->commit);
         return;
     }
-    const struct kafka_offsets_request request = {
-        .stream_id = c->stream_ids[c->topic],
-        .partition = (uint32_t)c->partition,
-        .kind = c->searching ? KAFKA_OFFSETS_AT_TIME : KAFKA_OFFSETS_RANGE,
-        .time_ms = (int64_t)min_u64(c->message->start->time_ms, INT64_MAX)};
-    kafka_offsets_query(c->request->home, c->exchange.client, &request, on_offsets, c);
+    const struct partition_link link = partition_link_make(
+        c->request->home, c->exchange.client, c->stream_ids[c->topic], (uint32_t)c->partition);
+    if (c->searching) {
+        int64_t time_ms = (int64_t)min_u64(c->message->start->time_ms, INT64_MAX);
+        time_search_start(&c->search, &link, time_ms, on_time_found);
+        return;
+    }
+    const struct kafka_offsets_request request = {link.stream_id, link.partition,
+                                                  KAFKA_OFFSETS_RANGE};
+    kafka_offsets_query(link.lane, link.client, &request, on_offsets, c);
 }
 
 static int add_stream(struct kafka_group_change *c, size_t index, const char *name,
