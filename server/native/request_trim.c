@@ -43,6 +43,7 @@ void request_stream_trim(struct request *r, const struct frame *f)
         r->shard = m->shard;
         r->u.cut.offset = m->offset;
         r->u.cut.to_end = m->to_end;
+        r->u.cut.compacted = m->compacted;
     }
     sluice__stream_trim__free_unpacked(m, NULL);
     if (ok) {

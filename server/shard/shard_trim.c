@@ -84,7 +84,7 @@ static int check_trim(struct shard *s, const struct request *r, const char **err
     if (stream == NULL || !shard_clocks_heard(s)) {
         return SLUICE_E_NOT_READY;
     }
-    if (r->caller->kind == CALLER_NODE) {
+    if (r->u.cut.compacted && caller_may_all(r->caller)) { /* with auth = off, nodes are anyone */
         return SLUICE_E_OK;
     }
     if (map_stream_hidden(stream)) {
