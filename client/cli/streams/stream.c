@@ -1,5 +1,6 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/app.h"
+#include "client/cli/streams/stream_compaction.h"
 #include "client/cli/streams/stream_topic.h"
 
 #include <stdlib.h>
@@ -46,8 +47,13 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
 
 static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
 {
+    json_t *compaction = stream_compaction_status(c, s);
     if (c->json) {
-        cli_print_json(stream_json(s));
+        json_t *j = stream_json(s);
+        if (compaction != NULL) {
+            json_object_set_new(j, "compaction", compaction);
+        }
+        cli_print_json(j);
         return CLI_DONE;
     }
     char id[33], created[32];
@@ -75,6 +81,8 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
            known ? "" : " (some shard leaders did not respond)", (s->record_max + 1023) / 1024,
            s->consumers);
     stream_topic_print(s);
+    stream_compaction_print(compaction);
+    json_decref(compaction);
     if (s->key[0] != '\0') {
         char key[37];
         cli_uuid(&s->key_id, key);

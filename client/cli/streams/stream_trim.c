@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/streams/stream_compaction.h"
 #include "client/common/moment.h"
 
 #define ALL_SHARDS UINT64_MAX
@@ -78,6 +79,9 @@ static int trim_stream(struct cli *c)
     }
     json_t *results = json_array();
     o.to.stream_id = reply->stream->id;
+    if (cli_flag(c, "all") && o.shard == ALL_SHARDS) {
+        status = stream_compaction_trim_all(c, reply->stream);
+    }
     for (size_t i = 0; i < reply->stream->n_shards && status == CLI_DONE; i++) {
         o.to.shard = reply->stream->shards[i]->shard; /* parents come first */
         if (o.shard == ALL_SHARDS || o.shard == o.to.shard) {

@@ -1,9 +1,11 @@
 /* DeleteRecords. The offset is checked against the partition's confirmed end before anything is
- * deleted. The shards are then trimmed oldest first, so a failure never leaves a gap. */
+ * deleted. Any compacted copy is then trimmed, and the shards oldest first, so a failure never
+ * leaves a gap. */
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/fetch/partition_offsets.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/shard_call.h"
+#include "server/state/map_compaction.h"
 #include "server/state/map_partitions.h"
 #include "sluice.pb-c.h"
 
@@ -87,6 +89,27 @@ static void trim_next_shard(struct admin_item *item)
         kafka_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
 }
 
+/* A topic that was compacted earlier has its oldest records in a copy. */
+static void trim_compacted_copy(struct admin_item *item)
+{
+    const struct record_deletion *deletion = item->state;
+    const struct cluster_map *map = item->call->lane->map;
+    const struct map_stream *s = cluster_map_stream_by_id(map, item->topic.id);
+    const struct map_stream *copy = s != NULL ? map_stream_copy(map, s) : NULL;
+    if (copy == NULL) {
+        trim_next_shard(item);
+        return;
+    }
+    Sluice__Compaction m = SLUICE__COMPACTION__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof copy->id, (uint8_t *)copy->id};
+    m.partition = (uint32_t)item->topic.last_partition;
+    m.shard = m.partition % copy->n_shards;
+    m.offset = (uint64_t)deletion->target;
+    const struct kafka_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
+    item->shard_call =
+        kafka_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
+}
+
 static void on_partition_end(const struct kafka_offsets *offsets, void *user)
 {
     struct admin_item *item = user;
@@ -100,7 +123,7 @@ static void on_partition_end(const struct kafka_offsets *offsets, void *user)
         if (deletion->target == UP_TO_END) {
             deletion->target = offsets->end;
         }
-        trim_next_shard(item);
+        trim_compacted_copy(item);
     }
 }
 

@@ -3,7 +3,7 @@
 #include "proto/unpack.h"
 #include "server/kafka/compaction/compactor_impl.h"
 
-enum { RETRY_AFTER_MS = 50 };
+enum { RETRY_AFTER_MS = 50, TRIM_WAIT_MS = 7000, TRIMS_MAX = 1024, NS_PER_MS = 1000000 };
 
 static void add_status(const struct compactor *c, Sluice__CompactionReply *reply)
 {
@@ -33,9 +33,10 @@ static void send_reply(const struct compactor *c, struct request *r, const struc
     request_answer(r, r->kind + 1, &reply);
 }
 
-/* Only a pass deletes records, so the request fails with BUSY until one has done so. */
-static void trim_copy(struct compactor *c, struct request *r, uint32_t slot)
+/* Only a pass deletes records, so the request waits for one. */
+static void trim_copy(struct compactor *c, struct request *r)
 {
+    uint32_t slot = r->u.compaction.partition / c->n_shards;
     const struct map_stream *source = partition_link_stream(&c->read.link);
     const struct copy_partition *p = copy_manifest_partition(&c->manifest, slot);
     uint64_t start = min_u64(r->u.compaction.offset, p->end);
@@ -56,7 +57,35 @@ static void trim_copy(struct compactor *c, struct request *r, uint32_t slot)
     if (c->idle) {
         compactor_next(c, compaction_review);
     }
-    request_error(r, SLUICE_E_BUSY, "the compacted copy is being rewritten", 0, RETRY_AFTER_MS);
+    uint64_t now_ns = max_u64(env_now_ns(c->lane->env), r->arrived_ns);
+    if ((now_ns - r->arrived_ns) / NS_PER_MS >= TRIM_WAIT_MS || c->n_trims == TRIMS_MAX) {
+        request_error(r, SLUICE_E_TIMEOUT, "the compacted copy is still being rewritten", 0, 0);
+        return;
+    }
+    STAILQ_INSERT_TAIL(&c->trims, r, queue_next);
+    c->n_trims++;
+}
+
+static struct request *dequeue_trim(struct compactor *c)
+{
+    struct request *r = STAILQ_FIRST(&c->trims);
+    STAILQ_REMOVE_HEAD(&c->trims, queue_next);
+    c->n_trims--;
+    return r;
+}
+
+void compaction_retry_trims(struct compactor *c)
+{
+    for (unsigned n = c->n_trims; n > 0; n--) {
+        trim_copy(c, dequeue_trim(c));
+    }
+}
+
+void compaction_abort_trims(struct compactor *c)
+{
+    while (c->n_trims > 0) {
+        request_error(dequeue_trim(c), SLUICE_E_UNKNOWN_OUTCOME, NULL, 0, 0);
+    }
 }
 
 static void on_copy_leader_confirmed(struct group_fresh *fresh, int status)
@@ -75,7 +104,7 @@ static void on_copy_leader_confirmed(struct group_fresh *fresh, int status)
     } else if (partition % c->n_shards != c->shard) {
         request_error(r, SLUICE_E_INVALID, "the partition belongs to another shard", 0, 0);
     } else if (r->kind == FRAME_COMPACTION_TRIM) {
-        trim_copy(c, r, partition / c->n_shards);
+        trim_copy(c, r);
     } else {
         send_reply(c, r, copy_manifest_partition(&c->manifest, partition / c->n_shards));
     }

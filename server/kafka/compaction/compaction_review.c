@@ -61,6 +61,7 @@ static bool compaction_is_due(const struct compactor *c, const struct compaction
 static void finish_review(struct compactor *c, const struct compactor_view *v)
 {
     const struct compaction_settings settings = map_compaction_settings(v->source);
+    compaction_retry_trims(c);
     c->removes_tombstones = c->compacts && c->manifest.marked_ms != 0 &&
                             c->now_ms >= c->manifest.marked_ms + settings.delete_retention_ms;
     if (c->removes_tombstones || deletion_is_due(c) || compaction_is_due(c, &settings)) {
@@ -212,6 +213,7 @@ static void trim_source(struct compactor *c, const struct compactor_view *v)
         return;
     }
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.compacted = true;
     m.stream_id = shard_stream_id(shard);
     m.shard = c->next_shard = shard->shard;
     m.offset = min_u64(end - shard->base, shard->ended ? shard->ended_offset : UINT64_MAX);

@@ -1,4 +1,4 @@
-/* The life of compactors: their start and end, their steps and retries, and loading the manifest. */
+/* The life of compactors: start and end, steps and retries, and loading the manifest. */
 #include "server/kafka/compaction/compactor.h"
 
 #include "server/kafka/compaction/compactor_impl.h"
@@ -34,6 +34,7 @@ static bool still_leads(const struct compactor *c, struct compactor_view *v)
 
 static void free_compactor(struct compactor *c)
 {
+    compaction_abort_trims(c);
     compaction_pass_free(c);
     partition_read_cancel(&c->read);
     kafka_offsets_cancel(c->range);
@@ -210,6 +211,7 @@ static struct compactor *start_compactor(struct lane *l, const struct compactor_
     c->shard = v->copy->shard;
     c->n_shards = v->copy->stream->n_shards;
     c->read.link = partition_link_make(l, client, v->source->id, 0);
+    STAILQ_INIT(&c->trims);
     LIST_INSERT_HEAD(&l->compaction->compactors, c, others);
     id_table_put(&l->compaction->by_group, c->group, c);
     load_manifest(c, v);
@@ -247,6 +249,7 @@ static void tick_compactor(struct compactor *c)
     if (c->idle && v.source->settings.version != c->settings_version) {
         compactor_next(c, compaction_review);
     }
+    compaction_retry_trims(c);
     c->lane->metrics.compactors_failing += c->code != 0;
     for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
         c->lane->metrics.compacted_bytes += c->manifest.partitions[i].bytes;

@@ -52,6 +52,8 @@ struct compactor {
     uint64_t now_ms;           /* as retention sees it; 0 while the clocks are in doubt */
     bool compacts, removes_tombstones;
     struct compaction_pass *pass;
+    STAILQ_HEAD(, request) trims; /* COMPACTION_TRIM requests that wait for a pass */
+    unsigned n_trims;
 
     compactor_step step, after_confirm;
     struct env_timer timer;
@@ -106,5 +108,11 @@ void compaction_review(struct compactor *c, const struct compactor_view *v);
 /* Writes and commits a new generation by the goals, and continues with a review. */
 void compaction_pass_start(struct compactor *c, const struct compactor_view *v);
 void compaction_pass_free(struct compactor *c);
+
+/* ---- compaction_requests.c ---- */
+
+/* Replies to the waiting trims that are complete or have timed out, and sets goals for the rest. */
+void compaction_retry_trims(struct compactor *c);
+void compaction_abort_trims(struct compactor *c);
 
 #endif

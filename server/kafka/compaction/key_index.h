@@ -15,7 +15,7 @@ struct key_index {
     uint64_t salt;
 };
 
-/* Makes space for `keys` keys of 32 bytes each, within `max_bytes`. Returns false without memory. */
+/* Makes space for `keys` keys of 32 bytes each, within `max_bytes`. Returns false on failure. */
 bool key_index_init(struct key_index *t, uint64_t keys, uint64_t max_bytes, uint64_t salt);
 void key_index_deinit(struct key_index *t);
 /* Sets a key's offset. Returns false, and changes nothing, if the key is new and the table full. */

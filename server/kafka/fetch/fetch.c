@@ -7,6 +7,7 @@ enum {
     PARTITIONS_MAX = 32768,
     RESPONSE_BYTES_MAX = 16 << 20,
     READS_IN_FLIGHT_MAX = 64,
+    BURST_MAX = 256, /* local reads can end within one turn, which must not block the lane */
     WAIT_MAX_MS = 60000,
     TICK_MS = 100,
     RETRY_DELAY_MS = 50,   /* some clients repeat a failed request without any delay */
@@ -130,7 +131,7 @@ static void run_tick(struct kafka_fetch *f)
 
 static void start_reads(struct kafka_fetch *f)
 {
-    while (f->n_reading < READS_IN_FLIGHT_MAX) {
+    for (; f->n_reading < READS_IN_FLIGHT_MAX && f->burst < BURST_MAX; f->burst++) {
         struct fetch_partition *p = first_in_state(f, PARTITION_QUEUED);
         if (p == NULL || !fetch_partition_read(p)) {
             return;
@@ -175,6 +176,11 @@ static void step_fetch(struct env_task *task)
         run_tick(f);
     }
     start_reads(f);
+    if (f->burst == BURST_MAX) {
+        env_timer_start_ms(&f->timer, 1);
+        f->stepping = false;
+        return;
+    }
     bool satisfied = is_satisfied(f, now_ms), slow = now_ms >= f->began_ms + SLOW_READ_MS;
     if (satisfied && (f->n_reading == 0 || (f->bytes > 0 && slow))) {
         send_response(f, false);
@@ -200,7 +206,9 @@ void fetch_schedule(struct kafka_fetch *f)
 
 static void on_fetch_timer(struct env_timer *timer)
 {
-    fetch_schedule(container_of(timer, struct kafka_fetch, timer));
+    struct kafka_fetch *f = container_of(timer, struct kafka_fetch, timer);
+    f->burst = 0;
+    fetch_schedule(f);
 }
 
 static void on_fetch_canceled(struct kafka_call *call)

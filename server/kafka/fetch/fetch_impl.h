@@ -40,6 +40,7 @@ struct kafka_fetch {
     size_t n_partitions, first; /* they are read in order from `first`, and then from 0 */
     TAILQ_HEAD(, fetch_partition) lists[PARTITION_STATES];
     unsigned n_reading;
+    unsigned burst; /* reads started since the request last waited for its timer */
     size_t min_bytes, max_bytes, bytes, reserved; /* of records, without compression */
     bool full;                                    /* records were left for the next request */
     uint64_t began_ms, deadline_ms, tick_ms;      /* by the monotonic clock */

@@ -34,7 +34,7 @@ struct stored_records {
     size_t position;
 };
 
-/* Opens the next batch and verifies its checksums. Returns false at the end, or if it is damaged. */
+/* Opens the next batch and verifies its checksums. Returns false at the end or on damage. */
 bool stored_records_next_batch(struct stored_records *s);
 /* Reads a record of the current batch, valid until the next batch is opened. Returns false at the
  * batch's end, or if it is damaged. */

@@ -92,9 +92,6 @@ static void on_shard_searched(struct partition_link *link, const struct kafka_sh
     if (reply->offset < reply->end_offset) {
         t->offset = (int64_t)(t->base + reply->offset);
         t->timestamp_ms = reply->timestamp_ms;
-    } else if (!reply->closed && t->base + reply->end_offset < t->end) {
-        t->cb(t, SLUICE_E_STALE);
-        return;
     }
     search_shards(t);
 }

@@ -1,0 +1,141 @@
+/* See stream_compaction.h. */
+#include "client/cli/streams/stream_compaction.h"
+
+#include "proto/compaction.h"
+#include "proto/util/err.h"
+
+enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
+
+static bool is_compacted(const Sluice__StreamInfo *s)
+{
+    return s->topic != NULL && s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+}
+
+/* Returns 0 with a reply for cli_free(), or an error code. NOT_FOUND: there is no copy. */
+static int describe_copy(struct cli *c, const Sluice__StreamInfo *s, Sluice__StreamReply **reply,
+                         char err[ERR_MAX])
+{
+    err_set(err, "the copy has not been created yet");
+    bool never_compacted = s->topic == NULL || (!is_compacted(s) && s->settings_version == 1);
+    if (never_compacted || s->id.len != 16) {
+        return SLUICE_E_NOT_FOUND;
+    }
+    char name[COPY_NAME_SIZE];
+    copy_stream_name(s->id.data, name);
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    m.name = name;
+    m.account = s->account;
+    const struct sluice_call_options options = {.timeout_ms = STATUS_TIMEOUT_MS};
+    int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, &options, reply, NULL, 0);
+    if (code == 0 && ((*reply)->stream == NULL || (*reply)->stream->n_shards == 0)) {
+        cli_free(*reply);
+        code = SLUICE_E_PROTOCOL;
+    }
+    return code == SLUICE_E_NOT_FOUND ? code : err_code(code, err, "%s", sluice_error_text(code));
+}
+
+static Sluice__Compaction request_for(const Sluice__StreamInfo *copy, uint32_t partition)
+{
+    Sluice__Compaction m = SLUICE__COMPACTION__INIT;
+    m.stream_id = copy->id;
+    m.shard = partition % (uint32_t)copy->n_shards;
+    m.partition = partition;
+    return m;
+}
+
+/* Adds up the copy's shards. `err` receives the error of a request, or else of a compactor. */
+static int sum_status(struct cli *c, const Sluice__StreamInfo *copy, Sluice__CompactionReply *sum,
+                      char err[ERR_MAX])
+{
+    err[0] = '\0';
+    for (uint32_t i = 0; i < copy->n_shards; i++) {
+        const Sluice__Compaction m = request_for(copy, i);
+        const struct sluice_call_options options = {
+            .stream = copy->name, .shard = m.shard, .timeout_ms = STATUS_TIMEOUT_MS};
+        Sluice__CompactionReply *reply;
+        char message[ERR_MAX];
+        int code = cli_ask(c, FRAME_COMPACTION, &m.base, &options, &reply, message, sizeof message);
+        if (code != 0) {
+            return err_code(code, err, "%s", message);
+        }
+        sum->records += reply->records;
+        sum->bytes += reply->bytes;
+        sum->tombstones += reply->tombstones;
+        sum->committed_ms = max_u64(sum->committed_ms, reply->committed_ms);
+        sum->running |= reply->running;
+        sum->waits_for_backup |= reply->waits_for_backup;
+        if (reply->error[0] != '\0') {
+            err_set(err, "%s", reply->error);
+        }
+        cli_free(reply);
+    }
+    return 0;
+}
+
+json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s)
+{
+    bool compact = is_compacted(s);
+    Sluice__CompactionReply sum = SLUICE__COMPACTION_REPLY__INIT;
+    Sluice__StreamReply *copy;
+    char err[ERR_MAX], last_pass[FIELD_SIZE];
+    int code = describe_copy(c, s, &copy, err);
+    if (code == 0) {
+        code = sum_status(c, copy->stream, &sum, err);
+        cli_free(copy);
+    }
+    if (!compact && sum.records == 0) {
+        return NULL;
+    }
+    if (code != 0) {
+        return json_pack("{s:s, s:s}", "state", "unknown", "error", err);
+    }
+    const char *state = err[0] != '\0'         ? "failing"
+                        : sum.running          ? "running"
+                        : sum.waits_for_backup ? "waiting for the backup"
+                        : compact              ? "idle"
+                                               : "off";
+    cli_time_text(sum.committed_ms, last_pass);
+    return json_pack("{s:s, s:s?, s:s?, s:I, s:I, s:I}", "state", state, "error",
+                     err[0] != '\0' ? err : NULL, "last_pass",
+                     sum.committed_ms != 0 ? last_pass : NULL, "records", (json_int_t)sum.records,
+                     "tombstones", (json_int_t)sum.tombstones, "bytes", (json_int_t)sum.bytes);
+}
+
+void stream_compaction_print(const json_t *status)
+{
+    if (status == NULL) {
+        return;
+    }
+    const char *error = json_string_value(json_object_get(status, "error"));
+    const char *last_pass = json_string_value(json_object_get(status, "last_pass"));
+    char size[FIELD_SIZE];
+    printf("compaction  %s%s%s\n", json_string_value(json_object_get(status, "state")),
+           error != NULL ? ": " : "", error != NULL ? error : "");
+    if (last_pass != NULL) {
+        printf("compacted   %lld records (%s) as of %s; only Kafka clients read them\n",
+               (long long)json_integer_value(json_object_get(status, "records")),
+               cli_bytes(json_number_value(json_object_get(status, "bytes")), size), last_pass);
+    }
+}
+
+int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
+{
+    Sluice__StreamReply *copy;
+    char err[ERR_MAX];
+    int code = describe_copy(c, s, &copy, err), status = CLI_DONE;
+    if (code != 0) {
+        return code == SLUICE_E_NOT_FOUND
+                   ? CLI_DONE
+                   : cli_error("cannot check for compacted records: %s", err);
+    }
+    for (uint32_t i = 0; i < s->partitions && status == CLI_DONE; i++) {
+        Sluice__Compaction m = request_for(copy->stream, i);
+        const struct sluice_call_options options = {.stream = copy->stream->name, .shard = m.shard};
+        Sluice__CompactionReply *reply = NULL;
+        m.offset = UINT64_MAX;
+        status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
+        cli_free(reply);
+    }
+    cli_free(copy);
+    return status;
+}

@@ -1,0 +1,14 @@
+/* stream_compaction.h: a stream's compacted copy in `sluice stream describe` and `trim`. */
+#ifndef SLUICE_CLI_STREAM_COMPACTION_H
+#define SLUICE_CLI_STREAM_COMPACTION_H
+
+#include "client/cli/cli.h"
+
+/* Returns the status of the stream's compaction as a JSON object, or NULL if it has none. */
+json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s);
+/* Prints such a status. NULL is allowed. */
+void stream_compaction_print(const json_t *status);
+/* Deletes all records of the stream's copy, if it has one. Returns the exit status. */
+int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s);
+
+#endif
