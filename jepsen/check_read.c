@@ -167,7 +167,10 @@ static void take_put(struct line *l)
                           .order = number_or(l, "order", 0), .key = key_of(l), .limit = number_or(l, "limit", 0)};
     p.resent = !flag(l, "idem") && number_or(l, "tries", 2) > 1;
     p.shard = p.result == CHECK_OK || field(l, "shard") != NULL ? shard_in(l, number(l, "shard")) : CHECK_SHARD_UNKNOWN;
-    if (p.result == CHECK_OK) {
+    if (p.result == CHECK_OK && field(l, "offset") != NULL) {
+        p.offset = number(l, "offset");
+        p.to_partition = true;
+    } else if (p.result == CHECK_OK) {
         p.offset = offset_of(l, field(l, "seq"), p.shard, &p.created_s);
     }
     if (field(l, "hash") != NULL) {

@@ -399,7 +399,8 @@ static void shard_describe(FILE *history, const char *stream, const Sluice__Shar
     memcpy(last.b, s->hash_last.data, min_u64(16, s->hash_last.len));
     hash_to_decimal(&first, lo);
     hash_to_decimal(&last, hi);
-    fprintf(history, "{\"op\":\"shard\",\"stream\":\"%s\",\"shard\":%u,\"parents\":[", stream, s->shard);
+    fprintf(history, "{\"op\":\"shard\",\"stream\":\"%s\",\"shard\":%u,", stream, s->shard);
+    fprintf(history, "\"partition\":%u,\"parents\":[", s->partition);
     for (size_t i = 0; i < s->n_parents; i++) {
         fprintf(history, "%s%u", i > 0 ? "," : "", s->parents[i]);
     }

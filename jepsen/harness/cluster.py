@@ -19,7 +19,7 @@ import threading
 import time
 import urllib.request
 
-NATIVE, KINESIS, ADMIN = 4570, 4567, 4571  # ports, the same on each node
+NATIVE, KINESIS, ADMIN, KAFKA = 4570, 4567, 4571, 9092  # ports, the same on each node
 CLIENT = '10.77.0.100'
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # ioctl _IOR('X', 125, u32) of ext4 and xfs: the file system stops at once and its log is not written out
 MKFS = {'ext4': ['mkfs.ext4', '-q', '-F', '-E', 'lazy_itable_init=0,nodiscard'], 'xfs': ['mkfs.xfs', '-q', '-f', '-K']}
@@ -120,6 +120,8 @@ class Node:
                     'kinesis': f'{self.address}:{KINESIS}', 'admin': f'{self.address}:{ADMIN}',
                     'cluster': ','.join(f'{n.number}={n.address}:{NATIVE}' for n in members), **({'join': 'true'} if join else {}),
                     'lanes': 1, 'limits': 'off', **self.cluster.credentials.settings(self), **self.cluster.settings}
+        if settings.get('kafka') == 'on':
+            settings['kafka'] = f'{self.address}:{KAFKA}'
         with open(os.path.join(self.home, 'config'), 'w', encoding='utf-8') as f:
             f.writelines(f'{key} = {value}\n' for key, value in settings.items())
 

@@ -11,6 +11,7 @@ from . import page, schedule
 from .cluster import DISK_MIB, Cluster, HarnessError
 from .consumers import Consumers
 from .jobs import Deliveries
+from .kafka import KafkaClients
 from .queries import Queries
 from .tiering import Tiering
 
@@ -18,6 +19,7 @@ VALID, ANOMALIES, USAGE, UNKNOWN, SKIPPED = 0, 1, 2, 3, 77
 RETENTION_NS = 24 * 3600 * 10**9  # of a stream that nobody asked anything else of
 TIME_SCALE = 100                  # of the nodes with W6: cool-downs take 9 s
 RETENTION_W6_NS = 365 * RETENTION_NS // TIME_SCALE
+RETENTIONS_NS = {'W6': RETENTION_W6_NS, 'W9': RETENTION_W6_NS, 'W10': 365 * RETENTION_NS}
 SKEW_NS = 2 * 3600 * 10**9        # faults of clocks bend them by an hour either way
 CALM_S = 11  # W5 goes on for so long after the last fault: a change of a key is not judged before 5 s without any, and stays for 3.5 s
 BOUNDS_S = {'--gap-firm': 2, '--gap-gray': 10, '--recovery': 5, '--late': 1}  # of sluice-check, for time without an acknowledgement
@@ -32,9 +34,11 @@ WORKLOADS = {
     'W7': 'as W2, while two sluice-workers deliver the stream to S3 and to an HTTP endpoint, and are killed, suspended, added and removed; the store fails at times, too',
     'W8': 'as W1, while two sluice-workers run continuous queries of another stream, which is split and merged, and are killed, suspended, added and removed',
     'W9': 'as W2, with reads from the trim horizon, while the records are tiered and backed up to an object store that hangs, fails and lies',
+    'W10': 'as W2, every 3 s, with idempotent Kafka producers and a Kafka consumer on the stream',
 }
-WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering}
-SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'}}
+WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering, 'W10': KafkaClients}
+SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'},
+            'W10': {'kafka': 'on'}}
 
 
 class Workload:
@@ -45,7 +49,8 @@ class Workload:
         self._log = open(os.path.join(cluster.folder, 'workload.log'), 'wb')
         self.process = subprocess.Popen([cluster.program('sluice-workload'), 'run', '--workload', name, '--endpoints', cluster.endpoints, '--kinesis', cluster.kinesis_urls,
                                          '--stream', cluster.stream, '--shards', '12' if name == 'W3' else '8', '--rate', str(rate // 5 if name == 'W4' else rate), '--seed', str(seed), '--history', history,
-                                         '--rotate', str(rotate_ms)],
+                                         '--rotate', str(rotate_ms),
+                                         *(['--reshard', '3'] if name == 'W10' else [])],
                                         stdin=subprocess.DEVNULL, stdout=self._log, stderr=self._log)
 
     def wait_ready(self, timeout_s=180):
@@ -113,9 +118,14 @@ def run(options, say):
         cluster.event(op='heal')
         cluster.wait_healthy(60 * options.patience)
         time.sleep(CALM_S if options.workload == 'W5' else 0)
+        if options.workload == 'W10':
+            workers.stop_producers()
         drained = workload.stop()
         wrong = workers.finish() if workers else ''
         drained = workload.read_replicas() and drained and not wrong
+        if options.workload == 'W10':
+            wrong = workers.check(history)
+            drained = drained and not wrong
     finally:
         if workers:
             workers.close()
@@ -131,7 +141,7 @@ def judge(options, stream, clients, drained, words):
     history = os.path.join(options.dir, 'history.jsonl')
     with open(history, 'wb') as to:
         conf = {'op': 'conf', 'seed': options.seed, 'commit': options.commit, 'workload': options.workload, 'faults': options.text, 'stream': stream,
-                'retain': RETENTION_W6_NS if options.workload in ('W6', 'W9') else RETENTION_NS, 'skew': SKEW_NS}
+                'retain': RETENTIONS_NS.get(options.workload, RETENTION_NS), 'skew': SKEW_NS}
         to.write(json.dumps(conf).encode() + b'\n')
         for part in (clients, os.path.join(options.dir, 'events.jsonl')):
             with open(part, 'rb') as f:
