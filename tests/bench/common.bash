@@ -54,9 +54,8 @@ bench_end() { # [STATUS]
 trap bench_end EXIT
 trap 'exit 130' INT TERM
 
-# bench_cluster [SETTING...]: three nodes without limits, or with these settings; clients find them in the environment. deploy/cluster takes the programs of the tree that it stands in.
-bench_cluster() {
-    [ ! -e "$dir" ] || { echo "there is $dir already" >&2; exit 1; }
+# Sets $cluster to a deploy/cluster that runs the programs in $build.
+bench_find_cluster() {
     cluster=$repo/deploy/cluster
     if [ "$build" != "$repo/build" ]; then
         mkdir "$work/tree"
@@ -65,6 +64,12 @@ bench_cluster() {
         touch "$build/.built"
         cluster=$work/tree/deploy/cluster
     fi
+}
+
+# bench_cluster [SETTING...]: three nodes without limits, or with these settings; clients find them in the environment. deploy/cluster takes the programs of the tree that it stands in.
+bench_cluster() {
+    [ ! -e "$dir" ] || { echo "there is $dir already" >&2; exit 1; }
+    bench_find_cluster
     [ $# -gt 0 ] || set -- limits=off
     "$cluster" up --nodes 3 --workers 0 --dir "$dir" "${@/#/--set=}" >"$work/endpoints"
     set -a

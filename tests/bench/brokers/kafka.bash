@@ -3,6 +3,7 @@
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 kafka_version=4.4.0
+kafka_depth=32768 # several producers, with batches of up to 1 MB
 kafka_find() {
     command -v java >/dev/null || { echo "Java is missing: apt-get install openjdk-17-jre-headless" >&2; return 1; }
     [ -z "$kafka" ] || return 0
@@ -28,7 +29,7 @@ kafka_up() { # ROW
     local at=$dir/kafka n broker=() controller=() java
     local other=kafka
     [ "$1" != kafka ] || other='kafka-synced'
-    depth[$1]=32768 # several producers, with batches of up to 1 MB
+    depth[$1]=$kafka_depth
     if [ -e "$at" ]; then
         [ -n "${ports[$other]:-}" ] || return 1
         servers[$1]=${servers[$other]} ports[$1]=${ports[$other]} version[$1]=${version[$other]}

@@ -1,15 +1,20 @@
-/* kafka.c: load generator for Apache Kafka, using librdkafka.
+/* kafka.c: load generator for Kafka's protocol, using librdkafka.
  *
  * The topic has one partition per requested stream. Producers batch records for 5 ms. There are
  * several producers because a broker reads a connection's next request only after it has responded
- * to the previous one, and that response waits for the replicas. */
+ * to the previous one, and that response waits for the replicas.
+ *
+ * With --rate, one idempotent producer sends records at even intervals, without waiting to fill
+ * batches. */
 #include "load.h"
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
-enum { BATCH_RECORDS = 64, WAIT_MS = 30000, FETCHED = 1000 };
+enum { BATCH_RECORDS = 64, WAIT_MS = 30000, FETCHED = 1000, SAMPLE_EVERY = 101 };
+enum { NS_PER_S = 1000000000 };
 
 struct kafka_client {
     struct load *load;
@@ -28,7 +33,11 @@ static void delivered(rd_kafka_t *kafka, const rd_kafka_message_t *message, void
 {
     (void)kafka;
     must(message->err, "a record was refused");
-    load_end(load, 1);
+    struct load *l = load;
+    if (l->rate != 0 || message->offset % SAMPLE_EVERY == 0) {
+        load_add_latency(l, rd_kafka_message_latency(message));
+    }
+    load_end(l, 1);
 }
 
 /* Creates a Kafka client. `settings` is a NULL-terminated list of alternating names and values. */
@@ -113,12 +122,25 @@ static void *poll_delivery_reports(void *arg)
     return NULL;
 }
 
+static void sleep_until_next(struct timespec *due, unsigned rate)
+{
+    due->tv_nsec += NS_PER_S / rate;
+    due->tv_sec += due->tv_nsec / NS_PER_S;
+    due->tv_nsec %= NS_PER_S;
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, due, NULL);
+}
+
 static void *publish(void *arg)
 {
     struct kafka_client *c = arg;
     struct load *l = c->load;
+    struct timespec due;
+    clock_gettime(CLOCK_MONOTONIC, &due);
     while (load_begin(l, BATCH_RECORDS)) {
         for (int i = 0; i < BATCH_RECORDS; i++) {
+            if (l->rate != 0) {
+                sleep_until_next(&due, l->rate);
+            }
             /* The payload is neither copied nor freed: all records share the same bytes. */
             if (rd_kafka_produce(c->topic, RD_KAFKA_PARTITION_UA, 0, l->data, l->size, NULL, 0,
                                  NULL)) {
@@ -133,19 +155,24 @@ static void put(struct load *l)
 {
     static struct kafka_client clients[LOAD_NODES];
     void *publishers[LOAD_NODES];
-    for (int i = 0; i < LOAD_NODES; i++) {
+    bool paced = l->rate != 0;
+    unsigned count = paced ? 1 : LOAD_NODES;
+    for (unsigned i = 0; i < count; i++) {
         struct kafka_client *c = publishers[i] = &clients[i];
         c->load = l;
-        c->kafka = dial(l, RD_KAFKA_PRODUCER,
-                        (const char *[]){"acks", "all", "linger.ms", "5", "batch.size", "1000000",
-                                         "queue.buffering.max.messages", "1000000", NULL});
+        c->kafka =
+            dial(l, RD_KAFKA_PRODUCER,
+                 (const char *[]){"acks", "all", "linger.ms", paced ? "0" : "5",
+                                  "socket.nagle.disable", paced ? "true" : "false",
+                                  "enable.idempotence", paced ? "true" : "false", "batch.size",
+                                  "1000000", "queue.buffering.max.messages", "1000000", NULL});
         c->topic = rd_kafka_topic_new(c->kafka, l->stream, NULL);
         pthread_t thread;
         if (!c->topic || pthread_create(&thread, NULL, poll_delivery_reports, c->kafka)) {
             load_fail("kafka: cannot start a producer");
         }
     }
-    load_put(l, publish, publishers, LOAD_NODES);
+    load_put(l, publish, publishers, count);
 }
 
 /* Reads partition 0 from its start, on this thread. */

@@ -53,15 +53,12 @@ void load_init(struct load *l, int argc, char **argv)
                        .depth = 4096,
                        .mutex = PTHREAD_MUTEX_INITIALIZER,
                        .moved = PTHREAD_COND_INITIALIZER};
-    static const struct option options[] = {{"ports", required_argument, NULL, 'p'},
-                                            {"stream", required_argument, NULL, 's'},
-                                            {"streams", required_argument, NULL, 'n'},
-                                            {"synced", no_argument, NULL, 'y'},
-                                            {"size", required_argument, NULL, 'b'},
-                                            {"seconds", required_argument, NULL, 't'},
-                                            {"depth", required_argument, NULL, 'd'},
-                                            {"records", required_argument, NULL, 'r'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"ports", required_argument, NULL, 'p'},   {"stream", required_argument, NULL, 's'},
+        {"streams", required_argument, NULL, 'n'}, {"synced", no_argument, NULL, 'y'},
+        {"size", required_argument, NULL, 'b'},    {"seconds", required_argument, NULL, 't'},
+        {"depth", required_argument, NULL, 'd'},   {"records", required_argument, NULL, 'r'},
+        {"rate", required_argument, NULL, 'a'},    {NULL, 0, NULL, 0}};
     int option;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         switch (option) {
@@ -88,6 +85,9 @@ void load_init(struct load *l, int argc, char **argv)
             break;
         case 'r':
             l->records = parse_number(optarg, UINT64_MAX);
+            break;
+        case 'a':
+            l->rate = (unsigned)parse_number(optarg, 1000000);
             break;
         default:
             exit(2);
@@ -158,17 +158,44 @@ void load_end(struct load *l, uint64_t n)
     pthread_mutex_unlock(&l->mutex);
 }
 
+void load_add_latency(struct load *l, int64_t us)
+{
+    pthread_mutex_lock(&l->mutex);
+    if (l->measuring && l->n_latencies < LOAD_LATENCIES_MAX) {
+        l->latencies_us[l->n_latencies++] = us;
+    }
+    pthread_mutex_unlock(&l->mutex);
+}
+
+static int compare_latencies(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static void print_p99(struct load *l)
+{
+    if (l->n_latencies > 0) {
+        size_t rank = l->n_latencies * 99 / 100;
+        qsort(l->latencies_us, l->n_latencies, sizeof *l->latencies_us, compare_latencies);
+        printf(",\"p99_ms\":%.2f", (double)l->latencies_us[rank] / 1e3);
+    }
+}
+
 static uint64_t acked_now(struct load *l, double *at_s)
 {
     pthread_mutex_lock(&l->mutex);
     uint64_t acked = l->acked;
     *at_s = now_s();
+    l->measuring = true;
     pthread_mutex_unlock(&l->mutex);
     return acked;
 }
 
 void load_put(struct load *l, void *(*publish)(void *), void *const *publishers, unsigned count)
 {
+    static int64_t latencies_us[LOAD_LATENCIES_MAX];
+    l->latencies_us = latencies_us;
     pthread_t threads[LOAD_NODES];
     for (unsigned i = 0; i < count; i++) {
         if (pthread_create(&threads[i], NULL, publish, publishers[i])) {
@@ -192,8 +219,10 @@ void load_put(struct load *l, void *(*publish)(void *), void *const *publishers,
     pthread_mutex_lock(&l->mutex);
     wait_for(l, l->sent);
     pthread_mutex_unlock(&l->mutex);
-    printf("{\"records\":%llu,\"seconds\":%.3f,\"all\":%llu}\n", (unsigned long long)(till - from),
+    printf("{\"records\":%llu,\"seconds\":%.3f,\"all\":%llu", (unsigned long long)(till - from),
            till_s - from_s, (unsigned long long)l->sent);
+    print_p99(l);
+    puts("}");
 }
 
 void load_read(struct load *l, void (*start)(void *), void *reader)

@@ -2,6 +2,7 @@
  *
  *     PROGRAM create --ports A,B,C --stream NAME [--streams N] [--synced]
  *     PROGRAM put    --ports A,B,C --stream NAME [--streams N] --size BYTES --seconds S --depth N
+ *                    [--rate RECORDS_PER_S] (Kafka's protocol only)
  *     PROGRAM read   --ports A,B,C --stream NAME --records N
  *     PROGRAM delete --ports A,B,C --stream NAME [--streams N]
  *
@@ -16,6 +17,7 @@
 #include <stdint.h>
 
 enum { LOAD_NODES = 3, LOAD_STREAMS_MAX = 64, LOAD_SIZE_MAX = 64 * 1024 };
+enum { LOAD_LATENCIES_MAX = 1 << 20 };
 
 struct load {
     const char *verb;
@@ -27,6 +29,7 @@ struct load {
     unsigned seconds;
     uint64_t depth; /* maximum number of records in flight, over all publishers */
     uint64_t records;
+    unsigned rate; /* records per second; 0: as many as the window allows */
     uint8_t data[LOAD_SIZE_MAX]; /* random bytes, which do not compress */
 
     pthread_mutex_t mutex;
@@ -34,6 +37,9 @@ struct load {
     uint64_t sent, acked; /* acked <= sent <= acked + depth */
     uint64_t wanted;      /* value of `acked` that a blocked thread waits for */
     bool ending;
+    bool measuring; /* the warm-up is over */
+    int64_t *latencies_us;
+    size_t n_latencies;
 };
 
 void load_init(struct load *l, int argc, char **argv);
@@ -56,5 +62,7 @@ void load_read(struct load *l, void (*start)(void *), void *reader);
 
 /* Counts n records as acknowledged or read. Thread-safe. */
 void load_end(struct load *l, uint64_t n);
+/* Adds a sample for the 99th percentile that load_put() prints. Thread-safe. */
+void load_add_latency(struct load *l, int64_t us);
 
 #endif

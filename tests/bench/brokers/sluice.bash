@@ -1,12 +1,22 @@
-# sluice.bash: two clusters, one with default settings and one in plaintext. Sourced by
-# tests/bench/peers.
+# sluice.bash: clusters with default settings, in plaintext, and for Kafka's client. The last one
+# encrypts at rest but, like Apache Kafka here, has no TLS. Sourced by tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 sluice_up() { # ROW
     # Without core-dumps=on, only root can read how many bytes the processes wrote.
     local settings=(--set=limits=off --set=core-dumps=on) n
-    [ "$1" = sluice ] || settings+=(--set=tls=off --set=encryption=false)
-    "$repo/deploy/cluster" up --nodes 3 --workers 0 --dir "$dir/$1" "${settings[@]}" >"$work/$1.env" || return 1
+    case $1 in
+    sluice-plain) settings+=(--set=tls=off --set=encryption=false) ;;
+    sluice-kafka) settings+=(--set=tls=off --set=encryption=true --set=kafka=on) ;;
+    esac
+    [ -n "${cluster:-}" ] || bench_find_cluster
+    "$cluster" up --nodes 3 --workers 0 --dir "$dir/$1" \
+        "${settings[@]}" >"$work/$1.env" || return 1
+    if [ "$1" = sluice-kafka ]; then
+        build_load kafka -lrdkafka || return 1
+        depth[$1]=$kafka_depth
+        ports[$1]=$(grep KAFKA_BOOTSTRAP_SERVERS "$work/$1.env" | grep -oP ':\K\d+' | paste -sd,)
+    fi
     for n in 1 2 3; do
         servers[$1]+=" $(cat "$dir/$1/node-$n/pid")"
     done
