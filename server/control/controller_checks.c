@@ -203,9 +203,6 @@ static int check_update(struct call *call, void *message, const char **why)
     if (((m->metrics_on | m->metrics_off) & ~(uint32_t)METRICS_ALL) != 0) {
         return invalid(why, "unknown metrics");
     }
-    if (m->topic != NULL && m->topic->retention_ms != 0 && m->retention != 0) {
-        return invalid(why, "a direction can be specified only for a retention in hours");
-    }
     return check_topic(call, m->topic, m->retention_hours, m->record_max, why);
 }
 

@@ -149,6 +149,12 @@ static int change_topic(struct controller_machine *m, struct map_stream *s,
     if (e->known != 0 && e->known != s->settings.version) {
         return SLUICE_E_CONFLICT;
     }
+    /* The caller may have the permission for only the stated direction. */
+    uint64_t ms = e->topic.retention_ms;
+    if (ms != 0 && ((e->way == RETENTION_UP && ms < s->settings.retention_ms) ||
+                    (e->way == RETENTION_DOWN && ms > s->settings.retention_ms))) {
+        return SLUICE_E_INVALID;
+    }
     int code = machine_configs_change(m, &s->configs, &e->topic);
     if (code != SLUICE_E_OK) {
         return code;
