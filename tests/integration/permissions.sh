@@ -23,7 +23,7 @@ fi
 # With one lane, a node that enforces a policy for one request enforces it for all later ones.
 dir=$work/cluster
 mkdir "$work/store"
-must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 \
+must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 --set kafka=on \
     --set lanes=1 --set limits=off --set rebalance=false --set store-directory="$work/store"
 
 status=0

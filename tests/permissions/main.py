@@ -10,6 +10,7 @@ import multistep
 import source
 import table_console
 import table_jobs
+import table_kafka
 import table_kinesis
 import table_kms
 import table_native
@@ -32,13 +33,14 @@ def product_operations():
     operations |= {("console", name): True for name in console}
     for front, names in source.aws_operations().items():
         operations |= {(front, name): implemented for name, implemented in names.items()}
-    return operations
+    return operations | {("kafka", name): True for name in source.kafka_apis()}
 
 
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
+    native += table_kafka.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
-    for table in table_kinesis, table_kms, table_jobs, table_services:
+    for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
         entries += table.ENTRIES
     # An operation that gets an implementation drops out of this list, and then needs an entry.
     return entries + [

@@ -76,6 +76,13 @@ def shard_state(world):
     return state
 
 
+def group_state(world):
+    """Returns the members and offsets of the victim's Kafka group."""
+    name = world.victim.kafka_group
+    offsets = world.must("kafka", "OffsetFetch", {"groups": [{"group_id": name, "topics": None}]})
+    return offsets, world.must("kafka", "DescribeGroups", {"groups": [name]})
+
+
 def store_state(world):
     """Returns the object store's configuration, which is not part of a backup."""
     store = world.native("store_describe", account=ACCOUNT, stream=world.victim.stream)
@@ -89,6 +96,7 @@ def take(world):
         shards = world.native("stream_describe", account=ACCOUNT, name=name)["stream"]["shards"]
         state[f"shards of {name}"] = [(one.get("shard"), one.get("open")) for one in shards]
     state["object store"] = store_state(world)
+    state["Kafka group"] = group_state(world)
     nodes = world.native("cluster_status")["nodes"]
     state["nodes"] = [(one["id"], one.get("state") == "DRAINING") for one in nodes if one["id"] < 9]
     path = world.victim.function_path(world.victim.connection)

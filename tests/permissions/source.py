@@ -9,6 +9,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 Request = namedtuple("Request", "number message reply sender permission")
 Field = namedtuple("Field", "name number type repeated")
 Route = namedtuple("Route", "method path query")
+KafkaApi = namedtuple("KafkaApi", "key version request response")
+KafkaStruct = namedtuple("KafkaStruct", "flexible_from fields")
+KafkaField = namedtuple("KafkaField", "name kind is_array is_nullable versions default struct")
 
 
 def read(path):
@@ -51,7 +54,7 @@ def parse_proto():
 def parse_requests():
     requests = {}
     for row in find_all(r"\n +X\(([A-Z_]+, \d+, .*?)\)", read("proto/requests.h"), "requests"):
-        _, number, label, message, reply, sender, _, permission = row.split(", ")[:8]
+        _, number, label, message, reply, sender, _, permission = re.findall(r"\w+", row)[:8]
         message, reply = (name.title().replace("_", "") for name in (message, reply))
         requests[label] = Request(int(number), message, reply, sender, permission)
     return requests
@@ -114,3 +117,40 @@ def lambda_routes():
     rows = find_all(r'\{"([A-Z]+)", "(/[^"]*)", "([^"]*)", \d+,', table, "Lambda's routes")
     names = modeled_operations("lambda")
     return {name: Route(*row) for name, row in zip(names, rows, strict=True)}
+
+
+def kafka_apis() -> dict[str, KafkaApi]:
+    row = r'X\(\w+, (\w+), "(\w+)", (\d+), \d+, (\d+)\)'
+    rows = find_all(row, read("server/kafka/protocol/messages.h"), "Kafka's requests")
+    return {
+        title: KafkaApi(int(key), int(version), f"kafka_{name}_request", f"kafka_{name}_response")
+        for name, title, key, version in rows
+    }
+
+
+def kafka_field(row: str) -> KafkaField:
+    name, kind, is_array, first, last, nullable_from, default, inner = row.split(", ")
+    return KafkaField(
+        name=name.rstrip(")"),
+        kind=kind.removeprefix("KAFKA_KIND_"),
+        is_array=is_array == "1",
+        is_nullable=int(nullable_from) <= int(last),
+        versions=range(int(first), int(last) + 1),
+        default=int(default),
+        struct=inner.lstrip("&").removesuffix("_type"),
+    )
+
+
+def kafka_structs() -> dict[str, KafkaStruct]:
+    text, structs = read("server/kafka/protocol/messages.c"), {}
+    for tag, flexible, rows in find_all(
+        r"DEFINE\((\w+), (\d+),(.*?)#undef", text, "Kafka's tables"
+    ):
+        fields = map(kafka_field, re.findall(r"\{offsetof\(S, (.*)\}", rows))
+        structs[tag] = KafkaStruct(int(flexible), list(fields))
+    return structs
+
+
+def kafka_errors() -> dict[int, str]:
+    rows = find_all(r"KAFKA_E_(\w+) = (-?\d+)", read("server/kafka/protocol/errors.h"), "errors")
+    return {int(code): name for name, code in rows}

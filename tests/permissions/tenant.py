@@ -28,6 +28,7 @@ SCHEMA = {
 ARN_FORMS = {
     "stream": ("kinesis", "stream/"),
     "application": ("sluice", "application/"),
+    "group": ("sluice", "kafka-group/"),
     "connection": ("sluice", "connection/"),
     "key": ("kms", "key/"),
     "alias": ("kms", ""),
@@ -289,6 +290,14 @@ class Tenant:
     def output_stream(self):
         """Has two shards, for merges and for listings with a NextToken."""
         return self.create_stream(f"{self.name}-output", 2, tags=self.tags())
+
+    @resource
+    def kafka_group(self) -> str:
+        """Has an offset in `stream`, and no members."""
+        offset = {"committed_offset": 1, "committed_metadata": self.marker("offset")}
+        topic = {"name": self.stream, "partitions": [offset]}
+        self.call("kafka", "OffsetCommit", group_id=self.name, topics=[topic])
+        return self.name
 
     @resource
     def listed_stream(self):

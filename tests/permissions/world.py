@@ -10,6 +10,7 @@ import subprocess
 
 import client_aws
 import client_console
+import client_kafka
 import client_native
 import wire
 from common import ACCOUNT, OK, OTHER_ACCOUNT, REGION, SetupError, User, wait_for
@@ -17,7 +18,7 @@ from endpoint import Endpoint
 from markers import Markers
 from tenant import Tenant
 
-SENDERS = {"native": client_native.send, "console": client_console.send}
+SENDERS = {"native": client_native.send, "console": client_console.send, "kafka": client_kafka.send}
 ALLOW_ALL = [{"Effect": "Allow", "Action": "*", "Resource": "*"}]
 RUN_JOBS = [{"Effect": "Allow", "Action": "sluice:RunJobs", "Resource": "*"}]
 
@@ -119,6 +120,7 @@ class World:
             self.must("native", "ping", {}, user, turn)
             self.must("console", "stream_list", {}, user, turn)
             self.must("kinesis", "ListStreams", {}, user, turn)
+            self.must("kafka", "DescribeCluster", {}, user, turn)
         self.change_access("KEY_DELETE", user=user.name, access_key=user.access_key)
         self.grant([])
 
