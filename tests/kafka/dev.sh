@@ -19,6 +19,7 @@ choose_ports
 must "it starts" dev_start "$sluice" dev --dir "$work/first"
 check "it prints the address" grep -q 'Kafka API  *127.0.0.1:9092$' "$work/dev.out"
 check "kcat writes and reads" round_trip 9092
+first=$dev
 
 choose_ports
 second=("$sluice" dev --dir "$work/second")
@@ -31,3 +32,5 @@ must "it stops" dev_stop TERM
 must "it starts with another port" dev_start "${second[@]}" --kafka-port 9093
 check "kcat writes and reads there" round_trip 9093
 check "it stops again" dev_stop TERM
+dev=$first
+check "the first instance stops" dev_stop TERM

@@ -1,6 +1,7 @@
 /* Tests Kafka connections: framing, order, limits and shutdown. */
 #include "server/kafka/connection.h"
-#include "tests/unit/server/kafka/kafka_fixture.h"
+#include "server/settings_impl.h"
+#include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 
@@ -35,7 +36,8 @@ STORY(a_newer_client_gets_the_versions_in_version_0)
     int32_t id = KAFKA_SEND(c, 9, &versions);
     c->sent[id].version = 0;
     const struct kafka_api_versions_response *r = kafka_await(c, id, 1000);
-    CHECK(r != NULL && r->error_code == 35 && r->n_api_keys > 0);
+    CHECK(r != NULL && r->error_code == 35 && r->n_api_keys == KAFKA_API_COUNT);
+    CHECK(r->api_keys[0].api_key == KAFKA_API_PRODUCE && r->api_keys[0].min_version == 0);
     r = KAFKA_CALL(c, 3, &versions);
     CHECK(r->error_code == 0);
 }
@@ -171,16 +173,110 @@ static void on_stopped(void *arg)
     *(bool *)arg = true;
 }
 
-STORY(a_node_stops_with_open_connections)
+static int32_t send_fetch(struct kafka_client *c, int64_t offset, int32_t wait_ms)
 {
-    kafka_world_open(w, 1);
-    struct kafka_client *idle = kafka_dial(w, 0), *sending = kafka_dial(w, 0);
+    struct kafka_fetch_request *q = KAFKA_NEW(c, fetch_request);
+    q->max_wait_ms = wait_ms;
+    q->min_bytes = 1;
+    KAFKA_ARRAY(c, q, topics, 1)->topic = "s";
+    KAFKA_ARRAY(c, q->topics, partitions, 1)->fetch_offset = offset;
+    q->topics->partitions->partition_max_bytes = 1 << 20;
+    return KAFKA_SEND(c, 12, q);
+}
+
+STORY(a_node_stops_with_requests_in_flight)
+{
+    struct kafka_client *producer = open_topic(w, 1);
+    struct kafka_client *waiting = kafka_dial(w, 0), *sending = kafka_dial(w, 0);
     kafka_send_bytes(sending, BYTES("\0\x10\0\0\0\0"));
-    CHECK(is_served(idle));
+    send_fetch(waiting, 0, 60000);
+    sim_host_set_disk(w->nodes[0].host, &(struct sim_disk){.sync_ns = {200 * MS, 200 * MS}});
+    int32_t id = send_batch(producer, numbered(0, 1));
+    CHECK(kafka_await(producer, id, 50) == NULL);
     bool stopped = false;
     node_stop(w->nodes[0].node, on_stopped, &stopped);
-    run_ms(w, 1000);
-    CHECK(stopped && idle->ended && sending->ended);
+    CHECK(outcome(producer, id)->error_code == 0);
+    run_ms(w, 3000);
+    CHECK(stopped && producer->ended && waiting->ended && sending->ended);
+}
+
+STORY(requests_take_effect_in_order)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    int32_t before = send_fetch(c, 0, 300);
+    send_batch(c, numbered(0, 1));
+    send_batch(c, numbered(1, 1));
+    const struct kafka_fetch_response *r = kafka_await(c, send_fetch(c, 0, 0), 5000);
+    CHECK(r != NULL && r->responses->partitions->high_watermark == 2);
+    r = kafka_await(c, before, 0);
+    CHECK(r->responses->partitions->high_watermark == 0);
+    CHECK(kafka_await(c, send_fetch(c, 2, 60000), 100) == NULL);
+    kafka_hang_up(c);
+    check_released(w, 0);
+}
+
+STORY(records_without_acks_outlive_their_connection)
+{
+    enum { BATCHES = 3000 };
+    struct kafka_client *c = open_topic(w, 1);
+    for (int i = 0; i < BATCHES; i++) {
+        struct test_batch b = numbered(i, 1);
+        b.no_acks = true;
+        send_batch(c, b);
+    }
+    CHECK(env_conn_unsent(&c->conn) == 0);
+    kafka_hang_up(c);
+    run_ms(w, 5000);
+    check_released(w, 0);
+    CHECK(log_counts_to(kafka_dial(w, 0), BATCHES));
+}
+
+STORY(a_client_that_does_not_read_is_slowed_down)
+{
+    enum { REQUESTS = 20000 };
+    struct kafka_client *c = open_topic(w, 1);
+    CHECK(log_counts_to(c, 0));
+    env_conn_read(&c->conn, false);
+    for (int i = 0; i < REQUESTS; i++) {
+        KAFKA_SEND(c, 3, &versions);
+    }
+    run_ms(w, 2000);
+    const struct kafka_metrics m = kafka_node_metrics(w, 0);
+    CHECK(m.requests_total[KAFKA_INDEX_API_VERSIONS] < REQUESTS / 2 && m.memory_bytes < 17 << 20);
+    CHECK(is_served(kafka_dial(w, 0)));
+    env_conn_read(&c->conn, true);
+    CHECK(kafka_await(c, c->n_sent, 10000) != NULL);
+    check_released(w, 2);
+}
+
+static void settings_need_a_reachable_and_protected_address(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *kafka, *advertise, *tls, *auth, *error;
+    } cases[] = {
+        {"[::1]:9092", "", "", "on", ""},
+        {"0.0.0.0:9092", "a.example:1", "off", "", ""},
+        {"0.0.0.0:9092", "a.example:1", "", "", "there is no certificate"},
+        {"0.0.0.0:9092", "a.example:1", "off", "on", "eavesdropper"},
+        {"0.0.0.0:9092", "", "off", "", "clients cannot connect"},
+        {"127.0.0.1:9092", "[::]:9092", "", "", "clients cannot connect"},
+        {"127.0.0.1:9092", "PLAINTEXT://a:9092", "", "", "host:port"},
+        {"127.0.0.1:0", "", "", "", "host:port"},
+        {"on", "", "", "", "host:port"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct settings s;
+        char err[256];
+        settings_defaults(&s);
+        strcpy(s.kafka, cases[i].kafka);
+        strcpy(s.kafka_advertise, cases[i].advertise);
+        strcpy(s.tls, cases[i].tls);
+        strcpy(s.auth, cases[i].auth);
+        bool valid = settings_check(&s, err) == 0 && settings_check_plain(&s, err) == 0;
+        assert_int_equal(valid, cases[i].error[0] == '\0');
+        assert_non_null(strstr(err, cases[i].error));
+    }
 }
 
 int main(void)
@@ -192,7 +288,11 @@ int main(void)
         cmocka_unit_test(incomplete_requests_stay_within_the_memory_limit),
         cmocka_unit_test(connections_are_limited_and_idle_ones_close),
         cmocka_unit_test(the_port_closes_connections_until_the_feature_level_is_active),
-        cmocka_unit_test(a_node_stops_with_open_connections),
+        cmocka_unit_test(a_node_stops_with_requests_in_flight),
+        cmocka_unit_test(requests_take_effect_in_order),
+        cmocka_unit_test(records_without_acks_outlive_their_connection),
+        cmocka_unit_test(a_client_that_does_not_read_is_slowed_down),
+        cmocka_unit_test(settings_need_a_reachable_and_protected_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
