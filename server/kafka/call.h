@@ -73,14 +73,7 @@ void kafka_call_charge(struct kafka_call *call, size_t bytes);
 
 /* ---- state that outlives a call ---- */
 
-enum kafka_slot_id {
-    KAFKA_SLOT_TOPICS,
-    KAFKA_SLOT_PRODUCE,
-    KAFKA_SLOT_FETCH,
-    KAFKA_SLOT_GROUPS,
-    KAFKA_SLOT_ADMIN,
-    KAFKA_SLOTS
-};
+enum kafka_slot_id { KAFKA_SLOT_PRODUCE, KAFKA_SLOT_FETCH, KAFKA_SLOTS };
 
 /* Initially zero. `release` runs when the connection or the lane's front has closed and all its
  * calls have been freed. Slots are released in descending order. */
@@ -98,7 +91,6 @@ struct kafka_shard_client *kafka_call_shards(const struct kafka_call *call);
 
 enum kafka_resource {
     KAFKA_ON_TOPIC,   /* the stream with this name, which need not exist */
-    KAFKA_ON_GROUP,   /* arn:aws:sluice:REGION:ACCOUNT:kafka-group/NAME */
     KAFKA_ON_ACCOUNT, /* "*" in the caller's account; the name is ignored */
     KAFKA_ON_CLUSTER  /* "*" in the cluster's own account; the name is ignored */
 };

@@ -7,15 +7,13 @@
 static bool format_arn(const struct kafka_call *call, enum kafka_resource on, const char *name,
                        char arn[RIGHTS_ARN_MAX])
 {
-    if (on == KAFKA_ON_ACCOUNT || on == KAFKA_ON_CLUSTER) {
+    if (on != KAFKA_ON_TOPIC) {
         snprintf(arn, RIGHTS_ARN_MAX, "*");
         return true;
     }
     const char *region = call->lane->node->settings.region;
-    bool is_topic = on == KAFKA_ON_TOPIC;
-    int len = snprintf(arn, RIGHTS_ARN_MAX, "arn:%s:%s:%s:%s:%s/%s", aws_partition(region),
-                       is_topic ? "kinesis" : "sluice", region, call->account,
-                       is_topic ? "stream" : "kafka-group", name);
+    int len = snprintf(arn, RIGHTS_ARN_MAX, "arn:%s:kinesis:%s:%s:stream/%s", aws_partition(region),
+                       region, call->account, name);
     return len < RIGHTS_ARN_MAX;
 }
 
