@@ -4,6 +4,6 @@
 
 must "the clients are installed" kafka_python_ready
 must "the server starts" kafka_up
-program 60 "$python" "$kafka_tests/topic_admin.py"
+program 60 "$python" -W ignore::DeprecationWarning "$kafka_tests/topic_admin.py"
 program 60 "$python" "$kafka_tests/python_clients.py"
 kafka_check_nodes

@@ -17,7 +17,8 @@ check "console-producer" "${java[@]}" org.apache.kafka.tools.ConsoleProducer \
     --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS" --topic t < <(seq 10)
 check "topics --alter" kafka_tool 0 TopicCommand --alter --topic t --partitions 3
 check "topics --list" prints '^t$' TopicCommand --list
-check "topics --describe" prints 'PartitionCount: 3.*retention.ms=3600000' TopicCommand --describe
+check "topics --describe" prints 'PartitionCount: 3.*retention.ms=3600000' \
+    TopicCommand --describe --topic t
 check "it lists the leaders" says 'Partition: 2.*Leader: [1-3].*Isr: [1-3]'
 
 check "configs --alter" kafka_tool 0 ConfigCommand --alter --topic t \

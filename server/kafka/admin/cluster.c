@@ -2,8 +2,7 @@
 #include "server/kafka/admin/cluster.h"
 
 #include "proto/base64.h"
-#include "raft/group.h"
-#include "raft/links.h"
+#include "server/kafka/brokers.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_entry.h"
 
@@ -30,33 +29,6 @@ static int32_t cluster_operations(const struct kafka_call *call)
            (creates ? KAFKA_MAY_CREATE : 0) | (describes ? KAFKA_MAY_DESCRIBE : 0);
 }
 
-static bool is_unreachable(const struct lane *l, uint32_t node)
-{
-    const struct links *links = groups_links(l->groups);
-    return links_has_peer(links, node) && !links_peer_up(links, node);
-}
-
-static bool reaches_majority(const struct lane *l)
-{
-    unsigned members = 0, reached = 0;
-    for (const struct map_node *n = l->map->nodes; n < l->map->nodes + l->map->n_nodes; n++) {
-        members += n->state != NODE_REMOVED;
-        reached += n->state != NODE_REMOVED && !is_unreachable(l, n->id);
-    }
-    return reached > members / 2;
-}
-
-bool admin_node_is_offline(const struct lane *l, const struct map_node *node)
-{
-    if (node->state == NODE_REMOVED) {
-        return true;
-    }
-    /* The controller takes minutes to declare a node dead. Until then, requests that clients send
-     * to every broker, such as ListGroups, would fail. */
-    return node->id != l->node->identity.node_id &&
-           (node->state == NODE_DEAD || (is_unreachable(l, node->id) && reaches_majority(l)));
-}
-
 void admin_describe_brokers(struct kafka_call *call, bool with_operations,
                             struct kafka_metadata_response *response)
 {
@@ -66,7 +38,7 @@ void admin_describe_brokers(struct kafka_call *call, bool with_operations,
     response->controller_id = -1;
     for (const struct map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++) {
         bool is_self = node->id == call->lane->node->identity.node_id;
-        if (node->kafka_port == 0 || admin_node_is_offline(call->lane, node)) {
+        if (!kafka_node_is_broker(call->lane, node)) {
             continue;
         }
         response->brokers[response->n_brokers++] = (struct kafka_metadata_response_broker){

@@ -1,4 +1,4 @@
-/* The cluster as Kafka clients see it. A broker is a live node with a Kafka port. */
+/* The cluster as Kafka clients see it. */
 #ifndef SLUICE_KAFKA_ADMIN_CLUSTER_H
 #define SLUICE_KAFKA_ADMIN_CLUSTER_H
 
@@ -17,9 +17,6 @@ enum {
     KAFKA_MAY_IDEMPOTENT_WRITE = 1 << 12
 };
 
-/* Returns true if the node is known to be down. A node without a majority does not trust its own
- * links, so that its clients still find the other brokers. */
-bool admin_node_is_offline(const struct lane *l, const struct map_node *node);
 /* Fills in all of a Metadata response but the topics. */
 void admin_describe_brokers(struct kafka_call *call, bool with_operations,
                             struct kafka_metadata_response *response);

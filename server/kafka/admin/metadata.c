@@ -1,8 +1,8 @@
 /* Metadata: the brokers, and the partitions of the topics that the caller may see. */
-#include <stdio.h>
-
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/create_topics.h"
+#include "server/kafka/brokers.h"
+#include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/leader_hints.h"
 #include "server/state/map_partitions.h"
@@ -27,7 +27,7 @@ static void add_replica(const struct lane *l, const struct map_replica *replica,
     const struct map_node *node = cluster_map_node(l->map, replica->node);
     int32_t id = (int32_t)replica->node;
     out->replica_nodes[out->n_replica_nodes++] = id;
-    if (node == NULL || admin_node_is_offline(l, node)) {
+    if (kafka_node_is_offline(l, node)) {
         out->offline_replicas[out->n_offline_replicas++] = id;
     } else if (!replica->joining) {
         out->isr_nodes[out->n_isr_nodes++] = id;
@@ -123,30 +123,19 @@ static void describe_stream(struct kafka_call *call, const struct map_stream *s,
     }
 }
 
-/* Partition N of the internal topic stands for the hidden stream "@kafka:N". Returns false if the
- * account has none of those yet. */
-static bool describe_internal_topic(struct kafka_call *call,
+/* Partition N of the internal topic stands for the hidden stream "@kafka:N", which is created with
+ * its first group. */
+static void describe_internal_topic(struct kafka_call *call,
                                     struct kafka_metadata_response_topic *out)
 {
-    const struct map_shard *shards[KAFKA_GROUP_STREAMS];
-    bool exists = false;
-    for (unsigned i = 0; i < KAFKA_GROUP_STREAMS; i++) {
-        char name[NAME_MAX_LEN];
-        snprintf(name, sizeof name, KAFKA_GROUPS_PREFIX "%u", i);
-        const struct map_stream *s = cluster_map_stream(call->lane->map, call->account, name);
-        shards[i] = s != NULL ? cluster_map_shard(s, 0) : NULL;
-        exists = exists || shards[i] != NULL;
-    }
-    if (!exists) {
-        return false;
-    }
     out->name = KAFKA_INTERNAL_TOPIC;
     out->is_internal = true;
     KAFKA_ARRAY(call, out, partitions, KAFKA_GROUP_STREAMS);
     for (unsigned i = 0; i < KAFKA_GROUP_STREAMS; i++) {
-        describe_partition(call, i, shards[i], &out->partitions[i]);
+        const struct map_stream *s = kafka_group_stream(call->lane->map, call->account, i);
+        describe_partition(call, i, s != NULL ? cluster_map_shard(s, 0) : NULL,
+                           &out->partitions[i]);
     }
-    return true;
 }
 
 static void describe_all_topics(struct kafka_call *call)
@@ -162,9 +151,8 @@ static void describe_all_topics(struct kafka_call *call)
             describe_stream(call, &map->streams[i], &response->topics[n++]);
         }
     }
-    if (kafka_topic_shows_internal(call, KAFKA_INTERNAL_TOPIC) &&
-        describe_internal_topic(call, &response->topics[n])) {
-        n++;
+    if (kafka_topic_shows_internal(call, KAFKA_INTERNAL_TOPIC)) {
+        describe_internal_topic(call, &response->topics[n++]);
     }
     response->n_topics = n;
 }
@@ -177,8 +165,7 @@ static void describe_requested_topic(struct kafka_call *call, struct kafka_topic
         memcpy(out->topic_id, topic->id, sizeof out->topic_id);
     }
     if (kafka_topic_shows_internal(call, topic->name)) {
-        bool exists = describe_internal_topic(call, out);
-        out->error_code = exists ? KAFKA_E_NONE : KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION;
+        describe_internal_topic(call, out);
     } else if (topic->error != 0) {
         out->error_code = topic->error;
     } else {

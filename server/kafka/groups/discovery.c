@@ -1,5 +1,6 @@
 /* FindCoordinator and ListGroups. Every node relays requests for every group, so a group's broker
  * is only the one that saves a hop, and the one that lists the group. */
+#include "server/kafka/brokers.h"
 #include "server/kafka/groups/authorize.h"
 #include "server/kafka/groups/relay.h"
 #include "server/kafka/groups/requests.h"
@@ -8,12 +9,6 @@
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, FIND_LISTS_KEYS_VERSION = 4 };
 
-static bool is_broker(const struct map_node *node)
-{
-    return node != NULL && node->kafka_port != 0 && node->state != NODE_DEAD &&
-           node->state != NODE_REMOVED;
-}
-
 /* Returns the stream's leader, or NULL if the stream is missing or its leader is not a broker. */
 static const struct map_node *find_leading_broker(const struct lane *l, const struct map_stream *s)
 {
@@ -21,7 +16,7 @@ static const struct map_node *find_leading_broker(const struct lane *l, const st
         return NULL;
     }
     const struct map_node *node = cluster_map_node(l->map, lane_shard_leader(l, s->shards));
-    return is_broker(node) ? node : NULL;
+    return kafka_node_is_broker(l, node) ? node : NULL;
 }
 
 /* ---- FindCoordinator ---- */
@@ -54,7 +49,7 @@ static int16_t find_coordinator(struct kafka_call *call,
     if (node == NULL) {
         node = cluster_map_node(l->map, l->node->identity.node_id);
     }
-    if (!is_broker(node)) {
+    if (!kafka_node_is_broker(l, node)) {
         return KAFKA_E_COORDINATOR_NOT_AVAILABLE;
     }
     out->node_id = (int32_t)node->id;
@@ -96,7 +91,7 @@ static bool lists_slot(struct kafka_call *call, int32_t slot, void *request)
     const struct map_stream *s = kafka_group_stream(l->map, call->account, (unsigned)slot);
     const struct map_node *node = find_leading_broker(l, s);
     for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
-        node = is_broker(&l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
+        node = kafka_node_is_broker(l, &l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
     }
     return r->error_code == 0 && s != NULL &&
            (node == NULL || node->id == l->node->identity.node_id);
