@@ -71,13 +71,12 @@ static void add_topic_settings(struct admin_item *item, const struct topic_value
                       values != NULL ? values->replicas : admin_replicas_default(l));
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
         struct topic_setting setting = topic_settings[id];
-        if (setting.initial == NULL) {
-            setting.initial = kafka_call_strdup(item->call, defaults.of[id].text);
-        }
+        bool is_set = values != NULL && values->of[id].is_set;
+        const struct topic_values *fallback = values == NULL || is_set ? &defaults : values;
+        setting.initial = kafka_call_strdup(item->call, fallback->of[id].text);
         if (values == NULL) {
             setting.name = setting.broker_name;
         }
-        bool is_set = values != NULL && values->of[id].is_set;
         add_entry(item, &setting, is_set ? values->of[id].text : NULL);
     }
 }

@@ -11,6 +11,7 @@
 #include "server/kafka/protocol/errors.h"
 #include "server/settings.h"
 #include "server/state/controller_entry.h"
+#include "server/state/map_compaction.h"
 
 /* The first rows of the table. */
 enum {
@@ -260,6 +261,10 @@ void topic_values_load(struct topic_values *v, const struct settings *node,
                        const struct map_stream *s)
 {
     topic_values_init(v, node, s->replicas);
+    /* The default of each lag depends on the other one. */
+    const struct compaction_settings lags = map_compaction_settings(s);
+    format_integer(v->of[MIN_COMPACTION_LAG_MS].text, (int64_t)min_u64(lags.min_lag_ms, INT64_MAX));
+    format_integer(v->of[MAX_COMPACTION_LAG_MS].text, (int64_t)min_u64(lags.max_lag_ms, INT64_MAX));
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
         const char *stored = map_stream_config(s, topic_settings[id].name);
         struct topic_value value = {.is_set = true};

@@ -162,6 +162,8 @@ STORY(settings_are_those_of_the_stream)
     CHECK(setting_is(c, "retention.ms", "172800000"));
 
     CHECK(set_setting(c, "cleanup.policy", "compact") == 0);
+    CHECK(set_setting(c, "max.compaction.lag.ms", "600000") == 0);
+    CHECK(setting_is(c, "min.compaction.lag.ms", "300000"));
     CHECK(set_setting(c, "retention.ms", "999999999") == 0);
     CHECK(set_setting(c, "retention.ms", "60000") == 0 && setting_is(c, "retention.ms", "60000"));
     CHECK(set_setting(c, "max.message.bytes", "1") == 0);
@@ -276,7 +278,7 @@ STORY(a_user_sees_and_changes_only_what_the_policies_allow)
     CHECK(set_setting(c, "retention.ms", "-1") == 0 && all_topics(admin)->n_topics == 3);
 
     Sluice__TopicSettings shorter = SLUICE__TOPIC_SETTINGS__INIT;
-    shorter.retention_ms = RETENTION_MIN_MS;
+    shorter.retention_ms = RETENTION_HOUR_MS;
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = TEXT("s");
     m.topic = &shorter;
