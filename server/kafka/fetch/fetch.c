@@ -1,6 +1,7 @@
 /* Fetch: reads all partitions of a request without waiting, and then waits in long polls until the
  * response has min_bytes. fetch_partition.c fills the partitions. */
 #include "server/kafka/fetch/fetch_impl.h"
+#include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
 
 enum {
@@ -86,6 +87,9 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
 {
     struct fetch_connection *c = f->connection;
     reauthorize_topics(f);
+    read_ahead_discard(c);
+    const struct fetch_partition *served = NULL;
+    bool skipped = false;
     memset(&c->skipped, 0, sizeof c->skipped);
     for (size_t i = f->n_partitions; i-- > 0;) {
         struct fetch_partition *p = partition_in_order(f, i);
@@ -96,7 +100,9 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
         fill_partition(p, timed_out);
         c->metrics->fetch_bytes_total += p->out->records.len;
         c->metrics->fetch_out_of_range_total += p->out->error_code == KAFKA_E_OFFSET_OUT_OF_RANGE;
+        served = p->out->records.len > 0 ? p : served;
         if (p->skipped) {
+            skipped = true;
             memcpy(c->skipped.stream_id, p->topic->id, sizeof c->skipped.stream_id);
             c->skipped.partition = p->read.link.partition;
             c->skipped.alone = p->alone;
@@ -104,6 +110,9 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
     }
     env_timer_close(&f->timer);
     kafka_call_respond(f->call);
+    if (served != NULL && !skipped) { /* a skipped partition has the next turn */
+        read_ahead_start(served);
+    }
 }
 
 static void release_records(struct kafka_call *call)
@@ -286,7 +295,7 @@ static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
     if (w != NULL) {
         p->out->log_start_offset = w->start;
         fetch_partition_watch(p, w);
-    } else {
+    } else if (!read_ahead_claim(p)) {
         fetch_partition_set_state(p, PARTITION_QUEUED);
     }
 }
@@ -318,6 +327,7 @@ static void on_fetch_topics(struct kafka_call *call, void *user)
     for (size_t i = 0; i < f->n_partitions; i++) {
         queue_partition(f, partition_in_order(f, i));
     }
+    read_ahead_discard_unclaimed(f->connection);
     call->state = f;
     call->cancel = on_fetch_canceled;
     call->cleanup = release_records;

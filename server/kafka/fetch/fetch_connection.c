@@ -1,6 +1,7 @@
 /* See fetch_connection.h. */
 #include "server/kafka/fetch/fetch_connection.h"
 
+#include "server/kafka/fetch/read_ahead.h"
 #include "server/shard/shard_batches.h"
 
 enum {
@@ -20,6 +21,7 @@ static void free_watch(struct fetch_watch *w)
 static void release_connection(void *state)
 {
     struct fetch_connection *c = state;
+    read_ahead_discard(c);
     for (size_t i = 0; i < c->watches.cap; i++) {
         if (c->watches.slots[i].id != 0) {
             free_watch(c->watches.slots[i].value);

@@ -23,6 +23,8 @@ struct fetch_connection {
     struct id_table partition_counts; /* by stream */
     size_t held;                      /* bytes of records in unsent responses */
     uint64_t stored, encoded;         /* the size of recent batches before and after encoding */
+    struct read_ahead *ahead;         /* read_ahead.h; or NULL */
+    uint64_t ahead_paused_until_ms;
     /* The first partition that did not fit into the last response. The next one begins with it. */
     struct {
         uint8_t stream_id[16];

@@ -1,0 +1,87 @@
+/* A read ahead serves only the request that it was made for, and releases its memory. */
+#include "tests/unit/server/kafka/kafka_produce_fixture.h"
+
+enum { TOTAL = 50, VALUE_BYTES = 100000, PER_RESPONSE = 10 };
+
+static struct kafka_client *open_filled_topic(struct world *w, unsigned nodes)
+{
+    struct kafka_client *c = open_topic(w, nodes);
+    struct kafka_bytes fields = fields_of(NULL, xcalloc(1, VALUE_BYTES), VALUE_BYTES);
+    for (int64_t i = 0; i < TOTAL; i++) {
+        struct test_batch b = {0};
+        add_record(&b, i, fields);
+        CHECK(produce(c, b)->base_offset == i);
+    }
+    return c;
+}
+
+/* Fetches with space for `count` records, and checks that those arrive. */
+static void check_fetch(struct kafka_client *c, int64_t offset, int32_t count)
+{
+    struct kafka_fetch_request *q = KAFKA_NEW(c, fetch_request);
+    KAFKA_ARRAY(c, q, topics, 1)->topic = "s";
+    KAFKA_ARRAY(c, q->topics, partitions, 1)->fetch_offset = offset;
+    q->topics->partitions->partition_max_bytes = count * VALUE_BYTES + VALUE_BYTES / 2;
+    const struct kafka_fetch_response *r = KAFKA_CALL(c, FETCH_VERSION, q);
+    const struct kafka_fetch_response_partition_data *p = r->responses->partitions;
+    struct test_log log = {.n = offset};
+    for (struct cursor in = {.p = p->records.data, .left = p->records.len}; in.left > 0;) {
+        read_batch(&in, &log);
+        CHECK(log.records[log.n - 1].timestamp_ms == log.n - 1);
+    }
+    CHECK(log.n == offset + count && p->high_watermark == TOTAL);
+    run_ms(c->w, 20);
+}
+
+static uint64_t held_bytes(struct world *w)
+{
+    return kafka_node_metrics(w, 0).fetch_memory_bytes;
+}
+
+STORY(every_record_is_read_once)
+{
+    open_filled_topic(w, 4); /* one node has no replica, so its requests wait for the read ahead */
+    uint64_t read = 0;
+    for (unsigned node = 0; node < 4; node++) {
+        CHECK(log_counts_to(kafka_dial(w, node), TOTAL));
+    }
+    for (unsigned node = 0; node < 4; node++) {
+        read += w->nodes[node].node->shared.lanes[0]->metrics.fetch_records_total;
+    }
+    CHECK(read == (uint64_t)4 * TOTAL);
+}
+
+STORY(other_requests_and_time_discard_it)
+{
+    open_filled_topic(w, 1);
+    for (int event = 0; event < 4; event++) {
+        struct kafka_client *c = kafka_dial(w, 0);
+        check_fetch(c, 0, PER_RESPONSE);
+        CHECK(held_bytes(w) > 0);
+        switch (event) {
+        case 0:
+            check_fetch(c, 3, PER_RESPONSE);
+            break;
+        case 1:
+            check_fetch(c, PER_RESPONSE, 2);
+            break;
+        case 2:
+            kafka_hang_up(c);
+            break;
+        default:
+            run_ms(w, 100);
+            break;
+        }
+        run_ms(w, 10);
+        CHECK(held_bytes(w) == 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_record_is_read_once),
+        cmocka_unit_test(other_requests_and_time_discard_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
