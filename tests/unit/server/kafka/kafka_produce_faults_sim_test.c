@@ -189,6 +189,23 @@ STORY(k11_order_survives_leader_changes)
     CHECK(kafka_node_metrics(w, c->node).produce_forwarded_total > BATCHES);
 }
 
+STORY(k11_a_new_leader_waits_for_batches_to_the_old_one)
+{
+    unsigned old = open_topic(w, 3)->node;
+    struct kafka_client *c = kafka_dial(w, (old + 1) % 3);
+    CHECK(produce(c, numbered(1, 1))->base_offset == 0);
+    sim_process_pause(w->nodes[old].host, true);
+    run_ms(w, 200);
+    int32_t stuck = send_batch(c, numbered(2, 1));
+    unsigned elected = await_leader(w, old);
+    run_ms(w, 10);
+    int32_t next = send_batch(c, numbered(3, 1));
+    run_ms(w, 30);
+    CHECK(kafka_await(c, stuck, 0) == NULL && shard_on(w, elected)->state.next == 1);
+    CHECK(outcome(c, stuck)->error_code == KAFKA_E_REQUEST_TIMED_OUT);
+    CHECK(outcome(c, next)->base_offset == 1);
+}
+
 STORY(k11_no_request_overtakes_a_topic_lookup)
 {
     struct kafka_client *c = open_topic(w, 3);
@@ -265,6 +282,7 @@ int main(void)
         cmocka_unit_test(k4_a_batch_may_be_abandoned_or_retried_elsewhere),
         cmocka_unit_test(k11_throttled_batches_keep_their_order),
         cmocka_unit_test(k11_order_survives_leader_changes),
+        cmocka_unit_test(k11_a_new_leader_waits_for_batches_to_the_old_one),
         cmocka_unit_test(k11_no_request_overtakes_a_topic_lookup),
         cmocka_unit_test(a_forwarded_producer_is_redirected_once),
         cmocka_unit_test(batches_without_acks_outlive_their_connection),
