@@ -347,7 +347,7 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     }
     c->state = CONNECTION_CLIENT;
     c->lane->metrics.connections++;
-    c->reader.message_max = CLIENT_MESSAGE_MAX;
+    c->reader.message_max = c->front ? FRAME_MESSAGE_MAX : CLIENT_MESSAGE_MAX;
     c->reader.payload_max = BATCH_BYTES_MAX;
     c->reader.payload_room = BATCH_SEAL_BYTES; /* a put is sealed where it lies */
     send_reply(c, correlation);

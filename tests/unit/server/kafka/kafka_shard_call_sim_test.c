@@ -1,0 +1,118 @@
+/* The front's requests to shards: routing, cancellation, timeouts and unknown outcomes. */
+#include "tests/unit/server/kafka/kafka_produce_fixture.h"
+
+#include "server/kafka/shard_call.h"
+
+static struct kafka_shard_result last; /* only its numbers stay valid */
+static unsigned results;
+
+static void on_result(const struct kafka_shard_result *r, void *user)
+{
+    (void)user;
+    last = *r;
+    results++;
+    kafka_shard_call_free(r->call);
+}
+
+static void on_closed(void *closed)
+{
+    *(bool *)closed = true;
+}
+
+static void with_two_lanes(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    s->lanes = 2;
+}
+
+static struct kafka_shard_client *open_client(struct kafka_shard_pool *pool)
+{
+    return kafka_shard_client_open(pool, &(struct caller){.kind = CALLER_ANYONE}, "000000000000");
+}
+
+static struct kafka_shard_call *poll_node(struct world *w, struct kafka_shard_client *c,
+                                          unsigned node)
+{
+    Sluice__Fetch m = SLUICE__FETCH__INIT;
+    m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    m.wait_ms = 20000;
+    const struct kafka_shard_request request = {.kind = FRAME_FETCH,
+                                                .message = &m.base,
+                                                .route = KAFKA_ROUTE_NODE,
+                                                .node = node + 1,
+                                                .timeout_ms = 200,
+                                                .long_poll = true};
+    return kafka_shard_call(c, &request, on_result, NULL);
+}
+
+STORY(a_cancelled_fetch_leaves_its_shard)
+{
+    w->tune = with_two_lanes;
+    open_topic(w, 1);
+    const uint64_t *waiting = &shard_on(w, 0)->lane->metrics.fetch_waiting;
+    for (unsigned lane = 0; lane < 2; lane++) {
+        struct kafka_shard_pool *pool = kafka_shard_pool_open(w->nodes[0].node->shared.lanes[lane]);
+        struct kafka_shard_client *c = open_client(pool);
+        struct kafka_shard_call *cancelled = poll_node(w, c, 0);
+        poll_node(w, c, 0);
+        bool closed = false;
+        kafka_shard_client_close(c);
+        kafka_shard_pool_close(pool, on_closed, &closed);
+        run_ms(w, 10);
+        kafka_shard_call_free(cancelled);
+        run_ms(w, 10);
+        CHECK(*waiting == 1 && results == lane && !closed);
+        run_ms(w, 200);
+        CHECK(*waiting == 0 && results == lane + 1 && last.code == SLUICE_E_TIMEOUT && closed);
+    }
+}
+
+STORY(only_a_sent_request_has_an_unknown_outcome)
+{
+    open_topic(w, 3);
+    struct kafka_shard_client *c =
+        open_client(kafka_shard_pool_open(w->nodes[0].node->shared.lanes[0]));
+    poll_node(w, c, 1);
+    run_ms(w, 50);
+    node_down(w, 1, SIM_CRASH_KILL);
+    run_ms(w, 300);
+    CHECK(results == 1 && last.unknown);
+    cut(w, 0, 2, true);
+    for (unsigned node = 1; node <= 2; node++) {
+        poll_node(w, c, node);
+        run_ms(w, 300);
+        CHECK(results == node + 1 && last.code == SLUICE_E_NO_CONNECTION && !last.unknown);
+    }
+}
+
+/* A large group's assignments exceed the limit of clients, and the connection is shared. */
+STORY(a_large_message_reaches_the_leader)
+{
+    enum { PADDING = 1 << 20 };
+    unsigned leading = open_topic(w, 3)->node;
+    struct lane *l = w->nodes[(leading + 1) % 3].node->shared.lanes[0];
+    ProtobufCMessageUnknownField padding = {.tag = 999,
+                                            .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+                                            .data = xcalloc(1, PADDING + VARINT_BYTES_MAX)};
+    padding.len = varint_write(padding.data, PADDING) + PADDING;
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.base.unknown_fields = &padding;
+    m.base.n_unknown_fields = 1;
+    m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    m.kind = SLUICE__POSITION__KIND__LATEST;
+    const struct kafka_shard_request request = {
+        .kind = FRAME_POSITION, .message = &m.base, .route = KAFKA_ROUTE_NEAREST};
+    kafka_shard_call(open_client(kafka_shard_pool_open(l)), &request, on_result, NULL);
+    run_ms(w, 500);
+    CHECK(results == 1 && last.code == 0 && last.node == leading + 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_cancelled_fetch_leaves_its_shard),
+        cmocka_unit_test(only_a_sent_request_has_an_unknown_outcome),
+        cmocka_unit_test(a_large_message_reaches_the_leader),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
