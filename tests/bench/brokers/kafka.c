@@ -182,7 +182,8 @@ static void consume(void *arg)
     struct kafka_client *c = arg;
     struct load *l = c->load;
     rd_kafka_topic_partition_list_t *from = rd_kafka_topic_partition_list_new(1);
-    rd_kafka_topic_partition_list_add(from, l->stream, 0)->offset = RD_KAFKA_OFFSET_BEGINNING;
+    /* With RD_KAFKA_OFFSET_BEGINNING, librdkafka would first wait for a timer of 500 ms. */
+    rd_kafka_topic_partition_list_add(from, l->stream, 0)->offset = 0;
     must(rd_kafka_assign(c->kafka, from), "assign");
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(c->kafka);
     for (uint64_t got = 0; got < l->records;) {
