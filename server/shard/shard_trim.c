@@ -151,7 +151,11 @@ uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m)
     }
     uint64_t local = batch_log_bytes(s->batches);
     if (local >= limit) {
-        return batch_log_keep_bytes(s->batches, limit);
+        struct batch_query q = {.offset = batch_log_keep_bytes(s->batches, limit)};
+        if (!batch_log_ready(s->batches, &q)) {
+            batch_log_load(s->batches, &q, NULL, NULL); /* so that the next result is exact */
+        }
+        return q.offset;
     }
     const struct shard_manifest *manifest = &s->state.manifest;
     uint64_t missing = limit - local;
