@@ -5,6 +5,17 @@
 
 #include "server/state/controller_entry.h"
 #include "server/state/controller_machine.h"
+#include "server/state/map_partitions.h"
+
+static void check_partitions(const struct map_stream *s)
+{
+    for (uint32_t i = 0; i < s->n_partitions; i++) {
+        const struct map_partition *p = map_partition(s, i);
+        uint64_t offset;
+        const struct map_shard *shard = map_partition_locate(p, map_partition_start(p), &offset);
+        sluice_assert(shard == NULL || (shard->partition == i && shard->has_base));
+    }
+}
 
 static void check_snapshot(const struct controller_machine *m)
 {
@@ -18,6 +29,9 @@ static void check_snapshot(const struct controller_machine *m)
     sluice_assert(memcmp(a.data, b.data, a.len) == 0);
     struct cluster_map *map = controller_machine_map(m);
     if (map != NULL) {
+        for (unsigned i = 0; i < map->n_streams; i++) {
+            check_partitions(&map->streams[i]);
+        }
         cluster_map_unref(map);
     }
     controller_machine_free(m2);
