@@ -51,6 +51,9 @@ static uint32_t crc_by_table(uint32_t crc, const uint8_t *p, size_t n)
 
 /* x^(8n - 33) and x^(16n - 33) modulo the polynomial, bits reflected: what moves a block's CRC over one or two further
  * blocks of n bytes, given that the crc32 instruction which reduces the 64-bit product moves it by 33. */
+#define HUGE_BLOCK 16384 /* the processor prefetches poorly for three blocks within one page */
+#define HUGE_OVER_1 0x1dc403cc
+#define HUGE_OVER_2 0x5ae703ab
 #define LONG_BLOCK 1024
 #define LONG_OVER_1 0x170076fa
 #define LONG_OVER_2 0xa51b6135
@@ -80,6 +83,9 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc_three(uint32
 
 __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *p, size_t n)
 {
+    for (; n >= 3 * HUGE_BLOCK; p += 3 * HUGE_BLOCK, n -= 3 * HUGE_BLOCK) {
+        crc = crc_three(crc, p, HUGE_BLOCK, HUGE_OVER_1, HUGE_OVER_2);
+    }
     for (; n >= 3 * LONG_BLOCK; p += 3 * LONG_BLOCK, n -= 3 * LONG_BLOCK) {
         crc = crc_three(crc, p, LONG_BLOCK, LONG_OVER_1, LONG_OVER_2);
     }

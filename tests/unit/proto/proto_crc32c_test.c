@@ -68,6 +68,19 @@ static void test_all_ways_agree(void **state)
     free(p);
 }
 
+static void test_large_inputs_match_the_tables(void **state)
+{
+    (void)state;
+    static uint8_t data[200000];
+    static const size_t lengths[] = {49151, 49152, 49153, 98304, sizeof data - 1};
+    for (size_t i = 0; i < sizeof data; i++) {
+        data[i] = (uint8_t)(i * i * 2654435761u >> 24);
+    }
+    for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
+        assert_int_equal(crc32c(7, data + 1, lengths[i]), crc32c_portable(7, data + 1, lengths[i]));
+    }
+}
+
 static void test_pieces_join(void **state)
 {
     (void)state;
@@ -103,6 +116,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_known_values),
         cmocka_unit_test(test_all_ways_agree),
+        cmocka_unit_test(test_large_inputs_match_the_tables),
         cmocka_unit_test(test_join),
         cmocka_unit_test(test_pieces_join),
     };
