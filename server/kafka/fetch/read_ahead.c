@@ -1,7 +1,7 @@
 /* See read_ahead.h. */
 #include "server/kafka/fetch/read_ahead.h"
 
-enum { RESPONSE_BYTES_MIN = 256 << 10, LIFETIME_MS = 100, PAUSE_AFTER_MISS_MS = 500 };
+enum { RESPONSE_BYTES_MIN = 256 << 10, LIFETIME_MS = 250, PAUSE_AFTER_MISS_MS = 500 };
 
 struct read_ahead {
     struct fetch_connection *connection;

@@ -69,7 +69,7 @@ STORY(other_requests_and_time_discard_it)
             kafka_hang_up(c);
             break;
         default:
-            run_ms(w, 100);
+            run_ms(w, 250);
             break;
         }
         run_ms(w, 10);
