@@ -1,4 +1,4 @@
-/* Converts batches from Kafka's Java client, and refuses damaged ones and compression bombs (K2). */
+/* Converts batches from Kafka's Java client; refuses damaged ones and compression bombs (K2). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
