@@ -170,8 +170,17 @@ def send_once(user: User, node: int, operation: str, request: Message) -> Respon
     return response
 
 
+def list_groups(user: User, nodes: list[int], request: Message) -> Response:
+    """Queries every node, because each lists only the groups that it coordinates."""
+    parts = [send_once(user, node, "ListGroups", request) for node in nodes]
+    outcome = next((part.outcome for part in parts if part.outcome != OK), OK)
+    return Response(outcome, {"nodes": [p.body for p in parts]}, b"".join(p.raw for p in parts))
+
+
 def send(user: User, nodes: list[int], operation: str, request: Message) -> Response:
     """Sends a request to the first of the nodes, or to the next while it is not the leader."""
+    if operation == "ListGroups":
+        return when_available(operation, lambda: list_groups(user, nodes, request))
     order = list(nodes)
 
     def attempt() -> Response:

@@ -193,6 +193,7 @@ def forward(t):
 
 METRIC = {"name": {"name_space": "victim", "metric": "m"}, "to_ms": 60000, "period_s": 60}
 POSITIONS = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE", "AFTER_SEQUENCE", "AT_TIME", "AT_OFFSET"]
+POSITIONS += ["AT_TIMESTAMP"]
 REPLICA_ORDERS = ["ADD_SPARE", "ASSIGN_STANDBY", "ASSIGN_VOTER", "REMOVE", "TRANSFER", "CAMPAIGN"]
 
 SHARDS = [
