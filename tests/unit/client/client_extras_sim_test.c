@@ -240,8 +240,9 @@ static void check_raw(struct extras_sim *f, const uint8_t *data, size_t len)
 
 static void on_fetched(struct sluice_fetched *fetched, void *user)
 {
-    CHECK(fetched->code == 0);
+    CHECK(fetched->code == 0 && fetched->len > 0);
     check_raw(user, fetched->data, fetched->len);
+    on_flushed(user);
 }
 
 static void on_pushed(struct sluice_subscription *s, struct sluice_pushed *p, void *user)
@@ -288,11 +289,12 @@ static void raw_batches_have_extras_on_request(struct world *w)
     struct extras_sim *f = open_stream(w, 1, false);
     read_shards(f, 1); /* from inside a batch */
     for (unsigned wanted = 0; wanted <= 1; wanted++) {
-        const struct sluice_fetch_options o = {.extras = wanted};
         f->wants_extras = wanted;
-        f->read = 0;
-        CHECK(sluice_fetch(f->client, stream, 0, &o, on_fetched, f, NULL) == 0);
-        await_reply(f);
+        for (f->read = 0; f->read < f->put;) {
+            const struct sluice_fetch_options o = {.offset = f->read, .extras = wanted};
+            CHECK(sluice_fetch(f->client, stream, 0, &o, on_fetched, f, NULL) == 0);
+            await_reply(f);
+        }
         subscribe(f);
     }
 }

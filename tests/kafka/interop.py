@@ -1,0 +1,396 @@
+"""Records of a Kafka producer in every other kind of reader, and the reverse."""
+
+import base64
+import hashlib
+import json
+import os
+import subprocess
+import threading
+from collections import defaultdict
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any, NamedTuple
+
+import boto3
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+from harness import check, equal, matches, run, soon, until
+
+SLUICE = os.environ["COMPAT_SLUICE"]
+KAFKA = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+T0 = 1_700_000_040_000  # a whole minute
+HOSTILE = "\"'</td><script>\x1b[2J\n%s\\"
+
+
+class Message(NamedTuple):
+    key: bytes | None
+    value: bytes | None
+    timestamp: int
+    headers: list[tuple[str, bytes | None]]
+
+
+MESSAGES = [
+    Message(b"k", b'{"n":1}', T0, [("a", b"1"), ("a", b"2"), ("none", None), ("empty", b"")]),
+    Message(None, b'{"n":2}', T0 + 1, [(HOSTILE, HOSTILE.encode())]),
+    Message(b"k", None, T0 + 2, []),
+    Message(b"\xfe\0", b'{"n":3}', T0 + 3, [("a", b"\xff")]),
+    Message(None, None, T0 + 4, []),
+    Message(b"", b'{"n":4}', T0 + 600_000, []),
+]
+EXTRAS = [
+    {
+        "timestamp_ms": T0,
+        "headers": [
+            {"name": "a", "value": "1"},
+            {"name": "a", "value": "2"},
+            {"name": "none", "value": None},
+            {"name": "empty", "value": ""},
+        ],
+    },
+    {"timestamp_ms": T0 + 1, "headers": [{"name": HOSTILE, "value": HOSTILE}]},
+    {"timestamp_ms": T0 + 2, "null_value": True},
+    {
+        "timestamp_ms": T0 + 3,
+        "key_base64": "/gA=",
+        "headers": [{"name": "a", "value_base64": "/w=="}],
+    },
+    {"timestamp_ms": T0 + 4, "null_value": True},
+    {"timestamp_ms": T0 + 600_000, "key": ""},
+]
+VALUES = [m.value or b"" for m in MESSAGES]
+kinesis = boto3.client("kinesis")
+received: dict[str, list[Any]] = defaultdict(list)
+
+
+class Endpoint(BaseHTTPRequestHandler):
+    """Functions and webhooks. It keeps the bodies by path."""
+
+    def do_POST(self) -> None:
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        received[self.path].append(body)
+        result = {}
+        if self.path == "/reject":
+            result["records"] = [r | {"result": "ProcessingFailed"} for r in body["records"]]
+        self.send_response(500 if self.path == "/fail" else 200)
+        self.end_headers()
+        self.wfile.write(json.dumps(result).encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+server = ThreadingHTTPServer(("127.0.0.1", 0), Endpoint)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def sluice(words: str, *args: str, stdin: str = "", status: int = 0) -> str:
+    """Returns the output of a command, or its error message if it must fail."""
+    command = [SLUICE, *words.split(), *args]
+    done = subprocess.run(
+        command, input=stdin, text=True, capture_output=True, timeout=300, check=False
+    )
+    assert done.returncode == status, (words, done.returncode, done.stderr)
+    return done.stderr if status else done.stdout
+
+
+def json_lines(text: str) -> list[Any]:
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def create(*streams: str) -> None:
+    for stream in streams:
+        sluice(f"stream create {stream} --shards 1")
+
+
+def create_function(name: str) -> None:
+    sluice(
+        f"connection create {name} --kind http --address http://127.0.0.1:{server.server_port}/{name}"
+    )
+    sluice(f"function create {name} --http {name}")
+
+
+def produce(topic: str, messages: list[Message]) -> None:
+    errors = []
+    producer = Producer(KAFKA | {"partitioner": "murmur2_random", "enable.idempotence": True})
+    for m in messages:
+        producer.produce(topic, **m._asdict(), on_delivery=lambda e, _: errors.append(e))
+    producer.flush(120)
+    assert errors == [None] * len(messages), errors
+
+
+def consume(topic: str, n: int) -> list[Message]:
+    consumer = Consumer(
+        KAFKA | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 50}
+    )
+    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+    found = consumer.consume(n, 120)
+    consumer.close()
+    return [Message(m.key(), m.value(), m.timestamp()[1], m.headers() or []) for m in found]
+
+
+def command_line() -> None:
+    exported = sluice("get source --format json")
+    equal("get shows the extras", [r["extras"] for r in json_lines(exported)], EXTRAS)
+    check("get escapes control characters", "\x1b" not in exported)
+    sluice("consumer register source c")
+    pushed = sluice(f"tail source --consumer c --start oldest --format json --limit {len(EXTRAS)}")
+    equal("tail shows the same", pushed, exported)
+    create("imported", "options")
+    sluice("put imported --format json", stdin=exported)
+    equal("put imports an export", consume("imported", len(MESSAGES)), MESSAGES)
+
+    refused = {
+        "x": "not valid JSON",
+        '{"key":"k"}': 'with "data"',
+        '{"data":"","extras":{"headers":[1]}}': "header 1 must be",
+        json.dumps({"data": "", "extras": {"timestamp_ms": T0 * 1000}}): "in the future",
+    }
+    for line, message in refused.items():
+        matches(
+            "put refuses a bad line",
+            sluice("put options --format json", stdin=line, status=1),
+            message,
+        )
+    sluice(f"put options --key k --header a=b=c --header n --timestamp {T0}", stdin="v")
+    sluice(f"put options --delete --null --timestamp {T0}", stdin="k")
+    wanted = [Message(b"k", b"v", T0, [("a", b"b=c"), ("n", None)]), Message(b"k", None, T0, [])]
+    equal("put sets extras by options", consume("options", 2), wanted)
+
+
+def transforms() -> None:
+    cases = {
+        "copy": ("", MESSAGES),
+        "json": ("--push --format json -- cat", MESSAGES),
+        "lines": ("-- cat", [m for m in MESSAGES if m.value]),
+    }
+    for name, (options, wanted) in cases.items():
+        create(name)
+        with subprocess.Popen([SLUICE, "transform", name, "source", name, *options.split()]) as p:
+            try:
+                equal(f"transform keeps extras: {name}", consume(name, len(wanted)), wanted)
+            finally:
+                p.terminate()
+
+
+def kinesis_clients() -> None:
+    start = kinesis.get_shard_iterator(
+        StreamName="source", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON"
+    )
+    records = kinesis.get_records(ShardIterator=start["ShardIterator"])["Records"]
+    equal("boto3 reads the values", [r["Data"] for r in records], VALUES)
+    binary, empty = (hashlib.md5(key).hexdigest() for key in (b"\xfe\0", b""))
+    equal(
+        "and the keys",
+        [r.get("PartitionKey") for r in records],
+        ["k", None, "k", binary, None, empty],
+    )
+    create("from-boto")
+    kinesis.put_record(StreamName="from-boto", PartitionKey="k", Data=b"v")
+    equal("Kafka reads boto3's record", consume("from-boto", 1)[0][:2], (b"k", b"v"))
+
+
+def check_keys_share_shards(label: str, shards: int) -> None:
+    keys = [f"{label}{'é' * (i % 3)}{i}" for i in range(100)]
+    produce("keyed", [Message(key.encode(), b"x", T0, []) for key in keys])
+    kinesis.put_records(
+        StreamName="keyed", Records=[{"PartitionKey": k, "Data": b"x"} for k in keys]
+    )
+    sluice("put keyed --key-regex .*", stdin="\n".join(keys))
+    records = [r for r in json_lines(sluice("get keyed --format json")) if r["key"] in keys]
+    equal(f"{label}: all are stored", len(records), 3 * len(keys))
+    equal("a key has one shard", len({(r["key"], r["shard"]) for r in records}), len(keys))
+    equal("all shards are used", len({r["shard"] for r in records}), shards)
+    equal("merged output has extras", sum("extras" in r for r in records), len(keys))
+
+
+def distribution() -> None:
+    sluice("stream create keyed --shards 3 --distribution kafka")
+    check_keys_share_shards("before", 3)
+    sluice("shard split keyed 1")
+    soon(
+        "all nodes know",
+        lambda: len(Producer(KAFKA).list_topics("keyed").topics["keyed"].partitions),
+        4,
+    )
+    check_keys_share_shards("after", 4)
+
+
+def sql(statements: str) -> list[str]:
+    return sluice("sql --format csv", stdin=statements).splitlines()
+
+
+def statements() -> None:
+    rows = sql(
+        f"SELECT epoch_ms(record_timestamp) - {T0}, hex(record_key), record_null_value,"
+        " record_headers->'a'->>'base64', json_array_length(record_header_list) FROM source"
+        " WHERE n IS DISTINCT FROM 4 ORDER BY 1"
+    )
+    wanted = ["0,6B,false,,4", "1,,false,,1", "2,6B,true,,0", "3,FE00,false,/w==,1", "4,,true,,0"]
+    equal("SQL reads the metadata", rows[1:], wanted)
+    star = "n,partition_key,shard_id,sequence_number,approximate_arrival_time,data"
+    rows = sql(
+        "SELECT n FROM source WHERE (record_headers->>'a') = '2'; SELECT * FROM source LIMIT 0;"
+        "SELECT *, 1 AS record_key FROM source LIMIT 0;"
+    )
+    equal("other statements keep their columns", rows, ["n", "1", star, star + ",record_key"])
+    rows = sql(
+        "CREATE VIEW v AS SELECT n FROM source WHERE record_key IS NULL; SELECT sum(n) FROM v;"
+    )
+    equal("a view can use it", rows[-1], "2")
+    create("declared")
+    produce("declared", MESSAGES[:1])
+    sluice("stream columns declared", "sent TIMESTAMPTZ '[timestamp]', record_key INT '$.n'")
+    soon(
+        "declared columns",
+        lambda: sql("SELECT epoch_ms(sent), record_key FROM declared")[1],
+        f"{T0},1",
+    )
+
+
+def queries() -> None:
+    window = (
+        "SELECT epoch_ms(window_start) AS start, sum(n) AS n, count(record_key) AS keys FROM"
+        " tumble(source, INTERVAL 1 MINUTE, time := record_timestamp) GROUP BY window_start"
+    )
+    equal("event time in the shell", sql(window + " ORDER BY 1")[1], f"{T0},6,2")
+    create("sums", "tags", "newest")
+    tags = "SELECT n, record_headers->>'a' AS a FROM source"
+    sluice("query create q --start oldest", f"INSERT INTO sums {window}; INSERT INTO tags {tags}")
+    equal(
+        "event time in a query",
+        json.loads(consume("sums", 1)[0].value),
+        {"start": T0, "n": 6, "keys": 2},
+    )
+    equal("headers in a query", json.loads(consume("tags", 4)[0].value), {"n": 1, "a": "2"})
+    total = "SELECT sum(n) AS n FROM latest(source)"
+    equal("tombstones delete in the shell", sql(total)[1], "7")
+    sluice("query create newest --start oldest", f"INSERT INTO newest {total}")
+    soon("and in a query", lambda: sluice("get newest").split()[-1], '{"n":7}', 30)
+
+
+def functions() -> None:
+    create_function("keep")
+    sluice("mapping create keep --from source --function keep")
+    until(30, lambda: sum(len(e["Records"]) for e in received["/keep"]) >= len(MESSAGES))
+    records = [r["kinesis"] for e in received["/keep"] for r in e["Records"]]
+    equal("a function gets the values", [base64.b64decode(r["data"]) for r in records], VALUES)
+    equal("and the extras", [r["extras"] for r in records], EXTRAS)
+
+
+def create_webhook(name: str, options: str) -> None:
+    sluice(
+        f"connection create {name} --kind webhook --address http://127.0.0.1:{server.server_port}/{name}"
+    )
+    sluice(
+        f"delivery create {name} --to webhook --connection {name} --start oldest --every 1s {options}"
+    )
+
+
+def deliveries() -> None:
+    create_webhook("hook", "--from source --body json-array")
+    soon(
+        "tombstones do not block a delivery",
+        lambda: [d["n"] for body in received["/hook"] for d in body],
+        [1, 2, 3, 4],
+        30,
+    )
+    soon(
+        "they are counted",
+        lambda: json.loads(sluice("-o json delivery describe hook"))["status"]["records_dropped"],
+        2,
+        30,
+    )
+
+
+def dead_letters() -> None:
+    large = Message(b"large", b'{"n":5}', T0, [("large", os.urandom(900_000))])  # needs two parts
+    messages = [*MESSAGES, large]
+    create("failing", "dead", "unused")
+    produce("failing", messages)
+    create_function("fail")
+    create_function("reject")
+    sluice("mapping create m --from failing --function fail --retries 0 --dead-letter dead")
+    create_webhook("d", "--from failing --transform reject --dead-letter dead")
+    sluice(
+        "query create f --start oldest --dead-letter dead",
+        "INSERT INTO unused SELECT ('x' || n)::INT AS n FROM failing",
+    )
+    jobs = {
+        "mapping:m": messages,
+        "delivery:d": messages,
+        "query:f": [m for m in messages if m.value],
+    }
+    total = sum(map(len, jobs.values()))
+    soon(
+        "all records fail",
+        lambda: len(json.loads(sluice("-o json dead-letter list dead"))),
+        total,
+        30,
+    )
+    for job, wanted in jobs.items():
+        target = job.replace(":", "-")
+        create(target)
+        sluice(f"dead-letter replay dead --job {job} --to {target}")
+        equal(f"a replay of {job} restores the records", consume(target, len(wanted)), wanted)
+    first = received["/reject"][0]["records"][0]["kinesisRecordMetadata"]
+    equal("a transformation gets the extras", first["extras"], EXTRAS[0])
+    shown = json.loads(sluice("-o json dead-letter show dead", first["sequenceNumber"]))
+    equal("show decodes them", shown["extras"], EXTRAS[0])
+
+
+def groups() -> None:
+    name = "team/a \x1b[2J"
+    consumer = Consumer(
+        KAFKA
+        | {
+            "group.id": name,
+            "client.id": name,
+            "enable.auto.commit": False,
+            "auto.offset.reset": "earliest",
+        }
+    )
+    consumer.subscribe(["source"])
+    consumer.commit(consumer.poll(120), asynchronous=False)
+    [partition] = json.loads(sluice("-o json group lag", name))
+    equal("group lag", (partition["offset"], partition["behind"]["records"]), (1, 5))
+    equal(
+        "group describe",
+        json.loads(sluice("-o json group describe", name))["members"][0]["client_id"],
+        name,
+    )
+    soon(
+        "group list",
+        lambda: json.loads(sluice("-o json group list --stream source"))[0]["behind"]["records"],
+        5,
+    )
+    for command in (["app list"], ["top --count 1"], ["group list"], ["group describe", name]):
+        shown = sluice(*command)
+        check(
+            f"{command[0]} shows it as text", "team/a ?[2J" in shown and "\x1b" not in shown, shown
+        )
+    matches(
+        "members prevent a reset", sluice("group reset --start latest", name, status=1), "member"
+    )
+    consumer.close()
+    equal(
+        "group reset",
+        json.loads(sluice("-o json group reset --start latest", name))[0]["offset"],
+        6,
+    )
+    sluice("group delete", name)
+    matches("group delete", sluice("group describe", name, status=1), "group")
+
+
+create("source")
+produce("source", MESSAGES)
+run(
+    "Kafka and other clients",
+    command_line,
+    transforms,
+    kinesis_clients,
+    distribution,
+    statements,
+    queries,
+    functions,
+    deliveries,
+    dead_letters,
+    groups,
+)

@@ -1,0 +1,12 @@
+#!/bin/bash
+# Kafka's clients share streams with the CLI, boto3, SQL, functions, deliveries and dead letters.
+# Arguments select parts of interop.py.
+. "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
+
+on_sluice || { say "skipped: only Sluice has these clients"; exit 77; }
+SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb")
+export SLUICE_DUCKDB
+must "Kafka's Python clients are installed" kafka_python_ready
+must "three nodes and a worker start" kafka_up --workers 1 --set limits=off
+program 120 "$python" "$kafka_tests/interop.py" "$@"
+kafka_check_nodes
