@@ -56,7 +56,7 @@ EXTRAS = [
     {"timestamp_ms": T0 + 600_000, "key": ""},
 ]
 VALUES = [m.value or b"" for m in MESSAGES]
-kinesis = boto3.client("kinesis")
+kinesis = boto3.client("kinesis", endpoint_url=os.environ["KINESIS_ENDPOINT"])
 received: dict[str, list[Any]] = defaultdict(list)
 
 
@@ -134,11 +134,13 @@ def command_line() -> None:
     pushed = sluice(f"tail source --consumer c --start oldest --format json --limit {len(EXTRAS)}")
     equal("tail shows the same", pushed, exported)
     create("imported", "options")
-    sluice("put imported --format json", stdin=exported)
+    sluice("put imported --format json", stdin=exported.replace("\n", "\r\n \n"))
     equal("put imports an export", consume("imported", len(MESSAGES)), MESSAGES)
 
     refused = {
         "x": "not valid JSON",
+        '{"data":null}': "must have a string",
+        '{"data":"","headers":[]}': "unknown field",
         '{"key":"k"}': 'with "data"',
         '{"data":"","extras":{"headers":[1]}}': "header 1 must be",
         json.dumps({"data": "", "extras": {"timestamp_ms": T0 * 1000}}): "in the future",
@@ -294,7 +296,7 @@ def deliveries() -> None:
     )
     soon(
         "they are counted",
-        lambda: json.loads(sluice("-o json delivery describe hook"))["status"]["records_dropped"],
+        lambda: json.loads(sluice("-o json delivery list"))[-1]["records_dropped"],
         2,
         30,
     )
@@ -354,7 +356,7 @@ def groups() -> None:
     equal(
         "group describe",
         json.loads(sluice("-o json group describe", name))["members"][0]["client_id"],
-        name,
+        "team/a ?[2J",  # nodes replace the control characters of client ids
     )
     soon(
         "group list",

@@ -3,6 +3,7 @@
  * The input comes in large blocks, which the loop cuts into lines and puts; a producer that is full stops the cutting until it is writable again. */
 #include "client/cli/records/input.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <regex.h>
@@ -214,18 +215,27 @@ static size_t text_len(struct putting *p)
     return p->line_len - cr;
 }
 
-/* Parses the current line into p->parsed. Returns false if it has failed. */
+/* Parses the current line into p->parsed. Returns false if it has failed, or if it is blank and
+ * therefore counts as acknowledged. */
 static bool parse_json_line(struct putting *p)
 {
     char err[ERR_MAX];
     char message[ERR_MAX];
     record_input_free(&p->parsed);
-    if (record_input_parse_line(&p->parsed, p->line, p->line_len, err)) {
+    size_t blanks = 0;
+    while (blanks < p->line_len && isspace((unsigned char)p->line[blanks])) {
+        blanks++;
+    }
+    if (blanks < p->line_len && record_input_parse_line(&p->parsed, p->line, p->line_len, err)) {
         return true;
     }
     p->n_lines++;
     if (p->rest != NULL) {
         unacked_add(p->rest, p->line, p->line_len);
+    }
+    if (blanks == p->line_len) {
+        put_done(&(struct sluice_put_result){.producer_user = p}, line_tag(p->n_lines, 0));
+        return false;
     }
     err_set(message, "the line %s", err);
     fail_line(p, p->n_lines, SLUICE_E_INVALID, SLUICE_REJECTED, message);

@@ -57,6 +57,25 @@ bool record_input_parse(struct record_input *in, json_t *object, char err[ERR_MA
     return true;
 }
 
+/* Refuses what an import would lose or change: unknown members, and keys or data of other types. */
+static bool check_members(json_t *object, char err[ERR_MAX])
+{
+    static const char *const known[] = {"key",    "key_base64", "data",     "data_base64",
+                                        "extras", "shard",      "sequence", "sub_sequence",
+                                        "offset", "time_ms"};
+    enum { STRINGS = 4 };
+    size_t found = 0;
+    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+        const json_t *value = json_object_get(object, known[i]);
+        if (value != NULL && i < STRINGS && !json_is_string(value)) {
+            return err_fail(err, "must have a string in \"%s\"", known[i]);
+        }
+        found += value != NULL;
+    }
+    return found == json_object_size(object) ||
+           err_fail(err, "has an unknown field; expected \"data\", \"key\" and \"extras\"");
+}
+
 bool record_input_parse_line(struct record_input *in, const char *line, size_t len,
                              char err[ERR_MAX])
 {
@@ -64,9 +83,9 @@ bool record_input_parse_line(struct record_input *in, const char *line, size_t l
     json_t *object = json_loadb(line, len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
     if (object == NULL) {
         utf8_tame(error.text, strlen(error.text), "");
-        return err_fail(err, "is not valid JSON: %s", error.text);
+        return err_fail(err, "is not valid JSON (one object per line is expected): %s", error.text);
     }
-    bool ok = record_input_parse(in, object, err);
+    bool ok = check_members(object, err) && record_input_parse(in, object, err);
     json_decref(object);
     return ok;
 }

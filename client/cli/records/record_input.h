@@ -19,7 +19,7 @@ struct record_input {
  * key or data of a printed record, so these take precedence over a Kafka key or a null value.
  * Returns false if the object is invalid; err then continues a subject such as "the line". */
 bool record_input_parse(struct record_input *in, json_t *object, char err[ERR_MAX]);
-/* Like record_input_parse(), for the text of an object. */
+/* Like record_input_parse(), for the text of an object with only the members that get prints. */
 bool record_input_parse_line(struct record_input *in, const char *line, size_t len,
                              char err[ERR_MAX]);
 /* Frees the memory, also after a failure, and leaves the struct zeroed. */
