@@ -44,6 +44,7 @@ struct sink_record {
     uint64_t time_ms; /* arrival time, in ms since the Unix epoch */
     /* Output of the sink; initially SINK_WRITTEN. */
     enum sink_outcome outcome;
+    uint32_t n_keys; /* of `keys`; it fills padding, since each record's memory is budgeted */
     /* the destination's or Firehose's error code, for SINK_RETRY and SINK_REFUSED; static or in the
      * batch's arena */
     const char *code;
@@ -52,7 +53,6 @@ struct sink_record {
      * Allocated in the batch's arena; NULL: none. */
     const char *detail;
     const struct sink_key *keys;
-    size_t n_keys;
     const struct batch_extras *extras; /* of the source record; NULL: none */
 };
 

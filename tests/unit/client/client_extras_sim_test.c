@@ -121,7 +121,7 @@ static void flush(struct extras_sim *f)
     CHECK(f->acked == f->put && f->put > 0);
 }
 
-static struct extras_sim *open_stream(struct world *w, uint32_t shards, bool by_partition)
+static struct extras_sim *open_empty_stream(struct world *w, uint32_t shards, bool by_partition)
 {
     struct extras_sim *f = xcalloc(1, sizeof *f);
     f->w = w;
@@ -136,6 +136,12 @@ static struct extras_sim *open_stream(struct world *w, uint32_t shards, bool by_
     CHECK(sluice_call(f->client, FRAME_STREAM_CREATE, &m.base, NULL, on_reply, f) == 0);
     await_reply(f);
     CHECK(sluice_producer_open(f->client, stream, NULL, &f->producer) == 0);
+    return f;
+}
+
+static struct extras_sim *open_stream(struct world *w, uint32_t shards, bool by_partition)
+{
+    struct extras_sim *f = open_empty_stream(w, shards, by_partition);
     put_for(f, 100);
     flush(f);
     return f;
@@ -299,6 +305,35 @@ static void raw_batches_have_extras_on_request(struct world *w)
     }
 }
 
+/* ---- older clusters ---- */
+
+static void tune_older(struct settings *s, unsigned node)
+{
+    (void)node;
+    s->test_features = FEATURE_LEVEL_KAFKA - 1;
+}
+
+static void on_put_refused(const struct sluice_put_result *r, void *user)
+{
+    CHECK(r->code == SLUICE_E_NOT_SUPPORTED && r->outcome == SLUICE_REJECTED);
+    CHECK(strstr(r->message, "feature level 13") != NULL);
+    on_flushed(user);
+}
+
+static void older_cluster_refuses_extras(struct world *w)
+{
+    w->tune = tune_older;
+    struct extras_sim *f = open_empty_stream(w, 1, false);
+    struct numbered_record r;
+    make_record(1, &r);
+    run_ms(w, 1000);
+    CHECK(sluice_producer_put_extras(f->producer, &r.record, &r.extras, on_put_refused, f) == 0);
+    await_reply(f);
+    CHECK(sluice_producer_put(f->producer, &r.record, on_put_done, f) == 0);
+    f->put++;
+    flush(f);
+}
+
 static void test_scenarios(void **state)
 {
     (void)state;
@@ -306,6 +341,7 @@ static void test_scenarios(void **state)
         assert_true(story_holds(extras_survive_splits, seed));
         assert_true(story_holds(keys_follow_partitions, seed));
         assert_true(story_holds(raw_batches_have_extras_on_request, seed));
+        assert_true(story_holds(older_cluster_refuses_extras, seed));
     }
 }
 
