@@ -178,7 +178,7 @@ static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, js
         }
     }
     r->keys = v;
-    r->n_keys = i;
+    r->n_keys = (uint32_t)i;
 }
 
 static void apply_record_result(struct sink_batch *b, struct sink_record *r, json_t *o)
