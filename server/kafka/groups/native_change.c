@@ -28,14 +28,17 @@ struct kafka_group_change {
     uint8_t (*stream_ids)[16]; /* of the commit's topics */
     size_t n_partitions;
     int32_t topic, partition; /* whose offset is being found */
-    bool searching;           /* by time */
     struct time_search search;
+    struct env_timer search_timeout;
+    int64_t end; /* the result if the search finds no record */
 };
 
 static void find_next_offset(struct kafka_group_change *c);
 
 static void free_change(struct kafka_group_change *c)
 {
+    time_search_cancel(&c->search);
+    env_timer_close(&c->search_timeout);
     kafka_group_exchange_close(&c->exchange);
     kafka_shard_client_close(c->exchange.client);
     sluice__kafka_group_change__free_unpacked(c->message, NULL);
@@ -161,35 +164,51 @@ static void start_delete(struct kafka_group_change *c)
 
 /* ---- resetting ---- */
 
-/* A search by time follows the query for the end, which is the result if it finds no record. */
-static void on_offsets(const struct kafka_offsets *result, void *user)
+static void add_offset(struct kafka_group_change *c, int code, int64_t offset)
 {
-    struct kafka_group_change *c = user;
-    if (result->code != 0 || c->request->home->stopping) {
-        bool permanent =
-            result->code != 0 && sluice_error_retry(result->code) == SLUICE_RETRY_NEVER;
-        fail_change(c, permanent ? result->code : SLUICE_E_NOT_READY, NULL);
+    if (code != 0 || c->request->home->stopping) {
+        bool permanent = code != 0 && sluice_error_retry(code) == SLUICE_RETRY_NEVER;
+        fail_change(c, permanent ? code : SLUICE_E_NOT_READY, NULL);
         return;
     }
-    Sluice__Position__Kind kind = c->message->start->kind;
     struct kafka_offset_commit_request_partition *p =
         &c->commit.topics[c->topic].partitions[c->partition];
-    p->partition_index = c->partition;
-    if (!c->searching) {
-        p->committed_offset =
-            kind == SLUICE__POSITION__KIND__TRIM_HORIZON ? result->start : result->end;
-    } else if (c->search.offset >= 0) {
-        p->committed_offset = c->search.offset;
-    }
-    c->searching = !c->searching && kind == SLUICE__POSITION__KIND__AT_TIME;
-    c->partition += !c->searching;
+    p->partition_index = c->partition++;
+    p->committed_offset = offset;
     find_next_offset(c);
 }
 
 static void on_time_found(struct time_search *search, int code)
 {
-    on_offsets(&(struct kafka_offsets){.code = code},
-               container_of(search, struct kafka_group_change, search));
+    struct kafka_group_change *c = container_of(search, struct kafka_group_change, search);
+    env_timer_close(&c->search_timeout);
+    add_offset(c, code, search->offset >= 0 ? search->offset : c->end);
+}
+
+static void on_search_timeout(struct env_timer *timer)
+{
+    fail_change(container_of(timer, struct kafka_group_change, search_timeout), SLUICE_E_NOT_READY,
+                "no offset was reset, because the search by time took too long");
+}
+
+static void on_offsets(const struct kafka_offsets *result, void *user)
+{
+    struct kafka_group_change *c = user;
+    struct lane *l = c->request->home;
+    const Sluice__Position *start = c->message->start;
+    if (result->code != 0 || start->kind != SLUICE__POSITION__KIND__AT_TIME) {
+        bool latest = start->kind == SLUICE__POSITION__KIND__LATEST;
+        add_offset(c, result->code, latest ? result->end : result->start);
+    } else if (env_timer_init(l->env, &c->search_timeout, on_search_timeout) != 0) {
+        fail_change(c, SLUICE_E_MEMORY, NULL);
+    } else {
+        const struct partition_link link = partition_link_make(
+            l, c->exchange.client, c->stream_ids[c->topic], (uint32_t)c->partition);
+        c->end = result->end;
+        env_timer_start_ms(&c->search_timeout, KAFKA_SHARD_TIMEOUT_MS);
+        time_search_start(&c->search, &link, (int64_t)min_u64(start->time_ms, INT64_MAX),
+                          on_time_found);
+    }
 }
 
 static void find_next_offset(struct kafka_group_change *c)
@@ -203,16 +222,10 @@ static void find_next_offset(struct kafka_group_change *c)
         send_change(c, KAFKA_API_OFFSET_COMMIT, COMMIT_VERSION, &c->commit);
         return;
     }
-    const struct partition_link link = partition_link_make(
-        c->request->home, c->exchange.client, c->stream_ids[c->topic], (uint32_t)c->partition);
-    if (c->searching) {
-        int64_t time_ms = (int64_t)min_u64(c->message->start->time_ms, INT64_MAX);
-        time_search_start(&c->search, &link, time_ms, on_time_found);
-        return;
-    }
-    const struct kafka_offsets_request request = {link.stream_id, link.partition,
-                                                  KAFKA_OFFSETS_RANGE};
-    kafka_offsets_query(link.lane, link.client, &request, on_offsets, c);
+    const struct kafka_offsets_request request = {.stream_id = c->stream_ids[c->topic],
+                                                  .partition = (uint32_t)c->partition,
+                                                  .kind = KAFKA_OFFSETS_RANGE};
+    kafka_offsets_query(c->request->home, c->exchange.client, &request, on_offsets, c);
 }
 
 static int add_stream(struct kafka_group_change *c, size_t index, const char *name,
