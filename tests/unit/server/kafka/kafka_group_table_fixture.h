@@ -1,0 +1,213 @@
+/* A table of groups with real items, a clock and a map, but without a node. */
+#ifndef SLUICE_KAFKA_GROUP_TABLE_FIXTURE_H
+#define SLUICE_KAFKA_GROUP_TABLE_FIXTURE_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "server/kafka/groups/describe.h"
+#include "server/kafka/groups/items.h"
+#include "server/keys/keyring.h"
+#include "tests/unit/server/kafka/kafka_group_requests.h"
+
+enum { TOPICS = 3 };
+#define ACCOUNT "000000000000"
+static const char *const topic_names[TOPICS] = {"a", "b",
+                                                "cccccccccccccccccccccccccccccccccccccccc"};
+
+static struct {
+    struct kafka_groups *table;
+    struct items *items;
+    struct cluster_map *map;
+    uint64_t now_ms, n_requests;
+    unsigned partitions[TOPICS]; /* 0: the topic does not exist */
+    uint8_t incarnation;
+    const char *forbidden; /* a topic or group */
+} rig;
+
+struct test_operation {
+    struct kafka_group_op op;
+    void *response; /* NULL while it waits */
+};
+
+/* The first byte of a topic's id is its index. */
+static inline void publish_map(uint64_t version)
+{
+    struct cluster_map *map = cluster_map_new();
+    map->version = version;
+    map->streams = xcalloc(TOPICS, sizeof *map->streams);
+    for (unsigned i = 0; i < TOPICS; i++) {
+        if (rig.partitions[i] > 0) {
+            struct map_stream *s = &map->streams[map->n_streams++];
+            *s = (struct map_stream){.id = {(uint8_t)i, rig.incarnation},
+                                     .account = ACCOUNT,
+                                     .created_ms = rig.incarnation,
+                                     .n_partitions = rig.partitions[i],
+                                     .partitions =
+                                         xcalloc(rig.partitions[i], sizeof *s->partitions)};
+            snprintf(s->name, sizeof s->name, "%s", topic_names[i]);
+        }
+    }
+    cluster_map_finish(map);
+    cluster_map_unref(rig.map);
+    rig.table->map = rig.map = map;
+}
+
+static inline void set_partitions(unsigned topic, unsigned n)
+{
+    rig.partitions[topic] = n;
+    publish_map(rig.map->version + 1);
+}
+
+static inline void deliver_responses(struct kafka_group_ops *ops)
+{
+    for (struct kafka_group_op *op = STAILQ_FIRST(ops); op != NULL; op = STAILQ_NEXT(op, next)) {
+        struct test_operation *t = container_of(op, struct test_operation, op);
+        size_t len = op->encoded.len;
+        const void *copy = memcpy(arena_alloc(&request_arena, len), op->encoded.data, len);
+        assert_null(t->response);
+        t->response = arena_alloc(&request_arena, op->api->response->size);
+        assert_int_equal(
+            kafka_decode(op->api->response, op->version, copy, len, &request_arena, t->response),
+            0);
+        out_free(&op->encoded);
+        arena_deinit(&op->arena);
+    }
+    STAILQ_INIT(ops);
+}
+
+static inline void store_changes(void)
+{
+    static struct item_write entry[ITEMS_WRITES_MAX];
+    struct kafka_group_list writes = kafka_groups_collect_writes(rig.table);
+    for (size_t first = 0, n; first < writes.n; first += n) {
+        const char *err;
+        n = kafka_group_writes_entry(&writes, first, entry);
+        assert_int_equal(items_writes_check(entry, n, &err), 0);
+        size_t size = items_writes_size(entry, n);
+        uint8_t *data = xmalloc(size);
+        items_writes_encode(entry, n, data);
+        assert_int_equal(items_apply(rig.items, data, size, ITEMS_BYTES_MAX), ITEMS_DONE);
+        free(data);
+    }
+    kafka_group_writes_free(&writes);
+    assert_true(items_bytes(rig.items) + items_count(rig.items) * KEYRING_BLOB <= ITEMS_BYTES_MAX);
+    assert_true(rig.table->groups.n > 0 || (rig.table->bytes == 0 && items_count(rig.items) == 0));
+    deliver_responses(&rig.table->finished);
+}
+
+static inline bool next_stored_item(void *arg, struct item *item)
+{
+    struct item *last = arg;
+    bool found = items_next(rig.items, "", 0, last->key, last->key_len, item);
+    *last = found ? *item : *last;
+    return found;
+}
+
+static inline void free_table(struct kafka_groups *t)
+{
+    struct kafka_group_ops abandoned = STAILQ_HEAD_INITIALIZER(abandoned);
+    kafka_groups_free(t, &abandoned);
+    deliver_responses(&abandoned);
+}
+
+/* Replaces the table by one that is loaded from the items, as a new coordinator does. */
+static inline void fail_over(void)
+{
+    free_table(rig.table);
+    rig.table = kafka_groups_new(ACCOUNT);
+    rig.table->map = rig.map;
+    rig.table->now_ms = rig.table->wall_ms = rig.now_ms;
+    assert_true(kafka_groups_load(rig.table, next_stored_item, &(struct item){0}));
+}
+
+static inline void advance(uint64_t ms)
+{
+    rig.table->now_ms = rig.table->wall_ms = rig.now_ms += ms;
+    if (rig.table->deadline_ms <= rig.now_ms) {
+        kafka_groups_tick(rig.table);
+    }
+    kafka_groups_expire(rig.table, rig.now_ms);
+    store_changes();
+}
+
+static inline bool is_allowed(struct kafka_group_op *op, enum kafka_group_check check,
+                              const char *name)
+{
+    (void)op;
+    (void)check;
+    return rig.forbidden == NULL || strcmp(name, rig.forbidden) != 0;
+}
+
+static inline struct test_operation *apply_request(const struct kafka_type *type, int16_t version,
+                                                   const void *request)
+{
+    struct test_operation *t = arena_alloc(&request_arena, sizeof *t);
+    t->op = (struct kafka_group_op){.api = kafka_apis,
+                                    .version = version,
+                                    .request = request,
+                                    .client_id = "c",
+                                    .client_host = "/h",
+                                    .access_version = (uintptr_t)rig.forbidden,
+                                    .allows = is_allowed,
+                                    .arena.limit = SIZE_MAX};
+    while (t->op.api->request != type) {
+        t->op.api++;
+    }
+    put_u64(t->op.random, ++rig.n_requests);
+    kafka_groups_apply(rig.table, &t->op);
+    return t;
+}
+
+static inline struct test_operation *stored(struct test_operation *t)
+{
+    store_changes();
+    return t;
+}
+
+/* Returns the error of a finished operation. */
+static inline int error_of(const struct test_operation *t)
+{
+    assert_non_null(t->response);
+    return t->op.error;
+}
+
+#define APPLY(version, request) apply_request(KAFKA_TYPE_OF(request), version, request)
+#define SUBMIT(version, request) stored(APPLY(version, request))
+#define EXPECT(error, version, request) assert_int_equal(error_of(SUBMIT(version, request)), error)
+
+static inline const char *group_state(void)
+{
+    const struct kafka_group *g = kafka_group_find(rig.table, "g");
+    return g != NULL ? kafka_group_state_name(g) : "Dead";
+}
+
+static inline int open_rig(void **state)
+{
+    (void)state;
+    memset(&rig, 0, sizeof rig);
+    rig.table = kafka_groups_new(ACCOUNT);
+    rig.items = items_new();
+    rig.partitions[0] = rig.partitions[1] = 2;
+    publish_map(10);
+    advance(1000);
+    return 0;
+}
+
+static inline int close_rig(void **state)
+{
+    (void)state;
+    free_table(rig.table);
+    items_free(rig.items);
+    cluster_map_unref(rig.map);
+    arena_deinit(&request_arena);
+    return 0;
+}
+
+#define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
+
+#endif

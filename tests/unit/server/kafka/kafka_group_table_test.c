@@ -1,0 +1,379 @@
+/* Tests the table of groups: both protocols, offsets, limits and the stored format. */
+#include "tests/unit/server/kafka/kafka_group_table_fixture.h"
+
+#include "tests/unit/golden.h"
+
+static int commit(struct test_member m, const char *topic, int32_t partition, int64_t offset)
+{
+    return commit_error(SUBMIT(9, commit_request(m, topic, partition, offset))->response);
+}
+
+static int64_t committed(const char *topic, int32_t partition)
+{
+    const struct kafka_offset_fetch_response *r =
+        SUBMIT(9, offset_request("g", topic, partition))->response;
+    return r->groups->topics->partitions->committed_offset;
+}
+
+/* Forms a stable classic group of two, whose leader is the first. */
+static void form_pair(struct test_member m[2], bool is_static)
+{
+    struct test_operation *joins[2];
+    for (unsigned i = 0; i < 2; i++) {
+        m[i] = outsider("g");
+        m[i].instance_id = is_static ? topic_names[i] : NULL;
+        joins[i] = SUBMIT(is_static ? 9 : 3, join_request(m[i]));
+    }
+    advance(KAFKA_INITIAL_REBALANCE_DELAY_MS);
+    struct test_operation *follower = SUBMIT(5, sync_request(&m[1], joins[1]->response));
+    assert_null(follower->response);
+    assert_int_equal(commit(m[1], "a", 0, 1), KAFKA_E_REBALANCE_IN_PROGRESS);
+    EXPECT(0, 5, sync_request(&m[0], joins[0]->response));
+    const struct kafka_sync_group_response *r = follower->response;
+    assert_true(bytes_are(r->assignment, m[1].id));
+}
+
+static void invalid_joins_change_nothing(void **state)
+{
+    (void)state;
+    struct kafka_join_group_request *q = join_request(outsider("g"));
+    q->session_timeout_ms = 5999;
+    EXPECT(KAFKA_E_INVALID_SESSION_TIMEOUT, 3, q);
+    q->session_timeout_ms = 6000;
+    q->protocols->metadata = zero_bytes(KAFKA_GROUP_BYTES_MAX);
+    EXPECT(KAFKA_E_GROUP_MAX_SIZE_REACHED, 3, q);
+    q->n_protocols = 0;
+    EXPECT(KAFKA_E_INCONSISTENT_GROUP_PROTOCOL, 3, q);
+    EXPECT(KAFKA_E_INVALID_GROUP_ID, 3, join_request(outsider("")));
+    const struct test_member unknown = {"g", "x", NULL, 1};
+    EXPECT(KAFKA_E_UNKNOWN_MEMBER_ID, 3, join_request(unknown));
+    assert_int_equal(rig.table->groups.n, 0);
+    EXPECT(KAFKA_E_MEMBER_ID_REQUIRED, 4, join_request(outsider("g")));
+    advance(SESSION_MS);
+    assert_int_equal(rig.table->groups.n, 0);
+}
+
+static void a_rebalance_selects_a_common_protocol_and_expels_absent_members(void **state)
+{
+    (void)state;
+    struct test_member m[2];
+    form_pair(m, false);
+    struct kafka_join_group_request *q = join_request(outsider("g"));
+    q->protocol_type = "connect";
+    EXPECT(KAFKA_E_INCONSISTENT_GROUP_PROTOCOL, 3, q);
+    q->protocol_type = "consumer";
+    q->protocols[0].name = "other";
+    SUBMIT(3, q);
+    assert_int_equal(commit(m[0], "a", 0, 5), 0); /* members commit before they rejoin */
+    struct test_operation *rejoin = SUBMIT(9, join_request(m[1]));
+    for (unsigned ms = 0; ms < REBALANCE_MS; ms += 3000) {
+        EXPECT(KAFKA_E_REBALANCE_IN_PROGRESS, 4, heartbeat_request(m[0]));
+        assert_null(rejoin->response);
+        advance(3000);
+    }
+    const struct kafka_join_group_response *r = rejoin->response;
+    assert_string_equal(r->protocol_name, "sticky");
+    assert_string_equal(r->leader, m[1].id);
+    assert_true(r->generation_id == 2 && r->n_members == 2 && bytes_are(r->members->metadata, "s"));
+    assert_int_equal(commit(m[0], "a", 0, 6), KAFKA_E_UNKNOWN_MEMBER_ID);
+    assert_int_equal(commit(m[1], "a", 0, 6), KAFKA_E_ILLEGAL_GENERATION);
+    assert_int_equal(commit(outsider("g"), "a", 0, 6), KAFKA_E_UNKNOWN_MEMBER_ID);
+    assert_int_equal(committed("a", 0), 5);
+}
+
+static void a_follower_starts_a_rebalance_only_with_new_metadata(void **state)
+{
+    (void)state;
+    struct test_member m[2];
+    form_pair(m, false);
+    struct kafka_join_group_request *q = join_request(m[1]);
+    EXPECT(0, 9, q);
+    assert_string_equal(group_state(), "Stable");
+    q->protocols->metadata = bytes_of("has revoked a partition");
+    assert_null(SUBMIT(9, q)->response);
+    assert_string_equal(group_state(), "PreparingRebalance");
+}
+
+static void a_static_member_restarts_without_a_rebalance(void **state)
+{
+    (void)state;
+    struct test_member m[2];
+    form_pair(m, true);
+    struct test_member restarted = {"g", "", m[0].instance_id, -1};
+    const struct kafka_join_group_response *r = SUBMIT(5, join_request(restarted))->response;
+    assert_string_not_equal(r->leader, r->member_id);
+    r = SUBMIT(9, join_request(restarted))->response;
+    assert_true(r->skip_assignment && r->generation_id == 1);
+    fail_over();
+    const struct kafka_sync_group_response *s = SUBMIT(5, sync_request(&restarted, r))->response;
+    assert_true(bytes_are(s->assignment, m[0].id));
+    EXPECT(0, 4, heartbeat_request(m[1]));
+    assert_int_equal(commit(m[0], "a", 0, 1), KAFKA_E_FENCED_INSTANCE_ID);
+    restarted.id = "";
+    EXPECT(0, 5, leave_request(restarted));
+    EXPECT(KAFKA_E_REBALANCE_IN_PROGRESS, 4, heartbeat_request(m[1]));
+}
+
+/* Returns the number of assigned partitions. */
+static int32_t subscribe(struct test_member *m, const char *topic, const char *regex)
+{
+    struct kafka_consumer_group_heartbeat_request *q = consumer_request(*m, topic);
+    q->subscribed_topic_regex = regex;
+    const struct kafka_consumer_group_heartbeat_response *r = SUBMIT(1, q)->response;
+    assert_int_equal(r->error_code, 0);
+    m->generation = r->member_epoch;
+    int32_t n = 0;
+    for (int32_t i = 0; i < r->assignment->n_topic_partitions; i++) {
+        n += r->assignment->topic_partitions[i].n_partitions;
+    }
+    return n;
+}
+
+static void only_an_empty_group_changes_its_protocol(void **state)
+{
+    (void)state;
+    struct test_member m[2], x = {"g", "x", NULL, 0};
+    form_pair(m, false);
+    assert_int_equal(commit(m[0], "a", 0, 5), 0);
+    EXPECT(KAFKA_E_GROUP_ID_NOT_FOUND, 1, consumer_request(x, "a"));
+    advance(SESSION_MS);
+    assert_int_equal(subscribe(&x, "a", NULL), 2);
+    EXPECT(KAFKA_E_INCONSISTENT_GROUP_PROTOCOL, 3, join_request(outsider("g")));
+    advance(KAFKA_CONSUMER_SESSION_MS);
+    form_pair(m, false);
+    fail_over();
+    assert_int_equal(committed("a", 0), 5);
+}
+
+static void an_old_epoch_commits_only_to_partitions_that_it_kept(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0}, y = {"g", "y", NULL, 0};
+    subscribe(&x, "a", NULL);
+    const struct test_member old = x;
+    assert_int_equal(subscribe(&y, "a", NULL), 0);
+    assert_int_equal(subscribe(&x, "a", NULL), 1);
+    assert_int_equal(subscribe(&y, "a", NULL), 0);
+    assert_int_equal(commit(x, "a", 0, 5), 0); /* while it revokes that partition */
+    subscribe(&x, "a", NULL);
+    assert_int_equal(subscribe(&y, "a", NULL), 1);
+    assert_int_equal(commit(old, "a", 0, 1), KAFKA_E_STALE_MEMBER_EPOCH);
+    assert_int_equal(commit(old, "a", 1, 1), 0);
+    x.generation++;
+    EXPECT(KAFKA_E_FENCED_MEMBER_EPOCH, 1, consumer_request(x, "a"));
+}
+
+static void a_member_that_does_not_revoke_is_expelled(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0}, y = {"g", "y", NULL, 0};
+    subscribe(&x, "a", NULL);
+    subscribe(&y, "a", NULL);
+    subscribe(&x, "a", NULL);
+    fail_over();
+    advance(REBALANCE_MS);
+    assert_int_equal(subscribe(&y, "a", NULL), 2);
+    assert_int_equal(commit(x, "a", 0, 1), KAFKA_E_UNKNOWN_MEMBER_ID);
+}
+
+static void a_static_consumer_keeps_its_partitions(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", "i", 0}, y = {"g", "y", "i", 0};
+    subscribe(&x, "a", NULL);
+    EXPECT(KAFKA_E_UNRELEASED_INSTANCE_ID, 1, consumer_request(y, "a"));
+    x.generation = -2;
+    EXPECT(0, 1, consumer_request(x, "a"));
+    fail_over();
+    assert_int_equal(subscribe(&y, "a", NULL), 2);
+    assert_int_equal(y.generation, 1);
+    EXPECT(KAFKA_E_FENCED_INSTANCE_ID, 1, consumer_request(x, "a"));
+}
+
+static void a_pattern_matches_whole_names_that_the_caller_may_read(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0};
+    rig.forbidden = "b";
+    EXPECT(KAFKA_E_TOPIC_AUTHORIZATION_FAILED, 1, consumer_request(x, "b"));
+    assert_int_equal(subscribe(&x, NULL, "(^[ab])|c+?"), 2);
+    set_partitions(2, 5);
+    assert_int_equal(subscribe(&x, NULL, NULL), 7);
+    rig.forbidden = NULL;
+    assert_int_equal(subscribe(&x, NULL, NULL), 9);
+    struct kafka_consumer_group_heartbeat_request *q = consumer_request(x, NULL);
+    q->subscribed_topic_regex = "(";
+    EXPECT(KAFKA_E_INVALID_REGULAR_EXPRESSION, 1, q);
+    q->subscribed_topic_regex = "(c+)+[de]"; /* 2^40 steps */
+    EXPECT(KAFKA_E_INVALID_REGULAR_EXPRESSION, 1, q);
+    assert_int_equal(subscribe(&x, NULL, "c"), 0);
+}
+
+static void too_many_partitions_are_refused(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0}, y = {"g", "y", NULL, 0};
+    set_partitions(1, KAFKA_GROUP_PARTITIONS_MAX);
+    subscribe(&x, "a", NULL);
+    EXPECT(KAFKA_E_GROUP_MAX_SIZE_REACHED, 1, consumer_request(y, "b"));
+    assert_int_equal(subscribe(&x, "a", NULL), 2);
+}
+
+static void offsets_survive_an_outdated_map_but_not_their_topic(void **state)
+{
+    (void)state;
+    assert_int_equal(commit(outsider("g"), "a", 2, 5), KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_string_equal(group_state(), "Dead");
+    assert_int_equal(commit(outsider("g"), "a", 0, 5), 0);
+    rig.partitions[0] = 0;
+    publish_map(9);
+    fail_over();
+    assert_int_equal(committed("a", 0), 5);
+    rig.partitions[0] = 2;
+    rig.incarnation++;
+    publish_map(11);
+    assert_int_equal(committed("a", 0), -1);
+}
+
+static void a_group_expires_without_members_and_commits(void **state)
+{
+    (void)state;
+    commit(outsider("g"), "a", 0, 5);
+    advance(KAFKA_GROUP_RETENTION_MS - 1);
+    commit(outsider("g"), "a", 1, 6);
+    fail_over();
+    advance(KAFKA_GROUP_RETENTION_MS - 1);
+    struct test_member x = {"g", "x", NULL, 0};
+    subscribe(&x, "a", NULL);
+    kafka_groups_expire(rig.table, UINT64_MAX);
+    advance(KAFKA_GROUP_RETENTION_MS); /* the member's session ends now */
+    fail_over();
+    advance(KAFKA_GROUP_RETENTION_MS - 1);
+    assert_int_equal(committed("a", 0), 5);
+    advance(1);
+    assert_int_equal(items_count(rig.items), 0);
+}
+
+static void deletion_spares_what_members_use(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0};
+    subscribe(&x, "a", NULL);
+    struct kafka_offset_delete_request *q = NEW_REQUEST(offset_delete);
+    q->group_id = "g";
+    NEW_ARRAY(q, topics, 2);
+    for (unsigned i = 0; i < 2; i++) {
+        commit(x, topic_names[i], 0, 5);
+        q->topics[i].name = topic_names[i];
+        NEW_ARRAY(&q->topics[i], partitions, 1);
+    }
+    const struct kafka_offset_delete_response *r = SUBMIT(0, q)->response;
+    assert_int_equal(r->topics->partitions->error_code, KAFKA_E_GROUP_SUBSCRIBED_TO_TOPIC);
+    EXPECT(KAFKA_E_NON_EMPTY_GROUP, 2, delete_request("g"));
+    fail_over();
+    assert_true(committed("a", 0) == 5 && committed("b", 0) == -1);
+    APPLY(5, leave_request(x));
+    APPLY(2, delete_request("g"));
+    assert_int_equal(commit(outsider("g"), "a", 1, 7), 0); /* in the same batch */
+    fail_over();
+    assert_true(committed("a", 0) == -1 && committed("a", 1) == 7);
+}
+
+static void a_full_table_refuses_only_growth(void **state)
+{
+    (void)state;
+    struct kafka_join_group_request *join = join_request(outsider("large"));
+    join->protocols->metadata = zero_bytes(KAFKA_GROUP_BYTES_MAX - 1000);
+    set_partitions(0, 3000);
+    struct kafka_offset_commit_request *q = commit_request(outsider("g"), "a", 0, 5);
+    q->topics->partitions->committed_metadata = zero_bytes(KAFKA_GROUP_METADATA_MAX + 1);
+    assert_int_equal(commit_error(SUBMIT(9, q)->response), KAFKA_E_OFFSET_METADATA_TOO_LARGE);
+    q->topics->partitions->committed_metadata.len--;
+    APPLY(3, join);
+    for (; q->topics->partitions->partition_index < 2999;
+         q->topics->partitions->partition_index++) {
+        APPLY(9, q);
+    }
+    assert_int_equal(commit_error(SUBMIT(9, q)->response), KAFKA_E_INVALID_COMMIT_OFFSET_SIZE);
+    fail_over();
+    assert_int_equal(commit(outsider("g"), "a", 0, 6), 0);
+    advance(SESSION_MS); /* the large member leaves */
+    fail_over();
+    assert_int_equal(commit_error(SUBMIT(9, q)->response), 0);
+    advance(KAFKA_GROUP_RETENTION_MS);
+    assert_int_equal(items_count(rig.items), 0);
+}
+
+static bool next_golden_item(void *arg, struct item *item)
+{
+    struct kafka_bytes key = kafka_item_read_bytes(arg), value = kafka_item_read_bytes(arg);
+    *item = (struct item){key.data, value.data, (uint32_t)key.len, (uint32_t)value.len, 1, false};
+    return value.data != NULL;
+}
+
+static bool loads(const uint8_t *data, size_t len)
+{
+    struct kafka_groups *t = kafka_groups_new(ACCOUNT);
+    bool ok = kafka_groups_load(t, next_golden_item, &(struct cursor){.p = data, .left = len});
+    free_table(t);
+    return ok;
+}
+
+static void items_match_the_golden_file(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", "i", 0}, classic = outsider("k");
+    subscribe(&x, "a", "b");
+    struct kafka_offset_commit_request *q = commit_request(x, "a", 1, 5);
+    q->topics->partitions->committed_metadata = bytes_of("m");
+    SUBMIT(9, q);
+    struct test_operation *join = SUBMIT(3, join_request(classic));
+    advance(4000);
+    struct kafka_sync_group_request *sync = sync_request(&classic, join->response);
+    sync->assignments->assignment = bytes_of("p");
+    SUBMIT(5, sync);
+
+    struct out_buffer actual = {0};
+    for (struct item last = {0}, item; next_stored_item(&last, &item);) {
+        kafka_item_write_bytes(&actual, (struct kafka_bytes){item.key, item.key_len});
+        kafka_item_write_bytes(&actual, (struct kafka_bytes){item.value, item.value_len});
+    }
+    uint8_t golden[1024];
+    size_t len = golden_read("server_kafka_groups_fuzz.items", golden, sizeof golden);
+    assert_int_equal(actual.len, len);
+    assert_memory_equal(actual.data, golden, len);
+    out_free(&actual);
+    assert_true(loads(golden, len));
+    for (size_t bit = 0; bit < 8 * len; bit++) { /* nothing crashes */
+        golden[bit / 8] ^= 1u << bit % 8;
+        loads(golden, len);
+        golden[bit / 8] ^= 1u << bit % 8;
+    }
+    uint8_t *first_value_len = golden + 4 + get_u32(golden);
+    for (uint32_t n = get_u32(first_value_len); n-- > 0;) {
+        put_u32(first_value_len, n);
+        assert_false(loads(golden, len));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_TEST(invalid_joins_change_nothing),
+        RIG_TEST(a_rebalance_selects_a_common_protocol_and_expels_absent_members),
+        RIG_TEST(a_follower_starts_a_rebalance_only_with_new_metadata),
+        RIG_TEST(a_static_member_restarts_without_a_rebalance),
+        RIG_TEST(only_an_empty_group_changes_its_protocol),
+        RIG_TEST(an_old_epoch_commits_only_to_partitions_that_it_kept),
+        RIG_TEST(a_member_that_does_not_revoke_is_expelled),
+        RIG_TEST(a_static_consumer_keeps_its_partitions),
+        RIG_TEST(a_pattern_matches_whole_names_that_the_caller_may_read),
+        RIG_TEST(too_many_partitions_are_refused),
+        RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
+        RIG_TEST(a_group_expires_without_members_and_commits),
+        RIG_TEST(deletion_spares_what_members_use),
+        RIG_TEST(a_full_table_refuses_only_growth),
+        RIG_TEST(items_match_the_golden_file),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
