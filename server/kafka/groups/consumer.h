@@ -1,6 +1,6 @@
 /* The consumer group protocol (KIP-848), in which the coordinator computes the assignments.
  *
- * Each change of subscriptions or topics starts a group epoch with a new target assignment. A member
+ * Each change of subscriptions or topics starts a group epoch with new target partitions. A member
  * reaches that epoch when it has released the partitions that are no longer its target. */
 #ifndef SLUICE_KAFKA_GROUPS_CONSUMER_H
 #define SLUICE_KAFKA_GROUPS_CONSUMER_H

@@ -110,6 +110,8 @@ static void merge_listed(struct kafka_call *call, int32_t slot, void *response)
 
 void kafka_handle_list_groups(struct kafka_call *call)
 {
-    kafka_relay_start(call, (struct kafka_relay_plan){KAFKA_GROUP_STREAMS, call->version,
-                                                      lists_slot, merge_listed});
+    kafka_relay_start(call, (struct kafka_relay_plan){.n_parts = KAFKA_GROUP_STREAMS,
+                                                      .version = call->version,
+                                                      .split = lists_slot,
+                                                      .merge = merge_listed});
 }

@@ -1,6 +1,5 @@
 /* The Kafka front's handlers for requests that name groups. */
 #include "server/kafka/groups/relay.h"
-#include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"
 
@@ -36,15 +35,10 @@ void kafka_handle_consumer_group_heartbeat(struct kafka_call *call)
     relay_whole(call);
 }
 
-void kafka_handle_offset_delete(struct kafka_call *call)
-{
-    relay_whole(call);
-}
-
 /* ---- requests with a list of groups ---- */
 
-/* Defines a function that relays each element of `inputs` to get one element of `outputs`. */
-#define DEFINE_RELAY_EACH(name, inputs, outputs) \
+/* Defines a plan that relays each element of `inputs` to get one element of `outputs`. */
+#define DEFINE_PLAN(name, inputs, outputs) \
     static bool split_##name(struct kafka_call *call, int32_t index, void *request) \
     { \
         (void)call; \
@@ -59,33 +53,35 @@ void kafka_handle_offset_delete(struct kafka_call *call)
         sluice_assert(part->n_##outputs == 1); \
         whole->outputs[index] = part->outputs[0]; \
     } \
-    static void relay_##name(struct kafka_call *call) \
+    static struct kafka_relay_plan plan_##name(struct kafka_call *call) \
     { \
         const struct kafka_##name##_request *q = call->request; \
         struct kafka_##name##_response *r = call->response; \
         KAFKA_ARRAY(call, r, outputs, q->n_##inputs); \
-        kafka_relay_start(call, (struct kafka_relay_plan){q->n_##inputs, call->version, \
-                                                          split_##name, merge_##name}); \
+        return (struct kafka_relay_plan){.n_parts = q->n_##inputs, \
+                                         .version = call->version, \
+                                         .split = split_##name, \
+                                         .merge = merge_##name}; \
     }
 
-DEFINE_RELAY_EACH(describe_groups, groups, groups)
-DEFINE_RELAY_EACH(consumer_group_describe, group_ids, groups)
-DEFINE_RELAY_EACH(delete_groups, groups_names, results)
-DEFINE_RELAY_EACH(offset_fetch, groups, groups)
+DEFINE_PLAN(describe_groups, groups, groups)
+DEFINE_PLAN(consumer_group_describe, group_ids, groups)
+DEFINE_PLAN(delete_groups, groups_names, results)
+DEFINE_PLAN(offset_fetch, groups, groups)
 
 void kafka_handle_describe_groups(struct kafka_call *call)
 {
-    relay_describe_groups(call);
+    kafka_relay_start(call, plan_describe_groups(call));
 }
 
 void kafka_handle_consumer_group_describe(struct kafka_call *call)
 {
-    relay_consumer_group_describe(call);
+    kafka_relay_start(call, plan_consumer_group_describe(call));
 }
 
 void kafka_handle_delete_groups(struct kafka_call *call)
 {
-    relay_delete_groups(call);
+    kafka_relay_start(call, plan_delete_groups(call));
 }
 
 /* ---- OffsetFetch, whose older versions have the group's fields at the top level ---- */
@@ -154,47 +150,81 @@ static void merge_old_fetch(struct kafka_call *call, int32_t index, void *respon
     }
 }
 
-void kafka_handle_offset_fetch(struct kafka_call *call)
+static void include_partitions(struct kafka_topic *topic, const char *name,
+                               const int32_t *partitions, int32_t n)
 {
-    if (call->version >= FETCH_LISTS_GROUPS_VERSION) {
-        relay_offset_fetch(call);
-    } else {
-        kafka_relay_start(call, (struct kafka_relay_plan){1, FETCH_LISTS_GROUPS_VERSION,
-                                                          split_old_fetch, merge_old_fetch});
+    topic->name = name;
+    for (int32_t i = 0; i < n; i++) {
+        kafka_topic_name_partition(topic, partitions[i]);
     }
 }
 
-/* ---- OffsetCommit ---- */
-
-static void on_topics_resolved(struct kafka_call *call, void *user)
+static void list_fetched_topics(struct kafka_call *call, struct kafka_relay_plan *plan)
 {
-    const struct kafka_offset_commit_request *q = call->request;
-    const struct kafka_topic *topics = user;
+    const struct kafka_offset_fetch_request *q = call->request;
+    size_t total = q->n_topics > 0 ? (size_t)q->n_topics : 0;
+    for (int32_t i = 0; i < q->n_groups; i++) {
+        total += q->groups[i].n_topics > 0 ? (size_t)q->groups[i].n_topics : 0;
+    }
+    plan->topics = kafka_call_alloc(call, total * sizeof *plan->topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
-        if (topics[i].error == KAFKA_E_LEADER_NOT_AVAILABLE) {
-            kafka_group_response_fail(call->api, q, call->response, &call->arena,
-                                      KAFKA_E_NOT_COORDINATOR);
-            kafka_call_respond(call);
-            return;
+        const struct kafka_offset_fetch_request_topic *t = &q->topics[i];
+        include_partitions(&plan->topics[plan->n_topics++], t->name, t->partition_indexes,
+                           t->n_partition_indexes);
+    }
+    for (int32_t i = 0; i < q->n_groups; i++) {
+        for (int32_t k = 0; k < q->groups[i].n_topics; k++) {
+            const struct kafka_offset_fetch_request_topics *t = &q->groups[i].topics[k];
+            include_partitions(&plan->topics[plan->n_topics++], t->name, t->partition_indexes,
+                               t->n_partition_indexes);
         }
     }
-    relay_whole(call);
 }
 
-/* The lookup confirms this node's map if it lacks a partition (K6). The coordinator reports that
- * partition as unknown only if its own map is at least as new. */
+void kafka_handle_offset_fetch(struct kafka_call *call)
+{
+    struct kafka_relay_plan plan = {.n_parts = 1,
+                                    .version = FETCH_LISTS_GROUPS_VERSION,
+                                    .split = split_old_fetch,
+                                    .merge = merge_old_fetch};
+    if (call->version >= FETCH_LISTS_GROUPS_VERSION) {
+        plan = plan_offset_fetch(call);
+    }
+    list_fetched_topics(call, &plan);
+    kafka_relay_start(call, plan);
+}
+
+/* ---- OffsetCommit and OffsetDelete ---- */
+
+static struct kafka_relay_plan plan_with_topics(struct kafka_call *call, int32_t n)
+{
+    struct kafka_topic *topics = kafka_call_alloc(call, (size_t)n * sizeof *topics);
+    return (struct kafka_relay_plan){
+        .n_parts = 1, .version = call->version, .topics = topics, .n_topics = (size_t)n};
+}
+
 void kafka_handle_offset_commit(struct kafka_call *call)
 {
     const struct kafka_offset_commit_request *q = call->request;
-    struct kafka_topic *topics = kafka_call_alloc(call, (size_t)q->n_topics * sizeof *topics);
+    struct kafka_relay_plan plan = plan_with_topics(call, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
-        topics[i].name = q->topics[i].name;
+        plan.topics[i].name = q->topics[i].name;
         for (int32_t k = 0; k < q->topics[i].n_partitions; k++) {
-            if (q->topics[i].partitions[k].partition_index > topics[i].last_partition) {
-                topics[i].last_partition = q->topics[i].partitions[k].partition_index;
-            }
+            kafka_topic_name_partition(&plan.topics[i], q->topics[i].partitions[k].partition_index);
         }
     }
-    kafka_topics_lookup(call, topics, (size_t)q->n_topics, KAFKA_TOPIC_OFFSETS, on_topics_resolved,
-                        topics);
+    kafka_relay_start(call, plan);
+}
+
+void kafka_handle_offset_delete(struct kafka_call *call)
+{
+    const struct kafka_offset_delete_request *q = call->request;
+    struct kafka_relay_plan plan = plan_with_topics(call, q->n_topics);
+    for (int32_t i = 0; i < q->n_topics; i++) {
+        plan.topics[i].name = q->topics[i].name;
+        for (int32_t k = 0; k < q->topics[i].n_partitions; k++) {
+            kafka_topic_name_partition(&plan.topics[i], q->topics[i].partitions[k].partition_index);
+        }
+    }
+    kafka_relay_start(call, plan);
 }

@@ -146,23 +146,29 @@ fetch_partition(const struct kafka_group *g, const char *topic, int32_t partitio
                                                            .metadata = o.metadata};
 }
 
-static void fetch_named_topic(const struct kafka_group *g, struct kafka_group_op *op,
+/* Returns false if a partition without an offset may be newer than the map (K7). */
+static bool fetch_named_topic(const struct kafka_group *g, struct kafka_group_op *op,
                               const struct kafka_offset_fetch_request_topics *topic,
                               struct kafka_offset_fetch_response_topics *out)
 {
     bool allowed = op->allows(op, KAFKA_CHECK_TOPIC, topic->name);
+    const struct map_stream *s = kafka_groups_topic(g->table, topic->name);
+    bool certain = true;
     out->name = topic->name;
     KAFKA_ARENA_ARRAY(&op->arena, out, partitions, topic->n_partition_indexes);
     for (int32_t i = 0; i < out->n_partitions; i++) {
         struct kafka_offset_fetch_response_partitions *p = &out->partitions[i];
         if (allowed) {
             *p = fetch_partition(g, topic->name, topic->partition_indexes[i]);
+            certain &= p->committed_offset != -1 || check_partition(g, op, s, p->partition_index) !=
+                                                        KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS;
         } else {
             p->partition_index = topic->partition_indexes[i];
             p->committed_offset = -1;
             p->error_code = KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
         }
     }
+    return certain;
 }
 
 static void fetch_whole_topic(const struct kafka_group *g, struct kafka_group_op *op,
@@ -215,7 +221,9 @@ int16_t kafka_group_fetch_offsets(struct kafka_group *g, struct kafka_group_op *
     }
     KAFKA_ARENA_ARRAY(&op->arena, out, topics, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
-        fetch_named_topic(g, op, &q->topics[i], &out->topics[i]);
+        if (!fetch_named_topic(g, op, &q->topics[i], &out->topics[i])) {
+            return KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS;
+        }
     }
     return 0;
 }

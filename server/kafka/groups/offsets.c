@@ -46,9 +46,10 @@ struct kafka_group_offset kafka_group_position(const struct kafka_group *g, cons
     if (o != NULL) {
         return *o;
     }
-    /* The map is not consulted, because the client may know a newer partition than it has. */
+    const struct map_stream *s = kafka_groups_topic(g->table, topic);
+    bool exists = s != NULL && (uint32_t)partition < s->n_partitions;
     const struct kafka_group_offset *first = kafka_group_offset_first(g, topic);
-    bool added_later = first != NULL && partition >= (int64_t)first->first_partitions;
+    bool added_later = exists && first != NULL && partition >= (int64_t)first->first_partitions;
     return (struct kafka_group_offset){
         .offset = added_later ? 0 : -1, .leader_epoch = -1, .metadata = {(const uint8_t *)"", 0}};
 }

@@ -3,12 +3,14 @@
 
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/requests.h"
+#include "server/kafka/topic_lookup.h"
 
 struct kafka_relay {
     struct kafka_group_exchange exchange;
     struct kafka_call *call;
     struct kafka_relay_plan plan;
     int32_t index;
+    bool map_unconfirmed;
     bool unavailable[KAFKA_GROUP_STREAMS]; /* further parts do not wait for these again */
 };
 
@@ -51,7 +53,8 @@ static int16_t send_part(struct kafka_relay *relay)
     }
     x->slot =
         x->api->key == KAFKA_API_LIST_GROUPS ? (unsigned)relay->index : kafka_group_slot(group);
-    if (relay->unavailable[x->slot] || kafka_group_exchange_start(x) != 0) {
+    if (relay->map_unconfirmed || relay->unavailable[x->slot] ||
+        kafka_group_exchange_start(x) != 0) {
         return translate_error(x->api, SLUICE_E_NOT_READY);
     }
     return 0;
@@ -98,12 +101,23 @@ static void cancel_relay(struct kafka_call *call)
     kafka_call_finish(call);
 }
 
-void kafka_relay_start(struct kafka_call *call, struct kafka_relay_plan plan)
+static void on_topics_resolved(struct kafka_call *call, void *user)
 {
+    struct kafka_relay *relay = user;
     if (call->canceled) {
         kafka_call_finish(call);
         return;
     }
+    for (size_t i = 0; i < relay->plan.n_topics; i++) {
+        relay->map_unconfirmed |= relay->plan.topics[i].error == KAFKA_E_LEADER_NOT_AVAILABLE;
+    }
+    call->state = relay;
+    call->cancel = cancel_relay;
+    send_next_part(relay);
+}
+
+void kafka_relay_start(struct kafka_call *call, struct kafka_relay_plan plan)
+{
     struct kafka_relay *relay = kafka_call_alloc(call, sizeof *relay);
     void *response =
         plan.merge != NULL ? kafka_call_alloc(call, call->api->response->size) : call->response;
@@ -118,7 +132,6 @@ void kafka_relay_start(struct kafka_call *call, struct kafka_relay_plan plan)
                                       .arena = &call->arena,
                                       .client_id = call->client_id,
                                       .done = on_part_done};
-    call->state = relay;
-    call->cancel = cancel_relay;
-    send_next_part(relay);
+    kafka_topics_lookup(call, plan.topics, plan.n_topics, KAFKA_TOPIC_OFFSETS, on_topics_resolved,
+                        relay);
 }

@@ -1,4 +1,4 @@
-/* Tests consumer groups in simulated clusters: K7, K8, failover, permissions and native requests. */
+/* Tests groups in simulated clusters: K7, K8, failover, permissions and native requests. */
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/stats.h"
 #include "tests/unit/server/kafka/kafka_fixture.h"
@@ -90,6 +90,7 @@ STORY(k7_a_new_partition_is_read_from_its_start)
     struct kafka_client *c = open_cluster(w);
     put_some(w, 5);
     CHECK(committed(c, "g", 0) == -1 && commit(c, outsider("g"), 1) == 0);
+    CHECK(committed(c, "g", 1) == -1 && committed(c, "g", 123) == -1); /* they do not exist */
     split_shard(w, 0);
     CHECK(commit(c, outsider("g"), 2) == 0 && commit(c, outsider("late"), 2) == 0);
     CHECK(committed(c, "g", 1) == 0 && committed(c, "late", 1) == -1);
@@ -102,6 +103,15 @@ STORY(k7_a_new_partition_is_read_from_its_start)
     const Sluice__KafkaGroupInfo *info = query(dial(w, other), "g", "")->groups[0];
     CHECK(info->lag_known && info->records_behind == 3 && info->n_partitions == 3);
     CHECK(info->partitions[0]->end_offset == 5);
+}
+
+STORY(k7_an_isolated_node_does_not_deny_an_offset)
+{
+    struct kafka_client *c = open_cluster(w);
+    CHECK(commit(c, outsider("g"), 0) == 0);
+    cut_off(w, 0, true);
+    const struct kafka_offset_fetch_response *r = KAFKA_CALL(c, 9, offset_request("g", "t", 1));
+    CHECK(r->groups->error_code == KAFKA_E_NOT_COORDINATOR);
 }
 
 STORY(k8_a_paused_member_cannot_commit)
@@ -337,6 +347,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(k7_a_new_partition_is_read_from_its_start),
+        cmocka_unit_test(k7_an_isolated_node_does_not_deny_an_offset),
         cmocka_unit_test(k8_a_paused_member_cannot_commit),
         cmocka_unit_test(k8_an_isolated_coordinator_acknowledges_nothing),
         cmocka_unit_test(k8_a_coordinator_returns_offsets_only_with_a_quorum),

@@ -23,7 +23,7 @@ static struct {
     struct kafka_groups *table;
     struct items *items;
     struct cluster_map *map;
-    uint64_t now_ms, n_requests;
+    uint64_t now_ms, n_requests, front_map_version;
     unsigned partitions[TOPICS]; /* 0: the topic does not exist */
     uint8_t incarnation;
     const char *forbidden; /* a topic or group */
@@ -152,6 +152,7 @@ static inline struct test_operation *apply_request(const struct kafka_type *type
                                     .request = request,
                                     .client_id = "c",
                                     .client_host = "/h",
+                                    .map_version = rig.front_map_version,
                                     .access_version = (uintptr_t)rig.forbidden,
                                     .allows = is_allowed,
                                     .arena.limit = SIZE_MAX};

@@ -235,6 +235,18 @@ static void offsets_survive_an_outdated_map_but_not_their_topic(void **state)
     assert_int_equal(committed("a", 0), -1);
 }
 
+static void k7_a_partition_is_missing_only_in_a_current_map(void **state)
+{
+    (void)state;
+    commit(outsider("g"), "a", 0, 5);
+    assert_int_equal(committed("a", 2), -1);
+    rig.front_map_version = rig.map->version + 1;
+    EXPECT(KAFKA_E_COORDINATOR_LOAD_IN_PROGRESS, 9, offset_request("g", "a", 2));
+    assert_int_equal(committed("a", 0), 5);
+    set_partitions(0, 3);
+    assert_int_equal(committed("a", 2), 0);
+}
+
 static void a_group_expires_without_members_and_commits(void **state)
 {
     (void)state;
@@ -370,6 +382,7 @@ int main(void)
         RIG_TEST(a_pattern_matches_whole_names_that_the_caller_may_read),
         RIG_TEST(too_many_partitions_are_refused),
         RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
+        RIG_TEST(k7_a_partition_is_missing_only_in_a_current_map),
         RIG_TEST(a_group_expires_without_members_and_commits),
         RIG_TEST(deletion_spares_what_members_use),
         RIG_TEST(a_full_table_refuses_only_growth),
