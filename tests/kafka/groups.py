@@ -20,7 +20,6 @@ GROUPS = {
     'KIP-848 "ü"/*': {"group.protocol": "consumer"},
 }
 
-admin = AdminClient(SERVER)
 producer = Producer(SERVER | {"enable.idempotence": True})
 written: list[int] = []
 received: dict[str, list[int]] = {group: [] for group in GROUPS}
@@ -69,6 +68,8 @@ def await_shares(count: int) -> None:
 
 
 def has_committed_all(group: str) -> bool:
+    # librdkafka's admin client keeps a cached coordinator even after it has dropped that broker.
+    admin = AdminClient(SERVER)
     request = [ConsumerGroupTopicPartitions(group)]
     future = admin.list_consumer_group_offsets(request, request_timeout=2)[group]
     if future.exception():
@@ -87,6 +88,7 @@ def transfer_records(partitions: int) -> None:
 
 
 def members_share_partitions() -> None:
+    admin = AdminClient(SERVER)
     admin.create_topics([NewTopic(TOPIC, 4)])[TOPIC].result()
     members.extend(Member(group, TOPIC) for group in GROUPS)
     await_shares(4)
@@ -124,6 +126,7 @@ def members_outlive_their_coordinator() -> None:
 
 
 def only_empty_groups_are_deleted() -> None:
+    admin = AdminClient(SERVER)
     for group, future in admin.delete_consumer_groups(list(GROUPS)).items():
         equal(f"{group} is in use", future.exception().args[0].code(), KafkaError.NON_EMPTY_GROUP)
     for _ in GROUPS:
