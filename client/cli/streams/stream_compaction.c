@@ -136,6 +136,9 @@ int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
         status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
         cli_free(reply);
     }
+    if (status == CLI_DONE && !c->json) {
+        fprintf(stderr, "deleted all compacted records\n");
+    }
     cli_free(copy);
     return status;
 }
