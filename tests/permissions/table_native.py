@@ -209,6 +209,14 @@ SHARDS = [
         lambda t: put(t, f">function:{t.function}"),
     ),
     native("fetch", "kinesis:GetRecords stream", lambda t: t.shard() | {"mode": "FRESH"}, "record"),
+    native("fetch compacted", "kinesis:GetRecords compacted_stream", lambda t: t.compacted_copy()),
+    native("put compacted", "", lambda t: put(t, t.compacted_copy()["stream"]), closed=DENIED),
+    native(
+        "compaction",
+        "kinesis:GetShardIterator|GetRecords compacted_stream",
+        lambda t: t.compacted_copy(),
+    ),
+    native("compaction_trim", "sluice:TrimStream compacted_stream", lambda t: t.compacted_copy()),
     native(
         "fetch code",
         "lambda:GetFunction function",

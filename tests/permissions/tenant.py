@@ -1,13 +1,14 @@
 """Creates the resources that requests are aimed at, and plants the markers in them."""
 
 import base64
+import contextlib
 import io
 import json
 import time
 import zipfile
 
 import wire
-from common import ACCOUNT, REGION, wait_for
+from common import ACCOUNT, REGION, SetupError, wait_for
 
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/unused"
 BUCKET = {"RoleARN": ROLE, "BucketARN": "arn:aws:s3:::bucket"}
@@ -127,6 +128,9 @@ class Tenant:
         """Returns the fields that address shard 0 of a stream, by default of `stream`."""
         name = name or self.stream
         return {"stream": name, "stream_id": self.stream_id(name), "shard": 0}
+
+    def compacted_copy(self) -> dict:
+        return self.shard(f">compact:{self.stream_id(self.compacted_stream)}")
 
     def group(self):
         return self.shard(f"@{self.application}")
@@ -298,6 +302,21 @@ class Tenant:
         topic = {"name": self.stream, "partitions": [offset]}
         self.call("kafka", "OffsetCommit", group_id=self.name, topics=[topic])
         return self.name
+
+    @resource
+    def compacted_stream(self) -> str:
+        """Has a compacted copy, but is no longer compacted, so the copy can be trimmed."""
+        name = self.create_stream(f"{self.name}-compacted", topic={"cleanup": "COMPACT"})
+        copy = f">compact:{self.ids[name]}"
+
+        def exists() -> str | None:
+            with contextlib.suppress(SetupError):
+                return self.stream_id(copy)
+
+        wait_for(f"stream {copy}", exists)
+        self.await_active(copy)
+        self.native("stream_update", name=name, topic={"cleanup": "DELETE"})
+        return self.await_active(name)
 
     @resource
     def listed_stream(self):

@@ -1,0 +1,465 @@
+/* K14: compaction keeps each key's newest value and offset. A model has all records written. */
+#include "tests/unit/server/kafka/kafka_fetch_fixture.h"
+
+#include "client/aggregate.h"
+#include "server/kafka/compaction/compactor_impl.h"
+#include "server/state/key_state.h"
+
+enum { KEYS = 100, PARTITIONS_MAX = 10, OFFSETS_MAX = 4000, TOMBSTONE = 0, TIME_BASE = 1000 };
+#define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name
+
+static struct model_partition {
+    struct {
+        int key;
+        bool tombstone;
+        struct kafka_bytes fields;
+    } records[OFFSETS_MAX];
+    int64_t n;
+    int64_t table[KEYS]; /* 1 + the offset of the key's value, or 0 */
+} model[PARTITIONS_MAX];
+
+struct table_reader {
+    int partition;
+    int64_t offset, records, table[KEYS];
+};
+
+/* Writes one batch with the keys [first, first + count), and values of `bytes` bytes. */
+static void write_keys(struct kafka_client *c, int partition, int first, int count, size_t bytes)
+{
+    struct model_partition *m = &model[partition];
+    struct test_batch b = {0};
+    for (int key = first; key < first + count; key++, m->n++) {
+        char name[16];
+        snprintf(name, sizeof name, key % 2 ? "%d" : "\xfe%d",
+                 key); /* not always a partition key */
+        void *value = bytes != TOMBSTONE ? memset(xmalloc(bytes), (int)m->n, bytes) : NULL;
+        CHECK(m->n < OFFSETS_MAX);
+        m->records[m->n].key = key;
+        m->records[m->n].tombstone = value == NULL;
+        m->records[m->n].fields = fields_of(name, value, bytes);
+        m->table[key] = value != NULL ? m->n + 1 : 0;
+        add_record(&b, TIME_BASE + m->n, m->records[m->n].fields);
+    }
+    write_to(c, partition, b);
+}
+
+/* Reads at most one batch, like a consumer with auto.offset.reset=none. */
+static void read_once(struct kafka_client *c, struct table_reader *r)
+{
+    const struct model_partition *m = &model[r->partition];
+    struct fetched f = fetch_once(c, r->partition, r->offset, 1);
+    CHECK(f.error == 0 || f.error == RETRIABLE);
+    for (size_t i = 0; i < f.n; i++, r->records++) {
+        int64_t offset = f.records[i].offset;
+        CHECK(offset >= r->offset && offset < m->n);
+        struct kafka_bytes actual = f.records[i].fields, written = m->records[offset].fields;
+        CHECK(actual.len == written.len && memcmp(actual.data, written.data, actual.len) == 0);
+        CHECK(f.records[i].timestamp_ms == TIME_BASE + offset);
+        r->table[m->records[offset].key] = m->records[offset].tombstone ? 0 : offset + 1;
+        r->offset = offset + 1;
+    }
+    r->offset = f.next >= 0 ? f.next : r->offset;
+    run_ms(c->w, f.next >= 0 ? 0 : 100);
+}
+
+/* Reads to the end, checks the table, and returns how many records the reader has seen. */
+static int64_t finish_table(struct kafka_client *c, struct table_reader *r)
+{
+    for (unsigned i = 0; r->offset < model[r->partition].n; i++) {
+        CHECK(i < RETRIES_MAX);
+        read_once(c, r);
+    }
+    CHECK(memcmp(r->table, model[r->partition].table, sizeof r->table) == 0);
+    return r->records;
+}
+
+static int64_t check_table(struct kafka_client *c, int partition)
+{
+    return finish_table(c, &(struct table_reader){.partition = partition});
+}
+
+static void await_records(struct kafka_client *c, int partition, int64_t records)
+{
+    for (unsigned i = 0; check_table(c, partition) != records; i++) {
+        CHECK(i < 30);
+        run_ms(c->w, 2000);
+    }
+}
+
+/* Changes the policy, and the settings in "name=value name=value". */
+static void configure(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
+                      const char *text)
+{
+    Sluice__Tag tags[4], *list[4];
+    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
+    for (char *rest = text != NULL ? xstrdup(text) : NULL; rest != NULL; topic.n_configs++) {
+        Sluice__Tag *tag = list[topic.n_configs] = &tags[topic.n_configs];
+        sluice__tag__init(tag);
+        tag->key = strsep(&rest, "=");
+        tag->value = strsep(&rest, " ");
+    }
+    topic.configs = list;
+    topic.cleanup = cleanup;
+    topic.retention_ms = 600000;
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.topic = &topic;
+    m.record_max = BATCH_RECORD_BYTES_MAX;
+    CHECK(request_code(admin, FRAME_STREAM_UPDATE, &m) == 0);
+    run_ms(admin->w, 2000);
+}
+
+#define EAGER "min.compaction.lag.ms=0 min.cleanable.dirty.ratio=0"
+
+static struct kafka_client *open_compacted(struct world *w, const char *settings)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    configure(dial(w, 0), CLEANUP(COMPACT), settings);
+    return c;
+}
+
+static const struct map_stream *copy_stream(struct world *w)
+{
+    return map_stream_copy(w->nodes[any_node(w)].node->map, current_stream(w));
+}
+
+/* Returns the newest compactor of a copy with one shard, or NULL. */
+static struct compactor *find_compactor(struct world *w)
+{
+    struct compactor *newest = NULL;
+    for (unsigned i = 0; i < w->first; i++) {
+        const struct lane_compaction *x = w->nodes[i].node->shared.lanes[0]->compaction;
+        struct compactor *c = x != NULL ? LIST_FIRST(&x->compactors) : NULL;
+        newest = c != NULL && (newest == NULL || c->term > newest->term) ? c : newest;
+    }
+    return newest;
+}
+
+static struct compactor *await_pass(struct world *w)
+{
+    for (unsigned ms = 0; find_compactor(w) == NULL || find_compactor(w)->pass == NULL; ms++) {
+        CHECK(ms < 30000);
+        run_ms(w, 1);
+    }
+    return find_compactor(w);
+}
+
+static unsigned node_of(const struct compactor *c)
+{
+    return c->lane->node->identity.node_id - 1;
+}
+
+STORY(k14_the_compactor_is_killed_at_each_step)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_keys(c, 0, 0, 20, 10);
+    bool complete = false;
+    for (int round = 0; !complete; round++) {
+        write_keys(c, 0, round % 15, 4, 10);
+        write_keys(c, 0, round % 7, 2, TOMBSTONE);
+        struct table_reader early = {0};
+        read_once(c, &early);
+        unsigned victim = node_of(await_pass(w));
+        run_ms(w, (uint64_t)round); /* each step takes at least a millisecond */
+        complete = find_compactor(w) != NULL && find_compactor(w)->idle;
+        node_down(w, victim, round % 2 ? SIM_CRASH_POWER : SIM_CRASH_KILL);
+        c = kafka_dial(w, (victim + 1) % 3);
+        check_table(c, 0);
+        node_up(w, victim);
+        await_records(c, 0, 20);
+        finish_table(c, &early);
+        run_ms(w, 3000);
+        CHECK(round < 100 && (round > 15 || !complete));
+    }
+    CHECK(leading_shard(w)->state.first == (uint64_t)model->n);
+    w->group = copy_stream(w)->shards->group;
+    run_ms(w, 6000); /* only the last generation remains, with two control records */
+    CHECK(leading_shard(w)->state.next - leading_shard(w)->state.first == 22);
+}
+
+STORY(k14_a_deposed_compactor_changes_nothing)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_keys(c, 0, 0, 20, 10);
+    for (int round = 0; round < 6; round++) {
+        write_keys(c, 0, round, 3, 10);
+        unsigned victim = node_of(await_pass(w));
+        run_ms(w, (uint64_t)round * 5);
+        sim_process_pause(w->nodes[victim].host, true);
+        run_ms(w, 5000);
+        c = kafka_dial(w, (victim + 1) % 3);
+        write_keys(c, 0, round + 2, 3, 10);
+        await_records(c, 0, 20);
+        sim_process_pause(w->nodes[victim].host, false);
+        check_table(kafka_dial(w, victim), 0);
+        run_ms(w, 3000);
+        CHECK(check_table(c, 0) == 20);
+    }
+}
+
+STORY(k14_lags_and_tombstones_follow_the_settings)
+{
+    struct kafka_client *c = open_compacted(
+        w, "min.compaction.lag.ms=20000 max.compaction.lag.ms=60000 delete.retention.ms=40000");
+    write_keys(c, 0, 0, 20, 10);
+    write_keys(c, 0, 0, 5, 10);
+    run_ms(w, 19000);
+    CHECK(check_table(c, 0) == 25);
+    await_records(c, 0, 20);
+    write_keys(c, 0, 9, 1, TOMBSTONE); /* too little for min.cleanable.dirty.ratio */
+    run_ms(w, 28000);
+    CHECK(check_table(c, 0) == 21);
+    struct table_reader slow = {0};
+    read_once(c, &slow);
+    CHECK(slow.table[9] != 0);
+    run_ms(w, 32000);
+    CHECK(check_table(c, 0) == 20 && fetch_at(c, 0, 9).records->offset == 10);
+    finish_table(c, &slow);
+    await_records(c, 0, 19);
+    struct fetched f = fetch_at(c, 0, 25);
+    CHECK(f.n == 0 && f.next == 26 && f.end == 26);
+    CHECK(offset_for(c, 0, EARLIEST) == 0 && offset_for(c, 0, LATEST) == 26);
+    CHECK(offset_for(c, 0, 0) == 5 && offset_for(c, 0, TIME_BASE + 9) == 10);
+    CHECK(offset_for(c, 0, HIGHEST) == 24 && offset_for(c, 0, TIME_BASE + 25) == -1);
+}
+
+static void few_keys(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    s->lanes = 2;
+    s->compaction_memory = 1024;
+}
+
+STORY(k14_many_keys_partitions_and_shards_fit_into_little_memory)
+{
+    w->tune = few_keys;
+    kafka_world_open(w, 3);
+    create_shards(w, 0, "s", PARTITIONS_MAX - 1, 3);
+    struct kafka_client *c = kafka_dial(w, 0);
+    for (int i = 0; i < PARTITIONS_MAX - 1; i++) {
+        write_keys(c, i, 0, KEYS, 10);
+    }
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER " delete.retention.ms=5000");
+    reshard(w, 0, NO_SHARD);
+    for (int i = 0; i < PARTITIONS_MAX; i++) {
+        write_keys(c, i, 0, KEYS, 10);
+        write_keys(c, i, 10, i + 1, TOMBSTONE);
+    }
+    reshard(w, 1, 2);
+    for (int i = 0; i < PARTITIONS_MAX; i++) {
+        await_records(c, i, KEYS - i - 1);
+    }
+}
+
+STORY(large_records_and_those_without_a_key_are_kept)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    for (int i = 0; i < 10; i++) {
+        write_keys(c, 0, 2 * i, 3, 100000);
+    }
+    write_keys(c, 0, 1, 1, BATCH_RECORD_BYTES_MAX - 1);
+    run_ms(w, 10000);
+    CHECK(check_table(c, 0) == 21 && find_compactor(w)->manifest.partitions->n_index > 3);
+    CHECK(fetch_at(c, 0, 17).records->offset == 18 && offset_for(c, 0, TIME_BASE + 17) == 18);
+    struct answer keyless = put_extended(w, &(struct extended_put){.bytes = 1});
+    run_ms(w, 10000);
+    struct fetched f = fetch_at(c, 0, model->n);
+    CHECK(leading_shard(w)->state.first == (uint64_t)f.end && f.n == RECORDS);
+    CHECK(f.records->timestamp_ms == (int64_t)keyless.time_ms);
+}
+
+STORY(aggregates_with_equal_keys_are_kept)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    struct aggregate_builder builder;
+    aggregate_builder_init(&builder);
+    const struct batch_record inner = {
+        .key = (const uint8_t *)"k", .key_len = 1, .data = (const uint8_t *)"v", .data_len = 1};
+    CHECK(aggregate_builder_add(&builder, &inner) == 0);
+    size_t len = aggregate_builder_size(&builder);
+    void *aggregate = xmalloc(len);
+    aggregate_builder_write(&builder, aggregate);
+    struct test_batch b = {0};
+    add_record(&b, 1, fields_of("a", aggregate, len));
+    add_record(&b, 2, fields_of("a", aggregate, len));
+    write_to(c, 0, b);
+    run_ms(w, 10000);
+    CHECK(leading_shard(w)->state.first == 2 && fetch_at(c, 0, 0).n == 2);
+}
+
+STORY(k14_a_batch_at_an_unexpected_position_restarts_the_pass)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 0, 5, 10);
+    struct compactor *compactor = await_pass(w);
+    compactor->position--; /* as if another leader had written in between */
+    await_records(c, 0, 10);
+    const struct lane_metrics *m = metrics_of(w, node_of(compactor));
+    CHECK(m->compaction_failures_total == 1 && m->compaction_removed_records_total == 5);
+}
+
+/* Leaves the offsets 5 to 14 in the copy. */
+static void write_and_compact(struct kafka_client *c)
+{
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 0, 5, 10);
+    await_records(c, 0, 10);
+}
+
+STORY(after_a_change_of_policy_records_are_deleted_from_the_copy)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_and_compact(c);
+    CHECK(delete_before(c, 8) == KAFKA_E_POLICY_VIOLATION);
+    configure(dial(w, 0), CLEANUP(DELETE), NULL);
+    run_ms(w, 100000);
+    write_keys(c, 0, 0, 5, 10);
+    run_ms(w, 20000);
+    CHECK(check_table(c, 0) == 15);
+    CHECK(delete_before(c, 8) == 0 && offset_for(c, 0, EARLIEST) == 8);
+    CHECK(fetch_at(c, 0, 7).error == KAFKA_E_OFFSET_OUT_OF_RANGE && fetch_at(c, 0, 8).n == 12);
+    run_ms(w, 500000); /* the copy expires, but the later records do not */
+    CHECK(offset_for(c, 0, EARLIEST) == 15 && find_compactor(w)->manifest.partitions->records == 0);
+    CHECK(delete_before(c, 17) == 0);
+    write_keys(c, 0, 3, 1, 10);
+    configure(dial(w, 0), CLEANUP(COMPACT), NULL);
+    run_ms(w, 10000);
+    CHECK(offset_for(c, 0, EARLIEST) == 17 && fetch_at(c, 0, 17).n == 3);
+    CHECK(fetch_at(c, 0, 16).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+}
+
+STORY(k6_a_map_without_the_copy_skips_nothing)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    struct cluster_map *before = cluster_map_ref(w->nodes[0].node->map);
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    write_and_compact(c);
+    w->nodes[c->node].node->shared.lanes[0]->map = before;
+    CHECK(fetch_at(c, 0, 0).error == RETRIABLE);
+    CHECK(list_offset(c, 0, EARLIEST)->error_code == RETRIABLE);
+}
+
+STORY(the_copy_has_the_key_and_the_readers_of_its_source)
+{
+    struct user administrator;
+    struct client *admin = open_secure_topic(w, &administrator);
+    Sluice__KeyChange key = SLUICE__KEY_CHANGE__INIT;
+    const struct got *g =
+        client_await(admin, client_send(admin, FRAME_KEY_CHANGE, &key, NULL, 0), 9000);
+    char key_id[37];
+    key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, key_id);
+    Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
+    update.name = TEXT("s");
+    update.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__START;
+    update.key = key.key = key_id;
+    CHECK(request_code(admin, FRAME_STREAM_UPDATE, &update) == 0);
+    run_ms(w, 300000); /* a single node distrusts its clock at first */
+    admin = sign_in_user(w, &administrator);
+    configure(admin, CLEANUP(COMPACT), EAGER);
+    write_and_compact(kafka_sign_in(w, 0, &administrator));
+    update.name = xstrdup(copy_stream(w)->name);
+    update.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
+    CHECK(request_code(admin, FRAME_STREAM_UPDATE, &update) != 0);
+    memcpy(w->stream_id, copy_stream(w)->id, 16);
+    CHECK(put(admin, NULL, 0, 1).code == SLUICE_E_DENIED);
+    struct user reader = make_user(admin, "reader");
+    CHECK(fetch(sign_in_user(w, &reader), 1, 0).code == SLUICE_E_DENIED);
+    set_policy(admin, "read", ALLOW_ON_TOPIC("kinesis:GetRecords"), "reader");
+    struct kafka_client *c = kafka_sign_in(w, 0, &reader);
+    CHECK(check_table(c, 0) == 10);
+    key.kind = SLUICE__KEY_CHANGE__KIND__DISABLE;
+    CHECK(request_code(admin, FRAME_KEY_CHANGE, &key) == 0);
+    run_ms(w, 1000);
+    CHECK(fetch_at(c, 0, 0).error == KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
+}
+
+static void forget_node(void *arg)
+{
+    ((struct test_node *)arg)->node = NULL;
+}
+
+STORY(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy)
+{
+    write_keys(open_compacted(w, EAGER), 0, 0, 10, 10);
+    struct test_node *node = &w->nodes[node_of(await_pass(w))];
+    node_stop(node->node, forget_node, node);
+    run_ms(w, 10000);
+    CHECK(node->node == NULL && node->exit_code == 0);
+    CHECK(check_table(kafka_dial(w, any_node(w)), 0) == 10);
+    w->group = copy_stream(w)->shards->group;
+    memcpy(w->stream_id, copy_stream(w)->id, 16);
+    CHECK(put(dial(w, await_leader(w, NO_NODE)), NULL, 0, 1).code == SLUICE_E_REFUSED);
+}
+
+static struct kafka_client *open_backed_up(struct world *w)
+{
+    struct kafka_client *c = open_tiered_topic(w);
+    set_passphrase(w, passphrase_key);
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    return c;
+}
+
+STORY(k14_the_source_is_trimmed_only_when_the_backup_has_the_copy)
+{
+    struct kafka_client *c = open_backed_up(w);
+    set_faults(&(struct object_sim_faults){.fail_before_ppm = 1000000});
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 0, 5, 10);
+    run_ms(w, 20000);
+    CHECK(find_compactor(w)->manifest_end > 0 && leading_shard(w)->state.first == 0);
+    set_faults(NULL);
+    await_records(c, 0, 10);
+    await_recovery_point(w);
+    lose_cluster(w);
+    CHECK(decode(request_restore(w, false)).code == 0);
+    run_ms(w, 10000);
+    c = kafka_dial(w, 0);
+    CHECK(check_table(c, 0) == 10);
+    write_to(c, 0, numbered(0, 3)); /* one key, after the restore's gap */
+    run_ms(w, 30000);
+    struct fetched f = fetch_at(c, 0, 0);
+    CHECK(f.n == 11 && f.records[10].offset == f.end - 1);
+}
+
+STORY(the_copy_is_deleted_and_restored_with_its_source)
+{
+    struct kafka_client *c = open_backed_up(w);
+    write_and_compact(c);
+    await_recovery_point(w);
+    Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
+    deletion.name = TEXT("s");
+    CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
+    run_ms(w, 30000);
+    CHECK(w->nodes[0].node->map->n_streams == 0 && find_compactor(w) == NULL);
+    CHECK(describe_store(w)->backup->n_deleted_streams == 1);
+    Sluice__StoreRestore restore = SLUICE__STORE_RESTORE__INIT;
+    restore.url = TEXT(STORE_URL);
+    restore.stream = TEXT("s");
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &restore)).code == 0);
+    run_ms(w, 10000);
+    CHECK(check_table(c, 0) == 10);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(k14_the_compactor_is_killed_at_each_step),
+        cmocka_unit_test(k14_a_deposed_compactor_changes_nothing),
+        cmocka_unit_test(k14_lags_and_tombstones_follow_the_settings),
+        cmocka_unit_test(k14_many_keys_partitions_and_shards_fit_into_little_memory),
+        cmocka_unit_test(large_records_and_those_without_a_key_are_kept),
+        cmocka_unit_test(aggregates_with_equal_keys_are_kept),
+        cmocka_unit_test(k14_a_batch_at_an_unexpected_position_restarts_the_pass),
+        cmocka_unit_test(after_a_change_of_policy_records_are_deleted_from_the_copy),
+        cmocka_unit_test(k6_a_map_without_the_copy_skips_nothing),
+        cmocka_unit_test(the_copy_has_the_key_and_the_readers_of_its_source),
+        cmocka_unit_test(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy),
+        cmocka_unit_test(k14_the_source_is_trimmed_only_when_the_backup_has_the_copy),
+        cmocka_unit_test(the_copy_is_deleted_and_restored_with_its_source),
+    };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

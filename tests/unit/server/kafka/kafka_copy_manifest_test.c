@@ -1,0 +1,116 @@
+/* The stored format of a compacted copy, its index, and the table of keys. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "proto/error.h"
+#include "server/kafka/compaction/copy_manifest.h"
+#include "server/kafka/compaction/key_index.h"
+#include "server/kafka/fetch/stored_records.h"
+#include "tests/unit/golden.h"
+
+enum { GOLDEN_MAX = 512 };
+
+static void test_the_golden_manifest_is_read_and_written(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX];
+    size_t n = golden_read("server_copy_manifest", bytes, sizeof bytes);
+    struct copy_manifest m;
+    assert_int_equal(copy_manifest_decode(&m, bytes, n), 0);
+    assert_true(m.first_position == 7 && m.committed_ms == 9000 && m.marked_ms == 8000);
+    const struct copy_partition *p = copy_manifest_partition(&m, 0);
+    assert_true(p->start == 10 && p->end == 100 && p->position_limit == 20 && p->newest_ms == 5000);
+    assert_true(p->tombstones_below == 60 && p->records == 11 && p->bytes == 300 &&
+                p->tombstones == 2);
+    assert_int_equal(copy_index_find_offset(p, 49), 7);
+    assert_int_equal(copy_index_find_offset(p, 50), 15);
+    assert_int_equal(copy_index_find_time(p, 0), 50);
+    assert_int_equal(copy_index_find_time(p, 4001), 100);
+    assert_int_equal(copy_index_find_offset(copy_manifest_partition(&m, 1), 0), 20);
+    struct out_buffer out = {0};
+    copy_manifest_encode(&m, &out);
+    assert_int_equal(out.len, n);
+    assert_memory_equal(out.data, bytes, n);
+    out_free(&out);
+    copy_manifest_deinit(&m);
+}
+
+static void test_the_golden_origin_is_written(void **state)
+{
+    (void)state;
+    struct hash128 expected, hash = {{0x80}};
+    assert_int_equal(golden_read("copy_origin", expected.b, sizeof expected), sizeof expected);
+    stored_origin_encode(&hash, 3, 0x0102030405);
+    assert_memory_equal(&hash, &expected, sizeof hash);
+}
+
+static void test_malformed_manifests_are_refused(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX] = {0};
+    size_t n = golden_read("server_copy_manifest", bytes, sizeof bytes);
+    struct copy_manifest m;
+    for (size_t len = 0; len <= n + 1; len++) {
+        assert_true(len == n || copy_manifest_decode(&m, bytes, len) == SLUICE_E_CORRUPT);
+    }
+    /* The highest bytes of the counts, and of the offsets and positions that have a limit. */
+    const size_t limited[] = {8, 28, 36, 44, 52, 68, 76, 92, 96, 104, 112, 128, 136};
+    for (size_t i = 0; i < ARRAY_LEN(limited); i++) {
+        bytes[limited[i]] ^= 0x80;
+        assert_int_equal(copy_manifest_decode(&m, bytes, n), SLUICE_E_CORRUPT);
+        bytes[limited[i]] ^= 0x80;
+    }
+    bytes[0] = 2;
+    assert_int_equal(copy_manifest_decode(&m, bytes, n), SLUICE_E_VERSION);
+}
+
+static void test_a_thinned_index_never_points_past_a_batch(void **state)
+{
+    (void)state;
+    enum { BATCHES = 200, ENTRIES = 6 };
+    struct copy_partition p = {.end = INT64_MAX};
+    for (uint64_t n = 0; n < BATCHES; n++) {
+        copy_index_add(&p, (struct copy_index_entry){10 * n, n, (int64_t)(n ^ 5)}, ENTRIES);
+        assert_true(p.n_index <= ENTRIES);
+        for (uint64_t i = 0; i <= n; i++) {
+            assert_true(i - copy_index_find_offset(&p, 10 * i + 9) <= 2 * n / ENTRIES);
+            assert_true(copy_index_find_time(&p, (int64_t)(i ^ 5)) <= 10 * i);
+        }
+    }
+    free(p.index);
+}
+
+static void test_a_full_key_index_still_updates_its_keys(void **state)
+{
+    (void)state;
+    struct key_index t;
+    assert_true(key_index_init(&t, 1000, 960, 1));
+    for (uint32_t key = 0; key < 40; key++) {
+        assert_int_equal(key_index_put(&t, &key, sizeof key, key), key < 30);
+    }
+    for (uint32_t key = 0; key < 40; key++) {
+        assert_false(key_index_supersedes(&t, &key, sizeof key, key));
+        assert_int_equal(key_index_put(&t, &key, sizeof key, key + 1), key < 30);
+        assert_int_equal(key_index_supersedes(&t, &key, sizeof key, key), key < 30);
+    }
+    key_index_deinit(&t);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_golden_manifest_is_read_and_written),
+        cmocka_unit_test(test_the_golden_origin_is_written),
+        cmocka_unit_test(test_malformed_manifests_are_refused),
+        cmocka_unit_test(test_a_thinned_index_never_points_past_a_batch),
+        cmocka_unit_test(test_a_full_key_index_still_updates_its_keys),
+    };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
