@@ -54,8 +54,8 @@ END
 lists_brokers() {
     local broker
     for broker in ${KAFKA_BOOTSTRAP_SERVERS//,/ }; do
-        [ "$(kcat -b "$broker" "${@:2}" -L -J -m 2 2>/dev/null | jq '.brokers | length')" = "$1" ] ||
-            return 1
+        [ "$(kcat -b "$broker" "${@:2}" -L -J -m 2 2>/dev/null | jq '.brokers | length')" = \
+            "$1" ] || return 1
     done
 }
 

@@ -17,7 +17,9 @@ async function createTopic() {
     const topics = [{ topic, numPartitions: 2, configEntries }]
     equal('created', await admin.createTopics({ topics }), true)
     const { resources } = await admin.describeConfigs({
-        resources: [{ type: ConfigResourceTypes.TOPIC, name: topic, configNames: ['retention.ms'] }],
+        resources: [
+            { type: ConfigResourceTypes.TOPIC, name: topic, configNames: ['retention.ms'] },
+        ],
     })
     equal('its retention', resources[0].configEntries.map(e => e.configValue), ['3600000'])
 }

@@ -27,7 +27,8 @@ check "the group resumes at it" prints '1000 key -1 a=1,a=2' \
     -G readers -X auto.offset.reset=earliest -e -f '%o %k %S %h\n' lines
 
 if on_sluice; then
-    check "sluice reads the values" cmp <("$sluice" get lines --limit 1000) <(cut -d: -f2 "$work/all")
+    check "sluice reads the values" \
+        cmp <("$sluice" get lines --limit 1000) <(cut -d: -f2 "$work/all")
     must "sluice creates a stream" exits 0 "$sluice" stream create native --shards 2
     must "sluice writes to it" "$sluice" put native --key k <<<hello
     check "kcat reads that record" prints k:hello -C -t native -K: -e

@@ -138,7 +138,7 @@ def change_settings() -> None:
     resource = ConfigResource("topic", "tuned", set_config=wanted)
     equal("replace all", result(admin.alter_configs([resource])), None)
     soon("the others are reset", lambda: overrides("tuned"), wanted)
-    equal("default retention", settings("tuned")["retention.ms"].value, "604800000")
+    soon("default retention", lambda: settings("tuned")["retention.ms"].value, "604800000")
     equal("describe a missing topic", settings("missing"), "UNKNOWN_TOPIC_OR_PART")
     equal("alter a missing topic", alter("missing", forever), "UNKNOWN_TOPIC_OR_PART")
 

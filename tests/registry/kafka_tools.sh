@@ -23,7 +23,8 @@ check "it lists the leaders" says 'Partition: 2.*Leader: [1-3].*Isr: [1-3]'
 
 check "configs --alter" kafka_tool 0 ConfigCommand --alter --topic t \
     --add-config retention.bytes=5000000 --delete-config retention.ms
-check "configs --describe" prints 'retention.bytes=5000000' ConfigCommand --describe --entity-type topics
+check "configs --describe" prints 'retention.bytes=5000000' \
+    ConfigCommand --describe --entity-type topics
 check "configs of a broker" prints 'num.partitions=1' ConfigCommand --describe --broker 1 --all
 
 check "console-consumer" kafka_tool 0 consumer.ConsoleConsumer --topic t --group g \
@@ -36,7 +37,8 @@ check "groups --list" prints '^g ' GroupsCommand --list
 check "consumer-groups --delete" prints successful $groups --delete --group g
 
 echo '{"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 3}]}' >"$work/trim"
-check "delete-records" prints 'low_watermark: 3' DeleteRecordsCommand --offset-json-file "$work/trim"
+check "delete-records" prints 'low_watermark: 3' \
+    DeleteRecordsCommand --offset-json-file "$work/trim"
 check "get-offsets" prints '^t:0:3$' GetOffsetShell --time earliest
 check "log-dirs" prints '"partition":"t-0","size":[1-9]' LogDirsCommand --describe --topic-list t
 check "broker-api-versions" prints 'Metadata\(3\): 0 to' BrokerApiVersionsCommand
