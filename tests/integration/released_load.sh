@@ -11,6 +11,9 @@
 # producers and readers use the native and Kinesis APIs. No retryable call may fail, and no record
 # may be lost, duplicated or reordered. A table shows how long shards had no acknowledgements, and
 # how much of that the machine caused. Those values never fail the test.
+#
+# A script that sources this one can define the functions `before_upgrade`, `while_down NODE` and
+# `after_upgrade`.
 past=$("$(dirname "${BASH_SOURCE[0]}")/released" "$@") || exit
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -41,6 +44,7 @@ go_on() { # waits for a number of further acknowledgements
 evenly() { "$sluice" -o json shard list $stream | jq -e '[.[].leader] | unique | length == 3' >/dev/null; }
 
 check "every node leads shards" until_ok 60 evenly
+! declare -F before_upgrade >/dev/null || before_upgrade
 moment before
 must "producers and readers work" go_on
 for node in 1 2 3; do # each node follows as soon as the previous one is ready
@@ -49,10 +53,12 @@ for node in 1 2 3; do # each node follows as soon as the previous one is ready
     sleep "${DOWN:-0}"
     [ -z "${STORE:-}" ] ||
         printf 'store-directory = %s\nstore-extent = 1MiB\n' "$work/store" >>"$dir/node-$node/config"
+    ! declare -F while_down >/dev/null || while_down $node
     must "and is ready with today's program" exits 0 "$cluster" start $node --dir "$dir"
 done
 moment after
 check "every node leads shards again" until_ok 60 evenly
+! declare -F after_upgrade >/dev/null || after_upgrade
 set_store() { "$sluice" store set "file://$work/store/upgraded" --local-hours 0; }
 is_released() { "$sluice" -o json store describe | jq -e '.stored_bytes > .local_bytes' >/dev/null; }
 if [ -n "${STORE:-}" ]; then
