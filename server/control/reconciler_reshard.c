@@ -132,6 +132,29 @@ static void scale(struct controller *c, const struct map_stream *s, struct place
                     s->n_open);
 }
 
+static bool has_expired(struct controller *c, const struct map_shard *m)
+{
+    const struct actual_group *a = m->ended && m->reshard == 0 ? actual_group(c, m->group) : NULL;
+    return a != NULL && a->expired && group_led(c, a);
+}
+
+/* The shards at the trim horizon must cover all hash keys. With unlimited retention, the horizon
+ * never passes a merge, so its two parents are removed together. */
+static bool waits_for_merge_partner(struct controller *c, const struct map_shard *m)
+{
+    const struct map_shard *child = cluster_map_shard(m->stream, m->children[0]);
+    if (child == NULL || m->stream->settings.retention_hours != RETENTION_FOREVER_HOURS) {
+        return false;
+    }
+    for (unsigned i = 0; i < child->n_parents; i++) {
+        const struct map_shard *parent = cluster_map_shard(m->stream, child->parents[i]);
+        if (parent != NULL && !has_expired(c, parent)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void reconcile_reshards(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes)
 {
     if (s->status == STREAM_DELETING) {
@@ -151,8 +174,7 @@ void reconcile_reshards(struct controller *c, const struct map_stream *s, struct
     }
     for (unsigned i = 0; i < s->n_shards; i++) {
         const struct map_shard *m = &s->shards[i];
-        const struct actual_group *a = m->ended && m->reshard == 0 ? actual_group(c, m->group) : NULL;
-        if (a != NULL && a->expired && group_led(c, a)) {
+        if (has_expired(c, m) && !waits_for_merge_partner(c, m)) {
             propose_step(c, s, RESHARD_STEP_GONE, 0, m);
         }
     }

@@ -1,5 +1,6 @@
 /* Exact and unlimited retention, retention by size, and trims, in a simulated cluster. */
 #include "kafka_shard_fixture.h"
+#include "server/aws/endpoint/shard_filter.h"
 
 static void update_topic(struct world *w, int64_t retention_ms, int64_t bytes,
                          Sluice__TopicSettings__Cleanup cleanup)
@@ -75,6 +76,35 @@ STORY(an_empty_shard_stays_as_long_as_its_parent)
     CHECK(s->n_shards == 1 && s->n_partitions == 2 && s->shards[0].base == RECORDS);
 }
 
+static unsigned count_shards_at_horizon(struct world *w)
+{
+    const struct shard_filter filter = {.kind = SHARDS_AT_TRIM_HORIZON};
+    const struct map_stream *s = current_stream(w);
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        n += shard_filter_takes(&filter, s, &s->shards[i], s->created_ms + RETENTION_HOUR_MS);
+    }
+    return n;
+}
+
+/* The KCL needs the shards at the trim horizon to cover all hash keys. */
+STORY(an_empty_shard_stays_as_long_as_the_one_it_was_merged_with)
+{
+    w->tune = run_hours_as_seconds;
+    open_stream(w);
+    update_topic(w, -1, 0, 0);
+    reshard(w, 0, NO_SHARD);
+    w->group = cluster_map_shard(current_stream(w), 1)->group;
+    CHECK(put_extended(w, &(struct extended_put){.shard = 1}).code == 0);
+    reshard(w, 1, 2);
+    run_ms(w, 60000);
+    CHECK(cluster_map_shard(current_stream(w), 0) == NULL);
+    CHECK(count_shards_at_horizon(w) == 2);
+    CHECK(trim_shard(w, await_leader(w, NO_NODE), 1, RECORDS) == 0);
+    run_ms(w, 20000);
+    CHECK(current_stream(w)->n_shards == 1 && count_shards_at_horizon(w) == 1);
+}
+
 STORY(a_size_limit_applies_to_the_whole_partition)
 {
     open_stream(w);
@@ -139,6 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_minute_is_exact_and_does_not_apply_while_compacted),
         cmocka_unit_test(an_empty_shard_stays_as_long_as_its_parent),
+        cmocka_unit_test(an_empty_shard_stays_as_long_as_the_one_it_was_merged_with),
         cmocka_unit_test(a_size_limit_applies_to_the_whole_partition),
         cmocka_unit_test(a_size_limit_and_a_trim_reach_into_the_store),
         cmocka_unit_test(a_trim_needs_a_quorum_and_survives_a_power_loss),
