@@ -6,6 +6,7 @@
 #include "server/kafka/fetch/partition_read.h"
 
 #include "server/kafka/fetch/partition_offsets.h"
+#include "server/state/restore_image.h"
 
 enum { EXTRA_STEPS_MAX = 8 }; /* in addition to one for each shard */
 
@@ -73,6 +74,13 @@ static bool retry_at_leader(struct partition_read *read, int code)
 
 /* ---- offsets that no shard has ---- */
 
+/* A start that is a multiple of a restore's jump has no deleted records before it. Groups read such
+ * a partition from 0 if it is new (K7). */
+static bool was_deleted(int64_t offset, int64_t start)
+{
+    return offset < start && (uint64_t)start % RESTORE_OFFSET_JUMP != 0;
+}
+
 static void on_range(const struct kafka_offsets *range, void *user)
 {
     struct partition_read *read = user;
@@ -80,7 +88,7 @@ static void on_range(const struct kafka_offsets *range, void *user)
     read->range = NULL;
     if (range->code != 0) {
         fail_read(read, range->code);
-    } else if (offset < range->start || (range->end >= 0 && offset > range->end)) {
+    } else if (was_deleted(offset, range->start) || (range->end >= 0 && offset > range->end)) {
         struct partition_records result = {
             .code = SLUICE_E_EXPIRED, .out_of_range = true, .start = -1, .end = -1};
         read->cb(read, &result);

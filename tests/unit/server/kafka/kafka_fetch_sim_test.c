@@ -128,6 +128,16 @@ STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
     run_ms(w, 500);
     f = fetch_at(c, 0, 7);
     CHECK(f.n == 1 && f.records->offset == end && fetch_at(c, 0, 0).n == 6);
+
+    /* K7: a group reads a new partition from 0, which is out of range only after a deletion. */
+    reshard(w, current_stream(w)->open[0]->shard, NO_SHARD);
+    c = kafka_dial(w, 0);
+    write_to(c, 1, numbered(200, 2));
+    run_ms(w, 500);
+    CHECK(offset_for(c, 1, EARLIEST) > 0 && fetch_at(c, 1, 0).n == 2);
+    CHECK(delete_before(c, end + 1) == 0);
+    CHECK(fetch_at(c, 0, 5).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+    CHECK(fetch_at(c, 0, 6).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
 STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
