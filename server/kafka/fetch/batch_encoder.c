@@ -7,22 +7,9 @@
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/util/varint.h"
+#include "server/kafka/protocol/batch_header.h"
 
-/* Positions in a record batch's header. The fields that are not named here are -1. */
-enum {
-    AT_BASE_OFFSET = 0,
-    AT_LENGTH = 8,
-    AT_LEADER_EPOCH = 12,
-    AT_MAGIC = 16,
-    AT_CRC = 17,
-    AT_ATTRIBUTES = 21,
-    AT_LAST_DELTA = 23,
-    AT_BASE_TIME = 27,
-    AT_MAX_TIME = 35,
-    AT_COUNT = 57,
-    HEADER_SIZE = 61
-};
-enum { MAGIC = 2, ATTRIBUTE_LZ4 = 3, ATTRIBUTE_APPEND_TIME = 8 };
+enum { ATTRIBUTE_LZ4 = 3 };
 enum { RECORD_OVERHEAD_MAX = 1 + VARINT_BYTES_MAX + 5 * 5 }; /* attributes, time and five int32 */
 
 struct batch_summary {
@@ -114,14 +101,14 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
         len = HEADER_SIZE + compress_records(p + HEADER_SIZE, plain_len - HEADER_SIZE);
     }
     uint16_t attributes = b->attributes | (len < plain_len ? ATTRIBUTE_LZ4 : 0);
-    memset(p, 0xff, HEADER_SIZE);
+    memset(p, 0xff, HEADER_SIZE); /* the other fields are -1 */
     put_u64(p + AT_BASE_OFFSET, htobe64(b->first_offset));
     put_u32(p + AT_LENGTH, htobe32((uint32_t)(len - AT_LEADER_EPOCH)));
     p[AT_MAGIC] = MAGIC;
     put_u16(p + AT_ATTRIBUTES, htobe16(attributes));
-    put_u32(p + AT_LAST_DELTA, htobe32((uint32_t)(b->last_offset - b->first_offset)));
-    put_u64(p + AT_BASE_TIME, htobe64((uint64_t)b->first_ms));
-    put_u64(p + AT_MAX_TIME, htobe64((uint64_t)b->max_ms));
+    put_u32(p + AT_LAST_OFFSET_DELTA, htobe32((uint32_t)(b->last_offset - b->first_offset)));
+    put_u64(p + AT_BASE_TIMESTAMP, htobe64((uint64_t)b->first_ms));
+    put_u64(p + AT_MAX_TIMESTAMP, htobe64((uint64_t)b->max_ms));
     put_u32(p + AT_COUNT, htobe32(b->count));
     put_u32(p + AT_CRC, htobe32(crc32c(0, p + AT_ATTRIBUTES, len - AT_ATTRIBUTES)));
     e->len += len;
@@ -143,7 +130,7 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
     struct batch_summary b = {.first_offset = r.offset,
                               .first_ms = r.timestamp_ms,
                               .max_ms = r.timestamp_ms,
-                              .attributes = e->append_time ? ATTRIBUTE_APPEND_TIME : 0};
+                              .attributes = e->append_time ? LOG_APPEND_TIME : 0};
     uint8_t *start = e->data + e->len, *p = start + HEADER_SIZE;
     do {
         if (r.offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */

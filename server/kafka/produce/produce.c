@@ -176,9 +176,7 @@ static void resolve_topics(struct kafka_produce_queue *q, struct kafka_produce *
         struct kafka_topic *topic = &p->topics[i];
         topic->name = data->name;
         for (int32_t k = 0; k < data->n_partition_data; k++) {
-            if (data->partition_data[k].index > topic->last_partition) {
-                topic->last_partition = data->partition_data[k].index;
-            }
+            kafka_topic_name_partition(topic, data->partition_data[k].index);
         }
     }
     kafka_topics_lookup(p->call, p->topics, n, KAFKA_TOPIC_WRITE, topics_resolved, q);

@@ -8,28 +8,10 @@
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/util/varint.h"
+#include "server/kafka/protocol/batch_header.h"
 #include "server/kafka/protocol/errors.h"
 
-/* Positions in the header. */
 enum {
-    AT_LENGTH = 8,
-    AT_LEADER_EPOCH = 12, /* the length counts from here */
-    AT_MAGIC = 16,
-    AT_CRC = 17,
-    AT_ATTRIBUTES = 21, /* the checksum covers everything from here */
-    AT_LAST_OFFSET_DELTA = 23,
-    AT_BASE_TIMESTAMP = 27,
-    AT_PRODUCER_ID = 43,
-    AT_EPOCH = 51,
-    AT_SEQUENCE = 53,
-    AT_COUNT = 57,
-    HEADER_SIZE = 61
-};
-
-enum { CODEC_MASK = 7, LOG_APPEND_TIME = 1 << 3, TRANSACTIONAL = 1 << 4, CONTROL = 1 << 5 };
-
-enum {
-    MAGIC = 2,
     NO_TIMESTAMP = -1,
     RECORD_SIZE_MIN = 7,
     RECORD_GROWTH = 21, /* how much larger a stored record usually is, at most */
