@@ -1,5 +1,6 @@
 /* What the commands share: the loop, requests, output. */
 #include "client/cli/cli.h"
+#include "client/cli/kafka_terms.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -379,6 +380,9 @@ int cli_reshard(struct cli *c, const Sluice__StreamReshard *m, bool no_wait, Slu
 
 bool cli_parse_time(struct cli *c, const char *text, uint64_t *ms)
 {
+    if (cli_resembles_offset(text)) {
+        fprintf(stderr, "sluice: warning: '%s' is read as a Unix time, not an offset\n", text);
+    }
     return cli_open_loop(c) && moment_parse(text, env_wall_ms(c->env), ms);
 }
 

@@ -1,5 +1,6 @@
 /* sluice: the command line. Arguments are read here, each noun has a file of its own. */
 #include "client/cli/cli.h"
+#include "client/cli/kafka_terms.h"
 
 #include <errno.h>
 #include <locale.h>
@@ -222,6 +223,10 @@ static int no_option(const struct cli *c, const char *name, size_t len)
         snprintf(known, sizeof known, "--%s", o->name);
         cli_nearest_offer(&near, known);
     }
+    const char *equivalent = cli_option_for_kafka_term(c, wanted);
+    if (equivalent != NULL) {
+        snprintf(near.name, sizeof near.name, "%s", equivalent);
+    }
     return cli_usage(c, "unknown option '--%.*s'%s", (int)len, name, perhaps(&near, text));
 }
 
@@ -234,6 +239,10 @@ static int no_command(const struct cli *c, char **words, int n)
         char known[128];
         snprintf(known, sizeof known, "%s%s%s", (*k)->noun, (*k)->verb != NULL ? " " : n > 1 ? " " : "", (*k)->verb != NULL ? (*k)->verb : n > 1 ? words[1] : "");
         cli_nearest_offer(&near, known);
+    }
+    const char *noun = cli_noun_for_kafka_term(words[0]);
+    if (noun != NULL) {
+        return cli_usage(c, "unknown command '%s'; see 'sluice help %s'", wanted, noun);
     }
     return cli_usage(c, "unknown command '%s'%s", wanted, perhaps(&near, text));
 }

@@ -1,5 +1,6 @@
 /* sluice cluster status, sluice node list|add|drain|undrain|remove */
 #include "client/cli/cli.h"
+#include "client/cli/cluster/kafka_addresses.h"
 
 #include <stdlib.h>
 
@@ -11,9 +12,12 @@ static const char *state_text(int state)
 
 static json_t *node_json(const Sluice__NodeInfo *n)
 {
-    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s}", "node", (json_int_t)n->id, "address", n->address, "zone", n->zone, "state",
+    char kafka[KAFKA_ADDRESS_SIZE];
+    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:s*}",
+                     "node", (json_int_t)n->id, "address", n->address, "zone", n->zone, "state",
                      state_text((int)n->state), "leaders", (int)n->leaders, "replicas", (int)n->replicas, "kinesis", n->kinesis, "admin", n->admin,
-                     "version", n->version, "drain", n->drain);
+                     "version", n->version, "drain", n->drain,
+                     "kafka", n->kafka_port != 0 ? kafka_address_text(n, kafka) : NULL);
 }
 
 static json_t *nodes_json(const Sluice__ClusterStatusReply *r)
@@ -27,9 +31,11 @@ static json_t *nodes_json(const Sluice__ClusterStatusReply *r)
 
 static void print_nodes(const Sluice__ClusterStatusReply *r)
 {
-    struct cli_table t = {.columns = 6};
-    static const char *const heads[] = {"NODE", "STATE", "ADDRESS", "ZONE", "LEADERS", "REPLICAS"};
-    for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
+    bool has_kafka = kafka_addresses_exist(r);
+    struct cli_table t = {.columns = has_kafka ? 7 : 6};
+    static const char *const heads[] = {"NODE", "STATE", "ADDRESS", "ZONE", "LEADERS", "REPLICAS",
+                                        "KAFKA"};
+    for (size_t i = 0; i < t.columns; i++) {
         cli_table_cell(&t, "%s", heads[i]);
     }
     for (size_t i = 0; i < r->n_nodes; i++) {
@@ -40,8 +46,13 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
         cli_table_cell(&t, "%s", n->zone[0] != '\0' ? n->zone : "-");
         cli_table_cell(&t, "%u", n->leaders);
         cli_table_cell(&t, "%u", n->replicas);
+        if (has_kafka) {
+            char kafka[KAFKA_ADDRESS_SIZE];
+            cli_table_cell(&t, "%s", n->kafka_port != 0 ? kafka_address_text(n, kafka) : "-");
+        }
     }
     cli_table_print(&t, stdout);
+    kafka_addresses_warn(r);
 }
 
 /* Only the controller's leader sees the whole; others tell what they see themselves. */

@@ -116,6 +116,11 @@ bool record_input_parse_options(struct cli *c, struct extras_buffer *out)
         if (given[h.name_len] == '=') {
             h.value = given + h.name_len + 1;
             h.value_len = (uint32_t)strlen(h.value);
+        } else if (strchr(given, ':') != NULL) {
+            fprintf(stderr,
+                    "sluice: warning: header '%s' has a null value; to give it a value, "
+                    "write NAME=VALUE\n",
+                    given);
         }
         extras_buffer_add_header(out, &h);
     }

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "client/cli/streams/stream_compaction.h"
 #include "client/common/moment.h"
 #include "proto/jobs/option.h"
 
@@ -445,6 +446,9 @@ int records_run(struct records *g)
     if (g->from.kind == SLUICE_LATEST) {
         g->from.time_ms = env_wall_ms(g->cli->env); /* for resume_ms */
         cli_ask_ends(g->cli, reply->stream);
+    } else if (stream_is_compacted(reply->stream)) {
+        fputs("sluice: warning: this omits the records that have been compacted, which only Kafka "
+              "clients can read\n", stderr);
     }
     g->merge = merge_open();
     records_out_open(&g->out, g->out.json);

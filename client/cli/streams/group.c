@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "client/cli/jobs/job.h"
+#include "client/cli/kafka_terms.h"
 #include "client/cli/streams/app.h"
 #include "client/common/moment.h"
 #include "proto/utf8.h"
@@ -251,6 +252,23 @@ static int run_lag(struct cli *c)
 
 /* ---- changes ---- */
 
+/* The reply to a reset has neither lag nor members. */
+static void print_new_offsets(struct cli *c, const Sluice__KafkaGroupChangeReply *reply)
+{
+    static const char *const titles[] = {"STREAM", "PARTITION", "NEW OFFSET"};
+    if (c->json) {
+        print_partitions(c, reply->partitions, reply->n_partitions);
+        return;
+    }
+    struct cli_table t = begin_table(titles, ARRAY_LEN(titles));
+    for (size_t i = 0; i < reply->n_partitions; i++) {
+        cli_table_cell(&t, "%s", reply->partitions[i]->stream);
+        cli_table_cell(&t, "%u", reply->partitions[i]->partition);
+        cli_table_cell(&t, "%" PRId64, reply->partitions[i]->offset);
+    }
+    cli_table_print(&t, stdout);
+}
+
 static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
 {
     if (!cli_named(c, 0, "group")) {
@@ -263,7 +281,7 @@ static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
         return status;
     }
     if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
-        print_partitions(c, reply->partitions, reply->n_partitions);
+        print_new_offsets(c, reply);
     } else if (c->json) {
         cli_print_json(json_pack("{s:o}", "deleted", name_json(m->group)));
     } else {
@@ -285,6 +303,10 @@ static int run_reset(struct cli *c)
     }
     if (cli_value(c, "stream") != NULL && m.stream[0] == '\0') { /* it would mean all streams */
         return cli_usage(c, "--stream: the name is empty");
+    }
+    if (cli_resembles_offset(cli_value(c, "start"))) {
+        return cli_usage(c, "--start takes a time, not an offset; to set an offset, use "
+                            "'kafka-consumer-groups.sh --reset-offsets --to-offset'");
     }
     return cli_start_position(c, &start) ? change_group(c, &m) : CLI_USAGE;
 }

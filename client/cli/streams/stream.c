@@ -216,6 +216,9 @@ static int create(struct cli *c)
         return status;
     }
     status = m.topic != NULL || m.by_partition ? stream_topic_confirm(reply->stream) : CLI_DONE;
+    if (status == CLI_DONE) {
+        stream_topic_warn_unused(&topic, reply->stream);
+    }
     cli_free(reply);
     status = status == CLI_DONE ? set_limits(c, limits) : status;
     if (status != 0) {
@@ -326,6 +329,9 @@ static int update(struct cli *c)
     int status = settings ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
     if (status == 0 && m.topic != NULL) {
         status = stream_topic_confirm(reply->stream);
+    }
+    if (status == 0 && settings) {
+        stream_topic_warn_unused(&topic, reply->stream);
     }
     if (status == 0 && shards != 0) {
         cli_free(reply);

@@ -6,7 +6,7 @@
 
 enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
 
-static bool is_compacted(const Sluice__StreamInfo *s)
+bool stream_is_compacted(const Sluice__StreamInfo *s)
 {
     return s->topic != NULL && s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
 }
@@ -16,7 +16,8 @@ static int describe_copy(struct cli *c, const Sluice__StreamInfo *s, Sluice__Str
                          char err[ERR_MAX])
 {
     err_set(err, "the copy has not been created yet");
-    bool never_compacted = s->topic == NULL || (!is_compacted(s) && s->settings_version == 1);
+    bool never_compacted =
+        s->topic == NULL || (!stream_is_compacted(s) && s->settings_version == 1);
     if (never_compacted || s->id.len != 16) {
         return SLUICE_E_NOT_FOUND;
     }
@@ -74,7 +75,7 @@ static int sum_status(struct cli *c, const Sluice__StreamInfo *copy, Sluice__Com
 
 json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s)
 {
-    bool compact = is_compacted(s);
+    bool compact = stream_is_compacted(s);
     Sluice__CompactionReply sum = SLUICE__COMPACTION_REPLY__INIT;
     Sluice__StreamReply *copy;
     char err[ERR_MAX], last_pass[FIELD_SIZE];

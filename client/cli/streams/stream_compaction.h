@@ -4,6 +4,8 @@
 
 #include "client/cli/cli.h"
 
+/* Returns true if the cleanup policy is `compact` alone. */
+bool stream_is_compacted(const Sluice__StreamInfo *s);
 /* Returns the status of the stream's compaction as a JSON object, or NULL if it has none. */
 json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s);
 /* Prints such a status. NULL is allowed. */

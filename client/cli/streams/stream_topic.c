@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/cli/streams/stream_compaction.h"
 #include "proto/retention.h"
 
 enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, DAYS_MAX = 36500, TIME_TEXT_SIZE = 32 };
@@ -26,6 +27,15 @@ static bool parse_retention(struct cli *c, struct stream_topic_options *out)
     if (option_is(c, "retention", "forever")) {
         out->settings.retention_ms = -1;
         return true;
+    }
+    if (option_is(c, "retention", "-1")) {
+        cli_usage(c, "--retention: write 'forever' instead of -1");
+        return false;
+    }
+    if (text != NULL && cli_parse_number(text, &n) && n >= RETENTION_MIN_MS) {
+        cli_usage(c, "--retention: a number without a unit means hours; did you mean '%sms'?",
+                  text);
+        return false;
     }
     /* A short period needs its unit, so that "7" does not delete what seven days would keep. */
     if (text == NULL || cli_parse_number(text, &n)) {
@@ -52,6 +62,10 @@ static bool parse_size(struct cli *c, Sluice__TopicSettings *t)
     if (option_is(c, "retention-size", "unlimited")) {
         t->retention_bytes = -1;
         return true;
+    }
+    if (option_is(c, "retention-size", "-1")) {
+        cli_usage(c, "--retention-size: write 'unlimited' instead of -1");
+        return false;
     }
     uint64_t bytes;
     bool valid = cli_size(c, "retention-size", 0, SIZE_MIN_BYTES, SIZE_MAX_BYTES, &bytes);
@@ -118,6 +132,27 @@ int stream_topic_confirm(const Sluice__StreamInfo *s)
     return cli_error("an older node ignored the retention, cleanup or distribution options, and "
                      "stream '%s' retains records for %u h. Upgrade all nodes, and then update it",
                      s->name, s->retention_hours);
+}
+
+void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice__StreamInfo *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    const Sluice__TopicSettings *given = &o->settings;
+    const char *warning = NULL;
+    if (stream_is_compacted(s)) {
+        if (o->retention_hours > 0 || given->retention_ms > 0 || given->retention_bytes > 0) {
+            warning = "retention has no effect while the stream has --cleanup compact";
+        }
+    } else if (given->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE) {
+        warning = "with --cleanup compact,delete, records expire but are not compacted";
+    } else if (given->n_configs > 0) {
+        warning = "the compaction options have no effect until the stream has --cleanup compact";
+    }
+    if (warning != NULL) {
+        fprintf(stderr, "sluice: warning: %s\n", warning);
+    }
 }
 
 /* ---- output ---- */

@@ -33,6 +33,8 @@ bool stream_topic_parse(struct cli *c, struct stream_topic_options *out);
 /* Returns CLI_DONE if a reply's stream is from a cluster with topic settings. Otherwise it prints
  * an error, because an older node ignores them. */
 int stream_topic_confirm(const Sluice__StreamInfo *s);
+/* Warns about options that were stored, but have no effect with the stream's cleanup policy. */
+void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice__StreamInfo *s);
 
 /* Returns the retention in effect: "48 h", "90m" or "forever". */
 const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_TEXT_MAX]);
