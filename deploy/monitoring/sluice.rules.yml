@@ -94,6 +94,20 @@ groups:
         annotations:
           summary: "An application is falling behind. It will miss records that expire before it reads them."
           description: "Start more consumer instances, or add shards."
+      - alert: SluiceKafkaGroupLags
+        expr: sluice_kafka_group_lag_seconds > 3600 and sluice_kafka_group_members > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A Kafka consumer group is falling behind. It will miss records that expire unread."
+          description: "Start more consumers, or add partitions."
+      - alert: SluiceKafkaCoordinatorFull
+        expr: sluice_kafka_coordinator_used_percent > 80
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "At 100, the coordinator refuses new groups, members and offsets."
+          description: "Delete Kafka consumer groups that you no longer need."
       - alert: SluiceClockWrong
         expr: sluice_shards_time_ahead > 0
         for: 10m
@@ -108,6 +122,13 @@ groups:
         annotations:
           summary: "Uploads to the object store are failing, so records accumulate on the local disks."
           description: "Check the store, and the node's log for the reason."
+      - alert: SluiceCompactionFailing
+        expr: sluice_compactors_failing > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some compacted streams keep growing, and their deleted values stay readable."
+          description: "The node's log names the streams. Run 'sluice stream describe' for the reason."
       - alert: SluiceStoreBehind
         expr: sluice_store_shards_behind > 0
         for: 30m
@@ -164,6 +185,13 @@ groups:
         annotations:
           summary: "The node's certificate expires soon."
           description: "Issue a new certificate with 'sluice cert node'."
+      - alert: SluiceKafkaConnectionsRefused
+        expr: rate(sluice_kafka_connections_refused_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node is refusing Kafka connections."
+          description: "Raise connections-max or finish the upgrade; the node's log has the reason."
       - alert: SluiceWorkerCutOff
         expr: sluice_worker_connected == 0
         for: 5m
