@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/compaction.h"
 #include "proto/connection.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
@@ -138,6 +139,14 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char err[ERR_M
     return task;
 }
 
+/* A mapping discards failed records of this age, which compaction may not have removed yet. */
+static uint64_t source_retention_ms(const struct job *j, const Sluice__StreamInfo *s)
+{
+    return j->kind->kind == SLUICE__JOB_KIND__MAPPING
+               ? retention_period_ms(s->retention_ms, s->retention_hours)
+               : compaction_readable_ms(s);
+}
+
 /* Checks that `stream` exists and can be described, and lowers *retention_ms (0: unset) to its
  * retention. Returns 0, or an error code with a message in `err`. */
 static int check_source_stream(struct job *j, const char *stream, uint64_t *retention_ms,
@@ -149,9 +158,7 @@ static int check_source_stream(struct job *j, const char *stream, uint64_t *rete
     int code = job_request(j, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code == 0) {
         const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply.message;
-        uint64_t ms = r->stream != NULL
-                          ? retention_period_ms(r->stream->retention_ms, r->stream->retention_hours)
-                          : 0;
+        uint64_t ms = r->stream != NULL ? source_retention_ms(j, r->stream) : 0;
         *retention_ms = *retention_ms == 0 ? ms : min_u64(*retention_ms, ms);
         protobuf_c_message_free_unpacked(reply.message, NULL);
         return 0;

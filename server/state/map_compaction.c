@@ -1,10 +1,7 @@
 /* See map_compaction.h. */
 #include "server/state/map_compaction.h"
 
-#include <stdlib.h>
-
-enum { DAY_MS = 24 * RETENTION_HOUR_MS, WEEK_MS = 7 * DAY_MS, ID_DIGITS = 32 };
-static const double DEFAULT_DIRTY_RATIO = 0.5;
+enum { ID_DIGITS = 32 };
 static const char DIGITS[] = "0123456789abcdef";
 
 bool stream_name_of_copy(const char *name)
@@ -41,29 +38,12 @@ const uint8_t *map_stream_store_id(const struct cluster_map *m, const struct map
     return source != NULL ? source->id : s->id;
 }
 
-static double read_number(const struct map_stream *s, const char *name, double fallback)
+static const char *get_config(const void *stream, const char *name)
 {
-    const char *value = map_stream_config(s, name);
-    char *end = NULL;
-    double number = value != NULL ? strtod(value, &end) : -1;
-    return number >= 0 && end != value && *end == '\0' ? number : fallback;
-}
-
-static uint64_t read_duration(const struct map_stream *s, const char *name, uint64_t fallback)
-{
-    double ms = read_number(s, name, (double)fallback);
-    return ms < (double)RETENTION_FOREVER_MS ? (uint64_t)ms : RETENTION_FOREVER_MS;
+    return map_stream_config(stream, name);
 }
 
 struct compaction_settings map_compaction_settings(const struct map_stream *s)
 {
-    uint64_t max_lag_ms = read_duration(s, "max.compaction.lag.ms", WEEK_MS);
-    /* The default minimum must not defeat a lower maximum. */
-    uint64_t min_lag_ms =
-        read_duration(s, "min.compaction.lag.ms", min_u64(DAY_MS, max_lag_ms / 2));
-    return (struct compaction_settings){
-        .min_lag_ms = min_lag_ms,
-        .max_lag_ms = max_lag_ms > min_lag_ms ? max_lag_ms : 2 * min_lag_ms,
-        .delete_retention_ms = read_duration(s, "delete.retention.ms", DAY_MS),
-        .dirty_ratio = read_number(s, "min.cleanable.dirty.ratio", DEFAULT_DIRTY_RATIO)};
+    return compaction_settings_read(get_config, s);
 }

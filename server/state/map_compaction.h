@@ -8,11 +8,6 @@
 #include "proto/compaction.h"
 #include "server/state/cluster_map.h"
 
-struct compaction_settings {
-    uint64_t min_lag_ms, max_lag_ms, delete_retention_ms; /* at most RETENTION_FOREVER_MS */
-    double dirty_ratio;
-};
-
 /* Returns true if the name is that of a compacted copy. */
 bool stream_name_of_copy(const char *name);
 /* Returns the stream's copy, or NULL if it has none. */

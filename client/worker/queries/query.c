@@ -10,9 +10,9 @@
 #include "client/worker/queries/budget.h"
 #include "client/worker/queries/queries.h"
 #include "proto/base.h"
+#include "proto/compaction.h"
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
-#include "proto/retention.h"
 #include "proto/util/err.h"
 
 enum {
@@ -101,7 +101,7 @@ static bool read_shard_info(const Sluice__StreamReply *r, const struct sluice_co
             out->task.created_s = one->created_s;
             out->closed = !one->open;
             out->ended_ms = one->ended_ms;
-            out->retention_ms = retention_period_ms(info->retention_ms, info->retention_hours);
+            out->retention_ms = compaction_readable_ms(info);
             return true;
         }
     }

@@ -1,0 +1,56 @@
+/* compaction.c: see compaction.h. */
+#include "proto/compaction.h"
+
+#include <stdlib.h>
+
+#include "proto/retention.h"
+#include "sluice.pb-c.h"
+
+enum { DAY_MS = 24 * RETENTION_HOUR_MS, WEEK_MS = 7 * DAY_MS };
+static const double DEFAULT_DIRTY_RATIO = 0.5;
+
+static double read_number(const char *value, double fallback)
+{
+    char *end = NULL;
+    double number = value != NULL ? strtod(value, &end) : -1;
+    return number >= 0 && end != value && *end == '\0' ? number : fallback;
+}
+
+static uint64_t read_duration(const char *value, uint64_t fallback)
+{
+    double ms = read_number(value, (double)fallback);
+    return ms < (double)RETENTION_FOREVER_MS ? (uint64_t)ms : RETENTION_FOREVER_MS;
+}
+
+struct compaction_settings compaction_settings_read(topic_config_get get, const void *stream)
+{
+    uint64_t max_lag_ms = read_duration(get(stream, "max.compaction.lag.ms"), WEEK_MS);
+    /* The default minimum must not defeat a lower maximum. */
+    uint64_t min_lag_ms =
+        read_duration(get(stream, "min.compaction.lag.ms"), min_u64(DAY_MS, max_lag_ms / 2));
+    return (struct compaction_settings){
+        .min_lag_ms = min_lag_ms,
+        .max_lag_ms = max_lag_ms > min_lag_ms ? max_lag_ms : 2 * min_lag_ms,
+        .delete_retention_ms = read_duration(get(stream, "delete.retention.ms"), DAY_MS),
+        .dirty_ratio = read_number(get(stream, "min.cleanable.dirty.ratio"), DEFAULT_DIRTY_RATIO)};
+}
+
+static const char *get_described_config(const void *topic, const char *name)
+{
+    const Sluice__TopicSettings *t = topic;
+    for (size_t i = 0; i < t->n_configs; i++) {
+        if (strcmp(t->configs[i]->key, name) == 0) {
+            return t->configs[i]->value;
+        }
+    }
+    return NULL;
+}
+
+uint64_t compaction_readable_ms(const Sluice__StreamInfo *info)
+{
+    const Sluice__TopicSettings *t = info->topic;
+    if (t == NULL || t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT) {
+        return retention_period_ms(info->retention_ms, info->retention_hours);
+    }
+    return max_u64(compaction_settings_read(get_described_config, t).min_lag_ms, RETENTION_MIN_MS);
+}
