@@ -207,7 +207,8 @@ static enum dedupe_verdict kafka_decide(const struct dedupe *table, const struct
     const struct producer *p = table != NULL ? find(table, k->id) : NULL;
     if (p == NULL) {
         bool may_be_forgotten = table != NULL && table->forgotten > 0;
-        return k->sequence == 0 || may_be_forgotten ? DEDUPE_NEW : DEDUPE_GAP;
+        /* `from` is 0, unless the sender knows that no earlier batch is pending. */
+        return k->sequence == k->from || may_be_forgotten ? DEDUPE_NEW : DEDUPE_GAP;
     }
     enum dedupe_verdict v = kafka_check_order(p->epoch, p->last, k);
     uint64_t sequence = p->last;

@@ -74,9 +74,15 @@ bool kafka_producer_is_blocked(const struct kafka_producer *p, const struct kafk
     return p->blocks_next && b->sequence == p->next_sequence;
 }
 
+bool kafka_producer_resumes(const struct kafka_producer *p, const struct kafka_record_batch *b)
+{
+    return p->may_resume && b->sequence == p->first_sequence;
+}
+
 void kafka_producer_stored(struct kafka_producer *p, const struct kafka_record_batch *b,
                            uint64_t group)
 {
+    p->has_failed = p->may_resume = false;
     p->confirmed_group = group;
     p->blocks_next = false;
     p->retry_first = end_sequence(b);
@@ -100,6 +106,22 @@ static void expect_retry(struct kafka_producer *p, const struct kafka_record_bat
     }
 }
 
+/* A gap at a new shard may mean that the topic was recreated, so the client gets one retry. */
+static int16_t offer_resumption(struct kafka_producer *p, const struct kafka_record_batch *b,
+                                int16_t error, bool was_confirmed)
+{
+    if (p->has_failed) {
+        p->may_resume &= !is_after(p->first_sequence, b->sequence);
+        return error;
+    }
+    p->has_failed = p->may_resume = true;
+    p->first_sequence = b->sequence;
+    if (error == KAFKA_E_OUT_OF_ORDER_SEQUENCE_NUMBER && !was_confirmed) {
+        return KAFKA_E_NOT_LEADER_OR_FOLLOWER;
+    }
+    return error;
+}
+
 int16_t kafka_producer_failed(struct kafka_producer *p, const struct kafka_record_batch *b,
                               int16_t error, uint64_t now_ms)
 {
@@ -112,6 +134,7 @@ int16_t kafka_producer_failed(struct kafka_producer *p, const struct kafka_recor
         is_after(b->sequence, p->retry_first)) {
         error = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
     }
+    error = offer_resumption(p, b, error, was_confirmed);
     if (is_retriable(error)) {
         expect_retry(p, b, now_ms);
     }

@@ -16,9 +16,12 @@ struct kafka_producer {
     /* Until retry_until_ms, the client is expected to resend [retry_first, retry_end). */
     uint64_t retry_until_ms;
     uint32_t retry_first, retry_end;
-    bool blocks_next;       /* the last batch failed, and its successor must fail too */
-    uint32_t next_sequence; /* of that successor */
-    uint32_t forwarded;     /* batches in a row that went to another node */
+    bool blocks_next;        /* the last batch failed, and its successor must fail too */
+    uint32_t next_sequence;  /* of that successor */
+    uint32_t forwarded;      /* batches in a row that went to another node */
+    bool has_failed;         /* since the last stored batch */
+    uint32_t first_sequence; /* of the first batch that failed since then */
+    bool may_resume;         /* no lower sequence has followed that batch */
 };
 
 struct kafka_producers {
@@ -36,6 +39,9 @@ struct kafka_producer *kafka_producers_get(struct kafka_producers *all, uint64_t
 /* Returns true if the batch directly follows one that failed. It must not be sent, because a shard
  * that has forgotten producers would accept it as the producer's first. */
 bool kafka_producer_is_blocked(const struct kafka_producer *p, const struct kafka_record_batch *b);
+/* Returns true if the batch is a retry of the first one that failed. Clients retry in
+ * order, so no earlier batch is pending, and a shard may accept it from an unknown producer. */
+bool kafka_producer_resumes(const struct kafka_producer *p, const struct kafka_record_batch *b);
 /* Records that a shard has stored the batch. Outcomes must be recorded in the order of arrival. */
 void kafka_producer_stored(struct kafka_producer *p, const struct kafka_record_batch *b,
                            uint64_t group);

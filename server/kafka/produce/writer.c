@@ -149,6 +149,9 @@ static void send_put(struct kafka_write *write, const struct map_shard *shard)
         return;
     }
     Sluice__Put put = SLUICE__PUT__INIT;
+    if (kafka_producer_resumes(producer_of(write), &write->batch)) {
+        put.from = write->batch.sequence;
+    }
     put.stream_id = (ProtobufCBinaryData){sizeof write->stream_id, write->stream_id};
     put.shard = shard->shard;
     put.pipelined = w->in_flight > 0 && write->batch.producer_id < 0;
@@ -328,6 +331,9 @@ static bool finish_first(struct kafka_writer *w)
     }
     struct kafka_producer *producer = producer_of(write);
     int16_t error = write->refusal.error;
+    if (write->attempt.group != 0 && write->attempt.group != producer->confirmed_group) {
+        producer->confirmed_group = 0; /* this shard may not know the producer */
+    }
     if (error == 0) {
         kafka_producer_stored(producer, &write->batch, write->attempt.group);
     } else if (kafka_producer_failed(producer, &write->batch, error, now_ms(write)) != error) {

@@ -128,6 +128,31 @@ STORY(k4_a_batch_may_be_abandoned_or_retried_elsewhere)
     CHECK(produce(c, next)->base_offset == 1);
 }
 
+STORY(k4_an_unknown_producer_resumes_only_with_its_oldest_batch)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    const struct test_batch first = sequenced(numbered(0, 1), 7, 5);
+    const struct test_batch second = sequenced(numbered(1, 1), 7, 6);
+    CHECK(produce(c, first)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    for (int i = 0; i < 2; i++) {
+        CHECK(produce(c, second)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    }
+    CHECK(produce(c, first)->base_offset == 0 && produce(c, second)->base_offset == 1);
+
+    c = kafka_dial(w, 0);
+    const struct test_batch gap = sequenced(numbered(2, 1), 7, 8);
+    CHECK(produce(c, gap)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(produce(c, gap)->error_code == KAFKA_E_OUT_OF_ORDER_SEQUENCE_NUMBER);
+
+    const struct test_batch later = sequenced(numbered(4, 1), 8, 2);
+    struct test_batch overtaken = sequenced(numbered(2, 1), 8, 0);
+    overtaken.corrupt = true;
+    CHECK(produce(c, later)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(produce(c, overtaken)->error_code == KAFKA_E_CORRUPT_MESSAGE);
+    CHECK(produce(c, later)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(log_counts_to(c, 2));
+}
+
 STORY(k11_throttled_batches_keep_their_order)
 {
     enum { BATCHES = 20 };
@@ -280,6 +305,7 @@ int main(void)
         cmocka_unit_test(k3_the_local_leader_loses_its_quorum),
         cmocka_unit_test(k4_a_failure_causes_no_sequence_error),
         cmocka_unit_test(k4_a_batch_may_be_abandoned_or_retried_elsewhere),
+        cmocka_unit_test(k4_an_unknown_producer_resumes_only_with_its_oldest_batch),
         cmocka_unit_test(k11_throttled_batches_keep_their_order),
         cmocka_unit_test(k11_order_survives_leader_changes),
         cmocka_unit_test(k11_a_new_leader_waits_for_batches_to_the_old_one),
