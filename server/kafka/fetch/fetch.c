@@ -166,7 +166,7 @@ static void start_watches(struct kafka_fetch *f)
 static bool is_satisfied(const struct kafka_fetch *f, uint64_t now_ms)
 {
     return f->bytes >= f->min_bytes || f->full || now_ms >= f->deadline_ms ||
-           (f->bytes > 0 && fetch_room_crowded(&f->call->lane->fetch_room));
+           f->n_partitions == 0 || (f->bytes > 0 && fetch_room_crowded(&f->call->lane->fetch_room));
 }
 
 /* Only this task finishes the call, so the task is never queued when the call is freed. */

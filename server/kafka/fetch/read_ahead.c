@@ -38,15 +38,20 @@ static void on_expired(struct env_timer *t)
     read_ahead_discard(container_of(t, struct read_ahead, expiry)->connection);
 }
 
-/* Moves the records to the waiter, unless there are none or other partitions took the space. */
+static void fall_back_to_read(struct read_ahead *a)
+{
+    fetch_partition_set_state(a->waiter, PARTITION_QUEUED);
+    read_ahead_discard(a->connection);
+}
+
+/* Moves the records to the waiter, unless other partitions took the space. */
 static void hand_over(struct read_ahead *a)
 {
     struct fetch_partition *p = a->waiter;
     struct kafka_fetch *f = p->fetch;
     size_t bytes = a->encoder.plain_len;
-    if (bytes == 0 || f->bytes + bytes > f->max_bytes) {
-        read_ahead_discard(a->connection);
-        fetch_partition_set_state(p, PARTITION_QUEUED);
+    if (f->bytes + bytes > f->max_bytes) {
+        fall_back_to_read(a);
         return;
     }
     p->encoder = a->encoder;
@@ -60,6 +65,32 @@ static void hand_over(struct read_ahead *a)
     bool enough = bytes >= a->limit / 2 && f->bytes >= f->min_bytes;
     fetch_partition_set_state(p, enough ? PARTITION_DONE : PARTITION_QUEUED);
     free_read_ahead(a);
+}
+
+static void on_shard_start(struct partition_link *link, const struct kafka_shard_result *r)
+{
+    struct read_ahead *a = container_of(link, struct read_ahead, read.link);
+    const Sluice__PositionReply *start = (const Sluice__PositionReply *)r->reply;
+    fetch_schedule(a->waiter->fetch);
+    if (r->code == 0 && a->read.base + start->offset <= a->offset) {
+        hand_over(a);
+    } else {
+        fall_back_to_read(a);
+    }
+}
+
+/* The records may have been deleted since they were read, which does not change the map. */
+static void check_shard_start(struct read_ahead *a)
+{
+    const struct map_partition *partition = partition_link_partition(&a->read.link);
+    const struct map_shard *shard = partition != NULL ? map_partition_end_shard(partition) : NULL;
+    if (a->encoder.plain_len == 0 || shard == NULL) {
+        fall_back_to_read(a);
+        return;
+    }
+    a->read.base = shard->base;
+    partition_link_position(&a->read.link, shard, SLUICE__POSITION__KIND__TRIM_HORIZON, 0,
+                            on_shard_start);
 }
 
 /* Errors are left to a normal read, which reports them. */
@@ -78,7 +109,7 @@ static void on_read_ahead(struct partition_read *read, struct partition_records 
     a->ready = true;
     if (a->waiter != NULL) {
         fetch_schedule(a->waiter->fetch);
-        hand_over(a);
+        check_shard_start(a);
     }
 }
 
@@ -139,7 +170,7 @@ bool read_ahead_claim(struct fetch_partition *p)
     env_timer_stop(&a->expiry);
     fetch_partition_set_state(p, PARTITION_READING);
     if (a->ready) {
-        hand_over(a);
+        check_shard_start(a);
     }
     return true;
 }
