@@ -278,7 +278,29 @@ static int16_t delete_partition(struct kafka_group *g, const struct kafka_group_
     if (kafka_group_offset_find(g, topic, (uint32_t)partition, &index) != NULL) {
         kafka_group_offset_remove(g, index);
     }
-    return 0;
+    if (kafka_group_position(g, topic, partition).offset == -1) {
+        return 0;
+    }
+    /* An added partition would have the offset 0 again (K7), so the deletion is stored. */
+    const struct kafka_offset_commit_request_partition none = {
+        .partition_index = partition, .committed_offset = -1, .committed_leader_epoch = -1};
+    return commit_partition(g, op, s, &none);
+}
+
+/* Removes a topic's stored deletions once it has no other offsets. */
+static void forget_topic_without_offsets(struct kafka_group *g, const char *topic)
+{
+    size_t first, end;
+    kafka_group_offset_find(g, topic, 0, &first);
+    kafka_group_offset_find(g, topic, UINT32_MAX, &end);
+    for (size_t i = first; i < end; i++) {
+        if (((const struct kafka_group_offset *)g->offsets.at[i])->offset != -1) {
+            return;
+        }
+    }
+    while (end > first) {
+        kafka_group_offset_remove(g, --end);
+    }
 }
 
 int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op *op)
@@ -299,7 +321,7 @@ int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op 
     for (int32_t i = 0; i < q->n_topics; i++) {
         struct kafka_offset_delete_response_topic *out = &r->topics[i];
         out->name = q->topics[i].name;
-        bool allowed = op->allows(op, KAFKA_CHECK_TOPIC, out->name);
+        bool allowed = op->allows(op, KAFKA_CHECK_TOPIC, out->name), deleted = false;
         KAFKA_ARENA_ARRAY(&op->arena, out, partitions, q->topics[i].n_partitions);
         for (int32_t k = 0; k < out->n_partitions; k++) {
             struct kafka_offset_delete_response_partition *p = &out->partitions[k];
@@ -308,6 +330,10 @@ int16_t kafka_group_delete_offsets(struct kafka_group *g, struct kafka_group_op 
             if (allowed) {
                 p->error_code = delete_partition(g, op, out->name, p->partition_index, subscribed);
             }
+            deleted |= p->error_code == 0;
+        }
+        if (deleted) {
+            forget_topic_without_offsets(g, out->name);
         }
     }
     return 0;
