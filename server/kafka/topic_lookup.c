@@ -103,6 +103,9 @@ static int16_t resolve_topic(struct kafka_call *call, struct kafka_topic *topic,
     if (s == NULL && kafka_topic_is_internal(call, name)) {
         return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
     }
+    if (s == NULL && (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)) {
+        return KAFKA_E_INVALID_TOPIC_EXCEPTION; /* only other APIs can create these */
+    }
     if (code != 0 || !is_topic(call, s)) {
         return KAFKA_E_LEADER_NOT_AVAILABLE;
     }

@@ -175,6 +175,38 @@ static void describe_requested_topic(struct kafka_call *call, struct kafka_topic
 
 /* ---- the request ---- */
 
+/* Orders topics by name, and equal ones by their position. */
+static int compare_topics(const void *a, const void *b)
+{
+    const struct kafka_metadata_response_topic *const *x = a, *const *y = b;
+    int order = strcmp((*x)->name, (*y)->name);
+    return order != 0 ? order : (*x > *y) - (*x < *y);
+}
+
+/* Keeps the first topic of each name, as Kafka does. */
+static void remove_repeated_topics(struct kafka_call *call)
+{
+    struct kafka_metadata_response *response = call->response;
+    size_t n = (size_t)response->n_topics, n_named = 0;
+    struct kafka_metadata_response_topic **named = kafka_call_alloc(call, n * sizeof(void *));
+    bool *repeated = kafka_call_alloc(call, n * sizeof *repeated);
+    for (size_t i = 0; i < n; i++) {
+        if (response->topics[i].name != NULL) {
+            named[n_named++] = &response->topics[i];
+        }
+    }
+    qsort(named, n_named, sizeof(void *), compare_topics);
+    for (size_t i = 1; i < n_named; i++) {
+        repeated[named[i] - response->topics] = strcmp(named[i - 1]->name, named[i]->name) == 0;
+    }
+    response->n_topics = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (!repeated[i]) {
+            response->topics[response->n_topics++] = response->topics[i];
+        }
+    }
+}
+
 /* A topic that is refused for good stays unknown. After any other outcome it may exist. */
 static void note_creation(const struct admin_item *item)
 {
@@ -204,6 +236,7 @@ static void describe_requested_topics(struct kafka_call *call)
         }
         describe_requested_topic(call, &topics[i], &response->topics[i]);
     }
+    remove_repeated_topics(call);
 }
 
 static void create_missing_topics(struct kafka_call *call, void *user)
