@@ -33,19 +33,24 @@ apache_kafka_up() {
     kafka_java_ready && free_ports || return 1
     local controller=127.0.0.1:$((ports_base + 1))
     export KAFKA_BOOTSTRAP_SERVERS=127.0.0.1:$ports_base
+    export KAFKA_SCRAM_SERVER=127.0.0.1:$((ports_base + 2)) # for "user" with the password "secret"
     cat >"$work/apache.properties" <<END
 process.roles=broker,controller
 node.id=1
 controller.quorum.voters=1@$controller
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://$KAFKA_BOOTSTRAP_SERVERS,CONTROLLER://$controller
+listeners=PLAINTEXT://$KAFKA_BOOTSTRAP_SERVERS,CONTROLLER://$controller,SASL://$KAFKA_SCRAM_SERVER
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT
+sasl.enabled.mechanisms=SCRAM-SHA-256
+listener.name.sasl.scram-sha-256.sasl.jaas.config=\
+    org.apache.kafka.common.security.scram.ScramLoginModule required;
 log.dirs=$work/apache
 offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
 group.initial.rebalance.delay.ms=0
 END
     exits 0 "${java[@]}" kafka.tools.StorageTool format -t AAAAAAAAAAAAAAAAAAAAAQ \
-        -c "$work/apache.properties" || return 1
+        -c "$work/apache.properties" -S 'SCRAM-SHA-256=[name=user,password=secret]' || return 1
     in_background "$work/apache.log" "${java[@]}" kafka.Kafka "$work/apache.properties"
     until_ok 60 lists_brokers 1
 }
