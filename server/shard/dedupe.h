@@ -34,7 +34,7 @@ enum dedupe_verdict {
 };
 
 /* kafka_count: the number of records of a batch with BATCH_KAFKA_SEQUENCE, and otherwise 0. */
-struct dedupe_key { uint8_t id[DEDUPE_ID]; uint32_t epoch, kafka_count; uint64_t sequence, from; }; /* from: Put.from, of fenced producers only. Not in the log: when a batch is applied it is of no matter */
+struct dedupe_key { uint8_t id[DEDUPE_ID]; uint32_t epoch, kafka_count; uint64_t sequence, from; }; /* from: Put.from, of fenced and Kafka producers only. Not in the log: when a batch is applied it is of no matter */
 struct dedupe_numbers { uint64_t offset, time_ms; uint32_t count; };
 
 struct dedupe *dedupe_open(uint32_t producers_max, uint64_t expiry_ms);
