@@ -2,6 +2,7 @@
 #include "server/kafka/fetch/fetch_connection.h"
 
 #include "server/kafka/fetch/read_ahead.h"
+#include "server/shard/shard.h"
 #include "server/shard/shard_batches.h"
 
 enum {
@@ -130,6 +131,13 @@ size_t fetch_memory_for_first_batch(const struct fetch_connection *c)
     /* One batch may exceed the limit, so that small responses cannot starve a large batch. */
     return c->metrics->fetch_memory_bytes <= c->lane->fetch_room.max / 2 ? SIZE_MAX
                                                                          : free_memory(c);
+}
+
+void fetch_memory_report_shortage(struct fetch_connection *c)
+{
+    if (c->held == 0) { /* otherwise it waits for its own responses */
+        c->lane->crowded_until_ms = env_now_ms(c->lane->env) + SHARD_FETCH_CROWDED_MS;
+    }
 }
 
 void fetch_memory_charge(struct fetch_connection *c, int64_t bytes)

@@ -49,6 +49,8 @@ struct fetch_watch *fetch_watch_start(struct fetch_connection *c,
 size_t fetch_memory_share(const struct fetch_connection *c);
 /* Returns the limit for the first batch of a response, which may exceed the share. */
 size_t fetch_memory_for_first_batch(const struct fetch_connection *c);
+/* Reports that a first batch does not fit, so that the lane closes stalled readers. */
+void fetch_memory_report_shortage(struct fetch_connection *c);
 /* Counts encoded records against `fetch-memory`. A negative number releases them. */
 void fetch_memory_charge(struct fetch_connection *c, int64_t bytes);
 

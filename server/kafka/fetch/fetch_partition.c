@@ -83,6 +83,7 @@ static void finish_partition(struct fetch_partition *p)
 static void stop_for_space(struct fetch_partition *p)
 {
     if (p->fetch->bytes == 0) {
+        fetch_memory_report_shortage(p->fetch->connection);
         fetch_partition_set_state(p, PARTITION_PAUSED);
     } else {
         p->skipped = p->encoder.len == 0;

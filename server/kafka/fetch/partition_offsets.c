@@ -157,7 +157,10 @@ static void on_shard_start(struct partition_link *link, const struct kafka_shard
     if (!reply->closed) {
         q->result.end = (int64_t)(q->base + reply->end_offset);
     }
-    if (reply->closed && reply->first_offset == reply->end_offset) {
+    /* A later shard may have deleted records while this one keeps older ones. The start follows the
+     * last deleted record, except under compaction, which must copy everything that is left. */
+    bool is_empty = reply->first_offset == reply->end_offset;
+    if (reply->closed && (is_empty || s->settings.cleanup != CLEANUP_COMPACT)) {
         find_start(q);
     } else {
         find_start_in_copy(q);

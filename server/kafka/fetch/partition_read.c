@@ -74,11 +74,24 @@ static bool retry_at_leader(struct partition_read *read, int code)
 
 /* ---- offsets that no shard has ---- */
 
+/* Returns true if only a restore's jump lies between the offset and the start. The restored shard
+ * has expired by then, but shard numbers have jumped as many times as offsets. */
+static bool is_restored_end(const struct partition_read *read, uint64_t start)
+{
+    const struct map_shard *first = partition_link_shard_from(&read->link, 0);
+    if (first == NULL || first->base != start || !map_shard_has_predecessor(first)) {
+        return false;
+    }
+    uint64_t jumps = (first->shard - first->predecessor) / RESTORE_SHARD_JUMP;
+    return read->offset + jumps * RESTORE_OFFSET_JUMP == start;
+}
+
 /* A start that is a multiple of a restore's jump has no deleted records before it. Groups read such
  * a partition from 0 if it is new (K7). */
-static bool was_deleted(int64_t offset, int64_t start)
+static bool was_deleted(const struct partition_read *read, int64_t start)
 {
-    return offset < start && (uint64_t)start % RESTORE_OFFSET_JUMP != 0;
+    return (int64_t)read->offset < start && (uint64_t)start % RESTORE_OFFSET_JUMP != 0 &&
+           !is_restored_end(read, (uint64_t)start);
 }
 
 static void on_range(const struct kafka_offsets *range, void *user)
@@ -88,7 +101,7 @@ static void on_range(const struct kafka_offsets *range, void *user)
     read->range = NULL;
     if (range->code != 0) {
         fail_read(read, range->code);
-    } else if (was_deleted(offset, range->start) || (range->end >= 0 && offset > range->end)) {
+    } else if (was_deleted(read, range->start) || (range->end >= 0 && offset > range->end)) {
         struct partition_records result = {
             .code = SLUICE_E_EXPIRED, .out_of_range = true, .start = -1, .end = -1};
         read->cb(read, &result);

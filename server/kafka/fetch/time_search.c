@@ -89,7 +89,7 @@ static void on_shard_searched(struct partition_link *link, const struct kafka_sh
         t->cb(t, r->code);
         return;
     }
-    if (reply->offset < reply->end_offset) {
+    if (reply->offset < reply->end_offset && t->base + reply->offset >= t->start) {
         t->offset = (int64_t)(t->base + reply->offset);
         t->timestamp_ms = reply->timestamp_ms;
     }

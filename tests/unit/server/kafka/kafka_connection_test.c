@@ -130,6 +130,35 @@ STORY(incomplete_requests_stay_within_the_memory_limit)
     check_released(w, 1);
 }
 
+static void small_limits_with_auth(struct settings *s, unsigned node)
+{
+    small_limits(s, node);
+    auth_on(s, node);
+    s->lanes = 1; /* each lane has its own limit */
+}
+
+STORY(the_oldest_unauthenticated_connection_is_evicted_at_the_limit)
+{
+    w->tune = small_limits_with_auth;
+    kafka_world_open(w, 1);
+    struct user administrator;
+    sign_in_admin(w, &administrator);
+    struct kafka_client *user = kafka_sign_in(w, 0, &administrator);
+    struct kafka_client *older = kafka_dial(w, 0), *newer = kafka_dial(w, 0);
+    const struct lane *l = w->nodes[0].node->shared.lanes[0];
+    CHECK(is_served(newer));
+    while (kafka_node_metrics(w, 0).connections + l->metrics.connections < l->n_connections_max) {
+        kafka_sign_in(w, 0, &administrator);
+    }
+    CHECK(is_served(older));
+    kafka_sign_in(w, 0, &administrator);
+    CHECK(kafka_await_end(older, 100) && is_served(newer));
+    kafka_sign_in(w, 0, &administrator);
+    CHECK(kafka_await_end(newer, 100));
+    CHECK(kafka_await_end(kafka_dial(w, 0), 100) && is_served(user));
+    CHECK(kafka_node_metrics(w, 0).connections_refused_total == 3);
+}
+
 STORY(connections_are_limited_and_idle_ones_close)
 {
     w->tune = small_limits;
@@ -286,6 +315,7 @@ int main(void)
         cmocka_unit_test(a_bad_request_closes_only_its_connection),
         cmocka_unit_test(requests_of_any_size_arrive_in_any_pieces),
         cmocka_unit_test(incomplete_requests_stay_within_the_memory_limit),
+        cmocka_unit_test(the_oldest_unauthenticated_connection_is_evicted_at_the_limit),
         cmocka_unit_test(connections_are_limited_and_idle_ones_close),
         cmocka_unit_test(the_port_closes_connections_until_the_feature_level_is_active),
         cmocka_unit_test(a_node_stops_with_requests_in_flight),

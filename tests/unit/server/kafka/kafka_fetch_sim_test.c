@@ -112,7 +112,8 @@ STORY(k6_a_map_with_an_idle_partition_is_confirmed)
     CHECK(fetch_at(dial_with_map(w, idle), 1, 8).error == RETRIABLE);
 }
 
-STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
+/* Restores a topic with five records into a new cluster. */
+static struct kafka_client *open_restored_topic(struct world *w)
 {
     write_to(open_tiered_topic(w), 0, numbered(0, 5));
     set_passphrase(w, passphrase_key);
@@ -120,7 +121,12 @@ STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
     lose_cluster(w);
     CHECK(decode(request_restore(w, false)).code == 0);
     run_ms(w, 10000);
-    struct kafka_client *c = kafka_dial(w, 0);
+    return kafka_dial(w, 0);
+}
+
+STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
+{
+    struct kafka_client *c = open_restored_topic(w);
     int64_t end = offset_for(c, 0, LATEST);
     struct fetched f = fetch_at(c, 0, 7);
     CHECK(end > 7 && f.n == 0 && f.next == end);
@@ -138,6 +144,56 @@ STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
     CHECK(delete_before(c, end + 1) == 0);
     CHECK(fetch_at(c, 0, 5).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
     CHECK(fetch_at(c, 0, 6).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+}
+
+static void await_shard_expiry(struct world *w, uint32_t shard)
+{
+    set_retention(w, 24);
+    for (unsigned i = 0; cluster_map_shard(current_stream(w), shard) != NULL; i++) {
+        CHECK(i < RETRIES_MAX);
+        run_ms(w, HOUR_MS);
+    }
+    run_ms(w, 500);
+}
+
+STORY(k6_the_end_of_a_restored_shard_stays_valid_after_it_expires)
+{
+    struct kafka_client *c = open_restored_topic(w);
+    int64_t end = offset_for(c, 0, LATEST);
+    uint32_t successor = current_stream(w)->open[0]->shard;
+    w->group = current_stream(w)->open[0]->group;
+    await_shard_expiry(w, 0);
+    write_to(c, 0, numbered(100, 1));
+    run_ms(w, 500);
+    struct fetched f = fetch_at(c, 0, 5);
+    CHECK(f.n == 1 && f.records->offset == end);
+    CHECK(fetch_at(c, 0, 4).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+
+    reshard(w, successor, NO_SHARD);
+    await_shard_expiry(w, successor);
+    c = kafka_dial(w, 0);
+    CHECK(fetch_at(c, 0, 5).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+    CHECK(fetch_at(c, 0, 6).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+}
+
+STORY(k6_records_trimmed_from_a_later_shard_are_out_of_range)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    write_to(c, 0, numbered(500, 5));
+    reshard(w, 0, NO_SHARD);
+    write_to(c, 0, numbered(100, 5));
+    Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    m.shard = 1;
+    m.offset = 3;
+    CHECK(decode(ask(w, 0, FRAME_STREAM_TRIM, &m)).code == 0);
+    c = kafka_dial(w, 0);
+    CHECK(fetch_at(c, 0, 5).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+    CHECK(fetch_at(c, 0, 0).next == 5);
+
+    /* No kind of reset leads back to the deleted records. */
+    CHECK(offset_for(c, 0, EARLIEST) == 8 && offset_for(c, 0, 0) == 8);
+    CHECK(offset_for(c, 0, HIGHEST) == 9 && fetch_at(c, 0, 8).n == 2);
 }
 
 STORY(a_split_fails_one_fetch_and_reads_follow_the_chain)
@@ -273,6 +329,37 @@ STORY(k11_hung_readers_of_1000_partitions_stay_within_fetch_memory)
     CHECK(metrics_of(w, 0)->fetch_memory_bytes == 0);
 }
 
+static struct kafka_client *dial_stalled_reader(struct world *w)
+{
+    struct kafka_client *c = kafka_dial(w, 0);
+    env_conn_read(&c->conn, false);
+    for (int i = 0; i < 4; i++) { /* the socket's buffer takes the first responses */
+        KAFKA_SEND(c, FETCH_VERSION, fetch_request(c, 1, 0));
+        run_ms(w, 50);
+    }
+    return c;
+}
+
+STORY(k11_stalled_readers_are_closed_only_when_memory_is_low)
+{
+    enum { READERS = 8 };
+    w->tune = small_memory;
+    struct kafka_client *c = open_topic(w, 1);
+    write_to(c, 0, sized(1000000));
+    dial_stalled_reader(w);
+    run_ms(w, 20000);
+    struct kafka_metrics m = kafka_node_metrics(w, 0);
+    CHECK(m.fetch_memory_bytes > 0 && m.connections_timed_out_total == 0);
+    for (int i = 1; i < READERS; i++) {
+        dial_stalled_reader(w);
+    }
+    CHECK(fetch_at(c, 0, 0).n == 0);
+    CHECK(fetched_of(KAFKA_CALL(c, FETCH_VERSION, fetch_request(c, 1, 20000)), 0).n == 1);
+    m = kafka_node_metrics(w, 0);
+    CHECK(m.connections_timed_out_total > 0);
+    CHECK(m.connections == 1 + READERS - m.connections_timed_out_total);
+}
+
 STORY(k12_records_that_waited_are_authorized_again)
 {
     struct user administrator;
@@ -331,11 +418,14 @@ int main(int argc, char **argv)
         cmocka_unit_test(k6_a_map_from_before_a_split_does_not_end_the_partition),
         cmocka_unit_test(k6_a_map_with_an_idle_partition_is_confirmed),
         cmocka_unit_test(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record),
+        cmocka_unit_test(k6_the_end_of_a_restored_shard_stays_valid_after_it_expires),
+        cmocka_unit_test(k6_records_trimmed_from_a_later_shard_are_out_of_range),
         cmocka_unit_test(a_split_fails_one_fetch_and_reads_follow_the_chain),
         cmocka_unit_test(long_polls_are_reused_and_end_with_the_connection),
         cmocka_unit_test(a_fetch_waits_for_min_bytes_until_max_wait),
         cmocka_unit_test(k11_only_the_first_batch_exceeds_max_bytes_and_no_partition_starves),
         cmocka_unit_test(k11_hung_readers_of_1000_partitions_stay_within_fetch_memory),
+        cmocka_unit_test(k11_stalled_readers_are_closed_only_when_memory_is_low),
         cmocka_unit_test(k12_records_that_waited_are_authorized_again),
         cmocka_unit_test(tiered_records_are_read_and_an_outage_delays_no_others),
     };
