@@ -130,6 +130,25 @@ static bool changes_other_configs(const Sluice__StreamUpdate *m)
     return other;
 }
 
+static bool is_compaction_time(const char *name)
+{
+    return strcmp(name, "min.compaction.lag.ms") == 0 ||
+           strcmp(name, "max.compaction.lag.ms") == 0 || strcmp(name, "delete.retention.ms") == 0;
+}
+
+/* Returns true if the change can remove records earlier. A return to a default can do that too. */
+static bool may_remove_records(const Sluice__TopicSettings *t)
+{
+    bool removes = t->retention_bytes != 0 || t->cleanup != 0 || t->replace;
+    for (size_t i = 0; i < t->n_configs; i++) {
+        removes = removes || is_compaction_time(t->configs[i]->key);
+    }
+    for (size_t i = 0; i < t->n_unset; i++) {
+        removes = removes || is_compaction_time(t->unset[i]);
+    }
+    return removes;
+}
+
 static void stream_update(struct actions *a)
 {
     static const struct action_choice longer = {{STREAM("IncreaseStreamRetentionPeriod")}}, shorter = {{STREAM("DecreaseStreamRetentionPeriod")}},
@@ -146,7 +165,7 @@ static void stream_update(struct actions *a)
         static const struct action_choice configs = {
             {{"sluice:UpdateTopicSettings", ACTION_ON_STREAM}}};
         retention = retention || m->topic->retention_ms != 0;
-        need_if(a, m->topic->retention_bytes != 0 || m->topic->cleanup != 0, &trim_stream);
+        need_if(a, may_remove_records(m->topic), &trim_stream);
         need_if(a, changes_other_configs(m), &configs);
     }
     need_if(a, retention && m->retention != SLUICE__STREAM_UPDATE__RETENTION__DOWN, &longer);

@@ -217,6 +217,7 @@ TOPICS = [
             ("kinesis:DecreaseStreamRetentionPeriod", "retention.ms", "3600000"),
             ("sluice:TrimStream", "retention.bytes", "10000000"),
             ("sluice:TrimStream", "cleanup.policy", "compact"),
+            ("sluice:UpdateTopicSettings stream;sluice:TrimStream", "delete.retention.ms", "1000"),
             ("kinesis:UpdateMaxRecordSize", "max.message.bytes", "2097152"),
         ]
     ),

@@ -315,6 +315,14 @@ STREAMS = [
         "sluice:UpdateTopicSettings",
         {"topic": {"configs": [{"key": "segment.ms", "value": "1000"}]}},
     ),
+    *(
+        update(name, "sluice:UpdateTopicSettings stream;sluice:TrimStream", {"topic": topic})
+        for name, topic in [
+            ("compaction-set", {"configs": [{"key": "min.compaction.lag.ms", "value": "1000"}]}),
+            ("compaction-unset", {"unset": ["max.compaction.lag.ms"]}),
+            ("compaction-replace", {"replace": True}),
+        ]
+    ),
     update("limits", "sluice:UpdateStreamLimits", {"limits": "OFF"}),
     update("record-size", "kinesis:UpdateMaxRecordSize", {"record_max": 2 << 20}),
     update("mode", "kinesis:UpdateStreamMode", {"mode": "ON_DEMAND"}, fresh="stream"),

@@ -25,6 +25,7 @@ enum {
     MAX_COMPACTION_LAG_MS
 };
 
+#define WHITESPACE " \t\n\v\f\r"
 #define WEEK_MS "604800000"
 #define DAY_MS "86400000"
 #define NEVER "9223372036854775807"
@@ -93,14 +94,14 @@ static void format_integer(char out[TOPIC_VALUE_MAX], int64_t number)
     snprintf(out, TOPIC_VALUE_MAX, "%" PRId64, number);
 }
 
-/* Copies the next element of a comma-separated list, without surrounding spaces. One that is empty
- * or too long becomes "?", which no setting accepts. Returns false at the end of the list. */
+/* Copies the next element of a comma-separated list, without surrounding whitespace. One that is
+ * empty or too long becomes "?", which no setting accepts. Returns false at the list's end. */
 static bool next_element(const char **list, char out[TOPIC_VALUE_MAX])
 {
-    const char *start = *list + strspn(*list, " ");
+    const char *start = *list + strspn(*list, WHITESPACE);
     size_t len = strcspn(start, ",");
     *list = start + len + (start[len] == ',');
-    while (len > 0 && start[len - 1] == ' ') {
+    while (len > 0 && strchr(WHITESPACE, start[len - 1]) != NULL) {
         len--;
     }
     bool fits = len > 0 && len < TOPIC_VALUE_MAX;

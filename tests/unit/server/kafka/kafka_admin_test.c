@@ -170,6 +170,16 @@ STORY(settings_are_those_of_the_stream)
     CHECK(produce(c, numbered(0, 1))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
 }
 
+STORY(whitespace_around_a_value_is_ignored)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    CHECK(set_setting(c, "retention.ms", "60000\r") == 0 && setting_is(c, "retention.ms", "60000"));
+    CHECK(set_setting(c, "cleanup.policy", "\tcompact\t,\ndelete\r\n") == 0);
+    CHECK(setting_is(c, "cleanup.policy", "compact,delete"));
+    CHECK(set_setting(c, "segment.ms", "\r") == KAFKA_E_INVALID_CONFIG);
+    CHECK(set_setting(c, "segment.ms", "1\t2") == KAFKA_E_INVALID_CONFIG);
+}
+
 STORY(a_setting_that_cannot_be_honored_is_refused)
 {
     static const char *const refused[][2] = {{"min.insync.replicas", "3"},
@@ -243,6 +253,42 @@ STORY(a_node_stops_while_changes_are_pending)
 
 /* ---- permissions ---- */
 
+#define ALLOW_SETTINGS_AND(action) \
+    "{\"Version\": \"2012-10-17\", \"Statement\": {\"Effect\": \"Allow\", \"Resource\": \"*\", " \
+    "\"Action\": [\"kinesis:GetRecords\", \"sluice:UpdateTopicSettings\", \"" action "\"]}}"
+
+STORY(compaction_times_need_the_permission_to_trim)
+{
+    char *times[] = {TEXT("min.compaction.lag.ms"), TEXT("max.compaction.lag.ms"),
+                     TEXT("delete.retention.ms")};
+    w->tune = kafka_auth_on;
+    kafka_world_open(w, 1);
+    struct user administrator;
+    struct client *admin = sign_in_admin(w, &administrator);
+    struct user ann = make_user(admin, "ann");
+    set_policy(admin, "p", ALLOW_SETTINGS_AND("kinesis:CreateStream"), "ann");
+    struct kafka_client *c = kafka_sign_in(w, 0, &ann);
+    struct client *native = sign_in_user(w, &ann);
+    CHECK(create_topic(c, "s", 1) == 0 && set_setting(c, "segment.ms", "1") == 0);
+
+    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.topic = &topic;
+    topic.n_unset = 1;
+    for (size_t i = 0; i < ARRAY_LEN(times); i++) {
+        CHECK(set_setting(c, times[i], "1") == DENIED);
+        topic.unset = &times[i];
+        CHECK(request_code(native, FRAME_STREAM_UPDATE, &m) == SLUICE_E_DENIED);
+    }
+    topic.n_unset = 0;
+    topic.replace = true;
+    CHECK(request_code(native, FRAME_STREAM_UPDATE, &m) == SLUICE_E_DENIED);
+
+    set_policy(admin, "p", ALLOW_SETTINGS_AND("sluice:TrimStream"), NULL);
+    CHECK(set_setting(c, times[0], "1") == 0 && request_code(native, FRAME_STREAM_UPDATE, &m) == 0);
+}
+
 STORY(a_user_sees_and_changes_only_what_the_policies_allow)
 {
     w->tune = kafka_auth_on;
@@ -297,10 +343,12 @@ int main(void)
         cmocka_unit_test(the_internal_topic_is_listed_but_takes_no_records),
         cmocka_unit_test(each_topic_of_a_request_has_its_own_outcome),
         cmocka_unit_test(settings_are_those_of_the_stream),
+        cmocka_unit_test(whitespace_around_a_value_is_ignored),
         cmocka_unit_test(a_setting_that_cannot_be_honored_is_refused),
         cmocka_unit_test(concurrent_changes_are_validated_against_each_other),
         cmocka_unit_test(records_are_deleted_along_a_chain_of_shards),
         cmocka_unit_test(a_node_stops_while_changes_are_pending),
+        cmocka_unit_test(compaction_times_need_the_permission_to_trim),
         cmocka_unit_test(a_user_sees_and_changes_only_what_the_policies_allow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
