@@ -10,8 +10,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         with open(sys.argv[1], "ab") as out:
-            out.writelines(base64.b64decode(r["data"]) + b"\n" for r in request["records"])
-        body = json.dumps({"requestId": request["requestId"], "timestamp": 1}).encode()
+            out.writelines(base64.b64decode(r["data"]) + b"\n" for r in request.get("records", []))
+        body = json.dumps({"requestId": request.get("requestId"), "timestamp": 1}).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))

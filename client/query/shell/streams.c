@@ -126,6 +126,8 @@ static int refresh_stream_info(struct streams *s, struct sluice *handle, struct 
     free(t->shards);
     t->shards = now;
     t->n_shards = info->n_shards;
+    t->compacted =
+        info->topic != NULL && info->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
     bool ok = update_declared(s, t, info, err);
     protobuf_c_message_free_unpacked(reply, NULL);
     return ok ? 0 : SLUICE_E_INTERNAL;
@@ -360,6 +362,12 @@ void streams_get_mismatch(const struct streams *s, char err[ERR_MAX])
     err[0] = '\0';
     for (size_t i = 0; i < s->n_tables; i++) {
         const struct stream_table *t = s->tables[i];
+        if (t->used && t->compacted) {
+            err_append(err,
+                       "%sstream %s is compacted: the result omits its compacted records, which "
+                       "only Kafka clients can read",
+                       err[0] != '\0' ? "\n" : "", t->name);
+        }
         if (t->used && t->misfit[0] != '\0') {
             err_append(err, "%sstream %s has %s", err[0] != '\0' ? "\n" : "", t->name, t->misfit);
         }

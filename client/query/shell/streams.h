@@ -36,6 +36,7 @@ struct stream_table {
      * other_fields has the members of those records. */
     bool has_other_members;
     struct fields other_fields;
+    bool compacted;
     bool sampled, has_records; /* the newest records have been sampled; the sample was not empty */
     struct stream_shard {
         uint32_t shard;
@@ -98,7 +99,7 @@ bool streams_resample(struct streams *s);
 bool streams_add_found_members(struct streams *s);
 
 /* Writes a warning to err if the last statement read values as NULL or as strings, or omitted
- * members. Otherwise sets err to "". */
+ * members or compacted records. Otherwise sets err to "". */
 void streams_get_mismatch(const struct streams *s, char err[ERR_MAX]);
 
 /* Commits the offsets that the last statement reached, so that a table with `resumes` set continues
