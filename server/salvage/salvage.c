@@ -6,6 +6,7 @@
 #include "client/common/text_file.h"
 #include "proto/error.h"
 #include "server/salvage/salvage_impl.h"
+#include "server/state/map_compaction.h"
 #include "server/state/restore_image.h"
 
 /* ---- options ---- */
@@ -119,6 +120,19 @@ static bool write_state(struct salvage *x)
     return salvage_put(x, name, out.data, out.len);
 }
 
+/* A stream and its copy are separate Raft groups, so a node can have a trim without the records
+ * that replace it. Only the copy's manifest would show that, and a salvage decrypts no records. */
+static void warn_if_compacted(const struct salvage *x, const struct map_stream *s)
+{
+    if (s->status != STREAM_DELETING &&
+        (s->settings.cleanup == CLEANUP_COMPACT || map_stream_copy(x->map, s) != NULL)) {
+        fprintf(stderr,
+                "warning: stream %s (account %s): its compacted records may be missing or outdated "
+                "if this node was lagging. Salvage any other surviving node too.\n",
+                s->name, s->account);
+    }
+}
+
 static bool salvage_streams(struct salvage *x)
 {
     for (unsigned i = 0; i < x->map->n_streams; i++) {
@@ -133,6 +147,7 @@ static bool salvage_streams(struct salvage *x)
             printf("stream %s: uploaded %" PRIu64 " records\n", s->name,
                    x->uploaded_records - before);
             fflush(stdout);
+            warn_if_compacted(x, s);
         }
     }
     return salvage_put_tail(x);
