@@ -29,7 +29,7 @@ struct load {
     unsigned seconds;
     uint64_t depth; /* maximum number of records in flight, over all publishers */
     uint64_t records;
-    unsigned rate; /* records per second; 0: as many as the window allows */
+    unsigned rate;               /* records per second; 0: as many as the window allows */
     uint8_t data[LOAD_SIZE_MAX]; /* random bytes, which do not compress */
 
     pthread_mutex_t mutex;
