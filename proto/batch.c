@@ -106,27 +106,28 @@ int batch_header_decode(struct batch_header *h, const void *data, size_t n, bool
     if (p[POS_KIND] != ENTRY_BATCH) {
         return refuse(why, "not a batch", SLUICE_E_INVALID);
     }
-    *h = (struct batch_header){
-        .version = p[POS_VERSION],
-        .kind = p[POS_KIND],
-        .codec = p[POS_CODEC],
-        .cipher = p[POS_CIPHER],
-        .total_len = get_u32(p + POS_TOTAL_LEN),
-        .header_crc = get_u32(p + POS_HEADER_CRC),
-        .body_crc = get_u32(p + POS_BODY_CRC),
-        .first_offset = get_u64(p + POS_FIRST_OFFSET),
-        .record_count = get_u32(p + POS_RECORD_COUNT),
-        .raw_len = get_u32(p + POS_RAW_LEN),
-        .time_ms = get_u64(p + POS_TIME_MS),
-        .producer_epoch = get_u32(p + POS_PRODUCER_EPOCH),
-        .shard = get_u32(p + POS_SHARD),
-        .producer_sequence = get_u64(p + POS_PRODUCER_SEQUENCE),
-        .raft_index = get_u64(p + POS_RAFT_INDEX),
-        .settings_version = get_u64(p + POS_SETTINGS_VERSION),
-        .extras_len = batch_extras_len(p),
-        .flags = p[POS_FLAGS],
-        .highest_ms = get_u64(p + POS_HIGHEST_MS),
-    };
+    /* Field by field, because an initializer would first clear the whole struct. */
+    h->version = p[POS_VERSION];
+    h->kind = p[POS_KIND];
+    h->codec = p[POS_CODEC];
+    h->cipher = p[POS_CIPHER];
+    h->total_len = get_u32(p + POS_TOTAL_LEN);
+    h->header_crc = get_u32(p + POS_HEADER_CRC);
+    h->body_crc = get_u32(p + POS_BODY_CRC);
+    h->first_offset = get_u64(p + POS_FIRST_OFFSET);
+    h->record_count = get_u32(p + POS_RECORD_COUNT);
+    h->raw_len = get_u32(p + POS_RAW_LEN);
+    h->time_ms = get_u64(p + POS_TIME_MS);
+    h->producer_epoch = get_u32(p + POS_PRODUCER_EPOCH);
+    h->shard = get_u32(p + POS_SHARD);
+    h->producer_sequence = get_u64(p + POS_PRODUCER_SEQUENCE);
+    h->raft_index = get_u64(p + POS_RAFT_INDEX);
+    h->settings_version = get_u64(p + POS_SETTINGS_VERSION);
+    h->extras_len = batch_extras_len(p);
+    h->flags = p[POS_FLAGS];
+    h->highest_ms = get_u64(p + POS_HIGHEST_MS);
+    h->kib = h->put_units = h->n_timestamps = 0;
+    h->max_timestamp_ms = 0;
     memcpy(h->producer_id, p + POS_PRODUCER_ID, sizeof(h->producer_id));
     memcpy(h->stream_id, p + POS_STREAM_ID, sizeof(h->stream_id));
     memcpy(h->hash_min.b, p + POS_HASH_MIN, sizeof(h->hash_min.b));

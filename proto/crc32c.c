@@ -83,14 +83,16 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc_three(uint32
 
 __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *p, size_t n)
 {
-    for (; n >= 3 * HUGE_BLOCK; p += 3 * HUGE_BLOCK, n -= 3 * HUGE_BLOCK) {
-        crc = crc_three(crc, p, HUGE_BLOCK, HUGE_OVER_1, HUGE_OVER_2);
-    }
-    for (; n >= 3 * LONG_BLOCK; p += 3 * LONG_BLOCK, n -= 3 * LONG_BLOCK) {
-        crc = crc_three(crc, p, LONG_BLOCK, LONG_OVER_1, LONG_OVER_2);
-    }
-    for (; n >= 3 * SHORT_BLOCK; p += 3 * SHORT_BLOCK, n -= 3 * SHORT_BLOCK) {
-        crc = crc_three(crc, p, SHORT_BLOCK, SHORT_OVER_1, SHORT_OVER_2);
+    if (n >= 3 * SHORT_BLOCK) { /* headers skip all three loops */
+        for (; n >= 3 * HUGE_BLOCK; p += 3 * HUGE_BLOCK, n -= 3 * HUGE_BLOCK) {
+            crc = crc_three(crc, p, HUGE_BLOCK, HUGE_OVER_1, HUGE_OVER_2);
+        }
+        for (; n >= 3 * LONG_BLOCK; p += 3 * LONG_BLOCK, n -= 3 * LONG_BLOCK) {
+            crc = crc_three(crc, p, LONG_BLOCK, LONG_OVER_1, LONG_OVER_2);
+        }
+        for (; n >= 3 * SHORT_BLOCK; p += 3 * SHORT_BLOCK, n -= 3 * SHORT_BLOCK) {
+            crc = crc_three(crc, p, SHORT_BLOCK, SHORT_OVER_1, SHORT_OVER_2);
+        }
     }
     uint64_t wide = crc;
     for (; n >= 32; p += 32, n -= 32) {
