@@ -2,6 +2,7 @@
 #include "proto/requests.h"
 
 #include "proto/base.h"
+#include "proto/frame.h"
 #include "sluice.pb-c.h"
 
 static const struct request_info infos[] = {
@@ -16,6 +17,12 @@ static const struct request_info infos[] = {
     SLUICE_REQUESTS(X)
 #undef X
 };
+
+#define X(name, number, name_text, request, answer, by, ...) \
+    _Static_assert(REQUEST_##by == REQUEST_NODES || (number) <= FRAME_CLIENT_LAST, \
+                   "FRAME_CLIENT_LAST is below " #name);
+SLUICE_REQUESTS(X)
+#undef X
 
 const struct request_info *request_info(uint8_t kind)
 {

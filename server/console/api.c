@@ -339,7 +339,8 @@ static bool check_required_fields(struct console_call *k, uint8_t kind, const Pr
         return false;
     }
     if (kind == FRAME_STREAM_RESHARD && !input_has(k, "shard") &&
-        ((const Sluice__StreamReshard *)m)->kind != SLUICE__STREAM_RESHARD__KIND__COUNT) {
+        ((const Sluice__StreamReshard *)m)->kind != SLUICE__STREAM_RESHARD__KIND__COUNT &&
+        ((const Sluice__StreamReshard *)m)->kind != SLUICE__STREAM_RESHARD__KIND__PARTITIONS) {
         console_fail(k, SLUICE_E_INVALID, "'shard' is missing", NULL);
         return false;
     }

@@ -146,6 +146,8 @@ STORY(whatever_he_sends)
     Sluice__ConnectionList connections = SLUICE__CONNECTION_LIST__INIT;
     Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
     trim.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+    Sluice__Compaction compaction = SLUICE__COMPACTION__INIT;
+    compaction.stream_id = trim.stream_id;
     Sluice__DirectTrim direct = SLUICE__DIRECT_TRIM__INIT;
     direct.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
     Sluice__Fence fence = SLUICE__FENCE__INIT;
@@ -163,6 +165,7 @@ STORY(whatever_he_sends)
         {FRAME_STATEMENT, &(Sluice__Statement)SLUICE__STATEMENT__INIT}, {FRAME_INVOKE, &invoke}, {FRAME_WORK_TAKE, &(Sluice__WorkTake)SLUICE__WORK_TAKE__INIT}, {FRAME_WORK_DONE, &done},
         {FRAME_CONNECTION_TEST, &(Sluice__ConnectionTest)SLUICE__CONNECTION_TEST__INIT},
         {FRAME_STREAM_TRIM, &trim},
+        {FRAME_COMPACTION, &compaction}, {FRAME_COMPACTION_TRIM, &compaction},
         {FRAME_KAFKA_COORDINATE, &(Sluice__KafkaCoordinate)SLUICE__KAFKA_COORDINATE__INIT},
         {FRAME_KAFKA_GROUPS, &(Sluice__KafkaGroups)SLUICE__KAFKA_GROUPS__INIT},
         {FRAME_KAFKA_GROUP_CHANGE, &(Sluice__KafkaGroupChange)SLUICE__KAFKA_GROUP_CHANGE__INIT},
