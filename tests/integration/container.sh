@@ -67,10 +67,11 @@ for n in 1 2 3; do
 done
 must "the worker has made its user, and is connected" until_ok 30 connected
 check "the node uses the newer OpenSSL" \
-    eval 'in_node 1 ldd /usr/bin/sluiced | grep -q /usr/local/lib/libcrypto.so.3'
+    grep -q /usr/local/lib/libcrypto.so.3 <(in_node 1 ldd /usr/bin/sluiced)
 in_node 1 cat certs/ca.pem >"$work/ca.pem"
 check "the host reaches the node by its published port" exits 0 "$sluice" health https://localhost:4571 --ca "$work/ca.pem"
-check "there is an access key for AWS's clients" eval 'in_node 1 sluice user key create admin | grep -q AWS_SECRET_ACCESS_KEY='
+in_node 1 sluice user key create admin >"$work/key"
+check "there is an access key for AWS's clients" grep -q AWS_SECRET_ACCESS_KEY= "$work/key"
 
 seq 5000 >"$work/records"
 in_node 1 sluice stream create orders --shards 6
@@ -85,4 +86,17 @@ podman start sluice_node-1_1 >/dev/null 2>&1
 check "it comes back on its volume" until_ok 30 healthy 1
 podman stop -t 45 sluice_worker_1 >/dev/null 2>&1
 check "SIGTERM ends the worker well, too" ended_well sluice_worker_1
+
+compose down >/dev/null 2>&1
+must "the cluster restarts with Kafka's port" \
+    exits 0 compose -f "$repo/deploy/container/compose.kafka.yaml" up -d
+for n in 1 2 3; do
+    must "node $n is healthy again" until_ok 30 healthy $n
+done
+. "$work/key"
+must "a Kafka client on the host reads the stream" exits 0 timeout 120 kcat -b 127.0.0.1:9092 \
+    -C -e -q -t orders -X security.protocol=SASL_SSL -X "ssl.ca.location=$work/ca.pem" \
+    -X sasl.mechanism=SCRAM-SHA-256 -X "sasl.username=$AWS_ACCESS_KEY_ID" \
+    -X "sasl.password=$AWS_SECRET_ACCESS_KEY"
+check "it gets every record" same_lines "$work/records" "$work/out"
 compose down -v >/dev/null 2>&1
