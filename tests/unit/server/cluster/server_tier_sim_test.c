@@ -383,8 +383,14 @@ STORY(t7_an_outage_affects_only_reads_of_released_records)
     check_all_readable(w, 0, released);
 
     unsigned node = leader(w);
-    fetch_send(dial(w, node), 0, 0);
-    run_ms(w, 100);
+    struct client *waiting_reader = dial(w, node);
+    bool waits = false; /* a read fails at once while an earlier one is overdue */
+    for (unsigned ms = 0; !waits && ms < 2 * OBJECT_TIMEOUT_MS; ms += 1000) {
+        request = fetch_send(waiting_reader, 0, 0);
+        run_ms(w, 1000);
+        waits = client_got(waiting_reader, request) == NULL;
+    }
+    CHECK(waits);
     node_stop(w->nodes[node].node, on_stopped, node_env(w->nodes[node].node));
     run_ms(w, 3000);
     CHECK(!sim_process_up(w->nodes[node].host) && w->nodes[node].exit_code == 0);
