@@ -11,8 +11,11 @@ static const double DEFAULT_DIRTY_RATIO = 0.5;
 
 static double read_number(const char *value, double fallback)
 {
-    char *end = NULL;
-    double number = value != NULL ? strtod(value, &end) : -1;
+    if (value == NULL) {
+        return fallback;
+    }
+    char *end;
+    double number = strtod(value, &end);
     return number >= 0 && end != value && *end == '\0' ? number : fallback;
 }
 
