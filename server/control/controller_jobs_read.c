@@ -221,9 +221,7 @@ static uint32_t count_source_shards(const struct cluster_map *map, const struct 
     return n;
 }
 
-/* Levels 11 and 12 add nothing to jobs. */
-_Static_assert(JOB_WORKER_LEVEL == 10 && FEATURE_LEVEL == 13,
-               "workers of this version run all jobs");
+_Static_assert((int)JOB_WORKER_LEVEL == (int)FEATURE_LEVEL, "workers of this version run all jobs");
 
 /* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is
  * "ACCOUNT/KIND:NAME". */
