@@ -104,10 +104,8 @@ def aws_operations():
     """Returns {front: {operation: whether the product implements it}}."""
     models = find_all(r"#define AWS_(\w+)_OPERATIONS", read("server/aws/aws_names.h"), "services")
     fronts = {name.lower(): modeled_operations(name.lower()) for name in models}
-    row = r'\.name = "(\w+)", \.service = &(\w+)\}'
-    for name, _ in find_all(row, read("server/aws/dynamodb/dynamodb.c"), "DynamoDB's operations"):
-        fronts.setdefault("dynamodb", {})[name] = True
-    for name, service in find_all(row, read("server/aws/query/query.c"), "query operations"):
+    tables = "".join(path.read_text() for path in sorted(ROOT.glob("server/aws/*/*_operations.c")))
+    for service, name in find_all(r"SERVICE_OPERATION\(\s*(\w+),\s+(\w+),", tables, "services"):
         fronts.setdefault(service, {})[name] = True
     return fronts
 

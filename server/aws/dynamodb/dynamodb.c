@@ -13,27 +13,6 @@
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/state/controller_machine.h"
 
-#define TARGET "DynamoDB_20120810."
-
-static const struct aws_service service = {.name = "dynamodb", .target = TARGET};
-
-static const struct {
-    struct aws_operation op;
-    void (*run)(struct dynamodb_request *w);
-} operations[] = {
-    {{.name = "CreateTable", .service = &service}, table_create},
-    {{.name = "DeleteItem", .service = &service}, table_change},
-    {{.name = "DescribeTable", .service = &service}, table_describe},
-    {{.name = "GetItem", .service = &service}, table_get},
-    {{.name = "PutItem", .service = &service}, table_change},
-    {{.name = "Query", .service = &service}, table_scan},
-    {{.name = "Scan", .service = &service}, table_scan},
-    {{.name = "TransactWriteItems", .service = &service}, table_change},
-    {{.name = "UpdateContinuousBackups", .service = &service}, table_backups},
-    {{.name = "UpdateItem", .service = &service}, table_change},
-    {{.name = "UpdateTable", .service = &service}, table_update},
-};
-
 char *json_text(const json_t *v)
 {
     char *text = json_dumps(v, JSON_COMPACT);
@@ -213,62 +192,4 @@ void dynamodb_send_items(struct dynamodb_request *w, Sluice__Items *m,
     const struct sluice_call_options o = {
         .stream = w->name.stream, .timeout_ms = CALL_NATIVE_MS, .once = m->n_writes > 0};
     dynamodb_send_native(w, FRAME_ITEMS, &m->base, &o, then);
-}
-
-/* ---- dispatch ---- */
-
-static const char *target_of(const struct aws_request *head, size_t *n)
-{
-    struct aws_text t = aws_request_header(head, "x-amz-target");
-    *n = t.n >= strlen(TARGET) && memcmp(t.p, TARGET, strlen(TARGET)) == 0 ? t.n - strlen(TARGET)
-                                                                           : 0;
-    return *n > 0 ? t.p + strlen(TARGET) : NULL;
-}
-
-/* Authenticates the caller and runs operation i. The body is parsed only after authentication,
- * because a megabyte of brackets needs a hundred times as much memory. */
-static void run_operation(struct call *c, const struct aws_request *head, size_t i)
-{
-    uint8_t sha256[AWS_SHA256];
-    aws_sha256(sha256, c->http->body, c->http->body_len);
-    c->op = &operations[i].op;
-    struct dynamodb_request *w =
-        call_authenticate(c, head, sha256) ? call_room(c, sizeof *w) : NULL;
-    if (w == NULL) {
-        return;
-    }
-    *w = (struct dynamodb_request){
-        .c = c, .input = json_loadb((const char *)c->http->body, c->http->body_len, 0, NULL)};
-    call_hold(c); /* w lives in the call's arena and is still used after the response is sent */
-    if (json_is_object(w->input)) {
-        operations[i].run(w);
-    } else {
-        dynamodb_fail(w, "SerializationException", "The request is not a JSON object", NULL);
-    }
-    call_release(c);
-}
-
-bool dynamodb_front(struct call *c, const struct aws_request *head)
-{
-    size_t n, i = 0;
-    const char *name = target_of(head, &n);
-    if (name == NULL) {
-        return false;
-    }
-    c->format = AWS_JSON;
-    c->k->metrics.lease_table_calls_total++;
-    while (i < ARRAY_LEN(operations) &&
-           (strlen(operations[i].op.name) != n || memcmp(operations[i].op.name, name, n) != 0)) {
-        i++;
-    }
-    if (i == ARRAY_LEN(operations)) {
-        call_fail(c, AWS_E_UnknownOperationException,
-                  "Only the operations that the KCL uses for its leases are supported, not %.*s.",
-                  (int)min_u64(n, 64), name);
-    } else if (c->http->body_len > DYNAMODB_BODY_MAX) {
-        call_reply_fixed(c, 413, NULL, NULL);
-    } else {
-        run_operation(c, head, i);
-    }
-    return true;
 }

@@ -184,11 +184,8 @@ void call_refresh_end(struct call *c); /* also when the peer of a call that wait
 /* The cluster's region, as ARNs have it. */
 const char *call_region(const struct call *c);
 
-/* ---- for services that read their inputs themselves (server/aws/dynamodb, server/aws/query) ---- */
-/* Is the request for the tables? Then it takes the call. */
-bool dynamodb_front(struct call *c, const struct aws_request *head);
-/* The same for STS and CloudWatch (server/aws/query); and the end of what they keep. */
-bool query_front(struct call *c, const struct aws_request *head);
+/* ---- for services that read their inputs themselves (service.h) ---- */
+/* Frees the lane's CloudWatch totals. */
 void query_close(struct kinesis *k);
 /* Whoever calls c->op: sets c->caller and c->account. False: answered. */
 bool call_authenticate(struct call *c, const struct aws_request *r, const uint8_t body_sha256[AWS_SHA256]);

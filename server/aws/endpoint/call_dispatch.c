@@ -8,6 +8,7 @@
 #include "server/aws/aws_rest.h"
 #include "server/aws/aws_signature.h"
 #include "server/aws/endpoint/large_request.h"
+#include "server/aws/endpoint/service.h"
 
 /* The head as server/aws reads it, in the call's arena. False: no memory. */
 static bool head_of(struct call *c, struct aws_request *out)
@@ -188,7 +189,7 @@ void kinesis_front(struct kinesis_port *p, struct http_request *r)
         call_reply_fixed(c, 503, NULL, NULL);
         return;
     }
-    if (dynamodb_front(c, &in.head) || query_front(c, &in.head)) {
+    if (service_dispatch(c, &in.head)) {
         return;
     }
     aws_front(&in.head, &in.front);

@@ -37,7 +37,9 @@ void kinesis_close(struct kinesis *k, uint64_t grace_ms, void (*done)(void *arg)
     X(pushed_records_total, "pushed_records_total", "counter", \
       "Records pushed by SubscribeToShard.") \
     X(lease_table_calls_total, "lease_table_calls_total", "counter", \
-      "DynamoDB calls for KCL lease tables.") \
+      "DynamoDB calls for lease tables.") \
+    X(unsupported_calls_total, "unsupported_calls_total", "counter", \
+      "Calls refused because Sluice does not serve their AWS service or operation.") \
     X(cloudwatch_metrics_total, "cloudwatch_metrics_total", "counter", \
       "Metrics received through PutMetricData.") \
     X(cloudwatch_dropped_total, "cloudwatch_dropped_total", "counter", \

@@ -1,5 +1,5 @@
 /* query.h: the parts of STS and CloudWatch that AWS's Kinesis tools and libraries call. Requests
- * enter through query_front() (server/aws/endpoint/call.h). */
+ * enter through service_dispatch() (server/aws/endpoint/service.h). */
 #ifndef SLUICE_QUERY_H
 #define SLUICE_QUERY_H
 

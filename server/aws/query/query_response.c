@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "server/aws/aws_time.h"
+#include "server/aws/endpoint/service.h"
 
 enum { NUMBER_SIZE = 32 };
 
@@ -42,8 +43,8 @@ void query_escape(char *out, size_t size, const char *text)
 
 static void xml_response(struct query_response *a)
 {
-    xml_tag(a, "<", a->c->op->name,
-            "Response xmlns=\"http://monitoring.amazonaws.com/doc/2010-08-01/\">");
+    xml_tag(a, "<", a->c->op->name, "Response");
+    xml_tag(a, " xmlns=\"", call_service(a->c)->xmlns, "\">");
 }
 
 /* Appends the response metadata and the closing tag, and sends the XML response. */
