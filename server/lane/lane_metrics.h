@@ -29,6 +29,8 @@
       "Duplicate batches received. Each batch is stored only once.") \
     X(put_throttled_total, "put_throttled_total", "counter", \
       "Batches rejected by a shard's write limit.") \
+    X(table_items_expired_total, "lease_table_items_expired_total", "counter", \
+      "Lease table items deleted because their time to live ended.") \
     X(fenced_producers, "fenced_producers", "gauge", \
       "Exactly-once producers (one per application and source shard) tracked by the replicas on " \
       "this node.") \
