@@ -71,6 +71,8 @@
     X(COMPACTION, 170, compaction, compaction, compaction_reply, CALL, compaction, SHARD, READS) \
     X(COMPACTION_TRIM, 172, compaction_trim, compaction, compaction_reply, CALL, compaction, \
       SHARD, CHANGES) \
+    X(IAM_CHANGE, 174, iam_change, iam_request, iam_reply, CALL, control, MESSAGE, CHANGES) \
+    X(IAM_READ, 176, iam_read, iam_request, iam_reply, CALL, control, MESSAGE, READS) \
     X(BACKUP, 104, backup, backup, backup_reply, CALL, control, MESSAGE, CHANGES) /* copies the controller's state; CHANGES only so that it is audited */ \
     X(RESTORE, 106, restore, restore, restore_reply, CALL, control, MESSAGE, CHANGES) /* restores keys, users, connections and jobs from a backup */ \
     X(INVOKE, 108, invoke, invoke, invoke_reply, CALL, invoke, MESSAGE, READS) /* calls a function on a worker; payloads: event, result */ \

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/job_credentials.h"
 #include "proto/base.h"
 #include "proto/compaction.h"
 #include "proto/connection.h"
@@ -45,6 +46,7 @@ struct job_run {
     Sluice__JobTaskReply *task;
     void *running;
     uint64_t task_ms, source_ms, trim_ms, idle_ms, saved_ms; /* when each was last done */
+    uint64_t renew_ms;    /* when the credentials are due for renewal */
     uint64_t changes;     /* worker.changes when the task was last fetched */
     int source;           /* the last reported error of the sources; -1: none reported */
     char logged[ERR_MAX]; /* the last failure that was logged */
@@ -199,7 +201,22 @@ static void task_free(Sluice__JobTaskReply *task)
     for (size_t i = 0; i < task->n_connections; i++) {
         explicit_bzero(task->connections[i]->secret, strlen(task->connections[i]->secret));
     }
+    job_credentials_free(task->access);
+    task->access = NULL;
     protobuf_c_message_free_unpacked(&task->base, NULL);
+}
+
+static void adopt_credentials(struct job *j, const Sluice__JobTaskReply *task)
+{
+    bool expire = task->access != NULL && task->access->credentials != NULL;
+    job_credentials_set(j, task->access);
+    j->run->renew_ms = expire ? worker_now_ms() + JOB_CREDENTIALS_RENEW_MS : UINT64_MAX;
+}
+
+/* A later version may have another role, which the code of this version must not get. */
+static bool is_same_version(const Sluice__JobInfo *a, const Sluice__JobInfo *b)
+{
+    return a->version == b->version && a->created_ms == b->created_ms;
 }
 
 static bool same_connections(const Sluice__JobTaskReply *a, const Sluice__JobTaskReply *b)
@@ -224,6 +241,9 @@ static bool dependencies_changed(struct job *j, const Sluice__JobTaskReply *task
     bool changed = current != NULL ? !same_connections(task, current)
                                    : code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND;
     if (current != NULL) {
+        if (is_same_version(task->job, current->job)) {
+            adopt_credentials(j, current);
+        }
         task_free(current);
     }
     return changed;
@@ -275,6 +295,7 @@ static void job_end_run(struct job *j, const char *failure)
         r->running = NULL;
     }
     job_versions_free(j);
+    job_credentials_set(j, NULL);
     if (r->task != NULL) {
         task_free(r->task);
         r->task = NULL;
@@ -311,6 +332,7 @@ static void job_step_start(struct job *j)
     if (r->task != NULL && r->task->job->delivery != NULL && !job_versions_load(j, r->task->job)) {
         err_set(err, "cannot save its configuration with its checkpoints");
     } else if (r->task != NULL) {
+        adopt_credentials(j, r->task);
         r->running = j->kind->start(j, r->task, err);
     }
     if (r->running == NULL) {
@@ -358,7 +380,8 @@ static void job_step_stop(struct job *j)
 static bool job_task_is_stale(const struct job *j, uint64_t now_ms)
 {
     const struct job_run *r = j->run;
-    return r->changes != atomic_load(&j->worker->changes) && now_ms >= r->task_ms + TASK_REFETCH_MS;
+    bool outdated = r->changes != atomic_load(&j->worker->changes) || now_ms >= r->renew_ms;
+    return outdated && now_ms >= r->task_ms + TASK_REFETCH_MS;
 }
 
 /* Checks the task and the sources, trims the job's own records, and releases idle resources. */

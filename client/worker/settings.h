@@ -35,6 +35,11 @@
     X(s3_role_buckets, "s3-role-buckets", "", \
       "Buckets for which S3 connections with --auth worker may use this worker's AWS " \
       "credentials, as \"CONNECTION=ADDRESS/BUCKET,...\". Both names may end with *. Empty: none.") \
+    X(aws_endpoint, "aws-endpoint", "", \
+      "URL at which functions reach the cluster's AWS endpoint, as \"https://host:port\". " \
+      "Empty: the nodes' own addresses.") \
+    X(aws_ca, "aws-ca", "", \
+      "PEM file with the CA certificates that verify the AWS endpoint. Empty: the same as ca.") \
     X(statements, "statements", "4", \
       "Maximum number of concurrent ad hoc SQL statements, each with up to 1 GiB of memory. 0: " \
       "disabled.") \

@@ -130,8 +130,9 @@ struct job {
     /* it only finishes its calls, and its next version may start; see job_kind.overlaps */
     atomic_bool superseded;
     atomic_bool unhealthy; /* it has failed here and has not recovered yet */
-    pthread_mutex_t lock;  /* protects `why` */
+    pthread_mutex_t lock;  /* protects `err` and `access` */
     char err[ERR_MAX];
+    ProtobufCBinaryData access; /* an encoded FunctionAccess; see job_credentials.h */
     atomic_uint_fast64_t retention_ms, engine_bytes;
     struct job_items items;
     struct job_log log;

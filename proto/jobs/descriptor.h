@@ -157,6 +157,11 @@ void job_visit_options(const Sluice__JobInfo *job, job_option_visitor *visit, vo
         "tags", "KEY=VALUE,...", "tags for the job", "tags", .type = &job_type_pairs, \
                                                              .flags = JOB_OPTION_CREATE_ONLY \
     }
+#define JOB_OPTION_ROLE \
+    { \
+        "role", "ROLE", "role whose permissions the job has; none removes it", "role", \
+            .type = &job_type_string, .json_key = "role" \
+    }
 #define JOB_OPTION_START(noun) \
     { \
         "start", "POSITION", "where to start reading", noun ".start", \

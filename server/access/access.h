@@ -18,6 +18,7 @@
 
 struct access;
 struct keyring;
+struct policy;
 struct request_context;
 
 /* What decisions take from the node's settings. account: the cluster's own. strict_keys: rights to keys are decided as AWS documents it: a key's policy must allow, by naming the user, or his account if a
@@ -58,6 +59,7 @@ struct access_question {
     const struct map_resource *carries;  /* its tags and policy; NULL: none */
     const struct request_context *brings; /* tags and the like of the request itself, finished; NULL: none */
     uint64_t now_ms;
+    const struct policy *trust;          /* for sts:AssumeRole: the role's trust policy */
 };
 /* 0, or DENIED with the reason in AWS's words. *lasting (may be NULL): the same question gets the same answer until access or the resource's policy changes. why may be NULL.
  * CALLER_ANYONE and CALLER_NODE may do everything, CALLER_NOBODY nothing. */

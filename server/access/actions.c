@@ -430,6 +430,15 @@ static void access_list(struct actions *a)
     }
 }
 
+/* iam_rights.c authorizes these two by their operation. */
+static void iam_read(struct actions *a)
+{
+    static const struct action_choice any = {{CLUSTER("iam:*")}};
+    need(a, &any);
+}
+
+static void iam_change(struct actions *a) { iam_read(a); }
+
 /* ---- jobs and connections: actions_jobs.c ---- */
 
 static void job_change(struct actions *a) { a->n = actions_job_change(a, a->all); }

@@ -20,10 +20,21 @@ enum caller_kind {
 
 enum { CALLER_USER_MAX = 64, CALLER_KEY_MAX = 128, CALLER_JOB_MAX = 80 };
 
+/* A role is a CALLER_USER named "role/NAME". No user has such a name. */
+#define CALLER_ROLE_PREFIX "role/"
+enum { CALLER_NAME_SIZE = sizeof CALLER_ROLE_PREFIX + CALLER_USER_MAX, CALLER_SESSION_MAX = 64 };
+
+struct caller_session {
+    uint64_t role_id;               /* 0: the caller is not a role */
+    uint64_t policy_id;             /* of the session policy; 0: none */
+    uint64_t issued_ms, expires_ms; /* wall clock; both are 0 for a job */
+    char name[CALLER_SESSION_MAX + 1];
+};
+
 struct caller {
     enum caller_kind kind;
     char account[13];
-    char user[CALLER_USER_MAX + 1];
+    char user[CALLER_NAME_SIZE];
     char access_key[CALLER_KEY_MAX + 1];      /* its id; "": he came by a certificate */
     char source[48];                          /* address, without the port; "": not known */
     char endpoint[CALLER_ENDPOINT_MAX + 1];   /* the private endpoint's name; "": none */
@@ -31,9 +42,12 @@ struct caller {
     uint32_t node;                            /* CALLER_NODE */
     /* For which job he acts, "delivery:logs" (acting.h); "": none. `account` and `user` are the owner's then, and `worker` is who acts. */
     char job[CALLER_JOB_MAX + 1];
-    struct { char account[13], user[CALLER_USER_MAX + 1], access_key[CALLER_KEY_MAX + 1]; } worker;
+    struct { char account[13], user[CALLER_NAME_SIZE], access_key[CALLER_KEY_MAX + 1]; } worker;
     uint64_t ticket_until_ms;                 /* a worker with his ticket, good until then by the wall clock: it may only read streams (ticket.h). 0: he came himself */
+    struct caller_session session;
 };
+
+static inline bool caller_is_role(const struct caller *c) { return c->session.role_id != 0; }
 
 /* Nobody is asked about him: auth = off, or a node of the cluster. */
 static inline bool caller_may_all(const struct caller *c) { return c->kind == CALLER_ANYONE || c->kind == CALLER_NODE; }

@@ -95,6 +95,13 @@ void request_context_service(struct request_context *x, const char *name)
     add_value(x, "kms:ViaService", concat(x, "", (struct span){name, strlen(name)}));
 }
 
+void request_context_add(struct request_context *x, const char *key, const char *value)
+{
+    if (value[0] != '\0') {
+        add_value(x, key, concat(x, "", (struct span){value, strlen(value)}));
+    }
+}
+
 bool request_context_finish(struct request_context *x)
 {
     for (unsigned i = 0; i < REQUEST_LISTS && !x->failed; i++) {

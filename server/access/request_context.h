@@ -29,6 +29,8 @@ void request_context_untag(struct request_context *x, struct span key); /* adds 
 /* adds kms:EncryptionContext:KEY and kms:EncryptionContextKeys */
 void request_context_encryption(struct request_context *x, struct span key, struct span value);
 void request_context_service(struct request_context *x, const char *name); /* adds kms:ViaService */
+/* Adds any key, unless the value is empty. `key` must outlive the context. */
+void request_context_add(struct request_context *x, const char *key, const char *value);
 /* Adds the collected key lists as multi-valued condition keys. Call it once, after all other
  * additions. Returns false if any allocation failed. */
 bool request_context_finish(struct request_context *x);

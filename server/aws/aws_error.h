@@ -66,6 +66,7 @@
     X(IncompleteSignatureException, 400) \
     X(InvalidSignatureException, 400) \
     X(UnrecognizedClientException, 400) \
+    X(ExpiredTokenException, 400) \
     X(ThrottlingException, 400) \
     X(InternalFailure, 500) \
     X(ServiceUnavailable, 503)

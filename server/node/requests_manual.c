@@ -46,6 +46,8 @@ static const struct {
     {FRAME_KEY_CHANGE, "Create or change a KMS key"},
     {FRAME_KEY_LIST, "List KMS keys"},
     {FRAME_ACCESS_CHANGE, "Change users, access keys and policies"},
+    {FRAME_IAM_CHANGE, "Change roles and managed policies, or assume a role"},
+    {FRAME_IAM_READ, "Read roles and managed policies"},
     {FRAME_ACCESS_LIST, "List users and policies"},
     {FRAME_APPLICATION, "Get an application's leases, consumer instances and lag"},
     {FRAME_APPLICATION_SYNC, "Send a consumer instance's heartbeat"},

@@ -10,7 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum policy_use { POLICY_OF_IDENTITY, POLICY_OF_RESOURCE }; /* of a user or an endpoint: has no Principal; of a stream, consumer or key: has one in each statement */
+enum policy_use { POLICY_OF_IDENTITY, POLICY_OF_RESOURCE, /* of a user or an endpoint: has no Principal; of a stream, consumer or key: has one in each statement */
+                  POLICY_OF_TRUST }; /* who may assume a role: has Principal, but no Resource */
 /* The greater one wins, within a policy and between policies. POLICY_TRUSTS_ACCOUNT: only a resource's policy says so, by an Allow that names the caller's account and not the caller. It leaves the
  * decision to that account: there must be an Allow in a policy of the caller's own, too, also where the resource is of the same account. */
 enum policy_effect { POLICY_SILENT, POLICY_TRUSTS_ACCOUNT, POLICY_ALLOWS, POLICY_DENIES };
@@ -35,6 +36,8 @@ struct policy *policy_parse(const char *json, size_t n, enum policy_use use, cha
 /* The same for a policy that somebody wants to set. What would not do here what it says is refused, too: a Deny that looks at a key that no request has, an Allow that such a key lets pass, and ARNs of
  * another partition than the cluster's ("aws", "aws-cn": aws_partition()). */
 struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use, const char *partition, char err[256]);
+/* Returns true if a principal is a role or a service, which needs feature level 14. */
+bool policy_names_roles(const struct policy *p);
 void policy_free(struct policy *p); /* NULL is fine */
 
 /* A key of the request's context, such as aws:SourceIp, with its values. Texts: numbers decimal, booleans true/false, times as ISO 8601 UTC or seconds since 1970. */
@@ -48,6 +51,8 @@ struct policy_request {
     unsigned n_context;
     const struct policy_value *more; /* the same of what the request itself brings: request_context.h */
     unsigned n_more;
+    const char *role, *session;      /* names, if the caller is a role; otherwise NULL */
+    const char *service;             /* "lambda.amazonaws.com", if a service calls; otherwise NULL */
 };
 
 /* What one policy says. *lasting (may be NULL) is set to false if the same caller, coming by the same way (address, TLS, endpoint), may get another answer for this action and resource later: a

@@ -36,6 +36,11 @@ void kinesis_close(struct kinesis *k, uint64_t grace_ms, void (*done)(void *arg)
     X(get_records_total, "get_records_total", "counter", "Records returned by GetRecords.") \
     X(pushed_records_total, "pushed_records_total", "counter", \
       "Records pushed by SubscribeToShard.") \
+    X(iam_calls_total, "iam_calls_total", "counter", "IAM and AssumeRole calls.") \
+    X(session_calls_total, "session_calls_total", "counter", \
+      "Calls signed with a role's temporary credentials.") \
+    X(sessions_expired_total, "sessions_expired_total", "counter", \
+      "Calls refused because their temporary credentials had expired.") \
     X(lease_table_calls_total, "lease_table_calls_total", "counter", \
       "DynamoDB calls for lease tables.") \
     X(unsupported_calls_total, "unsupported_calls_total", "counter", \
