@@ -200,6 +200,7 @@ static size_t validate_record(struct bulk_writer *w, size_t i)
         return 0;
     }
     if (r->len == 0 && !w->target->key_as_id) {
+        w->b->cannot_delete = true;
         fail_record(w, i, SINK_REFUSED, "NoDocument",
                     "the record is empty; to delete the document of its partition key, use a "
                     "delivery with --key-as-id");

@@ -433,6 +433,7 @@ static enum redshift_step load_records(struct redshift_load *l)
 
 static void refuse_invalid_records(struct sink_batch *b)
 {
+    b->cannot_delete = true;
     for (size_t i = 0; i < b->n; i++) {
         char err[ERR_MAX];
         if (document_count(&b->v[i], err) == 0) {

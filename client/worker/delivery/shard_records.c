@@ -96,9 +96,7 @@ void shard_drop_tombstones(struct sink_batch *b)
             !r->extras->null_value) {
             continue;
         }
-        bool no_deletes = r->code != NULL && (strcmp(r->code, "NoDocument") == 0 ||
-                                              strcmp(r->code, "HttpEndpoint.InvalidRecord") == 0);
-        if (no_deletes || batch_key_is_null(r->key, r->key_len)) {
+        if (b->cannot_delete || batch_key_is_null(r->key, r->key_len)) {
             r->outcome = SINK_DROPPED;
             sink_warn(b, "Kafka tombstones count as dropped if the destination does not delete by "
                          "key, or if they have no key");

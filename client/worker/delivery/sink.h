@@ -90,6 +90,9 @@ struct sink_batch {
     /* Output of the sink: it made progress before it stopped. The remaining records have only now
      * had their turn, so their retry time starts again. */
     bool restart_retry_time;
+    /* Output of the sink: it takes only documents and does not delete by key, so a tombstone can
+     * have no effect. It depends on the delivery's settings, not only on the kind of sink. */
+    bool cannot_delete;
     /* Allocates memory in the batch's arena, valid until the batch is done. */
     void *(*alloc_memory)(struct sink_batch *b, size_t bytes);
 };

@@ -292,6 +292,7 @@ static bool measure_record(const struct webhook_sink *w, struct sink_batch *b,
     if (w->body == BODY(RECORD)) {
         return true;
     }
+    b->cannot_delete = true;
     size_t documents = document_count(r, err);
     *len += documents; /* their separators */
     if (documents == 0) {

@@ -285,6 +285,7 @@ static size_t validate_record(struct pg_rows *rows, size_t i)
     const struct sink_record *r = &rows->batch->v[i];
     char err[ERR_MAX];
     if (r->len == 0 && !rows->table->deletes) {
+        rows->batch->cannot_delete = true;
         refuse_record(rows, i, "NoDocument",
                       "the record is empty; to delete the row of its partition key, update the "
                       "delivery with --key-column or --natural-key");
