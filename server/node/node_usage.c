@@ -39,6 +39,7 @@ static size_t merge_counts(struct usage_count *all, size_t n)
         for (unsigned k = 0; k < USAGE_COUNTED; k++) {
             all[kept - 1].n[k] += all[i].n[k];
         }
+        all[kept - 1].deleted += all[i].deleted;
     }
     return kept;
 }

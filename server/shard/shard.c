@@ -80,6 +80,7 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         stop_format(s, index);
         return;
     }
+    uint64_t first = s->state.first;
     unsigned effects = shard_state_entry(&s->state, &e);
     if (e.kind == SHARD_ENTRY_ITEMS) {
         shard_items_applied(s, index, term, effects);
@@ -91,6 +92,9 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
     }
     if (e.kind != SHARD_ENTRY_TICK && e.kind != SHARD_ENTRY_CLOCK) {
         env_point(s->lane->env, point_of(e.kind));
+    }
+    if (e.kind == SHARD_ENTRY_TRIM && s->ready) {
+        shard_used_trim(s, first);
     }
     if (effects & (SHARD_EFFECT_TRIM | SHARD_EFFECT_RELEASE)) {
         batch_log_trim(s->batches, s->state.manifest.released);

@@ -93,6 +93,7 @@ struct shard {
     bool direct_deleting;          /* its delivery is being deleted */
     bool expired;                  /* closed, and nothing is left that its retention keeps: as last seen while leading */
     bool oversize;                 /* it has filled retention_bytes, as last seen while leading */
+    uint64_t expired_to;           /* offset below which this leader has found records expired */
     STAILQ_HEAD(, items_proposal) items_in_flight; /* in the order of the log */
     struct shard_above *above;     /* its maker's; NULL: nobody */
     LIST_HEAD(, request) waiters;  /* fetches waiting for records */
@@ -189,6 +190,8 @@ bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *call
 /* Records (or calls) that the shard's limits refused. */
 void shard_refused(struct shard *s, enum meter meter, uint64_t n);
 void shard_used_put(struct shard *s, const struct batch_header *h); /* as batch_check() left it */
+/* Counts the unexpired records that a trim has deleted. `from` was the first offset before it. */
+void shard_used_trim(struct shard *s, uint64_t from);
 /* What a read gave from that offset on. consumer 0: whoever fetched. held: who counts keeps it, until usage_counts_release(). */
 void shard_used_read(struct shard *s, struct usage_entry **held, uint64_t consumer, const struct shard_batches *b, uint64_t from);
 /* Data keys were perhaps wrapped or unwrapped since shard_key_calls() gave `before`. */

@@ -266,6 +266,7 @@ static void trim_expired(struct shard *s)
         return;
     }
     uint64_t to = min_u64(direct ? tier_limit_trim(s, s->direct_done) : shard_expired_to(s, now_ms), s->state.next);
+    s->expired_to = direct ? 0 : to;
     if (max_u64(to, oversize_to) <= s->state.first) {
         return;
     }

@@ -72,6 +72,15 @@ void shard_used_put(struct shard *s, const struct batch_header *h)
     n[USAGE_PUT_UNITS] += h->put_units;
 }
 
+void shard_used_trim(struct shard *s, uint64_t from)
+{
+    const struct cluster_map *map = s->lane->map;
+    from = max_u64(from, s->expired_to);
+    if (from < s->state.first && map != NULL && map->level >= FEATURE_LEVEL_AWS_RESOURCES) {
+        count_of(s, &s->usage, 0)->deleted += s->state.first - from;
+    }
+}
+
 void shard_used_read(struct shard *s, struct usage_entry **held, uint64_t consumer,
                      const struct shard_batches *b, uint64_t from)
 {

@@ -6,6 +6,7 @@
 
 enum {
     DAY_HOURS = 24,
+    REPORTER_BYTES = 36, /* estimated size of a node's counters in a snapshot */
     SUBJECT_BYTES = 160 /* fixed size of a subject in a snapshot, excluding its series */
 };
 
@@ -178,7 +179,7 @@ uint64_t usage_ledger_bytes(const struct usage_ledger *l)
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         const struct usage_subject *s = l->subjects[i];
-        bytes += SUBJECT_BYTES + s->hours.len + s->days.len + s->n_heard * sizeof *s->heard / 2;
+        bytes += SUBJECT_BYTES + s->hours.len + s->days.len + s->n_heard * REPORTER_BYTES;
     }
     return bytes;
 }
@@ -309,7 +310,7 @@ bool usage_ledger_lacks(const struct usage_ledger *l, uint32_t node, uint64_t li
 {
     const struct usage_subject *s = subject_for_report(l, &c->key);
     const struct usage_reporter *h = s != NULL ? find_reporter(s, node) : NULL;
-    bool more = false;
+    bool more = s != NULL && c->deleted > (h != NULL && h->life == life ? h->deleted : 0);
     for (unsigned k = 0; s != NULL && k < USAGE_COUNTED; k++) {
         more |= c->n[k] > (h != NULL && h->life == life ? h->n[k] : 0);
     }
@@ -333,6 +334,10 @@ void usage_ledger_apply_report(struct usage_ledger *l, const struct usage_report
                 s->now.n[k] += c->n[k] - h->n[k];
                 h->n[k] = c->n[k];
             }
+        }
+        if (c->deleted > h->deleted) {
+            s->now.n[USAGE_RECORDS_DELETED] += c->deleted - h->deleted;
+            h->deleted = c->deleted;
         }
     }
 }

@@ -29,7 +29,7 @@ struct usage_rates {
 };
 struct usage_reporter {
     uint32_t node;
-    uint64_t life, n[USAGE_COUNTED];
+    uint64_t life, n[USAGE_COUNTED], deleted;
 };
 
 /* The usage of one stream or one registered consumer. A stream recreated under the same name is a

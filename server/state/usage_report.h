@@ -17,6 +17,7 @@ struct usage_key {
 struct usage_count {
     struct usage_key key;
     uint64_t n[USAGE_COUNTED];
+    uint64_t deleted; /* USAGE_RECORDS_DELETED */
 };
 struct usage_report {
     uint32_t scale; /* the setting time-scale on the controller's leader */

@@ -192,7 +192,7 @@ void usage_series_encode(const struct usage_series *s, struct out_buffer *out)
     out_varint(out, s->len);
     if (s->len > 0) {
         out_bytes(out, s->bytes, s->len);
-        for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
+        for (unsigned i = 0; i < USAGE_BASIC_COUNTERS; i++) {
             out_varint(out, s->last.n[i]);
         }
     }
@@ -236,7 +236,7 @@ void usage_series_decode(struct usage_series *s, uint64_t rows_max, struct curso
     s->len = s->cap = (uint32_t)len;
     s->bytes = xmalloc(len);
     memcpy(s->bytes, bytes, len);
-    for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
+    for (unsigned i = 0; i < USAGE_BASIC_COUNTERS; i++) {
         s->last.n[i] = cursor_varint(c);
     }
     c->bad |= !scan_encoded_rows(s, rows_max);

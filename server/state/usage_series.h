@@ -27,6 +27,9 @@ enum usage_counter {
     USAGE_ON_DEMAND_MS,             /* ms as an on-demand stream */
     USAGE_EXISTS_MS,                /* ms in which the stream existed, in either mode */
     USAGE_RETENTION_MS,             /* hours of retention * ms */
+    USAGE_BASIC_COUNTERS,
+    /* Records deleted before their retention period ended; reported from feature level 14. */
+    USAGE_RECORDS_DELETED = USAGE_BASIC_COUNTERS,
     USAGE_COUNTERS
 };
 struct usage_row {
@@ -62,6 +65,7 @@ bool usage_read(struct usage_reader *r);
 void usage_row_add(struct usage_row *to, const struct usage_row *row);
 bool usage_row_empty(const struct usage_row *row);
 
+/* Leaves the last row's USAGE_RECORDS_DELETED to the caller. */
 void usage_series_encode(const struct usage_series *s, struct out_buffer *out);
 /* Decodes a series of at most rows_max rows. Errors are recorded in the cursor. */
 void usage_series_decode(struct usage_series *s, uint64_t rows_max, struct cursor *c);

@@ -3,14 +3,48 @@
  *   ledger  = u32 scale | u64 time_ms | varint lost_day | u32 n | n * subject
  *   subject = 16 B stream id | varint consumer | strings account, stream, consumer
  *             | varint created_ms | varint ended_ms | varint timed_ms | varint shards
- *             | varint retention_hours | u8 on_demand | varints of the current hour's row
+ *             | varint retention_hours | u8 flags | varints of the current hour's row
  *             | hourly series | daily series
- *             | u8 n | n * (u32 node | varint incarnation | a varint per counter) */
+ *             | u8 n | n * (u32 node | varint incarnation | a varint per counter)
+ *             | with HAS_DELETED (feature level 14), varints of deleted records: in the current
+ *               row, in the last row of each series, and from each of the n nodes */
 #include "proto/base.h"
 #include "server/limits.h"
 #include "server/state/controller_machine.h"
 #include "server/state/usage_ledger.h"
 #include "proto/util/varint.h"
+
+enum { ON_DEMAND = 1, HAS_DELETED = 2 };
+
+static bool has_deleted(const struct usage_subject *s)
+{
+    uint64_t any = s->now.n[USAGE_RECORDS_DELETED] | s->hours.last.n[USAGE_RECORDS_DELETED] |
+                   s->days.last.n[USAGE_RECORDS_DELETED];
+    for (uint32_t i = 0; i < s->n_heard; i++) {
+        any |= s->heard[i].deleted;
+    }
+    return any != 0;
+}
+
+static void encode_deleted(const struct usage_subject *s, struct out_buffer *out)
+{
+    out_varint(out, s->now.n[USAGE_RECORDS_DELETED]);
+    out_varint(out, s->hours.last.n[USAGE_RECORDS_DELETED]);
+    out_varint(out, s->days.last.n[USAGE_RECORDS_DELETED]);
+    for (uint32_t i = 0; i < s->n_heard; i++) {
+        out_varint(out, s->heard[i].deleted);
+    }
+}
+
+static void decode_deleted(struct usage_subject *s, struct cursor *c)
+{
+    s->now.n[USAGE_RECORDS_DELETED] = cursor_varint(c);
+    s->hours.last.n[USAGE_RECORDS_DELETED] = cursor_varint(c);
+    s->days.last.n[USAGE_RECORDS_DELETED] = cursor_varint(c);
+    for (uint32_t i = 0; i < s->n_heard; i++) {
+        s->heard[i].deleted = cursor_varint(c);
+    }
+}
 
 static void encode_subject(const struct usage_subject *s, struct out_buffer *out)
 {
@@ -24,8 +58,8 @@ static void encode_subject(const struct usage_subject *s, struct out_buffer *out
     out_varint(out, s->timed_ms);
     out_varint(out, s->rates.shards);
     out_varint(out, s->rates.retention_hours);
-    out_u8(out, s->rates.on_demand);
-    for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
+    out_u8(out, (s->rates.on_demand ? ON_DEMAND : 0) | (has_deleted(s) ? HAS_DELETED : 0));
+    for (unsigned i = 0; i < USAGE_BASIC_COUNTERS; i++) {
         out_varint(out, s->now.n[i]);
     }
     usage_series_encode(&s->hours, out);
@@ -37,6 +71,9 @@ static void encode_subject(const struct usage_subject *s, struct out_buffer *out
         for (unsigned k = 0; k < USAGE_COUNTED; k++) {
             out_varint(out, s->heard[i].n[k]);
         }
+    }
+    if (has_deleted(s)) {
+        encode_deleted(s, out);
     }
 }
 
@@ -112,13 +149,18 @@ static struct usage_subject *decode_subject(const struct usage_ledger *l, struct
     s->timed_ms = cursor_varint(c);
     s->rates.shards = (uint32_t)cursor_varint(c);
     s->rates.retention_hours = (uint32_t)cursor_varint(c);
-    s->rates.on_demand = cursor_bool(c);
-    for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
+    unsigned flags = cursor_u8(c);
+    c->bad |= flags > (ON_DEMAND | HAS_DELETED);
+    s->rates.on_demand = flags & ON_DEMAND;
+    for (unsigned i = 0; i < USAGE_BASIC_COUNTERS; i++) {
         s->now.n[i] = cursor_varint(c);
     }
     usage_series_decode(&s->hours, HOURS_MAX, c);
     usage_series_decode(&s->days, USAGE_DAYS + 2, c);
     decode_reporters(s, c);
+    if (flags & HAS_DELETED) {
+        decode_deleted(s, c);
+    }
     c->bad |= !c->bad && !series_are_consistent(l, s);
     return s;
 }

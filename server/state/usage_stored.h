@@ -1,15 +1,22 @@
 /* usage_stored.h: estimates how much of a stream's data was stored for more than a day, from the
- * bytes written and the retention period. */
+ * bytes written, the retention period and the number of records deleted early. Those are taken to
+ * be the stream's oldest. */
 #ifndef SLUICE_USAGE_STORED_H
 #define SLUICE_USAGE_STORED_H
 
 #include "server/state/usage_ledger.h"
 
+/* Totals at the start of an hour. */
+struct usage_totals {
+    uint64_t records, bytes;                 /* written */
+    uint64_t removed_records, removed_bytes; /* deleted or expired, as of the last early deletion */
+};
+
 struct usage_stored {
     uint64_t first, n; /* first hour since the epoch, and the number of hours */
-    /* n + 1 prefix sums of the bytes written per hour; a daily row is spread evenly over its
-     * hours */
-    uint64_t *sum;
+    /* n + 1 prefix sums; a daily row is spread evenly over its hours */
+    struct usage_totals *sum;
+    uint64_t oldest; /* index of the hour with the oldest record that is not removed */
 };
 /* Builds the prefix sums from `view`, which must be a stream's subject, not a consumer's. */
 void usage_stored_begin(struct usage_stored *s, const struct usage_subject *view);

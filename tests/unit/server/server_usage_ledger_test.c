@@ -33,7 +33,7 @@ static struct usage_row random_row(void)
     static const uint64_t values[] = {0, 0, 1, 127, 128, 1ull << 40, UINT64_MAX};
     struct usage_row row = {0};
     for (unsigned k = random_below(4); k > 0; k--) {
-        row.n[random_below(USAGE_COUNTERS)] = values[random_below(ARRAY_LEN(values))];
+        row.n[random_below(USAGE_BASIC_COUNTERS)] = values[random_below(ARRAY_LEN(values))];
     }
     return row;
 }
