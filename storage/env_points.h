@@ -50,6 +50,10 @@ extern "C" {
       "a segment's index file is written, but not synced or used") \
     X(INDEX_DELETED, "journal.index.deleted", \
       "a freed segment's index file is deleted; the segment's file is unchanged") \
+    X(PACK_WRITTEN, "journal.pack.written", \
+      "a segment's packed copy is written under a temporary name, but not synced") \
+    X(PACK_RENAMED, "journal.pack.renamed", \
+      "a packed copy has replaced a segment's file; the directory is not synced") \
     X(POOL_WRITTEN, "journal.pool.written", "part of a spare file is prewritten, but not synced") \
     X(POOL_SYNCED, "journal.pool.synced", "part of a spare file is prewritten and synced") \
     X(RECOVER_READ, "journal.recover.read", "recovery has read the journal; it has not synced what it found") \

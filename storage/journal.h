@@ -230,6 +230,8 @@ void journal_set_damaged(struct journal *j, journal_damaged_fn damaged);
 /* Looks for sealed segments that can be freed or carried forward, a bounded step at a time; call it every second or so. Order per segment: trims
  * and carried copies durable -> free record durable -> no pins -> to the pool. */
 void journal_collect(struct journal *j);
+/* Lets journal_collect() pack segments, which programs below feature level 14 cannot read. */
+void journal_allow_packing(struct journal *j);
 
 /* ---- reading ---- */
 
@@ -261,6 +263,8 @@ struct journal_stats {
     uint64_t segments, pool_segments, carried_bytes, freed_segments, cache_bytes, cache_hits, cache_misses, disk_reads, backlog;
     uint64_t pool_bytes, pool_want; /* in the pool; how much should be ready */
     uint64_t pool_written;    /* bytes pre-written to warm the pool */
+    uint64_t segment_bytes;   /* disk space of the segments in use */
+    uint64_t packed_segments, pack_failures;
     uint64_t index_written_bytes;
     uint64_t index_loads;     /* runs read into the run cache */
     uint64_t index_damaged;   /* index files that failed a read after they had been accepted */
