@@ -7,10 +7,10 @@
 
 enum { SIZE_DIGITS_MAX = 12 }; /* small enough that sums of sizes in bytes cannot overflow */
 
-enum request_field { SQL, MEMORY, OPEN, CODE, RUNTIME, PROGRAM, FILES, FIELDS };
+enum request_field { SQL, MEMORY, OPEN, CODE, RUNTIME, PROGRAM, FILES, LAYERS, FIELDS };
 static const char *const field_names[FIELDS] = {
-    [SQL] = "sql",         [MEMORY] = "memory",   [OPEN] = "open",  [CODE] = "code",
-    [RUNTIME] = "runtime", [PROGRAM] = "program", [FILES] = "files"};
+    [SQL] = "sql",         [MEMORY] = "memory",   [OPEN] = "open",   [CODE] = "code",
+    [RUNTIME] = "runtime", [PROGRAM] = "program", [FILES] = "files", [LAYERS] = "layers"};
 
 /* Returns the value if `string` is "name=value", otherwise NULL. */
 static char *field_value(char *string, const char *name)
@@ -57,6 +57,7 @@ static bool request_fill_function(struct launch_request *r, const char *const va
     r->open = strcmp(open, "1") == 0;
     r->code = values[CODE];
     r->runtime = values[RUNTIME];
+    r->layers = values[LAYERS];
     r->program = values[PROGRAM];
     r->files_kib = size_parse(values[FILES]);
     return (r->open || strcmp(open, "0") == 0) && r->code != NULL && r->program != NULL &&

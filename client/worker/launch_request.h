@@ -7,7 +7,7 @@
  *
  *   kind      fields                                              descriptors
  *   function  code, [runtime], program, memory, files, [open],    output pipe
- *             any number of env
+ *             [layers], any number of env
  *   SQL       sql, memory                                         pipes for input, output and
  *                                                                 errors, [CA certificates]
  *
@@ -42,6 +42,7 @@ struct launch_request {
     bool open;           /* run without a sandbox, for development */
     const char *code;    /* directory with the function's unpacked code */
     const char *runtime; /* directory with the language's runtime client; NULL: none */
+    const char *layers;  /* directory with the function's merged layers; NULL: none */
     const char *program; /* path of the executable inside the sandbox */
     uint64_t files_kib;  /* size of the sandbox's /tmp */
     char **env;          /* environment variables, terminated by NULL */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "client/common/program_path.h"
+#include "client/worker/functions/runtime_catalog.h"
 #include "client/worker/process.h"
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
@@ -344,6 +345,8 @@ static void announce_to_nodes(struct worker_work *w)
     Sluice__WorkerPresence presence;
     const struct sluice_call_options o = {.timeout_ms = RETRY_MS};
     scheduler_fill_presence(w->worker, &presence);
+    struct runtime_catalog runtimes;
+    runtime_catalog_announce(&w->worker->settings->function, &runtimes, &presence);
     presence.leaving = w->stopping_ms != 0;
     m.worker = w->worker->name;
     m.look = m.no_calls = true;

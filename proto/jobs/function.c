@@ -3,11 +3,12 @@
 
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/function_runtime.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/utf8.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
-enum { ENVIRONMENT_MAX = 4096, RUNTIME_MAX = 64 };
+enum { ENVIRONMENT_MAX = 4096 };
 
 /* ---- options ---- */
 
@@ -83,7 +84,8 @@ static bool runtime_ok(const char *runtime, char err[ERR_MAX])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_";
     size_t n = strlen(runtime);
-    return (n > 0 && n <= RUNTIME_MAX && runtime[0] != '.' && strspn(runtime, letters) == n) ||
+    return (n > 0 && n <= FUNCTION_RUNTIME_NAME_MAX && runtime[0] != '.' &&
+            strspn(runtime, letters) == n) ||
            err_fail(err,
                     "a function needs a runtime such as python3.12, nodejs20.x or provided.al2023, "
                     "not '%.40s'",
@@ -91,17 +93,28 @@ static bool runtime_ok(const char *runtime, char err[ERR_MAX])
 }
 
 /* Returns true for a variable that the runtime sets. Unlike in AWS, credentials and the region are
- * not reserved: a function only has those that its environment provides. */
+ * not reserved: a function may need another identity than its role. */
 static bool reserved(const char *key)
 {
-    static const char *const names[] = {"_HANDLER", "_X_AMZN_TRACE_ID", "AWS_EXECUTION_ENV",
-                                        "LAMBDA_TASK_ROOT", "LAMBDA_RUNTIME_DIR"};
+    static const char *const names[] = {"_HANDLER",
+                                        "_X_AMZN_TRACE_ID",
+                                        "AWS_EXECUTION_ENV",
+                                        "LAMBDA_TASK_ROOT",
+                                        "LAMBDA_RUNTIME_DIR",
+                                        "AWS_LAMBDA_FUNCTION_NAME",
+                                        "AWS_LAMBDA_FUNCTION_VERSION",
+                                        "AWS_LAMBDA_FUNCTION_MEMORY_SIZE",
+                                        "AWS_LAMBDA_INITIALIZATION_TYPE",
+                                        "AWS_LAMBDA_LOG_GROUP_NAME",
+                                        "AWS_LAMBDA_LOG_STREAM_NAME",
+                                        "AWS_LAMBDA_MAX_CONCURRENCY",
+                                        "AWS_LAMBDA_RUNTIME_API"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (strcmp(key, names[i]) == 0) {
             return true;
         }
     }
-    return strncmp(key, "AWS_LAMBDA_", strlen("AWS_LAMBDA_")) == 0;
+    return false;
 }
 
 static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])

@@ -19,6 +19,8 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"
+#include "server/work/presence.h"
+#include "server/work/work.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000 };
 
@@ -415,6 +417,47 @@ static void change_free(Sluice__JobChange *m)
 
 static const char state_is_full[] = "the cluster is limited to 6 MiB of jobs and connections";
 
+/* Returns true if the change specifies a function's runtime that no connected worker has. */
+static bool lacks_runtime(struct controller *c, const Sluice__JobChange *m,
+                          struct runtime_shortage *out)
+{
+    const Sluice__Function *f = m->job->function;
+    bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
+    if (!whole || f == NULL || f->runtime[0] == '\0') {
+        return false;
+    }
+    const struct presence *workers = work_get_presence(c->o.node->lanes[0]);
+    return workers != NULL && presence_lacks_runtime(workers, f->runtime, controller_now(c), out);
+}
+
+/* Checks a function's new runtime. Returns false if the call has failed, or waits for the workers'
+ * next announcements because the runtime may have been installed a moment ago. */
+static bool admit_runtime(const struct job_change *x)
+{
+    enum { ANNOUNCEMENT_WAIT_MS = 2000 };
+    struct call *call = x->call;
+    struct runtime_shortage shortage;
+    if (!lacks_runtime(call->c, x->m, &shortage)) {
+        return true;
+    }
+    Sluice__JobInfo *stored = x->before != NULL ? job_read(call->c->map, x->before) : NULL;
+    bool unchanged =
+        stored != NULL && strcmp(stored->function->runtime, x->m->job->function->runtime) == 0;
+    job_free(stored);
+    if (unchanged) {
+        return true;
+    }
+    if (shortage.as_of_ms <= call->began_ms &&
+        controller_now(call->c) < call->began_ms + ANNOUNCEMENT_WAIT_MS) {
+        call_wait(call);
+        return false;
+    }
+    if (x->m->require_runtime) {
+        call_error(call, SLUICE_E_INVALID, shortage.advice);
+    }
+    return !x->m->require_runtime;
+}
+
 static void on_applied(struct call *call, const struct controller_result *r)
 {
     Sluice__JobChange *m = sluice__job_change__unpack(unpack_memory(), call->len, call->message);
@@ -430,6 +473,10 @@ static void on_applied(struct call *call, const struct controller_result *r)
         }
         reply.job = job != NULL ? job : m->job; /* the job has been deleted and already removed */
         reply.map_version = map->version;
+        struct runtime_shortage shortage;
+        if (lacks_runtime(call->c, m, &shortage)) {
+            reply.warning = shortage.advice;
+        }
         call_answer(call, FRAME_JOB_CHANGE_REPLY, &reply);
         job_free(job);
     }
@@ -471,7 +518,7 @@ void lead_job(struct call *call)
         call_error(call, code, x.err[0] != '\0' ? x.err : NULL);
     } else if (x.unchanged) {
         on_applied(call, &known);
-    } else {
+    } else if (admit_runtime(&x)) {
         propose_change(&x);
     }
     free(x.body);

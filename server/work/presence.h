@@ -5,6 +5,7 @@
 #ifndef SLUICE_WORK_PRESENCE_H
 #define SLUICE_WORK_PRESENCE_H
 
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -17,6 +18,7 @@ enum {
 struct presence {
     Sluice__WorkerPresence *workers[PRESENCE_WORKERS_MAX];
     uint64_t seen_ms[PRESENCE_WORKERS_MAX];
+    struct presence_runtimes *runtimes[PRESENCE_WORKERS_MAX]; /* NULL: unknown */
     size_t n;
 };
 
@@ -24,5 +26,14 @@ struct presence {
  * the age of the others. */
 void presence_announce(struct presence *p, const Sluice__WorkerPresence *m, uint64_t now_ms);
 void presence_clear(struct presence *p);
+
+struct runtime_shortage {
+    char advice[ERR_MAX];
+    uint64_t as_of_ms; /* the time of the oldest announcement that was considered */
+};
+/* Returns true, and fills `out`, if there are workers for functions and all of them are known to
+ * lack the runtime. */
+bool presence_lacks_runtime(const struct presence *p, const char *runtime, uint64_t now_ms,
+                            struct runtime_shortage *out);
 
 #endif

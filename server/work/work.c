@@ -475,6 +475,11 @@ bool work_has_calls(const struct lane *zero)
     return zero->work != NULL && has_worker(zero->work, CALLS, env_now_ms(zero->env));
 }
 
+const struct presence *work_get_presence(const struct lane *zero)
+{
+    return zero->work != NULL ? &zero->work->presence : NULL;
+}
+
 /* Fails a waiting task that has timed out: with REFUSED if no worker is connected, or with BUSY if
  * all are busy. */
 static void expire_waiting_call(struct work_queue *w, struct work_call *k, uint64_t now)

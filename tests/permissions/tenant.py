@@ -216,7 +216,7 @@ class Tenant:
     def function_input(self, name):
         return {
             "FunctionName": name,
-            "Runtime": "python3.12",
+            "Runtime": "provided.al2023",
             "Handler": "app.handler",
             "Role": ROLE,
             "Description": self.marker("description"),

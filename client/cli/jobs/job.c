@@ -133,6 +133,9 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
     if (status != CLI_DONE) {
         return status;
     }
+    if (reply->warning[0] != '\0') {
+        cli_error("warning: %s", reply->warning);
+    }
     if (m->change == SLUICE__JOB_CHANGE__CHANGE__DELETE) {
         await_deletion(c, job);
     }

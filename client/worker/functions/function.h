@@ -1,7 +1,7 @@
 /* function.h: a function that is loaded on this worker. Declarations shared by these files:
  *
  *   functions.c     the table of all functions, and function_call()
- *   function.c      one function: starts its processes and sets their environment
+ *   function.c      one function: starts its processes and runs its calls
  *   code_fetch.c    downloads its code from the cluster */
 #ifndef SLUICE_FUNCTION_FUNCTION_H
 #define SLUICE_FUNCTION_FUNCTION_H

@@ -26,6 +26,11 @@ const char *sandbox_runtime(const struct sandbox_options *o)
     return o->open ? o->runtime : SANDBOX_RUNTIME_PATH;
 }
 
+const char *sandbox_layers(const struct sandbox_options *o)
+{
+    return o->open ? o->layers : SANDBOX_LAYERS_PATH;
+}
+
 /* ---- the request ---- */
 
 static bool add_field(struct strbuf *t, const char *name, const char *value)
@@ -41,13 +46,26 @@ static bool add_number(struct strbuf *t, const char *name, uint64_t value)
     return add_field(t, name, text);
 }
 
+/* Returns the directory whose bootstrap is run, as the process sees it. As in Lambda, a layer can
+ * supply the bootstrap that the code lacks. */
+static const char *bootstrap_directory(const struct sandbox_options *o)
+{
+    if (!o->own) {
+        return sandbox_runtime(o);
+    }
+    char path[PATH_MAX];
+    struct stat st;
+    snprintf(path, sizeof path, "%s/bootstrap", o->code);
+    return o->layers != NULL && lstat(path, &st) != 0 ? sandbox_layers(o) : sandbox_code(o);
+}
+
 static bool write_request(struct strbuf *t, const struct sandbox_options *o)
 {
     char program[PATH_MAX];
-    snprintf(program, sizeof program, "%s/bootstrap",
-             o->own ? sandbox_code(o) : sandbox_runtime(o));
+    snprintf(program, sizeof program, "%s/bootstrap", bootstrap_directory(o));
     bool fits = add_number(t, "open", o->open) && add_field(t, "code", o->code) &&
                 (o->runtime == NULL || add_field(t, "runtime", o->runtime)) &&
+                (o->layers == NULL || add_field(t, "layers", o->layers)) &&
                 add_field(t, "program", program) && add_number(t, "memory", o->memory_kib) &&
                 add_number(t, "files", o->files_kib);
     for (char *const *e = o->env; fits && *e != NULL; e++) {

@@ -20,6 +20,7 @@ struct sandbox_options {
     const char *service; /* path of the launcher's systemd socket; not used if the worker is root */
     const char *code;    /* directory with the function's unpacked code */
     const char *runtime; /* directory with the runtime client; NULL: the code needs none */
+    const char *layers;  /* directory with the merged layers, next to the code; NULL: none */
     bool own;            /* run the code's own "bootstrap" instead of the runtime's */
     uint64_t memory_kib, files_kib;
     /* environment as for execve(); paths in it come from sandbox_code() and sandbox_runtime() */
@@ -38,9 +39,10 @@ struct sandbox {
     char err[ERR_MAX];    /* why the process was killed or refused; empty otherwise */
 };
 
-/* Return the paths at which the process sees its code and its runtime. */
+/* Return the paths at which the process sees its code, its runtime and its layers. */
 const char *sandbox_code(const struct sandbox_options *o);
 const char *sandbox_runtime(const struct sandbox_options *o);
+const char *sandbox_layers(const struct sandbox_options *o);
 
 /* Starts a function's process through the launcher. Returns 0, or -1 with a message in `err` and
  * nothing to clean up. */

@@ -285,6 +285,7 @@ static void send_create(struct lambda_upload *u)
 {
     u->call->user = u;
     u->m.change = SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    u->m.require_runtime = true;
     call_native(u->call, FRAME_JOB_CHANGE, &u->m.base, on_created);
 }
 

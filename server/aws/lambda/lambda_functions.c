@@ -24,6 +24,7 @@ static struct lambda_function_change *change_new(struct call *c, const Sluice__J
         sluice__job_change__init(&x->m);
         call_job_init(c, &x->job, SLUICE__JOB_KIND__FUNCTION, job->name);
         x->m.change = kind;
+        x->m.require_runtime = true;
         x->m.job = &x->job;
         c->user = x;
     }

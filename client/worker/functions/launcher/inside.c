@@ -228,14 +228,15 @@ static int report_failure(const char *what, const char *err)
     return 1;
 }
 
-int inside_run(uid_t user, char *const inodes[2])
+int inside_run(uid_t user, char *const inodes[3])
 {
     struct launch_request r;
     if (!launch_request_read(CHILD_FD_REQUEST, &r) || r.open != (user == 0)) {
         return report_failure("the function's process", "cannot read the launch request");
     }
     if (!r.open && (!mount_has_inode(SANDBOX_CODE_PATH, inodes[0]) ||
-                    !mount_has_inode(SANDBOX_RUNTIME_PATH, inodes[1]))) {
+                    !mount_has_inode(SANDBOX_RUNTIME_PATH, inodes[1]) ||
+                    !mount_has_inode(SANDBOX_LAYERS_PATH, inodes[2]))) {
         return report_failure("the function's code or runtime",
                               "it was replaced while the process started");
     }

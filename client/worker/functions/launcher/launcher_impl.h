@@ -30,9 +30,10 @@
 #include "client/worker/launch_request.h"
 #include "client/worker/settings.h"
 
-/* The paths of a function's code and runtime inside the sandbox. */
+/* The paths of a function's code, runtime and layers inside the sandbox. */
 #define SANDBOX_CODE_PATH "/var/task"
 #define SANDBOX_RUNTIME_PATH "/var/runtime"
+#define SANDBOX_LAYERS_PATH "/opt"
 
 /* The descriptors of the launcher's child, after the standard three. CHILD_FD_ERROR is a pipe for
  * an error message; a function's child writes "+" to it when the sandbox is complete. SQL has the
@@ -77,7 +78,7 @@ struct sandbox_mount {
     char inode[SANDBOX_INODE_MAX];
 };
 struct sandbox_mounts {
-    struct sandbox_mount code, runtime;
+    struct sandbox_mount code, runtime, layers;
 };
 /* Opens and checks a function's directories. `m` must be zeroed. */
 bool policy_pin_mounts(const struct launch_policy *p, const struct launch_request *r,
@@ -97,8 +98,8 @@ char **view_bwrap_argv(const struct sandbox_mounts *m, uid_t uid);
 
 /* Replaces this process with the function. Returns only on failure, after writing the reason to
  * CHILD_FD_ERROR. With user 0 there is no sandbox, and `inodes` is not used; otherwise it has the
- * expected inodes of the code and the runtime. */
-int inside_run(uid_t user, char *const inodes[2]);
+ * expected inodes of the code, the runtime and the layers. */
+int inside_run(uid_t user, char *const inodes[3]);
 /* Replaces this process with sluice-query. Fails as inside_run() does. */
 int sql_exec(const struct launch_request *r, uid_t user, bool with_ca);
 

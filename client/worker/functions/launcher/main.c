@@ -226,7 +226,7 @@ int main(int argc, char **argv)
     static struct launch_policy policy;
     static struct launch l;
     const struct launch_request *r = &l.request;
-    if (argc == 5 && strcmp(argv[1], "--inside") == 0) {
+    if (argc == 6 && strcmp(argv[1], "--inside") == 0) {
         return inside_run((uid_t)strtoul(argv[2], NULL, 10), argv + 3);
     }
     signal(SIGPIPE, SIG_IGN);

@@ -162,6 +162,7 @@ static bool policy_check_function(const struct launch_policy *p, const struct la
         return policy_deny(err, "the launcher does not start unprotected functions");
     }
     if (strcmp(r->program, SANDBOX_CODE_PATH "/bootstrap") != 0 &&
+        (r->layers == NULL || strcmp(r->program, SANDBOX_LAYERS_PATH "/bootstrap") != 0) &&
         (r->runtime == NULL || strcmp(r->program, SANDBOX_RUNTIME_PATH "/bootstrap") != 0)) {
         return policy_deny(err, "the program must be the bootstrap of the code or of the runtime");
     }
@@ -169,6 +170,8 @@ static bool policy_check_function(const struct launch_policy *p, const struct la
     return policy_check_size("memory", r->memory_kib, memory_kib_max, err) &&
            policy_check_size("function-files", r->files_kib, o->files_kib, err) &&
            policy_check_entry(p, r->code, "function-folder", o->folder, err) &&
+           (r->layers == NULL ||
+            policy_check_entry(p, r->layers, "function-folder", o->folder, err)) &&
            (r->runtime == NULL ||
             policy_check_entry(p, r->runtime, "function-runtimes", o->runtimes, err));
 }
@@ -207,15 +210,23 @@ static bool policy_pin_directory(const struct launch_policy *p, const char *path
     return true;
 }
 
+/* Pins a directory of the worker's code cache. */
+static bool policy_pin_code(const struct launch_policy *p, const char *path,
+                            struct sandbox_mount *m, char err[LAUNCH_ERR_MAX])
+{
+    struct stat st = {0};
+    if (!policy_pin_directory(p, path, m, &st, err)) {
+        return false;
+    }
+    return p->child || st.st_uid == p->worker || st.st_uid == UID_UNMAPPED ||
+           policy_deny(err, "%.200s does not belong to the worker's user", path);
+}
+
 bool policy_pin_mounts(const struct launch_policy *p, const struct launch_request *r,
                        struct sandbox_mounts *m, char err[LAUNCH_ERR_MAX])
 {
     struct stat st = {0};
-    if (!policy_pin_directory(p, r->code, &m->code, &st, err)) {
-        return false;
-    }
-    if (!p->child && st.st_uid != p->worker && st.st_uid != UID_UNMAPPED) {
-        return policy_deny(err, "%.200s does not belong to the worker's user", r->code);
-    }
-    return r->runtime == NULL || policy_pin_directory(p, r->runtime, &m->runtime, &st, err);
+    return policy_pin_code(p, r->code, &m->code, err) &&
+           (r->layers == NULL || policy_pin_code(p, r->layers, &m->layers, err)) &&
+           (r->runtime == NULL || policy_pin_directory(p, r->runtime, &m->runtime, &st, err));
 }

@@ -13,12 +13,13 @@
 enum { ARGS_MAX = 160 };
 
 /* System files that a function needs, mainly for name resolution, CA certificates and the time
- * zone. */
+ * zone. Debian's Java does not start without its configuration. */
 static const char *const etc_files[] = {
-    "/etc/alternatives",  "/etc/ca-certificates", "/etc/gai.conf",    "/etc/host.conf",
-    "/etc/hosts",         "/etc/ld.so.cache",     "/etc/localtime",   "/etc/mime.types",
-    "/etc/nsswitch.conf", "/etc/protocols",       "/etc/resolv.conf", "/etc/services",
-    "/etc/ssl/certs",     "/etc/ssl/openssl.cnf"};
+    "/etc/alternatives",   "/etc/ca-certificates", "/etc/gai.conf",    "/etc/host.conf",
+    "/etc/hosts",          "/etc/ld.so.cache",     "/etc/localtime",   "/etc/mime.types",
+    "/etc/nsswitch.conf",  "/etc/protocols",       "/etc/resolv.conf", "/etc/services",
+    "/etc/ssl/certs",      "/etc/ssl/openssl.cnf", "/etc/os-release",  "/etc/java-17-openjdk",
+    "/etc/java-21-openjdk"};
 
 /* Directories that are symbolic links into /usr on Debian, but may be real directories
  * elsewhere. */
@@ -81,10 +82,15 @@ char **view_bwrap_argv(const struct sandbox_mounts *m, uid_t uid)
     add_args(w, "--ro-bind", m->code.path, SANDBOX_CODE_PATH);
     if (m->runtime.path[0] != '\0') {
         add_args(w, "--ro-bind", m->runtime.path, SANDBOX_RUNTIME_PATH);
+        /* Node.js resolves `import` only in the parent directories of the code. */
+        add_args(w, "--symlink", SANDBOX_RUNTIME_PATH "/node_modules", "/node_modules");
+    }
+    if (m->layers.path[0] != '\0') {
+        add_args(w, "--ro-bind", m->layers.path, SANDBOX_LAYERS_PATH);
     }
     add_args(w, "--ro-bind", self, "/run/sluice-function");
     add_args(w, "--remount-ro", "/", NULL);
     add_args(w, "/run/sluice-function", "--inside", user);
-    add_args(w, m->code.inode, m->runtime.inode, NULL);
+    add_args(w, m->code.inode, m->runtime.inode, m->layers.inode);
     return w->v;
 }

@@ -1,0 +1,103 @@
+/* environment.c: see environment.h. */
+#include "client/worker/functions/environment.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/function.h"
+
+bool process_environment_has(const struct process_environment *e, const char *name)
+{
+    size_t len = strlen(name);
+    for (size_t i = 0; i < e->n; i++) {
+        if (strncmp(e->v[i], name, len) == 0 && e->v[i][len] == '=') {
+            return true;
+        }
+    }
+    return false;
+}
+
+void process_environment_add(struct process_environment *e, const char *name, const char *format,
+                             ...)
+{
+    if (process_environment_has(e, name)) {
+        return;
+    }
+    va_list args;
+    va_start(args, format);
+    size_t prefix = strlen(name) + 1, size = (size_t)vsnprintf(NULL, 0, format, args) + 1;
+    va_end(args);
+    char *variable = xmalloc(prefix + size);
+    snprintf(variable, prefix + 1, "%s=", name);
+    va_start(args, format);
+    vsnprintf(variable + prefix, size, format, args);
+    va_end(args);
+    e->v = xrealloc(e->v, (e->n + 2) * sizeof *e->v);
+    e->v[e->n++] = variable;
+    e->v[e->n] = NULL;
+}
+
+/* Adds the reserved variables that Lambda sets, which the function's settings cannot override. */
+static void add_reserved_variables(struct process_environment *e, const struct function *f,
+                                   const struct sandbox_options *o)
+{
+    uint32_t memory = function_memory_mib(f->settings);
+    process_environment_add(e, "_HANDLER", "%s", f->settings->handler);
+    process_environment_add(e, "LAMBDA_TASK_ROOT", "%s", sandbox_code(o));
+    process_environment_add(e, "LAMBDA_RUNTIME_DIR", "%s",
+                            o->runtime != NULL ? sandbox_runtime(o) : "");
+    process_environment_add(e, "AWS_LAMBDA_FUNCTION_NAME", "%s", f->name);
+    process_environment_add(e, "AWS_LAMBDA_FUNCTION_VERSION", "$LATEST");
+    process_environment_add(e, "AWS_LAMBDA_FUNCTION_MEMORY_SIZE", "%u", memory);
+    process_environment_add(e, "AWS_LAMBDA_INITIALIZATION_TYPE", "on-demand");
+    process_environment_add(e, "AWS_LAMBDA_LOG_GROUP_NAME", "/aws/lambda/%s", f->name);
+    process_environment_add(e, "AWS_LAMBDA_LOG_STREAM_NAME", "%llu",
+                            (unsigned long long)f->version);
+    process_environment_add(e, "AWS_EXECUTION_ENV", "AWS_Lambda_%s", f->settings->runtime);
+}
+
+/* Adds the default variables, which the function's settings may override. */
+static void add_default_variables(struct process_environment *e, const struct function *f,
+                                  const struct sandbox_options *o)
+{
+    static const char path[] = "/usr/local/bin:/usr/bin:/bin";
+    if (o->layers != NULL) {
+        const char *layers = sandbox_layers(o);
+        process_environment_add(e, "PATH", "%s:%s/bin", path, layers);
+        process_environment_add(e, "LD_LIBRARY_PATH", "%s/lib:%s/lib", sandbox_code(o), layers);
+    }
+    if (o->open) { /* without a sandbox, /opt is the machine's own */
+        process_environment_add(e, "SLUICE_LAYERS_DIR", "%s",
+                                o->layers != NULL ? o->layers : "/nonexistent");
+    }
+    process_environment_add(e, "PATH", "%s", path);
+    process_environment_add(e, "HOME", "/tmp");
+    process_environment_add(e, "LANG", "C.UTF-8");
+    process_environment_add(e, "TZ", ":UTC");
+    process_environment_add(e, "AWS_REGION", "%s", f->region);
+    process_environment_add(e, "AWS_DEFAULT_REGION", "%s", f->region);
+    process_environment_add(e, "AWS_XRAY_CONTEXT_MISSING", "LOG_ERROR");
+}
+
+void process_environment_init(struct process_environment *e, const struct function *f,
+                              const struct sandbox_options *box)
+{
+    *e = (struct process_environment){0};
+    add_reserved_variables(e, f, box);
+    for (size_t i = 0; i < f->settings->n_environment; i++) {
+        const Sluice__Tag *variable = f->settings->environment[i];
+        process_environment_add(e, variable->key, "%s", variable->value);
+    }
+    add_default_variables(e, f, box);
+}
+
+void process_environment_deinit(struct process_environment *e)
+{
+    for (size_t i = 0; i < e->n; i++) {
+        explicit_bzero(e->v[i], strlen(e->v[i]));
+        free(e->v[i]);
+    }
+    free(e->v);
+}
