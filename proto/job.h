@@ -67,7 +67,7 @@ enum { JOB_NEEDS_MAX = QUERY_TABLES_MAX };
 size_t job_needs(Sluice__JobInfo *job, struct job_need out[JOB_NEEDS_MAX]);
 /* Returns true if `stream` is one of the job's sources. */
 bool job_reads(const Sluice__JobInfo *job, const char *stream);
-/* Returns the name of the function that the job calls, or "" if there is none. */
+/* Returns the function that the job calls, as NAME or NAME:QUALIFIER, or "" if there is none. */
 const char *job_function(const Sluice__JobInfo *job);
 /* Returns true if the job has a hidden stream of records in addition to its application: for a
  * delivery's direct puts, a function's code, or the rows that a query groups and joins. */

@@ -19,6 +19,14 @@ enum job_operation {
     JOB_OP_SET_CONCURRENCY,
     JOB_OP_START_ENCRYPTION,
     JOB_OP_SKIP,
+    JOB_OP_PUBLISH,
+    JOB_OP_DELETE_VERSION,
+    JOB_OP_CREATE_ALIAS,
+    JOB_OP_UPDATE_ALIAS,
+    JOB_OP_DELETE_ALIAS,
+    JOB_OP_ADD_PERMISSION,
+    JOB_OP_REMOVE_PERMISSION,
+    JOB_OP_MOVE_CODE,
     JOB_OP_DELETE_CONCURRENCY,
     JOB_OP_STOP_ENCRYPTION,
     JOB_OP_UNTAG,
@@ -113,10 +121,11 @@ struct job_descriptor {
 };
 
 extern const struct job_descriptor delivery_descriptor, mapping_descriptor, query_descriptor,
-    function_descriptor;
+    function_descriptor, layer_descriptor;
 
-/* The kinds have the values 1 to JOB_KIND_COUNT. */
-enum { JOB_KIND_COUNT = 4 };
+/* The kinds that users see as jobs have the values 1 to JOB_KIND_COUNT. Layers follow: they are
+ * stored like jobs, but have no status and are listed only by their kind. */
+enum { JOB_KIND_COUNT = 4, JOB_STORED_KIND_COUNT = 5 };
 /* Returns NULL if this version does not have the kind. */
 const struct job_descriptor *job_descriptor_find(int kind);
 

@@ -8,12 +8,65 @@
 #define MEMBERS(table) .members = table, .n_members = ARRAY_LEN(table)
 #define VALUES(table) .values = table, .n_values = ARRAY_LEN(table)
 
-static const struct aws_shape Arn = {.name = "Arn", .type = AWS_STRING, BOUNDS(0, 10000),
-    .pattern = "arn:(aws[a-zA-Z0-9-]*):([a-zA-Z0-9\\-])+:((eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1})?:(\\d{12})?:(.*)",
-    .match = "arn:.*"};
 static const struct aws_shape NamespacedFunctionName = {.name = "NamespacedFunctionName", .type = AWS_STRING, BOUNDS(1, 256),
     .pattern = "(arn:(aws[a-zA-Z-]*)?:lambda:)?((eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1}:)?(\\d{12}:)?(function:)?([a-zA-Z0-9-_\\.]+)(:(\\$LATEST(\\.PUBLISHED)?|[a-zA-Z0-9-_]+))?",
     .match = "[a-zA-Z0-9:_.$-]+"};
+static const struct aws_shape StatementId = {.name = "StatementId", .type = AWS_STRING, BOUNDS(1, 100), .pattern = "([a-zA-Z0-9-_]+)", .match = "[a-zA-Z0-9-_]+"};
+static const struct aws_shape Action = {.name = "Action", .type = AWS_STRING, BOUNDS(0, 10000),
+    .pattern = "(lambda:[*]|lambda:[a-zA-Z]+|[*])",
+    .match = "lambda:[*]|lambda:[a-zA-Z]+|[*]"};
+static const struct aws_shape Principal = {.name = "Principal", .type = AWS_STRING, BOUNDS(0, 2048)};
+static const struct aws_shape Arn = {.name = "Arn", .type = AWS_STRING, BOUNDS(0, 10000),
+    .pattern = "arn:(aws[a-zA-Z0-9-]*):([a-zA-Z0-9\\-])+:((eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1})?:(\\d{12})?:(.*)",
+    .match = "arn:.*"};
+static const char *const values_FunctionUrlAuthType[] = {"NONE", "AWS_IAM"};
+static const struct aws_shape FunctionUrlAuthType = {.name = "FunctionUrlAuthType", .type = AWS_STRING, VALUES(values_FunctionUrlAuthType)};
+static const struct aws_shape InvokedViaFunctionUrl = {.name = "InvokedViaFunctionUrl", .type = AWS_BOOLEAN};
+static const struct aws_shape SourceOwner = {.name = "SourceOwner", .type = AWS_STRING, BOUNDS(0, 12), .pattern = "\\d{12}"};
+static const struct aws_shape EventSourceToken = {.name = "EventSourceToken", .type = AWS_STRING, BOUNDS(0, 256), .pattern = "[a-zA-Z0-9._\\-]+"};
+static const struct aws_shape NumericLatestPublishedOrAliasQualifier = {.name = "NumericLatestPublishedOrAliasQualifier", .type = AWS_STRING, BOUNDS(1, 128),
+    .pattern = "\\$(LATEST(\\.PUBLISHED)?)|[a-zA-Z0-9-_$]+",
+    .match = "[a-zA-Z0-9_.$-]+"};
+static const struct aws_shape String = {.name = "String", .type = AWS_STRING};
+static const struct aws_shape PrincipalOrgID = {.name = "PrincipalOrgID", .type = AWS_STRING, BOUNDS(12, 34), .pattern = "o-[a-z0-9]{10,32}"};
+static const struct aws_member members_AddPermissionRequest[] = {
+    {AWS_M_FunctionName, true, &NamespacedFunctionName},
+    {AWS_M_StatementId, true, &StatementId},
+    {AWS_M_Action, true, &Action},
+    {AWS_M_Principal, true, &Principal},
+    {AWS_M_SourceArn, false, &Arn},
+    {AWS_M_FunctionUrlAuthType, false, &FunctionUrlAuthType},
+    {AWS_M_InvokedViaFunctionUrl, false, &InvokedViaFunctionUrl},
+    {AWS_M_SourceAccount, false, &SourceOwner},
+    {AWS_M_EventSourceToken, false, &EventSourceToken},
+    {AWS_M_Qualifier, false, &NumericLatestPublishedOrAliasQualifier},
+    {AWS_M_RevisionId, false, &String},
+    {AWS_M_PrincipalOrgID, false, &PrincipalOrgID},
+};
+static const struct aws_shape AddPermissionRequest = {.name = "AddPermissionRequest", .type = AWS_STRUCTURE, MEMBERS(members_AddPermissionRequest)};
+static const struct aws_shape FunctionName = {.name = "FunctionName", .type = AWS_STRING, BOUNDS(1, 140),
+    .pattern = "(arn:(aws[a-zA-Z-]*)?:lambda:)?((eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1}:)?(\\d{12}:)?(function:)?([a-zA-Z0-9-_]+)(:(\\$LATEST|[a-zA-Z0-9-_]+))?",
+    .match = "[a-zA-Z0-9:_$-]+"};
+static const struct aws_shape Alias = {.name = "Alias", .type = AWS_STRING, BOUNDS(1, 128)};
+static const struct aws_shape VersionWithLatestPublished = {.name = "VersionWithLatestPublished", .type = AWS_STRING, BOUNDS(1, 1024),
+    .pattern = "(\\$LATEST(\\.PUBLISHED)?|[0-9]+)",
+    .match = "[$]LATEST|[0-9]+"};
+static const struct aws_shape Description = {.name = "Description", .type = AWS_STRING, BOUNDS(0, 256)};
+static const struct aws_shape AdditionalVersion = {.name = "AdditionalVersion", .type = AWS_STRING, BOUNDS(1, 1024), .pattern = "[0-9]+"};
+static const struct aws_shape Weight = {.name = "Weight", .type = AWS_DOUBLE, BOUNDS(0.0, 1.0)};
+static const struct aws_shape AdditionalVersionWeights = {.name = "AdditionalVersionWeights", .type = AWS_MAP, .key = &AdditionalVersion, .item = &Weight};
+static const struct aws_member members_AliasRoutingConfiguration[] = {
+    {AWS_M_AdditionalVersionWeights, false, &AdditionalVersionWeights},
+};
+static const struct aws_shape AliasRoutingConfiguration = {.name = "AliasRoutingConfiguration", .type = AWS_STRUCTURE, MEMBERS(members_AliasRoutingConfiguration)};
+static const struct aws_member members_CreateAliasRequest[] = {
+    {AWS_M_FunctionName, true, &FunctionName},
+    {AWS_M_Name, true, &Alias},
+    {AWS_M_FunctionVersion, true, &VersionWithLatestPublished},
+    {AWS_M_Description, false, &Description},
+    {AWS_M_RoutingConfig, false, &AliasRoutingConfiguration},
+};
+static const struct aws_shape CreateAliasRequest = {.name = "CreateAliasRequest", .type = AWS_STRUCTURE, MEMBERS(members_CreateAliasRequest)};
 static const struct aws_shape Enabled = {.name = "Enabled", .type = AWS_BOOLEAN};
 static const struct aws_shape BatchSize = {.name = "BatchSize", .type = AWS_INTEGER, BOUNDS(1, 10000)};
 static const struct aws_shape Pattern = {.name = "Pattern", .type = AWS_STRING, BOUNDS(0, 4096), .pattern = "[\\s\\S]*"};
@@ -120,9 +173,6 @@ static const struct aws_member members_CreateEventSourceMappingRequest[] = {
 };
 static const struct aws_shape CreateEventSourceMappingRequest = {.name = "CreateEventSourceMappingRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_CreateEventSourceMappingRequest)};
-static const struct aws_shape FunctionName = {.name = "FunctionName", .type = AWS_STRING, BOUNDS(1, 140),
-    .pattern = "(arn:(aws[a-zA-Z-]*)?:lambda:)?((eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1}:)?(\\d{12}:)?(function:)?([a-zA-Z0-9-_]+)(:(\\$LATEST|[a-zA-Z0-9-_]+))?",
-    .match = "[a-zA-Z0-9:_$-]+"};
 static const struct aws_shape Runtime = {.name = "Runtime", .type = AWS_STRING};
 static const struct aws_shape RoleArn = {.name = "RoleArn", .type = AWS_STRING, BOUNDS(0, 10000),
     .pattern = "arn:(aws[a-zA-Z-]*)?:iam::\\d{12}:role/?[a-zA-Z_0-9+=,.@\\-_/]+",
@@ -134,7 +184,6 @@ static const struct aws_shape S3Key = {.name = "S3Key", .type = AWS_STRING, BOUN
 static const struct aws_shape S3ObjectVersion = {.name = "S3ObjectVersion", .type = AWS_STRING, BOUNDS(1, 1024), .pattern = ".*"};
 static const char *const values_S3ObjectStorageMode[] = {"COPY", "REFERENCE"};
 static const struct aws_shape S3ObjectStorageMode = {.name = "S3ObjectStorageMode", .type = AWS_STRING, VALUES(values_S3ObjectStorageMode)};
-static const struct aws_shape String = {.name = "String", .type = AWS_STRING};
 static const struct aws_member members_FunctionCode[] = {
     {AWS_M_ZipFile, false, &Blob},
     {AWS_M_S3Bucket, false, &S3Bucket},
@@ -145,7 +194,6 @@ static const struct aws_member members_FunctionCode[] = {
     {AWS_M_SourceKMSKeyArn, false, &KMSKeyArn},
 };
 static const struct aws_shape FunctionCode = {.name = "FunctionCode", .type = AWS_STRUCTURE, MEMBERS(members_FunctionCode)};
-static const struct aws_shape Description = {.name = "Description", .type = AWS_STRING, BOUNDS(0, 256)};
 static const struct aws_shape Timeout = {.name = "Timeout", .type = AWS_INTEGER, BOUNDS(1, 5400)};
 static const struct aws_shape MemorySize = {.name = "MemorySize", .type = AWS_INTEGER, BOUNDS(128, 32768)};
 static const struct aws_shape Boolean = {.name = "Boolean", .type = AWS_BOOLEAN};
@@ -264,15 +312,17 @@ static const struct aws_member members_CreateFunctionRequest[] = {
     {AWS_M_AcceleratorConfig, false, &AcceleratorConfig},
 };
 static const struct aws_shape CreateFunctionRequest = {.name = "CreateFunctionRequest", .type = AWS_STRUCTURE, MEMBERS(members_CreateFunctionRequest)};
+static const struct aws_member members_DeleteAliasRequest[] = {
+    {AWS_M_FunctionName, true, &FunctionName},
+    {AWS_M_Name, true, &Alias},
+};
+static const struct aws_shape DeleteAliasRequest = {.name = "DeleteAliasRequest", .type = AWS_STRUCTURE, MEMBERS(members_DeleteAliasRequest)};
 static const struct aws_shape UUIDString = {.name = "UUIDString", .type = AWS_STRING, BOUNDS(36, 36)};
 static const struct aws_member members_DeleteEventSourceMappingRequest[] = {
     {AWS_M_UUID, true, &UUIDString},
 };
 static const struct aws_shape DeleteEventSourceMappingRequest = {.name = "DeleteEventSourceMappingRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_DeleteEventSourceMappingRequest)};
-static const struct aws_shape NumericLatestPublishedOrAliasQualifier = {.name = "NumericLatestPublishedOrAliasQualifier", .type = AWS_STRING, BOUNDS(1, 128),
-    .pattern = "\\$(LATEST(\\.PUBLISHED)?)|[a-zA-Z0-9-_$]+",
-    .match = "[a-zA-Z0-9_.$-]+"};
 static const struct aws_member members_DeleteFunctionRequest[] = {
     {AWS_M_FunctionName, true, &NamespacedFunctionName},
     {AWS_M_Qualifier, false, &NumericLatestPublishedOrAliasQualifier},
@@ -283,7 +333,21 @@ static const struct aws_member members_DeleteFunctionConcurrencyRequest[] = {
 };
 static const struct aws_shape DeleteFunctionConcurrencyRequest = {.name = "DeleteFunctionConcurrencyRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_DeleteFunctionConcurrencyRequest)};
+static const struct aws_shape LayerNameOrArn = {.name = "LayerNameOrArn", .type = AWS_STRING, BOUNDS(1, 2048),
+    .pattern = "(arn:(aws[a-zA-Z-]*)?:lambda:(eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1}:\\d{12}:layer:[a-zA-Z0-9-_]{1,140}|[a-zA-Z0-9-_]{1,140})",
+    .match = "[a-zA-Z0-9:_-]+"};
+static const struct aws_shape LayerVersionNumber = {.name = "LayerVersionNumber", .type = AWS_LONG};
+static const struct aws_member members_DeleteLayerVersionRequest[] = {
+    {AWS_M_LayerName, true, &LayerNameOrArn},
+    {AWS_M_VersionNumber, true, &LayerVersionNumber},
+};
+static const struct aws_shape DeleteLayerVersionRequest = {.name = "DeleteLayerVersionRequest", .type = AWS_STRUCTURE, MEMBERS(members_DeleteLayerVersionRequest)};
 static const struct aws_shape GetAccountSettingsRequest = {.name = "GetAccountSettingsRequest", .type = AWS_STRUCTURE};
+static const struct aws_member members_GetAliasRequest[] = {
+    {AWS_M_FunctionName, true, &FunctionName},
+    {AWS_M_Name, true, &Alias},
+};
+static const struct aws_shape GetAliasRequest = {.name = "GetAliasRequest", .type = AWS_STRUCTURE, MEMBERS(members_GetAliasRequest)};
 static const struct aws_member members_GetEventSourceMappingRequest[] = {
     {AWS_M_UUID, true, &UUIDString},
 };
@@ -310,6 +374,15 @@ static const struct aws_member members_GetFunctionConfigurationRequest[] = {
 };
 static const struct aws_shape GetFunctionConfigurationRequest = {.name = "GetFunctionConfigurationRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_GetFunctionConfigurationRequest)};
+static const struct aws_member members_GetLayerVersionRequest[] = {
+    {AWS_M_LayerName, true, &LayerNameOrArn},
+    {AWS_M_VersionNumber, true, &LayerVersionNumber},
+};
+static const struct aws_shape GetLayerVersionRequest = {.name = "GetLayerVersionRequest", .type = AWS_STRUCTURE, MEMBERS(members_GetLayerVersionRequest)};
+static const struct aws_member members_GetLayerVersionByArnRequest[] = {
+    {AWS_M_Arn, true, &LayerVersionArn},
+};
+static const struct aws_shape GetLayerVersionByArnRequest = {.name = "GetLayerVersionByArnRequest", .type = AWS_STRUCTURE, MEMBERS(members_GetLayerVersionByArnRequest)};
 static const struct aws_member members_GetPolicyRequest[] = {
     {AWS_M_FunctionName, true, &NamespacedFunctionName},
     {AWS_M_Qualifier, false, &NumericLatestPublishedOrAliasQualifier},
@@ -333,6 +406,13 @@ static const struct aws_member members_InvocationRequest[] = {
 };
 static const struct aws_shape InvocationRequest = {.name = "InvocationRequest", .type = AWS_STRUCTURE, MEMBERS(members_InvocationRequest)};
 static const struct aws_shape MaxListItems = {.name = "MaxListItems", .type = AWS_INTEGER, BOUNDS(1, 10000)};
+static const struct aws_member members_ListAliasesRequest[] = {
+    {AWS_M_FunctionName, true, &FunctionName},
+    {AWS_M_FunctionVersion, false, &VersionWithLatestPublished},
+    {AWS_M_Marker, false, &String},
+    {AWS_M_MaxItems, false, &MaxListItems},
+};
+static const struct aws_shape ListAliasesRequest = {.name = "ListAliasesRequest", .type = AWS_STRUCTURE, MEMBERS(members_ListAliasesRequest)};
 static const struct aws_member members_ListEventSourceMappingsRequest[] = {
     {AWS_M_EventSourceArn, false, &Arn},
     {AWS_M_FunctionName, false, &NamespacedFunctionName},
@@ -353,6 +433,26 @@ static const struct aws_member members_ListFunctionsRequest[] = {
     {AWS_M_MaxItems, false, &MaxListItems},
 };
 static const struct aws_shape ListFunctionsRequest = {.name = "ListFunctionsRequest", .type = AWS_STRUCTURE, MEMBERS(members_ListFunctionsRequest)};
+static const struct aws_shape MaxLayerListItems = {.name = "MaxLayerListItems", .type = AWS_INTEGER, BOUNDS(1, 50)};
+static const struct aws_member members_ListLayerVersionsRequest[] = {
+    {AWS_M_CompatibleArchitecture, false, &Architecture},
+    {AWS_M_CompatibleRuntime, false, &Runtime},
+    {AWS_M_LayerName, true, &LayerNameOrArn},
+    {AWS_M_Marker, false, &String},
+    {AWS_M_MaxItems, false, &MaxLayerListItems},
+};
+static const struct aws_shape ListLayerVersionsRequest = {.name = "ListLayerVersionsRequest", .type = AWS_STRUCTURE, MEMBERS(members_ListLayerVersionsRequest)};
+static const char *const values_LayerStateFilter[] = {"None", "Active", "Deleting", "Failed", "Pending"};
+static const struct aws_shape LayerStateFilter = {.name = "LayerStateFilter", .type = AWS_STRING, VALUES(values_LayerStateFilter)};
+static const struct aws_shape LayerStateFilters = {.name = "LayerStateFilters", .type = AWS_LIST, BOUNDS(1, 5), .item = &LayerStateFilter};
+static const struct aws_member members_ListLayersRequest[] = {
+    {AWS_M_CompatibleArchitecture, false, &Architecture},
+    {AWS_M_CompatibleRuntime, false, &Runtime},
+    {AWS_M_Marker, false, &String},
+    {AWS_M_MaxItems, false, &MaxLayerListItems},
+    {AWS_M_States, false, &LayerStateFilters},
+};
+static const struct aws_shape ListLayersRequest = {.name = "ListLayersRequest", .type = AWS_STRUCTURE, MEMBERS(members_ListLayersRequest)};
 static const struct aws_shape TaggableResource = {.name = "TaggableResource", .type = AWS_STRING, BOUNDS(1, 10000),
     .pattern = "arn:(aws[a-zA-Z-]*):lambda:(eusc-)?[a-z]{2}((-gov)|(-iso([a-z]?)))?-[a-z]+-\\d{1}:\\d{12}:(function:[a-zA-Z0-9-_]+(:(\\$LATEST|[a-zA-Z0-9-_]+))?|layer:([a-zA-Z0-9-_]+)|code-signing-config:csc-[a-z0-9]{17}|event-source-mapping:[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}|(capacity-provider|network-connector):[a-zA-Z0-9-_]{1,64})",
     .match = "arn:.*:lambda:.*"};
@@ -367,6 +467,26 @@ static const struct aws_member members_ListVersionsByFunctionRequest[] = {
 };
 static const struct aws_shape ListVersionsByFunctionRequest = {.name = "ListVersionsByFunctionRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_ListVersionsByFunctionRequest)};
+static const struct aws_member members_LayerVersionContentInput[] = {
+    {AWS_M_S3Bucket, false, &S3Bucket},
+    {AWS_M_S3Key, false, &S3Key},
+    {AWS_M_S3ObjectVersion, false, &S3ObjectVersion},
+    {AWS_M_S3ObjectStorageMode, false, &S3ObjectStorageMode},
+    {AWS_M_ZipFile, false, &Blob},
+};
+static const struct aws_shape LayerVersionContentInput = {.name = "LayerVersionContentInput", .type = AWS_STRUCTURE, MEMBERS(members_LayerVersionContentInput)};
+static const struct aws_shape CompatibleArchitectures = {.name = "CompatibleArchitectures", .type = AWS_LIST, BOUNDS(0, 2), .item = &Architecture};
+static const struct aws_shape CompatibleRuntimes = {.name = "CompatibleRuntimes", .type = AWS_LIST, BOUNDS(0, 15), .item = &Runtime};
+static const struct aws_shape LicenseInfo = {.name = "LicenseInfo", .type = AWS_STRING, BOUNDS(0, 512), .pattern = ".*"};
+static const struct aws_member members_PublishLayerVersionRequest[] = {
+    {AWS_M_LayerName, true, &LayerNameOrArn},
+    {AWS_M_Description, false, &Description},
+    {AWS_M_Content, true, &LayerVersionContentInput},
+    {AWS_M_CompatibleArchitectures, false, &CompatibleArchitectures},
+    {AWS_M_CompatibleRuntimes, false, &CompatibleRuntimes},
+    {AWS_M_LicenseInfo, false, &LicenseInfo},
+};
+static const struct aws_shape PublishLayerVersionRequest = {.name = "PublishLayerVersionRequest", .type = AWS_STRUCTURE, MEMBERS(members_PublishLayerVersionRequest)};
 static const struct aws_member members_PublishVersionRequest[] = {
     {AWS_M_FunctionName, true, &FunctionName},
     {AWS_M_CodeSha256, false, &String},
@@ -382,6 +502,16 @@ static const struct aws_member members_PutFunctionConcurrencyRequest[] = {
 };
 static const struct aws_shape PutFunctionConcurrencyRequest = {.name = "PutFunctionConcurrencyRequest", .type = AWS_STRUCTURE,
     MEMBERS(members_PutFunctionConcurrencyRequest)};
+static const struct aws_shape NamespacedStatementId = {.name = "NamespacedStatementId", .type = AWS_STRING, BOUNDS(1, 100),
+    .pattern = "([a-zA-Z0-9-_.]+)",
+    .match = "[a-zA-Z0-9-_.]+"};
+static const struct aws_member members_RemovePermissionRequest[] = {
+    {AWS_M_FunctionName, true, &NamespacedFunctionName},
+    {AWS_M_StatementId, true, &NamespacedStatementId},
+    {AWS_M_Qualifier, false, &NumericLatestPublishedOrAliasQualifier},
+    {AWS_M_RevisionId, false, &String},
+};
+static const struct aws_shape RemovePermissionRequest = {.name = "RemovePermissionRequest", .type = AWS_STRUCTURE, MEMBERS(members_RemovePermissionRequest)};
 static const struct aws_member members_TagResourceRequest[] = {
     {AWS_M_Resource, true, &TaggableResource},
     {AWS_M_Tags, true, &Tags},
@@ -393,6 +523,15 @@ static const struct aws_member members_UntagResourceRequest[] = {
     {AWS_M_TagKeys, true, &TagKeyList},
 };
 static const struct aws_shape UntagResourceRequest = {.name = "UntagResourceRequest", .type = AWS_STRUCTURE, MEMBERS(members_UntagResourceRequest)};
+static const struct aws_member members_UpdateAliasRequest[] = {
+    {AWS_M_FunctionName, true, &FunctionName},
+    {AWS_M_Name, true, &Alias},
+    {AWS_M_FunctionVersion, false, &VersionWithLatestPublished},
+    {AWS_M_Description, false, &Description},
+    {AWS_M_RoutingConfig, false, &AliasRoutingConfiguration},
+    {AWS_M_RevisionId, false, &String},
+};
+static const struct aws_shape UpdateAliasRequest = {.name = "UpdateAliasRequest", .type = AWS_STRUCTURE, MEMBERS(members_UpdateAliasRequest)};
 static const struct aws_member members_UpdateEventSourceMappingRequest[] = {
     {AWS_M_UUID, true, &UUIDString},
     {AWS_M_FunctionName, false, &NamespacedFunctionName},
@@ -465,17 +604,17 @@ static const struct aws_shape UpdateFunctionConfigurationRequest = {.name = "Upd
 
 static const struct aws_operation operations[] = {
     {"AddLayerVersionPermission", &aws_lambda, NULL, false, false},
-    {"AddPermission", &aws_lambda, NULL, false, false},
+    {"AddPermission", &aws_lambda, &AddPermissionRequest, true, false},
     {"CancelDurableExecutionJob", &aws_lambda, NULL, false, false},
     {"CheckpointDurableExecution", &aws_lambda, NULL, false, false},
-    {"CreateAlias", &aws_lambda, NULL, false, false},
+    {"CreateAlias", &aws_lambda, &CreateAliasRequest, true, false},
     {"CreateCapacityProvider", &aws_lambda, NULL, false, false},
     {"CreateCodeSigningConfig", &aws_lambda, NULL, false, false},
     {"CreateEventSourceMapping", &aws_lambda, &CreateEventSourceMappingRequest, true, false},
     {"CreateFunction", &aws_lambda, &CreateFunctionRequest, true, false},
     {"CreateFunctionUrlConfig", &aws_lambda, NULL, false, false},
     {"CreateLayer", &aws_lambda, NULL, false, false},
-    {"DeleteAlias", &aws_lambda, NULL, false, false},
+    {"DeleteAlias", &aws_lambda, &DeleteAliasRequest, false, false},
     {"DeleteCapacityProvider", &aws_lambda, NULL, false, false},
     {"DeleteCodeSigningConfig", &aws_lambda, NULL, false, false},
     {"DeleteDurableExecution", &aws_lambda, NULL, false, false},
@@ -486,11 +625,11 @@ static const struct aws_operation operations[] = {
     {"DeleteFunctionEventInvokeConfig", &aws_lambda, NULL, false, false},
     {"DeleteFunctionUrlConfig", &aws_lambda, NULL, false, false},
     {"DeleteLayer", &aws_lambda, NULL, false, false},
-    {"DeleteLayerVersion", &aws_lambda, NULL, false, false},
+    {"DeleteLayerVersion", &aws_lambda, &DeleteLayerVersionRequest, false, false},
     {"DeleteProvisionedConcurrencyConfig", &aws_lambda, NULL, false, false},
     {"DeleteResourcePolicy", &aws_lambda, NULL, false, false},
     {"GetAccountSettings", &aws_lambda, &GetAccountSettingsRequest, true, false},
-    {"GetAlias", &aws_lambda, NULL, false, false},
+    {"GetAlias", &aws_lambda, &GetAliasRequest, true, false},
     {"GetCapacityProvider", &aws_lambda, NULL, false, false},
     {"GetCodeSigningConfig", &aws_lambda, NULL, false, false},
     {"GetDurableExecution", &aws_lambda, NULL, false, false},
@@ -507,8 +646,8 @@ static const struct aws_operation operations[] = {
     {"GetFunctionScalingConfig", &aws_lambda, NULL, false, false},
     {"GetFunctionUrlConfig", &aws_lambda, NULL, false, false},
     {"GetLayer", &aws_lambda, NULL, false, false},
-    {"GetLayerVersion", &aws_lambda, NULL, false, false},
-    {"GetLayerVersionByArn", &aws_lambda, NULL, false, false},
+    {"GetLayerVersion", &aws_lambda, &GetLayerVersionRequest, true, false},
+    {"GetLayerVersionByArn", &aws_lambda, &GetLayerVersionByArnRequest, true, false},
     {"GetLayerVersionPolicy", &aws_lambda, NULL, false, false},
     {"GetPolicy", &aws_lambda, &GetPolicyRequest, true, false},
     {"GetProvisionedConcurrencyConfig", &aws_lambda, NULL, false, false},
@@ -517,7 +656,7 @@ static const struct aws_operation operations[] = {
     {"Invoke", &aws_lambda, &InvocationRequest, true, false},
     {"InvokeAsync", &aws_lambda, NULL, false, false},
     {"InvokeWithResponseStream", &aws_lambda, NULL, false, false},
-    {"ListAliases", &aws_lambda, NULL, false, false},
+    {"ListAliases", &aws_lambda, &ListAliasesRequest, true, false},
     {"ListCapacityProviders", &aws_lambda, NULL, false, false},
     {"ListCodeSigningConfigs", &aws_lambda, NULL, false, false},
     {"ListDurableExecutionJobs", &aws_lambda, NULL, false, false},
@@ -528,13 +667,13 @@ static const struct aws_operation operations[] = {
     {"ListFunctionVersionsByCapacityProvider", &aws_lambda, NULL, false, false},
     {"ListFunctions", &aws_lambda, &ListFunctionsRequest, true, false},
     {"ListFunctionsByCodeSigningConfig", &aws_lambda, NULL, false, false},
-    {"ListLayerVersions", &aws_lambda, NULL, false, false},
-    {"ListLayers", &aws_lambda, NULL, false, false},
+    {"ListLayerVersions", &aws_lambda, &ListLayerVersionsRequest, true, false},
+    {"ListLayers", &aws_lambda, &ListLayersRequest, true, false},
     {"ListProvisionedConcurrencyConfigs", &aws_lambda, NULL, false, false},
     {"ListTags", &aws_lambda, &ListTagsRequest, true, false},
     {"ListVersionsByFunction", &aws_lambda, &ListVersionsByFunctionRequest, true, false},
     {"PauseDurableExecution", &aws_lambda, NULL, false, false},
-    {"PublishLayerVersion", &aws_lambda, NULL, false, false},
+    {"PublishLayerVersion", &aws_lambda, &PublishLayerVersionRequest, true, false},
     {"PublishVersion", &aws_lambda, &PublishVersionRequest, true, false},
     {"PutFunctionCodeSigningConfig", &aws_lambda, NULL, false, false},
     {"PutFunctionConcurrency", &aws_lambda, &PutFunctionConcurrencyRequest, true, false},
@@ -545,7 +684,7 @@ static const struct aws_operation operations[] = {
     {"PutResourcePolicy", &aws_lambda, NULL, false, false},
     {"PutRuntimeManagementConfig", &aws_lambda, NULL, false, false},
     {"RemoveLayerVersionPermission", &aws_lambda, NULL, false, false},
-    {"RemovePermission", &aws_lambda, NULL, false, false},
+    {"RemovePermission", &aws_lambda, &RemovePermissionRequest, false, false},
     {"ResumeDurableExecution", &aws_lambda, NULL, false, false},
     {"SendDurableExecutionCallbackFailure", &aws_lambda, NULL, false, false},
     {"SendDurableExecutionCallbackHeartbeat", &aws_lambda, NULL, false, false},
@@ -554,7 +693,7 @@ static const struct aws_operation operations[] = {
     {"StopDurableExecutionsByFunction", &aws_lambda, NULL, false, false},
     {"TagResource", &aws_lambda, &TagResourceRequest, false, false},
     {"UntagResource", &aws_lambda, &UntagResourceRequest, false, false},
-    {"UpdateAlias", &aws_lambda, NULL, false, false},
+    {"UpdateAlias", &aws_lambda, &UpdateAliasRequest, true, false},
     {"UpdateCapacityProvider", &aws_lambda, NULL, false, false},
     {"UpdateCodeSigningConfig", &aws_lambda, NULL, false, false},
     {"UpdateEventSourceMapping", &aws_lambda, &UpdateEventSourceMappingRequest, true, false},
@@ -566,41 +705,54 @@ static const struct aws_operation operations[] = {
 };
 
 #define PLACES(table) table, ARRAY_LEN(table)
+static const struct aws_place places_AddPermission[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}};
+static const struct aws_place places_CreateAlias[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
+static const struct aws_place places_DeleteAlias[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Name, AWS_IN_PATH, "Name"}};
 static const struct aws_place places_DeleteEventSourceMapping[] = {{AWS_M_UUID, AWS_IN_PATH, "UUID"}};
 static const struct aws_place places_DeleteFunction[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}};
 static const struct aws_place places_DeleteFunctionConcurrency[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
+static const struct aws_place places_DeleteLayerVersion[] = {{AWS_M_LayerName, AWS_IN_PATH, "LayerName"}, {AWS_M_VersionNumber, AWS_IN_PATH, "VersionNumber"}};
+static const struct aws_place places_GetAlias[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Name, AWS_IN_PATH, "Name"}};
 static const struct aws_place places_GetEventSourceMapping[] = {{AWS_M_UUID, AWS_IN_PATH, "UUID"}};
 static const struct aws_place places_GetFunction[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}};
 static const struct aws_place places_GetFunctionCodeSigningConfig[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
 static const struct aws_place places_GetFunctionConcurrency[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
 static const struct aws_place places_GetFunctionConfiguration[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}};
+static const struct aws_place places_GetLayerVersion[] = {{AWS_M_LayerName, AWS_IN_PATH, "LayerName"}, {AWS_M_VersionNumber, AWS_IN_PATH, "VersionNumber"}};
+static const struct aws_place places_GetLayerVersionByArn[] = {{AWS_M_Arn, AWS_IN_QUERY, "Arn"}};
 static const struct aws_place places_GetPolicy[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}};
 static const struct aws_place places_Invoke[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_InvocationType, AWS_IN_HEADER, "X-Amz-Invocation-Type"}, {AWS_M_LogType, AWS_IN_HEADER, "X-Amz-Log-Type"}, {AWS_M_ClientContext, AWS_IN_HEADER, "X-Amz-Client-Context"}, {AWS_M_DurableExecutionName, AWS_IN_HEADER, "X-Amz-Durable-Execution-Name"}, {AWS_M_Payload, AWS_IN_WHOLE_BODY, ""}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}, {AWS_M_TenantId, AWS_IN_HEADER, "X-Amz-Tenant-Id"}};
+static const struct aws_place places_ListAliases[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_FunctionVersion, AWS_IN_QUERY, "FunctionVersion"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}};
 static const struct aws_place places_ListEventSourceMappings[] = {{AWS_M_EventSourceArn, AWS_IN_QUERY, "EventSourceArn"}, {AWS_M_FunctionName, AWS_IN_QUERY, "FunctionName"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}};
 static const struct aws_place places_ListFunctions[] = {{AWS_M_MasterRegion, AWS_IN_QUERY, "MasterRegion"}, {AWS_M_FunctionVersion, AWS_IN_QUERY, "FunctionVersion"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}};
+static const struct aws_place places_ListLayerVersions[] = {{AWS_M_CompatibleArchitecture, AWS_IN_QUERY, "CompatibleArchitecture"}, {AWS_M_CompatibleRuntime, AWS_IN_QUERY, "CompatibleRuntime"}, {AWS_M_LayerName, AWS_IN_PATH, "LayerName"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}};
+static const struct aws_place places_ListLayers[] = {{AWS_M_CompatibleArchitecture, AWS_IN_QUERY, "CompatibleArchitecture"}, {AWS_M_CompatibleRuntime, AWS_IN_QUERY, "CompatibleRuntime"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}, {AWS_M_States, AWS_IN_QUERY, "States"}};
 static const struct aws_place places_ListTags[] = {{AWS_M_Resource, AWS_IN_PATH, "Resource"}};
 static const struct aws_place places_ListVersionsByFunction[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Marker, AWS_IN_QUERY, "Marker"}, {AWS_M_MaxItems, AWS_IN_QUERY, "MaxItems"}};
+static const struct aws_place places_PublishLayerVersion[] = {{AWS_M_LayerName, AWS_IN_PATH, "LayerName"}};
 static const struct aws_place places_PublishVersion[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
 static const struct aws_place places_PutFunctionConcurrency[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
+static const struct aws_place places_RemovePermission[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_StatementId, AWS_IN_PATH, "StatementId"}, {AWS_M_Qualifier, AWS_IN_QUERY, "Qualifier"}, {AWS_M_RevisionId, AWS_IN_QUERY, "RevisionId"}};
 static const struct aws_place places_TagResource[] = {{AWS_M_Resource, AWS_IN_PATH, "Resource"}};
 static const struct aws_place places_UntagResource[] = {{AWS_M_Resource, AWS_IN_PATH, "Resource"}, {AWS_M_TagKeys, AWS_IN_QUERY, "tagKeys"}};
+static const struct aws_place places_UpdateAlias[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}, {AWS_M_Name, AWS_IN_PATH, "Name"}};
 static const struct aws_place places_UpdateEventSourceMapping[] = {{AWS_M_UUID, AWS_IN_PATH, "UUID"}};
 static const struct aws_place places_UpdateFunctionCode[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
 static const struct aws_place places_UpdateFunctionConfiguration[] = {{AWS_M_FunctionName, AWS_IN_PATH, "FunctionName"}};
 
 const struct aws_route aws_lambda_routes[] = {
     {"POST", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}/policy", "", 201, NULL, 0},
-    {"POST", "/2015-03-31/functions/{FunctionName}/policy", "", 201, NULL, 0},
+    {"POST", "/2015-03-31/functions/{FunctionName}/policy", "", 201, PLACES(places_AddPermission)},
     {"POST", "/2025-12-01/functions/{FunctionName}/durable-execution-jobs/cancel", "", 200, NULL, 0},
     {"POST", "/2025-12-01/durable-executions/{DurableExecutionArn}/checkpoint", "", 200, NULL, 0},
-    {"POST", "/2015-03-31/functions/{FunctionName}/aliases", "", 201, NULL, 0},
+    {"POST", "/2015-03-31/functions/{FunctionName}/aliases", "", 201, PLACES(places_CreateAlias)},
     {"POST", "/2025-11-30/capacity-providers", "", 202, NULL, 0},
     {"POST", "/2020-04-22/code-signing-configs", "", 201, NULL, 0},
     {"POST", "/2015-03-31/event-source-mappings", "", 202, NULL, 0},
     {"POST", "/2015-03-31/functions", "", 201, NULL, 0},
     {"POST", "/2021-10-31/functions/{FunctionName}/url", "", 201, NULL, 0},
     {"POST", "/2018-10-31/layers", "", 202, NULL, 0},
-    {"DELETE", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 204, NULL, 0},
+    {"DELETE", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 204, PLACES(places_DeleteAlias)},
     {"DELETE", "/2025-11-30/capacity-providers/{CapacityProviderName}", "", 202, NULL, 0},
     {"DELETE", "/2020-04-22/code-signing-configs/{CodeSigningConfigArn}", "", 204, NULL, 0},
     {"DELETE", "/2025-12-01/durable-executions/{DurableExecutionArn}", "", 202, NULL, 0},
@@ -611,11 +763,11 @@ const struct aws_route aws_lambda_routes[] = {
     {"DELETE", "/2019-09-25/functions/{FunctionName}/event-invoke-config", "", 204, NULL, 0},
     {"DELETE", "/2021-10-31/functions/{FunctionName}/url", "", 204, NULL, 0},
     {"DELETE", "/2018-10-31/layers/{LayerName}", "", 202, NULL, 0},
-    {"DELETE", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}", "", 204, NULL, 0},
+    {"DELETE", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}", "", 204, PLACES(places_DeleteLayerVersion)},
     {"DELETE", "/2019-09-30/functions/{FunctionName}/provisioned-concurrency", "", 204, NULL, 0},
     {"DELETE", "/2026-07-09/resource-policy/{ResourceArn}", "", 204, NULL, 0},
     {"GET", "/2016-08-19/account-settings", "", 200, NULL, 0},
-    {"GET", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 200, NULL, 0},
+    {"GET", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 200, PLACES(places_GetAlias)},
     {"GET", "/2025-11-30/capacity-providers/{CapacityProviderName}", "", 200, NULL, 0},
     {"GET", "/2020-04-22/code-signing-configs/{CodeSigningConfigArn}", "", 200, NULL, 0},
     {"GET", "/2025-12-01/durable-executions/{DurableExecutionArn}", "", 200, NULL, 0},
@@ -632,8 +784,8 @@ const struct aws_route aws_lambda_routes[] = {
     {"GET", "/2025-11-30/functions/{FunctionName}/function-scaling-config", "", 200, NULL, 0},
     {"GET", "/2021-10-31/functions/{FunctionName}/url", "", 200, NULL, 0},
     {"GET", "/2018-10-31/layers/{LayerName}", "", 200, NULL, 0},
-    {"GET", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}", "", 200, NULL, 0},
-    {"GET", "/2018-10-31/layers", "find=LayerVersion", 200, NULL, 0},
+    {"GET", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}", "", 200, PLACES(places_GetLayerVersion)},
+    {"GET", "/2018-10-31/layers", "find=LayerVersion", 200, PLACES(places_GetLayerVersionByArn)},
     {"GET", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}/policy", "", 200, NULL, 0},
     {"GET", "/2015-03-31/functions/{FunctionName}/policy", "", 200, PLACES(places_GetPolicy)},
     {"GET", "/2019-09-30/functions/{FunctionName}/provisioned-concurrency", "", 200, NULL, 0},
@@ -642,7 +794,7 @@ const struct aws_route aws_lambda_routes[] = {
     {"POST", "/2015-03-31/functions/{FunctionName}/invocations", "", 200, PLACES(places_Invoke)},
     {"POST", "/2014-11-13/functions/{FunctionName}/invoke-async", "", 202, NULL, 0},
     {"POST", "/2021-11-15/functions/{FunctionName}/response-streaming-invocations", "", 200, NULL, 0},
-    {"GET", "/2015-03-31/functions/{FunctionName}/aliases", "", 200, NULL, 0},
+    {"GET", "/2015-03-31/functions/{FunctionName}/aliases", "", 200, PLACES(places_ListAliases)},
     {"GET", "/2025-11-30/capacity-providers", "", 200, NULL, 0},
     {"GET", "/2020-04-22/code-signing-configs", "", 200, NULL, 0},
     {"GET", "/2025-12-01/functions/{FunctionName}/durable-execution-jobs", "", 200, NULL, 0},
@@ -653,13 +805,13 @@ const struct aws_route aws_lambda_routes[] = {
     {"GET", "/2025-11-30/capacity-providers/{CapacityProviderName}/function-versions", "", 200, NULL, 0},
     {"GET", "/2015-03-31/functions", "", 200, PLACES(places_ListFunctions)},
     {"GET", "/2020-04-22/code-signing-configs/{CodeSigningConfigArn}/functions", "", 200, NULL, 0},
-    {"GET", "/2018-10-31/layers/{LayerName}/versions", "", 200, NULL, 0},
-    {"GET", "/2018-10-31/layers", "", 200, NULL, 0},
+    {"GET", "/2018-10-31/layers/{LayerName}/versions", "", 200, PLACES(places_ListLayerVersions)},
+    {"GET", "/2018-10-31/layers", "", 200, PLACES(places_ListLayers)},
     {"GET", "/2019-09-30/functions/{FunctionName}/provisioned-concurrency", "List=ALL", 200, NULL, 0},
     {"GET", "/2017-03-31/tags/{Resource}", "", 200, PLACES(places_ListTags)},
     {"GET", "/2015-03-31/functions/{FunctionName}/versions", "", 200, PLACES(places_ListVersionsByFunction)},
     {"POST", "/2025-12-01/durable-executions/{DurableExecutionArn}/pause", "", 202, NULL, 0},
-    {"POST", "/2018-10-31/layers/{LayerName}/versions", "", 201, NULL, 0},
+    {"POST", "/2018-10-31/layers/{LayerName}/versions", "", 201, PLACES(places_PublishLayerVersion)},
     {"POST", "/2015-03-31/functions/{FunctionName}/versions", "", 201, PLACES(places_PublishVersion)},
     {"PUT", "/2020-06-30/functions/{FunctionName}/code-signing-config", "", 200, NULL, 0},
     {"PUT", "/2017-10-31/functions/{FunctionName}/concurrency", "", 200, PLACES(places_PutFunctionConcurrency)},
@@ -670,7 +822,7 @@ const struct aws_route aws_lambda_routes[] = {
     {"PUT", "/2026-07-09/resource-policy/{ResourceArn}", "", 200, NULL, 0},
     {"PUT", "/2021-07-20/functions/{FunctionName}/runtime-management-config", "", 200, NULL, 0},
     {"DELETE", "/2018-10-31/layers/{LayerName}/versions/{VersionNumber}/policy/{StatementId}", "", 204, NULL, 0},
-    {"DELETE", "/2015-03-31/functions/{FunctionName}/policy/{StatementId}", "", 204, NULL, 0},
+    {"DELETE", "/2015-03-31/functions/{FunctionName}/policy/{StatementId}", "", 204, PLACES(places_RemovePermission)},
     {"POST", "/2025-12-01/durable-executions/{DurableExecutionArn}/resume", "", 202, NULL, 0},
     {"POST", "/2025-12-01/durable-execution-callbacks/{CallbackId}/fail", "", 200, NULL, 0},
     {"POST", "/2025-12-01/durable-execution-callbacks/{CallbackId}/heartbeat", "", 200, NULL, 0},
@@ -679,7 +831,7 @@ const struct aws_route aws_lambda_routes[] = {
     {"POST", "/2025-12-01/functions/{FunctionName}/durable-executions/stop", "", 200, NULL, 0},
     {"POST", "/2017-03-31/tags/{Resource}", "", 204, PLACES(places_TagResource)},
     {"DELETE", "/2017-03-31/tags/{Resource}", "", 204, PLACES(places_UntagResource)},
-    {"PUT", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 200, NULL, 0},
+    {"PUT", "/2015-03-31/functions/{FunctionName}/aliases/{Name}", "", 200, PLACES(places_UpdateAlias)},
     {"PUT", "/2025-11-30/capacity-providers/{CapacityProviderName}", "", 202, NULL, 0},
     {"PUT", "/2020-04-22/code-signing-configs/{CodeSigningConfigArn}", "", 200, NULL, 0},
     {"PUT", "/2015-03-31/event-source-mappings/{UUID}", "", 202, PLACES(places_UpdateEventSourceMapping)},

@@ -260,6 +260,8 @@
     X(AWSKMSKeyARN) \
     X(AcceleratorConfig) \
     X(AccessKey) \
+    X(Action) \
+    X(AdditionalVersionWeights) \
     X(AdjacentShardToMerge) \
     X(AliasName) \
     X(AllowForceDelete) \
@@ -276,6 +278,7 @@
     X(ApplicationUpdate) \
     X(ApplyOn) \
     X(Architectures) \
+    X(Arn) \
     X(AttestationDocument) \
     X(AttributeName) \
     X(AttributeValue) \
@@ -306,11 +309,16 @@
     X(CodeSigningConfigArn) \
     X(ColumnToJsonKeyMappings) \
     X(CommonAttributes) \
+    X(CompatibleArchitecture) \
+    X(CompatibleArchitectures) \
+    X(CompatibleRuntime) \
+    X(CompatibleRuntimes) \
     X(Compression) \
     X(CompressionFormat) \
     X(CompressionType) \
     X(ConsumerARN) \
     X(ConsumerName) \
+    X(Content) \
     X(ContentEncoding) \
     X(ConvertDotsInJsonKeysToUnderscores) \
     X(CopyCommand) \
@@ -371,6 +379,7 @@
     X(EphemeralStorage) \
     X(ErrorOutputPrefix) \
     X(EventSourceArn) \
+    X(EventSourceToken) \
     X(ExclusiveStartApplicationName) \
     X(ExclusiveStartDeliveryStreamName) \
     X(ExclusiveStartDestinationId) \
@@ -390,6 +399,7 @@
     X(Filters) \
     X(FunctionName) \
     X(FunctionResponseTypes) \
+    X(FunctionUrlAuthType) \
     X(FunctionVersion) \
     X(GSRSchemaARN) \
     X(GrantTokens) \
@@ -425,6 +435,7 @@
     X(Inputs) \
     X(IntervalInSeconds) \
     X(InvocationType) \
+    X(InvokedViaFunctionUrl) \
     X(Ipv6AllowedForDualStack) \
     X(JSONMappingParameters) \
     X(KMSEncryptionConfig) \
@@ -450,7 +461,9 @@
     X(KinesisStreamsOutputUpdate) \
     X(LambdaOutput) \
     X(LambdaOutputUpdate) \
+    X(LayerName) \
     X(Layers) \
+    X(LicenseInfo) \
     X(Limit) \
     X(LogFormat) \
     X(LogGroup) \
@@ -517,6 +530,8 @@
     X(Policy) \
     X(PolicyName) \
     X(Prefix) \
+    X(Principal) \
+    X(PrincipalOrgID) \
     X(ProcessingConfiguration) \
     X(Processors) \
     X(ProvisionedPollerConfig) \
@@ -562,6 +577,7 @@
     X(RoleARN) \
     X(RoleARNUpdate) \
     X(RotationPeriodInDays) \
+    X(RoutingConfig) \
     X(Runtime) \
     X(RuntimeConfig) \
     X(S3BackupConfiguration) \
@@ -604,6 +620,8 @@
     X(SnowflakeDestinationConfiguration) \
     X(SnowflakeDestinationUpdate) \
     X(SourceAccessConfigurations) \
+    X(SourceAccount) \
+    X(SourceArn) \
     X(SourceEncryptionAlgorithm) \
     X(SourceEncryptionContext) \
     X(SourceKMSKeyArn) \
@@ -615,6 +633,8 @@
     X(StartingPosition) \
     X(StartingPositionTimestamp) \
     X(StartingSequenceNumber) \
+    X(StatementId) \
+    X(States) \
     X(Status) \
     X(StorageClass) \
     X(StorageConfiguration) \
@@ -657,6 +677,7 @@
     X(Value) \
     X(Variables) \
     X(VersionId) \
+    X(VersionNumber) \
     X(VpcConfig) \
     X(VpcConfiguration) \
     X(WarmThroughputMiBps) \

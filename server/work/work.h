@@ -96,6 +96,7 @@ struct work_taker {
     const Sluice__WorkerPresence *presence; /* with `look`; valid in work_take(); may be NULL */
     /* kinds of task that the worker accepts; query checks count as statements */
     bool calls, statements, tests;
+    uint32_t features; /* as in WorkTake */
     /* Completes the poll and passes ownership of the malloc'ed payload. m is NULL if the connection
      * closed or the node is stopping. */
     void (*give)(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len);

@@ -28,7 +28,7 @@ enum function_outcome {
 };
 
 struct function_call {
-    const char *account, *name;
+    const char *account, *name; /* the name may end with :VERSION or :ALIAS */
     /* call only a version that was updated at or after this time; 0: any version */
     uint64_t updated_ms;
     const void *event; /* the event, as JSON */
@@ -64,6 +64,7 @@ struct function_result {
     char tail[FUNCTION_TAIL_MAX + 1];
     size_t tail_len;
     uint64_t version;    /* version of the function's job that ran the call */
+    uint64_t published;  /* the published version that ran the call; 0: $LATEST */
     uint64_t memory_kib; /* peak memory of the function's process; 0: unknown */
     char err[ERR_MAX];
 };
