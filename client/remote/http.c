@@ -138,6 +138,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
         .user = copy_option(o->user),
         .secret = copy_option(o->secret),
         .session_token = copy_option(o->session_token),
+        .authorization = copy_option(o->authorization),
         .region = copy_option(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
         .service = copy_option(o->service),
         .ca = copy_option(o->ca),
@@ -156,6 +157,9 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
     if (*err == NULL && o->session_token != NULL && strpbrk(o->session_token, "\r\n") != NULL) {
         *err = "the session token contains a line break";
     }
+    if (*err == NULL && o->authorization != NULL && strpbrk(o->authorization, "\r\n") != NULL) {
+        *err = "the secret contains a line break";
+    }
     if (*err != NULL) {
         remote_close(r);
         return SLUICE_E_INVALID;
@@ -173,15 +177,15 @@ void remote_close(struct remote *r)
     for (unsigned i = 0; i < r->n_idle; i++) {
         curl_easy_cleanup(r->idle[i]);
     }
-    if (r->o.secret != NULL) {
-        explicit_bzero((char *)(uintptr_t)r->o.secret, strlen(r->o.secret));
+    const char *const secrets[] = {r->o.secret, r->o.session_token, r->o.authorization};
+    for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
+        if (secrets[i] != NULL) {
+            explicit_bzero((char *)(uintptr_t)secrets[i], strlen(secrets[i]));
+            free((char *)(uintptr_t)secrets[i]);
+        }
     }
-    if (r->o.session_token != NULL) {
-        explicit_bzero((char *)(uintptr_t)r->o.session_token, strlen(r->o.session_token));
-    }
-    const char *const texts[] = {r->o.session_token, r->o.user,        r->o.secret, r->o.region,
-                                 r->o.service,       r->o.ca,          r->origin,   r->host,
-                                 r->prefix,          r->default_target};
+    const char *const texts[] = {r->o.user, r->o.region, r->o.service, r->o.ca,
+                                 r->origin, r->host,     r->prefix,    r->default_target};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         free((char *)(uintptr_t)texts[i]);
     }
@@ -376,6 +380,9 @@ static struct curl_slist *build_headers(struct remote *r, const struct remote_re
         if (temporary) {
             add_header(&list, "X-Amz-Security-Token", key.session_token);
         }
+    }
+    if (r->o.authorization != NULL) {
+        add_header(&list, "Authorization", r->o.authorization);
     }
     add_header(&list, "Host", host);
     return list;

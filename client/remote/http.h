@@ -25,6 +25,7 @@ struct remote_options {
     /* Basic authentication credentials, or the access key and secret key for SigV4 */
     const char *user, *secret;
     const char *session_token; /* of a temporary SigV4 key */
+    const char *authorization; /* value of the Authorization header, instead of `user` */
     bool key_per_request;      /* each signed request has a `key`, so `user` is not needed */
     const char *region;        /* SigV4 region; default us-east-1 */
     const char *service; /* SigV4 service name, such as "s3"; if unset, requests are not signed */

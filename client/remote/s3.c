@@ -19,6 +19,7 @@ enum {
     PART_BYTES = 16 << 20, /* part size of a multipart upload; S3 allows 10,000 parts */
     PARTS_MAX = 10000,
     ETAG_MAX = 80,
+    CONTENT_HEADERS_MAX = 3,
     ABORT_MS = 5000 /* timeout for aborting a multipart upload */
 };
 
@@ -215,7 +216,8 @@ int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_req
 
 /* ---- writing ---- */
 
-static size_t content_headers(const struct s3_object *o, struct remote_header headers[2])
+static size_t content_headers(const struct s3_object *o,
+                              struct remote_header headers[CONTENT_HEADERS_MAX])
 {
     size_t n = 0;
     if (o->type != NULL) {
@@ -223,6 +225,9 @@ static size_t content_headers(const struct s3_object *o, struct remote_header he
     }
     if (o->encoding != NULL) {
         headers[n++] = (struct remote_header){"Content-Encoding", o->encoding};
+    }
+    if (o->storage_class != NULL && o->storage_class[0] != '\0') {
+        headers[n++] = (struct remote_header){"X-Amz-Storage-Class", o->storage_class};
     }
     return n;
 }
@@ -288,7 +293,7 @@ static int put_part(struct s3 *s, const struct s3_object *o, const char *upload,
 
 static int put_parts(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 {
-    struct remote_header headers[2];
+    struct remote_header headers[CONTENT_HEADERS_MAX];
     struct remote_response a;
     struct s3_response xml;
     struct remote_request begin = {.method = "POST",
@@ -370,7 +375,7 @@ static struct remote_header make_crc_header(const struct s3_object *o, char text
 static int send_object(struct s3 *s, const struct s3_object *o, bool with_crc,
                        struct remote_response *a, struct s3_error *err)
 {
-    struct remote_header headers[4];
+    struct remote_header headers[CONTENT_HEADERS_MAX + 2];
     char checksum[S3_CHECKSUM_SIZE];
     size_t n_headers = content_headers(o, headers);
     headers[n_headers++] =

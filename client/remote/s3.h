@@ -43,6 +43,7 @@ struct s3_object {
      * an upload. Some stores ignore it, so the caller must verify the object. A store that refuses
      * it gets the hashes. */
     bool prefer_crc;
+    const char *storage_class; /* NULL or "" for the bucket's default */
 };
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err);
 /* Downloads an object of at most max bytes. The caller frees *data. Returns 0 or a SLUICE_E_

@@ -11,10 +11,14 @@ enum {
     DELIVERY_DEFAULT_TRANSFORM_RETRIES = 3,
     WEBHOOK_DEFAULT_REQUEST_RECORDS = 500,
     WEBHOOK_DEFAULT_REQUEST_BYTES = 1 << 20,
+    SPLUNK_DEFAULT_ACK_TIMEOUT_MS = 180000,
     MAPPING_DEFAULT_BATCH_RECORDS = 100,
     QUERY_DEFAULT_MEMORY_MIB = 512,
     QUERY_DEFAULT_REFRESH_MS = 3600000
 };
+
+/* The feature level of the options that follow AWS's public templates. */
+enum { JOB_LEVEL_AWS_RESOURCES = 14 };
 
 /* The value of Query.engine for new statements. Version 1 is stored as 0. */
 enum { QUERY_ENGINE_2 = 2 };

@@ -231,7 +231,13 @@ static const struct aws_member members_RedshiftRetryOptions[] = {
 static const struct aws_shape RedshiftRetryOptions = {.name = "RedshiftRetryOptions", .type = AWS_STRUCTURE, MEMBERS(members_RedshiftRetryOptions)};
 static const char *const values_RedshiftS3BackupMode[] = {"Disabled", "Enabled"};
 static const struct aws_shape RedshiftS3BackupMode = {.name = "RedshiftS3BackupMode", .type = AWS_STRING, VALUES(values_RedshiftS3BackupMode)};
-static const struct aws_shape SecretsManagerConfiguration = {.name = "SecretsManagerConfiguration", .type = AWS_STRUCTURE};
+static const struct aws_shape SecretARN = {.name = "SecretARN", .type = AWS_STRING, BOUNDS(1, 2048)};
+static const struct aws_member members_SecretsManagerConfiguration[] = {
+    {AWS_M_SecretARN, false, &SecretARN},
+    {AWS_M_RoleARN, false, &RoleARN},
+    {AWS_M_Enabled, true, &BooleanObject},
+};
+static const struct aws_shape SecretsManagerConfiguration = {.name = "SecretsManagerConfiguration", .type = AWS_STRUCTURE, MEMBERS(members_SecretsManagerConfiguration)};
 static const struct aws_member members_RedshiftDestinationConfiguration[] = {
     {AWS_M_RoleARN, true, &RoleARN},
     {AWS_M_ClusterJDBCURL, true, &ClusterJDBCURL},
@@ -338,7 +344,40 @@ static const struct aws_member members_AmazonopensearchserviceDestinationConfigu
 };
 static const struct aws_shape AmazonopensearchserviceDestinationConfiguration = {.name = "AmazonopensearchserviceDestinationConfiguration", .type = AWS_STRUCTURE,
     MEMBERS(members_AmazonopensearchserviceDestinationConfiguration)};
-static const struct aws_shape SplunkDestinationConfiguration = {.name = "SplunkDestinationConfiguration", .type = AWS_STRUCTURE};
+static const struct aws_shape HECEndpoint = {.name = "HECEndpoint", .type = AWS_STRING, BOUNDS(0, 2048), .pattern = ".*"};
+static const char *const values_HECEndpointType[] = {"Raw", "Event"};
+static const struct aws_shape HECEndpointType = {.name = "HECEndpointType", .type = AWS_STRING, VALUES(values_HECEndpointType)};
+static const struct aws_shape HECToken = {.name = "HECToken", .type = AWS_STRING, BOUNDS(0, 2048), .pattern = ".*"};
+static const struct aws_shape HECAcknowledgmentTimeoutInSeconds = {.name = "HECAcknowledgmentTimeoutInSeconds", .type = AWS_INTEGER, BOUNDS(180, 600)};
+static const struct aws_shape SplunkRetryDurationInSeconds = {.name = "SplunkRetryDurationInSeconds", .type = AWS_INTEGER, BOUNDS(0, 7200)};
+static const struct aws_member members_SplunkRetryOptions[] = {
+    {AWS_M_DurationInSeconds, false, &SplunkRetryDurationInSeconds},
+};
+static const struct aws_shape SplunkRetryOptions = {.name = "SplunkRetryOptions", .type = AWS_STRUCTURE, MEMBERS(members_SplunkRetryOptions)};
+static const char *const values_SplunkS3BackupMode[] = {"FailedEventsOnly", "AllEvents"};
+static const struct aws_shape SplunkS3BackupMode = {.name = "SplunkS3BackupMode", .type = AWS_STRING, VALUES(values_SplunkS3BackupMode)};
+static const struct aws_shape SplunkBufferingIntervalInSeconds = {.name = "SplunkBufferingIntervalInSeconds", .type = AWS_INTEGER, BOUNDS(0, 60)};
+static const struct aws_shape SplunkBufferingSizeInMBs = {.name = "SplunkBufferingSizeInMBs", .type = AWS_INTEGER, BOUNDS(1, 5)};
+static const struct aws_member members_SplunkBufferingHints[] = {
+    {AWS_M_IntervalInSeconds, false, &SplunkBufferingIntervalInSeconds},
+    {AWS_M_SizeInMBs, false, &SplunkBufferingSizeInMBs},
+};
+static const struct aws_shape SplunkBufferingHints = {.name = "SplunkBufferingHints", .type = AWS_STRUCTURE, MEMBERS(members_SplunkBufferingHints)};
+static const struct aws_member members_SplunkDestinationConfiguration[] = {
+    {AWS_M_HECEndpoint, true, &HECEndpoint},
+    {AWS_M_HECEndpointType, true, &HECEndpointType},
+    {AWS_M_HECToken, false, &HECToken},
+    {AWS_M_HECAcknowledgmentTimeoutInSeconds, false, &HECAcknowledgmentTimeoutInSeconds},
+    {AWS_M_RetryOptions, false, &SplunkRetryOptions},
+    {AWS_M_S3BackupMode, false, &SplunkS3BackupMode},
+    {AWS_M_S3Configuration, true, &S3DestinationConfiguration},
+    {AWS_M_ProcessingConfiguration, false, &ProcessingConfiguration},
+    {AWS_M_CloudWatchLoggingOptions, false, &CloudWatchLoggingOptions},
+    {AWS_M_BufferingHints, false, &SplunkBufferingHints},
+    {AWS_M_SecretsManagerConfiguration, false, &SecretsManagerConfiguration},
+};
+static const struct aws_shape SplunkDestinationConfiguration = {.name = "SplunkDestinationConfiguration", .type = AWS_STRUCTURE,
+    MEMBERS(members_SplunkDestinationConfiguration)};
 static const struct aws_shape HttpEndpointUrl = {.name = "HttpEndpointUrl", .type = AWS_STRING, BOUNDS(1, 1000), .sensitive = true};
 static const struct aws_shape HttpEndpointName = {.name = "HttpEndpointName", .type = AWS_STRING, BOUNDS(1, 256)};
 static const struct aws_shape HttpEndpointAccessKey = {.name = "HttpEndpointAccessKey", .type = AWS_STRING, BOUNDS(0, 4096), .sensitive = true, .pattern = ".*"};
@@ -402,7 +441,39 @@ static const struct aws_member members_Tag[] = {
 };
 static const struct aws_shape Tag = {.name = "Tag", .type = AWS_STRUCTURE, MEMBERS(members_Tag)};
 static const struct aws_shape TagDeliveryStreamInputTagList = {.name = "TagDeliveryStreamInputTagList", .type = AWS_LIST, BOUNDS(1, 50), .item = &Tag};
-static const struct aws_shape AmazonOpenSearchServerlessDestinationConfiguration = {.name = "AmazonOpenSearchServerlessDestinationConfiguration", .type = AWS_STRUCTURE};
+static const struct aws_shape AmazonOpenSearchServerlessCollectionEndpoint = {.name = "AmazonOpenSearchServerlessCollectionEndpoint", .type = AWS_STRING, BOUNDS(1, 512)};
+static const struct aws_shape AmazonOpenSearchServerlessIndexName = {.name = "AmazonOpenSearchServerlessIndexName", .type = AWS_STRING, BOUNDS(1, 80), .pattern = ".*"};
+static const struct aws_shape AmazonOpenSearchServerlessBufferingIntervalInSeconds = {.name = "AmazonOpenSearchServerlessBufferingIntervalInSeconds", .type = AWS_INTEGER, BOUNDS(0, 900)};
+static const struct aws_shape AmazonOpenSearchServerlessBufferingSizeInMBs = {.name = "AmazonOpenSearchServerlessBufferingSizeInMBs", .type = AWS_INTEGER, BOUNDS(1, 100)};
+static const struct aws_member members_AmazonOpenSearchServerlessBufferingHints[] = {
+    {AWS_M_IntervalInSeconds, false, &AmazonOpenSearchServerlessBufferingIntervalInSeconds},
+    {AWS_M_SizeInMBs, false, &AmazonOpenSearchServerlessBufferingSizeInMBs},
+};
+static const struct aws_shape AmazonOpenSearchServerlessBufferingHints = {.name = "AmazonOpenSearchServerlessBufferingHints", .type = AWS_STRUCTURE,
+    MEMBERS(members_AmazonOpenSearchServerlessBufferingHints)};
+static const struct aws_shape AmazonOpenSearchServerlessRetryDurationInSeconds = {.name = "AmazonOpenSearchServerlessRetryDurationInSeconds", .type = AWS_INTEGER, BOUNDS(0, 7200)};
+static const struct aws_member members_AmazonOpenSearchServerlessRetryOptions[] = {
+    {AWS_M_DurationInSeconds, false, &AmazonOpenSearchServerlessRetryDurationInSeconds},
+};
+static const struct aws_shape AmazonOpenSearchServerlessRetryOptions = {.name = "AmazonOpenSearchServerlessRetryOptions", .type = AWS_STRUCTURE,
+    MEMBERS(members_AmazonOpenSearchServerlessRetryOptions)};
+static const char *const values_AmazonOpenSearchServerlessS3BackupMode[] = {"FailedDocumentsOnly", "AllDocuments"};
+static const struct aws_shape AmazonOpenSearchServerlessS3BackupMode = {.name = "AmazonOpenSearchServerlessS3BackupMode", .type = AWS_STRING,
+    VALUES(values_AmazonOpenSearchServerlessS3BackupMode)};
+static const struct aws_member members_AmazonOpenSearchServerlessDestinationConfiguration[] = {
+    {AWS_M_RoleARN, true, &RoleARN},
+    {AWS_M_CollectionEndpoint, false, &AmazonOpenSearchServerlessCollectionEndpoint},
+    {AWS_M_IndexName, true, &AmazonOpenSearchServerlessIndexName},
+    {AWS_M_BufferingHints, false, &AmazonOpenSearchServerlessBufferingHints},
+    {AWS_M_RetryOptions, false, &AmazonOpenSearchServerlessRetryOptions},
+    {AWS_M_S3BackupMode, false, &AmazonOpenSearchServerlessS3BackupMode},
+    {AWS_M_S3Configuration, true, &S3DestinationConfiguration},
+    {AWS_M_ProcessingConfiguration, false, &ProcessingConfiguration},
+    {AWS_M_CloudWatchLoggingOptions, false, &CloudWatchLoggingOptions},
+    {AWS_M_VpcConfiguration, false, &VpcConfiguration},
+};
+static const struct aws_shape AmazonOpenSearchServerlessDestinationConfiguration = {.name = "AmazonOpenSearchServerlessDestinationConfiguration", .type = AWS_STRUCTURE,
+    MEMBERS(members_AmazonOpenSearchServerlessDestinationConfiguration)};
 static const struct aws_shape MSKSourceConfiguration = {.name = "MSKSourceConfiguration", .type = AWS_STRUCTURE};
 static const struct aws_shape SnowflakeDestinationConfiguration = {.name = "SnowflakeDestinationConfiguration", .type = AWS_STRUCTURE};
 static const struct aws_shape IcebergDestinationConfiguration = {.name = "IcebergDestinationConfiguration", .type = AWS_STRUCTURE};
@@ -571,7 +642,20 @@ static const struct aws_member members_AmazonopensearchserviceDestinationUpdate[
 };
 static const struct aws_shape AmazonopensearchserviceDestinationUpdate = {.name = "AmazonopensearchserviceDestinationUpdate", .type = AWS_STRUCTURE,
     MEMBERS(members_AmazonopensearchserviceDestinationUpdate)};
-static const struct aws_shape SplunkDestinationUpdate = {.name = "SplunkDestinationUpdate", .type = AWS_STRUCTURE};
+static const struct aws_member members_SplunkDestinationUpdate[] = {
+    {AWS_M_HECEndpoint, false, &HECEndpoint},
+    {AWS_M_HECEndpointType, false, &HECEndpointType},
+    {AWS_M_HECToken, false, &HECToken},
+    {AWS_M_HECAcknowledgmentTimeoutInSeconds, false, &HECAcknowledgmentTimeoutInSeconds},
+    {AWS_M_RetryOptions, false, &SplunkRetryOptions},
+    {AWS_M_S3BackupMode, false, &SplunkS3BackupMode},
+    {AWS_M_S3Update, false, &S3DestinationUpdate},
+    {AWS_M_ProcessingConfiguration, false, &ProcessingConfiguration},
+    {AWS_M_CloudWatchLoggingOptions, false, &CloudWatchLoggingOptions},
+    {AWS_M_BufferingHints, false, &SplunkBufferingHints},
+    {AWS_M_SecretsManagerConfiguration, false, &SecretsManagerConfiguration},
+};
+static const struct aws_shape SplunkDestinationUpdate = {.name = "SplunkDestinationUpdate", .type = AWS_STRUCTURE, MEMBERS(members_SplunkDestinationUpdate)};
 static const struct aws_member members_HttpEndpointDestinationUpdate[] = {
     {AWS_M_EndpointConfiguration, false, &HttpEndpointConfiguration},
     {AWS_M_BufferingHints, false, &HttpEndpointBufferingHints},
@@ -586,7 +670,18 @@ static const struct aws_member members_HttpEndpointDestinationUpdate[] = {
 };
 static const struct aws_shape HttpEndpointDestinationUpdate = {.name = "HttpEndpointDestinationUpdate", .type = AWS_STRUCTURE,
     MEMBERS(members_HttpEndpointDestinationUpdate)};
-static const struct aws_shape AmazonOpenSearchServerlessDestinationUpdate = {.name = "AmazonOpenSearchServerlessDestinationUpdate", .type = AWS_STRUCTURE};
+static const struct aws_member members_AmazonOpenSearchServerlessDestinationUpdate[] = {
+    {AWS_M_RoleARN, false, &RoleARN},
+    {AWS_M_CollectionEndpoint, false, &AmazonOpenSearchServerlessCollectionEndpoint},
+    {AWS_M_IndexName, false, &AmazonOpenSearchServerlessIndexName},
+    {AWS_M_BufferingHints, false, &AmazonOpenSearchServerlessBufferingHints},
+    {AWS_M_RetryOptions, false, &AmazonOpenSearchServerlessRetryOptions},
+    {AWS_M_S3Update, false, &S3DestinationUpdate},
+    {AWS_M_ProcessingConfiguration, false, &ProcessingConfiguration},
+    {AWS_M_CloudWatchLoggingOptions, false, &CloudWatchLoggingOptions},
+};
+static const struct aws_shape AmazonOpenSearchServerlessDestinationUpdate = {.name = "AmazonOpenSearchServerlessDestinationUpdate", .type = AWS_STRUCTURE,
+    MEMBERS(members_AmazonOpenSearchServerlessDestinationUpdate)};
 static const struct aws_shape SnowflakeDestinationUpdate = {.name = "SnowflakeDestinationUpdate", .type = AWS_STRUCTURE};
 static const struct aws_shape IcebergDestinationUpdate = {.name = "IcebergDestinationUpdate", .type = AWS_STRUCTURE};
 static const struct aws_member members_UpdateDestinationInput[] = {

@@ -307,6 +307,7 @@
     X(Code) \
     X(CodeSha256) \
     X(CodeSigningConfigArn) \
+    X(CollectionEndpoint) \
     X(ColumnToJsonKeyMappings) \
     X(CommonAttributes) \
     X(CompatibleArchitecture) \
@@ -403,6 +404,10 @@
     X(FunctionVersion) \
     X(GSRSchemaARN) \
     X(GrantTokens) \
+    X(HECAcknowledgmentTimeoutInSeconds) \
+    X(HECEndpoint) \
+    X(HECEndpointType) \
+    X(HECToken) \
     X(Handler) \
     X(HiveJsonSerDe) \
     X(HttpEndpointDestinationConfiguration) \
@@ -598,6 +603,7 @@
     X(ScalingConfig) \
     X(ScalingType) \
     X(SchemaConfiguration) \
+    X(SecretARN) \
     X(SecretsManagerConfiguration) \
     X(SecurityGroupIds) \
     X(SelfManagedEventSource) \

@@ -36,7 +36,9 @@ struct sink_key {
 struct sink_record {
     const void *data;
     const void *key;
-    size_t len, key_len;
+    size_t len;
+    uint32_t key_len;
+    uint32_t part; /* index among the records into which a source record was split */
     /* the record's offset in its shard; `sub` is its index within an aggregated record */
     uint64_t offset;
     uint32_t sub;

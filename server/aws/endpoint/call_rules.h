@@ -17,6 +17,7 @@ enum rule_of {
     OF_KEY,        /* by id, ARN or alias in `member` */
     OF_ALIAS,      /* the alias itself */
     OF_CIPHERTEXT, /* the key that made it */
+    OF_CHANNEL,    /* ChannelARN */
     OF_DELIVERY,   /* DeliveryStreamName */
     OF_FUNCTION,   /* FunctionName */
     OF_MAPPING,    /* UUID */
