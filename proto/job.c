@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/jobs/descriptor.h"
+#include "proto/log_group.h"
 #include "proto/util/err.h"
 
 const char *job_noun(Sluice__JobKind kind)
@@ -47,6 +48,10 @@ Sluice__JobKind job_of_records(const char *stream, const char **name)
 
 const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX])
 {
+    if (stream_name_of_log_group(stream)) {
+        snprintf(out, STREAM_TITLE_MAX, "log group %.40s", strchr(stream, ':') + 1);
+        return out;
+    }
     const char *name = stream;
     const char *noun = stream[0] == '>'   ? job_noun(job_of_records(stream, &name))
                        : stream[0] == '@' ? job_noun(job_split(stream + 1, &name))

@@ -136,6 +136,9 @@ struct job {
     atomic_uint_fast64_t retention_ms, engine_bytes;
     struct job_items items;
     struct job_log log;
+    struct job_events *events;   /* job_events.h */
+    struct job_metrics *metrics; /* job_metrics.h */
+    atomic_uint feature_level;   /* the cluster's, as of the last fetched task */
     /* stored versions of a delivery's settings, loaded while the job runs */
     Sluice__JobInfo **versions;
     size_t n_versions;

@@ -9,6 +9,7 @@
 #include "proto/frame.h"
 #include "proto/unpack.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/log_rights.h"
 #include "sluice.pb-c.h"
 
 #define STREAM(name) {"kinesis:" name, ACTION_ON_STREAM}
@@ -91,6 +92,8 @@ static const struct action_choice describe = {{STREAM("DescribeStream"), STREAM(
 /* Who works for an application makes it, too. */
 static const struct action_choice application_use = {{APPLICATION("UseApplication")}}, application_delete = {{APPLICATION("DeleteApplication")}};
 static bool of_application(const char *stream) { return stream[0] == '@'; }
+
+const struct action_choice *actions_describing(void) { return &describe; }
 
 bool actions_apply_to_copy(const struct action_choice *c)
 {
@@ -445,6 +448,7 @@ static void job_change(struct actions *a) { a->n = actions_job_change(a, a->all)
 static void job_list(struct actions *a) { a->n = actions_job_list(a, a->all); }
 static void job_status(struct actions *a) { a->n = actions_job_status(a, a->all); }
 static void job_task(struct actions *a) { a->n = actions_job_task(a, a->all); }
+static void job_metrics(struct actions *a) { a->n = actions_job_metrics(a, a->all); }
 static void connection_change(struct actions *a) { a->n = actions_connection_change(a, a->all); }
 static void connection_list(struct actions *a) { a->n = actions_connection_list(a, a->all); }
 static void connection_test(struct actions *a) { a->n = actions_connection_test(a, a->all); }
@@ -452,6 +456,11 @@ static void invoke(struct actions *a) { a->n = actions_invoke(a, a->all); }
 static void work_take(struct actions *a) { a->n = actions_work(a->all); }
 static void work_done(struct actions *a) { a->n = actions_work(a->all); }
 static void statement(struct actions *a) { a->n = actions_statement(a, a->all); }
+
+/* ---- log groups: log_rights.c ---- */
+
+static void log_group_change(struct actions *a) { actions_log_group_change(a); }
+static void log_group_list(struct actions *a) { actions_log_group_list(a); }
 
 /* ---- Kafka consumer groups ---- */
 

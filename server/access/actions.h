@@ -24,6 +24,7 @@ enum action_on {
     ACTION_ON_APPLICATION, /* of the hidden stream that is named; nothing, if another one is */
     ACTION_ON_JOB,         /* a delivery, mapping or query, with the ARN that AWS gives it */
     ACTION_ON_CONNECTION,
+    ACTION_ON_LOG_GROUP,
     ACTION_ON_KAFKA_GROUP
 };
 struct action { const char *name; enum action_on on; };
@@ -32,7 +33,7 @@ struct action_choice { struct action any[ACTIONS_ANY_MAX + 1]; }; /* ends with a
 
 /* What a message names: "", NULL or 0 where it names none. */
 struct action_subject { const char *account, *stream, *consumer, *key, *alias, *user, *policy; const uint8_t *stream_id; uint64_t consumer_id; const char *job, *connection; int job_kind; /* Sluice__JobKind */
-                        const char *kafka_group; };
+                        const char *log_group, *kafka_group; };
 /* Tags that the request sets or takes away; all lie in the message. */
 struct action_tags { Sluice__Tag *const *set; size_t n_set; char *const *drop; size_t n_drop; };
 struct actions {
@@ -50,6 +51,8 @@ struct actions {
 const struct action_choice *actions_of_shard(uint8_t kind);
 /* Returns true if this permission on a stream also covers the stream's compacted copy. */
 bool actions_apply_to_copy(const struct action_choice *c);
+/* Returns the permission to describe a stream. */
+const struct action_choice *actions_describing(void);
 /* What it takes to look at an application. */
 const struct action_choice *actions_looking(void);
 enum kafka_group_action {

@@ -115,18 +115,30 @@ unsigned actions_job_status(struct actions *a, const struct action_choice **all)
     return require_operation(a, all, 0, d, m->name[0] != '\0' ? JOB_OP_DESCRIBE : JOB_OP_LIST);
 }
 
-/* JobTask requires use of the job's own application, which any caller that acts for the job has.
- * controller_jobs.c ensures that no other caller receives the job's secrets. */
-unsigned actions_job_task(struct actions *a, const struct action_choice **all)
+/* Requires use of the job's own application, which any caller that acts for the job has. The
+ * controller refuses all other callers. */
+static unsigned require_job_application(struct actions *a, const struct action_choice **all,
+                                        Sluice__JobKind kind, const char *name)
 {
     static const struct action_choice use = {{{"sluice:UseApplication", ACTION_ON_APPLICATION}}};
-    const Sluice__JobTask *m = (const Sluice__JobTask *)a->message;
-    snprintf(a->stream, sizeof a->stream, "%c%s:%.64s", APPLICATION_MARK, job_noun(m->kind),
-             m->name);
-    a->subject.account = m->account;
+    snprintf(a->stream, sizeof a->stream, "%c%s:%.64s", APPLICATION_MARK, job_noun(kind), name);
     a->subject.stream = a->stream;
     all[0] = &use;
     return 1;
+}
+
+unsigned actions_job_task(struct actions *a, const struct action_choice **all)
+{
+    const Sluice__JobTask *m = (const Sluice__JobTask *)a->message;
+    a->subject.account = m->account;
+    return require_job_application(a, all, m->kind, m->name);
+}
+
+unsigned actions_job_metrics(struct actions *a, const struct action_choice **all)
+{
+    const Sluice__JobMetrics *m = (const Sluice__JobMetrics *)a->message;
+    a->subject.account = m->account;
+    return require_job_application(a, all, m->kind, m->name);
 }
 
 unsigned actions_connection_change(struct actions *a, const struct action_choice **all)

@@ -10,6 +10,7 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
 unsigned actions_job_list(struct actions *a, const struct action_choice **all);
 unsigned actions_job_status(struct actions *a, const struct action_choice **all);
 unsigned actions_job_task(struct actions *a, const struct action_choice **all);
+unsigned actions_job_metrics(struct actions *a, const struct action_choice **all);
 unsigned actions_connection_change(struct actions *a, const struct action_choice **all);
 unsigned actions_connection_list(struct actions *a, const struct action_choice **all);
 unsigned actions_connection_test(struct actions *a, const struct action_choice **all);

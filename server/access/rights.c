@@ -8,10 +8,12 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/job_tags.h"
+#include "server/access/log_rights.h"
 #include "server/access/request_context.h"
 #include "proto/aws_partition.h"
 #include "proto/util/err.h"
@@ -146,6 +148,7 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
     case ACTION_ON_POLICY: arn(r, t, "iam", m->account, "policy/", m->policy); break;
     case ACTION_ON_JOB: of_job(r, m->account, m->job_kind, m->job, t); break;
     case ACTION_ON_CONNECTION: arn(r, t, "sluice", m->account, "connection/", m->connection); break;
+    case ACTION_ON_LOG_GROUP: arn(r, t, "logs", m->account, "log-group:", m->log_group); break;
     case ACTION_ON_KAFKA_GROUP:
         arn(r, t, "sluice", m->account, "kafka-group/", m->kafka_group);
         break;
@@ -223,6 +226,23 @@ static const struct map_stream *source_of_copy(const struct rights *r,
     return stream[0] == DIRECT_MARK && actions_apply_to_copy(c)
                ? map_copy_source(r->map, s != NULL ? s->account : m->account, stream)
                : NULL;
+}
+
+/* Like choose(), for actions on a log group. */
+static int choose_on_log_group(const struct rights *r, const struct caller *caller,
+                               const struct action_choice *c, const struct action_subject *m,
+                               struct rights_asked *asked, char reason[ERR_MAX])
+{
+    struct rights_asked first = {0}, other;
+    for (const struct action *a = c->any; a->name != NULL; a++) {
+        const struct log_question q = {caller, a->name, m->account, m->log_group, ""};
+        if (log_rights_check(r, &q, a == c->any ? &first : &other,
+                             a == c->any ? reason : NULL) == 0) {
+            return 0;
+        }
+    }
+    *asked = first;
+    return SLUICE_E_DENIED;
 }
 
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
@@ -317,6 +337,13 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
         name(asked, c->any[0].name, &(struct thing){.arn = "*"});
         return err_code(SLUICE_E_DENIED, why, "no policy can allow this on a compacted copy");
     }
+    /* As in AWS, the users of a log group need no permission on its key. */
+    if (map_stream_hidden(s) && stream_name_of_log_group(s->name)) {
+        if (lasting != NULL) {
+            *lasting = false;
+        }
+        return log_rights_check_native(r, caller, c, s, asked, why);
+    }
     if (kind == FRAME_KAFKA_COORDINATE && stream_name_of_kafka_groups(s->name)) {
         return 0; /* the coordinator authorizes the caller for each group */
     }
@@ -388,6 +415,22 @@ static void bring_tags(struct request_context *x, const struct action_tags *tags
     request_context_finish(x);
 }
 
+/* Like choose(), for a message, which can also name a log group or one of its hidden streams. */
+static int choose_for_message(const struct rights *r, const struct caller *caller,
+                              const struct action_choice *c, const struct action_subject *m,
+                              struct rights_asked *asked, char reason[ERR_MAX])
+{
+    if (c->any[0].on == ACTION_ON_LOG_GROUP) {
+        return choose_on_log_group(r, caller, c, m, asked, reason);
+    }
+    const struct map_stream *named = stream_of(r, m);
+    if (named != NULL ? stream_name_of_log_group(named->name)
+                      : m->stream_id == NULL && stream_name_of_log_group(m->stream)) {
+        return log_rights_check_native(r, caller, c, named, asked, reason);
+    }
+    return choose(r, caller, c, m, NULL, asked, reason);
+}
+
 int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind,
                    const void *message, size_t n, struct rights_asked *asked, char why[ERR_MAX])
 {
@@ -416,7 +459,7 @@ int rights_message(const struct rights *r, const struct caller *caller, uint8_t 
     struct rights with = *r;
     with.brings = &brings;
     for (unsigned i = 0; i < a.n && code == 0 && !caller_may_all(caller); i++) {
-        code = choose(&with, caller, a.all[i], m, NULL, asked, why);
+        code = choose_for_message(&with, caller, a.all[i], m, asked, why);
     }
     request_context_deinit(&brings);
     actions_free(&a);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
@@ -383,14 +384,17 @@ static void on_shard_closed(struct shard_above *above)
     free(a);
 }
 
-/* Kafka's groups also use shards with items, and only the map distinguishes the two. */
+/* Kafka's groups and log groups also use shards with items. Only the map distinguishes them. */
 static bool is_application(const struct shard *s)
 {
     if (s->above != NULL) {
         return s->above->role == on_role_change;
     }
-    return s->state.settings.items && s->lane->map != NULL &&
-           cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id) != NULL &&
+    const struct map_stream *own =
+        s->state.settings.items && s->lane->map != NULL
+            ? cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id)
+            : NULL;
+    return own != NULL && !stream_name_of_log_group(own->name) &&
            shard_kafka_groups_stream(s) == NULL;
 }
 

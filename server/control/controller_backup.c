@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_topics.h"
@@ -83,7 +84,8 @@ static void add_account(struct backup_page *p, const struct map_account *a)
 static void add_stream(struct backup_page *p, const struct cluster_map *map,
                        const struct map_stream *s)
 {
-    if (s->status == STREAM_DELETING || job_stream_name_ok(s->name)) {
+    bool log_group = stream_name_of_log_group(s->name) && !map_stream_has_items(s);
+    if (s->status == STREAM_DELETING || (job_stream_name_ok(s->name) && !log_group)) {
         return; /* hidden streams of jobs are recreated with their jobs */
     }
     if (stream_name_of_kafka_groups(s->name)) {

@@ -141,6 +141,9 @@ static bool read_known(const struct call *call)
     if (call->kind == FRAME_STORE_DESCRIBE) {
         return true;
     }
+    if (call->kind == FRAME_JOB_METRICS || call->kind == FRAME_LOG_GROUP_LIST) {
+        return true;
+    }
     if (call->kind == FRAME_KEY_LIST) {
         return keys_known(call);
     }
@@ -290,7 +293,7 @@ static bool forward(struct call *call, uint64_t timeout_ms)
 }
 
 static bool only_leader_knows(uint8_t kind) { return kind == FRAME_CLUSTER_STATUS || kind == FRAME_STREAM_LOAD || kind == FRAME_REBALANCE || kind == FRAME_USAGE
-    || kind == FRAME_STORE_DESCRIBE; }
+    || kind == FRAME_STORE_DESCRIBE || kind == FRAME_LOG_GROUP_LIST; }
 
 static void call_step(struct call *call)
 {

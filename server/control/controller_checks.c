@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "proto/utf8.h"
+#include "server/control/controller_logs.h"
 #include "server/policy/policy.h"
 #include "server/state/tag_text.h"
 #include "server/state/map_compaction.h"
@@ -411,6 +412,7 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_ACCESS_CHANGE: return check_access(call, message, why);
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
+    case FRAME_LOG_GROUP_CHANGE: return check_log_group_change(call, message, why);
     case FRAME_STORE_CHANGE: return check_store_change(call, message, why);
     case FRAME_STORE_RESTORE: return check_store_restore(call, message, why);
     default: return SLUICE_E_OK;

@@ -1,5 +1,7 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
+#include "proto/log_group.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_logs.h"
 #include "server/control/controller_store.h"
 #include "server/control/controller_topics.h"
 #include "proto/unpack.h"
@@ -219,7 +221,7 @@ static void read_list(struct call *call)
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
         if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 || s->name[0] == DIRECT_MARK || map_stream_has_items(s) != m->applications
-            || stream_name_of_kafka_groups(s->name)) {
+            || stream_name_of_kafka_groups(s->name) || stream_name_of_log_group(s->name)) {
             continue;
         }
         if (reply.n_streams == limit) {
@@ -272,6 +274,14 @@ void call_read(struct call *call)
     }
     if (call->kind == FRAME_METRICS) {
         call_metrics(call);
+        return;
+    }
+    if (call->kind == FRAME_JOB_METRICS) {
+        record_job_metrics(call);
+        return;
+    }
+    if (call->kind == FRAME_LOG_GROUP_LIST) {
+        read_log_groups(call);
         return;
     }
     if (call->kind == FRAME_STREAM_LOAD) {

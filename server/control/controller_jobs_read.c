@@ -381,6 +381,7 @@ static void reply_with_task(struct call *call, const struct access_object *o, Sl
         resolve_start(job);
         reply.job = job;
         reply.map_version = map->version;
+        reply.feature_level = map->level;
         reply.region = (char *)(uintptr_t)call->c->settings->region;
         call_answer(call, FRAME_JOB_TASK_REPLY, &reply);
     }

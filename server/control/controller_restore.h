@@ -25,4 +25,8 @@ int restore_check_policy(struct restore *x, const char *policy);
  * the caller then replies. */
 int restore_stream(struct restore *x, const uint8_t old_own_key[16]);
 
+/* Fills in e->replicas and e->placement, which the caller frees. Returns false if no node takes
+ * replicas. Nodes that are down count only if too few are up. */
+bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e);
+
 #endif

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/log_group.h"
 #include "server/control/controller_restore.h"
 #include "server/control/controller_topics.h"
 
@@ -36,8 +37,9 @@ static int check_protection(struct restore *x, Sluice__Tag *const *tags, size_t 
 
 static bool stream_is_valid(const Sluice__StreamInfo *s)
 {
-    bool named = (stream_name_ok(s->name) || application_name_ok(s->name)) &&
-                 account_ok(s->account) && s->id.len == 16;
+    bool named =
+        (stream_name_ok(s->name) || application_name_ok(s->name) || log_group_name_of(s) != NULL) &&
+        account_ok(s->account) && s->id.len == 16;
     bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX && s->replicas >= 1 &&
                  s->replicas <= STREAM_REPLICAS_MAX && s->warm_mibps <= STREAM_SHARDS_MAX &&
                  s->record_max <= RECORD_MAX_MOST;
@@ -87,9 +89,7 @@ static void stream_entry_applied(struct call *call, const struct controller_resu
     }
 }
 
-/* Fills in e->replicas and e->placement, which the caller frees. Returns false if no node takes
- * replicas. Nodes that are down count only if too few are up. */
-static bool place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
+bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
 {
     struct placement_node nodes[NODES_MAX];
     unsigned usable = controller_placement(c, nodes, true);
@@ -140,7 +140,7 @@ static int propose_stream(struct restore *x, const uint8_t origin[16],
         .metrics_on = s->metrics,
         .policy = b->policy,
     };
-    if (!place_shards(c, s->replicas, &e)) {
+    if (!controller_place_shards(c, s->replicas, &e)) {
         return refuse_stream(x, SLUICE_E_INVALID, "every node is draining: add or undrain one");
     }
     env_random(c->o.env, e.stream_id, sizeof e.stream_id);

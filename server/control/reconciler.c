@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "proto/util/err.h"
+#include "server/control/controller_logs.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,
@@ -447,6 +448,7 @@ void reconciler_tick(struct controller *c)
     }
     reconcile_jobs(c, map);
     reconcile_compaction(c, map);
+    reconcile_log_groups(c, map);
     reconcile_balance(c, map, unwell);
     forget_deleted(c, map);
     stream_events_forget(&c->rec.events, map);

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/access/delegation.h"
+#include "server/access/log_rights.h"
 #include "server/audit/audit.h"
 #include "server/native/connection.h"
 #include "server/native/local_request.h"
@@ -93,6 +94,10 @@ static int authorize_shard(const struct request *r, const struct map_stream *s, 
                                     .stream = s->name};
     if (code == SLUICE_E_DENIED && front_action_allows(&rights, &q)) {
         code = 0;
+    }
+    if (code == SLUICE_E_DENIED) {
+        const struct log_question log = {r->caller, d->action, .stream = d->resource};
+        code = log_rights_allow_front(&rights, log, right_of(r), s) ? 0 : code;
     }
     /* A revoked key closes a user's own connections, but not those of a front. */
     if (code == 0 && !access_still(rights.access, r->caller)) {

@@ -27,6 +27,8 @@ static const struct {
     {FRAME_STREAM_TRIM, "Delete the records of a shard before an offset"},
     {FRAME_COMPACTION, "Get the status of a stream's compaction, and locate compacted records"},
     {FRAME_COMPACTION_TRIM, "Delete compacted records before an offset"},
+    {FRAME_LOG_GROUP_CHANGE, "Create, change or delete a log group"},
+    {FRAME_LOG_GROUP_LIST, "List log groups with their settings"},
     {FRAME_STREAM_LOAD, "Get each shard's write load and the stream's scaling state"},
     {FRAME_CLUSTER_STATUS, "Get the status of nodes, leaders and operations in progress"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},

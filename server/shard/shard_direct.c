@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/log_group.h"
 #include "server/control/job_lookup.h"
 #include "server/shard/shard.h"
 #include "server/state/map_compaction.h"
@@ -32,7 +33,8 @@ bool shard_direct_look(struct shard *s)
     if (s->state.opened && m != NULL) {
         const struct map_stream *stream = cluster_map_stream_by_id(m, s->state.identity.stream_id);
         const char *job;
-        Sluice__JobKind kind = stream != NULL && stream->name[0] == DIRECT_MARK
+        Sluice__JobKind kind = stream != NULL && stream->name[0] == DIRECT_MARK &&
+                                       !stream_name_of_log_group(stream->name)
                                    ? job_of_records(stream->name, &job)
                                    : SLUICE__JOB_KIND__JOB_NONE;
         s->direct = stream == NULL                       ? DIRECT_UNKNOWN

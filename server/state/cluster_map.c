@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/log_group.h"
 #include "server/id_table.h"
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
@@ -322,6 +323,6 @@ bool map_stream_has_query_rows(const struct map_stream *s)
 bool map_stream_has_fixed_shards(const struct map_stream *s)
 {
     return map_stream_has_items(s) || map_stream_has_query_rows(s) ||
-           stream_name_of_copy(s->name) ||
+           stream_name_of_copy(s->name) || stream_name_of_log_group(s->name) ||
            strncmp(s->name, ">function:", strlen(">function:")) == 0;
 }

@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/job.h"
+#include "proto/log_group.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
 #include "server/state/map_compaction.h"
@@ -35,7 +36,7 @@ bool application_name_ok(const char *marked)
 bool job_stream_name_ok(const char *name)
 {
     static const char *const marks[] = {"@delivery:", "@mapping:", "@query:", "@function:", ">function:", ">query:", ">"};
-    if (stream_name_of_copy(name)) {
+    if (stream_name_of_copy(name) || stream_name_of_log_group(name)) {
         return true;
     }
     for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
@@ -171,6 +172,9 @@ static bool name_fits(const struct controller_machine *m, const struct controlle
     }
     if (stream_name_of_copy(e->name)) {
         return m->level >= FEATURE_LEVEL_KAFKA && !e->on_demand;
+    }
+    if (stream_name_of_log_group(e->name)) {
+        return m->level >= FEATURE_LEVEL_AWS_RESOURCES && e->shards == 1 && !e->on_demand;
     }
     if (stream_name_of_kafka_groups(e->name)) {
         return m->level >= FEATURE_LEVEL_KAFKA && plain;

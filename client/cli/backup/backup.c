@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proto/backup_key.h"
+#include "proto/log_group.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 
@@ -31,6 +32,11 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
         bool application = s->name[0] == '@';
         *name = s->name + application;
         *account = s->account;
+        const char *log_group = log_group_name_of(s);
+        if (log_group != NULL) {
+            *name = log_group;
+            return "log group";
+        }
         return application ? "application" : "stream";
     }
     if (item->account != NULL) {

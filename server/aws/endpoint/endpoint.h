@@ -45,6 +45,9 @@ void kinesis_close(struct kinesis *k, uint64_t grace_ms, void (*done)(void *arg)
       "DynamoDB calls for lease tables.") \
     X(unsupported_calls_total, "unsupported_calls_total", "counter", \
       "Calls refused because Sluice does not serve their AWS service or operation.") \
+    X(log_events_total, "log_events_total", "counter", "Log events stored by PutLogEvents.") \
+    X(log_events_rejected_total, "log_events_rejected_total", "counter", \
+      "Log events that PutLogEvents rejected as too old or too new.") \
     X(cloudwatch_metrics_total, "cloudwatch_metrics_total", "counter", \
       "Metrics received through PutMetricData.") \
     X(cloudwatch_dropped_total, "cloudwatch_dropped_total", "counter", \
