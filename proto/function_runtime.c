@@ -21,11 +21,16 @@ bool function_runtime_matches(const char *installed, const char *runtime)
            (strlen(installed) == family && strncmp(installed, runtime, family) == 0);
 }
 
+bool function_runtime_is_installable(const char *runtime)
+{
+    return function_runtime_matches("python", runtime) ||
+           function_runtime_matches("nodejs", runtime);
+}
+
 void function_runtime_advise(char out[ERR_MAX], const char *subject, const char *runtime,
                              const char *directory)
 {
-    if (function_runtime_matches("python", runtime) ||
-        function_runtime_matches("nodejs", runtime)) {
+    if (function_runtime_is_installable(runtime)) {
         err_set(out, "%s the runtime %s: install it with 'sluice-runtime %.*s %s' on each worker",
                 subject, runtime, (int)function_runtime_family_length(runtime), runtime, directory);
     } else {

@@ -18,6 +18,8 @@ bool function_runtime_is_provided(const char *runtime);
 size_t function_runtime_family_length(const char *runtime);
 /* Returns true if the installed runtime is `runtime` itself or the fallback for its family. */
 bool function_runtime_matches(const char *installed, const char *runtime);
+/* Returns true if sluice-runtime can install the runtime. */
+bool function_runtime_is_installable(const char *runtime);
 /* Writes "`subject` the runtime X", followed by how to install it in `directory`. */
 void function_runtime_advise(char out[ERR_MAX], const char *subject, const char *runtime,
                              const char *directory);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "proto/filter/filter.h"
+#include "proto/function_runtime.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/s3_auth.h"
 #include "proto/seqno.h"
@@ -19,8 +20,7 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"
-#include "server/work/presence.h"
-#include "server/work/work.h"
+#include "server/lane/presence.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000 };
 
@@ -426,7 +426,7 @@ static bool lacks_runtime(struct controller *c, const Sluice__JobChange *m,
     if (!whole || f == NULL || f->runtime[0] == '\0') {
         return false;
     }
-    const struct presence *workers = work_get_presence(c->o.node->lanes[0]);
+    const struct presence *workers = c->o.node->lanes[0]->presence;
     return workers != NULL && presence_lacks_runtime(workers, f->runtime, controller_now(c), out);
 }
 
@@ -452,10 +452,12 @@ static bool admit_runtime(const struct job_change *x)
         call_wait(call);
         return false;
     }
-    if (x->m->require_runtime) {
+    /* A runtime that one command installs may follow its functions, so it only gets a warning. */
+    if (x->m->require_runtime && !function_runtime_is_installable(x->m->job->function->runtime)) {
         call_error(call, SLUICE_E_INVALID, shortage.advice);
+        return false;
     }
-    return !x->m->require_runtime;
+    return true;
 }
 
 static void on_applied(struct call *call, const struct controller_result *r)

@@ -16,7 +16,7 @@
 #include "proto/error.h"
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
-#include "server/work/presence.h"
+#include "server/lane/presence.h"
 #include "server/work/work_impl.h"
 
 enum { MAP_WAIT_MS = 1500, ENDED_MAX = 1000 };
@@ -54,6 +54,7 @@ static struct work_queue *work_of(struct lane *zero)
         TAILQ_INIT(&w->running);
         TAILQ_INIT(&w->takers);
         zero->work = w;
+        zero->presence = &w->presence;
     }
     return zero->work;
 }
@@ -473,11 +474,6 @@ bool work_has_statements(const struct lane *zero)
 bool work_has_calls(const struct lane *zero)
 {
     return zero->work != NULL && has_worker(zero->work, CALLS, env_now_ms(zero->env));
-}
-
-const struct presence *work_get_presence(const struct lane *zero)
-{
-    return zero->work != NULL ? &zero->work->presence : NULL;
 }
 
 /* Fails a waiting task that has timed out: with REFUSED if no worker is connected, or with BUSY if

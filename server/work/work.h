@@ -19,7 +19,6 @@
 
 struct caller;
 struct lane;
-struct presence;
 
 enum {
     WORK_PAYLOAD_MAX = 6 << 20, /* size limit of an event or a result, as in Lambda */
@@ -106,8 +105,6 @@ void work_take(struct lane *zero, struct work_taker *t);
 bool work_has_statements(const struct lane *zero);
 /* Returns true if a worker has recently polled this node for function calls. */
 bool work_has_calls(const struct lane *zero);
-/* Returns the workers that have announced themselves (presence.h), or NULL if none ever has. */
-const struct presence *work_get_presence(const struct lane *zero);
 /* Delivers a worker's result and takes ownership of the payload. A result that nobody waits for is
  * discarded. */
 void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, void *payload,

@@ -216,7 +216,7 @@ class Tenant:
     def function_input(self, name):
         return {
             "FunctionName": name,
-            "Runtime": "provided.al2023",
+            "Runtime": "python3.12",
             "Handler": "app.handler",
             "Role": ROLE,
             "Description": self.marker("description"),

@@ -1,5 +1,5 @@
 /* The table of live workers; see presence.h. */
-#include "server/work/presence.h"
+#include "server/lane/presence.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  *
  * Workers divide the jobs by this list. It may be incomplete or stale: leases, not the list, ensure
  * that a shard has one holder. A worker that is missing from it only causes jobs to overlap. */
-#ifndef SLUICE_WORK_PRESENCE_H
-#define SLUICE_WORK_PRESENCE_H
+#ifndef SLUICE_LANE_PRESENCE_H
+#define SLUICE_LANE_PRESENCE_H
 
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
