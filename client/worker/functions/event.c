@@ -38,7 +38,7 @@ void event_sequence(const struct event_source *s, const struct sluice_consumer_r
 static size_t names_size(const struct event_source *s)
 {
     return strlen(s->account) * 2 + (strlen(s->region) + strlen(aws_partition(s->region))) * 2 +
-           strlen(s->stream) + strlen(s->function);
+           strlen(s->stream) + strlen(s->function) + (s->role != NULL ? strlen(s->role) : 0);
 }
 
 void event_format_key(struct strbuf *out, const void *key, size_t len)
@@ -85,10 +85,14 @@ static void put_record(struct strbuf *t, const struct event_source *s,
                   "\"eventName\":\"aws:kinesis:record\",",
                   (unsigned long long)(r->time_ms / 1000), (unsigned)(r->time_ms % 1000), s->shard,
                   sequence);
-    strbuf_printf(t,
-                  "\"invokeIdentityArn\":\"arn:%s:iam::%s:role/%s\",\"awsRegion\":\"%s\","
-                  "\"eventSourceARN\":\"" ARN_STREAM "\"}",
-                  aws_partition(s->region), s->account, s->function, s->region,
+    strbuf_puts(t, "\"invokeIdentityArn\":\"");
+    if (s->role != NULL) {
+        strbuf_puts(t, s->role);
+    } else {
+        strbuf_printf(t, "arn:%s:iam::%s:role/%s", aws_partition(s->region), s->account,
+                      s->function);
+    }
+    strbuf_printf(t, "\",\"awsRegion\":\"%s\",\"eventSourceARN\":\"" ARN_STREAM "\"}", s->region,
                   aws_partition(s->region), s->region, s->account, s->stream);
 }
 
@@ -305,7 +309,9 @@ const char *event_condition_name(enum event_condition c)
 
 static json_t *response_context(const struct event_failure *f)
 {
-    return json_pack("{s:i, s:s, s:s?}", "statusCode", 200, "executedVersion", "$LATEST",
+    json_t *version = f->published != 0 ? json_sprintf("%llu", (unsigned long long)f->published)
+                                        : json_string("$LATEST");
+    return json_pack("{s:i, s:o, s:s?}", "statusCode", 200, "executedVersion", version,
                      "functionError", f->error);
 }
 
@@ -322,10 +328,11 @@ char *event_failure_write(const struct event_source *s, const uint8_t job_id[16]
     snprintf(stream, sizeof stream, ARN_STREAM, aws_partition(s->region), s->region, s->account,
              s->stream);
     snprintf(shard, sizeof shard, "shardId-%012u", s->shard);
+    /* For records that are too old, Lambda reports at least one call, and never a response. */
     json_t *o = json_pack("{s:{s:s, s:s, s:s, s:I}}", "requestContext", "requestId", id,
                           "functionArn", arn, "condition", event_condition_name(f->condition),
-                          "approximateInvokeCount", (json_int_t)f->invokes);
-    if (f->invokes > 0) {
+                          "approximateInvokeCount", (json_int_t)max_u64(f->invokes, 1));
+    if (f->invokes > 0 && f->condition != EVENT_AGE_EXCEEDED) {
         json_object_set_new(o, "responseContext", response_context(f));
     }
     json_object_set_new(o, "version", json_string("1.0"));

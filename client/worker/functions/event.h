@@ -14,6 +14,7 @@ enum { EVENT_STATE_MAX = 1 << 20 }; /* maximum size in bytes of a window's state
 /* Identifies a shard in ARNs and sequence numbers. The caller owns the strings. */
 struct event_source {
     const char *account, *region, *stream, *function;
+    const char *role; /* ARN of the function's role, which needs no JSON escapes; NULL: unknown */
     uint32_t shard;
     uint64_t created_s;
 };
@@ -67,9 +68,10 @@ const char *event_condition_name(enum event_condition c);
 
 struct event_failure {
     enum event_condition condition;
-    uint32_t invokes; /* number of calls that reached the function; 0: omit responseContext */
-    /* "Unhandled" or "Handled"; NULL: the function responded and named failed records */
+    uint32_t invokes; /* number of calls that reached the function */
+    /* "Unhandled"; NULL: the function responded and named failed records */
     const char *error;
+    uint64_t published; /* the version that ran the last call; 0: $LATEST */
     /* first and last record of the batch, without their data */
     struct sluice_consumer_record first, last;
     uint64_t n;

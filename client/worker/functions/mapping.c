@@ -79,6 +79,17 @@ static char *hidden_stream_name(const struct job *j)
     return name;
 }
 
+/* Returns the ARN of the function's role, or NULL if it has none that events can quote verbatim. */
+static const char *role_for_events(const Sluice__JobInfo *job)
+{
+    for (const char *p = job->role; *p != '\0'; p++) {
+        if (*p < ' ' || *p > '~' || *p == '"' || *p == '\\') {
+            return NULL;
+        }
+    }
+    return job->role[0] != '\0' ? job->role : NULL;
+}
+
 static void apply_settings(struct mapping_run *r)
 {
     const Sluice__JobInfo *job = r->task->job;
@@ -87,7 +98,8 @@ static void apply_settings(struct mapping_run *r)
         .source = {.account = job->account,
                    .region = r->task->region,
                    .stream = job->stream,
-                   .function = m->function},
+                   .function = m->function,
+                   .role = role_for_events(job)},
         .batch_records = m->batch_records != 0 ? m->batch_records : MAPPING_DEFAULT_BATCH_RECORDS,
         .window_ms = m->window_ms,
         .lanes = m->parallel != 0 && m->tumbling_ms == 0 ? m->parallel : 1,

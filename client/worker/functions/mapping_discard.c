@@ -49,6 +49,7 @@ void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t 
     struct event_failure f = {.condition = c,
                               .invokes = l->invokes,
                               .error = l->error,
+                              .published = l->published,
                               .first = n > 0 ? *l->batch[0] : w->first,
                               .last = n > 0 ? *l->batch[n - 1] : w->last,
                               .n = n > 0 ? n : w->n,

@@ -51,9 +51,10 @@ struct key_group {
     uint64_t not_before_ms;
     uint64_t mark; /* the next call waits until this save request has completed */
     char err[ERR_MAX];
-    /* kind of the last failure, "Handled" or "Unhandled"; NULL: the function returned normally */
+    /* kind of the last failure, "Unhandled"; NULL: the function returned normally */
     const char *error;
-    bool first_failed; /* the last call failed on the group's first record, and on no other */
+    uint64_t published; /* the version that ran the last call; 0: $LATEST */
+    bool first_failed;  /* the last call failed on the group's first record, and on no other */
 
     /* The batch that is being discarded. */
     bool needs_dead_letters;

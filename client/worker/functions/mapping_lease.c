@@ -74,7 +74,7 @@ static void call_done(struct env_msg *m)
     h->calling--;
     mapping_shard_called(h->shard, c->lane,
                          &(struct mapping_call_result){.outcome = c->answer.outcome,
-                                                       .handled = c->answer.handled,
+                                                       .published = c->answer.published,
                                                        .payload = (const char *)c->answer.payload,
                                                        .len = c->answer.len,
                                                        .err = err,

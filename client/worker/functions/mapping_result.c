@@ -8,6 +8,9 @@
 
 enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
 
+/* Lambda reports this also for an error that the function has raised itself. */
+static const char function_error[] = "Unhandled";
+
 /* Delays the key group's next call, with exponential backoff and jitter. */
 void mapping_back_off(struct mapping_shard *s, struct key_group *l)
 {
@@ -99,7 +102,7 @@ static void last_call_ended(struct mapping_shard *s, struct key_group *l,
         mapping_window_close(s);
         return;
     }
-    l->error = a->handled ? "Handled" : "Unhandled";
+    l->error = function_error;
     mapping_record_failure(s, l, "failed in the final call of a window", a->err);
     attempt_failed(s, l);
 }
@@ -125,6 +128,7 @@ void mapping_shard_called(struct mapping_shard *s, uint32_t group,
         return;
     }
     l->invokes++;
+    l->published = a->published;
     if (final) {
         last_call_ended(s, l, a);
         return;
@@ -147,10 +151,7 @@ void mapping_shard_called(struct mapping_shard *s, uint32_t group,
     if (result.failed == l->n_batch) {
         mapping_drop_records(s, l, result.failed);
     } else {
-        batch_failed(s, l, &result,
-                     returned     ? NULL
-                     : a->handled ? "Handled"
-                                  : "Unhandled",
+        batch_failed(s, l, &result, returned ? NULL : function_error,
                      returned ? result.err : a->err);
         apply_retry_after(s, l, a);
     }

@@ -53,7 +53,7 @@ struct mapping_call {
 };
 struct mapping_call_result {
     enum function_outcome outcome;
-    bool handled;
+    uint64_t published;  /* the version that ran the call; 0: $LATEST */
     const char *payload; /* the function's return value, if the outcome is FUNCTION_RETURNED */
     size_t len;
     const char *err;         /* error message for the other outcomes */

@@ -30,7 +30,11 @@ static void send_mapping_response(struct call *c, const struct sluice_result *r)
     }
     Sluice__JobInfo job = *((const Sluice__JobReply *)r->reply)->job;
     job.mapping = job.mapping != NULL ? job.mapping : x->mapping;
-    lambda_write_mapping(c, call_writer(c), &job, x->state);
+    struct aws_writer *w = call_writer(c);
+    lambda_write_mapping(c, w, &job, x->state);
+    if (x->m.change == SLUICE__JOB_CHANGE__CHANGE__CREATE) {
+        aws_member_write_text(w, "LastProcessingResult", "No records processed");
+    }
     call_reply(c);
 }
 
