@@ -20,6 +20,7 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"
+#include "server/lane/lane.h"
 #include "server/lane/presence.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000 };

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "client/worker/functions/environment.h"
+#include "client/worker/functions/relay.h"
+#include "client/worker/functions/role.h"
 #include "client/worker/functions/runtime_catalog.h"
 #include "proto/aws_partition.h"
 #include "proto/base.h"
@@ -29,6 +31,7 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
     uint64_t memory_kib = (uint64_t)function_memory_mib(s) << 10;
     pool_share_open(&f->share, memory_kib + all->o->files_kib, s->processes);
     if (s->connection[0] == '\0') {
+        f->relay = relay_open(f->job);
         return 0;
     }
     if (task->n_connections == 0) {
@@ -40,6 +43,7 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
 void function_close(struct function *f, struct functions *all)
 {
     pool_share_close(&all->pool, &f->share);
+    relay_close(f->relay);
     http_function_close(f->http);
 }
 
@@ -48,6 +52,27 @@ void function_close(struct function *f, struct functions *all)
 static void log_output_line(void *user, const char *line)
 {
     job_log_output(((struct function *)user)->job, line);
+}
+
+/* Adds the environment to the options, and calls runner_open(). */
+static struct runner *open_runner(const struct function *f, struct runner_options o,
+                                  const struct function_call *c, struct function_result *out)
+{
+    struct runner *r = NULL;
+    struct process_environment env;
+    uint64_t expires_ms;
+    process_environment_init(&env, f, &o.box);
+    if (function_role_export(f, &env, &expires_ms, out->err)) {
+        o.box.env = env.v;
+        r = runner_open(&o, c, out);
+    } else {
+        code_release(o.codes, o.code);
+    }
+    if (r != NULL) {
+        r->credentials_expire_ms = expires_ms;
+    }
+    process_environment_deinit(&env);
+    return r;
 }
 
 /* Starts a process for the function, after fetching its code if necessary. Returns NULL, with the
@@ -85,11 +110,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
                                .user = f,
                                .codes = all->codes,
                                .code = code};
-    struct process_environment env;
-    process_environment_init(&env, f, &o.box);
-    o.box.env = env.v;
-    struct runner *r = runner_open(&o, c, out);
-    process_environment_deinit(&env);
+    struct runner *r = open_runner(f, o, c, out);
     free(runtime);
     return r;
 }
@@ -103,6 +124,10 @@ void function_run(struct function *f, struct functions *all, const struct functi
         enum pool_grant grant = runner_pool_acquire(&all->pool, &f->share, c, &r, out->err);
         if (grant == POOL_NONE) {
             return;
+        }
+        if (grant == POOL_PROCESS && function_role_is_expiring(f, r->credentials_expire_ms)) {
+            runner_close(r); /* its successor inherits its share of the budget */
+            grant = POOL_START;
         }
         if (grant == POOL_START && (r = start_runner(f, all, c, out)) == NULL) {
             runner_pool_cancel_start(&all->pool, &f->share);

@@ -30,6 +30,7 @@ struct function {
 
     /* the endpoint of a function that is called over HTTP; NULL: the function has code */
     struct http_function *http;
+    struct endpoint_relay *relay; /* carries the AWS requests of its processes */
     struct pool_share share;
 };
 

@@ -19,7 +19,8 @@ struct runner {
     struct runtime *runtime;
     struct line_splitter lines;
     uint64_t memory_mib;
-    bool broken; /* the process cannot be reused and must be terminated */
+    uint64_t credentials_expire_ms; /* in ms since the Unix epoch; 0: the process has none */
+    bool broken;                    /* the process cannot be reused and must be terminated */
     struct code_cache *codes;
     struct code *code; /* reference to the cached code, released by runner_close(); NULL: none */
 };
