@@ -1,5 +1,6 @@
-/* CRC-32C three ways, all with the same result:
+/* CRC-32C four ways, all with the same result:
  *
+ *   - vector: VPCLMULQDQ folds half of a block while the crc32 instruction takes the other half;
  *   - folded: SSE4.2's crc32 instruction has a latency of three cycles but starts one per cycle, so three blocks are
  *     taken side by side and joined by one carry-less multiplication each;
  *   - straight: the instruction on what is left over;
@@ -46,8 +47,7 @@ static uint32_t crc_by_table(uint32_t crc, const uint8_t *p, size_t n)
 }
 
 #ifdef __x86_64__
-#include <nmmintrin.h>
-#include <wmmintrin.h>
+#include <immintrin.h>
 
 /* x^(8n - 33) and x^(16n - 33) modulo the polynomial, bits reflected: what moves a block's CRC over one or two further
  * blocks of n bytes, given that the crc32 instruction which reduces the 64-bit product moves it by 33. */
@@ -79,6 +79,64 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc_three(uint32
         c = _mm_crc32_u64(c, get_u64(p + 2 * block));
     }
     return (uint32_t)c ^ (uint32_t)_mm_crc32_u64(0, multiply((uint32_t)a, over_2) ^ multiply((uint32_t)b, over_1));
+}
+
+#define VECTOR_TARGET __attribute__((target("sse4.2,pclmul,avx2,vpclmulqdq")))
+
+/* A block has one part for VPCLMULQDQ, followed by three streams for the crc32 instruction. The two
+ * run in different execution units. These bytes per step keep both busy for about 16 cycles. */
+enum { FOLD_STEP = 128, STREAM_STEP = 40, BLOCK_STEP = FOLD_STEP + 3 * STREAM_STEP };
+
+static const struct crc_block {
+    uint32_t steps;
+    uint32_t over[3]; /* x^(8n - 33), where n is the size of one, two and three streams */
+} vector_blocks[] = {
+    {256, {0xe2f1a204, 0x68bfa742, 0xd2d0a674}},
+    {64, {0x22c3799f, 0xca110698, 0xf7ac8f1f}},
+    {16, {0x6b749fb2, 0xdd66cbbb, 0xf48642e9}},
+    {4, {0x878a92a7, 0xbac2fd7b, 0xb3e32c28}},
+};
+
+/* x^(8n + 31) and x^(8n - 33), which move the halves of each 128-bit lane over n bytes. */
+#define FOLD_OVER_128 _mm256_setr_epi64x(0x6992cea2, 0x0d3b6092, 0x6992cea2, 0x0d3b6092)
+#define FOLD_OVER_32 _mm256_setr_epi64x(0x3da6d0cb, 0xba4fc28e, 0x3da6d0cb, 0xba4fc28e)
+
+VECTOR_TARGET static inline __m256i fold_into(__m256i sum, __m256i powers, __m256i next)
+{
+    return _mm256_clmulepi64_epi128(sum, powers, 0x00) ^ next ^
+           _mm256_clmulepi64_epi128(sum, powers, 0x11);
+}
+
+VECTOR_TARGET static uint32_t crc_vector_block(uint32_t crc, const uint8_t *p,
+                                               const struct crc_block *block)
+{
+    const __m256i_u *in = (const __m256i_u *)p;
+    const uint8_t *stream = p + (size_t)block->steps * FOLD_STEP;
+    size_t stream_size = (size_t)block->steps * STREAM_STEP;
+    __m256i w = in[0] ^ _mm256_setr_epi64x(crc, 0, 0, 0), x = in[1], y = in[2], z = in[3];
+    uint64_t a = 0, b = 0, c = 0;
+    for (uint32_t left = block->steps;; stream += STREAM_STEP) {
+#pragma GCC unroll 5
+        for (size_t i = 0; i < STREAM_STEP; i += 8) {
+            a = _mm_crc32_u64(a, get_u64(stream + i));
+            b = _mm_crc32_u64(b, get_u64(stream + stream_size + i));
+            c = _mm_crc32_u64(c, get_u64(stream + 2 * stream_size + i));
+        }
+        if (--left == 0) {
+            break;
+        }
+        in += FOLD_STEP / sizeof *in;
+        w = fold_into(w, FOLD_OVER_128, in[0]);
+        x = fold_into(x, FOLD_OVER_128, in[1]);
+        y = fold_into(y, FOLD_OVER_128, in[2]);
+        z = fold_into(z, FOLD_OVER_128, in[3]);
+    }
+    z = fold_into(fold_into(fold_into(w, FOLD_OVER_32, x), FOLD_OVER_32, y), FOLD_OVER_32, z);
+    uint64_t folded = _mm_crc32_u64(_mm_crc32_u64(0, (uint64_t)z[0]), (uint64_t)z[1]);
+    folded = _mm_crc32_u64(_mm_crc32_u64(folded, (uint64_t)z[2]), (uint64_t)z[3]);
+    uint64_t moved = multiply((uint32_t)folded, block->over[2]) ^
+                     multiply((uint32_t)a, block->over[1]) ^ multiply((uint32_t)b, block->over[0]);
+    return (uint32_t)(c ^ _mm_crc32_u64(0, moved));
 }
 
 __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *p, size_t n)
@@ -115,12 +173,27 @@ __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint
     }
     return crc;
 }
+
+VECTOR_TARGET static uint32_t crc_by_vector(uint32_t crc, const uint8_t *p, size_t n)
+{
+    for (size_t i = 0; i < ARRAY_LEN(vector_blocks); i++) {
+        size_t size = (size_t)vector_blocks[i].steps * BLOCK_STEP;
+        for (; n >= size; p += size, n -= size) {
+            crc = crc_vector_block(crc, p, &vector_blocks[i]);
+        }
+    }
+    return crc_by_instruction(crc, p, n);
+}
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t n)
 {
 #ifdef __x86_64__
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
+        if (n >= LONG_BLOCK && __builtin_cpu_supports("vpclmulqdq") &&
+            __builtin_cpu_supports("avx2")) {
+            return ~crc_by_vector(~crc, data, n);
+        }
         return ~crc_by_instruction(~crc, data, n);
     }
 #endif

@@ -79,6 +79,12 @@ static void test_large_inputs_match_the_tables(void **state)
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
         assert_int_equal(crc32c(7, data + 1, lengths[i]), crc32c_portable(7, data + 1, lengths[i]));
     }
+    enum { VECTOR_BLOCK = 992 }; /* the sizes of all vector blocks are multiples of it */
+    for (size_t n = VECTOR_BLOCK; n < sizeof data - 64; n += VECTOR_BLOCK) {
+        const uint8_t *p = data + n % 61;
+        assert_int_equal(crc32c(~7u, p, n), crc32c_portable(~7u, p, n));
+        assert_int_equal(crc32c(7, p, n - 1), crc32c_portable(7, p, n - 1));
+    }
 }
 
 static void test_pieces_join(void **state)
