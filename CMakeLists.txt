@@ -8,6 +8,7 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 #   lz4          batch compression
 #   OpenSSL      random numbers (storage/env_uv.c alone), TLS (storage/env_tls*.c alone); signatures and sealed tokens of the Kinesis endpoint;
 #                signed requests of `sluice bench put --kinesis`, whose HTTP client is ours: libcurl opens sockets beside struct env
+#   ipsec-mb     AES-GCM with VAES on x86-64, linked statically; used by proto/gcm_vector.c alone
 #   libnghttp2   HTTP/2 frames, HPACK and flow control; used by server/http alone
 #   p11-kit      modules and URIs of PKCS#11 tokens that lock a node's vault; used by server/keys/vault_pkcs11.c alone
 #   libcurl      calls of another key service that locks it (server/keys/vault_kms.c alone): one every five minutes, which may block on a helper thread, over TLS with the system's

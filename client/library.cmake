@@ -6,7 +6,7 @@ set(headers client/sluice.h client/consumer/consumer.h client/publisher/publishe
     proto/requests.h proto/seqno.h storage/env.h storage/env_points.h storage/env_tls.h
     storage/env_uv.h)
 set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv>
-    $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto>)
+    $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto> ${IPSEC_MB_OBJECT})
 # sluice.pc.in and sluice-config.cmake list the same dependencies.
 pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libssl
     libcrypto)

@@ -1,4 +1,4 @@
-/* crypt.c: see crypt.h. OpenSSL's EVP interface does the work. */
+/* crypt.c: see crypt.h. OpenSSL does the work, except where gcm_vector.h is faster. */
 #include "proto/crypt.h"
 
 #include <openssl/core_names.h>
@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/gcm_vector.h"
 
 _Static_assert(sizeof(int) >= 4, "lengths up to 16 MiB are handed to OpenSSL as int");
 
@@ -20,7 +21,12 @@ static void no_memory(void)
 }
 
 /* One direction: a context keeps the schedule of its last key. */
-struct way { EVP_CIPHER_CTX *context; bool keyed; uint8_t key[CRYPT_KEY]; };
+struct way {
+    EVP_CIPHER_CTX *context;
+    struct gcm_vector *vector; /* used instead of context if it is enabled */
+    bool keyed;
+    uint8_t key[CRYPT_KEY];
+};
 struct crypt_gcm { struct way seals, opens; };
 
 /* Ready for a message under this key, its aad taken in. */
@@ -42,8 +48,23 @@ static void begin(struct way *w, bool seals, const uint8_t key[CRYPT_KEY], const
     sluice_assert(aad.n == 0 || EVP_CipherUpdate(w->context, NULL, &n, aad.p, (int)aad.n) == 1);
 }
 
+static bool uses_vector(const struct way *w) { return w->context == NULL && gcm_vector_enabled(); }
+
+static void set_vector_key(struct way *w, const uint8_t key[CRYPT_KEY])
+{
+    while (w->vector == NULL && (w->vector = gcm_vector_create(CRYPT_KEY)) == NULL) {
+        no_memory();
+    }
+    if (!w->keyed || memcmp(w->key, key, CRYPT_KEY) != 0) {
+        gcm_vector_set_key(w->vector, key);
+        memcpy(w->key, key, CRYPT_KEY);
+        w->keyed = true;
+    }
+}
+
 static void forget(struct way *w)
 {
+    gcm_vector_free(w->vector);
     EVP_CIPHER_CTX_free(w->context); /* it wipes the schedule */
     OPENSSL_cleanse(w, sizeof *w);
 }
@@ -66,6 +87,13 @@ void crypt_gcm_free(struct crypt_gcm *g)
 
 void crypt_gcm_seal(struct crypt_gcm *g, const uint8_t key[CRYPT_KEY], const uint8_t nonce[CRYPT_NONCE], struct crypt_bytes aad, struct crypt_bytes in, void *out)
 {
+    if (uses_vector(&g->seals)) {
+        set_vector_key(&g->seals, key);
+        gcm_vector_begin(g->seals.vector, true, nonce, aad);
+        gcm_vector_update(g->seals.vector, in, out);
+        gcm_vector_finish(g->seals.vector, (uint8_t *)out + in.n);
+        return;
+    }
     EVP_CIPHER_CTX *c;
     int n, rest;
     begin(&g->seals, true, key, nonce, aad);
@@ -82,11 +110,20 @@ bool crypt_gcm_open(struct crypt_gcm *g, const uint8_t key[CRYPT_KEY], const uin
     size_t len = in.n - CRYPT_TAG;
     uint8_t tag[CRYPT_TAG];
     memcpy(tag, (const uint8_t *)in.p + len, sizeof tag);
-    begin(&g->opens, false, key, nonce, aad);
-    EVP_CIPHER_CTX *c = g->opens.context;
-    int n, rest;
-    sluice_assert(EVP_CipherUpdate(c, out, &n, in.p, (int)len) == 1 && EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_GCM_SET_TAG, CRYPT_TAG, tag) == 1);
-    bool ok = EVP_CipherFinal_ex(c, (uint8_t *)out + n, &rest) == 1;
+    bool ok;
+    if (uses_vector(&g->opens)) {
+        set_vector_key(&g->opens, key);
+        gcm_vector_begin(g->opens.vector, false, nonce, aad);
+        gcm_vector_update(g->opens.vector, (struct crypt_bytes){in.p, len}, out);
+        ok = gcm_vector_verify(g->opens.vector, tag);
+    } else {
+        begin(&g->opens, false, key, nonce, aad);
+        EVP_CIPHER_CTX *c = g->opens.context;
+        int n, rest;
+        sluice_assert(EVP_CipherUpdate(c, out, &n, in.p, (int)len) == 1 &&
+                      EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_GCM_SET_TAG, CRYPT_TAG, tag) == 1);
+        ok = EVP_CipherFinal_ex(c, (uint8_t *)out + n, &rest) == 1;
+    }
     if (!ok) {
         ERR_clear_error(); /* TLS on this thread would take it for its own */
         OPENSSL_cleanse(out, len);

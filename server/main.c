@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "proto/gcm_vector.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
 #include "server/node/manual.h"
@@ -187,6 +188,9 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
         log_say(&d->log, LOG_ERROR, "%s", err);
         return start_status(rc);
     }
+    char cipher[GCM_DESCRIPTION_MAX];
+    gcm_vector_describe(cipher);
+    log_say(&d->log, LOG_INFO, "AES-GCM uses %s", cipher);
     if (secret_unlocked() > 0) {
         log_say(&d->log, LOG_WARN,
                 "%zu bytes of keys could not be locked in memory, so they may be swapped out: "

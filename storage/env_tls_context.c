@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "proto/base.h"
+#include "storage/env_tls_provider.h"
 
 enum {
     PEM_FILE_MAX = 1 << 20,
@@ -400,7 +401,7 @@ int tls_context_open(struct env *env, struct tls_context **out, const struct tls
 {
     ERR_clear_error();
     struct tls_context *c = xcalloc(1, sizeof *c);
-    *c = (struct tls_context){.refs = 1, .lock = CRYPTO_THREAD_lock_new(), .ctx = SSL_CTX_new(TLS_method()), .method = tls_bio_method(),
+    *c = (struct tls_context){.refs = 1, .lock = CRYPTO_THREAD_lock_new(), .ctx = tls_provider_create_context(), .method = tls_bio_method(),
                               .alpn = o->alpn, .alpn_len = o->alpn_len, .strangers = o->strangers, .broken = o->broken, .key_bytes = o->key_bytes != 0 ? o->key_bytes : KEY_BYTES};
     bool certificate = o->certificate != NULL && o->certificate[0] != '\0';
     bool authorities = o->system || (o->authorities != NULL && o->authorities[0] != '\0');

@@ -4,6 +4,7 @@ cmake_minimum_required(VERSION 3.22)
 project(sluice-python LANGUAGES C)
 find_package(Python REQUIRED COMPONENTS Interpreter Development.Module)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+option(SLUICE_IPSEC_MB "use the faster AES-GCM of ipsec-mb" ON)
 add_subdirectory(../.. sluice EXCLUDE_FROM_ALL)
 
 file(GLOB sources CONFIGURE_DEPENDS src/*.c)

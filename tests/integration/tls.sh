@@ -57,6 +57,8 @@ answers "plain text gets no answer" '^closed' client
 answers "a node without a certificate is none" '^(closed|refused)' 2 --ca "$certs/ca.pem"
 speaks() { openssl s_client -connect "$(native 1)" -CAfile "$certs/ca.pem" -verify_return_error "-$1" </dev/null >"$work/out" 2>&1; }
 check "TLS 1.3 is spoken" speaks tls1_3
+check "with the fastest suite" grep -q TLS_AES_128_GCM_SHA256 "$work/out"
+check "the node logs its cipher implementation" grep -qE 'AES-GCM uses (ipsec-mb|OpenSSL) ' "$log"
 speaks tls1_2 && failed "TLS 1.2 is refused" || pass "TLS 1.2 is refused"
 
 bad=$work/bad

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/crypt.h"
+#include "proto/gcm_vector.h"
 #include "server/keys/secret.h"
 #include "tests/sim/memory.h"
 
@@ -23,6 +24,7 @@ static void ssl_free(void *p, const char *file, int line) { (void)file, (void)li
 void memory_begin_process(void)
 {
     sluice_assert(CRYPTO_set_mem_functions(ssl_malloc, ssl_realloc, ssl_free) == 1);
+    gcm_vector_disable(); /* a seed must make the same allocations on every processor */
     /* What is made at the first use may not fail: it would not be tried again. */
     static const uint8_t once[CRYPT_KEY] = {1}, secret[CRYPT_KEY] = {2};
     uint8_t to[CRYPT_PUBLIC], box[1 + CRYPT_BOX], out[1];
