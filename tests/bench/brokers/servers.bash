@@ -1,0 +1,36 @@
+# servers.bash: starts the servers of other systems. The script that sources it ends ${pids[@]}.
+# shellcheck disable=SC2154 # common.bash sets the variables
+
+run() { # LOG COMMAND...: starts a server; its process id is in $!
+    local log=$1
+    shift
+    "$@" >>"$log" 2>&1 </dev/null &
+    pids+=($!)
+}
+
+is_open() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
+
+port=$((20000 + RANDOM % 10000)) # below the ephemeral port range
+next_port() {
+    while
+        port=$((port + 1))
+        is_open "$port"
+    do :; done
+}
+
+wait_port() { # PORT LOG: waits up to two minutes, while the most recently started server is running
+    local i
+    for ((i = 0; i < 1200; i++)); do
+        ! is_open "$1" || return 0
+        kill -0 "$!" 2>/dev/null || break
+        sleep 0.1
+    done
+    echo "nobody listens on port $1:" >&2
+    tail -n 5 "$2" >&2
+    return 1
+}
+
+build_load() { # BROKER LIBRARY...
+    local here=$repo/tests/bench/brokers
+    "${CC:-gcc}" -std=gnu11 -O2 -Wall -Wextra -o "$work/load-$1" "$here/$1.c" "$here/load.c" -pthread "${@:2}"
+}
