@@ -125,7 +125,10 @@ bool log_rights_allow_front(const struct rights *r, struct log_question q, uint8
 
 /* ---- control requests ---- */
 
-#define ON_GROUP(action) {action, ACTION_ON_LOG_GROUP}
+#define ON_GROUP(action) \
+    { \
+        action, ACTION_ON_LOG_GROUP \
+    }
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name
 
 static const char *name_change_action(const Sluice__LogGroupChange *m, const Sluice__LogGroup *g)
@@ -149,10 +152,11 @@ static const char *name_change_action(const Sluice__LogGroupChange *m, const Slu
 void actions_log_group_change(struct actions *a)
 {
     static const Sluice__LogGroup unnamed = SLUICE__LOG_GROUP__INIT;
-    static const struct action_choice
-        tag = {{ON_GROUP("logs:TagResource"), ON_GROUP("logs:TagLogGroup")}},
-        untag = {{ON_GROUP("logs:UntagResource"), ON_GROUP("logs:UntagLogGroup")}},
-        retain = {{ON_GROUP("logs:PutRetentionPolicy")}};
+    static const struct action_choice tag = {{ON_GROUP("logs:TagResource"),
+                                              ON_GROUP("logs:TagLogGroup")}},
+                                      untag = {{ON_GROUP("logs:UntagResource"),
+                                                ON_GROUP("logs:UntagLogGroup")}},
+                                      retain = {{ON_GROUP("logs:PutRetentionPolicy")}};
     const Sluice__LogGroupChange *m = (const Sluice__LogGroupChange *)a->message;
     const Sluice__LogGroup *g = m->group != NULL ? m->group : &unnamed;
     a->subject.account = m->account;

@@ -33,19 +33,24 @@ static void refreshed(struct call *c, const struct sluice_result *r)
     }
 }
 
+void call_refresh_begin(struct call *c, void (*done)(struct call *c, const struct sluice_result *r))
+{
+    if (c->k->n_refreshing >= REFRESHING_MAX) {
+        call_fail(c, AWS_E_ServiceUnavailable,
+                  "The resource was not found on this node, and too many controller lookups are in "
+                  "progress.");
+        return;
+    }
+    c->refreshing = true;
+    c->k->n_refreshing++;
+    call_node_fetch_status(c, done);
+}
+
 bool call_refresh(struct call *c)
 {
     if (c->fresh) {
         return false;
     }
-    if (c->k->n_refreshing >= REFRESHING_MAX) {
-        call_fail(c, AWS_E_ServiceUnavailable,
-                  "The resource was not found on this node, and too many controller lookups are in "
-                  "progress.");
-        return true;
-    }
-    c->refreshing = true;
-    c->k->n_refreshing++;
-    call_node_fetch_status(c, refreshed);
+    call_refresh_begin(c, refreshed);
     return true;
 }

@@ -4,6 +4,7 @@
 const struct endpoint_service *const endpoint_services[] = {
     &cloudwatch_service,
     &dynamodb_service,
+    &logs_service,
     &sts_service,
     NULL,
 };
