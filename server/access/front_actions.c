@@ -3,6 +3,7 @@
 
 #include "proto/aws_partition.h"
 #include "proto/job.h"
+#include "proto/lease_table.h"
 
 #define USE(name) (1u << FRONT_USE_##name)
 #define TABLE_CHANGE (USE(TABLE_READ) | USE(TABLE_WRITE))
@@ -15,7 +16,17 @@ static const struct {
     {"dynamodb:GetItem", USE(TABLE_READ)},
     {"dynamodb:Query", USE(TABLE_READ)},
     {"dynamodb:Scan", USE(TABLE_READ)},
-    {"dynamodb:UpdateContinuousBackups", USE(TABLE_READ)},
+    {"dynamodb:BatchGetItem", USE(TABLE_READ)},
+    {"dynamodb:DescribeContinuousBackups", USE(TABLE_READ)},
+    {"dynamodb:DescribeTimeToLive", USE(TABLE_READ)},
+    {"dynamodb:ListTables", USE(TABLE_READ)},
+    {"dynamodb:ListTagsOfResource", USE(TABLE_READ)},
+    {"dynamodb:BatchWriteItem", TABLE_CHANGE},
+    {"dynamodb:DeleteTable", TABLE_CHANGE},
+    {"dynamodb:TagResource", TABLE_CHANGE},
+    {"dynamodb:UntagResource", TABLE_CHANGE},
+    {"dynamodb:UpdateContinuousBackups", TABLE_CHANGE},
+    {"dynamodb:UpdateTimeToLive", TABLE_CHANGE},
     {"dynamodb:ConditionCheckItem", TABLE_CHANGE}, /* a version check is a kind of write */
     {"dynamodb:CreateTable", TABLE_CHANGE | USE(CREATE)},
     {"dynamodb:DeleteItem", TABLE_CHANGE},
@@ -28,9 +39,8 @@ static const struct {
 
 size_t front_table_application(const char *table, size_t len)
 {
-    /* KCL 3.1 has two more tables, which are stored with the application's lease table. */
-    static const char *const suffixes[] = {"-CoordinatorState", "-WorkerMetricStats"};
-    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+    static const char *const suffixes[] = {LEASE_TABLE_SUFFIXES};
+    for (size_t i = 1; i < ARRAY_LEN(suffixes); i++) {
         size_t n = strlen(suffixes[i]);
         if (len > n && memcmp(table + len - n, suffixes[i], n) == 0) {
             return len - n;
@@ -49,6 +59,9 @@ static bool table_is_in_application(const struct rights *r, const struct front_r
         return false;
     }
     const char *table = q->resource + n, *application = q->stream + 1;
+    if (strcmp(q->action, "dynamodb:ListTables") == 0) {
+        return strcmp(table, "*") == 0;
+    }
     size_t len = front_table_application(table, strcspn(table, "/"));
     return strlen(application) == len && memcmp(application, table, len) == 0;
 }

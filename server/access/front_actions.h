@@ -4,6 +4,7 @@
  *
  *   dynamodb:* on a table          the items of tables in that table's application, and
  *                                  creating the application (CreateTable)
+ *   dynamodb:ListTables            reading the items of tables in any application of the account
  *   kinesisanalytics:StartApplication, StopApplication
  *                                  polling the query's workers; for a start, resetting its position
  *
@@ -22,9 +23,6 @@ enum front_use {
     FRONT_USE_POLL,        /* an APPLICATION request */
     FRONT_USE_RESET        /* an APPLICATION_RESET request */
 };
-
-/* Key prefix of the items that hold DynamoDB data: t/TABLE is a definition, t/TABLE/KEY a row. */
-#define FRONT_TABLE_KEYS "t/"
 
 struct front_request {
     const struct caller *caller;

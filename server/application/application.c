@@ -381,6 +381,7 @@ static void on_shard_closed(struct shard_above *above)
     sluice_assert(!a->busy && STAILQ_EMPTY(&a->waiting));
     discard_leases(a);
     free(a->job_cleanup);
+    free(a->table_sweep);
     free(a);
 }
 
@@ -470,6 +471,7 @@ void application_tick(struct lane *l)
             struct application *a = application_of(s);
             if (application_prepare(a)) {
                 application_job_cleanup(a);
+                application_sweep_tables(a);
                 application_lag_start(a);
             }
         }

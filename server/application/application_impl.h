@@ -48,6 +48,7 @@ struct application {
     STAILQ_HEAD(, request) lag_waiters; /* describe requests that wait for the lag round to end */
     STAILQ_HEAD(, job_progress_call) job_calls; /* application_job.c: they wait for it, too */
     struct job_cleanup *job_cleanup;            /* application_job.c; NULL: nothing to remove */
+    struct table_sweep *table_sweep;            /* application_tables.c; NULL until it is needed */
 };
 
 /* Returns the time in ms on the lease clock, which lease expiry and the other lease times use. */
@@ -72,6 +73,10 @@ void application_job_complete_calls(struct application *a);
 void application_job_stats(struct application *a, struct application_stats *out);
 /* Removes the reports on shards that no longer exist. Runs at each tick, on the leader. */
 void application_job_cleanup(struct application *a);
+
+/* Removes expired rows of lease tables, and the application itself once its last table is deleted.
+ * Runs at each tick, on the leader (application_tables.c). */
+void application_sweep_tables(struct application *a);
 
 /* Reply to a request from the current state of the lease table (application_reply.c). */
 void application_reply_sync(struct application *a, const struct application_batch_request *q);

@@ -1,14 +1,15 @@
 /* request_items.c: FRAME_ITEMS, which reads and writes an application's items. */
 #include <string.h>
 
+#include "proto/lease_table.h"
 #include "proto/unpack.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
 static bool is_table_key(ProtobufCBinaryData key)
 {
-    size_t n = strlen(FRONT_TABLE_KEYS);
-    return key.len >= n && memcmp(key.data, FRONT_TABLE_KEYS, n) == 0;
+    size_t n = strlen(LEASE_TABLE_KEYS);
+    return key.len >= n && memcmp(key.data, LEASE_TABLE_KEYS, n) == 0;
 }
 
 /* Classifies the request for DynamoDB actions, which may access the items of tables but not leases,

@@ -39,6 +39,13 @@ bool shard_items_next(const struct shard *s, const void *prefix, size_t prefix_l
     return it != NULL && items_next(it, prefix, prefix_len, after, after_len, out);
 }
 
+bool shard_items_retired(const struct shard *s)
+{
+    struct item marker;
+    return s->state.items != NULL && items_count(s->state.items) == 1 &&
+           shard_item(s, SHARD_ITEMS_RETIRED_KEY, strlen(SHARD_ITEMS_RETIRED_KEY), &marker);
+}
+
 static void write_done(struct group_propose *g, int status)
 {
     struct items_proposal *p = container_of(g, struct items_proposal, propose);
@@ -68,6 +75,10 @@ static int may_write(const struct shard *s, struct item_write *writes, size_t n,
     if (!s->state.settings.items) {
         *err = "only applications have items, not streams";
         return SLUICE_E_INVALID;
+    }
+    if (shard_items_retired(s)) {
+        *err = "the application is being deleted, because its last table was deleted";
+        return SLUICE_E_BUSY;
     }
     return items_writes_check(writes, n, err);
 }

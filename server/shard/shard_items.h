@@ -30,6 +30,10 @@ int shard_item_open(const struct shard *s, struct item *it, void **opened, const
 bool shard_items_next(const struct shard *s, const void *prefix, size_t prefix_len,
                       const void *after, size_t after_len, struct item *out);
 
+/* An application whose only item has this key is about to be deleted, and accepts no writes. */
+#define SHARD_ITEMS_RETIRED_KEY "a/retired"
+bool shard_items_retired(const struct shard *s);
+
 struct items_proposal;
 /* Completion callback of shard_items_write(). `status` is one of:
  * - 0: committed, and applied on this replica.

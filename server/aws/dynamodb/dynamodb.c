@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/lease_table.h"
 #include "server/access/front_actions.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
@@ -135,7 +136,7 @@ ProtobufCBinaryData table_key(const char *table, const char *key)
 {
     size_t size = strlen(table) + (key != NULL ? strlen(key) : 0) + 4;
     char *text = xmalloc(size);
-    int n = snprintf(text, size, FRONT_TABLE_KEYS "%s%s%s", table, key != NULL ? "/" : "",
+    int n = snprintf(text, size, LEASE_TABLE_KEYS "%s%s%s", table, key != NULL ? "/" : "",
                      key != NULL ? key : "");
     return (ProtobufCBinaryData){(size_t)n, (uint8_t *)text};
 }

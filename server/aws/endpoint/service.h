@@ -54,5 +54,8 @@ static inline const struct endpoint_service *call_service(const struct call *c)
 
 /* Takes the call and returns true if the request is for one of these services. */
 bool service_dispatch(struct call *c, const struct aws_request *head);
+/* Refuses a request that matches no operation, naming its service. Returns false if the signature
+ * names no service, or Kinesis, whose errors are exactly AWS's. */
+bool service_refuse_unmatched(struct call *c, const struct aws_request *head);
 
 #endif
