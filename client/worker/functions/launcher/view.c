@@ -43,6 +43,16 @@ static void add_args(struct bwrap_args *w, const char *first, const char *second
     }
 }
 
+/* In Lambda, /bin/sh is bash, and AWS's own examples of a bootstrap rely on that. The file to which
+ * the link points is replaced, so this is done only if that file is nothing but a shell. */
+static void add_shell(struct bwrap_args *w)
+{
+    char shell[PATH_MAX];
+    if (realpath("/bin/sh", shell) != NULL && strcmp(strrchr(shell, '/'), "/dash") == 0) {
+        add_args(w, "--ro-bind-try", "/bin/bash", shell);
+    }
+}
+
 static void add_system(struct bwrap_args *w)
 {
     add_args(w, "--ro-bind", "/usr", "/usr");
@@ -75,6 +85,7 @@ char **view_bwrap_argv(const struct sandbox_mounts *m, uid_t uid)
         add_args(w, "--dir", public_directories[i], NULL);
     }
     add_system(w);
+    add_shell(w);
     add_args(w, "--perms", "0444", NULL);
     add_args(w, "--ro-bind-data", passwd, "/etc/passwd");
     add_args(w, "--proc", "/proc", NULL);
