@@ -105,7 +105,9 @@ set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_DEPENDS "adduser, bubblewrap")
 # The worker uses commands of sluice-query that older versions lack.
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_BREAKS "sluice-query (<< ${version})")
-set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_RECOMMENDS ca-certificates)
+set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
+# For sluice-runtime.
+set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_SUGGESTS "python3-venv, nodejs, npm, build-essential, cmake")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/worker/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/worker/prerm ${CMAKE_CURRENT_SOURCE_DIR}/worker/postrm)
 
