@@ -96,3 +96,5 @@ check "Go answers" until_ok 60 answers go '{"n": 21}' '"twice":42'
 check "its error is told" fails go '{"fail": "error"}' 'no good'
 check "and its panic" fails go '{"fail": "panic"}' 'no good'
 check "the next call is answered" answers go '{"n": 4}' '"twice":8'
+check "the JavaScript SDKs reach the cluster" env COMPAT_SLUICE="$sluice" COMPAT_DIR="$dir" \
+    /usr/bin/python3 -B "$repo/tests/compat/runtimes.py" javascript

@@ -47,10 +47,9 @@ pins=$source_tree/client/worker/functions/runtimes
 same "each npm package has a checksum" true "$(jq '.packages | del(.[""]) |
     length > 0 and all(.[]; .integrity | startswith("sha512-"))' "$pins/package-lock.json")"
 mkdir "$work/wheels"
-/usr/bin/python3 - "$work/wheels" <<'END'
-import sys, zipfile
-for name, version in [("awslambdaric", "4.2.2"), ("simplejson", "4.3.0"),
-                      ("snapshot_restore_py", "1.0.0")]:
+/usr/bin/python3 - "$work/wheels" "$pins/requirements.txt" <<'END'
+import re, sys, zipfile
+for name, version in re.findall(r"(\w+)==(\S+)", open(sys.argv[2]).read()):
     info = f"{name}-{version}.dist-info"
     with zipfile.ZipFile(f"{sys.argv[1]}/{name}-{version}-py3-none-any.whl", "w") as wheel:
         wheel.writestr(f"{info}/METADATA",

@@ -246,6 +246,16 @@ static void test_a_message_about_failures(void **state)
     text = event_failure_write(&source, job, &f);
     assert_non_null(strstr(text, "\"condition\":\"RecordAgeExceeded\""));
     assert_null(strstr(text, "responseContext"));
+    assert_non_null(strstr(text, "\"approximateInvokeCount\":1"));
+    free(text);
+    f.invokes = 8;
+    text = event_failure_write(&source, job, &f);
+    assert_null(strstr(text, "responseContext"));
+    free(text);
+    f.condition = EVENT_RETRIES_EXHAUSTED;
+    f.published = 7;
+    text = event_failure_write(&source, job, &f);
+    assert_non_null(strstr(text, "\"executedVersion\":\"7\""));
     free(text);
 }
 
