@@ -131,7 +131,7 @@
     X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, NODE, \
       "Number of voting members in the controller group: 1, 3 or 5.") \
     X(SIZE, segment_first, "segment-first", 4194304, 65536, 1073741824, NODE, \
-      "Size of a journal's first segment. Each new segment doubles in size, up to segment-max.") \
+      "Smallest size of a journal segment. Segments grow with the traffic, up to segment-max.") \
     X(SIZE, segment_max, "segment-max", 268435456, 65536, 1073741824, NODE, \
       "Maximum size of a journal segment.") \
     X(SIZE, pool_max, "pool-max", 1073741824, 0, 1099511627776, NODE, \
