@@ -10,8 +10,9 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "proto/util/err.h"
 #include "proto/gcm_vector.h"
+#include "proto/util/err.h"
+#include "proto/util/heap.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
 #include "server/node/manual.h"
@@ -229,6 +230,7 @@ int main(int argc, char **argv)
     char text[ERR_MAX];
     /* The object store's threads are not joined, so they may still use TLS during exit(). */
     OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    heap_keep_buffers();
     if (argc == 2 && strcmp(argv[1], "--list-crash-points") == 0) {
         for (unsigned p = 0; p < POINTS; p++) {
             printf("%-30s %s\n", env_point_name(p), env_point_text(p));

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "proto/util/heap.h"
 
 const struct cli_command *const cli_commands[] = {
     &cli_stream_create, &cli_stream_update, &cli_stream_list, &cli_stream_describe, &cli_stream_delete, &cli_stream_tag, &cli_stream_policy, &cli_stream_columns, &cli_stream_encrypt, &cli_stream_explain, &cli_stream_metrics,
@@ -343,6 +344,7 @@ int main(int argc, char **argv)
                     .region = variable("AWS_REGION", "AWS_DEFAULT_REGION"), .authorities = variable("AWS_CA_BUNDLE", NULL)};
     signal(SIGPIPE, SIG_IGN); /* a broken pipe is an error of the write that meets it */
     setlocale(LC_CTYPE, "C.UTF-8"); /* libarchive refuses names that the locale lacks */
+    heap_keep_buffers();
     cli_standard_streams();
     cli_job_define_options();
     char *words[CLI_WORDS_MAX + 3];

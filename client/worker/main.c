@@ -9,6 +9,7 @@
 #include "client/worker/delivery/partition.h"
 #include "client/worker/worker.h"
 #include "proto/util/err.h"
+#include "proto/util/heap.h"
 
 enum { EXIT_SETTINGS = 2 };
 
@@ -19,13 +20,11 @@ static int fail_settings(const char *err)
 }
 
 /* Makes malloc use one arena and keep freed blocks, so that batch buffers are reused. With an arena
- * per thread, each would retain the memory of its largest batch. Returning the blocks to the system
- * would cost a third of a delivery's CPU time. */
+ * per thread, each would retain the memory of its largest batch. */
 static void configure_malloc(void)
 {
     mallopt(M_ARENA_MAX, 1);
-    mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    mallopt(M_TRIM_THRESHOLD, 64 << 20);
+    heap_keep_buffers();
 }
 
 int main(int argc, char **argv)
