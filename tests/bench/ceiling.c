@@ -4,7 +4,6 @@
  * synced writes alone. Run by tests/bench/ceiling. */
 #include <arpa/inet.h>
 #include <fcntl.h>
-#include <openssl/evp.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #include "proto/crc32c.h"
+#include "proto/crypt.h"
 
 enum {
     RECORD = 16 << 10 /* TLS record size */,
@@ -54,15 +54,12 @@ static double wall_s(void)
 
 static void encrypt(void)
 {
-    EVP_CIPHER_CTX *c = EVP_CIPHER_CTX_new();
-    int n;
-    must(EVP_EncryptInit_ex(c, EVP_aes_256_gcm(), NULL, in, in) == 1, "AES-256-GCM");
+    struct crypt_gcm *g = crypt_gcm_make();
+    const struct crypt_bytes none = {in, 0}, record = {in, RECORD};
     for (size_t done = 0; done < MEGABYTES * 1000000ull; done += RECORD) {
-        EVP_EncryptInit_ex(c, NULL, NULL, NULL, in);
-        EVP_EncryptUpdate(c, out, &n, in, RECORD);
-        EVP_EncryptFinal_ex(c, out + n, &n);
+        crypt_gcm_seal(g, in, in, none, record, out);
     }
-    EVP_CIPHER_CTX_free(c);
+    crypt_gcm_free(g);
 }
 
 static void checksum(void)

@@ -1,4 +1,4 @@
-# sluice.bash: clusters with default settings, in plaintext, and for Kafka's client. The last one
+# sluice.bash: clusters with default settings, in plaintext, tiered, and for Kafka's client. The last
 # encrypts at rest but, like Apache Kafka here, has no TLS. Sourced by tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
@@ -8,6 +8,7 @@ sluice_up() { # ROW
     case $1 in
     sluice-plain) settings+=(--set=tls=off --set=encryption=false) ;;
     sluice-kafka) settings+=(--set=tls=off --set=encryption=true --set=kafka=on) ;;
+    sluice-tiered) mkdir "$dir/store" && settings+=("--set=store-directory=$dir/store") ;;
     esac
     [ -n "${cluster:-}" ] || bench_find_cluster
     "$cluster" up --nodes 3 --workers 0 --dir "$dir/$1" \
@@ -16,6 +17,9 @@ sluice_up() { # ROW
         build_load kafka -lrdkafka || return 1
         depth[$1]=$kafka_depth
         ports[$1]=$(grep KAFKA_BOOTSTRAP_SERVERS "$work/$1.env" | grep -oP ':\K\d+' | paste -sd,)
+    elif [ "$1" = sluice-tiered ]; then
+        sluice_change "$1" store set "file://$dir/store/bench" --local-hours 0 \
+            --passphrase-file - <<<'a passphrase for the benchmark' || return 1
     fi
     for n in 1 2 3; do
         servers[$1]+=" $(cat "$dir/$1/node-$n/pid")"
@@ -39,6 +43,15 @@ sluice_change() { # ROW ARGUMENT...: prints nothing on success
 }
 sluice_create() { sluice_change "$1" stream create "$2" --shards "$3"; }
 sluice_delete() { sluice_change "$1" stream delete "$2"; }
+
+sluice_wait_until_stored() { # ROW STREAM: waits until less than an extent is on the local disks
+    local end=$((SECONDS + 120))
+    until sluice_client "$1" -o json store describe | jq -e --arg name "$2" '.streams[] |
+        select(.name == $name) | .stored_bytes > 0 and .local_bytes < 17000000' >/dev/null; do
+        [ $SECONDS -lt $end ] || { echo "$2 was not uploaded" >&2 && return 1; }
+        sleep 0.5
+    done
+}
 
 sluice_put() { # ROW STREAM SHARDS BYTES
     sluice_client "$1" bench put --stream "$2" --record-size "$4" --seconds "$seconds" --warmup 50000 --depth 32768 |
