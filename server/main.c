@@ -59,7 +59,7 @@ static void help(void)
            "  --list-crash-points      list the values of the crash-at setting\n"
            "  --manual TABLE           print a reference table: settings, metrics, alerts, errors, "
            "exits,\n"
-           "                           requests or jobs\n"
+           "                           requests, jobs or aws\n"
            "  --salvage URL            do not run the node, but write all it holds to an object "
            "store, for\n"
            "                           'sluice cluster restore'; the data directory is only read\n"

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/aws/services/services.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "storage/env.h"
 
@@ -98,6 +99,7 @@ int manual_print(const char *table)
         {"exits", print_exits},
         {"requests", requests_manual},
         {"jobs", requests_manual_jobs},
+        {"aws", services_manual},
     };
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         if (strcmp(tables[i].name, table) == 0) {
@@ -106,8 +108,8 @@ int manual_print(const char *table)
         }
     }
     fprintf(stderr,
-            "sluiced: unknown table \"%s\"; use settings, metrics, alerts, errors, exits, requests "
-            "or jobs\n",
+            "sluiced: unknown table \"%s\"; use settings, metrics, alerts, errors, exits, "
+            "requests, jobs or aws\n",
             table);
     return 2;
 }

@@ -62,7 +62,7 @@ def heads():
         check("without %s" % missing, answer.status == 400 and answer.type == want, answer)
     answer = exchange("POST", path, b"{}", {**headers, "X-Amz-Target": "Kinesis_20131202.Nothing"})
     equal("an unknown target", (answer.status, answer.type), (400, "UnknownOperationException"))
-    answer = exchange("POST", path, b"{}", {**headers, "X-Amz-Target": "DynamoDB_20120810.ListTables"})
+    answer = exchange("POST", path, b"{}", {**headers, "X-Amz-Target": "AmazonSQS.ListQueues"})
     equal("another service's target", (answer.status, answer.type), (400, "UnknownOperationException"))
     answer = exchange("POST", path, b"{}", {**headers, "Authorization": "AWS4-HMAC-SHA256 Credential=x"})
     check("half a signature", answer.type == "IncompleteSignatureException" and "requires 'Signature' parameter" in answer.message, answer)

@@ -122,6 +122,7 @@ void kinesis_run(struct call *c)
 {
     uint32_t per_s = call_operation(c)->per_s;
     if (c->op->input == NULL) {
+        c->k->metrics.unsupported_calls_total++;
         call_fail(c, AWS_E_UnsupportedOperationException, "%s is not supported.", c->op->name);
     } else if (per_s == 0 || strcmp(c->k->lane->node->settings.limits, "off") == 0) {
         kinesis_run_now(c);
@@ -193,6 +194,10 @@ void kinesis_front(struct kinesis_port *p, struct http_request *r)
         return;
     }
     aws_front(&in.head, &in.front);
+    if (in.front.op < 0 && in.front.kind != AWS_FRONT_CORS &&
+        service_refuse_unmatched(c, &in.head)) {
+        return;
+    }
     if (in.front.kind != AWS_FRONT_DECODE) {
         answer_front(c, &in.front);
         return;

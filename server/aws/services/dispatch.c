@@ -10,7 +10,7 @@
 #include "server/aws/query/query_error.h"
 #include "server/aws/services/services.h"
 
-enum { DEFAULT_BODY_MAX = 1 << 20, SHOWN_NAME_MAX = 64 };
+enum { DEFAULT_BODY_MAX = 1 << 20 };
 
 #define CLOUDWATCH_RPC_PATH "/service/GraniteServiceVersion20100801/operation/"
 
@@ -53,17 +53,6 @@ static bool is_form(const struct aws_request *head)
            memcmp(type.p, form, strlen(form)) == 0;
 }
 
-static const struct service_operation *find_operation(const struct endpoint_service *s,
-                                                      struct aws_text action)
-{
-    for (size_t i = 0; s != NULL && i < s->n_operations; i++) {
-        if (aws_text_is(action, s->operations[i].op.name)) {
-            return &s->operations[i];
-        }
-    }
-    return NULL;
-}
-
 static bool route_by_target(struct service_request *r)
 {
     struct aws_text target = aws_request_header(r->head, "x-amz-target");
@@ -98,8 +87,9 @@ static void route_by_form(struct service_request *r)
     struct aws_text version = form_field(r->body, r->n, "Version=");
     r->action = form_field(r->body, r->n, "Action=");
     for (const struct endpoint_service *const *s = endpoint_services; *s != NULL; s++) {
-        if ((*s)->version != NULL && (version.p != NULL ? aws_text_is(version, (*s)->version)
-                                                        : find_operation(*s, r->action) != NULL)) {
+        if ((*s)->version != NULL &&
+            (version.p != NULL ? aws_text_is(version, (*s)->version)
+                               : service_find_operation(*s, r->action) != NULL)) {
             r->service = *s;
         }
     }
@@ -110,10 +100,9 @@ static void run_operation(struct call *c, struct service_request *r)
     if (c->xml) {
         route_by_form(r);
     }
-    const struct service_operation *o = find_operation(r->service, r->action);
+    const struct service_operation *o = service_find_operation(r->service, r->action);
     if (o == NULL) {
-        call_fail(c, AWS_E_UnknownOperationException, "%.*s is not supported.",
-                  (int)min_u64(r->action.n, SHOWN_NAME_MAX), r->action.n > 0 ? r->action.p : "");
+        service_refuse(c, r->head, r->action);
         return;
     }
     c->op = &o->op;

@@ -7,4 +7,29 @@
 /* The services that parse their own input, followed by NULL. */
 extern const struct endpoint_service *const endpoint_services[];
 
+/* The services with a generated model, followed by an empty entry. */
+struct modeled_service {
+    const char *title;
+    const struct aws_service *aws;
+    const struct call_operation *handlers; /* by enum aws_op */
+};
+extern const struct modeled_service modeled_services[];
+
+/* All operations that AWS defines for endpoint_services, followed by an empty entry. */
+struct service_operation_names {
+    const char *service; /* as in a signature's scope */
+    const char *names;   /* each is followed by a space */
+};
+extern const struct service_operation_names service_operation_names[];
+
+/* Returns NULL if `s` is NULL or does not serve the operation. */
+const struct service_operation *service_find_operation(const struct endpoint_service *s,
+                                                       struct aws_text action);
+/* Returns NULL if no operation of the service is served. */
+const char *service_title(const char *signing_name);
+/* Fails a call whose protocol has been set, naming its operation and service. */
+void service_refuse(struct call *c, const struct aws_request *head, struct aws_text operation);
+/* Prints every operation and whether it is served, in Markdown. */
+void services_manual(void);
+
 #endif
