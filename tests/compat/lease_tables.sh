@@ -1,6 +1,6 @@
 #!/bin/bash
 # Tests on three nodes what AWS's KCL needs in addition to Kinesis: lease tables, metrics and the
-# caller's identity.
+# caller's identity. Also the tables of other consumer libraries, and refusals of other services.
 . "$(dirname "${BASH_SOURCE[0]}")/compat.bash"
 
 dir=$work/cluster
@@ -9,4 +9,6 @@ must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set time
 export COMPAT_SLUICE=$sluice
 program 120 "$python" "$compat/lease_tables.py"
 program 60 "$python" "$compat/query.py"
+program 60 "$python" "$compat/services.py"
+program 120 "$python" "$compat/tables.py"
 nodes_well "$dir"

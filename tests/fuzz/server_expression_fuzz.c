@@ -1,37 +1,72 @@
-/* Fuzzes the DynamoDB condition and update expressions that the KCL uses. The first byte selects
- * the target. A condition must be deterministic, and an update must leave valid attribute
- * values. */
+/* Fuzzes DynamoDB's expressions, attribute values and table definitions. The first byte selects a
+ * parameter, or a whole request in JSON. An update must leave valid attribute values, and must not
+ * change the item that it reads. */
 #include "fuzz.h"
 
-#include "proto/util/err.h"
-#include "server/aws/dynamodb/attributes.h"
-#include "server/aws/dynamodb/expression.h"
+#include "server/aws/dynamodb/definition.h"
+
+static const char *const parameters[] = {"UpdateExpression", "ConditionExpression", NULL,
+                                         "ProjectionExpression"};
+
+static void run_expressions(json_t *input, json_t *item)
+{
+    const struct key_schema key = {{"k", "n"}, {"S", "N"}, 2};
+    struct dynamodb_expressions all;
+    char err[ERR_MAX];
+    if (expressions_compile(&all, input, err)) {
+        json_t *before = json_deep_copy(item), *updated = expression_update(all.update, item, err);
+        sluice_assert(updated == NULL || attributes_normalize(updated, err));
+        sluice_assert(json_equal(before, item));
+        sluice_assert(expression_holds(all.condition, item) ==
+                      expression_holds(all.condition, before));
+        if (all.condition != NULL) {
+            key_condition_partition(&key, all.condition, err);
+        }
+        json_decref(expression_project(all.projection, item));
+        json_decref(expression_project(all.update, updated));
+        json_decref(updated);
+        json_decref(before);
+    }
+    expressions_free(&all);
+}
+
+/* Any JSON can be stored as a definition. */
+static void run_definition(json_t *input)
+{
+    char err[ERR_MAX];
+    json_t *created = json_object(), *stored = json_deep_copy(input);
+    definition_create(created, input, err);
+    definition_update(stored, input, err);
+    definition_tag(stored, input, err);
+    key_check_indexes(stored, input, NULL, err);
+    json_decref(definition_describe(stored, "name", "arn"));
+    json_decref(created);
+    json_decref(stored);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
         return 0;
     }
-    char *text = malloc(size), err[ERR_MAX];
-    memcpy(text, data + 1, size - 1);
-    text[size - 1] = '\0';
-    json_t *item = json_loads("{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"5\"}}", 0, NULL),
-           *names = json_loads("{\"#k\":\"k\"}", 0, NULL);
-    json_t *values = json_loads("{\":a\":{\"S\":\"a\"},\":n\":{\"N\":\"7\"}}", 0, NULL);
-    const struct expression_placeholders w = {names, values};
-    if (data[0] & 1) {
-        int holds = expression_holds(text, &w, item, err);
-        sluice_assert(holds == expression_holds(text, &w, item, err));
-    } else if (data[0] & 2) {
-        json_t *any = json_loads(text, JSON_DECODE_ANY, NULL);
-        sluice_assert(!attribute_ok(any) || attribute_equal(any, any));
-        json_decref(any);
-    } else if (expression_update(text, &w, item, err) == 0) {
-        sluice_assert(attributes_ok(item));
+    const char *parameter = parameters[data[0] % ARRAY_LEN(parameters)];
+    char *text = strndup((const char *)data + 1, size - 1), err[ERR_MAX];
+    json_t *item = json_pack("{s:{s:s}, s:{s:s}, s:{s:[s]}, s:{s:[{s:{s:{s:s}}}]}}", "k", "S", "a",
+                             "n", "N", "5", "s", "NS", "7", "l", "L", "M", "b", "B", "AAE=");
+    json_t *input = json_loads(parameter == NULL ? text : "{}", 0, NULL);
+    if (parameter != NULL) {
+        json_object_set_new(input, parameter, json_string(text));
+        json_object_set_new(input, "ExpressionAttributeNames", json_pack("{s:s}", "#k", "k"));
+        json_object_set_new(input, "ExpressionAttributeValues",
+                            json_pack("{s:{s:s}, s:{s:s}, s:{s:[s]}}", ":a", "S", "a", ":n", "N",
+                                      "7", ":s", "NS", "7"));
+    } else {
+        sluice_assert(!attribute_normalize(input, err) || attribute_equal(input, input));
+        run_definition(input);
     }
+    run_expressions(input, item);
+    json_decref(input);
     json_decref(item);
-    json_decref(names);
-    json_decref(values);
     free(text);
     return 0;
 }

@@ -110,9 +110,13 @@ for upgraded in 1, 2, 3:
     if upgraded == 1:
         error = update_long(0)
         check("a change that older nodes would get wrong is refused", "upgraded" in error, error)
+        error = error_of(aws("dynamodb", kcl).delete_table, TableName="leases")
+        check("so is DeleteTable", "feature level 14" in error, error)
 
 check("it works once all are upgraded", until(lambda: update_long(0) == ""))
 check("so does creating a table", create_table("leases2", 1) == "")
+items = aws("dynamodb", kcl).scan(TableName="leases")["Items"]
+check("old and new nodes wrote the same item", items == [{"k": {"S": "v"}}], items)
 queries.check_old_worker_and_client()
 worker = start_worker(new)
 try:

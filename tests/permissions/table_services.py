@@ -5,7 +5,7 @@ import functools
 from entry import Entry
 from tenant import TABLE_KEY
 
-dynamodb = functools.partial(Entry, "dynamodb", own_account=True)  # an ARN's account is ignored
+dynamodb = functools.partial(Entry, "dynamodb", own_account=True)
 KEY = {"Key": {"id": {"S": "planted"}}}
 OTHER_KEY = {"Key": {"id": {"S": "other"}}}
 NEW_VALUE = {"UpdateExpression": "SET n = :n", "ExpressionAttributeValues": {":n": {"N": "1"}}}
@@ -20,14 +20,33 @@ NEW_INDEX = {
     "GlobalSecondaryIndexUpdates": [{"Create": INDEX}],
 }
 BACKUPS = {"PointInTimeRecoverySpecification": {"PointInTimeRecoveryEnabled": True}}
+EXPIRY = {"TimeToLiveSpecification": {"Enabled": True, "AttributeName": "expires"}}
 PERIOD = {"StartTime": "2026-01-01T00:00:00Z", "EndTime": "2026-01-01T01:00:00Z"}
 
 
 def on_table(name, fields=None, **options):
     needs = f"dynamodb:{name.split()[0]} table"
-    return dynamodb(
-        name, needs, lambda t: {"TableName": t.arn("table"), **(fields or {})}, **options
+    return Entry(
+        "dynamodb",
+        name,
+        needs,
+        lambda t: {"TableName": t.arn("table"), **(fields or {})},
+        **options,
     )
+
+
+def on_resource(name, fields):
+    return Entry(
+        "dynamodb",
+        name,
+        f"dynamodb:{name} table",
+        lambda t: {"ResourceArn": t.arn("table")} | fields,
+    )
+
+
+def batch(name, part, **options):
+    needs = f"dynamodb:{name} table"
+    return dynamodb(name, needs, lambda t: {"RequestItems": {t.table: part}}, **options)
 
 
 def transaction(t):
@@ -75,6 +94,16 @@ ENTRIES = [
     on_table("DescribeTable"),
     on_table("UpdateTable", NEW_INDEX),
     on_table("UpdateContinuousBackups", BACKUPS),
+    on_table("DescribeContinuousBackups"),
+    on_table("DescribeTimeToLive"),
+    on_table("UpdateTimeToLive", EXPIRY, fresh="table"),
+    on_table("DeleteTable", fresh="table"),
+    dynamodb("ListTables", "dynamodb:ListTables *", lambda t: {}),
+    on_resource("ListTagsOfResource", {}),
+    on_resource("TagResource", {"Tags": [{"Key": "team", "Value": "a"}]}),
+    on_resource("UntagResource", {"TagKeys": ["team"]}),
+    batch("BatchGetItem", {"Keys": [KEY["Key"]]}, shows="row"),
+    batch("BatchWriteItem", [{"PutRequest": {"Item": OTHER_KEY["Key"]}}]),
     on_table("GetItem", KEY, shows="row"),
     on_table("Scan", shows="row"),
     on_table("Query", OWNED, shows="row"),

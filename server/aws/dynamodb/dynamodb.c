@@ -1,20 +1,11 @@
-/* dynamodb.c: dispatches requests for the DynamoDB tables in which AWS's KCL stores its leases, and
- * sends the responses. */
-#include <stdio.h>
+/* dynamodb.c: responses and native requests of the DynamoDB operations. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/lease_table.h"
-#include "server/access/front_actions.h"
-#include "server/audit/audit.h"
-#include "proto/aws_partition.h"
-#include "proto/util/err.h"
-#include "server/aws/aws_signature.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
-#include "server/state/controller_machine.h"
 
-char *json_text(const json_t *v)
+static char *json_text(const json_t *v)
 {
     char *text = json_dumps(v, JSON_COMPACT);
     return text != NULL ? text : memory_exhausted(NULL, 0);
@@ -22,13 +13,15 @@ char *json_text(const json_t *v)
 
 /* ---- responses ---- */
 
-static void work_free(struct dynamodb_request *w)
+void dynamodb_request_free(struct dynamodb_request *w)
 {
     if (w->cleanup != NULL) {
         w->cleanup(w);
     }
     json_decref(w->input);
-    w->input = NULL;
+    json_decref(w->definition);
+    free(w->state);
+    *w = (struct dynamodb_request){.c = w->c};
 }
 
 static void send_response(struct dynamodb_request *w, unsigned status, json_t *body)
@@ -36,7 +29,7 @@ static void send_response(struct dynamodb_request *w, unsigned status, json_t *b
     char *text = json_text(body);
     json_decref(body);
     struct call *c = w->c;
-    work_free(w);
+    dynamodb_request_free(w);
     call_reply_text(c, status, "application/x-amz-json-1.0", text);
 }
 
@@ -45,11 +38,21 @@ void dynamodb_reply(struct dynamodb_request *w, json_t *body)
     send_response(w, 200, body);
 }
 
+/* Returns a message as a JSON string. Truncation may have split a character of quoted input. */
+static json_t *message_json(const char *message)
+{
+    json_t *text = NULL;
+    for (size_t n = strlen(message) + 1; text == NULL && n-- > 0;) {
+        text = json_stringn(message, n);
+    }
+    return text;
+}
+
 void dynamodb_fail(struct dynamodb_request *w, const char *exception, const char *message,
                    json_t *more)
 {
-    json_t *body = json_pack("{s:s+, s:s}", "__type", "com.amazonaws.dynamodb.v20120810#",
-                             exception, "message", message);
+    json_t *body = json_pack("{s:s+, s:o}", "__type", "com.amazonaws.dynamodb.v20120810#",
+                             exception, "message", message_json(message));
     if (more != NULL) {
         json_object_update(body, more);
         json_decref(more);
@@ -57,16 +60,24 @@ void dynamodb_fail(struct dynamodb_request *w, const char *exception, const char
     send_response(w, strcmp(exception, "InternalServerError") == 0 ? 500 : 400, body);
 }
 
-void dynamodb_fail_invalid(struct dynamodb_request *w, const char *message)
+bool dynamodb_fail_invalid(struct dynamodb_request *w, const char *message)
 {
     dynamodb_fail(w, "ValidationException", message, NULL);
+    return false;
+}
+
+static void fail_not_found(struct dynamodb_request *w)
+{
+    char err[ERR_MAX];
+    err_set(err, "Requested resource not found: Table: %s not found", w->name.table);
+    dynamodb_fail(w, "ResourceNotFoundException", err, NULL);
 }
 
 void dynamodb_fail_native(struct dynamodb_request *w, const struct sluice_result *r)
 {
     char err[ERR_MAX];
     if (r->code == SLUICE_E_NOT_FOUND) {
-        dynamodb_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
+        fail_not_found(w);
     } else if (r->code == SLUICE_E_DENIED) {
         dynamodb_fail(w, "AccessDeniedException", r->message, NULL);
     } else if (r->code == SLUICE_E_LIMIT) {
@@ -81,71 +92,30 @@ void dynamodb_fail_native(struct dynamodb_request *w, const struct sluice_result
     }
 }
 
-/* ---- inputs ---- */
+/* ---- stored items ---- */
 
-const char *dynamodb_member_string(const struct dynamodb_request *w, const char *member)
+ProtobufCBinaryData table_key(const char *table, const struct strbuf *row)
 {
-    const char *text = json_string_value(json_object_get(w->input, member));
-    return text != NULL ? text : "";
-}
-
-bool dynamodb_parse_table(struct dynamodb_request *w, const json_t *input, struct table_name *out)
-{
-    const char *name = json_string_value(json_object_get(input, "TableName"));
-    name = name != NULL ? name : "";
-    const char *plain = strncmp(name, "arn:", 4) == 0 && strstr(name, ":table/") != NULL
-                            ? strstr(name, ":table/") + 7
-                            : name;
-    size_t application = front_table_application(plain, strlen(plain));
-    if (strlen(plain) > NAME_MAX_LEN || application >= NAME_MAX_LEN || !stream_name_ok(plain)) {
-        dynamodb_fail_invalid(w, "TableName must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
-        return false;
+    struct strbuf key = {0};
+    strbuf_printf(&key, LEASE_TABLE_KEYS "%s%s", table, row != NULL ? "/" : "");
+    if (row != NULL && row->len > 0) {
+        strbuf_add(&key, row->data, row->len);
     }
-    snprintf(out->table, sizeof out->table, "%s", plain);
-    snprintf(out->stream, sizeof out->stream, "%c%.*s", APPLICATION_MARK, (int)application, plain);
-    return true;
+    return (ProtobufCBinaryData){key.len, (uint8_t *)key.data};
 }
 
-bool dynamodb_authorize(struct dynamodb_request *w, const char *operation, const char *table,
-                        const char *index)
+size_t table_row_key_length(const char *table, ProtobufCBinaryData key)
 {
-    struct call *c = w->c;
-    const char *account = c->caller.kind == CALLER_USER ? c->caller.account : c->account;
-    snprintf(w->action, sizeof w->action, "dynamodb:%s", operation);
-    snprintf(w->resource, sizeof w->resource, "arn:%s:dynamodb:%.64s:%s:table/%s%s%.200s",
-             aws_partition(call_region(c)), call_region(c), account, table,
-             index != NULL ? "/index/" : "", index != NULL ? index : "");
-    if (call_may(c, w->action, w->resource)) {
-        return true;
-    }
-    work_free(w);
-    return false;
+    return key.len - strlen(LEASE_TABLE_KEYS "/") - strlen(table);
 }
 
-void dynamodb_audit(const struct dynamodb_request *w)
+ProtobufCBinaryData table_value(const json_t *v, const char *marker)
 {
-    lane_audit(w->c->k->lane, &(struct audit_event){.action = w->action,
-                                                    .resource = w->resource,
-                                                    .caller = &w->c->caller,
-                                                    .outcome = AUDIT_DONE});
-}
-
-/* ---- native requests to the application ---- */
-
-ProtobufCBinaryData table_key(const char *table, const char *key)
-{
-    size_t size = strlen(table) + (key != NULL ? strlen(key) : 0) + 4;
-    char *text = xmalloc(size);
-    int n = snprintf(text, size, LEASE_TABLE_KEYS "%s%s%s", table, key != NULL ? "/" : "",
-                     key != NULL ? key : "");
-    return (ProtobufCBinaryData){(size_t)n, (uint8_t *)text};
-}
-
-void table_keys_free(ProtobufCBinaryData *keys, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        free(keys[i].data);
-    }
+    char *text = json_text(v);
+    size_t n = strlen(text), more = strlen(marker);
+    text = xrealloc(text, n + more + 1);
+    memcpy(text + n, marker, more + 1);
+    return (ProtobufCBinaryData){n + more, (uint8_t *)text};
 }
 
 json_t *item_json(const Sluice__Item *it)
@@ -155,12 +125,26 @@ json_t *item_json(const Sluice__Item *it)
     return it->version != 0 ? json_loadb(text, it->value.len, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
+bool dynamodb_load_definition(struct dynamodb_request *w, const Sluice__Item *it, bool deleting_ok)
+{
+    json_decref(w->definition);
+    w->definition = item_json(it);
+    w->definition_version = it->version;
+    if (!json_is_object(w->definition) || (!deleting_ok && definition_is_deleting(w->definition))) {
+        fail_not_found(w);
+        return false;
+    }
+    return true;
+}
+
+/* ---- native requests to the application ---- */
+
 static void on_native_reply(const struct sluice_result *r, void *user)
 {
     struct dynamodb_request *w = user;
     struct call *c = w->c;
     if (c->gone) {
-        work_free(w);
+        dynamodb_request_free(w);
     } else {
         w->then(w, r);
     }
@@ -169,11 +153,11 @@ static void on_native_reply(const struct sluice_result *r, void *user)
 
 void dynamodb_send_native(struct dynamodb_request *w, enum frame_kind kind,
                           const ProtobufCMessage *m, const struct sluice_call_options *o,
-                          void (*then)(struct dynamodb_request *w, const struct sluice_result *r))
+                          dynamodb_callback then)
 {
     struct front_client *client = call_client_open(w->c, &w->c->caller, w->action, w->resource);
     if (client == NULL) { /* the call has been failed */
-        work_free(w);
+        dynamodb_request_free(w);
         return;
     }
     w->then = then;
@@ -187,10 +171,50 @@ void dynamodb_send_native(struct dynamodb_request *w, enum frame_kind kind,
     }
 }
 
-void dynamodb_send_items(struct dynamodb_request *w, Sluice__Items *m,
-                         void (*then)(struct dynamodb_request *w, const struct sluice_result *r))
+void dynamodb_add_read(Sluice__Items *m, ProtobufCBinaryData key)
+{
+    m->get = xrealloc(m->get, (m->n_get + 1) * sizeof *m->get);
+    m->get[m->n_get++] = key;
+}
+
+Sluice__Items__Write *dynamodb_add_write(Sluice__Items *m, ProtobufCBinaryData key,
+                                         uint64_t expected)
+{
+    Sluice__Items__Write *write = xmalloc(sizeof *write);
+    sluice__items__write__init(write);
+    write->key = key;
+    write->expected = expected;
+    m->writes = xrealloc(m->writes, (m->n_writes + 1) * sizeof(Sluice__Items__Write *));
+    m->writes[m->n_writes++] = write;
+    return write;
+}
+
+void dynamodb_send_items(struct dynamodb_request *w, Sluice__Items *m, dynamodb_callback then)
 {
     const struct sluice_call_options o = {
         .stream = w->name.stream, .timeout_ms = CALL_NATIVE_MS, .once = m->n_writes > 0};
+    m->fresh = m->n_writes == 0;
     dynamodb_send_native(w, FRAME_ITEMS, &m->base, &o, then);
+    for (size_t i = 0; i < m->n_get; i++) {
+        free(m->get[i].data);
+    }
+    for (size_t i = 0; i < m->n_writes; i++) {
+        free(m->writes[i]->key.data);
+        free(m->writes[i]->value.data);
+        free(m->writes[i]);
+    }
+    free(m->get);
+    free(m->writes);
+    free(m->prefix.data);
+    free(m->after.data);
+}
+
+const Sluice__ItemsReply *dynamodb_items_reply(struct dynamodb_request *w,
+                                               const struct sluice_result *r)
+{
+    if (r->code != 0) {
+        dynamodb_fail_native(w, r);
+        return NULL;
+    }
+    return (const Sluice__ItemsReply *)r->reply;
 }

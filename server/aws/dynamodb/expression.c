@@ -1,360 +1,241 @@
-/* expression.c: see expression.h. Conditions are evaluated while they are parsed. AND and OR do not
- * short-circuit, so that syntax errors are always found. */
-#include "server/aws/dynamodb/expression.h"
+/* expression.c: builds and checks the expression trees of a request. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 
-#include <stdint.h>
-#include <string.h>
-#include <strings.h>
+#include "proto/base.h"
+#include "server/aws/dynamodb/expression_impl.h"
 
-#include "proto/util/err.h"
-#include "server/aws/dynamodb/attributes.h"
+#define ALL_TYPES "S N B SS NS BS L M BOOL NULL"
 
-enum { DEPTH_MAX = 64, TOKEN_MAX = 256 };
-
-struct expression_parser {
-    const char *p;
-    const struct expression_placeholders *placeholders;
-    const json_t *item;
-    char token[TOKEN_MAX]; /* the current token; "" at the end of the expression */
-    unsigned depth;
-    bool bad;
-    char *err;
+static const struct expression_signature {
+    size_t n_args;     /* 0: checked separately */
+    const char *types; /* of the arguments that are constants */
+    bool needs_path;   /* as its first argument */
+} signatures[EXPRESSION_SELECTION] = {
+    [EXPRESSION_EQ] = {2, ALL_TYPES, false},
+    [EXPRESSION_NE] = {2, ALL_TYPES, false},
+    [EXPRESSION_LT] = {2, "S N B", false},
+    [EXPRESSION_LE] = {2, "S N B", false},
+    [EXPRESSION_GT] = {2, "S N B", false},
+    [EXPRESSION_GE] = {2, "S N B", false},
+    [EXPRESSION_BETWEEN] = {3, "S N B", false},
+    [EXPRESSION_BEGINS_WITH] = {2, "S B", false},
+    [EXPRESSION_IN] = {0, ALL_TYPES, false},
+    [EXPRESSION_EXISTS] = {1, ALL_TYPES, true},
+    [EXPRESSION_NOT_EXISTS] = {1, ALL_TYPES, true},
+    [EXPRESSION_HAS_TYPE] = {2, ALL_TYPES, false},
+    [EXPRESSION_CONTAINS] = {2, ALL_TYPES, false},
+    [EXPRESSION_NOT_CONTAINS] = {2, ALL_TYPES, false},
+    [EXPRESSION_SIZE] = {1, "S B SS NS BS L M", false},
+    [EXPRESSION_IF_NOT_EXISTS] = {2, ALL_TYPES, true},
+    [EXPRESSION_LIST_APPEND] = {2, "L", false},
+    [EXPRESSION_PLUS] = {2, "N", false},
+    [EXPRESSION_MINUS] = {2, "N", false},
+    [EXPRESSION_SET] = {2, ALL_TYPES, true},
+    [EXPRESSION_REMOVE] = {1, ALL_TYPES, true},
+    [EXPRESSION_ADD] = {2, "N SS NS BS", true},
+    [EXPRESSION_DELETE] = {2, "SS NS BS", true},
 };
 
-static void syntax_error(struct expression_parser *r, const char *what)
+void expression_fail(struct expression_compiler *c, const char *format, ...)
 {
-    if (!r->bad) {
-        err_set(r->err, "Invalid expression: %s near \"%.60s\"", what, r->token);
+    if (!c->failed) {
+        struct strbuf message = strbuf_fixed(c->err, ERR_MAX);
+        va_list args;
+        va_start(args, format);
+        strbuf_printf(&message, "Invalid %s: ", c->parameter);
+        strbuf_vprintf(&message, format, args);
+        va_end(args);
     }
-    r->bad = true;
+    c->failed = true;
+    c->at = "";
 }
 
-/* ---- tokens ---- */
-
-static bool is_name_char(char c)
+struct dynamodb_expression *expression_new(struct expression_compiler *c, enum expression_kind kind,
+                                           json_t *json)
 {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '-';
+    struct dynamodb_expression *e = xmalloc(sizeof *e);
+    *e = (struct dynamodb_expression){
+        .kind = kind, .json = json, .allocated_before = c->all->last_allocated};
+    c->all->last_allocated = e;
+    return e;
 }
 
-static void next_token(struct expression_parser *r)
+void expression_append(struct dynamodb_expression *e, struct dynamodb_expression *argument)
 {
-    r->p += strspn(r->p, " \t\r\n");
-    size_t n = *r->p == '#' || *r->p == ':' ? 1 : 0;
-    while (is_name_char(r->p[n])) {
-        n++;
-    }
-    if (n == 0 && *r->p != '\0') {
-        bool two = (r->p[0] == '<' && (r->p[1] == '>' || r->p[1] == '=')) ||
-                   (r->p[0] == '>' && r->p[1] == '=');
-        n = two ? 2 : 1;
-    }
-    if (n >= TOKEN_MAX) {
-        syntax_error(r, "a name is too long");
-        n = 0;
-    }
-    memcpy(r->token, r->p, n);
-    r->token[n] = '\0';
-    r->p += n;
+    e->args = xrealloc(e->args, (e->n_args + 1) * sizeof(struct dynamodb_expression *));
+    e->args[e->n_args++] = argument;
 }
 
-static bool token_is(const struct expression_parser *r, const char *word)
+struct dynamodb_expression *expression_wrap(struct expression_compiler *c,
+                                            enum expression_kind kind,
+                                            struct dynamodb_expression *first)
 {
-    return strcasecmp(r->token, word) == 0;
+    struct dynamodb_expression *e = expression_new(c, kind, NULL);
+    expression_append(e, first);
+    return e;
 }
 
-static bool accept_token(struct expression_parser *r, const char *word)
+void expressions_free(struct dynamodb_expressions *all)
 {
-    bool is = token_is(r, word);
-    if (is) {
-        next_token(r);
-    }
-    return is;
-}
-
-static void expect_token(struct expression_parser *r, const char *word)
-{
-    if (!accept_token(r, word)) {
-        syntax_error(r, "unexpected token");
+    while (all->last_allocated != NULL) {
+        struct dynamodb_expression *e = all->last_allocated;
+        all->last_allocated = e->allocated_before;
+        json_decref(e->json);
+        free(e->args);
+        free(e);
     }
 }
 
-/* Parses an attribute name and resolves a #placeholder. The result points into `out` or into the
- * request. */
-static const char *parse_name(struct expression_parser *r, char out[TOKEN_MAX])
+/* ---- checks ---- */
+
+static const json_t *constant_argument(const struct dynamodb_expression *e, size_t i)
 {
-    memcpy(out, r->token, TOKEN_MAX);
-    const char *name =
-        out[0] == '#' ? json_string_value(json_object_get(r->placeholders->names, out)) : out;
-    if (name == NULL || !(out[0] == '#' || is_name_char(out[0]))) {
-        syntax_error(r, "invalid or undefined attribute name");
-        name = "";
-    }
-    next_token(r);
-    if (token_is(r, ".") || token_is(r, "[")) {
-        syntax_error(r, "nested attribute paths are not supported");
-    }
-    return name;
+    return e->args[i]->kind == EXPRESSION_VALUE ? e->args[i]->json : NULL;
 }
 
-static const json_t *parse_operand(struct expression_parser *r)
+static void check_constants(struct expression_compiler *c, const struct dynamodb_expression *e)
 {
-    if (r->token[0] == ':') {
-        const json_t *v = json_object_get(r->placeholders->values, r->token);
-        if (!attribute_ok(v)) {
-            syntax_error(r, "invalid or undefined attribute value");
+    const json_t *last = constant_argument(e, e->n_args - 1);
+    int order;
+    if (e->kind == EXPRESSION_HAS_TYPE && last != NULL &&
+        !dynamodb_word_in(dynamodb_string(last, "S"), ALL_TYPES)) {
+        expression_fail(c, "Invalid attribute type name found; valid types: " ALL_TYPES);
+    }
+    if (e->kind == EXPRESSION_BETWEEN && last != NULL && constant_argument(e, 1) != NULL &&
+        (!attribute_order(constant_argument(e, 1), last, &order) || order > 0)) {
+        expression_fail(c, "The BETWEEN operator requires two values of one type, the lower first");
+    }
+}
+
+struct dynamodb_expression *expression_check(struct expression_compiler *c,
+                                             struct dynamodb_expression *e)
+{
+    const struct expression_signature *s = &signatures[e->kind];
+    if (e->kind == EXPRESSION_IN ? e->n_args < 2 || e->n_args > 1 + EXPRESSION_IN_MAX
+                                 : e->n_args != s->n_args) {
+        expression_fail(c, "Incorrect number of operands for operator or function: %zu", e->n_args);
+        return e;
+    }
+    if (e->kind < EXPRESSION_SET && ++c->n_operators > EXPRESSION_OPERATORS_MAX) {
+        expression_fail(c, "There are more than %d operators", EXPRESSION_OPERATORS_MAX);
+    }
+    if (s->needs_path && e->args[0]->kind != EXPRESSION_PATH) {
+        expression_fail(c, "Operator or function requires a document path");
+    }
+    for (size_t i = 0; i < e->n_args; i++) {
+        const char *type =
+            e->args[i]->kind == EXPRESSION_SIZE ? "N" : attribute_type(constant_argument(e, i));
+        if (e->args[i]->kind < EXPRESSION_PATH) {
+            expression_fail(c, "A condition cannot be used as an operand");
+        } else if (type[0] != '\0' && !dynamodb_word_in(type, s->types)) {
+            expression_fail(c, "Incorrect operand type for operator or function; operand type: %s",
+                            type);
         }
-        next_token(r);
-        return v;
     }
-    char name[TOKEN_MAX];
-    return json_object_get(r->item, parse_name(r, name));
+    check_constants(c, e);
+    return e;
 }
 
-/* ---- conditions ---- */
-
-static bool comparison_holds(const char *op, const json_t *a, const json_t *b)
+/* Adds a path to a selection's tree. Returns false if it overlaps or conflicts with another. */
+static bool insert_path(json_t *node, const json_t *path, size_t leaf)
 {
-    int order = 0;
-    if (strcmp(op, "=") == 0) {
-        return attribute_equal(a, b);
+    for (size_t i = 0; i < json_array_size(path); i++) {
+        const json_t *step = json_array_get(path, i);
+        char index[EXPRESSION_INDEX_SIZE];
+        snprintf(index, sizeof index, "%lld", json_integer_value(step));
+        const char *type = json_is_string(step) ? "M" : "L";
+        const char *key = json_is_string(step) ? json_string_value(step) : index;
+        if (json_is_object(node) && json_object_size(node) == 0) {
+            json_object_set_new(node, type, json_object());
+        }
+        json_t *children = json_object_get(node, type);
+        bool last = i + 1 == json_array_size(path);
+        node = json_object_get(children, key);
+        if (children == NULL || (last && node != NULL)) {
+            return false;
+        }
+        if (node == NULL) {
+            node = last ? json_integer((json_int_t)leaf) : json_object();
+            json_object_set_new(children, key, node);
+        }
     }
-    if (strcmp(op, "<>") == 0) {
-        return !attribute_equal(a, b);
+    return true;
+}
+
+void expression_select(struct expression_compiler *c, struct dynamodb_expression *selection,
+                       struct dynamodb_expression *e)
+{
+    const json_t *path = e->kind == EXPRESSION_PATH ? e->json : e->args[0]->json;
+    if (!c->failed && !insert_path(selection->json, path, selection->n_args)) {
+        expression_fail(c,
+                        "Two document paths overlap or conflict with each other; must remove or "
+                        "rewrite one of these paths; attribute: %s",
+                        json_string_value(json_array_get(path, 0)));
     }
-    if (!attribute_order(a, b, &order)) {
+    expression_append(selection, e);
+}
+
+/* ---- parameters ---- */
+
+typedef struct dynamodb_expression *(*expression_rule)(struct expression_compiler *c);
+
+/* Starts to compile a parameter. Returns its value, or NULL if there is nothing to compile. */
+static const json_t *begin_parameter(struct expression_compiler *c, const char *parameter,
+                                     const struct dynamodb_expression *earlier)
+{
+    const json_t *value = json_object_get(c->input, parameter);
+    c->parameter = parameter;
+    c->n_operators = 0;
+    if (value != NULL && earlier != NULL) {
+        expression_fail(c, "Can not use both expression and non-expression parameters");
+    }
+    return c->failed ? NULL : value;
+}
+
+static void compile_string(struct expression_compiler *c, const char *parameter,
+                           expression_rule rule, struct dynamodb_expression **out)
+{
+    const json_t *text = begin_parameter(c, parameter, *out);
+    if (text == NULL) {
+        return;
+    }
+    c->at = json_string_value(text);
+    c->in_update = rule == expression_parse_update;
+    if (json_string_length(text) == 0 || json_string_length(text) > EXPRESSION_MAX) {
+        expression_fail(c, "The expression must be a string of 1 to %d bytes", EXPRESSION_MAX);
+    }
+    *out = rule(c);
+    expression_parse_end(c);
+}
+
+static void compile_legacy(struct expression_compiler *c, const char *parameter,
+                           expression_rule rule, struct dynamodb_expression **out)
+{
+    if (begin_parameter(c, parameter, *out) != NULL) {
+        *out = rule(c);
+    }
+}
+
+bool expressions_compile(struct dynamodb_expressions *out, json_t *input, char err[ERR_MAX])
+{
+    struct expression_compiler c = {.all = out, .input = input, .err = err};
+    json_t *values = json_object_get(input, "ExpressionAttributeValues");
+    *out = (struct dynamodb_expressions){0};
+    if (values != NULL && !attributes_normalize(values, err)) {
         return false;
     }
-    return op[0] == '<' ? order < (op[1] == '=') : order > -(op[1] == '=');
-}
-
-static bool parse_or(struct expression_parser *r);
-
-static bool parse_exists(struct expression_parser *r)
-{
-    char name[TOKEN_MAX];
-    expect_token(r, "(");
-    bool there = json_object_get(r->item, parse_name(r, name)) != NULL;
-    expect_token(r, ")");
-    return there;
-}
-
-static bool parse_primary(struct expression_parser *r)
-{
-    if (r->bad || r->depth == DEPTH_MAX) {
-        syntax_error(r, "too many parentheses");
-        return false;
-    }
-    bool holds;
-    r->depth++;
-    if (accept_token(r, "NOT")) {
-        holds = !parse_primary(r);
-    } else if (accept_token(r, "(")) {
-        holds = parse_or(r);
-        expect_token(r, ")");
-    } else if (accept_token(r, "attribute_exists")) {
-        holds = parse_exists(r);
-    } else if (accept_token(r, "attribute_not_exists")) {
-        holds = !parse_exists(r);
-    } else {
-        static const char *const operators[] = {"=", "<>", "<", "<=", ">", ">=", NULL};
-        const json_t *a = parse_operand(r);
-        char op[TOKEN_MAX];
-        memcpy(op, r->token, sizeof op);
-        const char *const *known = operators;
-        while (*known != NULL && strcmp(*known, op) != 0) {
-            known++;
-        }
-        if (*known == NULL) {
-            syntax_error(r, "a comparison was expected");
-        }
-        next_token(r);
-        holds = comparison_holds(op, a, parse_operand(r));
-    }
-    r->depth--;
-    return holds;
-}
-
-static bool parse_and(struct expression_parser *r)
-{
-    bool holds = parse_primary(r);
-    while (!r->bad && accept_token(r, "AND")) {
-        bool more = parse_primary(r);
-        holds = holds && more;
-    }
-    return holds;
-}
-
-static bool parse_or(struct expression_parser *r)
-{
-    bool holds = parse_and(r);
-    while (!r->bad && accept_token(r, "OR")) {
-        bool more = parse_and(r);
-        holds = holds || more;
-    }
-    return holds;
-}
-
-static void start_parse(struct expression_parser *r, const char *text)
-{
-    if (strlen(text) > EXPRESSION_MAX) {
-        syntax_error(r, "the expression is longer than 4 KiB");
-    }
-    next_token(r);
-}
-
-int expression_holds(const char *text, const struct expression_placeholders *w, const json_t *item,
-                     char err[ERR_MAX])
-{
-    struct expression_parser r = {.p = text, .placeholders = w, .item = item, .err = err};
-    start_parse(&r, text);
-    bool holds = parse_or(&r);
-    if (r.token[0] != '\0') {
-        syntax_error(&r, "AND or OR was expected");
-    }
-    return r.bad ? -1 : holds;
-}
-
-/* ---- updates ---- */
-
-static int add_to_attribute(json_t *item, const char *name, const json_t *value, char err[ERR_MAX])
-{
-    json_t *sum = attribute_sum(json_object_get(item, name), value);
-    if (sum == NULL) {
-        return err_code(-1, err, "Only whole numbers of up to 18 digits can be added: %.100s",
-                        name);
-    }
-    json_object_set_new(item, name, sum);
-    return 0;
-}
-
-static void parse_clause(struct expression_parser *r, json_t *item, char what)
-{
-    do {
-        char word[TOKEN_MAX];
-        const char *name = parse_name(r, word);
-        if (what == 'R') {
-            json_object_del(item, name);
-            continue;
-        }
-        if (what == 'S') {
-            expect_token(r, "=");
-        }
-        const json_t *value = parse_operand(r);
-        if (value == NULL) {
-            syntax_error(r, "the value refers to an attribute that the item does not have");
-        } else if (what == 'S') {
-            json_object_set(item, name, (json_t *)(uintptr_t)value);
-        } else if (!r->bad && add_to_attribute(item, name, value, r->err) != 0) {
-            r->bad = true;
-        }
-    } while (!r->bad && accept_token(r, ","));
-}
-
-int expression_update(const char *text, const struct expression_placeholders *w, json_t *item,
-                      char err[ERR_MAX])
-{
-    json_t *old = json_copy(item); /* operands refer to the item as it was before the update */
-    struct expression_parser r = {.p = text, .placeholders = w, .item = old, .err = err};
-    start_parse(&r, text);
-    while (!r.bad && r.token[0] != '\0') {
-        char what = accept_token(&r, "SET")      ? 'S'
-                    : accept_token(&r, "REMOVE") ? 'R'
-                    : accept_token(&r, "ADD")    ? 'A'
-                                                 : '\0';
-        if (what == '\0') {
-            syntax_error(&r, "SET, REMOVE or ADD was expected");
-        } else {
-            parse_clause(&r, item, what);
-        }
-    }
-    json_decref(old);
-    return r.bad ? -1 : 0;
-}
-
-/* ---- legacy parameters ---- */
-
-static int operator_holds(const char *name, const json_t *e, const json_t *have, char err[ERR_MAX])
-{
-    static const struct {
-        const char *name, *op;
-    } operators[] = {{"EQ", "="},  {"NE", "<>"}, {"LT", "<"},
-                     {"LE", "<="}, {"GT", ">"},  {"GE", ">="}};
-    const char *op = json_string_value(json_object_get(e, "ComparisonOperator"));
-    const json_t *list = json_object_get(e, "AttributeValueList");
-    const json_t *value = list != NULL ? json_array_get(list, 0) : json_object_get(e, "Value");
-    if (op != NULL && (strcmp(op, "NULL") == 0 || strcmp(op, "NOT_NULL") == 0)) {
-        return (have == NULL) == (op[1] == 'U');
-    }
-    for (size_t i = 0;
-         op != NULL && attribute_ok(value) && i < sizeof operators / sizeof *operators; i++) {
-        if (strcmp(op, operators[i].name) == 0) {
-            return comparison_holds(operators[i].op, have, value);
-        }
-    }
-    return err_code(
-        -1, err, "Expected condition for %.100s: the comparison is not supported or has no value",
-        name);
-}
-
-int expected_holds(const json_t *expected, const json_t *item, char err[ERR_MAX])
-{
-    const char *name;
-    json_t *e;
-    int all = 1;
-    json_object_foreach((json_t *)(uintptr_t)expected, name, e)
-    {
-        const json_t *have = json_object_get(item, name), *value = json_object_get(e, "Value");
-        int holds;
-        if (json_object_get(e, "ComparisonOperator") != NULL) {
-            holds = operator_holds(name, e, have, err);
-        } else if (json_is_false(json_object_get(e, "Exists"))) {
-            holds =
-                value != NULL
-                    ? err_code(
-                          -1, err,
-                          "Value cannot be used when Exists is set to false for Attribute: %.100s",
-                          name)
-                    : have == NULL;
-        } else {
-            holds =
-                attribute_ok(value)
-                    ? attribute_equal(have, value)
-                    : err_code(-1, err,
-                               "Value must be provided when Exists is true for Attribute: %.100s",
-                               name);
-        }
-        if (holds < 0) {
-            return -1;
-        }
-        all = all && holds;
-    }
-    return all;
-}
-
-int updates_apply(const json_t *updates, json_t *item, char err[ERR_MAX])
-{
-    const char *name;
-    json_t *u;
-    json_object_foreach((json_t *)(uintptr_t)updates, name, u)
-    {
-        const char *action = json_string_value(json_object_get(u, "Action"));
-        json_t *value = json_object_get(u, "Value");
-        action = action != NULL ? action : "PUT";
-        if (strcmp(action, "DELETE") == 0 && value == NULL) {
-            json_object_del(item, name);
-        } else if (!attribute_ok(value)) {
-            return err_code(
-                -1, err, "One or more parameter values were invalid: attribute %.100s has no value",
-                name);
-        } else if (strcmp(action, "PUT") == 0) {
-            json_object_set(item, name, value);
-        } else if (strcmp(action, "ADD") != 0) {
-            return err_code(-1, err, "AttributeUpdates for %.100s: this action is not supported",
-                            name);
-        } else if (add_to_attribute(item, name, value, err) != 0) {
-            return -1;
-        }
-    }
-    return 0;
+    compile_legacy(&c, "AttributeUpdates", expression_legacy_update, &out->update);
+    compile_legacy(&c, "Expected", expression_legacy_condition, &out->condition);
+    compile_legacy(&c, "KeyConditions", expression_legacy_condition, &out->key_condition);
+    compile_legacy(&c, "QueryFilter", expression_legacy_condition, &out->filter);
+    compile_legacy(&c, "ScanFilter", expression_legacy_condition, &out->filter);
+    compile_legacy(&c, "AttributesToGet", expression_legacy_projection, &out->projection);
+    compile_string(&c, "UpdateExpression", expression_parse_update, &out->update);
+    compile_string(&c, "ConditionExpression", expression_parse_condition, &out->condition);
+    compile_string(&c, "KeyConditionExpression", expression_parse_condition, &out->key_condition);
+    compile_string(&c, "FilterExpression", expression_parse_condition, &out->filter);
+    compile_string(&c, "ProjectionExpression", expression_parse_projection, &out->projection);
+    return !c.failed;
 }

@@ -1,5 +1,4 @@
-/* Tests the DynamoDB conditions, updates and attribute values that the KCL uses, including invalid
- * ones. */
+/* Tests DynamoDB conditions, updates, attribute values and stored formats. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,9 +7,8 @@
 
 #include <cmocka.h>
 
-#include "proto/util/err.h"
-#include "server/aws/dynamodb/attributes.h"
-#include "server/aws/dynamodb/expression.h"
+#include "server/aws/dynamodb/definition.h"
+#include "tests/unit/golden.h"
 
 static json_t *json(const char *text)
 {
@@ -26,16 +24,35 @@ static const char values_text[] =
     "{\":a\":{\"S\":\"a\"},\":b\":{\"S\":\"b\"},\":5\":{\"N\":\"5.0\"},\":10\":{\"N\":\"10\"},\":"
     "yx\":{\"SS\":[\"y\",\"x\"]},\":bad\":{\"N\":\"x\"}}";
 
-static int holds(const char *text)
+/* Compiles one parameter, and takes ownership of its value. */
+static bool compile(struct dynamodb_expressions *all, const char *parameter, json_t *value)
 {
     char err[ERR_MAX];
-    json_t *item = json(item_text), *names = json(names_text), *values = json(values_text);
-    const struct expression_placeholders w = {names, values};
-    int r = expression_holds(text, &w, item, err);
+    json_t *values = json(values_text);
+    if (!json_is_string(value) || strstr(json_string_value(value), ":bad") == NULL) {
+        json_object_del(values, ":bad");
+    }
+    json_t *input = json_pack("{s:o, s:o, s:o}", parameter, value, "ExpressionAttributeNames",
+                              json(names_text), "ExpressionAttributeValues", values);
+    bool ok = expressions_compile(all, input, err);
+    json_decref(input);
+    return ok;
+}
+
+/* Returns 1 if the condition holds, 0 if not, and -1 if it is invalid. */
+static int evaluate(const char *parameter, json_t *value)
+{
+    struct dynamodb_expressions all;
+    json_t *item = json(item_text);
+    int r = compile(&all, parameter, value) ? expression_holds(all.condition, item) : -1;
+    expressions_free(&all);
     json_decref(item);
-    json_decref(names);
-    json_decref(values);
     return r;
+}
+
+static int holds(const char *text)
+{
+    return evaluate("ConditionExpression", json_string(text));
 }
 
 static void conditions(void **state)
@@ -73,9 +90,20 @@ static void conditions(void **state)
         {"k = :a)", -1},
         {"k = :a k = :a", -1},
         {"attribute_exists(", -1},
-        {"k.b = :a", -1},
+        {"k.b = :a", 0},
         {"n = :bad", -1},
-        {"size(k) = :5", -1},
+        {"size(k) = :5", 0},
+        {"(size(set)) < :5", 1},
+        {"n BETWEEN :5 AND :10 AND k IN (:b, :a)", 1},
+        {"n BETWEEN :10 AND :5", -1},
+        {"begins_with(k, :a) AND NOT contains(set, :a)", 1},
+        {"begins_with(k, :5)", -1},
+        {"attribute_type(k, :a)", -1},
+        {"attribute_exists(:a)", -1},
+        {"attribute_exists(k) = :a", -1},
+        {"if_not_exists(k, :a) = :a", -1},
+        {"size(k)", -1},
+        {"k[-1] = :a", -1},
         {"k = :a AND", -1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -94,11 +122,12 @@ static void conditions(void **state)
 static void expect_update(bool old, const char *update, const char *wanted)
 {
     char err[ERR_MAX];
-    json_t *item = json(item_text), *names = json(names_text), *values = json(values_text),
-           *older = old ? json(update) : NULL;
-    const struct expression_placeholders w = {names, values};
-    int r = old ? updates_apply(older, item, err) : expression_update(update, &w, item, err);
-    assert_int_equal(r, wanted != NULL ? 0 : -1);
+    struct dynamodb_expressions all;
+    bool valid = old ? compile(&all, "AttributeUpdates", json(update))
+                     : compile(&all, "UpdateExpression", json_string(update));
+    json_t *before = json(item_text);
+    json_t *item = valid ? expression_update(all.update, before, err) : NULL;
+    assert_int_equal(item != NULL, wanted != NULL);
     if (wanted != NULL) {
         json_t *v = json(wanted);
         if (!json_equal(item, v)) {
@@ -107,9 +136,8 @@ static void expect_update(bool old, const char *update, const char *wanted)
         json_decref(v);
     }
     json_decref(item);
-    json_decref(names);
-    json_decref(values);
-    json_decref(older);
+    json_decref(before);
+    expressions_free(&all);
 }
 
 static void updates(void **state)
@@ -129,7 +157,13 @@ static void updates(void **state)
         "\"k\":{\"Value\":{\"S\":\"b\"}}}",
         "{\"k\":{\"S\":\"b\"},\"n\":{\"N\":\"-1\"}}");
     expect_update(true, "{\"k\":{\"Action\":\"PUT\"}}", NULL);
-    expect_update(true, "{\"set\":{\"Action\":\"DELETE\",\"Value\":{\"SS\":[\"x\"]}}}", NULL);
+    expect_update(true, "{\"set\":{\"Action\":\"DELETE\",\"Value\":{\"SS\":[\"x\"]}}}",
+                  "{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"5\"},\"set\":{\"SS\":[\"y\"]}}");
+    expect_update(false, "SET n = if_not_exists(none, n) - :10 DELETE set :yx",
+                  "{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"-5\"}}");
+    expect_update(false, "SET none.b = :a", NULL);
+    expect_update(false, "SET n = :5 REMOVE n", NULL);
+    expect_update(false, "SET n = :5 SET k = :a", NULL);
 }
 
 static void expected(void **state)
@@ -152,13 +186,9 @@ static void expected(void **state)
         {"{\"k\":{\"ComparisonOperator\":\"BETWEEN\",\"Value\":{\"S\":\"a\"}}}", -1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char err[ERR_MAX];
-        json_t *e = json(cases[i].text), *item = json(item_text);
-        if (expected_holds(e, item, err) != cases[i].holds) {
+        if (evaluate("Expected", json(cases[i].text)) != cases[i].holds) {
             fail_msg("%s", cases[i].text);
         }
-        json_decref(e);
-        json_decref(item);
     }
 }
 
@@ -198,16 +228,91 @@ static void numbers(void **state)
                                       "5"};
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         json_t *v = json(bad[i]);
-        if (attribute_ok(v)) {
+        char err[ERR_MAX];
+        if (attribute_normalize(v, err)) {
             fail_msg("%s", bad[i]);
         }
         json_decref(v);
     }
 }
 
+static void sums(void **state)
+{
+    (void)state;
+    static const char *const cases[][3] = {
+        {"0.1", "0.2", "0.3"},
+        {"1e3", "-0.001", "999.999"},
+        {"-7", "7.0", "0"},
+        {"0.01", "-0.013", "-0.003"},
+        {"99999999999999999999999999999999999999", "1", "100000000000000000000000000000000000000"},
+        {"1e38", "1", ""},
+        {"9e125", "1e125", ""},
+        {"1.1e-130", "-1e-130", ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char err[ERR_MAX];
+        json_t *terms = json_pack("[{s:s}, {s:s}]", "N", cases[i][0], "N", cases[i][1]);
+        json_t *sum = attribute_sum(json_array_get(terms, 0), json_array_get(terms, 1), false, err);
+        assert_string_equal(dynamodb_string(sum, "N"), cases[i][2]);
+        json_decref(sum);
+        json_decref(terms);
+    }
+}
+
+static void stored_keys(void **state)
+{
+    (void)state;
+    static const char *const items[] = {
+        "{\"p\":{\"S\":\"a/b\"}}",
+        "{\"p\":{\"N\":\"0\"}}",
+        "{\"p\":{\"S\":\"a\"},\"s\":{\"N\":\"12.5\"}}",
+        "{\"p\":{\"B\":\"AAE=\"},\"s\":{\"N\":\"-0.05\"}}",
+    };
+    struct strbuf keys = {0};
+    for (size_t i = 0; i < sizeof items / sizeof *items; i++) {
+        json_t *item = json(items[i]);
+        const struct key_schema schema = {.names = {"p", "s"}, .n = json_object_size(item)};
+        key_encode(&schema, item, false, &keys);
+        json_decref(item);
+    }
+    uint8_t golden[64];
+    assert_int_equal(golden_read("server_lease_table.keys", golden, sizeof golden), keys.len);
+    assert_memory_equal(golden, keys.data, keys.len);
+    strbuf_free(&keys);
+}
+
+static void stored_definition(void **state)
+{
+    (void)state;
+    char err[ERR_MAX], golden[256] = "";
+    golden_read("server_lease_table.definition", (uint8_t *)golden, sizeof golden - 1);
+    json_t *definition = json_object(), *wanted = json(golden);
+    json_t *input =
+        json_pack("{s:[{s:s, s:s}], s:{s:b, s:s}, s:{s:b}}", "Tags", "Key", "a", "Value", "b",
+                  "TimeToLiveSpecification", "Enabled", 1, "AttributeName", "t",
+                  "PointInTimeRecoverySpecification", "PointInTimeRecoveryEnabled", 1);
+    assert_true(definition_tag(definition, input, err));
+    assert_false(definition_needs_upgrade(definition));
+    assert_true(definition_set_ttl(definition, input, err));
+    assert_true(definition_needs_upgrade(definition));
+    assert_true(definition_set_recovery(definition, input, err));
+    assert_true(definition_begin_deletion(definition, input, err));
+    assert_true(json_equal(definition, wanted));
+    json_decref(definition);
+    json_decref(wanted);
+    json_decref(input);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(conditions), cmocka_unit_test(updates),
-                                       cmocka_unit_test(expected), cmocka_unit_test(numbers)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(conditions),
+        cmocka_unit_test(updates),
+        cmocka_unit_test(expected),
+        cmocka_unit_test(numbers),
+        cmocka_unit_test(sums),
+        cmocka_unit_test(stored_keys),
+        cmocka_unit_test(stored_definition),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
