@@ -17,10 +17,10 @@ void log_target_of_function(const char *name, const Sluice__Function *f, struct 
     const json_t *config = json_object_get(all, "LoggingConfig");
     const char *group = get_string(config, "LogGroup", "");
     *out = (struct log_target){.json = strcmp(get_string(config, "LogFormat", ""), "JSON") == 0};
-    if (log_group_name_ok(group)) {
+    snprintf(out->group, sizeof out->group, "/aws/lambda/%s", name);
+    out->custom_group = log_group_name_ok(group) && strcmp(group, out->group) != 0;
+    if (out->custom_group) {
         snprintf(out->group, sizeof out->group, "%s", group);
-    } else {
-        snprintf(out->group, sizeof out->group, "/aws/lambda/%s", name);
     }
     snprintf(out->application_level, sizeof out->application_level, "%s",
              get_string(config, "ApplicationLogLevel", "INFO"));

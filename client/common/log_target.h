@@ -9,6 +9,7 @@ enum { LOG_LEVEL_NAME_SIZE = 8 };
 
 struct log_target {
     char group[LOG_NAME_MAX + 1];
+    bool custom_group;             /* a function's group is not the default one */
     char stream[LOG_NAME_MAX + 1]; /* of a delivery */
     bool json;                     /* a function's LogFormat is JSON, and the levels apply */
     char application_level[LOG_LEVEL_NAME_SIZE], system_level[LOG_LEVEL_NAME_SIZE];

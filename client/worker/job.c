@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #include "client/worker/job_credentials.h"
+#include "client/worker/job_events.h"
+#include "client/worker/job_metrics.h"
 #include "proto/base.h"
 #include "proto/compaction.h"
 #include "proto/connection.h"
@@ -26,10 +28,11 @@ enum {
     HOUSEKEEPING_MS = 1000,
     STALE_RETRY_MS = 200,
     TASK_REFETCH_MS = 5000,
-    HEALTHY_MS = 10000,     /* without a failure; also the longest gap between heartbeats */
-    DRAIN_TRIM_MS = 500,    /* a deletion waits for these trims */
-    IDLE_TRIM_MS = 300000,  /* between trims while the job's state does not change */
-    ACTIVE_TRIM_MS = 120000 /* after a change, checkpoints may still follow for this long */
+    UPGRADE_CHECK_MS = 30000, /* until the cluster supports log groups and metrics */
+    HEALTHY_MS = 10000,       /* without a failure; also the longest gap between heartbeats */
+    DRAIN_TRIM_MS = 500,      /* a deletion waits for these trims */
+    IDLE_TRIM_MS = 300000,    /* between trims while the job's state does not change */
+    ACTIVE_TRIM_MS = 120000   /* after a change, checkpoints may still follow for this long */
 };
 
 enum job_phase { JOB_WAITING, JOB_RUNNING, JOB_STOPPING, JOB_ENDED };
@@ -134,6 +137,9 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char err[ERR_M
         return NULL;
     }
     Sluice__JobTaskReply *task = (Sluice__JobTaskReply *)reply.message;
+    if (task->feature_level > atomic_load(&j->feature_level)) {
+        atomic_store(&j->feature_level, task->feature_level);
+    }
     if (task->region[0] == '\0') {
         /* older nodes send no region; protobuf's empty default string needs no free() */
         task->region = xstrdup("us-east-1");
@@ -287,6 +293,8 @@ static void job_end_run(struct job *j, const char *failure)
         snprintf(r->logged, sizeof r->logged, "%s", failure);
     }
     if (j->handle != NULL) {
+        job_events_stop(j);
+        job_metrics_send(j);
         job_items_save(j, true);
         job_disconnect(j);
     }
@@ -322,6 +330,7 @@ static void job_step_start(struct job *j)
         job_end_run(j, sluice_error_text(code));
         return;
     }
+    job_events_start(j);
     r->task = fetch_task(j, &code, err);
     if (r->task != NULL && r->task->job->version < j->version) {
         /* The node that replied is behind the one that listed the job. */
@@ -380,6 +389,10 @@ static void job_step_stop(struct job *j)
 static bool job_task_is_stale(const struct job *j, uint64_t now_ms)
 {
     const struct job_run *r = j->run;
+    if (atomic_load(&j->feature_level) < JOB_METERS_FEATURE_LEVEL &&
+        now_ms >= r->task_ms + UPGRADE_CHECK_MS) {
+        return true;
+    }
     bool outdated = r->changes != atomic_load(&j->worker->changes) || now_ms >= r->renew_ms;
     return outdated && now_ms >= r->task_ms + TASK_REFETCH_MS;
 }
@@ -417,6 +430,9 @@ static void job_step_housekeeping(struct job *j)
     if (job_items_are_due(j)) {
         job_items_save(j, false);
         r->saved_ms = now;
+    }
+    if (job_metrics_are_due(j, now)) {
+        job_metrics_send(j);
     }
     if (now - r->phase_ms >= HEALTHY_MS) {
         atomic_store(&j->unhealthy, false);
@@ -457,12 +473,13 @@ static bool job_step_is_due(struct job *j, uint64_t now_ms)
     }
     return now_ms >= r->not_before_ms &&
            (r->phase == JOB_WAITING || now_ms >= r->idle_ms + JOB_IDLE_MS ||
-            job_task_is_stale(j, now_ms) || job_items_are_due(j));
+            job_task_is_stale(j, now_ms) || job_items_are_due(j) || job_metrics_are_due(j, now_ms));
 }
 
 bool job_poll(struct job *j, uint64_t now_ms)
 {
     struct job_run *r = j->run;
+    job_events_poll(j, now_ms);
     if (atomic_load(&r->busy)) {
         return true;
     }
@@ -508,6 +525,8 @@ struct job *job_open(struct worker *w, const struct job_spec *spec)
     STAILQ_INIT(&j->queued_tasks);
     pthread_mutex_init(&j->lock, NULL);
     job_items_open(j);
+    job_events_open(j);
+    job_metrics_open(j);
     j->run = xcalloc(1, sizeof *j->run);
     j->run->step.run = job_run_step;
     j->run->job = j;
@@ -518,6 +537,8 @@ struct job *job_open(struct worker *w, const struct job_spec *spec)
 void job_close(struct job *j)
 {
     j->loop->n_jobs--;
+    job_events_close(j);
+    job_metrics_close(j);
     job_items_close(j);
     pthread_mutex_destroy(&j->lock);
     free(j->run);

@@ -82,10 +82,12 @@ static bool take_tokens(struct job_log_limit *limit, uint64_t burst, size_t len)
     return true;
 }
 
-/* Replaces each byte that is not part of a UTF-8 character with '?'. Readers put lines in JSON. */
-static void replace_invalid_bytes(char *text)
+void job_log_replace_invalid_bytes(char *text, size_t len)
 {
-    for (size_t left = strlen(text), n; left > 0; left -= n, text += n) {
+    if (utf8_valid(text, len)) {
+        return;
+    }
+    for (size_t left = len, n; left > 0; left -= n, text += n) {
         for (n = 1; n <= min_u64(left, 4) && !utf8_valid(text, n); n++) {
         }
         if (n > min_u64(left, 4)) {
@@ -103,7 +105,7 @@ static void buffer_line(struct job *j, const char *text)
     m.time_ms = worker_wall_ms();
     m.worker = j->worker->name;
     m.text = xstrdup(text);
-    replace_invalid_bytes(m.text);
+    job_log_replace_invalid_bytes(m.text, strlen(m.text));
     struct job_log_line *line = xmalloc(sizeof *line + sluice__job_line__get_packed_size(&m));
     sluice__items__write__init(&line->write);
     line->write.key.data = line->key;

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/job_events.h"
+#include "client/worker/job_metrics.h"
 #include "client/worker/queries/queries.h"
 #include "client/worker/request_origin.h"
 #include "proto/base.h"
@@ -129,6 +131,20 @@ static void print_scheduling(struct worker *w, FILE *out)
                 thread_pool_count_threads(w->processing));
 }
 
+static void print_telemetry(FILE *out)
+{
+    const struct job_event_totals events = job_events_get_totals();
+    print_counter(out, "log_events", "Events that jobs stored in log groups.", events.stored);
+    print_counter(out, "log_events_dropped",
+                  "Events that jobs could not store in log groups, or whose outcome is unknown.",
+                  events.lost);
+    print_gauge(out, "log_buffer_bytes", "Memory used by log events that are not stored yet.",
+                events.buffered_bytes);
+    print_counter(out, "metric_samples_dropped",
+                  "Samples of CloudWatch metrics that may not have reached a node.",
+                  job_metrics_count_lost());
+}
+
 static void print_queries(struct worker *w, const struct job_metrics_row *v, size_t n, FILE *out)
 {
     print_gauge(out, "query_memory_bytes", "Memory reserved for query engines.",
@@ -165,6 +181,7 @@ static void print_metrics(struct worker *w, FILE *out)
                 "1 if the last request for the cluster's job list succeeded, otherwise 0.",
                 atomic_load(&w->connected));
     print_scheduling(w, out);
+    print_telemetry(out);
     print_gauge(out, "memory_bytes", "Memory used by buffered records.",
                 atomic_load(&w->memory.used));
     print_gauge(out, "memory_max_bytes", "Memory limit for buffered records (the memory setting).",

@@ -88,10 +88,9 @@ void meters_put(struct meters *m, const char *key, const struct history_row *row
 
 /* Fills in the account, namespace and dimensions for a key. Returns false if its stream or consumer
  * no longer exists or is not to be reported. */
-static bool series_name(const struct meter_key *key, const struct cluster_map *map,
+static bool series_name(const struct meter_key *key, const struct map_stream *s,
                         struct history_name *name, char shard[32])
 {
-    const struct map_stream *s = map != NULL ? cluster_map_stream_by_id(map, key->stream) : NULL;
     if (s == NULL || map_stream_hidden(s) || (key->shard != METERS_NO_SHARD && s->metrics == 0)) {
         return false;
     }
@@ -111,6 +110,44 @@ static bool series_name(const struct meter_key *key, const struct cluster_map *m
     return true;
 }
 
+/* Converts the measurements of a delivery's hidden stream to the metrics of AWS/Firehose. */
+static size_t direct_puts_to_points(const struct meter_entry *e, const struct map_stream *s,
+                                    struct meter_point *out)
+{
+    static const struct {
+        const char *name;
+        enum meter meter;
+        bool counts_samples;
+    } renamed[] = {{"IncomingBytes", METER_INCOMING_BYTES, false},
+                   {"IncomingRecords", METER_INCOMING_RECORDS, false},
+                   {"IncomingPutRequests", METER_PUT_SUCCESS, false},
+                   {"IncomingPutRequests", METER_PUTS_SUCCESS, false},
+                   {"PutRecord.Bytes", METER_PUT_BYTES, false},
+                   {"PutRecord.Latency", METER_PUT_LATENCY, false},
+                   {"PutRecord.Requests", METER_PUT_SUCCESS, true},
+                   {"PutRecordBatch.Bytes", METER_PUTS_BYTES, false},
+                   {"PutRecordBatch.Latency", METER_PUTS_LATENCY, false},
+                   {"PutRecordBatch.Records", METER_PUTS_TOTAL, false},
+                   {"PutRecordBatch.Requests", METER_PUTS_SUCCESS, true},
+                   {"ThrottledRecords", METER_WRITE_EXCEEDED, false}};
+    struct history_name name = {.account = s->account, .name_space = "AWS/Firehose"};
+    name.dimensions[name.n++] = (struct history_dimension){"DeliveryStreamName", s->name + 1};
+    char key[HISTORY_KEY_MAX + 1];
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(renamed); i++) {
+        struct history_stat stat = e->v[renamed[i].meter];
+        if (renamed[i].counts_samples) {
+            stat = (struct history_stat){stat.samples, stat.samples, 1, 1};
+        }
+        name.metric = renamed[i].name;
+        name.unit = names[renamed[i].meter].unit;
+        if (stat.samples > 0 && history_key_encode(&name, key)) {
+            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, stat}};
+        }
+    }
+    return n;
+}
+
 static size_t entry_to_points(const struct meter_entry *e, const struct cluster_map *map,
                               struct meter_point *out)
 {
@@ -118,12 +155,15 @@ static size_t entry_to_points(const struct meter_entry *e, const struct cluster_
     char shard[32];
     char key[HISTORY_KEY_MAX + 1];
     size_t n = 0;
-    if (!series_name(&e->key, map, &name, shard)) {
+    const struct map_stream *s = map != NULL ? cluster_map_stream_by_id(map, e->key.stream) : NULL;
+    if (s != NULL && s->name[0] == DIRECT_MARK && strchr(s->name, ':') == NULL &&
+        e->key.shard == METERS_NO_SHARD) {
+        return direct_puts_to_points(e, s, out);
+    }
+    if (!series_name(&e->key, s, &name, shard)) {
         return 0;
     }
-    uint32_t on = e->key.shard == METERS_NO_SHARD
-                      ? UINT32_MAX
-                      : cluster_map_stream_by_id(map, e->key.stream)->metrics;
+    uint32_t on = e->key.shard == METERS_NO_SHARD ? UINT32_MAX : s->metrics;
     for (unsigned i = 0; i < METER_COUNT; i++) {
         name.metric = names[i].name;
         name.unit = names[i].unit;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
@@ -183,6 +184,7 @@ static bool shard_acquire_sinks(struct delivery_lease *h)
     char err[ERR_MAX];
     h->uses_sinks = h->uses_sinks || sinks_acquire(h->running, err);
     if (!h->uses_sinks) {
+        delivery_monitor_log(h->running->delivery.monitor, NULL, err);
         job_fail(h->running->job, err);
     }
     return h->uses_sinks;
@@ -197,7 +199,11 @@ static int process_records(struct sluice_consumer_shard *s,
     }
     /* the shard's creation time is known once records have arrived */
     delivery_shard_set_created(shard, s->created_s);
-    return report_shard_result(s, delivery_shard_process(shard, records));
+    enum shard_result result = delivery_shard_process(shard, records);
+    if (result == SHARD_DONE) {
+        delivery_monitor_read(((struct delivery_job *)s->user)->delivery.monitor, records);
+    }
+    return report_shard_result(s, result);
 }
 
 static int shard_ended(struct sluice_consumer_shard *s)
@@ -391,6 +397,7 @@ static void delivery_close(void *running)
     }
     targets_close(&r->delivery);
     pthread_mutex_destroy(&r->lock);
+    free(r->delivery.monitor);
     free(r->source);
     free(r);
 }
@@ -464,9 +471,11 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
         .skips = task->job->skips,
         .n_skips = task->job->n_skips,
         .memory = job_memory(j),
+        .monitor = delivery_monitor_open(j, task),
         .transform_calls = &r->transform_calls,
         .cancel = &r->cancel};
     if (!sinks_acquire(r, err)) { /* reports wrong settings before the first record arrives */
+        delivery_monitor_log(r->delivery.monitor, NULL, err);
         delivery_close(r);
         return NULL;
     }

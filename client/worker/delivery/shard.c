@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/extras_json.h"
+#include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
@@ -36,6 +37,9 @@ static enum shard_result retry_step(struct delivery_shard *s, const char *what, 
     if (strcmp(text, s->error) != 0) {
         memcpy(s->error, text, sizeof text);
         log_shard(s, "%s; will retry", text);
+        if (s->step != TRANSFORM && s->step != WRITE) { /* those log each attempt themselves */
+            delivery_monitor_log(s->latest->monitor, NULL, text);
+        }
     }
     s->state.retries++;
     if (s->delivery != s->latest && now(s) - s->began_ms >= OLD_VERSION_RETRY_MS) {
@@ -280,7 +284,9 @@ static enum shard_result transform(struct delivery_shard *s)
         memcpy(before, v, n * sizeof *before);
         const struct batch_mark mark = batch_mark(b);
         struct sink_call c = sink_call_init(s, v, n);
+        uint64_t called_ms = now(s);
         t->write(t->function, &c.batch);
+        delivery_monitor_transformed(s->latest->monitor, &c.batch, now(s) - called_ms);
         s->attempts += !c.batch.interrupted;
         bool failures = has_failure_target(s), called = v[0].outcome != SINK_RETRY, refused = false;
         bool crashed = !called && s->latest->dead_letter != NULL && v[0].code != NULL &&
@@ -341,6 +347,7 @@ static enum shard_result write_records(struct delivery_shard *s)
         if (c.batch.retries_refused) {
             shard_drop_tombstones(&c.batch);
         }
+        delivery_monitor_written(s->latest->monitor, &c.batch);
         shard_log_warning(s, c.batch.warning);
         s->retry_from_ms = c.batch.restart_retry_time ? now(s) : s->retry_from_ms;
         bool give_up =
@@ -477,6 +484,7 @@ static enum shard_result deliver(struct delivery_shard *s)
     if (s->step == GATHER) {
         step_to(s, SAVE_INTENT);
     }
+    delivery_monitor_pending(s->latest->monitor, s->batch.first.time_ms);
     while (a == SHARD_DONE && s->step != GATHER) {
         if (now(s) < s->not_before_ms || atomic_load(s->delivery->cancel) ||
             !s->ops.holds(s->ops.user)) {

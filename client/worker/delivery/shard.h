@@ -38,6 +38,7 @@ struct delivery {
     Sluice__JobRecord *const *skips;
     size_t n_skips;
     struct memory *memory;
+    struct delivery_monitor *monitor; /* may be NULL */
     struct transform_calls *transform_calls;
     const atomic_bool *cancel; /* set to true to make calls in flight return soon */
 };

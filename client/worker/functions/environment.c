@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/functions/process_log.h"
 #include "proto/base.h"
 #include "proto/function.h"
 
@@ -52,9 +53,6 @@ static void add_reserved_variables(struct process_environment *e, const struct f
     process_environment_add(e, "AWS_LAMBDA_FUNCTION_VERSION", "$LATEST");
     process_environment_add(e, "AWS_LAMBDA_FUNCTION_MEMORY_SIZE", "%u", memory);
     process_environment_add(e, "AWS_LAMBDA_INITIALIZATION_TYPE", "on-demand");
-    process_environment_add(e, "AWS_LAMBDA_LOG_GROUP_NAME", "/aws/lambda/%s", f->name);
-    process_environment_add(e, "AWS_LAMBDA_LOG_STREAM_NAME", "%llu",
-                            (unsigned long long)f->version);
     process_environment_add(e, "AWS_EXECUTION_ENV", "AWS_Lambda_%s", f->settings->runtime);
 }
 
@@ -82,10 +80,11 @@ static void add_default_variables(struct process_environment *e, const struct fu
 }
 
 void process_environment_init(struct process_environment *e, const struct function *f,
-                              const struct sandbox_options *box)
+                              const struct sandbox_options *box, const struct process_log *log)
 {
     *e = (struct process_environment){0};
     add_reserved_variables(e, f, box);
+    process_log_export(log, e);
     for (size_t i = 0; i < f->settings->n_environment; i++) {
         const Sluice__Tag *variable = f->settings->environment[i];
         process_environment_add(e, variable->key, "%s", variable->value);

@@ -11,7 +11,7 @@ struct process_environment {
 
 /* Builds the environment from Lambda's reserved variables, the function's own, and defaults. */
 void process_environment_init(struct process_environment *e, const struct function *f,
-                              const struct sandbox_options *box);
+                              const struct sandbox_options *box, const struct process_log *log);
 /* Erases and frees the variables, which may be secrets. */
 void process_environment_deinit(struct process_environment *e);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/worker/functions/environment.h"
+#include "client/worker/functions/process_log.h"
 #include "client/worker/functions/relay.h"
 #include "client/worker/functions/role.h"
 #include "client/worker/functions/runtime_catalog.h"
@@ -61,7 +62,7 @@ static struct runner *open_runner(const struct function *f, struct runner_option
     struct runner *r = NULL;
     struct process_environment env;
     uint64_t expires_ms;
-    process_environment_init(&env, f, &o.box);
+    process_environment_init(&env, f, &o.box, o.log);
     if (function_role_export(f, &env, &expires_ms, out->err)) {
         o.box.env = env.v;
         r = runner_open(&o, c, out);
@@ -78,7 +79,8 @@ static struct runner *open_runner(const struct function *f, struct runner_option
 /* Starts a process for the function, after fetching its code if necessary. Returns NULL, with the
  * error in `out`, on failure. */
 static struct runner *start_runner(struct function *f, struct functions *all,
-                                   const struct function_call *c, struct function_result *out)
+                                   struct process_log *log, const struct function_call *c,
+                                   struct function_result *out)
 {
     const struct code_source source = {f->settings->code, function_fetch, f};
     bool own = function_runtime_is_provided(f->settings->runtime);
@@ -106,6 +108,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
                                        .own = own,
                                        .memory_kib = f->share.need_kib - all->o->files_kib,
                                        .files_kib = all->o->files_kib},
+                               .log = log,
                                .print = log_output_line,
                                .user = f,
                                .codes = all->codes,
@@ -113,6 +116,25 @@ static struct runner *start_runner(struct function *f, struct functions *all,
     struct runner *r = open_runner(f, o, c, out);
     free(runtime);
     return r;
+}
+
+/* Like start_runner(), with a new log stream. A failed initialization is logged as the call `id`. */
+static struct runner *start_logged_runner(struct function *f, struct functions *all,
+                                          const struct function_call *c, const char *id,
+                                          struct function_result *out)
+{
+    struct process_log *log = process_log_open(f);
+    struct runner *r = start_runner(f, all, log, c, out);
+    if (r != NULL) {
+        r->log = log;
+        return r;
+    }
+    if (out->outcome == FUNCTION_FAILED) {
+        process_log_begin_call(log, id);
+        process_log_end_call(log, out);
+    }
+    process_log_close(log);
+    return NULL;
 }
 
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
@@ -123,18 +145,23 @@ void function_run(struct function *f, struct functions *all, const struct functi
         struct runner *r = NULL;
         enum pool_grant grant = runner_pool_acquire(&all->pool, &f->share, c, &r, out->err);
         if (grant == POOL_NONE) {
+            out->throttled = !function_call_is_withdrawn(c);
             return;
         }
         if (grant == POOL_PROCESS && function_role_is_expiring(f, r->credentials_expire_ms)) {
             runner_close(r); /* its successor inherits its share of the budget */
             grant = POOL_START;
         }
-        if (grant == POOL_START && (r = start_runner(f, all, c, out)) == NULL) {
+        if (grant == POOL_START && (r = start_logged_runner(f, all, c, id, out)) == NULL) {
             runner_pool_cancel_start(&all->pool, &f->share);
             return;
         }
+        process_log_begin_call(r->log, id);
+        out->concurrent = atomic_fetch_add(&f->running, 1) + 1;
         enum runner_outcome outcome = runner_call(r, &e, c, out);
         out->memory_kib = r->box.memory_kib;
+        atomic_fetch_sub(&f->running, 1);
+        process_log_end_call(r->log, out);
         runner_pool_release(&all->pool, &f->share, r);
         if (outcome == RUNNER_DONE) {
             return;

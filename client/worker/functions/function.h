@@ -6,6 +6,7 @@
 #ifndef SLUICE_FUNCTION_FUNCTION_H
 #define SLUICE_FUNCTION_FUNCTION_H
 
+#include <stdatomic.h>
 #include <sys/queue.h>
 
 #include "client/worker/functions/code.h"
@@ -25,6 +26,7 @@ struct function {
     uint32_t timeout_ms;
     /* number of calls in progress; protected by the lock of the table of functions */
     unsigned callers;
+    atomic_uint running; /* calls of this version that are in a process */
     uint64_t calls, failed, since_ms;
     bool used; /* called since the last check for idleness; under the same lock */
 

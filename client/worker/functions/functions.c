@@ -5,6 +5,8 @@
 #include <time.h>
 
 #include "client/worker/functions/function.h"
+#include "client/worker/job_metrics.h"
+#include "client/worker/worker.h"
 #include "proto/base.h"
 #include "proto/md5.h"
 #include "proto/util/err.h"
@@ -170,6 +172,30 @@ static void report_call(struct function *f, const char *id, uint64_t ms,
     count_call(f, a->outcome == FUNCTION_FAILED);
 }
 
+/* Adds a call to the metrics of AWS/Lambda. */
+static void measure_call(struct job *j, const struct function_call *c,
+                         const struct function_result *r)
+{
+    const char *colon = strchr(c->name, ':'), *qualifier = colon != NULL ? colon + 1 : "";
+    bool finished = r->outcome == FUNCTION_RETURNED || r->outcome == FUNCTION_FAILED;
+    if (finished || r->throttled) {
+        job_metrics_add(j, JOB_METER_THROTTLES, qualifier, r->throttled);
+    }
+    if (finished) {
+        job_metrics_add(j, JOB_METER_INVOCATIONS, qualifier, 1);
+        job_metrics_add(j, JOB_METER_ERRORS, qualifier, r->outcome == FUNCTION_FAILED);
+        job_metrics_add(j, JOB_METER_DURATION, qualifier, r->duration_ms);
+    }
+    if (r->concurrent > 0) {
+        job_metrics_add(j, JOB_METER_CONCURRENT, qualifier, r->concurrent);
+    }
+    if (c->arrival_ms != 0) {
+        uint64_t began_ms = worker_wall_ms() - (uint64_t)r->duration_ms;
+        job_metrics_add(j, JOB_METER_ITERATOR_AGE, qualifier,
+                        (double)(max_u64(began_ms, c->arrival_ms) - c->arrival_ms));
+    }
+}
+
 static void run_call(struct function *f, const struct function_call *c, struct function_result *out)
 {
     char id[37];
@@ -177,11 +203,13 @@ static void run_call(struct function *f, const struct function_call *c, struct f
     uint64_t began = now_ms();
     if (f->http != NULL) {
         http_function_call(f->http, c, f->timeout_ms, out);
+        out->duration_ms = (double)(now_ms() - began);
     } else {
         function_run(f, &registry.all, c, id, out);
     }
     out->version = f->version;
     report_call(f, id, now_ms() - began, out);
+    measure_call(f->job, c, out);
 }
 
 void function_call(const struct function_call *c, struct function_result *out)

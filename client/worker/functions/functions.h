@@ -36,6 +36,7 @@ struct function_call {
     const char *client_context; /* Lambda's client context; NULL: none */
     bool tail;                  /* also return the tail of the function's log output */
     uint64_t wait_ms;           /* maximum wait for a free process */
+    uint64_t arrival_ms;        /* of the last record of a mapping's batch; otherwise 0 */
     /* Both are polled several times a second, and may be NULL. `withdrawn` ends only a call that
      * has not reached the function yet. `cancelled` also kills a running call. */
     bool (*withdrawn)(void *user);
@@ -66,6 +67,9 @@ struct function_result {
     uint64_t version;    /* version of the function's job that ran the call */
     uint64_t published;  /* the published version that ran the call; 0: $LATEST */
     uint64_t memory_kib; /* peak memory of the function's process; 0: unknown */
+    double duration_ms;  /* without the wait for a process and its start */
+    unsigned concurrent; /* calls in this version's processes, including this one; 0: unknown */
+    bool throttled;      /* with FUNCTION_UNAVAILABLE: no process became free */
     char err[ERR_MAX];
 };
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "client/worker/functions/process_log.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
 
@@ -75,6 +76,9 @@ bool lines_read(struct line_splitter *l, int fd)
             return n < 0 && (errno == EAGAIN || errno == EINTR);
         }
         append_to_tail(l, data, (size_t)n);
+        if (l->log != NULL) {
+            process_log_add_output(l->log, data, (size_t)n);
+        }
         split_lines(l, data, (size_t)n);
     }
     return true;

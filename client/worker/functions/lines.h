@@ -11,8 +11,9 @@
 struct line_splitter {
     void (*print)(void *user, const char *line);
     void *user;
-    struct strbuf line; /* the incomplete line, up to JOB_OUTPUT_LINE_MAX bytes */
-    size_t excess;      /* bytes of that line beyond the limit, which are only counted */
+    struct process_log *log; /* also gets all output; may be NULL */
+    struct strbuf line;      /* the incomplete line, up to JOB_OUTPUT_LINE_MAX bytes */
+    size_t excess;           /* bytes of that line beyond the limit, which are only counted */
     char tail[2 * FUNCTION_TAIL_MAX]; /* the most recent output since lines_reset_tail() */
     size_t n_tail;
 };

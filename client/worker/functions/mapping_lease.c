@@ -7,6 +7,7 @@
 
 #include "client/consumer/consumer_host.h"
 #include "client/worker/functions/mapping_run.h"
+#include "client/worker/job_metrics.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -33,15 +34,23 @@ static void call_run(struct job_task *w)
     const Sluice__JobInfo *job = c->held->run->task->job;
     size_t len;
     char *event = event_write(c->call.source, c->call.v, c->call.n, c->call.window, &len);
+    uint64_t arrival_ms = c->call.n > 0 ? c->call.v[c->call.n - 1]->time_ms : 0;
     const struct function_call call = {.account = job->account,
                                        .name = job->mapping->function,
                                        .event = event,
                                        .len = len,
                                        .wait_ms = PROCESS_WAIT_MS,
+                                       .arrival_ms = arrival_ms,
                                        .withdrawn = is_withdrawn,
                                        .cancelled = is_cancelled,
                                        .user = c->held};
     function_call(&call, &c->answer);
+    bool failed = c->answer.outcome == FUNCTION_FAILED;
+    if (failed || c->answer.outcome == FUNCTION_RETURNED) {
+        struct job *j = c->held->run->job;
+        job_metrics_add(j, JOB_METER_INVOKED, "", (double)c->call.n);
+        job_metrics_add(j, JOB_METER_FAILED_INVOKE, "", failed ? (double)c->call.n : 0);
+    }
     free(event);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_run.h"
+#include "client/worker/job_metrics.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
 
@@ -129,6 +130,11 @@ static void stage_counts(struct mapping_lease *h, const Sluice__JobState *total)
     JOB_RECORD_COUNTERS(X)
 #undef X
     job_count_records(h->run->job, h->consumer, &added);
+    if (added.records_in > 0) {
+        job_metrics_add(h->run->job, JOB_METER_POLLED, "", (double)added.records_in);
+        job_metrics_add(h->run->job, JOB_METER_FILTERED, "", (double)added.records_dropped);
+        job_metrics_add(h->run->job, JOB_METER_DROPPED, "", (double)added.records_failed);
+    }
 }
 
 /* Starts saving the checkpoint and the note. Both start in the same iteration of the event loop, so

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "client/worker/functions/code.h"
+#include "client/worker/functions/process_log.h"
 #include "proto/base.h"
 
 enum {
@@ -186,6 +187,7 @@ struct runner *runner_open(const struct runner_options *o, const struct function
     struct runner *r = xcalloc(1, sizeof *r);
     r->lines.print = o->print;
     r->lines.user = o->user;
+    r->lines.log = o->log;
     r->memory_mib = o->box.memory_kib >> 10;
     r->codes = o->codes;
     r->code = o->code;
@@ -204,7 +206,9 @@ struct runner *runner_open(const struct runner_options *o, const struct function
 
 void runner_close(struct runner *r)
 {
+    lines_read(&r->lines, r->box.output);
     lines_close(&r->lines);
+    process_log_close(r->log);
     runtime_close(r->runtime);
     sandbox_end(&r->box);
     code_release(r->codes, r->code);

@@ -18,6 +18,7 @@ struct runner {
     struct sandbox box;
     struct runtime *runtime;
     struct line_splitter lines;
+    struct process_log *log; /* closed by runner_close(); NULL: none */
     uint64_t memory_mib;
     uint64_t credentials_expire_ms; /* in ms since the Unix epoch; 0: the process has none */
     bool broken;                    /* the process cannot be reused and must be terminated */
@@ -30,6 +31,7 @@ struct runner_options {
     struct sandbox_options box;
     void (*print)(void *user, const char *line);
     void *user;
+    struct process_log *log; /* gets the output, and remains the caller's; may be NULL */
     struct code_cache *codes;
     /* reference to the cached code; runner_open() takes ownership, even on failure */
     struct code *code;

@@ -235,7 +235,9 @@ static void answer_all(struct put_call *p)
 static void measure(const struct put_call *p)
 {
     struct kinesis *k = p->call->k;
-    struct measured_put m = {.batch = p->call->op_number == AWS_OP_PutRecords, .bytes = p->bytes, .records = p->n, .latency_ms = env_now_ms(k->env) - p->began_ms};
+    int op = p->call->op_number;
+    bool batch = op == AWS_OP_PutRecords || op == AWS_FIREHOSE_PutRecordBatch;
+    struct measured_put m = {.batch = batch, .bytes = p->bytes, .records = p->n, .latency_ms = env_now_ms(k->env) - p->began_ms};
     for (uint32_t i = 0; i < p->n; i++) {
         m.throttled += p->slots[i].code == SLUICE_E_THROTTLED;
         m.failed += p->slots[i].code != 0 && p->slots[i].code != SLUICE_E_THROTTLED;
