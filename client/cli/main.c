@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "client/cli/jobs/log_group.h"
 #include "proto/util/heap.h"
 
 const struct cli_command *const cli_commands[] = {
@@ -27,6 +28,8 @@ const struct cli_command *const cli_commands[] = {
     &cli_mapping_skip,
     &cli_query_create, &cli_query_list, &cli_query_describe, &cli_query_update, &cli_query_pause, &cli_query_resume, &cli_query_delete, &cli_query_logs,
     &cli_dead_letter_list, &cli_dead_letter_show, &cli_dead_letter_replay,
+    &cli_logs_create, &cli_logs_list, &cli_logs_describe, &cli_logs_update, &cli_logs_delete,
+    &cli_logs_tail,
     &cli_connection_create, &cli_connection_list, &cli_connection_describe, &cli_connection_update, &cli_connection_delete, &cli_connection_test,
     &cli_key_create, &cli_key_list, &cli_key_describe, &cli_key_enable, &cli_key_disable, &cli_key_rotate, &cli_key_renew, &cli_key_rotation, &cli_key_delete, &cli_key_cancel,
     &cli_key_import, &cli_key_drop, &cli_key_alias,

@@ -58,6 +58,9 @@ const char *cli_missing(struct cli *c, const char *message, char text[CLI_MISSIN
     } else if (strcmp(k->noun, "app") == 0 && c->n_words > 0) {
         snprintf(text, CLI_MISSING_MAX, "application '%s' does not exist; see 'sluice app list'",
                  c->words[0]);
+    } else if (strcmp(k->noun, "logs") == 0 && c->n_words > 0) {
+        snprintf(text, CLI_MISSING_MAX, "log group '%s' does not exist; see 'sluice logs list'",
+                 c->words[0]);
     } else if (is_stream && c->n_words > 0) {
         bool listed = c->client != NULL && offer_streams(c, &near),
              shard = strcmp(k->noun, "shard") == 0 && c->n_words > 1;

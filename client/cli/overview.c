@@ -16,6 +16,7 @@ static const struct overview_row left_rows[] = {
     {"node", "Add, drain, remove nodes"},
     {"store", "Manage the object store"},
     {"health", "Check a node's readiness"},
+    {"logs", "Manage, read log groups"},
     {NULL, "Streams"},
     {"stream", "Manage streams"},
     {"shard", "Split and merge shards"},

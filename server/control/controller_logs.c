@@ -16,7 +16,6 @@
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name
 
 enum {
-    RETENTION_DAYS_MAX = 3653,
     ENTRY_HOURS = 24,           /* entries require it; the topic's retention takes precedence */
     EVENT_RECORD_MAX = 2 << 20, /* a message of 1 MiB with its log stream's name */
     SETTLE_WAIT_MS = CALL_TIMEOUT_MS / 2,
@@ -31,7 +30,7 @@ int check_log_group_change(struct call *call, const Sluice__LogGroupChange *m, c
         *err = "a log group name must have 1 to 512 characters from a-z A-Z 0-9 _ . - / #";
     } else if ((unsigned)m->change > CHANGE(PROTECT)) {
         *err = "unknown log group operation";
-    } else if (g->retention_days > RETENTION_DAYS_MAX) {
+    } else if (g->retention_days > LOG_RETENTION_DAYS_MAX) {
         *err = "the retention must be at most 3653 days, or forever";
     } else if ((g->max_bytes != 0 || m->change == CHANGE(SIZE)) &&
                (g->max_bytes < LOG_GROUP_BYTES_MIN || g->max_bytes > INT64_MAX)) {
