@@ -74,7 +74,7 @@ void cli_help_overview(FILE *to)
         }
         fputc('\n', to);
     }
-    fputs("\nRun 'sluice COMMAND --help' for a group's commands or a command's options.\n"
+    fputs("Run 'sluice COMMAND --help' for a group's commands or a command's options.\n"
           "Run 'sluice help --all' for all commands, global options and exit statuses.\n",
           to);
 }

@@ -19,22 +19,19 @@ int log_rights_check(const struct rights *r, const struct log_question *q,
     strbuf_printf(&group_arn, "arn:%s:logs:%s:%s:log-group:%.*s", aws_partition(r->region),
                   r->region, q->account, LOG_NAME_MAX, q->group);
     strbuf_printf(&stream_arn, "%s:log-stream:%s", group_arn.data, q->stream);
-    const struct access_question full = {.caller = q->caller,
-                                         .action = q->action,
-                                         .resource = stream_arn.data,
-                                         .account = q->account,
-                                         .carries = group != NULL ? &group->resource : NULL,
-                                         .brings = r->brings,
-                                         .now_ms = r->now_ms};
-    struct access_question bare = full;
-    bare.resource = group_arn.data;
-    char unused[ERR_MAX];
-    /* Policies name a group with or without ":*". A Deny of either form applies. */
-    int code = access_allows(r->access, &full, NULL, reason);
-    if (code == 0) {
-        code = access_denies(r->access, &bare, reason != NULL ? reason : unused);
-    } else if (q->stream[0] == '\0' && access_denies(r->access, &full, unused) == 0) {
-        code = access_allows(r->access, &bare, NULL, reason);
+    /* As in AWS, policies name a group with ":*", except for the actions on a resource's tags. */
+    bool on_tags = strstr(q->action, "Resource") != NULL;
+    struct access_question question = {.caller = q->caller,
+                                       .action = q->action,
+                                       .resource = on_tags ? group_arn.data : stream_arn.data,
+                                       .account = q->account,
+                                       .carries = group != NULL ? &group->resource : NULL,
+                                       .brings = r->brings,
+                                       .now_ms = r->now_ms};
+    int code = access_allows(r->access, &question, NULL, reason);
+    if (code == 0) { /* a Deny applies in either form */
+        question.resource = on_tags ? stream_arn.data : group_arn.data;
+        code = access_denies(r->access, &question, reason);
     }
     snprintf(asked->action, sizeof asked->action, "%s", q->action);
     snprintf(asked->resource, sizeof asked->resource, "%s",

@@ -90,7 +90,7 @@ static void on_log_records(struct sluice_reader *reader, const struct sluice_rec
     if (fflush(stdout) != 0 || ferror(stdout)) {
         sluice_reader_pause(reader, true);
         t->ended = true;
-        env_uv_stop(t->cli->env);
+        env_stop(t->cli->env);
     }
 }
 
@@ -102,7 +102,7 @@ static void on_log_ended(struct sluice_reader *reader, const struct sluice_read_
     t->code = end->code;
     snprintf(t->message, sizeof t->message, "%s", end->message);
     t->ended = true;
-    env_uv_stop(t->cli->env);
+    env_stop(t->cli->env);
 }
 
 static int read_log_events(struct log_tail *t)
