@@ -43,6 +43,7 @@ static const struct overview_row right_rows[] = {
     {"dead-letter", "Replay failed records"},
     {NULL, "Security"},
     {"user", "Manage users, access keys"},
+    {"role", "Manage and assume roles"},
     {"policy", "Manage access policies"},
     {"key", "Manage encryption keys"},
     {"cert", "Manage TLS certificates"},
@@ -64,10 +65,9 @@ static int print_row(const struct overview_row *row, FILE *to)
 
 void cli_help_overview(FILE *to)
 {
-    _Static_assert(ARRAY_LEN(left_rows) >= ARRAY_LEN(right_rows), "the left column is the longer");
     fputs(CLI_USAGE_LINE, to);
-    for (size_t i = 0; i < ARRAY_LEN(left_rows); i++) {
-        int width = print_row(&left_rows[i], to);
+    for (size_t i = 0; i < ARRAY_LEN(left_rows) || i < ARRAY_LEN(right_rows); i++) {
+        int width = i < ARRAY_LEN(left_rows) ? print_row(&left_rows[i], to) : 0;
         if (i < ARRAY_LEN(right_rows)) {
             fprintf(to, "%*s", COLUMN_WIDTH - width, "");
             print_row(&right_rows[i], to);

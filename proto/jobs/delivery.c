@@ -131,6 +131,7 @@ static const struct job_option options[] = {
      .default_number = DELIVERY_DEFAULT_TRANSFORM_RETRIES},
     {"keep-aggregates", NULL, "write aggregated records without unpacking them",
      "delivery.keep_aggregates", .type = &job_type_flag, .flags = JOB_OPTION_API_ONLY},
+    JOB_OPTION_ROLE,
     JOB_OPTION_TAGS,
     {0},
 };

@@ -10,7 +10,7 @@
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 
-enum { DEAD_LETTER_LEVEL = 10 };
+enum { DEAD_LETTER_LEVEL = 10, ROLE_LEVEL = 14 };
 
 static const struct job_descriptor *const descriptors[JOB_KIND_COUNT + 1] = {
     [SLUICE__JOB_KIND__DELIVERY] = &delivery_descriptor,
@@ -97,6 +97,9 @@ unsigned job_get_feature_level(const Sluice__JobInfo *job)
     const struct job_descriptor *d = job_descriptor_find((int)job->kind);
     const struct job_destination *destination = job_get_destination(job);
     uint64_t level = job_get_dead_letter(job)[0] != '\0' ? DEAD_LETTER_LEVEL : 0;
+    if (job->owner != NULL && job->owner->bound_role != 0) {
+        level = ROLE_LEVEL;
+    }
     if (d != NULL) {
         level = max_u64(level, d->feature_level);
         level = max_u64(level, job_options_get_feature_level(d->options, &job->base));

@@ -73,6 +73,7 @@ static const struct job_option options[] = {
      "function.environment", .type = &type_environment, .refers_to = "file", .file_kib = 16},
     {"about", "TEXT", "description of the function", "function.description",
      .type = &job_type_string, .max = 256, .title = "the description", .json_key = "description"},
+    JOB_OPTION_ROLE,
     JOB_OPTION_TAGS,
     {0},
 };

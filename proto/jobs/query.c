@@ -79,6 +79,7 @@ static const struct job_option options[] = {
     {"target", "NAME=DEST", "destination of NAME in --dialect kinesis: a stream, or delivery:NAME",
      "query.outputs", "name stream delivery", .type = &query_type_target,
      .flags = JOB_OPTION_REPEATED},
+    JOB_OPTION_ROLE,
     JOB_OPTION_TAGS,
     {0},
 };

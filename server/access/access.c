@@ -9,6 +9,7 @@
 #include "proto/error.h"
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
+#include "server/access/managed_policy.h"
 #include "server/keys/keyring.h"
 #include "server/keys/secret.h"
 
@@ -20,7 +21,11 @@ static struct access_unit *unit_make(const struct access_object *o)
     char err[256];
     atomic_init(&u->references, 1);
     if (o->type == ACCESS_POLICY) {
-        u->policy = policy_parse((const char *)o->body, o->n, POLICY_OF_IDENTITY, err);
+        char *document = managed_policy_copy_document(o->body, o->n);
+        u->policy = policy_parse(document, strlen(document), POLICY_OF_IDENTITY, err);
+        free(document);
+    } else if (o->type == ACCESS_ROLE) {
+        role_unit_parse(u, o);
     } else {
         u->info = sluice__user_info__unpack(unpack_memory(), o->n, o->body);
     }
@@ -33,6 +38,11 @@ static void unit_unref(struct access_unit *u)
         return;
     }
     policy_free(u->policy);
+    for (size_t i = 0; i < u->n_parts; i++) {
+        policy_free(u->parts[i]);
+    }
+    free(u->parts);
+    sluice__role_info__free_unpacked(u->role, NULL);
     if (u->info != NULL) {
         sluice__user_info__free_unpacked(u->info, NULL);
     }
@@ -55,6 +65,18 @@ static void take_units(struct access *a, const struct access *old)
         } else {
             a->units[i] = unit_make(o);
         }
+    }
+}
+
+static void share_aws_policies(struct access *a, const struct access *old)
+{
+    if (old != NULL && old->aws_policies != NULL) {
+        a->aws_policies = old->aws_policies;
+        atomic_fetch_add_explicit(&a->aws_policies->references, 1, memory_order_relaxed);
+    } else if (access_state_position(a->state, ACCESS_ROLE, "", "") < a->state->n) {
+        a->aws_policies = xcalloc(1, sizeof *a->aws_policies);
+        atomic_init(&a->aws_policies->references, 1);
+        role_unit_parse_aws_policies(a->aws_policies);
     }
 }
 
@@ -165,6 +187,7 @@ struct access *access_make(const struct access_state *state, const struct keyrin
     if (state != NULL) {
         a->units = xcalloc(state->n + 1, sizeof *a->units);
         take_units(a, old);
+        share_aws_policies(a, old);
         take_keys(a, keyring, old);
     }
     return a;
@@ -185,6 +208,9 @@ void access_unref(struct access *a)
     }
     for (unsigned i = 0; a->state != NULL && i < a->state->n; i++) {
         unit_unref(a->units[i]);
+    }
+    if (a->aws_policies != NULL) {
+        unit_unref(a->aws_policies);
     }
     secret_free(a->secrets);
     free(a->units);
@@ -213,6 +239,7 @@ static const Sluice__UserInfo *enabled_user(const struct access *a, const char *
 static int take_caller(struct caller *caller, const char *account, const char *user, const char *key)
 {
     caller->kind = CALLER_USER;
+    caller->session = (struct caller_session){0};
     snprintf(caller->account, sizeof caller->account, "%s", account);
     snprintf(caller->user, sizeof caller->user, "%.*s", CALLER_USER_MAX, user);
     snprintf(caller->access_key, sizeof caller->access_key, "%s", key);
@@ -255,6 +282,9 @@ bool access_still(const struct access *a, const struct caller *caller)
 {
     if (caller->kind != CALLER_USER) {
         return true;
+    }
+    if (caller_is_role(caller)) {
+        return role_unit_find(a, caller) != NULL;
     }
     const Sluice__UserInfo *u = enabled_user(a, caller->account, caller->user);
     bool key = caller->access_key[0] == '\0';

@@ -7,8 +7,10 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "server/access/request_context.h"
+#include "server/access/role.h"
 
 static bool begins(const char *text, const char *with) { return strncmp(text, with, strlen(with)) == 0; }
 
@@ -19,7 +21,7 @@ struct question {
     struct policy_request r;
     struct policy_value context[CONTEXT_MAX];
     const char *texts[CONTEXT_MAX]; /* the value of each */
-    char principal[112], now[24];
+    char principal[IAM_ARN_SIZE], now[24], user_id[ROLE_USER_ID_SIZE], issued[CALENDAR_TEXT_MAX];
     char *names;                    /* of the tags' keys; malloc'ed */
 };
 
@@ -49,6 +51,20 @@ static void say_tags(struct question *x, const struct map_resource *carries)
     }
 }
 
+static void add_role_keys(struct question *x, const struct access *a, const struct caller *c)
+{
+    const Sluice__RoleInfo *role = role_find(a, c->account, role_name_of(c));
+    iam_arn_format(x->principal, IAM_ON_ROLE, a->partition, c->account, role->path, role->name);
+    role_format_id(x->user_id, role->id, c->session.name);
+    x->r.role = role->name;
+    x->r.session = c->session.name;
+    say(x, POLICY_KEY_USERID, x->user_id);
+    if (c->session.issued_ms != 0) {
+        say(x, POLICY_KEY_TOKEN_ISSUE_TIME,
+            calendar_format_iso_ms(x->issued, c->session.issued_ms));
+    }
+}
+
 static void ask(struct question *x, const struct access *a, const struct access_question *q, const char *owner)
 {
     const struct caller *c = q->caller;
@@ -60,11 +76,15 @@ static void ask(struct question *x, const struct access *a, const struct access_
         x->r.more = q->brings->values;
         x->r.n_more = q->brings->n;
     }
-    say(x, POLICY_KEY_USERNAME, c->user);
-    say(x, POLICY_KEY_USERID, c->user);
+    if (caller_is_role(c)) {
+        add_role_keys(x, a, c);
+    } else {
+        say(x, POLICY_KEY_USERNAME, c->user);
+        say(x, POLICY_KEY_USERID, c->user);
+    }
     say(x, POLICY_KEY_PRINCIPAL_ARN, x->principal);
     say(x, POLICY_KEY_PRINCIPAL_ACCOUNT, c->account);
-    say(x, POLICY_KEY_PRINCIPAL_TYPE, "User");
+    say(x, POLICY_KEY_PRINCIPAL_TYPE, caller_is_role(c) ? "AssumedRole" : "User");
     say(x, POLICY_KEY_RESOURCE_ACCOUNT, owner);
     say(x, POLICY_KEY_SOURCE_IP, c->source);
     say(x, POLICY_KEY_SECURE_TRANSPORT, c->secure ? "true" : "false");
@@ -94,23 +114,26 @@ static enum policy_effect judge_attached(const struct access *a, const char *acc
 static enum policy_effect judge_resource(const struct access_question *q, const struct policy_request *r, bool *lasting)
 {
     const struct policy *p = q->carries != NULL ? map_resource_policy(q->carries) : NULL;
+    p = q->trust != NULL ? q->trust : p;
     return p != NULL ? policy_judge(p, r, lasting) : POLICY_SILENT;
 }
 
-enum policy_of { OF_IDENTITY, OF_RESOURCE, OF_ENDPOINT };
+enum policy_of { OF_IDENTITY, OF_RESOURCE, OF_ENDPOINT, OF_BOUNDARY, OF_SESSION, OF_TRUST };
 
 static const char *named(const struct access_question *q) { return q->named != NULL ? q->named : q->resource; }
 
 static int refuse(const struct access *a, const struct access_question *q, enum policy_of of,
                   bool denied, char why[ERR_MAX])
 {
-    static const char *const kinds[] = {[OF_IDENTITY] = "identity-based", [OF_RESOURCE] = "resource-based", [OF_ENDPOINT] = "VPC endpoint"};
+    static const char *const kinds[] = {[OF_IDENTITY] = "identity-based", [OF_RESOURCE] = "resource-based", [OF_ENDPOINT] = "VPC endpoint",
+        [OF_BOUNDARY] = "permissions boundary", [OF_SESSION] = "session", [OF_TRUST] = "trust"};
     if (why == NULL) {
         return SLUICE_E_DENIED;
     }
-    err_set(why,
-            "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: %.200s ",
-            a->partition, q->caller->account, q->caller->user, q->action, named(q));
+    char caller[IAM_ARN_SIZE];
+    role_format_caller_arn(caller, a->partition, q->caller);
+    err_set(why, "User: %s is not authorized to perform: %.64s on resource: %.200s ", caller,
+            q->action, named(q));
     if (denied) {
         err_append(why, "with an explicit deny in a%s %s policy", of == OF_IDENTITY ? "n" : "",
                    kinds[of]);
@@ -137,7 +160,7 @@ static bool lent(const char *action)
 {
     static const char *const actions[] = {"kinesis:DescribeStream", "kinesis:DescribeStreamSummary", "kinesis:ListShards", "kinesis:GetShardIterator", "kinesis:GetRecords", "kinesis:PutRecord",
                                           "kinesis:PutRecords", "kinesis:DescribeStreamConsumer", "kinesis:SubscribeToShard", "kms:DescribeKey", "kms:GetKeyRotationStatus", "kms:Encrypt", "kms:Decrypt",
-                                          "kms:GenerateDataKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncryptFrom", "kms:ReEncryptTo"};
+                                          "kms:GenerateDataKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncryptFrom", "kms:ReEncryptTo", "sts:AssumeRole"};
     for (size_t i = 0; i < ARRAY_LEN(actions); i++) {
         if (strcmp(action, actions[i]) == 0) {
             return true;
@@ -149,11 +172,51 @@ static bool lent(const char *action)
 /* AWS's rule for keys: their policy decides. One without a policy has AWS's usual one, which names the account. */
 static bool strict(const struct access *a, const struct access_question *q) { return a->strict_keys && begins(q->action, "kms:") && strstr(q->resource, ":key/") != NULL; }
 
+/* Returns the caller's user or role. Returns NULL if it is deleted, disabled or expired. */
+static const struct access_unit *find_principal(const struct access *a,
+                                                const struct access_question *q)
+{
+    const struct caller *c = q->caller;
+    if (c->kind != CALLER_USER || a == NULL) {
+        return NULL;
+    }
+    if (caller_is_role(c)) {
+        bool expired = c->session.expires_ms != 0 && q->now_ms >= c->session.expires_ms;
+        return expired ? NULL : role_unit_find(a, c);
+    }
+    const struct access_unit *u = access_unit_find(a, ACCESS_USER, c->account, c->user);
+    return u != NULL && u->info != NULL && !u->info->disabled ? u : NULL;
+}
+
+static enum policy_effect evaluate_identity(const struct access *a, const struct access_unit *u,
+                                            const struct policy_request *r, bool *lasting)
+{
+    return u->role != NULL ? role_evaluate_policies(a, u, r, lasting)
+                           : judge_attached(a, r->account, u->info, r, lasting);
+}
+
+/* Applies a role's boundary and session policy, which also limit what resource policies grant. */
+static int check_role_limits(const struct access *a, const struct access_question *q,
+                             const struct access_unit *u, const struct policy_request *r,
+                             bool needs_allow, bool *lasting, char why[ERR_MAX])
+{
+    const enum policy_effect effects[] = {
+        role_evaluate_boundary(a, u, r, lasting),
+        role_evaluate_session(a, u, q->caller->session.policy_id, r, lasting)};
+    for (size_t i = 0; i < ARRAY_LEN(effects); i++) {
+        if (effects[i] == POLICY_DENIES || (needs_allow && effects[i] != POLICY_ALLOWS)) {
+            return refuse(a, q, i == 0 ? OF_BOUNDARY : OF_SESSION, effects[i] == POLICY_DENIES,
+                          why);
+        }
+    }
+    return SLUICE_E_OK;
+}
+
 static int decide(const struct access *a, const struct access_question *q,
-                  const Sluice__UserInfo *user, struct question *x, bool same, bool *lasting,
+                  const struct access_unit *user, struct question *x, bool same, bool *lasting,
                   char why[ERR_MAX])
 {
-    enum policy_effect own = judge_attached(a, q->caller->account, user, &x->r, lasting);
+    enum policy_effect own = evaluate_identity(a, user, &x->r, lasting);
     /* What only operators do is not for the owners of streams to allow, or to forbid. */
     enum policy_effect resource = begins(q->action, "sluice:") ? POLICY_SILENT : judge_resource(q, &x->r, lasting);
     bool mends = own == POLICY_ALLOWS && same && mends_policy(q->action), has_policy = q->carries != NULL && map_resource_policy(q->carries) != NULL;
@@ -175,6 +238,9 @@ static int decide(const struct access *a, const struct access_question *q,
     if (own != POLICY_ALLOWS && !(same && resource == POLICY_ALLOWS)) {
         return refuse(a, q, OF_IDENTITY, false, why);
     }
+    if (resource == POLICY_SILENT && strcmp(q->action, "sts:AssumeRole") == 0) {
+        return refuse(a, q, OF_TRUST, false, why);
+    }
     return same || resource >= POLICY_TRUSTS_ACCOUNT ? SLUICE_E_OK : refuse(a, q, OF_RESOURCE, false, why);
 }
 
@@ -194,12 +260,13 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
         }
         return SLUICE_E_DENIED;
     }
-    const struct access_unit *user = c->kind == CALLER_USER && a != NULL ? access_unit_find(a, ACCESS_USER, c->account, c->user) : NULL;
-    if (user == NULL || user->info == NULL || user->info->disabled) {
+    const struct access_unit *user = find_principal(a, q);
+    if (user == NULL) {
         if (why != NULL) {
             err_set(why, "%s",
-                    c->kind == CALLER_USER ? "the user does not exist, or is disabled"
-                                           : "the caller is not authenticated");
+                    caller_is_role(c)        ? "the session has expired, or its role was deleted"
+                    : c->kind == CALLER_USER ? "the user does not exist, or is disabled"
+                                             : "the caller is not authenticated");
         }
         return SLUICE_E_DENIED;
     }
@@ -208,16 +275,22 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     bool same = strcmp(owner, c->account) == 0 || (strcmp(c->account, a->account) == 0 && begins(q->action, "iam:"));
     if (!same && !begins(q->action, "sluice:") && !lent(q->action)) {
         if (why != NULL) {
+            char caller[IAM_ARN_SIZE];
+            role_format_caller_arn(caller, a->partition, c);
             err_set(why,
-                    "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: "
+                    "User: %s is not authorized to perform: %.64s on resource: "
                     "%.200s because it belongs to another account",
-                    a->partition, c->account, c->user, q->action, named(q));
+                    caller, q->action, named(q));
         }
         return SLUICE_E_DENIED;
     }
     struct question x;
     ask(&x, a, q, owner);
-    int code = decide(a, q, user->info, &x, same, lasting, why);
+    int code = decide(a, q, user, &x, same, lasting, why);
+    if (code == SLUICE_E_OK && user->role != NULL) {
+        code = check_role_limits(a, q, user, &x.r, true, lasting, why);
+        *lasting = *lasting && c->session.expires_ms == 0;
+    }
     free(x.names);
     return code;
 }
@@ -225,10 +298,8 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
 int access_denies(const struct access *a, const struct access_question *q, char why[ERR_MAX])
 {
     const struct caller *c = q->caller;
-    const struct access_unit *user =
-        c->kind == CALLER_USER && a != NULL ? access_unit_find(a, ACCESS_USER, c->account, c->user)
-                                            : NULL;
-    if (user == NULL || user->info == NULL || user->info->disabled) {
+    const struct access_unit *user = find_principal(a, q);
+    if (user == NULL) {
         return access_allows(a, q, NULL, why);
     }
     const struct access_unit *e =
@@ -237,12 +308,13 @@ int access_denies(const struct access *a, const struct access_question *q, char 
     bool lasting;
     ask(&x, a, q, q->account != NULL ? q->account : a->account);
     bool resource = judge_resource(q, &x.r, &lasting) == POLICY_DENIES;
-    bool own = judge_attached(a, c->account, user->info, &x.r, &lasting) == POLICY_DENIES;
+    bool own = evaluate_identity(a, user, &x.r, &lasting) == POLICY_DENIES;
     bool endpoint = e != NULL && e->info != NULL &&
                     judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES;
+    int code = user->role != NULL ? check_role_limits(a, q, user, &x.r, false, &lasting, why) : 0;
     free(x.names);
     enum policy_of of = own ? OF_IDENTITY : resource ? OF_RESOURCE : OF_ENDPOINT;
-    return own || resource || endpoint ? refuse(a, q, of, true, why) : SLUICE_E_OK;
+    return own || resource || endpoint ? refuse(a, q, of, true, why) : code;
 }
 
 static bool administers(const struct access *a, const char *name, const Sluice__UserInfo *user)

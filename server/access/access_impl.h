@@ -12,6 +12,9 @@ struct access_unit {
     atomic_uint references;
     Sluice__UserInfo *info; /* a user or an endpoint; NULL: it cannot be read */
     struct policy *policy;  /* NULL: it cannot be read */
+    Sluice__RoleInfo *role; /* `policy` is then its trust policy */
+    struct policy **parts;  /* a role's inline policies, then its session policies */
+    size_t n_parts;
 };
 /* secret: its place in the locked memory; NO_SECRET: it is not open. */
 struct access_key { const Sluice__AccessKeyInfo *info; unsigned user; size_t secret; };
@@ -23,6 +26,7 @@ struct access {
     char account[13], partition[16]; /* of ARNs: "aws" */
     bool strict_keys;
     struct access_unit **units;       /* of each object of the state, in its order */
+    struct access_unit *aws_policies; /* as its parts; NULL while there is no role */
     struct access_key *keys;
     unsigned n_keys, n_closed;        /* n_closed: keys whose secret is not open */
     uint32_t *table, mask;            /* numbers of keys plus one by the hash of their ids; 0: empty */
@@ -31,5 +35,21 @@ struct access {
 
 /* NULL: there is none. */
 const struct access_unit *access_unit_find(const struct access *a, enum access_type type, const char *account, const char *name);
+
+/* ---- role.c ---- */
+
+void role_unit_parse(struct access_unit *u, const struct access_object *o);
+void role_unit_parse_aws_policies(struct access_unit *u);
+/* Returns the caller's role. Returns NULL if it was deleted, or lacks the session's policy. */
+const struct access_unit *role_unit_find(const struct access *a, const struct caller *c);
+/* These evaluate a role's own policies, its boundary, and the session policy with this id. An
+ * absent boundary or session policy allows everything. */
+enum policy_effect role_evaluate_policies(const struct access *a, const struct access_unit *u,
+                                          const struct policy_request *r, bool *lasting);
+enum policy_effect role_evaluate_boundary(const struct access *a, const struct access_unit *u,
+                                          const struct policy_request *r, bool *lasting);
+enum policy_effect role_evaluate_session(const struct access *a, const struct access_unit *u,
+                                         uint64_t id, const struct policy_request *r,
+                                         bool *lasting);
 
 #endif

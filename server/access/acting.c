@@ -8,11 +8,12 @@
 #include "proto/job.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/access/job_role.h"
 
 _Static_assert((int)CALLER_JOB_MAX == (int)JOB_FULL_NAME_MAX, "a caller has room for the name");
 
-/* Fills *owner with the user whose permissions the job uses. Returns false and fills `err` if the
- * job is being deleted or has no active owner. */
+/* Fills *owner with the user or role whose permissions the job uses. Returns false and fills `err`
+ * if the job is being deleted or has no active owner. */
 static bool resolve_job_owner(const struct rights *r, const struct access_object *o,
                               struct caller *owner, char err[ERR_MAX])
 {
@@ -27,12 +28,8 @@ static bool resolve_job_owner(const struct rights *r, const struct access_object
                 "whose permissions it can use. Update it as an authenticated user",
                 o->name);
         ok = false;
-    } else if (access_by_name(r->access, by->account, by->user, owner) != 0) {
-        err_set(err,
-                "%s runs with the permissions of its owner, user %.64s, who was deleted or "
-                "disabled. Update it as another user to transfer ownership",
-                o->name, by->user);
-        ok = false;
+    } else {
+        ok = job_role_resolve(r, o, info, owner, err);
     }
     sluice__job_info__free_unpacked(info, NULL);
     return ok;
@@ -115,7 +112,7 @@ bool acting_is_valid(const struct rights *r, const struct caller *caller, char e
     if (!resolve_job_owner(r, o, &owner, err)) {
         return false;
     }
-    if (strcmp(owner.user, caller->user) != 0) {
+    if (strcmp(owner.user, caller->user) != 0 || owner.session.role_id != caller->session.role_id) {
         return err_fail(err, "the owner of %s has changed", caller->job);
     }
     return true;

@@ -1,7 +1,7 @@
 /* acting.h: lets a worker's connection act on behalf of a job.
  *
  * The worker names the job in its Hello. If the worker's user may run jobs, the connection's caller
- * becomes the job's owner, and each request is authorized by the owner's current policies. A job
+ * becomes the job's role or owner (job_role.h), whose current policies authorize requests. A job
  * also has full access to its own hidden streams. The worker's own permissions no longer apply.
  *
  * The functions are pure and may be called on any lane. */

@@ -11,9 +11,10 @@
 /* The protobuf key of DelegationPrefix.delegation: field 2047, length-delimited. */
 static const uint8_t prefix_key[] = {0xfa, 0x7f};
 
-void caller_to_message(const struct caller *c, Sluice__Caller m[2])
+Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message *storage)
 {
-    sluice__caller__init(&m[0]);
+    Sluice__Caller *m = &storage->caller;
+    sluice__caller__init(m);
     m->kind = (uint32_t)c->kind;
     m->account = STRING(c->account);
     m->user = STRING(c->user);
@@ -24,12 +25,32 @@ void caller_to_message(const struct caller *c, Sluice__Caller m[2])
     m->node = c->node;
     m->job = STRING(c->job);
     if (c->job[0] != '\0') {
-        m->worker = &m[1];
+        m->worker = &storage->worker;
         sluice__caller__init(m->worker);
         m->worker->account = STRING(c->worker.account);
         m->worker->user = STRING(c->worker.user);
         m->worker->access_key = STRING(c->worker.access_key);
     }
+    if (caller_is_role(c)) {
+        m->session = &storage->session;
+        sluice__role_session__init(m->session);
+        m->session->role_id = c->session.role_id;
+        m->session->name = STRING(c->session.name);
+        m->session->policy_id = c->session.policy_id;
+        m->session->issued_ms = c->session.issued_ms;
+        m->session->expires_ms = c->session.expires_ms;
+    }
+    return m;
+}
+
+static bool session_from_message(const Sluice__Caller *m, struct caller_session *s)
+{
+    s->role_id = m->session->role_id;
+    s->policy_id = m->session->policy_id;
+    s->issued_ms = m->session->issued_ms;
+    s->expires_ms = m->session->expires_ms;
+    return COPY(s->name, m->session->name) &&
+           strncmp(m->user, CALLER_ROLE_PREFIX, strlen(CALLER_ROLE_PREFIX)) == 0;
 }
 
 bool caller_from_message(const Sluice__Caller *m, struct caller *c)
@@ -43,6 +64,10 @@ bool caller_from_message(const Sluice__Caller *m, struct caller *c)
                        COPY(c->worker.access_key, w->access_key))) {
         return false;
     }
+    if (m->session != NULL ? !session_from_message(m, &c->session)
+                           : strlen(m->user) > CALLER_USER_MAX) {
+        return false;
+    }
     return m->kind <= CALLER_NODE && COPY(c->account, m->account) && COPY(c->user, m->user) &&
            COPY(c->access_key, m->access_key) && COPY(c->source, m->source) &&
            COPY(c->endpoint, m->endpoint);
@@ -50,10 +75,9 @@ bool caller_from_message(const Sluice__Caller *m, struct caller *c)
 
 uint8_t *delegation_encode(const struct delegation *d, size_t *len)
 {
-    Sluice__Caller caller[2];
-    caller_to_message(&d->caller, caller);
+    struct caller_message caller;
     Sluice__Delegation m = SLUICE__DELEGATION__INIT;
-    m.caller = caller;
+    m.caller = caller_to_message(&d->caller, &caller);
     m.action = STRING(d->action);
     m.resource = STRING(d->resource);
     m.access_version = d->access_version;

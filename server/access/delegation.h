@@ -28,8 +28,12 @@ bool delegation_decode(struct delegation *d, const uint8_t *prefix, size_t len);
 /* Returns true if the front has seen users, policies or streams that `r` does not have yet. */
 bool delegation_is_ahead(const struct delegation *d, const struct rights *r);
 
-/* Fills in m[0], and m[1] as its worker. The strings point into c. */
-void caller_to_message(const struct caller *c, Sluice__Caller m[2]);
+struct caller_message {
+    Sluice__Caller caller, worker;
+    Sluice__RoleSession session;
+};
+/* Returns the caller as a message, which points into `storage` and `c`. */
+Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message *storage);
 /* Returns false if the message is malformed. */
 bool caller_from_message(const Sluice__Caller *m, struct caller *c);
 

@@ -12,8 +12,11 @@
 #include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/iam_rights.h"
+#include "server/access/job_role.h"
 #include "server/access/job_tags.h"
 #include "server/access/log_rights.h"
+#include "server/access/managed_policy.h"
 #include "server/access/request_context.h"
 #include "proto/aws_partition.h"
 #include "proto/util/err.h"
@@ -160,6 +163,15 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
 static int ask(const struct rights *r, const struct caller *caller, const char *action,
                const struct thing *t, bool *lasting, char why[ERR_MAX])
 {
+    struct caller selected;
+    if (caller_is_role(caller) && caller->job[0] != '\0') {
+        char unused[ERR_MAX];
+        selected = *caller;
+        caller = &selected;
+        if (!job_role_select(r, action, &selected, why != NULL ? why : unused)) {
+            return SLUICE_E_DENIED;
+        }
+    }
     return job_tags_allows(r->access, r->map, &(struct access_question){.caller = caller, .action = action, .resource = t->arn, .named = t->named[0] != '\0' ? t->named : NULL, .account = t->account, .carries = t->carries, .brings = r->brings, .now_ms = r->now_ms}, lasting, why);
 }
 
@@ -266,7 +278,12 @@ static int choose(const struct rights *r, const struct caller *caller,
         }
         const char *action = a->on == ACTION_ON_STREAM ? direct(r, m, a->name) : a->name;
         thing_of(r, m, a->on, &t);
-        code = some ? (as_some_consumer(r, caller, a->name, stream_of(r, m), lasting) ? 0 : SLUICE_E_DENIED) : ask(r, caller, action, &t, lasting, first ? why : NULL);
+        if (a->on == ACTION_ON_POLICY) {
+            code = iam_rights_on_policy(r, caller, action, m->account, m->policy,
+                                        first ? why : NULL);
+        } else {
+            code = some ? (as_some_consumer(r, caller, a->name, stream_of(r, m), lasting) ? 0 : SLUICE_E_DENIED) : ask(r, caller, action, &t, lasting, first ? why : NULL);
+        }
         if (first && code != 0) {
             name(asked, action, &t);
         }
@@ -439,6 +456,11 @@ int rights_message(const struct rights *r, const struct caller *caller, uint8_t 
     if (!actions_read(&a, kind, message, n)) {
         return err_code(SLUICE_E_PROTOCOL, why, "unknown or malformed request");
     }
+    if (a.message->descriptor == &sluice__iam_request__descriptor) {
+        int code = iam_rights_authorize(r, caller, (Sluice__IamRequest *)a.message, asked, why);
+        actions_free(&a);
+        return code;
+    }
     struct action_subject *m = &a.subject;
     const char **texts[] = {&m->account, &m->stream, &m->consumer, &m->key, &m->alias, &m->user, &m->policy, &m->job, &m->connection};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
@@ -456,6 +478,12 @@ int rights_message(const struct rights *r, const struct caller *caller, uint8_t 
     }
     struct request_context brings;
     bring_tags(&brings, &a.tags);
+    char policy[IAM_ARN_SIZE];
+    if (code == 0 && m->policy[0] != '\0' && !caller_may_all(caller) &&
+        managed_policy_resolve(r->map->access, aws_partition(r->region), m->account, m->policy,
+                               policy)) {
+        request_context_add(&brings, "iam:PolicyARN", policy);
+    }
     struct rights with = *r;
     with.brings = &brings;
     for (unsigned i = 0; i < a.n && code == 0 && !caller_may_all(caller); i++) {

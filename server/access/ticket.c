@@ -7,6 +7,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/unpack.h"
+#include "server/access/delegation.h"
 #include "server/keys/keyring.h"
 #include "sluice.pb-c.h"
 
@@ -15,16 +16,70 @@ enum { PLAIN_MAX = 600 };
 _Static_assert(sizeof PREFIX + (PLAIN_MAX + KEYRING_BLOB + 2) / 3 * 4 <= TICKET_ID_MAX,
                "a ticket has room for its texts");
 
-static const struct crypt_bytes context = {"sluice ticket", sizeof "sluice ticket" - 1};
-
-static char *unconst_string(const char *text)
-{
-    return (char *)(uintptr_t)text;
-}
+static const struct ticket_format statement_format = {PREFIX, "sluice ticket"};
 
 static const struct cluster_key *own_key(const struct keyring *k)
 {
     return k != NULL ? keyring_keys(k)->own : NULL;
+}
+
+int ticket_seal(const struct keyring *k, struct env *env, const struct ticket_format *format,
+                const Sluice__Ticket *m, char out[TICKET_ID_MAX + 1])
+{
+    uint8_t plain[PLAIN_MAX], sealed[PLAIN_MAX + KEYRING_BLOB];
+    size_t n = sluice__ticket__get_packed_size(m);
+    sluice_assert(n <= sizeof plain && strlen(format->prefix) < sizeof PREFIX);
+    sluice__ticket__pack(m, plain);
+    const struct cluster_key *own = own_key(k);
+    const struct crypt_bytes context = {format->context, strlen(format->context)};
+    bool ok = own != NULL && keyring_encrypt(k, env, own->id, context,
+                                             (struct crypt_bytes){plain, n}, sealed) == 0;
+    explicit_bzero(plain, sizeof plain);
+    if (!ok) {
+        return SLUICE_E_KEY_UNAVAILABLE;
+    }
+    char *encoded = stpcpy(out, format->prefix);
+    base64_encode(encoded, sealed, n + KEYRING_BLOB);
+    encoded[base64_encoded_size(n + KEYRING_BLOB)] = '\0';
+    return 0;
+}
+
+int ticket_unseal(const struct keyring *k, const struct ticket_format *format, const char *id,
+                  size_t length, Sluice__Ticket **out, struct caller *caller)
+{
+    uint8_t sealed[TICKET_ID_MAX], plain[TICKET_ID_MAX], key[16];
+    size_t skip = strlen(format->prefix), n = 0, bad_at;
+    if (length < skip || length > TICKET_ID_MAX || memcmp(id, format->prefix, skip) != 0 ||
+        base64_decode(sealed, id + skip, length - skip, &n, &bad_at) != BASE64_OK ||
+        n <= KEYRING_BLOB) {
+        return SLUICE_E_UNAUTHENTICATED;
+    }
+    const struct cluster_key *own = own_key(k);
+    const struct crypt_bytes context = {format->context, strlen(format->context)};
+    int code = own != NULL
+                   ? keyring_decrypt(k, context, (struct crypt_bytes){sealed, n}, plain, key)
+                   : SLUICE_E_KEY_UNAVAILABLE;
+    /* Users know the material of the keys that they import, so no other key proves anything. */
+    if (code != 0 || memcmp(key, own->id, sizeof key) != 0) {
+        return code == SLUICE_E_KEY_UNAVAILABLE ? code : SLUICE_E_UNAUTHENTICATED;
+    }
+    Sluice__Ticket *m = sluice__ticket__unpack(unpack_memory(), n - KEYRING_BLOB, plain);
+    explicit_bzero(plain, sizeof plain);
+    if (m == NULL || m->caller == NULL || !caller_from_message(m->caller, caller) ||
+        caller->kind != CALLER_USER || m->secret[0] == '\0') {
+        ticket_free(m);
+        return SLUICE_E_UNAUTHENTICATED;
+    }
+    *out = m;
+    return 0;
+}
+
+void ticket_free(Sluice__Ticket *m)
+{
+    if (m != NULL) {
+        explicit_bzero(m->secret, strlen(m->secret));
+        sluice__ticket__free_unpacked(m, NULL);
+    }
 }
 
 int ticket_issue(const struct keyring *k, struct env *env, const struct caller *who,
@@ -42,34 +97,16 @@ int ticket_issue(const struct keyring *k, struct env *env, const struct caller *
     uint8_t random[TICKET_SECRET_MAX / 2];
     env_random(env, random, sizeof random);
     *hex_write(out->secret, random, sizeof random) = '\0';
-    Sluice__Caller caller = SLUICE__CALLER__INIT;
-    caller.kind = (uint32_t)who->kind;
-    caller.account = unconst_string(who->account);
-    caller.user = unconst_string(who->user);
-    caller.access_key = unconst_string(who->access_key);
-    caller.source = unconst_string(who->source);
-    caller.endpoint = unconst_string(who->endpoint);
-    caller.secure = who->secure;
+    struct caller_message caller;
     Sluice__Ticket m = SLUICE__TICKET__INIT;
-    m.caller = &caller;
+    m.caller = caller_to_message(who, &caller);
     m.until_ms = until_ms;
     m.secret = out->secret;
-    uint8_t plain[PLAIN_MAX], sealed[PLAIN_MAX + KEYRING_BLOB];
-    size_t n = sluice__ticket__get_packed_size(&m);
-    sluice_assert(n <= sizeof plain);
-    sluice__ticket__pack(&m, plain);
-    const struct cluster_key *own = own_key(k);
-    int code = own != NULL ? keyring_encrypt(k, env, own->id, context,
-                                             (struct crypt_bytes){plain, n}, sealed)
-                           : SLUICE_E_KEY_UNAVAILABLE;
-    explicit_bzero(plain, sizeof plain);
-    if (code != 0) {
+    if (ticket_seal(k, env, &statement_format, &m, out->id) != 0) {
         *out = (struct ticket){.id = ""};
         *err = "cannot issue a ticket: the cluster's own key is unavailable on this node";
         return SLUICE_E_KEY_UNAVAILABLE;
     }
-    memcpy(out->id, PREFIX, sizeof PREFIX - 1);
-    base64_encode(out->id + sizeof PREFIX - 1, sealed, n + KEYRING_BLOB);
     return 0;
 }
 
@@ -78,45 +115,23 @@ bool ticket_has_prefix(const char *access_key)
     return strncmp(access_key, PREFIX, sizeof PREFIX - 1) == 0;
 }
 
-static void copy_string(char *to, size_t size, const char *from)
-{
-    snprintf(to, size, "%s", from);
-}
-
 int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct caller *caller,
                 char secret[TICKET_SECRET_MAX + 1])
 {
-    uint8_t sealed[TICKET_ID_MAX], plain[TICKET_ID_MAX];
-    size_t length = strlen(id), n = 0, bad_at;
-    if (!ticket_has_prefix(id) || length > TICKET_ID_MAX ||
-        base64_decode(sealed, id + sizeof PREFIX - 1, length - (sizeof PREFIX - 1), &n, &bad_at) !=
-            BASE64_OK ||
-        n <= KEYRING_BLOB) {
-        return SLUICE_E_UNAUTHENTICATED;
-    }
-    int code = k == NULL
-                   ? SLUICE_E_KEY_UNAVAILABLE
-                   : keyring_decrypt(k, context, (struct crypt_bytes){sealed, n}, plain, NULL);
+    Sluice__Ticket *m;
+    struct caller who;
+    int code = ticket_unseal(k, &statement_format, id, strlen(id), &m, &who);
     if (code != 0) {
-        return code == SLUICE_E_KEY_UNAVAILABLE ? code : SLUICE_E_UNAUTHENTICATED;
+        return code;
     }
-    Sluice__Ticket *m = sluice__ticket__unpack(unpack_memory(), n - KEYRING_BLOB, plain);
-    const Sluice__Caller *who = m != NULL ? m->caller : NULL;
-    explicit_bzero(plain, sizeof plain);
-    code = SLUICE_E_UNAUTHENTICATED;
-    if (who != NULL && who->kind == CALLER_USER && m->until_ms > now_ms && m->secret[0] != '\0') {
-        *caller = (struct caller){
-            .kind = CALLER_USER, .secure = who->secure, .ticket_until_ms = m->until_ms};
-        copy_string(caller->account, sizeof caller->account, who->account);
-        copy_string(caller->user, sizeof caller->user, who->user);
-        copy_string(caller->access_key, sizeof caller->access_key, who->access_key);
-        copy_string(caller->source, sizeof caller->source, who->source);
-        copy_string(caller->endpoint, sizeof caller->endpoint, who->endpoint);
-        copy_string(secret, TICKET_SECRET_MAX + 1, m->secret);
-        code = 0;
+    bool valid = m->until_ms > now_ms;
+    if (valid) {
+        *caller = who;
+        caller->ticket_until_ms = m->until_ms;
+        snprintf(secret, TICKET_SECRET_MAX + 1, "%s", m->secret);
     }
-    sluice__ticket__free_unpacked(m, NULL);
-    return code;
+    ticket_free(m);
+    return valid ? 0 : SLUICE_E_UNAUTHENTICATED;
 }
 
 bool ticket_allows(uint8_t kind)

@@ -11,6 +11,7 @@
 #define SLUICE_ACCESS_TICKET_H
 
 #include "server/access/caller.h"
+#include "sluice.pb-c.h"
 
 struct env;
 struct keyring;
@@ -33,5 +34,20 @@ int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct
                 char secret[TICKET_SECRET_MAX + 1]);
 /* Returns true if a ticket holder may send requests of this frame kind. */
 bool ticket_allows(uint8_t kind);
+
+/* ---- the sealed form, which session tokens share ---- */
+
+struct ticket_format {
+    const char *prefix;  /* at most 7 characters before the base64 */
+    const char *context; /* of the encryption, so that one format never passes for another */
+};
+/* Encrypts a ticket with the cluster's own key. Returns 0 or KEY_UNAVAILABLE. */
+int ticket_seal(const struct keyring *k, struct env *env, const struct ticket_format *format,
+                const Sluice__Ticket *m, char out[TICKET_ID_MAX + 1]);
+/* Decrypts a ticket and decodes its caller. Returns 0, UNAUTHENTICATED or KEY_UNAVAILABLE. */
+int ticket_unseal(const struct keyring *k, const struct ticket_format *format, const char *id,
+                  size_t length, Sluice__Ticket **out, struct caller *caller);
+/* Wipes and frees a decrypted ticket, which may be NULL. */
+void ticket_free(Sluice__Ticket *m);
 
 #endif

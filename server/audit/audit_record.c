@@ -11,7 +11,7 @@
 #include "server/audit/audit_files.h"
 
 enum { ACTION_MAX = 128, RESOURCE_MAX = 2048, DETAIL_MAX = 512, REASON_MAX = 2048, SHORT_MAX = 256 }; /* bytes as they stand in the line */
-_Static_assert(ACTION_MAX + RESOURCE_MAX + DETAIL_MAX + REASON_MAX + 5 * SHORT_MAX + 1024 <= AUDIT_TEXT_MAX, "an event with the longest texts fits");
+_Static_assert(ACTION_MAX + RESOURCE_MAX + DETAIL_MAX + REASON_MAX + 6 * SHORT_MAX + 1024 <= AUDIT_TEXT_MAX, "an event with the longest texts fits");
 
 /* One character as it stands in a JSON string; returns how many bytes of s it was. */
 static size_t character(const char *s, char out[8])
@@ -59,6 +59,7 @@ static void add_caller(struct strbuf *t, const struct caller *c, uint32_t node)
     if (c != NULL) {
         add_string(t, ",", "account", c->account, SHORT_MAX);
         add_string(t, ",", "user", c->user, SHORT_MAX);
+        add_string(t, ",", "session", c->session.name, SHORT_MAX);
         add_string(t, ",", "access_key", c->access_key, SHORT_MAX);
         add_string(t, ",", "source", c->source, SHORT_MAX);
         add_string(t, ",", "endpoint", c->endpoint, SHORT_MAX);

@@ -13,6 +13,7 @@
 
 #include "server/access/access.h"
 #include "server/access/administrator.h"
+#include "server/control/controller_iam.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 
@@ -103,9 +104,7 @@ static void answer_policy(struct call *call, const struct access_object *o)
     Sluice__PolicyInfo info = SLUICE__POLICY_INFO__INIT, *list[] = {&info};
     info.name = TEXT(o->name);
     info.account = TEXT(o->account);
-    info.document = xmalloc(o->n + 1);
-    memcpy(info.document, o->body, o->n);
-    info.document[o->n] = '\0';
+    info.document = managed_policy_copy_document(o->body, o->n);
     info.n_users = attached(s, ACCESS_USER, o->account, o->name, SIZE_MAX, &info.users);
     info.n_endpoints = attached(s, ACCESS_ENDPOINT, o->account, o->name, SIZE_MAX, &info.endpoints);
     reply.policies = list;
@@ -121,7 +120,7 @@ static void answer_policy(struct call *call, const struct access_object *o)
 static void answer_all(struct call *call, const char *account, const char *after)
 {
     const struct access_state *s = call->c->map->access;
-    unsigned n = s != NULL ? s->n : 0, i = 0;
+    unsigned n = access_state_position(s, ACCESS_ROLE, "", ""), i = 0;
     Sluice__UserInfo **users = xcalloc(n + 1, sizeof *users);
     Sluice__PolicyInfo *policies = xcalloc(n + 1, sizeof *policies), **policy_list = xcalloc(n + 1, sizeof *policy_list);
     Sluice__AccessListReply reply = SLUICE__ACCESS_LIST_REPLY__INIT;
@@ -405,6 +404,17 @@ static int change_user(struct change *x, const Sluice__UserInfo *u)
     }
 }
 
+static int add_policy_version(struct change *x, const struct access_object *before)
+{
+    char *current = managed_policy_copy_document(before->body, before->n);
+    x->same = strcmp(current, x->m->document) == 0;
+    free(current);
+    ProtobufCBinaryData body = iam_replace_document(before, x->m->document, controller_time(x->c));
+    x->e.access.body = x->body = body.data;
+    x->e.access.n = (uint32_t)body.len;
+    return body.data != NULL ? SLUICE_E_OK : SLUICE_E_CORRUPT;
+}
+
 static int change_policy(struct change *x, const struct access_object *before)
 {
     const Sluice__AccessChange *m = x->m;
@@ -415,6 +425,9 @@ static int change_policy(struct change *x, const struct access_object *before)
             return err_code(SLUICE_E_INVALID, x->why, "policy %s: %s", m->policy, err);
         }
         policy_free(p);
+        if (before != NULL && managed_policy_has_versions(before->body, before->n)) {
+            return add_policy_version(x, before);
+        }
         x->e.access.body = (const uint8_t *)m->document;
         x->e.access.n = (uint32_t)strlen(m->document);
         x->same = before != NULL && before->n == x->e.access.n && memcmp(before->body, m->document, before->n) == 0;
@@ -423,17 +436,7 @@ static int change_policy(struct change *x, const struct access_object *before)
     if (before == NULL) {
         return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
     }
-    const struct access_state *s = x->c->map->access;
-    char **users, **endpoints;
-    size_t n_users = attached(s, ACCESS_USER, m->account, m->policy, 1, &users), n_endpoints = attached(s, ACCESS_ENDPOINT, m->account, m->policy, 1, &endpoints);
-    int code =
-        n_users + n_endpoints == 0
-            ? SLUICE_E_OK
-            : err_code(SLUICE_E_IN_USE, x->why, "policy %s is attached to %s: detach it first",
-                       m->policy, n_users > 0 ? users[0] : endpoints[0]);
-    free(users);
-    free(endpoints);
-    return code;
+    return iam_check_policy_unused(x->c->map->access, m->account, m->policy, x->why);
 }
 
 /* What the request comes to, as an entry. */
@@ -488,13 +491,11 @@ static bool locks_out(struct controller *c, const struct access_entry *e)
 }
 
 /* Other accounts than the cluster's own leave its operators some room. Taking rights away is always possible. */
-static bool too_much(const struct change *x)
+static bool too_much(const struct controller *c, const struct access_entry *e)
 {
-    const struct access_entry *e = &x->e.access;
-    const struct access_state *s = x->c->map->access;
-    const char *own = x->c->settings->account;
-    bool grows = x->m->kind == KIND(USER_CREATE) || x->m->kind == KIND(KEY_CREATE) || x->m->kind == KIND(POLICY_SET) || x->m->kind == KIND(ATTACH);
-    if (!grows || strcmp(e->account, own) == 0) {
+    const struct access_state *s = c->map->access;
+    const char *own = c->settings->account;
+    if (strcmp(e->account, own) == 0) {
         return false;
     }
     uint64_t bytes = e->n, n = 1;
@@ -506,6 +507,31 @@ static bool too_much(const struct change *x)
         }
     }
     return bytes > ACCESS_BYTES_MAX / 4 * 3 || n > ACCESS_OBJECTS_MAX / 4 * 3;
+}
+
+static const char no_administrator[] =
+    "this would leave the cluster without an administrator: first give another user a policy that "
+    "allows everything";
+
+int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX])
+{
+    const struct access_object *o = access_state_find(c->map->access, e->type, e->account, e->name);
+    uint32_t max = access_body_max(e->type, e->name);
+    if (e->n > max) {
+        return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
+    }
+    if ((o == NULL || e->n > o->n) && too_much(c, e)) {
+        return err_code(SLUICE_E_LIMIT, err, "%s", no_room);
+    }
+    return e->type == ACCESS_POLICY && locks_out(c, e)
+               ? err_code(SLUICE_E_IN_USE, err, "%s", no_administrator)
+               : SLUICE_E_OK;
+}
+
+static bool grows(Sluice__AccessChange__Kind kind)
+{
+    return kind == KIND(USER_CREATE) || kind == KIND(KEY_CREATE) || kind == KIND(POLICY_SET) ||
+           kind == KIND(ATTACH);
 }
 
 static bool takes_away(Sluice__AccessChange__Kind kind)
@@ -537,12 +563,10 @@ void lead_access(struct call *call)
         call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
     } else if (x.same) {
         access_applied(call, &known);
-    } else if (too_much(&x)) {
+    } else if (grows(m->kind) && too_much(c, &x.e.access)) {
         call_error(call, SLUICE_E_LIMIT, no_room);
     } else if (takes_away(m->kind) && locks_out(c, &x.e.access)) {
-        call_error(call, SLUICE_E_IN_USE,
-                   "this would leave the cluster without an administrator: first give another user "
-                   "a policy that allows everything");
+        call_error(call, SLUICE_E_IN_USE, no_administrator);
     } else {
         call_propose(call, &x.e, access_applied);
     }

@@ -164,7 +164,8 @@ static bool add_item_at(struct backup_page *p, const struct cluster_map *map, ui
     }
     i -= map->n_streams;
     for (unsigned k = 0; k < ARRAY_LEN(states); k++) {
-        unsigned n = access_state_jobs_end(states[k]); /* omits the object store */
+        /* The object store's configuration is omitted. */
+        unsigned n = k == 0 && states[k] != NULL ? states[k]->n : access_state_jobs_end(states[k]);
         if (i < n) {
             add_object(p, &states[k]->objects[i]);
             return true;

@@ -147,6 +147,9 @@ static bool read_known(const struct call *call)
     if (call->kind == FRAME_KEY_LIST) {
         return keys_known(call);
     }
+    if (call->kind == FRAME_IAM_READ) {
+        return false;
+    }
     if (call->kind == FRAME_ACCESS_LIST) {
         return access_known(call);
     }
@@ -168,6 +171,9 @@ static bool wants_last_change(const struct call *call)
 {
     if (controller_now(call->c) - call->began_ms >= CALL_LEADERLESS_MS) {
         return false;
+    }
+    if (call->kind == FRAME_IAM_READ) {
+        return true;
     }
     if (call->kind != FRAME_STREAM_DESCRIBE) {
         return call->kind == FRAME_JOB_LIST && jobs_one(call);
@@ -281,8 +287,8 @@ static bool forward(struct call *call, uint64_t timeout_ms)
     Sluice__Forward m = SLUICE__FORWARD__INIT;
     m.kind = call->kind;
     m.message = (ProtobufCBinaryData){.len = call->len, .data = call->message};
-    Sluice__Caller who[2];
-    call_tell_caller(call, &m, who);
+    struct caller_message who;
+    call_tell_caller(call, &m, &who);
     if (peer_client_request(c->peers, leader, FRAME_FORWARD, &m, timeout_ms, on_forward, call) != 0) {
         return false;
     }
@@ -568,7 +574,8 @@ bool call_has_earlier(const struct call *call)
 static bool waits_its_turn(const struct call *call, uint64_t now)
 {
     bool job = call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE;
-    return (job || call->kind == FRAME_ACCESS_CHANGE) && now < call->deadline_ms && controller_proposing(call->c, job ? CONTROLLER_JOB : CONTROLLER_ACCESS);
+    bool access = call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_IAM_CHANGE;
+    return (job || access) && now < call->deadline_ms && controller_proposing(call->c, job ? CONTROLLER_JOB : CONTROLLER_ACCESS);
 }
 
 /* Steps every call whose time has come. A step may end any call, so the walk begins anew after each. */

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "proto/utf8.h"
+#include "server/control/controller_iam.h"
 #include "server/control/controller_logs.h"
 #include "server/policy/policy.h"
 #include "server/state/tag_text.h"
@@ -91,6 +92,9 @@ static int check_policy(struct call *call, const char *text, size_t max, const c
         return invalid(why, call->reason);
     }
     struct policy *p = policy_parse_new(text, strlen(text), POLICY_OF_RESOURCE, aws_partition(call->c->settings->region), call->reason);
+    if (p != NULL && policy_names_roles(p)) {
+        call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older node would skip the whole policy */
+    }
     policy_free(p);
     return p != NULL ? SLUICE_E_OK : invalid(why, call->reason);
 }
@@ -311,12 +315,6 @@ static int check_key(struct call *call, void *message, const char **why)
 }
 
 /* Users, policies, private endpoints. */
-static bool access_name_ok(const char *name, size_t max)
-{
-    size_t n = strlen(name);
-    return n > 0 && n <= max && strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@_-") == n;
-}
-
 static int check_access(struct call *call, void *message, const char **why)
 {
     const Sluice__AccessChange *m = message;
@@ -329,7 +327,7 @@ static int check_access(struct call *call, void *message, const char **why)
     if (attaches && (m->user[0] != '\0') == (m->endpoint[0] != '\0')) {
         return invalid(why, "specify either a user or a private endpoint for the policy");
     }
-    if (m->endpoint[0] != '\0' && (!attaches || !access_name_ok(m->endpoint, CALLER_ENDPOINT_MAX))) {
+    if (m->endpoint[0] != '\0' && (!attaches || !iam_name_is_valid(m->endpoint, CALLER_ENDPOINT_MAX))) {
         return invalid(
             why,
             "a private endpoint name must have 1 to 32 characters from A-Z a-z 0-9 + = , . @ _ -");
@@ -337,11 +335,11 @@ static int check_access(struct call *call, void *message, const char **why)
     if (m->endpoint[0] != '\0' && strcmp(m->account, call->c->settings->account) != 0) {
         return invalid(why, "private endpoints belong to the cluster's own account");
     }
-    if (m->endpoint[0] == '\0' && (attaches || m->kind < SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) && !access_name_ok(m->user, CALLER_USER_MAX)) {
+    if (m->endpoint[0] == '\0' && (attaches || m->kind < SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) && !iam_name_is_valid(m->user, CALLER_USER_MAX)) {
         return invalid(why,
                        "a user name must have 1 to 64 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
-    if (m->kind >= SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && !access_name_ok(m->policy, ACCESS_NAME_MAX)) {
+    if (m->kind >= SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && !iam_name_is_valid(m->policy, ACCESS_NAME_MAX)) {
         return invalid(
             why, "a policy name must have 1 to 128 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
@@ -410,6 +408,8 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_ACCOUNT: return check_account(call, message, why);
     case FRAME_KEY_CHANGE: return check_key(call, message, why);
     case FRAME_ACCESS_CHANGE: return check_access(call, message, why);
+    case FRAME_IAM_CHANGE:
+    case FRAME_IAM_READ: return iam_check_request(call, message, why);
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
     case FRAME_LOG_GROUP_CHANGE: return check_log_group_change(call, message, why);

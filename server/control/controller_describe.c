@@ -1,5 +1,6 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
 #include "proto/log_group.h"
+#include "server/control/controller_iam.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_logs.h"
 #include "server/control/controller_store.h"
@@ -254,6 +255,10 @@ void call_read(struct call *call)
     }
     if (call->kind == FRAME_KEY_LIST) {
         read_keys(call);
+        return;
+    }
+    if (call->kind == FRAME_IAM_READ) {
+        iam_serve_read(call);
         return;
     }
     if (call->kind == FRAME_ACCESS_LIST) {

@@ -307,7 +307,8 @@ bool call_may_describe_job(const struct call *call, const char *account, int kin
 int call_may_on_job(const struct call *call, const char *action, const char *account, int kind,
                     const char *name, char why[ERR_MAX]); /* 0, or DENIED */
 struct rights call_rights(const struct call *call); /* the current policies and map */
-void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2]); /* points into the call */
+struct caller_message;
+void call_tell_caller(const struct call *call, Sluice__Forward *m, struct caller_message *who); /* points into the call */
 
 /* controller_leaders.c */
 /* Sends the lanes new leader hints if they have changed. */

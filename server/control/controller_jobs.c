@@ -16,6 +16,7 @@
 #include "proto/seqno.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/control/job_binding.h"
 #include "server/control/own_connection.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
@@ -112,15 +113,14 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
             return code;
         }
     }
-    const struct caller *by = &x->call->caller;
-    Sluice__Caller owner = SLUICE__CALLER__INIT;
-    owner.kind = (uint32_t)by->kind;
-    owner.account = TEXT(by->account);
-    owner.user = TEXT(by->user);
-    next.owner = &owner;
+    struct job_binding binding;
+    int code = job_binding_apply(x->call, x->m, before, &next, &binding, x->err);
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
     next.strict_connections = true;
     const struct access_object *pending = x->own.changed ? &x->own.object : NULL;
-    int code = job_can_run(x->call, x->m->account, &next, pending, x->err);
+    code = job_can_run(x->call, x->m->account, &next, pending, x->err);
     return code == SLUICE_E_OK ? encode_job(x, next) : code;
 }
 
@@ -228,6 +228,9 @@ static int set_code(struct job_change *x, const Sluice__JobInfo *job)
         call_may_on_job(x->call, function_descriptor.permissions[JOB_OP_SET_CODE].action,
                         x->m->account, (int)job->kind, x->m->job->name, err) != 0) {
         return err_code(SLUICE_E_DENIED, x->err, "%s", err);
+    }
+    if (job_binding_check_code(x->call, job, x->err) != SLUICE_E_OK) {
+        return SLUICE_E_DENIED;
     }
     function.code = x->m->job->function->code;
     next.function = &function;
@@ -564,6 +567,9 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
     call->level = job != NULL ? job_get_feature_level(job) : 0;
     if (m->connection != NULL || m->change > CHANGE(CODE)) {
         call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_DELEGATION);
+    }
+    if (whole && job != NULL && job_binding_requires_role(job)) {
+        call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older leader would ignore the role */
     }
     *err = call->reason;
     if (!job_change_ok(m, call->reason)) {

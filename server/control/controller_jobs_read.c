@@ -8,6 +8,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/control/job_binding.h"
 #include "server/control/job_connections.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
@@ -57,6 +58,9 @@ static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *j
     const Sluice__Caller *by = job->owner;
     if (by == NULL || by->kind != CALLER_USER) {
         return NULL;
+    }
+    if (job_has_role(job) || by->session != NULL) {
+        return job_binding_get_error(map, job);
     }
     const struct access_object *o =
         access_state_find(map->access, ACCESS_USER, by->account, by->user);
@@ -321,8 +325,7 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
     if (function[0] == '\0') {
         return SLUICE_E_OK;
     }
-    const char *action = function_descriptor.permissions[JOB_OP_INVOKE].action;
-    int code = call_may_on_job(call, action, account, (int)kind, function, err);
+    int code = job_binding_authorize_call(call, account, job, err);
     if (code != SLUICE_E_OK) {
         return code;
     }
@@ -373,6 +376,11 @@ static void reply_with_task(struct call *call, const struct access_object *o, Sl
             *needs[i].name = xstrdup(connections.v[i]->name);
         }
     }
+    struct function_access access;
+    if (code == SLUICE_E_OK && job->function != NULL) {
+        code = function_access_open(call, job, &access);
+        reply.access = &access.message;
+    }
     reply.connections = connections.v;
     reply.n_connections = connections.n;
     if (code != SLUICE_E_OK) {
@@ -384,6 +392,9 @@ static void reply_with_task(struct call *call, const struct access_object *o, Sl
         reply.feature_level = map->level;
         reply.region = (char *)(uintptr_t)call->c->settings->region;
         call_answer(call, FRAME_JOB_TASK_REPLY, &reply);
+    }
+    if (reply.access != NULL) {
+        function_access_close(&access);
     }
     job_connections_free(&connections);
 }

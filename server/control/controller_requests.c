@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "server/control/controller_iam.h"
 #include "server/control/controller_logs.h"
 #include "server/control/formation.h"
 #include "proto/unpack.h"
@@ -17,6 +18,7 @@ struct lead { struct call *call; void (*applied)(struct call *call, const struct
 
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
 bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
+    || call->kind == FRAME_IAM_CHANGE
     || call->kind == FRAME_LOG_GROUP_CHANGE
     || call->kind == FRAME_STORE_CHANGE || call->kind == FRAME_STORE_RESTORE; }
 
@@ -585,6 +587,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_ACCESS_CHANGE:
         lead_access(call);
+        break;
+    case FRAME_IAM_CHANGE:
+        iam_lead_change(call);
         break;
     case FRAME_JOB_CHANGE:
         lead_job(call);

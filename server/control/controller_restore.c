@@ -14,6 +14,8 @@
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
 #include "server/access/access.h"
+#include "server/access/job_role.h"
+#include "server/access/managed_policy.h"
 #include "server/control/controller_restore.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
@@ -262,9 +264,11 @@ static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobI
 
 static int validate_policy(struct restore *x, const Sluice__BackupObject *o)
 {
-    struct policy *p = policy_parse_new((const char *)o->body.data, o->body.len, POLICY_OF_IDENTITY,
+    char *document = managed_policy_copy_document(o->body.data, o->body.len);
+    struct policy *p = policy_parse_new(document, strlen(document), POLICY_OF_IDENTITY,
                                         aws_partition(x->call->c->settings->region), x->text);
     policy_free(p);
+    free(document);
     return p != NULL ? SLUICE_E_OK : invalid(x, x->text);
 }
 
@@ -275,6 +279,7 @@ static ProtobufCMessage *unpack_body(enum access_type type, const uint8_t *body,
         [ACCESS_USER] = &sluice__user_info__descriptor,
         [ACCESS_ENDPOINT] = &sluice__user_info__descriptor,
         [ACCESS_CONNECTION] = &sluice__connection__descriptor,
+        [ACCESS_ROLE] = &sluice__role_info__descriptor,
         [ACCESS_JOB] = &sluice__job_info__descriptor,
     };
     return protobuf_c_message_unpack(kinds[type], unpack_memory(), n, body);
@@ -288,6 +293,7 @@ static uint64_t read_created_ms(enum access_type type, const uint8_t *body, size
         return 0;
     }
     uint64_t ms = type == ACCESS_JOB          ? ((Sluice__JobInfo *)m)->created_ms
+                  : type == ACCESS_ROLE       ? ((Sluice__RoleInfo *)m)->created_ms
                   : type == ACCESS_CONNECTION ? ((Sluice__Connection *)m)->created_ms
                                               : ((Sluice__UserInfo *)m)->created_ms;
     protobuf_c_message_free_unpacked(m, NULL);
@@ -391,15 +397,31 @@ static void object_applied(struct call *call, const struct controller_result *r)
     }
 }
 
+static bool needs_roles(const Sluice__BackupObject *o)
+{
+    const enum access_type type = (enum access_type)o->type;
+    if (type != ACCESS_JOB) {
+        return type == ACCESS_ROLE || managed_policy_has_versions(o->body.data, o->body.len);
+    }
+    Sluice__JobInfo *job = sluice__job_info__unpack(unpack_memory(), o->body.len, o->body.data);
+    bool bound = job != NULL && job_has_role(job);
+    sluice__job_info__free_unpacked(job, NULL);
+    return bound;
+}
+
 static int restore_object(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupObject *o = x->m->item->object;
     const enum access_type type = (enum access_type)o->type;
     bool named = o->name[0] != '\0' && strlen(o->name) <= ACCESS_NAME_MAX && account_ok(o->account);
-    if (type < ACCESS_USER || type > ACCESS_JOB || !named || o->body.len == 0 ||
-        o->body.len > access_body_max(type, o->name)) {
+    bool known = (type >= ACCESS_USER && type <= ACCESS_JOB) || type == ACCESS_ROLE;
+    if (!known || !named || o->body.len == 0 || o->body.len > access_body_max(type, o->name)) {
         return invalid(x, "invalid backup object");
+    }
+    if (needs_roles(o) && c->map->level < FEATURE_LEVEL_AWS_RESOURCES) {
+        x->err = "roles and policy versions need feature level 14: upgrade all nodes first";
+        return SLUICE_E_NOT_SUPPORTED;
     }
     bool of_jobs = access_type_of_jobs(type);
     struct controller_entry e = {.kind = of_jobs ? CONTROLLER_JOB : CONTROLLER_ACCESS};

@@ -148,10 +148,9 @@ struct map_resource call_may_read_key(const struct call *call, const struct clus
 
 /* ---- on the way to the leader ---- */
 
-void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2])
+void call_tell_caller(const struct call *call, Sluice__Forward *m, struct caller_message *who)
 {
-    caller_to_message(&call->caller, who);
-    m->caller = who;
+    m->caller = caller_to_message(&call->caller, who);
     if (call->told) { /* else the leader finds out by the message, too */
         m->action = (char *)(uintptr_t)call->asked.action;
         m->resource = (char *)(uintptr_t)call->asked.resource;

@@ -3,10 +3,24 @@
 
 #include "proto/jobs/destination.h"
 #include "proto/util/err.h"
+#include "server/control/job_binding.h"
 #include "server/state/access_state.h"
 
 #define USE "sluice:UseConnection"
 #define SHARE "sluice:ShareConnectionSecret"
+
+/* Roles written for AWS have no sluice: actions. A job with a role may therefore use a connection
+ * that its owner was allowed to name, or an unnamed one that its owner may use now. */
+static bool is_granted_by_owner(const struct call *call, const Sluice__JobInfo *job,
+                                const char *account, const char *name)
+{
+    const struct rights r = call_rights(call);
+    struct caller owner;
+    return job_binding_acts(call, job) &&
+           (job_refers_to(job, JOB_USES_CONNECTION, name) ||
+            (job_binding_find_owner(call, job, &owner) &&
+             rights_on_connection(&r, &owner, USE, account, name, NULL) == SLUICE_E_OK));
+}
 
 /* An explicit Deny always applies. An Allow is needed unless the connection was made the default,
  * or the job was stored by a version that did not require one. */
@@ -15,7 +29,8 @@ static int authorize_use(const struct call *call, const Sluice__JobInfo *job, co
 {
     const struct rights r = call_rights(call);
     char reason[ERR_MAX];
-    bool needs_allow = job->strict_connections && !is_default;
+    bool needs_allow =
+        job->strict_connections && !is_default && !is_granted_by_owner(call, job, account, name);
     int code = needs_allow ? rights_on_connection(&r, &call->caller, USE, account, name, reason)
                            : rights_deny_connection(&r, &call->caller, USE, account, name, reason);
     if (code != SLUICE_E_OK) {

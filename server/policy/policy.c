@@ -111,12 +111,35 @@ static bool texts_apply(const struct policy_texts *texts, const char *value, enu
 
 /* ---- principals ---------------------------------------------------------------------------------------------------------------- */
 
+bool policy_names_roles(const struct policy *p)
+{
+    for (unsigned i = 0; i < p->n; i++) {
+        for (unsigned k = 0; k < p->statements[i].principals.n; k++) {
+            if (p->statements[i].principals.v[k].kind > PRINCIPAL_USER) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool role_matches(const struct policy_principal *p, const struct policy_request *r)
+{
+    if (p->kind == PRINCIPAL_ROLE) {
+        const char *name = strstr(r->principal, ":role/");
+        return name != NULL && strcmp(p->name, name + 1) == 0;
+    }
+    size_t n = strlen(r->role);
+    return strncmp(p->name, r->role, n) == 0 && p->name[n] == '/' &&
+           strcmp(p->name + n + 1, r->session) == 0;
+}
+
 /* What an Allow for the caller would mean; SILENT: the statement is not about him. */
 static enum policy_effect principals_apply(const struct policy_principals *principals, const struct policy_request *r)
 {
     static const char type[] = ":user/";
     const char *name = strstr(r->principal, type);
-    name = name != NULL ? name + strlen(type) : "";
+    name = name != NULL && r->role == NULL ? name + strlen(type) : "";
     bool user = false, account = false, others = false;
     for (unsigned i = 0; i < principals->n; i++) {
         const struct policy_principal *p = &principals->v[i];
@@ -124,6 +147,14 @@ static enum policy_effect principals_apply(const struct policy_principals *princ
         switch (p->kind) {
         case PRINCIPAL_ANYBODY: user = true; break;
         case PRINCIPAL_ACCOUNT: account = account || same_account; break;
+        case PRINCIPAL_SERVICE:
+            user = user || (r->service != NULL && strcmp(p->name, r->service) == 0);
+            break;
+        case PRINCIPAL_ROLE:
+        case PRINCIPAL_SESSION:
+            user = user || (same_account && r->role != NULL && role_matches(p, r));
+            others = others || same_account;
+            break;
         case PRINCIPAL_USER:
             user = user || (same_account && strcmp(p->name, name) == 0);
             others = others || same_account;

@@ -2,6 +2,7 @@
 #ifndef SLUICE_ACCESS_POLICY_IMPL_H
 #define SLUICE_ACCESS_POLICY_IMPL_H
 
+#include "proto/util/err.h"
 #include "server/aws/arena.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_match.h"
@@ -14,7 +15,12 @@ struct policy_text { struct span pattern; const struct policy_variable *variable
 
 struct policy_texts { const struct policy_text *v; unsigned n; bool negated; }; /* negated: NotAction, NotResource */
 
-struct policy_principal { enum { PRINCIPAL_ANYBODY, PRINCIPAL_ACCOUNT, PRINCIPAL_USER } kind; char account[13]; const char *name; /* of a user */ };
+struct policy_principal {
+    enum { PRINCIPAL_ANYBODY, PRINCIPAL_ACCOUNT, PRINCIPAL_USER, PRINCIPAL_ROLE, PRINCIPAL_SESSION,
+           PRINCIPAL_SERVICE } kind;
+    char account[13];
+    const char *name; /* "USER", "role/PATH/NAME", "ROLE/SESSION" or "lambda.amazonaws.com" */
+};
 struct policy_principals { const struct policy_principal *v; unsigned n; bool negated; };
 
 enum policy_compare { COMPARE_TEXT, COMPARE_TEXT_ANY_CASE, COMPARE_LIKE, COMPARE_ARN, COMPARE_NUMBER, COMPARE_TIME, COMPARE_BOOL, COMPARE_BINARY, COMPARE_ADDRESS, COMPARE_NULL };
@@ -42,5 +48,10 @@ struct policy_statement {
 };
 
 struct policy { struct arena arena; const struct policy_statement *statements; unsigned n; };
+
+/* Returns the key's number, or POLICY_KEYS if it is not in policy_keys. */
+enum policy_key policy_key_find(const char *key);
+/* Returns false and fills `err` if the statement relies on a key that no request has. */
+bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX]);
 
 #endif

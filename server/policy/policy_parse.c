@@ -10,6 +10,7 @@
 
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/iam.h"
 #include "server/policy/policy_impl.h"
 
 enum { ERROR_SIZE = 256, MEMORY_MAX = 4 << 20 };
@@ -77,31 +78,7 @@ static const json_t *list_at(const json_t *j, unsigned i) { return json_is_array
 
 /* ---- texts with wildcards and variables ------------------------------------------------------------------------------------------- */
 
-const char *const policy_keys[POLICY_KEYS] = {
-    [POLICY_KEY_USERNAME] = "aws:username",
-    [POLICY_KEY_USERID] = "aws:userid",
-    [POLICY_KEY_PRINCIPAL_ARN] = "aws:PrincipalArn",
-    [POLICY_KEY_PRINCIPAL_ACCOUNT] = "aws:PrincipalAccount",
-    [POLICY_KEY_PRINCIPAL_TYPE] = "aws:PrincipalType",
-    [POLICY_KEY_RESOURCE_ACCOUNT] = "aws:ResourceAccount",
-    [POLICY_KEY_SOURCE_IP] = "aws:SourceIp",
-    [POLICY_KEY_SECURE_TRANSPORT] = "aws:SecureTransport",
-    [POLICY_KEY_SOURCE_VPCE] = "aws:SourceVpce",
-    [POLICY_KEY_KMS_CALLER] = "kms:CallerAccount",
-    [POLICY_KEY_CURRENT_TIME] = "aws:CurrentTime",
-    [POLICY_KEY_EPOCH_TIME] = "aws:EpochTime",
-};
-
-static enum policy_key key_find(const char *key)
-{
-    unsigned i = 0;
-    while (i < POLICY_KEYS && strcasecmp(policy_keys[i], key) != 0) {
-        i++;
-    }
-    return i;
-}
-
-static bool key_lasts(const char *key) { return key_find(key) < POLICY_KEYS_LASTING; }
+static bool key_lasts(const char *key) { return policy_key_find(key) < POLICY_KEYS_LASTING; }
 
 /* What stands between the braces (n bytes): a key, or a key, a comma and a default value in single quotes. */
 static bool read_variable(struct reader *r, const char *s, size_t n, struct policy_variable *out, bool *varies)
@@ -227,6 +204,42 @@ static bool account_at(const char *s, char next, char account[13])
     return true;
 }
 
+/* Returns the name of a principal that is a role or a session, and sets its kind and account.
+ * Returns NULL for any other string. */
+static const char *parse_role_principal(const char *s, struct policy_principal *out)
+{
+    static const char sts[] = ":sts::", session[] = ":assumed-role/";
+    const char *after = strncmp(s, "arn:aws", 7) == 0 ? strchr(s + 7, ':') : NULL;
+    struct iam_name role;
+    if (after == NULL || strpbrk(s, "*?") != NULL) {
+        return NULL;
+    }
+    if (iam_name_parse(IAM_ON_ROLE, s, &role)) {
+        out->kind = PRINCIPAL_ROLE;
+        memcpy(out->account, role.account, sizeof out->account);
+        return strstr(after, "role/");
+    }
+    if (strncmp(after, sts, strlen(sts)) != 0 ||
+        !account_at(after + strlen(sts), ':', out->account)) {
+        return NULL;
+    }
+    after += strlen(sts) + strlen(out->account);
+    out->kind = PRINCIPAL_SESSION;
+    bool ok = strncmp(after, session, strlen(session)) == 0 &&
+              strchr(after + strlen(session), '/') != NULL;
+    return ok ? after + strlen(session) : NULL;
+}
+
+static bool read_service(struct reader *r, const char *s, struct policy_principal *out)
+{
+    if (s == NULL || strchr(s, '.') == NULL || strpbrk(s, "*?") != NULL) {
+        return fail(r, "a Service principal must be a name such as lambda.amazonaws.com");
+    }
+    out->kind = PRINCIPAL_SERVICE;
+    out->name = copy(r, s);
+    return out->name != NULL;
+}
+
 static bool read_principal(struct reader *r, const char *s, struct policy_principal *out)
 {
     static const char arn[] = "arn:aws", iam[] = ":iam::", user[] = "user/";
@@ -241,6 +254,11 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
         out->kind = PRINCIPAL_ACCOUNT;
         return true;
     }
+    const char *role = parse_role_principal(s, out);
+    if (role != NULL) {
+        out->name = copy(r, role);
+        return out->name != NULL && partition_ok(r, s);
+    }
     const char *after = strncmp(s, arn, strlen(arn)) == 0 ? strchr(s + strlen(arn), ':') : NULL; /* the partition */
     if (after == NULL || strncmp(after, iam, strlen(iam)) != 0 || !account_at(after + strlen(iam), ':', out->account)) {
         return fail(r, "\"%.80s\" is not a principal: use *, an account, arn:aws:iam::ACCOUNT:root or arn:aws:iam::ACCOUNT:user/NAME", s);
@@ -254,7 +272,7 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
         return true;
     }
     if (strncmp(name, user, strlen(user)) != 0 || name[strlen(user)] == '\0' || strpbrk(name + strlen(user), "/*?:") != NULL) {
-        return fail(r, "principal \"%.80s\": only users (user/NAME, without wildcards or paths) and root are supported", s);
+        return fail(r, "principal \"%.80s\": only users (user/NAME, without wildcards or paths), roles and root are supported", s);
     }
     out->kind = PRINCIPAL_USER;
     out->name = copy(r, name + strlen(user));
@@ -267,20 +285,28 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
         return fail(r, "has both Principal and NotPrincipal");
     }
     out->negated = strcmp(element, "NotPrincipal") == 0;
+    const json_t *services = json_object_get(j, "Service");
     if (json_is_object(j)) {
         const char *type;
         json_t *value;
         json_object_foreach((json_t *)j, type, value) {
-            if (strcmp(type, "AWS") != 0) {
-                return fail(r, "%s: principals of type %.80s are not supported, only AWS", element, type);
+            if (strcmp(type, "AWS") != 0 && strcmp(type, "Service") != 0) {
+                return fail(r, "%s: principals of type %.80s are not supported, only AWS and Service", element, type);
             }
         }
         j = json_object_get(j, "AWS");
     } else if (json_string_value(j) == NULL || strcmp(json_string_value(j), "*") != 0) {
         return fail(r, "%s is neither \"*\" nor {\"AWS\": ...}", element);
     }
-    unsigned n = j != NULL ? list_count(r, j, element) : fail(r, "%s is empty", element);
-    struct policy_principal *v = n > 0 ? room(r, n, sizeof *v) : NULL;
+    unsigned n = j != NULL ? list_count(r, j, element) : 0;
+    unsigned n_services = services != NULL ? list_count(r, services, element) : 0;
+    if ((j != NULL && n == 0) || (services != NULL && n_services == 0)) {
+        return false;
+    }
+    if (n + n_services == 0) {
+        return fail(r, "%s is empty", element);
+    }
+    struct policy_principal *v = room(r, n + n_services, sizeof *v);
     if (v == NULL) {
         return false;
     }
@@ -291,6 +317,11 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
         }
         if (out->negated && v[out->n].kind == PRINCIPAL_ANYBODY) {
             return fail(r, "NotPrincipal \"*\" matches nobody");
+        }
+    }
+    for (unsigned i = 0; i < n_services; i++) {
+        if (!read_service(r, json_string_value(list_at(services, i)), &v[out->n++])) {
+            return false;
         }
     }
     return true;
@@ -514,14 +545,20 @@ static bool read_statement(struct reader *r, const json_t *j, enum policy_use us
             return false;
         }
     }
-    const char *lacks = json_object_get(j, "Effect") == NULL ? "Effect" : s->actions.n == 0 ? "Action" : s->resources.n == 0 ? "Resource" : NULL;
+    if (use == POLICY_OF_TRUST) {
+        if (s->resources.n > 0) {
+            return fail(r, "has a resource, which is not allowed in a trust policy");
+        }
+        s->resources.negated = true; /* an empty NotResource matches every resource */
+    }
+    const char *lacks = json_object_get(j, "Effect") == NULL ? "Effect" : s->actions.n == 0 ? "Action" : s->resources.n == 0 && use != POLICY_OF_TRUST ? "Resource" : NULL;
     if (lacks != NULL) {
         return fail(r, "lacks %s", lacks);
     }
     if (use == POLICY_OF_IDENTITY && s->principals.n > 0) {
         return fail(r, "has a principal, which is allowed only in resource policies");
     }
-    if (use == POLICY_OF_RESOURCE && s->principals.n == 0) {
+    if (use != POLICY_OF_IDENTITY && s->principals.n == 0) {
         return fail(r, "lacks Principal");
     }
     return !(s->principals.negated && s->allow) || fail(r, "NotPrincipal is allowed only with Deny: with Allow it would grant access to everyone else");
@@ -610,73 +647,13 @@ static struct policy *parse(const char *json, size_t n, enum policy_use use, con
 
 /* ---- policies that are being set -------------------------------------------------------------------------------------------------- */
 
-static bool key_of(const char *key, const char *family)
-{
-    size_t n = strlen(family);
-    return strncasecmp(key, family, n) == 0 && key[n] != '\0';
-}
-
-/* Is it a key that requests can have here? */
-static bool key_known(const char *key)
-{
-    static const char *const brought[] = {"aws:TagKeys", "kms:EncryptionContextKeys", "kms:ViaService"}; /* request_context.h */
-    bool known = key_find(key) < POLICY_KEYS || key_of(key, POLICY_KEY_OF_TAGS) || key_of(key, POLICY_KEY_OF_REQUEST_TAGS) || key_of(key, POLICY_KEY_OF_ENCRYPTION);
-    for (size_t i = 0; i < ARRAY_LEN(brought); i++) {
-        known = known || strcasecmp(brought[i], key) == 0;
-    }
-    return known;
-}
-
-static bool variables_known(struct reader *r, const struct policy_text *t)
-{
-    for (unsigned i = 0; i < t->n_variables; i++) {
-        if (t->variables[i].otherwise == NULL && !key_known(t->variables[i].name)) {
-            return fail(r, "the key %.80s is never set on requests, so this Deny would not work as written", t->variables[i].name);
-        }
-    }
-    return true;
-}
-
-/* Does the condition hold for a request without the key? */
-static bool holds_without(const struct policy_condition *c)
-{
-    if (c->op->compare == COMPARE_NULL) {
-        bool null = false;
-        for (unsigned i = 0; i < c->n; i++) {
-            null = null || c->v[i].null;
-        }
-        return null;
-    }
-    return c->if_exists || c->set == SET_ALL || (c->set == SET_NONE && c->op->negated);
-}
-
-/* A Deny that looks at a key that no request has would apply never, or always. An Allow would grant what the key was to narrow, if its condition holds without it. */
-static bool keys_known(struct reader *r, const struct policy_statement *s)
-{
-    bool ok = true;
-    for (unsigned i = 0; i < s->resources.n && ok && !s->allow; i++) {
-        ok = variables_known(r, &s->resources.v[i]);
-    }
-    for (unsigned i = 0; i < s->n_conditions && ok; i++) {
-        const struct policy_condition *c = &s->conditions[i];
-        if (!key_known(c->key) && !s->allow) {
-            return fail(r, "the key %.80s is never set on requests, so this Deny would not work as written", c->key);
-        }
-        if (!key_known(c->key) && holds_without(c)) {
-            return fail(r, "the key %.80s is never set on requests, and %s is true without it, so this Allow would grant more than intended", c->key, c->op->name);
-        }
-        for (unsigned k = 0; k < c->n && ok && !s->allow; k++) {
-            ok = variables_known(r, &c->v[k].text);
-        }
-    }
-    return ok;
-}
-
 struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use, const char *partition, char err[256])
 {
     struct policy *p = parse(json, n, use, partition, err);
     for (unsigned i = 0; p != NULL && i < p->n; i++) {
-        if (!keys_known(&(struct reader){.err = err, .statement = i + 1}, &p->statements[i])) {
+        char reason[ERR_MAX];
+        if (!policy_check_keys(&p->statements[i], use, reason)) {
+            fail(&(struct reader){.err = err, .statement = i + 1}, "%s", reason);
             policy_free(p);
             return NULL;
         }

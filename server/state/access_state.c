@@ -58,7 +58,8 @@ void access_state_unref(const struct access_state *s)
 
 uint32_t access_body_max(enum access_type type, const char *name)
 {
-    bool large = type == ACCESS_STORE || (type == ACCESS_JOB && strncmp(name, "query:", 6) == 0);
+    bool large = type == ACCESS_STORE || type == ACCESS_ROLE || type == ACCESS_POLICY ||
+                 (type == ACCESS_JOB && strncmp(name, "query:", 6) == 0);
     return large ? ACCESS_QUERY_MAX : ACCESS_BODY_MAX;
 }
 
@@ -95,7 +96,7 @@ const struct access_object *access_state_find(const struct access_state *s, enum
 
 static bool named(enum access_type type, const char *account, const char *name)
 {
-    return type >= ACCESS_USER && type <= ACCESS_STORE && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
+    return type >= ACCESS_USER && type <= ACCESS_ROLE && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
 }
 
 void access_entry_encode(const struct access_entry *e, struct out_buffer *out)
@@ -126,6 +127,9 @@ static int judge(const struct access_state *old, const struct access_object *bef
 {
     if (!named(e->type, e->account, e->name) || e->n > access_body_max(e->type, e->name)) {
         return SLUICE_E_INVALID;
+    }
+    if (e->type == ACCESS_POLICY && e->n > ACCESS_BODY_MAX && e->body[0] >= '\t') {
+        return SLUICE_E_INVALID; /* only the binary form, with versions, is that long */
     }
     if (e->known != (before != NULL ? before->index : 0)) {
         return SLUICE_E_CONFLICT;

@@ -19,7 +19,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
     static const char *const kinds[] = {
         [TYPE(USER)] = "user",         [TYPE(POLICY)] = "policy",
         [TYPE(ENDPOINT)] = "endpoint", [TYPE(CONNECTION)] = "connection",
-        [TYPE(JOB)] = "job",
+        [TYPE(JOB)] = "job",           [TYPE(ROLE)] = "role",
     };
     *name = *account = "";
     if (item->key != NULL) {

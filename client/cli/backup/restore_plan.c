@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/iam.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/util/err.h"
 
@@ -46,6 +47,10 @@ static bool read_object(struct restore_step *s, const Sluice__BackupObject *o)
         s->stage = o->type == TYPE(USER) ? RESTORE_USERS : RESTORE_ENDPOINTS;
         s->user = sluice__user_info__unpack(NULL, o->body.len, o->body.data);
         return s->user != NULL;
+    case TYPE(ROLE):
+        s->stage = RESTORE_ROLES;
+        s->role = sluice__role_info__unpack(NULL, o->body.len, o->body.data);
+        return s->role != NULL;
     case TYPE(CONNECTION):
         s->stage = RESTORE_CONNECTIONS;
         s->connection = sluice__connection__unpack(NULL, o->body.len, o->body.data);
@@ -135,6 +140,7 @@ void restore_plan_deinit(struct restore_plan *p)
         cli_free(p->steps[i].user);
         cli_free(p->steps[i].connection);
         cli_free(p->steps[i].job);
+        cli_free(p->steps[i].role);
     }
     free(p->steps);
     free(p->failed);
@@ -211,6 +217,19 @@ void restore_plan_set_consumer_times(struct restore_plan *p, uint64_t default_ms
 
 /* ---- dependencies ---- */
 
+static bool role_has_policy(const Sluice__RoleInfo *role, const char *policy)
+{
+    for (size_t i = 0; i <= role->n_attached; i++) {
+        struct iam_name name;
+        const char *arn = i < role->n_attached ? role->attached[i] : role->boundary;
+        if (iam_name_parse(IAM_ON_POLICY, arn, &name) && equal(name.name, policy) &&
+            !equal(name.account, IAM_AWS_ACCOUNT)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool has_policy(const Sluice__UserInfo *user, const char *policy)
 {
     for (size_t i = 0; i < user->n_policies; i++) {
@@ -285,6 +304,14 @@ static bool step_depends_on(const struct restore_step *s, const struct restore_s
     }
     if (!equal(s->account, other->account)) {
         return false;
+    }
+    if (s->role != NULL) {
+        return other->stage == RESTORE_POLICIES && role_has_policy(s->role, other->name);
+    }
+    if (other->role != NULL) {
+        const Sluice__Caller *owner = s->job != NULL ? s->job->owner : NULL;
+        return owner != NULL && (owner->bound_role == other->role->id ||
+                                 owner->bound_output_role == other->role->id);
     }
     if (s->user != NULL) {
         return other->stage == RESTORE_POLICIES && has_policy(s->user, other->name);

@@ -20,6 +20,7 @@ enum restore_stage {
     RESTORE_CONNECTIONS, /* before users: the only connection of its kind acts as the default */
     /* after streams: the users' programs might create streams that are still missing */
     RESTORE_USERS,
+    RESTORE_ROLES,
     RESTORE_FUNCTIONS,
     RESTORE_CODE,
     RESTORE_DELIVERIES,
@@ -31,10 +32,11 @@ struct restore_step {
     Sluice__BackupItem *item;
     const char *kind, *name, *account; /* results of backup_kind() */
     enum restore_stage stage;
-    /* Unpacked body of the item's object. At most one of these three is not NULL. */
+    /* Unpacked body of the item's object. At most one of these four is not NULL. */
     Sluice__UserInfo *user; /* also used for a private endpoint */
     Sluice__Connection *connection;
     Sluice__JobInfo *job;
+    Sluice__RoleInfo *role;
 };
 
 struct restore_plan {

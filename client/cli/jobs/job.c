@@ -36,6 +36,9 @@ json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
                                           (json_int_t)job->version, "created", created, "owner",
                                           job->owner != NULL ? job->owner->user : "", "tags",
                                           cli_tags_json(job->tags, job->n_tags)));
+    if (job->owner != NULL && job->owner->bound_role != 0) {
+        json_object_set_new(out, "role_bound", json_true());
+    }
     cli_job_add_settings_json(out, job);
     return out;
 }

@@ -184,6 +184,14 @@ void cli_job_print_origin(const Sluice__JobInfo *job)
 {
     char created[32];
     cli_time_text(job->created_ms, created);
+    if (job->owner != NULL && job->owner->bound_role != 0) {
+        printf("created     %s\nruns as     %s\n", created,
+               job->mapping != NULL ? "the role of its function" : job->role);
+        if (job->owner->bound_output_role != 0) {
+            printf("writes as   %s\n", job->output_role);
+        }
+        return;
+    }
     printf("created     %s\nruns as     %s\n", created,
            job->owner != NULL && job->owner->user[0] != '\0' ? job->owner->user : "anyone");
 }

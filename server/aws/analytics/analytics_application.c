@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "server/aws/analytics/analytics_impl.h"
+#include "server/aws/endpoint/call_roles.h"
 #include "server/work/work.h"
 
 /* PARTITIONS is the shard count of the query's hidden stream. It is fixed at creation, and later
@@ -208,7 +209,8 @@ void application_send(struct call *c, struct analytics_application *a, const Slu
 {
     struct analytics_pending_change *s = call_room(c, sizeof *s);
     Sluice__Query *q = s != NULL ? build_query(c, a) : NULL;
-    if (q == NULL) {
+    Sluice__JobInfo job = *as;
+    if (q == NULL || !call_name_roles(c, &job, q->aws, "Inputs", "Outputs")) {
         application_close(a);
         return;
     }
@@ -217,7 +219,7 @@ void application_send(struct call *c, struct analytics_application *a, const Slu
     s->done = done;
     a->all = NULL; /* the pending change now owns the tree */
     sluice__job_change__init(&s->m);
-    s->job = *as;
+    s->job = job;
     s->job.query = q;
     s->m.job = &s->job;
     s->m.change =

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "server/access/job_tags.h"
 #include "server/access/request_context.h"
+#include "server/access/role.h"
 #include "server/aws/aws_ids.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
@@ -432,10 +433,12 @@ static bool allowed(struct call *c, const struct rule_right *need, const struct 
     const char *named = named_by_caller(c, need, r, name);
     bool third = strcmp(c->account, c->caller.account) != 0 && strcmp(r->account, c->caller.account) != 0 && strcmp(c->account, r->account) != 0; /* an operation runs for one account */
     if (third) {
+        char caller[IAM_ARN_SIZE];
+        role_format_caller_arn(caller, partition_of(c), &c->caller);
         err_set(why,
-                "User: arn:%s:iam::%s:user/%s is not authorized to perform: %s on resource: %.200s "
+                "User: %s is not authorized to perform: %s on resource: %.200s "
                 "because it belongs to another account",
-                partition_of(c), c->caller.account, c->caller.user, r->action,
+                caller, r->action,
                 named != NULL ? named : r->resource);
     } else if (judge(c, r, named, r->carries, why)) {
         return true;

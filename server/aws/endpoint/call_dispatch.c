@@ -41,61 +41,6 @@ static void answer_front(struct call *c, const struct aws_front *f)
     }
 }
 
-/* It is counted, and told to the audit log with the access key that was named. */
-static bool refuse(struct call *c, struct aws_text access_key, enum aws_error e, const char *message)
-{
-    char action[64];
-    struct caller named = c->caller;
-    snprintf(action, sizeof action, "%s:%s", c->op->service->name, c->op->name);
-    access_key_named(c->k->lane->access, access_key.p, access_key.n, named.access_key);
-    c->k->metrics.signatures_refused_total++;
-    if (c->k->signing != NULL) {
-        lane_audit(c->k->lane, &(struct audit_event){.action = action, .caller = &named, .outcome = AUDIT_UNAUTHENTICATED, .reason = message});
-    }
-    call_fail_text(c, e, message);
-    return false;
-}
-
-static bool verify(struct call *c, const struct aws_request *r, const struct aws_signature *s, const uint8_t body_sha256[AWS_SHA256], struct arena *arena)
-{
-    const struct access *users = c->k->lane->access;
-    struct caller caller = c->caller;
-    const char *secret = NULL, *message;
-    int code = access_has_users(users) ? access_by_key(users, s->access_key.p, s->access_key.n, &caller, &secret) : SLUICE_E_KEY_UNAVAILABLE;
-    if (code == SLUICE_E_KEY_UNAVAILABLE) {
-        call_fail_text(c, AWS_E_ServiceUnavailable,
-                       "The cluster's access keys are currently unavailable on this node.");
-        return false;
-    }
-    if (code != 0) {
-        return refuse(c, s->access_key, AWS_E_UnrecognizedClientException, "The security token included in the request is invalid.");
-    }
-    const char *region = c->k->lane->node->settings.region, *service = c->op->service->name;
-    const struct signing_scope scope = {.version = access_version(users), .id = caller.access_key, .secret = secret, .date = s->date, .region = region, .service = service};
-    struct aws_verify_options o = {.now_s = (int64_t)(env_wall_ms(c->k->env) / 1000), .region = region, .service = service, .body_sha256 = body_sha256,
-                                   .key = s->scoped ? signing_key(c->k->signing, &scope) : NULL /* refused before it is used */};
-    enum aws_error e = aws_signature_verify(r, s, arena, &o, &message);
-    if (e != AWS_E_NONE) {
-        return refuse(c, s->access_key, e, message);
-    }
-    c->caller = caller;
-    memcpy(c->account, caller.account, sizeof caller.account);
-    return true;
-}
-
-/* Whoever calls: a user who signed with one of his access keys; with auth = off anyone who gives a signature at all. False: answered. */
-bool call_authenticate(struct call *c, const struct aws_request *r, const uint8_t body_sha256[AWS_SHA256])
-{
-    struct arena arena;
-    arena_init(&arena, AWS_SIGNATURE_MEMORY);
-    struct aws_signature s;
-    const char *message;
-    enum aws_error e = aws_signature_parse(r, &arena, &s, &message);
-    bool ok = e == AWS_E_NONE ? c->k->signing == NULL || verify(c, r, &s, body_sha256, &arena) : refuse(c, s.access_key, e, message);
-    arena_deinit(&arena);
-    return ok;
-}
-
 /* ---- the operation ------------------------------------------------------------------------------------------------------------- */
 
 _Static_assert((int)AWS_OPERATION_COUNT <= (int)KINESIS_OPERATIONS_MAX && (int)AWS_ERROR_COUNT <= (int)KINESIS_OPERATIONS_MAX, "the metrics have room for each");

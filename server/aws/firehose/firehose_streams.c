@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "server/aws/aws_ids.h"
+#include "server/aws/endpoint/call_roles.h"
 #include "server/aws/firehose/firehose_impl.h"
 
 static char *requested_name(struct call *c)
@@ -45,6 +46,9 @@ static void send_change(struct call *c, struct firehose_job_change *x, struct fi
         return;
     }
     x->job.delivery = &s->delivery;
+    if (!call_name_roles(c, &x->job, s->delivery.aws, "KinesisStreamSourceConfiguration", NULL)) {
+        return;
+    }
     x->m.job = &x->job;
     x->m.connection = s->connection.kind != SLUICE__CONNECTION__KIND__ANY ? &s->connection : NULL;
     c->user = x;

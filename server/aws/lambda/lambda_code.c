@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/function.h"
 #include "proto/util/err.h"
+#include "server/aws/endpoint/call_roles.h"
 #include "server/aws/kinesis/kinesis_put.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/aws/lambda/lambda_impl.h"
@@ -299,7 +300,8 @@ void lambda_CreateFunction(struct call *c)
     }
     char *function = call_text(c, name.name);
     struct lambda_upload *u = function != NULL ? upload_new(c, function, archive) : NULL;
-    if (u != NULL && (u->job.function = lambda_settings(c, NULL)) != NULL &&
+    if (u != NULL && call_name_function_role(c, &u->job) &&
+        (u->job.function = lambda_settings(c, NULL)) != NULL &&
         call_tags(c, &u->job.tags, &u->job.n_tags)) {
         hash_then(u, send_create);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/endpoint/call_roles.h"
 #include "server/aws/lambda/lambda_impl.h"
 
 enum { LIST_MAX = 50 };
@@ -48,6 +49,7 @@ void lambda_UpdateFunctionConfiguration(struct call *c)
     const Sluice__JobInfo *job = lambda_function(c);
     struct lambda_function_change *x = change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
     if (x != NULL && lambda_revision(c, job, &x->m.version) &&
+        call_name_function_role(c, &x->job) &&
         (x->job.function = lambda_settings(c, job)) != NULL) {
         call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_configured);
     }

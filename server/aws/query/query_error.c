@@ -23,6 +23,7 @@ static const struct {
     {AWS_E_UnknownOperationException, "InvalidAction", 400},
     {AWS_E_ValidationException, "InvalidParameterValue", 400},
     {AWS_E_InvalidParameterValueException, "InvalidParameterValue", 400},
+    {AWS_E_ExpiredTokenException, "ExpiredToken", 403},
     {AWS_E_ThrottlingException, "Throttling", 400},
 };
 

@@ -28,10 +28,13 @@ void query_escape(char *out, size_t size, const char *text)
 {
     size_t n = 0;
     for (; *text != '\0' && n + 6 < size; text++) {
-        const char *word = *text == '&'   ? "&amp;"
-                           : *text == '<' ? "&lt;"
-                           : *text == '>' ? "&gt;"
-                                          : NULL;
+        const char *word = *text == '&'    ? "&amp;"
+                           : *text == '<'  ? "&lt;"
+                           : *text == '>'  ? "&gt;"
+                           : *text == '\t' ? "&#9;"
+                           : *text == '\n' ? "&#10;"
+                           : *text == '\r' ? "&#13;"
+                                           : NULL;
         if (word != NULL) {
             n += (size_t)snprintf(out + n, size - n, "%s", word);
         } else if ((unsigned char)*text >= ' ') {

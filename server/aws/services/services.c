@@ -13,7 +13,7 @@ const struct modeled_service modeled_services[] = {
 };
 
 const struct endpoint_service *const endpoint_services[] = {
-    &cloudwatch_service, &dynamodb_service, &logs_service, &sts_service, NULL,
+    &cloudwatch_service, &dynamodb_service, &logs_service, &iam_service, &sts_service, NULL,
 };
 
 const struct service_operation *service_find_operation(const struct endpoint_service *s,

@@ -363,9 +363,9 @@ static void refusals_say_why(void **state)
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'ArnLike':{'a:b':'user/x'}}", "cannot compare"},
     };
     static const struct { const char *elements, *why; } resource_parts[] = {
-        {"'Effect':'Allow'", "lacks Principal"}, {"'Effect':'Allow','Principal':{'Service':'lambda.amazonaws.com'}", "type Service"}, {"'Effect':'Allow','Principal':{'AWS':'*','Federated':'x'}", "type Federated"},
+        {"'Effect':'Allow'", "lacks Principal"}, {"'Effect':'Allow','Principal':{'Service':'*'}", "Service principal"}, {"'Effect':'Allow','Principal':{'AWS':'*','Federated':'x'}", "type Federated"},
         {"'Effect':'Allow','Principal':{}", "Principal is empty"}, {"'Effect':'Allow','Principal':'" ME "'", "neither"}, {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:user/*'}", "without wildcards"},
-        {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:role/x'}", "only users"}, {"'Effect':'Allow','Principal':{'AWS':'1234'}", "not a principal"}, {"'Effect':'Allow','Principal':{'AWS':1}", "must be a string"},
+        {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:group/x'}", "only users"}, {"'Effect':'Allow','Principal':{'AWS':'1234'}", "not a principal"}, {"'Effect':'Allow','Principal':{'AWS':1}", "must be a string"},
         {"'Effect':'Allow','NotPrincipal':{'AWS':'" ME "'}", "only with Deny"}, {"'Effect':'Deny','NotPrincipal':'*'", "matches nobody"}, {"'Effect':'Deny','Principal':'*','NotPrincipal':'*'", "both"},
     };
     for (size_t i = 0; i < ARRAY_LEN(whole) + ARRAY_LEN(parts) + ARRAY_LEN(resource_parts); i++) {

@@ -1,0 +1,134 @@
+/* See job_role.h. */
+#include "server/access/job_role.h"
+
+#include "proto/aws_partition.h"
+#include "proto/jobs/descriptor.h"
+#include "proto/unpack.h"
+
+void job_principal_init(struct job_principal *p, const char *region, const char *account,
+                        const Sluice__JobInfo *job, const char *name)
+{
+    const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    if (d == NULL || d == &mapping_descriptor) {
+        d = &function_descriptor;
+        name = job_function(job);
+    }
+    snprintf(p->service, sizeof p->service, "%s.amazonaws.com", d->arn_service);
+    snprintf(p->arn, sizeof p->arn, "arn:%s:%s:%s:%s:%s%s", aws_partition(region), d->arn_service,
+             region, account, d->arn_type, name);
+}
+
+bool job_role_check_trust(const struct rights *r, const char *account, const Sluice__RoleInfo *role,
+                          const struct job_principal *p, char err[ERR_MAX])
+{
+    return role_trusts_service(r->access, account, role->name, p->service, p->arn, r->now_ms) ||
+           err_fail(err, "the trust policy of role %s must allow sts:AssumeRole to the service %s",
+                    role->name, p->service);
+}
+
+/* `path` is an ARN, or "role/NAME". */
+static const Sluice__RoleInfo *find_role_by_id(const struct access *a, const char *account,
+                                               const char *path, uint64_t id)
+{
+    const char *slash = strrchr(path, '/');
+    const Sluice__RoleInfo *role = slash != NULL ? role_find(a, account, slash + 1) : NULL;
+    return role != NULL && role->id == id ? role : NULL;
+}
+
+const Sluice__RoleInfo *job_role_find(const struct access *a, const char *account,
+                                      const Sluice__JobInfo *job)
+{
+    return job_has_role(job) ? find_role_by_id(a, account, job->role, job->owner->bound_role)
+                             : NULL;
+}
+
+Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
+                                        const Sluice__JobInfo *mapping)
+{
+    char name[JOB_FULL_NAME_MAX + 1];
+    snprintf(name, sizeof name, "%s:%s", function_descriptor.noun, job_function(mapping));
+    const struct access_object *o = access_state_find(map->jobs, ACCESS_JOB, account, name);
+    return o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+}
+
+static bool assume_bound_role(const struct rights *r, const struct access_object *o,
+                              const Sluice__JobInfo *job, const char *arn, uint64_t id,
+                              struct caller *caller, char err[ERR_MAX])
+{
+    const Sluice__RoleInfo *role = find_role_by_id(r->access, o->account, arn, id);
+    if (role == NULL) {
+        return err_fail(err,
+                        "the role of %s, %.200s, was deleted. Update the job with an existing role",
+                        o->name, arn);
+    }
+    const char *name;
+    job_split(o->name, &name);
+    struct job_principal principal;
+    job_principal_init(&principal, r->region, o->account, job, name);
+    role_become(caller, o->account, role, name);
+    return job_role_check_trust(r, o->account, role, &principal, err);
+}
+
+bool job_role_resolve_owner(const struct access *a, const Sluice__JobInfo *job,
+                            struct caller *caller)
+{
+    const Sluice__Caller *by = job->owner;
+    if (by->session == NULL) {
+        return access_by_name(a, by->account, by->user, caller) == 0;
+    }
+    const Sluice__RoleInfo *role = find_role_by_id(a, by->account, by->user, by->session->role_id);
+    if (role != NULL) {
+        role_become(caller, by->account, role, by->session->name);
+    }
+    return role != NULL;
+}
+
+bool job_role_resolve(const struct rights *r, const struct access_object *o,
+                      const Sluice__JobInfo *job, struct caller *caller, char err[ERR_MAX])
+{
+    bool follows = job->mapping != NULL && job_has_role(job);
+    Sluice__JobInfo *function = follows ? job_role_read_function(r->map, o->account, job) : NULL;
+    const Sluice__JobInfo *holder = function != NULL ? function : job;
+    bool ok;
+    if (job_has_role(holder)) {
+        ok = assume_bound_role(r, o, job, holder->role, holder->owner->bound_role, caller, err);
+    } else if (follows && job->owner->session != NULL) {
+        /* The session has passed only the function's role, not its own. */
+        ok = err_fail(err, "the function of %s has no role any more: update the mapping", o->name);
+    } else {
+        ok = job_role_resolve_owner(r->access, job, caller) ||
+             err_fail(err,
+                      "%s runs with the permissions of its owner, user %.70s, who was deleted or "
+                      "disabled. Update it as another user to transfer ownership",
+                      o->name, job->owner->user);
+    }
+    sluice__job_info__free_unpacked(function, NULL);
+    return ok;
+}
+
+static bool is_output_action(const char *action)
+{
+    static const char *const prefixes[] = {"kinesis:PutRecord", "firehose:PutRecord",
+                                           "lambda:InvokeFunction", "kms:GenerateDataKey"};
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+        if (strncmp(action, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool job_role_select(const struct rights *r, const char *action, struct caller *caller,
+                     char err[ERR_MAX])
+{
+    const struct access_object *o =
+        is_output_action(action)
+            ? access_state_find(r->map->jobs, ACCESS_JOB, caller->account, caller->job)
+            : NULL;
+    Sluice__JobInfo *job =
+        o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    uint64_t id = job != NULL && job->owner != NULL ? job->owner->bound_output_role : 0;
+    bool ok = id == 0 || assume_bound_role(r, o, job, job->output_role, id, caller, err);
+    sluice__job_info__free_unpacked(job, NULL);
+    return ok;
+}

@@ -1,0 +1,45 @@
+/* job_role.h: decides whose permissions a stored job has. Pure; on any lane.
+ *
+ * A job has the permissions of the role that was bound when it was last created or updated, and
+ * otherwise those of its owner. A mapping with a role follows its function's current role. */
+#ifndef SLUICE_ACCESS_JOB_ROLE_H
+#define SLUICE_ACCESS_JOB_ROLE_H
+
+#include "proto/job.h"
+#include "server/access/rights.h"
+#include "server/access/role.h"
+
+/* How trust policies and the conditions of iam:PassRole see a job. */
+struct job_principal {
+    char service[48], arn[IAM_ARN_SIZE];
+};
+void job_principal_init(struct job_principal *p, const char *region, const char *account,
+                        const Sluice__JobInfo *job, const char *name);
+/* Returns false and fills `err` unless the role trusts the job's service. */
+bool job_role_check_trust(const struct rights *r, const char *account, const Sluice__RoleInfo *role,
+                          const struct job_principal *p, char err[ERR_MAX]);
+
+static inline bool job_has_role(const Sluice__JobInfo *job)
+{
+    return job->owner != NULL && job->owner->bound_role != 0;
+}
+/* Returns the job's bound role, or NULL if it has none or the role was deleted. */
+const Sluice__RoleInfo *job_role_find(const struct access *a, const char *account,
+                                      const Sluice__JobInfo *job);
+/* Returns a mapping's function, which the caller frees. Returns NULL if there is none. */
+Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
+                                        const Sluice__JobInfo *mapping);
+
+/* Gives *caller the identity with which the stored job `o`, decoded as `job`, acts. Returns false
+ * and fills `err` if that user or role cannot be used. */
+bool job_role_resolve(const struct rights *r, const struct access_object *o,
+                      const Sluice__JobInfo *job, struct caller *caller, char err[ERR_MAX]);
+/* Gives *caller the identity of the job's owner. Returns false if it is deleted or disabled. */
+bool job_role_resolve_owner(const struct access *a, const Sluice__JobInfo *job,
+                            struct caller *caller);
+/* Switches a caller that acts for a job to the job's output role, if it has one and `action` is an
+ * output. Returns false and fills `err` if that role cannot be used. */
+bool job_role_select(const struct rights *r, const char *action, struct caller *caller,
+                     char err[ERR_MAX]);
+
+#endif

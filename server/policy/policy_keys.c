@@ -1,0 +1,149 @@
+/* policy_keys.c: the condition keys that requests have, and the check of new policies for others. */
+#include <strings.h>
+
+#include "proto/base.h"
+#include "server/policy/policy_impl.h"
+
+const char *const policy_keys[POLICY_KEYS] = {
+    [POLICY_KEY_USERNAME] = "aws:username",
+    [POLICY_KEY_USERID] = "aws:userid",
+    [POLICY_KEY_PRINCIPAL_ARN] = "aws:PrincipalArn",
+    [POLICY_KEY_PRINCIPAL_ACCOUNT] = "aws:PrincipalAccount",
+    [POLICY_KEY_PRINCIPAL_TYPE] = "aws:PrincipalType",
+    [POLICY_KEY_RESOURCE_ACCOUNT] = "aws:ResourceAccount",
+    [POLICY_KEY_SOURCE_IP] = "aws:SourceIp",
+    [POLICY_KEY_SECURE_TRANSPORT] = "aws:SecureTransport",
+    [POLICY_KEY_SOURCE_VPCE] = "aws:SourceVpce",
+    [POLICY_KEY_KMS_CALLER] = "kms:CallerAccount",
+    [POLICY_KEY_CURRENT_TIME] = "aws:CurrentTime",
+    [POLICY_KEY_EPOCH_TIME] = "aws:EpochTime",
+    [POLICY_KEY_TOKEN_ISSUE_TIME] = "aws:TokenIssueTime",
+};
+
+enum policy_key policy_key_find(const char *key)
+{
+    unsigned i = 0;
+    while (i < POLICY_KEYS && strcasecmp(policy_keys[i], key) != 0) {
+        i++;
+    }
+    return i;
+}
+
+static bool key_of(const char *key, const char *family)
+{
+    size_t n = strlen(family);
+    return strncasecmp(key, family, n) == 0 && key[n] != '\0';
+}
+
+/* Returns true if requests can have the key. */
+static bool key_known(const char *key)
+{
+    static const char *const brought[] = {"aws:TagKeys",
+                                          "kms:EncryptionContextKeys",
+                                          "kms:ViaService",
+                                          "iam:PassedToService",
+                                          "iam:AssociatedResourceArn",
+                                          "iam:PolicyARN",
+                                          "iam:PermissionsBoundary",
+                                          "sts:ExternalId",
+                                          "sts:RoleSessionName"};
+    bool known = policy_key_find(key) < POLICY_KEYS || key_of(key, POLICY_KEY_OF_TAGS) ||
+                 key_of(key, POLICY_KEY_OF_REQUEST_TAGS) || key_of(key, POLICY_KEY_OF_ENCRYPTION);
+    for (size_t i = 0; i < ARRAY_LEN(brought); i++) {
+        known = known || strcasecmp(brought[i], key) == 0;
+    }
+    return known;
+}
+
+static bool variables_known(const struct policy_text *t, char err[ERR_MAX])
+{
+    for (unsigned i = 0; i < t->n_variables; i++) {
+        if (t->variables[i].otherwise == NULL && !key_known(t->variables[i].name)) {
+            return err_fail(
+                err,
+                "the key %.80s is never set on requests, so this Deny would not work as written",
+                t->variables[i].name);
+        }
+    }
+    return true;
+}
+
+/* Returns true if the condition holds for a request without the key. */
+static bool holds_without(const struct policy_condition *c)
+{
+    if (c->op->compare == COMPARE_NULL) {
+        bool null = false;
+        for (unsigned i = 0; i < c->n; i++) {
+            null = null || c->v[i].null;
+        }
+        return null;
+    }
+    return c->if_exists || c->set == SET_ALL || (c->set == SET_NONE && c->op->negated);
+}
+
+/* Returns true if the pattern can match an action of a service that Sluice has. */
+static bool may_be_served(struct span action)
+{
+    static const char *const services[] = {"cloudwatch", "dynamodb",         "firehose", "iam",
+                                           "kinesis",    "kinesisanalytics", "kms",      "lambda",
+                                           "logs",       "sluice",           "sts"};
+    const char *colon = memchr(action.p, ':', action.n);
+    action.n = colon != NULL ? (size_t)(colon - action.p) : action.n;
+    for (size_t i = 0; i < ARRAY_LEN(services); i++) {
+        if (pattern_matches(action, (struct span){services[i], strlen(services[i])}, true)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns false if the statement is only about other AWS services, as targets or as callers. */
+static bool may_apply(const struct policy_statement *s, enum policy_use use)
+{
+    bool action = s->actions.negated;
+    for (unsigned i = 0; i < s->actions.n; i++) {
+        action = action || may_be_served(s->actions.v[i].pattern);
+    }
+    bool principal = use != POLICY_OF_RESOURCE || s->principals.negated;
+    for (unsigned i = 0; i < s->principals.n; i++) {
+        principal = principal || s->principals.v[i].kind != PRINCIPAL_SERVICE;
+    }
+    return action && principal;
+}
+
+static bool is_source_key(const char *key)
+{
+    return strcasecmp(key, "aws:SourceArn") == 0 || strcasecmp(key, "aws:SourceAccount") == 0;
+}
+
+/* A Deny that depends on a key that no request has would apply never, or always. An Allow would grant what the key was to narrow, if its condition holds without it. */
+bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX])
+{
+    if (!may_apply(s, use)) {
+        return true;
+    }
+    bool ok = true;
+    for (unsigned i = 0; i < s->resources.n && ok && !s->allow; i++) {
+        ok = variables_known(&s->resources.v[i], err);
+    }
+    for (unsigned i = 0; i < s->n_conditions && ok; i++) {
+        const struct policy_condition *c = &s->conditions[i];
+        bool known = key_known(c->key) || (use == POLICY_OF_TRUST && is_source_key(c->key));
+        if (!known && !s->allow) {
+            return err_fail(
+                err,
+                "the key %.80s is never set on requests, so this Deny would not work as written",
+                c->key);
+        }
+        if (!known && holds_without(c)) {
+            return err_fail(err,
+                            "the key %.80s is never set on requests, and %s is true without it, so "
+                            "this Allow would grant more than intended",
+                            c->key, c->op->name);
+        }
+        for (unsigned k = 0; k < c->n && ok && !s->allow; k++) {
+            ok = variables_known(&c->v[k].text, err);
+        }
+    }
+    return ok;
+}
