@@ -42,6 +42,7 @@ OUTCOMES = {
     "InvalidClientTokenId": UNAUTHENTICATED,
     "MissingAuthenticationToken": UNAUTHENTICATED,
     "UnrecognizedClient": UNAUTHENTICATED,
+    "NoSuchEntity": NOT_FOUND,
     "NotFound": NOT_FOUND,
     "ResourceNotFound": NOT_FOUND,
     "IncorrectKey": INVALID,

@@ -9,6 +9,7 @@ import delegation
 import multistep
 import source
 import table_console
+import table_iam
 import table_jobs
 import table_kafka
 import table_kinesis
@@ -38,8 +39,9 @@ def product_operations():
 
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
-    native += table_kafka.NATIVE
+    native += table_iam.NATIVE + table_kafka.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
+    entries += table_iam.ENTRIES
     for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
         entries += table.ENTRIES
     # An operation that gets an implementation drops out of this list, and then needs an entry.

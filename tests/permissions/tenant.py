@@ -11,6 +11,12 @@ import wire
 from common import ACCOUNT, REGION, SetupError, wait_for
 
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/unused"
+AWS_POLICY = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
+TRUSTED = {
+    "AWS": ACCOUNT,
+    "Service": [f"{name}.amazonaws.com" for name in ("firehose", "kinesisanalytics", "lambda")],
+}
+TRUST = json.dumps({"Statement": {"Effect": "Allow", "Action": "sts:*", "Principal": TRUSTED}})
 BUCKET = {"RoleARN": ROLE, "BucketARN": "arn:aws:s3:::bucket"}
 SHARD = "shardId-000000000000"
 VICTIM_RECORDS = 4321  # this end offset identifies the victim's shard in a response
@@ -34,6 +40,7 @@ ARN_FORMS = {
     "key": ("kms", "key/"),
     "alias": ("kms", ""),
     "user": ("iam", "user/"),
+    "role": ("iam", "role/"),
     "policy": ("iam", "policy/"),
     "delivery": ("firehose", "deliverystream/"),
     "function": ("lambda", "function:"),
@@ -410,6 +417,39 @@ class Tenant:
         document = self.document("kinesis:DescribeLimits", marker="user policy")
         self.native("access_change", kind="POLICY_SET", policy=self.name, document=document)
         return self.name
+
+    def iam(self, operation: str, **fields: object) -> None:
+        self.native("iam_change", operation=operation, **fields)
+
+    @resource
+    def versioned_policy(self) -> str:
+        name = f"{self.name}-versions"
+        document = self.document("kinesis:DescribeLimits", marker="user policy")
+        self.iam("CreatePolicy", policy=name, document=document, tags=self.tags())
+        self.iam("CreatePolicyVersion", policy=name, document=document)
+        return name
+
+    @resource
+    def role(self) -> str:
+        self.iam("CreateRole", role=self.name, document=TRUST, tags=self.tags())
+        return self.name
+
+    @resource
+    def full_role(self) -> str:
+        name = f"{self.name}-full"
+        document = self.document("kinesis:DescribeLimits", marker="user policy")
+        self.iam("CreateRole", role=name, document=TRUST, tags=self.tags(), boundary=AWS_POLICY)
+        self.iam("PutRolePolicy", role=name, policy="planted", document=document)
+        self.iam("AttachRolePolicy", role=name, policy=AWS_POLICY)
+        return name
+
+    @resource
+    def bound_function(self) -> str:
+        name = f"{self.name}-bound"
+        settings = {"Runtime": "provided.al2023", "Handler": "x", "Role": self.arn("role")}
+        code = {"ZipFile": b64(self.archive())}
+        self.call("lambda", "CreateFunction", FunctionName=name, Code=code, **settings)
+        return name
 
     @resource
     def connection(self):

@@ -1,78 +1,9 @@
 /* Who is who, and who may do what: access keys and certificates, policies of users, resources and private endpoints, accounts; what goes on when users, keys or the vault change. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-#include "proto/base.h"
-#include "proto/error.h"
-#include "proto/util/err.h"
-#include "server/access/access.h"
-#include "server/access/request_context.h"
-#include "server/keys/keyring.h"
-#include "server/state/map_resource.h"
-#include "sluice.pb-c.h"
-#include "storage/env_uv.h"
-
-#define OWN "000000000000"
-#define OTHER "111111111111"
-#define TEXT(s) ((char *)(uintptr_t)(s))
-
-/* ---- a world: the cluster's own key, and objects ---- */
-
-static const struct access_cluster own = {.account = OWN, .region = "us-east-1"};
-static const uint8_t root[CRYPT_KEY] = {7};
-struct world {
-    struct env *env;
-    struct cluster_keys keys;
-    struct cluster_key key;
-    struct key_material material;
-    struct keyring *ring;
-    struct access_state *state;
-    uint64_t index;
-};
-
-static void begin(struct world *w)
-{
-    uint8_t material[CRYPT_KEY] = {1}, nonce[CRYPT_NONCE] = {0};
-    memset(w, 0, sizeof *w);
-    assert_int_equal(env_uv_open(&w->env), 0);
-    w->material.version = 1;
-    w->key = (struct cluster_key){.id = {1}, .status = KEY_ENABLED, .own = true, .materials = &w->material, .n_materials = 1};
-    w->keys = (struct cluster_keys){.root = 1, .keys = &w->key, .n_keys = 1, .own = &w->key, .n_materials = 1};
-    atomic_init(&w->keys.references, 100); /* lies on the stack: never freed */
-    key_material_seal(root, w->key.id, 1, nonce, material, w->material.sealed);
-    w->ring = keyring_make(&w->keys, root);
-}
-
-static void end(struct world *w)
-{
-    access_state_unref(w->state);
-    keyring_unref(w->ring);
-    env_uv_close(w->env);
-}
-
-static void put(struct world *w, enum access_type type, const char *account, const char *name, const void *body, size_t n)
-{
-    const struct access_object *before = access_state_find(w->state, type, account, name);
-    struct access_entry e = {.type = type, .known = before != NULL ? before->index : 0, .body = body, .n = (uint32_t)n};
-    snprintf(e.account, sizeof e.account, "%s", account);
-    snprintf(e.name, sizeof e.name, "%s", name);
-    int code;
-    struct access_state *next = access_state_apply(w->state, &e, ++w->index, &code);
-    assert_non_null(next);
-    access_state_unref(w->state);
-    w->state = next;
-}
+#include "tests/unit/server/server_access_fixture.h"
 
 struct user { const char *account, *name, *key, *secret; bool disabled, key_disabled; const char *policies[3]; enum access_type type; };
 
-static void put_user(struct world *w, struct user u)
+static void put_user(struct access_world *w, struct user u)
 {
     Sluice__UserInfo info = SLUICE__USER_INFO__INIT;
     Sluice__AccessKeyInfo key = SLUICE__ACCESS_KEY_INFO__INIT, *keys[] = {&key};
@@ -95,7 +26,7 @@ static void put_user(struct world *w, struct user u)
     put(w, u.type != 0 ? u.type : ACCESS_USER, u.account, u.name, body, sluice__user_info__pack(&info, body));
 }
 
-static void put_policy(struct world *w, const char *account, const char *name, const char *text) { put(w, ACCESS_POLICY, account, name, text, strlen(text)); }
+static void put_policy(struct access_world *w, const char *account, const char *name, const char *text) { put(w, ACCESS_POLICY, account, name, text, strlen(text)); }
 
 /* ---- who is who ---- */
 
@@ -104,7 +35,7 @@ static int by_key(struct access *a, const char *id, struct caller *c, const char
 static void keys_say_who_it_is(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     put_user(&w, (struct user){.account = OWN, .name = "ann", .key = "KEYA", .secret = "secret of ann"});
     put_user(&w, (struct user){.account = OTHER, .name = "ann", .key = "KEYB", .secret = "secret of the other ann"});
@@ -153,7 +84,7 @@ static void keys_say_who_it_is(void **state)
 static void secrets_belong_to_their_users(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     char id[16], text[32];
     for (unsigned i = 0; i < 300; i++) {
@@ -187,7 +118,7 @@ static void secrets_belong_to_their_users(void **state)
 static void the_rule(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     put_policy(&w, OWN, "all", STATEMENT("Allow", "\"Action\":\"*\",\"Resource\":\"*\""));
     put_policy(&w, OTHER, "all", STATEMENT("Allow", "\"Action\":\"*\",\"Resource\":\"*\""));
@@ -298,7 +229,7 @@ static void the_rule(void **state)
 static void conditions_on_what_the_request_brings(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     put_policy(&w, OWN, "tags", STATEMENT("Allow", "\"Action\":\"*\",\"Resource\":\"*\",\"Condition\":{\"StringEquals\":{\"aws:RequestTag/team\":\"a\"},"
                                                    "\"ForAllValues:StringEquals\":{\"aws:TagKeys\":[\"team\",\"cost\"]}}"));
@@ -343,7 +274,7 @@ static void conditions_on_what_the_request_brings(void **state)
 static void strict_keys_ask_their_policy(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     put_policy(&w, OWN, "all", STATEMENT("Allow", "\"Action\":\"*\",\"Resource\":\"*\""));
     put_user(&w, (struct user){.account = OWN, .name = "root", .policies = {"all"}});
@@ -377,7 +308,7 @@ static void strict_keys_ask_their_policy(void **state)
     end(&w);
 }
 
-static bool administered(struct world *w, bool certificates)
+static bool administered(struct access_world *w, bool certificates)
 {
     struct access *a = access_make(w->state, NULL, &own, NULL);
     bool yes = access_administered(a, certificates);
@@ -388,7 +319,7 @@ static bool administered(struct world *w, bool certificates)
 static void somebody_administers(void **state)
 {
     (void)state;
-    struct world w;
+    struct access_world w;
     begin(&w);
     assert_false(administered(&w, true));
     put_policy(&w, OWN, "all", STATEMENT("Allow", "\"Action\":\"*\",\"Resource\":\"*\""));
