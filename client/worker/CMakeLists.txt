@@ -1,6 +1,7 @@
 # sluice-worker: the process that runs jobs, separately from the nodes.
 #   libarchive     compresses objects as gzip, Zstandard and ZIP through one interface
 #   snappy         compresses objects as Snappy
+#   zlib           decompresses records
 #   ICU            formats times in object names with Firehose's Java patterns, in any time zone
 #   jq             runs users' partitioning queries, in a process that libseccomp confines
 #   libmicrohttpd  serves Prometheus metrics on its own thread, and Lambda's runtime API on the
@@ -16,7 +17,7 @@ add_library(sluice_worker STATIC ${WORKER_SOURCES})
 target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block
     PkgConfig::JANSSON
     PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP
-    PkgConfig::MICROHTTPD ${JQ_LIBRARY} Threads::Threads)
+    PkgConfig::MICROHTTPD PkgConfig::ZLIB ${JQ_LIBRARY} Threads::Threads)
 add_executable(sluice-worker main.c)
 target_link_libraries(sluice-worker PRIVATE sluice_worker)
 install(TARGETS sluice-worker RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)

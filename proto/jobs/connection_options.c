@@ -17,9 +17,10 @@ const struct job_option connection_options[] = {
      "secret", .type = &job_type_external, .refers_to = "file"},
     {"auth", "METHOD",
      "authentication method: key, session or worker for S3; authorization, signature or "
-     "header:NAME for a webhook",
+     "header:NAME for a webhook; basic, api-key, sigv4 or sigv4-serverless for OpenSearch",
      "auth", .type = &job_type_string, .max = 128, .title = "the authentication method"},
-    {"region", "REGION", "S3 region", "region", .type = &job_type_string},
+    {"region", "REGION", "region of S3, or of OpenSearch with SigV4", "region",
+     .type = &job_type_string},
     {"ca", "FILE", "PEM file with the CA certificates used to verify the server", "ca",
      .type = &job_type_string, .default_text = "the worker's CA certificates", .refers_to = "file",
      .file_kib = 16},
@@ -93,7 +94,7 @@ bool connection_ok(const Sluice__Connection *c, char err[ERR_MAX])
         return err_fail(err, "the CA certificates (ca) must be in PEM format");
     }
     const struct job_destination *d = destination_find(c->kind);
-    if (c->auth[0] != '\0' && !d->has_auth) {
+    if (c->auth[0] != '\0' && d->auth_level == 0) {
         return err_fail(err, "a connection of kind %s does not support --auth", d->noun);
     }
     return (d->address != DESTINATION_DATABASE || database_ok(c->address, err)) &&

@@ -5,6 +5,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/objects.h"
+#include "proto/jobs/processing.h"
 
 /* "function:NAME", or the name of a connection. */
 static bool parse_transform(const struct job_option_value *v)
@@ -85,6 +86,21 @@ static bool format_backup(const struct job_option *o, const ProtobufCMessage *ro
 
 static const struct job_option_type type_backup = {.parse = parse_backup, .format = format_backup};
 
+static bool format_channel(const struct job_option *o, const ProtobufCMessage *root,
+                           struct strbuf *out)
+{
+    const Sluice__DeliveryChannel *channel = job_field_get_message(job_field_find(root, o->field));
+    if (channel != NULL) {
+        strbuf_puts(out, channel->name);
+    }
+    return channel != NULL;
+}
+
+static const struct job_option_type type_channel = {.format = format_channel, .summarized = true};
+
+static const char *const decompressions[] = {"none", "gzip", "cloudwatch-logs", NULL};
+static const char *const requirements[] = {"any", "text", "json", NULL};
+
 /* The ranges are those of Amazon Data Firehose. */
 static const struct job_option options[] = {
     {"from", "STREAM", "stream to read", "stream", .type = &job_type_string,
@@ -117,14 +133,32 @@ static const struct job_option options[] = {
     OBJECTS_OPTIONS("delivery.backup", "backup-", JOB_OPTION_API_ONLY),
     {"backup-columns", "COLUMN:TYPE=FIELD,...", "Parquet columns of the backup",
      "delivery.backup.columns", .type = &columns_type_parquet, .flags = JOB_OPTION_API_ONLY},
+    {"backup-storage-class", "CLASS", "storage class of the backup",
+     "delivery.backup.storage_class", .type = &job_type_string, .flags = JOB_OPTION_API_ONLY,
+     .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"backup-exact-prefix", NULL, "do not append the date to the backup's prefix",
+     "delivery.backup.exact_prefix", .type = &job_type_flag, .flags = JOB_OPTION_API_ONLY,
+     .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"decompress", "FORMAT",
+     "decompress each record ('cloudwatch-logs' also extracts the log messages)",
+     "delivery.processing.decompress", .type = &job_type_choice, .title = "decompression",
+     .words = decompressions, .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"split", "RULE",
+     "split each record into several: json, lines, text:DELIMITER, base64:DELIMITER or none",
+     "delivery.processing.split", .type = &job_type_string_or_none,
+     .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"require", "FORMAT", "treat records that have another format as failed",
+     "delivery.processing.require", .type = &job_type_choice, .title = "the required format",
+     .words = requirements, .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"channel", "NAME", "name of the channel in the Kinesis API", "delivery.channel",
+     .type = &type_channel, .flags = JOB_OPTION_API_ONLY, .feature_level = JOB_LEVEL_AWS_RESOURCES},
     {"transform", "FUNCTION",
      "transform the records before delivery, using function:NAME or an http connection",
      "delivery.transform", "connection function", .type = &type_transform,
      .refers_to = "connection"},
     {"transform-buffer", "SIZE", "batch size for --transform", "delivery.transform.buffer_bytes",
-     .type = &job_type_size, .flags = JOB_OPTION_API_ONLY, .min = 1, .max = 6 << 20,
-     .title = "the transform batch size", .unit = "bytes",
-     .default_number = DELIVERY_DEFAULT_TRANSFORM_BYTES},
+     .type = &job_type_size, .min = 1, .max = 6 << 20, .title = "the transform batch size",
+     .unit = "bytes", .default_number = DELIVERY_DEFAULT_TRANSFORM_BYTES},
     {"transform-retries", "N", "number of retries when --transform fails",
      "delivery.transform.retries", .type = &job_type_number, .flags = JOB_OPTION_API_ONLY, .min = 1,
      .max = 300, .title = "the number of transform retries",
@@ -139,7 +173,7 @@ static const struct job_option options[] = {
 static bool check_delivery(const Sluice__JobInfo *job, char err[ERR_MAX])
 {
     const Sluice__Delivery *d = job->delivery;
-    if (!destination_check(job, err)) {
+    if (!destination_check(job, err) || !processing_check(d, err)) {
         return false;
     }
     if (d->backup != NULL && d->backup_to == SLUICE__CONNECTION__KIND__FILES) {

@@ -46,6 +46,13 @@ const char *connection_noun(Sluice__Connection__Kind kind)
     return d != NULL ? d->noun : "";
 }
 
+unsigned connection_get_feature_level(const Sluice__Connection *c)
+{
+    const struct job_destination *d = destination_find(c->kind);
+    return d != NULL ? (unsigned)max_u64(d->feature_level, c->auth[0] != '\0' ? d->auth_level : 0)
+                     : 0;
+}
+
 static bool has_flag(const struct job_destination *d, const char *flag)
 {
     const struct job_option *o = job_option_find(d->options, flag);

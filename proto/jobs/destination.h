@@ -14,7 +14,8 @@
     X(redshift) \
     X(http) \
     X(files) \
-    X(webhook)
+    X(webhook) \
+    X(splunk)
 
 enum destination_address {
     DESTINATION_URL,      /* http:// or https:// */
@@ -49,7 +50,8 @@ struct job_destination {
     enum destination_address address;
     bool url_has_secret;    /* the path or query of the URL often contains a token */
     bool secret_needs_user; /* a connection without a user does not prompt for a secret */
-    bool has_auth;          /* the connection may choose how it authenticates */
+    /* The feature level from which a connection may set `auth`; 0 if it cannot. */
+    unsigned auth_level;
     /* Validates what is specific to this kind of connection. May be NULL. */
     bool (*check_connection)(const Sluice__Connection *c, char err[ERR_MAX]);
 };
@@ -63,6 +65,9 @@ const struct job_destination *destination_get(size_t i);
 const struct job_destination *destination_find(Sluice__Connection__Kind kind);
 /* Returns NULL unless the job is a delivery with settings and a known destination. */
 const struct job_destination *job_get_destination(const Sluice__JobInfo *job);
+
+/* Returns the feature level that nodes and workers need for a connection's kind and `auth`. */
+unsigned connection_get_feature_level(const Sluice__Connection *c);
 
 /* Returns the kind of store that holds a delivery's backup: S3 or FILES. */
 Sluice__Connection__Kind delivery_get_backup_kind(const Sluice__Delivery *d);

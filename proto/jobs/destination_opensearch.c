@@ -1,7 +1,9 @@
 /* destination_opensearch.c: deliveries that index each record as a document. */
 #include <string.h>
 
+#include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/opensearch_auth.h"
 
 static const char *const rotations[] = {"never", "hour", "day", "week", "month", NULL};
 
@@ -39,6 +41,34 @@ static bool check_index(const Sluice__Delivery *d, char err[ERR_MAX])
            err_fail(err, "index '%.64s' must not begin with - _ + or .", name);
 }
 
+enum opensearch_auth opensearch_parse_auth(const char *text)
+{
+    static const char *const names[OPENSEARCH_AUTH_UNKNOWN] = {"basic", "api-key", "sigv4",
+                                                               "sigv4-serverless"};
+    unsigned i = 0;
+    while (text[0] != '\0' && i < OPENSEARCH_AUTH_UNKNOWN && strcmp(text, names[i]) != 0) {
+        i++;
+    }
+    return (enum opensearch_auth)i;
+}
+
+static bool check_connection(const Sluice__Connection *c, char err[ERR_MAX])
+{
+    switch (opensearch_parse_auth(c->auth)) {
+    case OPENSEARCH_AUTH_BASIC:
+        return true;
+    case OPENSEARCH_AUTH_API_KEY:
+        return c->user[0] == '\0' ||
+               err_fail(err, "--auth api-key excludes a user; the secret is the encoded key");
+    case OPENSEARCH_AUTH_SIGV4:
+    case OPENSEARCH_AUTH_SERVERLESS:
+        return (c->user[0] != '\0' && c->region[0] != '\0') ||
+               err_fail(err, "--auth %s needs the access key as --user, and --region", c->auth);
+    default:
+        return err_fail(err, "--auth must be basic, api-key, sigv4 or sigv4-serverless");
+    }
+}
+
 const struct job_destination destination_opensearch = {
     .kind = SLUICE__CONNECTION__KIND__OPENSEARCH,
     .noun = "opensearch",
@@ -51,4 +81,6 @@ const struct job_destination destination_opensearch = {
     .firehose_kind = SLUICE__CONNECTION__KIND__OPENSEARCH,
     .address = DESTINATION_URL,
     .secret_needs_user = true,
+    .auth_level = JOB_LEVEL_AWS_RESOURCES,
+    .check_connection = check_connection,
 };

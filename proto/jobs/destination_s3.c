@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/jobs/columns.h"
+#include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/objects.h"
 #include "proto/jobs/s3_auth.h"
@@ -11,6 +12,12 @@ static const struct job_option options[] = {
     OBJECTS_OPTION_GZIP("delivery.objects"),
     {"columns", "COLUMN=FIELD,...", "Parquet columns, each as COLUMN:TYPE=FIELD",
      "delivery.objects.columns", .type = &columns_type_parquet},
+    {"storage-class", "CLASS", "storage class of the objects, such as GLACIER_IR",
+     "delivery.objects.storage_class", .type = &job_type_string_or_none,
+     .default_text = "that of the store", .feature_level = JOB_LEVEL_AWS_RESOURCES},
+    {"exact-prefix", NULL, "do not append the date to a prefix without a timestamp",
+     "delivery.objects.exact_prefix", .type = &job_type_flag,
+     .feature_level = JOB_LEVEL_AWS_RESOURCES},
     {0},
 };
 
@@ -69,6 +76,6 @@ const struct job_destination destination_s3 = {
     .stores_failures = true,
     .firehose_kind = SLUICE__CONNECTION__KIND__S3,
     .address = DESTINATION_URL,
-    .has_auth = true,
+    .auth_level = 10,
     .check_connection = check_connection,
 };

@@ -136,6 +136,6 @@ const struct job_destination destination_webhook = {
     .check = check_webhook,
     .address = DESTINATION_URL,
     .url_has_secret = true,
-    .has_auth = true,
+    .auth_level = 10,
     .check_connection = check_connection,
 };

@@ -1,11 +1,14 @@
 /* mapping.c: the descriptor of mappings, which call a function with the records of a stream. */
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/job_check.h"
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/objects.h"
 
-enum { FILTERS_MAX = 10, FILTER_MAX = 4096 };
+enum { FILTERS_MAX = 10, FILTER_MAX = 4096, FAILURE_LOCATION_MAX = 320 };
 
 /* ---- options ---- */
 
@@ -16,12 +19,18 @@ static const struct {
     {"stream:", "mapping.failures.stream"},
     {"delivery:", "mapping.failures.delivery"},
     {"http:", "mapping.failures.connection"},
+    {"s3://", "mapping.failures.bucket"},
 };
-static const char failure_forms[] = "stream:NAME, delivery:NAME, http:CONNECTION or none";
+static const char failure_forms[] =
+    "stream:NAME, delivery:NAME, http:CONNECTION, s3://BUCKET/PREFIX or none";
 
 static bool parse_failures(const struct job_option_value *v)
 {
-    job_field_clear(v->field);
+    const Sluice__MappingFailures *old = job_field_get_message(v->field);
+    /* another bucket keeps the connection */
+    if (old == NULL || old->bucket[0] == '\0' || strncmp(v->text, "s3:", strlen("s3:")) != 0) {
+        job_field_clear(v->field);
+    }
     for (size_t i = 0; i < ARRAY_LEN(failure_targets); i++) {
         size_t len = strlen(failure_targets[i].prefix);
         if (strncmp(v->text, failure_targets[i].prefix, len) == 0 && v->text[len] != '\0') {
@@ -147,8 +156,11 @@ static const struct job_option options[] = {
     {"filter", "JSON", "process only records that match this pattern; may be repeated",
      "mapping.filters", .type = &type_filter, .flags = JOB_OPTION_REPEATED},
     {"failures", "DEST", "on-failure destination for discarded batches", "mapping.failures",
-     "stream delivery connection", .type = &type_failures, .default_text = "log only",
+     "stream delivery connection bucket", .type = &type_failures, .default_text = "log only",
      .json_key = "failures"},
+    {"failures-connection", "NAME", "connection for the bucket of --failures",
+     "mapping.failures.bucket_connection", .type = &job_type_string,
+     .default_text = "the default S3 connection", .refers_to = "connection"},
     JOB_OPTION_DEAD_LETTER("mapping"),
     {"tumbling", "DURATION",
      "tumbling window length (state is passed between calls within a window)",
@@ -174,15 +186,30 @@ static bool filters_ok(const Sluice__Mapping *m, char err[ERR_MAX])
     return true;
 }
 
+static bool check_failure_bucket(const Sluice__MappingFailures *f, char err[ERR_MAX])
+{
+    if (f->bucket[0] == '\0') {
+        return f->bucket_connection[0] == '\0' ||
+               err_fail(err, "--failures-connection needs --failures s3://BUCKET");
+    }
+    char name[FAILURE_LOCATION_MAX + 1];
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(f->bucket, "/"), f->bucket);
+    return job_text_ok("the on-failure location", f->bucket, FAILURE_LOCATION_MAX, err) &&
+           objects_check_bucket("on-failure bucket", name, err);
+}
+
 static bool check_failures(const Sluice__JobInfo *job, char err[ERR_MAX])
 {
+    if (job->mapping->failures != NULL && !check_failure_bucket(job->mapping->failures, err)) {
+        return false;
+    }
     unsigned n = 0;
     for (size_t i = 0; i < ARRAY_LEN(failure_targets); i++) {
         n += job_field_get_string(job_field_find(&job->base, failure_targets[i].field))[0] != '\0';
     }
     return job->mapping->failures == NULL || n == 1 ||
-           err_fail(err, "specify only one on-failure destination: a stream, a delivery or a "
-                         "connection of kind http");
+           err_fail(err, "specify only one on-failure destination: a stream, a delivery, a bucket "
+                         "or a connection of kind http");
 }
 
 static bool check_mapping(const Sluice__JobInfo *job, char err[ERR_MAX])
@@ -218,6 +245,15 @@ static void list_references(const Sluice__JobInfo *job, struct job_references *o
     if (f->connection[0] != '\0') {
         job_references_add_connection(out, SLUICE__CONNECTION__KIND__HTTP, &f->connection);
     }
+    if (f->bucket[0] != '\0') {
+        job_references_add_connection(out, SLUICE__CONNECTION__KIND__S3, &f->bucket_connection);
+    }
+}
+
+static unsigned get_feature_level(const Sluice__JobInfo *job)
+{
+    const Sluice__MappingFailures *f = job->mapping->failures;
+    return f != NULL && f->bucket[0] != '\0' ? JOB_LEVEL_AWS_RESOURCES : 0;
 }
 
 static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
@@ -234,6 +270,7 @@ const struct job_descriptor mapping_descriptor = {
     .internal_fields = "mapping.aws mapping.gives_up",
     .check = check_mapping,
     .check_change = check_change,
+    .get_feature_level = get_feature_level,
     .list_references = list_references,
     .write_summary = write_summary,
     .arn_service = "lambda",

@@ -7,7 +7,7 @@
 #include "proto/job_check.h"
 #include "proto/jobs/columns.h"
 
-enum { PREFIX_MAX = 1024, PARTITIONS_MAX = 50, FILE_NAME_MAX = 255 };
+enum { PREFIX_MAX = 1024, PARTITIONS_MAX = 50, FILE_NAME_MAX = 255, STORAGE_CLASS_MAX = 32 };
 
 const char *const objects_compressions[] = {"none",          "gzip", "zstd", "snappy",
                                             "hadoop-snappy", "zip",  NULL};
@@ -16,7 +16,7 @@ const char *const objects_formats[] = {"as-is", "lines", "parquet", NULL};
 /* ---- validation ---- */
 
 /* As S3 has them: 3 to 63 of a-z 0-9 . -, with a letter or digit at both ends. */
-static bool bucket_ok(const char *what, const char *name, char err[ERR_MAX])
+bool objects_check_bucket(const char *what, const char *name, char err[ERR_MAX])
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
     size_t n = strlen(name);
@@ -157,6 +157,10 @@ static bool check_contents(const Sluice__DeliveryObjects *o, const char *role, c
         return err_fail(
             err, "the extension must begin with a dot and contain no slash, such as .json.gz");
     }
+    size_t class_len = strspn(o->storage_class, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+    if (o->storage_class[class_len] != '\0' || class_len > STORAGE_CLASS_MAX) {
+        return err_fail(err, "the storage class must be a name in uppercase, such as GLACIER_IR");
+    }
     return partitions_ok(o, err) && prefix_ok(o, prefix, false, o->prefix, err) &&
            prefix_ok(o, error_prefix, true, o->error_prefix, err) &&
            columns_check(o->columns, o->n_columns, err) && columns_check_types(o, err);
@@ -166,7 +170,7 @@ bool objects_check(const Sluice__DeliveryObjects *o, const char *role, char err[
 {
     char bucket[32];
     snprintf(bucket, sizeof bucket, "%sbucket", role);
-    return bucket_ok(bucket, o->bucket, err) && check_contents(o, role, err);
+    return objects_check_bucket(bucket, o->bucket, err) && check_contents(o, role, err);
 }
 
 bool objects_check_directories(const char *what, const char *path, char err[ERR_MAX])

@@ -15,6 +15,8 @@ extern const char *const objects_compressions[], *const objects_formats[];
 /* Validates what the limits in OBJECTS_OPTIONS() do not cover. `role` is "", or a word and a space
  * that precede the names of settings in the error: "backup ". */
 bool objects_check(const Sluice__DeliveryObjects *o, const char *role, char err[ERR_MAX]);
+/* Validates the name of a bucket. `what` names the setting in the error. */
+bool objects_check_bucket(const char *what, const char *name, char err[ERR_MAX]);
 /* Validates the settings of files, which have no bucket. */
 bool objects_check_files(const Sluice__DeliveryObjects *o, const char *role, char err[ERR_MAX]);
 /* Checks that `path` is relative, and that each component before a slash is an ordinary name. */

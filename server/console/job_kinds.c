@@ -81,7 +81,8 @@ static json_t *destination_to_json(const struct job_destination *d)
         protobuf_c_enum_descriptor_get_value(&sluice__connection__kind__descriptor, (int)d->kind);
     return json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:b}", "name", d->noun, "title", d->title,
                      "target", option_to_json(&d->target), "options", options_to_json(d->options),
-                     "kind", kind->name, "address", addresses[d->address], "has_auth", d->has_auth);
+                     "kind", kind->name, "address", addresses[d->address], "has_auth",
+                     d->auth_level != 0);
 }
 
 json_t *job_kinds_to_json(void)

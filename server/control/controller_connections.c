@@ -41,7 +41,8 @@ static Sluice__Connection *read_connection(const struct access_object *o)
     return sluice__connection__unpack(unpack_memory(), o->n, o->body);
 }
 
-Sluice__Connection *connection_shown(const struct access_object *o, struct keyring *ring, int *code)
+Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
+                                     int *code)
 {
     Sluice__Connection *x = read_connection(o);
     *code = x != NULL ? SLUICE_E_OK : SLUICE_E_CORRUPT;
@@ -502,11 +503,8 @@ void lead_connection(struct call *call)
 int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **err)
 {
     const Sluice__Connection *x = m->connection;
-    const struct job_destination *d = x != NULL ? destination_find(x->kind) : NULL;
-    call->level = (unsigned)max_u64(FEATURE_LEVEL_JOBS, d != NULL ? d->feature_level : 0);
-    if (x != NULL && x->auth[0] != '\0') { /* released nodes do not know the field */
-        call->level = (unsigned)max_u64(call->level, destination_webhook.feature_level);
-    }
+    call->level =
+        (unsigned)max_u64(FEATURE_LEVEL_JOBS, x != NULL ? connection_get_feature_level(x) : 0);
     *err = call->reason;
     if (x == NULL || (unsigned)m->change > CHANGE(DELETE)) {
         *err = "a connection can only be created, updated or deleted";

@@ -395,7 +395,8 @@ const struct access_object *connection_find_for_job(const struct cluster_map *ma
 enum { CONNECTION_CONTEXT_MAX = 12 + 1 + ACCESS_NAME_MAX + 1 };
 struct crypt_bytes connection_context(const char *account, const char *name, char out[CONNECTION_CONTEXT_MAX]);
 /* As others may see it; with its secret opened if `ring` is not NULL: 0 or a code then. sluice__connection__free_unpacked(); the secret is to be wiped first. */
-Sluice__Connection *connection_shown(const struct access_object *o, struct keyring *ring, int *code);
+Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
+                                     int *code);
 /* Returns true if the job uses the connection, by its name or as the default. */
 bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
                            Sluice__JobInfo *job);

@@ -256,7 +256,9 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
             break;
         }
         Sluice__JobInfo *job = job_read(map, o);
-        if (job == NULL || (m->all_accounts && !job_can_run_on_worker(job, m->features))) {
+        if (job == NULL || (m->all_accounts &&
+                            !(job_can_run_on_worker(job, m->features) &&
+                              job_connections_suit_worker(map, o->account, job, m->features)))) {
             job_free(job);
             continue;
         }
@@ -352,8 +354,8 @@ static void resolve_start(Sluice__JobInfo *job)
     }
 }
 
-/* Replies to a worker with the job and its connections. This is the only place where connection
- * secrets leave the controller. */
+/* Replies to a worker with the job and its connections. Apart from
+ * own_connection_read_secret(), this is the only place where connection secrets leave a node. */
 static void reply_with_task(struct call *call, const struct access_object *o, Sluice__JobInfo *job)
 {
     const struct cluster_map *map = call->c->map;
@@ -411,7 +413,8 @@ static void read_task(struct call *call)
             "a job's secrets are available only to a worker connection that acts for the job");
     } else if (job == NULL || job_has_ended(job)) {
         reply_not_found(call, m->kind, m->name);
-    } else if (!job_can_run_on_worker(job, m->features)) {
+    } else if (!job_can_run_on_worker(job, m->features) ||
+               !job_connections_suit_worker(call->c->map, o->account, job, m->features)) {
         call_error(call, SLUICE_E_NOT_SUPPORTED,
                    "this worker is too old for the job's settings: upgrade it");
     } else if (!job->ready) {

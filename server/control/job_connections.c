@@ -147,3 +147,19 @@ void job_connections_free(struct job_connections *c)
     }
     c->n = 0;
 }
+
+bool job_connections_suit_worker(const struct cluster_map *map, const char *account,
+                                 const Sluice__JobInfo *job, uint32_t worker_level)
+{
+    const struct job_destination *destination = job_get_destination(job);
+    if (destination == NULL || destination->auth_level <= worker_level) {
+        return true;
+    }
+    const struct job_need need = {destination->kind, &job->delivery->connection};
+    const struct access_object *o = connection_find_for_job(map, account, job, &need);
+    int code;
+    Sluice__Connection *c = o != NULL ? connection_shown(o, NULL, &code) : NULL;
+    bool suits = c == NULL || c->auth[0] == '\0';
+    sluice__connection__free_unpacked(c, NULL);
+    return suits;
+}

@@ -30,4 +30,9 @@ int job_connections_open(const struct call *call, Sluice__JobInfo *job,
 /* Wipes the secrets and frees the connections. */
 void job_connections_free(struct job_connections *c);
 
+/* Returns false if a worker of this level would ignore how the connection of the job's destination
+ * authenticates. It would then send the secret as a password. */
+bool job_connections_suit_worker(const struct cluster_map *map, const char *account,
+                                 const Sluice__JobInfo *job, uint32_t worker_level);
+
 #endif

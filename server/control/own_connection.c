@@ -57,6 +57,24 @@ static Sluice__Connection *read_connection(const struct access_object *o)
     return o != NULL ? sluice__connection__unpack(unpack_memory(), o->n, o->body) : NULL;
 }
 
+char *own_connection_read_secret(const struct cluster_map *map, const struct keyring *ring,
+                                 const Sluice__JobInfo *job)
+{
+    const struct access_object *o = ring != NULL && has_own_connection(job)
+                                        ? access_state_find(map->jobs, ACCESS_CONNECTION,
+                                                            job->account, job->delivery->connection)
+                                        : NULL;
+    int code;
+    Sluice__Connection *connection = o != NULL ? connection_shown(o, ring, &code) : NULL;
+    if (connection == NULL) {
+        return NULL;
+    }
+    char *secret = connection->kind == job->delivery->to ? xstrdup(connection->secret) : NULL;
+    explicit_bzero(connection->secret, strlen(connection->secret));
+    sluice__connection__free_unpacked(connection, NULL);
+    return secret;
+}
+
 /* ---- storing ---- */
 
 static bool is_unchanged(const Sluice__Connection *stored, const Sluice__Connection *given)

@@ -308,15 +308,15 @@ def to_an_endpoint():
         {"Url": "https://collector.example/firehose", "Name": "collector"},
     )
     refused(
-        "a destination that is not there",
+        "a destination in a VPC",
         "InvalidArgumentException",
         f().create_delivery_stream,
-        "Splunk",
+        "VpcConfiguration",
         DeliveryStreamName="s",
-        SplunkDestinationConfiguration={
-            "HECEndpoint": "https://splunk",
-            "HECEndpointType": "Raw",
-            "HECToken": "t",
+        ElasticsearchDestinationConfiguration={
+            "RoleARN": ROLE,
+            "IndexName": "i",
+            "VpcConfiguration": {"SubnetIds": ["s"], "RoleARN": ROLE, "SecurityGroupIds": ["g"]},
             "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
         },
     )

@@ -74,6 +74,11 @@ FIREHOSE = [
     ),
     on_delivery("DeleteDeliveryStream", fresh="delivery"),
     on_delivery("DescribeDeliveryStream", shows="settings"),
+    firehose(
+        "DescribeDeliveryStream splunk",
+        "firehose:DescribeDeliveryStream splunk_delivery",
+        lambda t: {"DeliveryStreamName": t.splunk_delivery},
+    ),
     on_delivery("ListTagsForDeliveryStream", shows="tag"),
     on_delivery("TagDeliveryStream", {"Tags": TAGS}),
     on_delivery("UntagDeliveryStream", {"TagKeys": ["changed"]}),

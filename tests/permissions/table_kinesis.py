@@ -2,10 +2,9 @@
 
 import functools
 
-from common import INVALID, NOT_FOUND, REGION
 from entry import Entry
 from table_native import encrypt_first, update_first
-from tenant import ROLE, SHARD, b64
+from tenant import SHARD, b64
 
 kinesis = functools.partial(Entry, "kinesis")
 RECORD = {"PartitionKey": "k", "Data": b64("{}")}
@@ -83,14 +82,13 @@ def encryption(t):
     return {"EncryptionType": "KMS", "KeyId": t.key}
 
 
-def channel(t):
-    return {"ChannelARN": f"arn:aws:kinesis:{REGION}:{t.account}:channel/{t.name}"}
-
-
-def new_channel(t):
-    source = {"StreamARN": t.arn("stream"), "RecordConfiguration": {"RecordFormatType": "JSON"}}
-    fields = {"ChannelName": t.new, "ServiceExecutionRoleARN": ROLE}
-    return fields | {"StreamConfigurationList": [source]}
+def on_channel(name: str, action: str = "", fields: dict | None = None, **options: str) -> Entry:
+    """Returns an entry that also needs Firehose's `action` on the channel's delivery."""
+    member = "ChannelARN" if name.endswith("Channel") else "ResourceARN"
+    needs = f"kinesis:{name} channel" + (f"; firehose:{action} channel.channel" if action else "")
+    return kinesis(
+        f"{name} channel", needs, lambda t: {member: t.arn("channel"), **(fields or {})}, **options
+    )
 
 
 def commitment(t):
@@ -195,11 +193,19 @@ ENTRIES = [
     on_account("DescribeLimits"),
     on_account("DescribeAccountSettings"),
     on_account("UpdateAccountSettings", commitment, shared=True),
-    # There are no queues or channels, so the controls end in the errors that the README lists.
     on_account("ListQueues"),
     on_account("ListChannels"),
-    on_account("CreateChannel", new_channel, control=INVALID),
-    on_account("DescribeChannel", channel, control=NOT_FOUND),
-    on_account("UpdateChannel", channel, control=NOT_FOUND),
-    on_account("DeleteChannel", channel, control=NOT_FOUND),
+    kinesis(
+        "CreateChannel",
+        "kinesis:CreateChannel *; firehose:CreateDeliveryStream channel.new",
+        lambda t: t.channel_input(t.new),
+        shows="settings",
+        own_account=True,
+    ),
+    on_channel("DescribeChannel", shows="settings"),
+    on_channel("UpdateChannel", "UpdateDestination", shows="settings", fresh="channel"),
+    on_channel("DeleteChannel", "DeleteDeliveryStream", fresh="channel"),
+    on_channel("ListTagsForResource", shows="tag"),
+    on_channel("TagResource", "TagDeliveryStream", {"Tags": {"a": "b"}}),
+    on_channel("UntagResource", "UntagDeliveryStream", {"TagKeys": ["planted"]}, fresh="channel"),
 ]

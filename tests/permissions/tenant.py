@@ -34,6 +34,7 @@ SCHEMA = {
 }
 ARN_FORMS = {
     "stream": ("kinesis", "stream/"),
+    "channel": ("kinesis", "channel/"),
     "application": ("sluice", "application/"),
     "group": ("sluice", "kafka-group/"),
     "connection": ("sluice", "connection/"),
@@ -118,6 +119,9 @@ class Tenant:
         if what.startswith("firehose."):  # the connection that comes with a delivery
             name = getattr(self, what.removeprefix("firehose."))
             return f"arn:aws:sluice:{REGION}:{self.account}:connection/firehose.{name}"
+        if what.startswith("channel."):  # the delivery that implements a channel
+            name = getattr(self, what.removeprefix("channel."))
+            return f"arn:aws:firehose:{REGION}:{self.account}:deliverystream/channel.{name}"
         if kind == "consumer":
             return f"{self.arn('stream')}/consumer/{self.consumer['name']}:{self.consumer['s']}"
         name = self.new if what.startswith("new_") else getattr(self, what)
@@ -219,6 +223,17 @@ class Tenant:
         }
         destination |= more
         return {"DeliveryStreamName": name, "HttpEndpointDestinationConfiguration": destination}
+
+    def channel_input(self, name: str) -> dict:
+        records = {"RecordConfiguration": {"RecordFormatType": "JSON"}}
+        storage = {"BucketARN": BUCKET["BucketARN"], "ExpectedBucketOwner": self.account}
+        storage |= {"CompressionType": "NONE", "OutputKeyTemplate": self.marker("settings")}
+        return {
+            "ChannelName": name,
+            "ServiceExecutionRoleARN": ROLE,
+            "StreamConfigurationList": [{"StreamARN": self.arn("stream")} | records],
+            "S3DestinationConfiguration": {"StorageConfiguration": storage},
+        }
 
     def function_input(self, name):
         return {
@@ -492,6 +507,25 @@ class Tenant:
             write = {"key": (b"j/l/" + now.to_bytes(8, "big")).hex(), "value": line.hex()}
             self.call("native", "items", **self.shard(f"@delivery:{name}"), writes=[write])
         return name
+
+    @resource
+    def splunk_delivery(self) -> str:
+        """Has a token, which the permission to describe it must not reveal."""
+        name = f"{self.name}-splunk"
+        splunk = {"HECEndpoint": self.world.endpoint.url, "HECEndpointType": "Raw"}
+        splunk |= {"HECToken": self.marker("endpoint key"), "S3Configuration": BUCKET}
+        request = {"DeliveryStreamName": name, "SplunkDestinationConfiguration": splunk}
+        self.call("firehose", "CreateDeliveryStream", **request)
+        self.change_job("PAUSE", "DELIVERY", name)
+        return self.await_job("DELIVERY", name)
+
+    @resource
+    def channel(self) -> str:
+        tags = {"planted": self.marker("tag")}
+        self.call("kinesis", "CreateChannel", **self.channel_input(self.name), Tags=tags)
+        self.change_job("PAUSE", "DELIVERY", f"channel.{self.name}")
+        self.await_job("DELIVERY", f"channel.{self.name}")
+        return self.name
 
     @resource
     def long_delivery(self):

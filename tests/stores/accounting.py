@@ -131,6 +131,7 @@ DELIVERIES = {
     ),
     "files": ("--to files:out/ --format lines", lambda r: check_objects(r, files(), lines=True)),
     "webhook": ("--to webhook", lambda r: check_messages(r, server.bodies)),
+    "splunk": ("--to splunk", lambda r: check_objects(r, list(server.events), lines=True)),
 }
 NAMES = sys.argv[5:] or list(DELIVERIES)
 
@@ -150,6 +151,7 @@ def create_jobs():
         "postgres": f"{POSTGRES} --user postgres",
         "redshift": f"127.0.0.1:{port}/postgres --user postgres",
         "webhook": f"{server.url}/webhook",
+        "splunk": server.url,
         "files": "archive",
     }
     secret = os.environ | {"SLUICE_SECRET": os.environ["PGPASSWORD"]}

@@ -1,4 +1,4 @@
-"""One server that stands in for S3, OpenSearch, a Firehose endpoint and a webhook.
+"""One server that stands in for S3, OpenSearch, a Firehose endpoint, Splunk and a webhook.
 
 It keeps the bytes that it receives. It can store requests and withhold the responses, so that a
 test kills a worker between a write and its checkpoint.
@@ -22,6 +22,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.objects = {}  # by "/BUCKET/KEY"
         self.requests = {}  # the records of each Firehose request, by its id
         self.bodies = []  # of the webhook
+        self.events = {}  # Splunk's bodies as keys, because a crash repeats requests
         self.indices = collections.defaultdict(dict)
         self.responding = threading.Event()
         self.responding.set()
@@ -79,6 +80,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.path == "/webhook":
             self.server.bodies.append(body)
             self.respond(204)
+        elif self.path == "/services/collector/raw":
+            self.server.events[body] = None
+            self.respond(200, {"code": 0})
         elif self.path == "/firehose":
             request = json.loads(body)
             records = [base64.b64decode(r["data"]) for r in request["records"]]

@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/seqno.h"
+#include "proto/sigv4.h"
 #include "proto/utf8.h"
 #include "proto/util/json_escape.h"
 
@@ -93,7 +94,10 @@ static void format_document_id(const struct sink_batch *b, const struct sink_rec
     seqno_format(&(struct seqno){b->created_s, b->shard, r->offset, r->time_ms / 1000}, number);
     int n = snprintf(out, ID_SIZE, "%.*s:%s", 128, b->stream, number);
     if (r->sub > 0) {
-        snprintf(out + n, ID_SIZE - (size_t)n, ".%u", r->sub);
+        n += snprintf(out + n, ID_SIZE - (size_t)n, ".%u", r->sub);
+    }
+    if (r->part > 0) {
+        snprintf(out + n, ID_SIZE - (size_t)n, "_%u", r->part);
     }
 }
 
@@ -387,9 +391,12 @@ enum bulk_send_result { BULK_SENT, BULK_SEND_AGAIN, BULK_SEND_FEWER };
 static enum bulk_send_result send_request(struct bulk_writer *w)
 {
     static const struct remote_header type = {"Content-Type", "application/x-ndjson"};
+    /* a signature needs the query in its canonical encoding */
+    char query[sizeof "filter_path=" + 3 * sizeof BULK_RESPONSE_FIELDS] = "filter_path=";
+    sigv4_encode(query + strlen(query), BULK_RESPONSE_FIELDS, strlen(BULK_RESPONSE_FIELDS), false);
     const struct remote_request q = {.method = "POST",
                                      .path = "/_bulk",
-                                     .query = "filter_path=" BULK_RESPONSE_FIELDS,
+                                     .query = query,
                                      .headers = &type,
                                      .n_headers = 1,
                                      .body = w->body.data,

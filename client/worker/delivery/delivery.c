@@ -266,7 +266,8 @@ static int targets_open(struct delivery *d, const Sluice__Delivery *m, const str
                         char err[ERR_MAX])
 {
     const Sluice__JobTaskReply *task = r->task;
-    if (target_open(&d->to, m, false, r, err) != 0) {
+    if (!processor_init(&d->processor, m->processing, err) ||
+        target_open(&d->to, m, false, r, err) != 0) {
         return -1;
     }
     if (m->backup != NULL) {

@@ -46,19 +46,36 @@ void http_endpoint_close(struct http_endpoint *e)
     free(e->query);
 }
 
-/* The id is a version 8 UUID (RFC 9562). */
+static uint64_t get_position_in_record(const struct sink_record *r)
+{
+    return (uint64_t)r->part << 32 | r->sub;
+}
+
 void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
                            char id[HTTP_REQUEST_ID_SIZE])
 {
     const struct sink_record *first = &b->v[from], *last = &b->v[from + n - 1];
-    const uint64_t numbers[] = {b->shard,   b->created_s, b->planned_ms, b->version, first->offset,
-                                first->sub, last->offset, last->sub,     n};
+    const uint64_t numbers[] = {b->shard,
+                                b->created_s,
+                                b->planned_ms,
+                                b->version,
+                                first->offset,
+                                get_position_in_record(first),
+                                last->offset,
+                                get_position_in_record(last),
+                                n};
     const struct crypt_bytes parts[] = {{b->job, strlen(b->job) + 1},
                                         {b->stream, strlen(b->stream) + 1},
                                         {numbers, sizeof numbers}};
+    http_endpoint_derive_uuid(parts, ARRAY_LEN(parts), id);
+}
+
+void http_endpoint_derive_uuid(const struct crypt_bytes *parts, size_t n,
+                               char id[HTTP_REQUEST_ID_SIZE])
+{
     uint8_t hash[CRYPT_HASH];
     char hex[33], *end;
-    crypt_hash(parts, ARRAY_LEN(parts), hash);
+    crypt_hash(parts, n, hash);
     hash[6] = (uint8_t)(0x80 | (hash[6] & 15));
     hash[8] = (uint8_t)(0x80 | (hash[8] & 63));
     end = hex_write(hex, hash, 16);

@@ -5,6 +5,7 @@
 
 #include "client/remote/http.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "proto/crypt.h"
 
 enum { HTTP_REQUEST_ID_SIZE = 37 /* a UUID with its terminating NUL */ };
 
@@ -24,6 +25,9 @@ void http_endpoint_close(struct http_endpoint *e);
  * same id, even from another worker. */
 void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
                            char id[HTTP_REQUEST_ID_SIZE]);
+/* Formats the hash of `n` byte strings as a version 8 UUID (RFC 9562). */
+void http_endpoint_derive_uuid(const struct crypt_bytes *parts, size_t n,
+                               char id[HTTP_REQUEST_ID_SIZE]);
 
 /* Returns a gzip copy of the body, which the caller frees, and updates *len. */
 uint8_t *http_endpoint_gzip(const void *body, size_t *len);

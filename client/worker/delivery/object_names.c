@@ -173,7 +173,7 @@ static int prefixes_open(struct object_names *n, const Sluice__DeliveryObjects *
     if (o->error_prefix[0] == '\0' && plain && n->good.n > 0) {
         part_add(&n->failed, PART_TEXT, o->prefix, strlen(o->prefix));
     }
-    if (!n->good.has_time && n->n_keys == 0) {
+    if (!n->good.has_time && n->n_keys == 0 && !o->exact_prefix) {
         add_default_time(n, &n->good);
     }
     if (!n->failed.has_failure) {
@@ -324,6 +324,9 @@ static void add_suffix(FILE *out, const struct object_names *n, const struct obj
     fprintf(out, "-%u-%s", b->shard, sequence);
     if (o->first->sub > 0) {
         fprintf(out, ".%u", o->first->sub);
+    }
+    if (o->first->part > 0) {
+        fprintf(out, "_%u", o->first->part);
     }
     fputs(b->failure != NULL ? n->failed_extension : n->extension, out);
 }

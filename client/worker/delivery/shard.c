@@ -232,6 +232,18 @@ static enum shard_result back_up(struct delivery_shard *s)
             return retry_step(s, "cannot write to the backup", text);
         }
     }
+    step_to(s, PROCESS);
+    return SHARD_DONE;
+}
+
+static enum shard_result process_batch(struct delivery_shard *s)
+{
+    char err[ERR_MAX] = "";
+    s->attempts++;
+    if (processor_has_steps(&s->delivery->processor) &&
+        !shard_process_records(s, has_failure_target(s), err)) {
+        return retry_step(s, "cannot process a record", err);
+    }
     s->transformed = s->bisect_end = 0;
     step_to(s, TRANSFORM);
     return SHARD_DONE;
@@ -497,6 +509,9 @@ static enum shard_result deliver(struct delivery_shard *s)
         case BACK_UP:
             a = back_up(s);
             break;
+        case PROCESS:
+            a = process_batch(s);
+            break;
         case TRANSFORM:
             a = transform(s);
             break;
@@ -537,7 +552,8 @@ static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
         return compare_positions((struct sluice_consumer_position){b->last.offset, b->last.sub},
                                  s->intent.last) >= 0;
     }
-    return b->bytes >= s->delivery->buffer_bytes || b->n >= RECORDS_MAX ||
+    return max_u64(b->bytes, s->processed.bytes) >= s->delivery->buffer_bytes ||
+           max_u64(b->n, s->processed.parts) >= RECORDS_MAX ||
            now_ms - s->gather_ms >= s->delivery->buffer_ms;
 }
 
@@ -607,6 +623,9 @@ enum shard_result delivery_shard_process(struct delivery_shard *s,
         }
         if (i == r->n) {
             return SHARD_DONE;
+        }
+        if (processor_has_steps(&s->delivery->processor) && atomic_load(s->delivery->cancel)) {
+            return SHARD_RETRY; /* measuring highly compressed records takes long */
         }
         full = !within_intent(s, &r->v[i]) || !shard_reserve_memory(s, &r->v[i]);
         if (full && s->batch.n == 0) {

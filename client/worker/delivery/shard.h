@@ -1,7 +1,7 @@
 /* shard.h: the state machine that delivers one shard's records to their destination.
  *
- *   gather -> save intent -> back up -> transform -> write -> dead letters -> write failures
- *          -> checkpoint
+ *   gather -> save intent -> back up -> process -> transform -> write -> dead letters
+ *          -> write failures -> checkpoint
  *
  * A failed step is retried at the next call. After a crash, the write intent in the checkpoint's
  * note identifies the records of the unfinished batch, and the next worker begins with that batch.
@@ -11,6 +11,7 @@
 #ifndef SLUICE_DELIVERY_SHARD_H
 #define SLUICE_DELIVERY_SHARD_H
 
+#include "client/worker/delivery/processor.h"
 #include "client/worker/delivery/transform.h"
 #include "client/consumer/consumer.h"
 #include "client/worker/dead_letter.h"
@@ -34,6 +35,7 @@ struct delivery {
     bool failures_separate;
     /* optional target that gets a copy of every record before transformation */
     struct delivery_target backup_all;
+    struct processor processor;
     struct transform transform; /* the transformation; its `write` is NULL if there is none */
     Sluice__JobRecord *const *skips;
     size_t n_skips;

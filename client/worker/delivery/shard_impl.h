@@ -6,7 +6,17 @@
 #include "client/worker/delivery/shard.h"
 #include "client/worker/delivery/write_intent.h"
 
-enum step { GATHER, SAVE_INTENT, BACK_UP, TRANSFORM, WRITE, DEAD_LETTERS, FAILURES, CHECKPOINT };
+enum step {
+    GATHER,
+    SAVE_INTENT,
+    BACK_UP,
+    PROCESS,
+    TRANSFORM,
+    WRITE,
+    DEAD_LETTERS,
+    FAILURES,
+    CHECKPOINT
+};
 
 struct delivery_shard {
     /* settings for the current batch: `latest`, or the version under which it was planned */
@@ -18,6 +28,7 @@ struct delivery_shard {
 
     enum step step;
     struct batch batch;
+    struct processor_size processed; /* the size that the batch will have after processing */
     struct write_intent intent;
     bool planned; /* the write intent is saved, and fixes where the batch ends */
     /* bytes reserved from the worker's budget; the part of them that records use */
@@ -62,11 +73,17 @@ void log_shard(const struct delivery_shard *s, const char *format, ...)
 void shard_log_warning(struct delivery_shard *s, const char *warning);
 
 /* shard_memory.c */
-/* Reserves memory for one more record. Returns false if the budget is exhausted. */
+/* Reserves memory for one more record and its processed parts, and adds those to `processed`.
+ * Returns false if the budget is exhausted. */
 bool shard_reserve_memory(struct delivery_shard *s, const struct sluice_consumer_record *r);
 /* Asks other shards to release memory, and reports the shard as stuck if that takes long. */
 void shard_wait_for_memory(struct delivery_shard *s, uint64_t now_ms);
 void shard_release_memory(struct delivery_shard *s);
+
+/* shard_process.c */
+/* Replaces the batch's records with their processed parts. Returns false, and changes nothing, if
+ * the delivery is canceled, or if a record fails without `may_fail`; that case fills `err`. */
+bool shard_process_records(struct delivery_shard *s, bool may_fail, char err[ERR_MAX]);
 
 /* shard_records.c */
 /* Names a record in the shard's state: the first refused one, or else the first to be retried.

@@ -38,6 +38,11 @@ bool shard_reserve_memory(struct delivery_shard *s, const struct sluice_consumer
         return true;
     }
     size_t bytes = s->planned ? max_u64(s->intent.memory, record_memory(r)) : record_memory(r);
+    struct processor_size size = {0};
+    if (!s->planned && processor_has_steps(&s->delivery->processor)) {
+        size = processor_measure(&s->delivery->processor, r->data, r->data_len);
+        bytes += 2 * (size.bytes + size.parts * sizeof(struct sink_record));
+    }
     if (s->memory - s->memory_used < bytes) {
         size_t more = reserve_more(s, bytes);
         if (more == 0) {
@@ -46,6 +51,8 @@ bool shard_reserve_memory(struct delivery_shard *s, const struct sluice_consumer
         s->memory += more;
     }
     s->memory_used += bytes;
+    s->processed.bytes += size.bytes;
+    s->processed.parts += size.parts;
     if (s->memory_wait_ms != 0) {
         s->memory_wait_ms = 0;
         s->error[0] = '\0';
@@ -69,4 +76,5 @@ void shard_release_memory(struct delivery_shard *s)
     memory_release(s->delivery->memory, s->memory - s->memory_spare);
     memory_release_spare(s->delivery->memory, s->memory_spare);
     s->memory = s->memory_used = s->memory_spare = 0;
+    s->processed = (struct processor_size){0};
 }

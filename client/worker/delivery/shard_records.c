@@ -141,8 +141,10 @@ static struct dead_letter make_dead_letter(const struct delivery_shard *s,
 
 static int compare_failed(const void *a, const void *b)
 {
-    return compare_records(&((const struct failed_record *)a)->record,
-                           &((const struct failed_record *)b)->record);
+    const struct sink_record *x = &((const struct failed_record *)a)->record;
+    const struct sink_record *y = &((const struct failed_record *)b)->record;
+    int order = compare_records(x, y);
+    return order != 0 ? order : (x->part > y->part) - (x->part < y->part);
 }
 
 bool shard_write_dead_letters(struct delivery_shard *s, char err[ERR_MAX])
@@ -152,16 +154,20 @@ bool shard_write_dead_letters(struct delivery_shard *s, char err[ERR_MAX])
         qsort(b->failed, b->n_failed, sizeof *b->failed, compare_failed);
     }
     struct dead_letter *v = xcalloc(DEAD_LETTERS_MAX, sizeof *v);
-    size_t n = 0;
-    for (size_t bytes = 0; b->n_dead_letters + n < b->n_failed && n < DEAD_LETTERS_MAX &&
-                           bytes < DEAD_LETTER_BYTES_MAX;
-         n++) {
-        v[n] = make_dead_letter(s, &b->failed[b->n_dead_letters + n]);
+    size_t n = 0, next = b->n_dead_letters;
+    for (size_t bytes = 0;
+         next < b->n_failed && n < DEAD_LETTERS_MAX && bytes < DEAD_LETTER_BYTES_MAX; n++) {
+        const struct failed_record *f = &b->failed[next];
+        v[n] = make_dead_letter(s, f);
         bytes += v[n].record.data_len + extras_bytes(v[n].record.extras);
+        /* the dead letter is the source record, so it includes the other failed parts */
+        while (next < b->n_failed && compare_records(&f->record, &b->failed[next].record) == 0) {
+            next++;
+        }
     }
     bool written = s->ops.dead_letters(s->ops.user, v, n, err);
     if (written) {
-        b->n_dead_letters += n;
+        b->n_dead_letters = next;
         log_shard(s, "wrote %zu records to the dead-letter stream '%s'; first error: %.300s", n,
                   s->latest->dead_letter, v[0].message != NULL ? v[0].message : v[0].code);
     }

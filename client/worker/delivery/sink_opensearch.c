@@ -10,6 +10,7 @@
 #include "client/worker/delivery/bulk_writer.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
+#include "proto/jobs/opensearch_auth.h"
 #include "proto/sigv4.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
@@ -45,6 +46,31 @@ static const char *validate_index_name(const char *index)
                : NULL;
 }
 
+/* Returns a client that authenticates as the connection specifies, or NULL with `err` filled. */
+static struct remote *open_server(const Sluice__Connection *c, char err[ERR_MAX])
+{
+    enum opensearch_auth auth = opensearch_parse_auth(c->auth);
+    struct remote_options options = sink_remote_options(c);
+    struct strbuf secret = {0};
+    strbuf_printf(&secret, "%s%s", auth == OPENSEARCH_AUTH_API_KEY ? "ApiKey " : "", c->secret);
+    if (auth == OPENSEARCH_AUTH_API_KEY) {
+        options.authorization = secret.data;
+    } else if (auth != OPENSEARCH_AUTH_BASIC) {
+        char *token = secret.data;
+        options.secret = strsep(&token, ":");
+        options.session_token = token;
+        options.service = auth == OPENSEARCH_AUTH_SERVERLESS ? "aoss" : "es";
+    }
+    struct remote *remote = NULL;
+    const char *problem = "this worker does not support its --auth: upgrade the worker";
+    if (auth == OPENSEARCH_AUTH_UNKNOWN || remote_open(&options, &remote, &problem) != 0) {
+        err_set(err, "connection '%s': %s", c->name, problem);
+    }
+    explicit_bzero(secret.data, secret.len);
+    strbuf_free(&secret);
+    return remote;
+}
+
 static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
@@ -55,14 +81,13 @@ static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
                 c == NULL ? o->delivery->connection : problem);
         return NULL;
     }
-    const struct remote_options options = sink_remote_options(c);
     struct bulk_target *s = xcalloc(1, sizeof *s);
     s->index = xstrdup(settings->name);
     s->id_path = xstrdup(settings->id_path);
     s->key_as_id = settings->key_as_id;
     s->rotation = settings->rotation;
-    if (remote_open(&options, &s->remote, &problem) != 0) {
-        err_set(err, "connection '%s': %s", c->name, problem);
+    s->remote = open_server(c, err);
+    if (s->remote == NULL) {
         opensearch_close(s);
         return NULL;
     }
@@ -175,12 +200,9 @@ static enum sink_test_result opensearch_test(const struct sink_options *o,
         err_set(message, "there is no connection '%s'", o->delivery->connection);
         return SINK_TEST_FAILED;
     }
-    const struct remote_options options = sink_remote_options(c);
     const Sluice__DeliveryIndex *index = o->delivery->index;
-    struct remote *remote;
-    const char *problem;
-    if (remote_open(&options, &remote, &problem) != 0) {
-        err_set(message, "connection '%s': %s", c->name, problem);
+    struct remote *remote = open_server(c, message);
+    if (remote == NULL) {
         return SINK_TEST_FAILED;
     }
     enum sink_test_result result = test_server(remote, cancel, message);

@@ -11,7 +11,7 @@
 struct s3_sink {
     struct s3 *s3;
     struct object_writer *writer;
-    char *bucket;
+    char *bucket, *storage_class;
     char name[80];
 };
 
@@ -33,8 +33,12 @@ static enum object_put_result put_object(void *sink, const struct stored_object 
                                          struct object_error *err)
 {
     struct s3_sink *p = sink;
-    const struct s3_object object = {
-        .bucket = p->bucket, .key = o->key, .data = o->data, .len = o->len, .cancel = o->cancel};
+    const struct s3_object object = {.bucket = p->bucket,
+                                     .key = o->key,
+                                     .data = o->data,
+                                     .len = o->len,
+                                     .cancel = o->cancel,
+                                     .storage_class = p->storage_class};
     struct s3_error refusal = {0};
     int code = s3_put(p->s3, &object, &refusal);
     if (code == 0) {
@@ -58,6 +62,7 @@ static void s3_sink_close(void *sink)
     object_writer_close(p->writer);
     s3_close(p->s3);
     free(p->bucket);
+    free(p->storage_class);
     free(p);
 }
 
@@ -74,6 +79,7 @@ static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
     }
     struct s3_sink *p = xcalloc(1, sizeof *p);
     p->bucket = xstrdup(objects->bucket);
+    p->storage_class = xstrdup(objects->storage_class);
     snprintf(p->name, sizeof p->name, "bucket '%.63s'", p->bucket);
     const struct object_target store = {
         .self = p, .name = p->name, .long_key_code = "S3.KeyTooLongError", .put = put_object};

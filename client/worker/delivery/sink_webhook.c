@@ -312,8 +312,8 @@ static void webhook_write(void *sink, struct sink_batch *b)
     size_t total = b->n, n = 0;
     for (size_t i = 0, len; i < total; i++) {
         if (measure_record(w, b, &all[i], &len)) {
-            stand_ins[n] =
-                (struct sink_record){.len = len, .offset = all[i].offset, .sub = all[i].sub};
+            stand_ins[n] = (struct sink_record){
+                .len = len, .offset = all[i].offset, .sub = all[i].sub, .part = all[i].part};
             write.records[n++] = &all[i];
         }
     }

@@ -47,7 +47,11 @@ static void record_id(const struct sink_batch *b, const struct sink_record *r, c
     struct seqno n = record_seqno(b, r);
     char sequence[SEQNO_TEXT_MAX];
     seqno_format(&n, sequence);
-    snprintf(out, 96, "%s.%u", sequence, r->sub);
+    struct strbuf id = strbuf_fixed(out, 96);
+    strbuf_printf(&id, "%s.%u", sequence, r->sub);
+    if (r->part > 0) {
+        strbuf_printf(&id, "_%u", r->part);
+    }
 }
 
 /* Returns an object with the members for the record's partition key. */
@@ -139,14 +143,18 @@ static struct sink_record *record_find(const struct sink_batch *b, const char *i
     if (!seqno_parse(sequence, &n)) {
         return NULL;
     }
-    uint32_t sub = (uint32_t)strtoul(dot + 1, NULL, 10);
+    char *end;
+    uint32_t sub = (uint32_t)strtoul(dot + 1, &end, 10);
+    uint32_t part = *end == '_' ? (uint32_t)strtoul(end + 1, NULL, 10) : 0;
     for (size_t from = 0, to = b->n; from < to;) {
         size_t middle = (from + to) / 2;
         struct sink_record *r = &b->v[middle];
-        if (r->offset == n.offset && r->sub == sub) {
+        if (r->offset == n.offset && r->sub == sub && r->part == part) {
             return r;
         }
-        bool before = r->offset != n.offset ? r->offset < n.offset : r->sub < sub;
+        bool before = r->offset != n.offset ? r->offset < n.offset
+                      : r->sub != sub       ? r->sub < sub
+                                            : r->part < part;
         from = before ? middle + 1 : from;
         to = before ? to : middle;
     }

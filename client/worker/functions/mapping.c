@@ -111,6 +111,7 @@ static void apply_settings(struct mapping_run *r)
         .tumbling_ms = m->tumbling_ms,
         .filter = r->filter,
         .failures = r->failures != NULL,
+        .failure_payloads = m->failures != NULL && m->failures->bucket[0] != '\0',
         .dead_letter = m->dead_letter[0] != '\0' ? m->dead_letter : NULL,
         .skips = job->skips,
         .n_skips = job->n_skips,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/functions/failure_bucket.h"
 #include "client/worker/functions/mapping_impl.h"
 
 static void finish_discard(struct mapping_shard *s, struct key_group *l)
@@ -41,6 +42,15 @@ static void log_discard(const struct mapping_shard *s, const struct key_group *l
                 place);
 }
 
+/* Returns the event of the batch, which the caller frees. */
+static char *format_discarded_event(struct mapping_shard *s, const struct key_group *l)
+{
+    const struct event_window *window =
+        s->window.open ? mapping_window_for_event(s, l, l->n_batch == 0) : NULL;
+    size_t len;
+    return event_write(&s->source, l->batch, l->n_batch, window, &len);
+}
+
 void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t n,
                            enum event_condition c)
 {
@@ -61,6 +71,9 @@ void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t 
                                     : "their retries are exhausted");
     l->needs_dead_letters = n > 0 && s->m->dead_letter != NULL;
     l->message = s->m->failures ? event_failure_write(&s->source, s->m->job_id, &f) : NULL;
+    if (s->m->failure_payloads) {
+        l->message = failure_bucket_add_payload(l->message, format_discarded_event(s, l));
+    }
     l->tries = 0;
     if (f.n > 0) {
         log_discard(s, l, &f);

@@ -1,8 +1,9 @@
 /* mapping_failures.c: sends reports about discarded batches to the mapping's on-failure
- * destination: a stream, a delivery or an HTTP endpoint. */
+ * destination: a stream, a delivery, a bucket or an HTTP endpoint. */
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/functions/failure_bucket.h"
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
@@ -13,7 +14,7 @@ enum { TIMEOUT_MS = 30000 };
 
 /* A report about a discarded batch that is being sent. */
 struct failure_report {
-    struct job_task work; /* thread pool item, used for an HTTP destination */
+    struct job_task work; /* thread pool item, used for a bucket or an HTTP endpoint */
     STAILQ_ENTRY(failure_report) next;
     struct failure_destination *to;
     struct mapping_lease *held; /* the shard to notify; NULL: it has been released */
@@ -24,9 +25,10 @@ struct failure_report {
 
 struct failure_destination {
     struct mapping_run *run;
-    /* name of the destination stream; "": the destination is `http` */
+    /* name of the destination stream; "": the destination is `http` or `bucket` */
     char stream[JOB_FULL_NAME_MAX + 2];
     struct http_function *http;
+    struct failure_bucket *bucket;
     struct sluice_producer *producer;
     STAILQ_HEAD(, failure_report) waiting; /* reports that the producer has not accepted yet */
     bool pump;                             /* reports were queued since the last failures_pump() */
@@ -44,7 +46,7 @@ static void finish_report(struct failure_report *t)
     free(t);
 }
 
-/* ---- to an HTTP endpoint ---- */
+/* ---- to an HTTP endpoint or a bucket ---- */
 
 static bool is_cancelled(void *user)
 {
@@ -65,6 +67,12 @@ static void post_report(struct job_task *w)
                                  : "it was refused");
     }
     function_result_free(&a);
+}
+
+static void store_report(struct job_task *w)
+{
+    struct failure_report *t = container_of(w, struct failure_report, work);
+    failure_bucket_put(t->to->bucket, t->message, &t->to->run->cancel, t->err);
 }
 
 static void on_report_posted(struct env_msg *m)
@@ -151,7 +159,8 @@ void failures_report(void *user, uint32_t lane, const char *message)
     t->message = xstrdup(message);
     snprintf(t->key, sizeof t->key, "shardId-%012u", h->consumer->shard);
     if (f->stream[0] == '\0') {
-        t->work = (struct job_task){.run = post_report, .done = on_report_posted};
+        t->work = (struct job_task){.run = f->bucket != NULL ? store_report : post_report,
+                                    .done = on_report_posted};
         h->run->posting++;
         job_submit_task(h->run->job, &t->work);
         return;
@@ -210,9 +219,14 @@ bool failures_open(struct mapping_run *r, char err[ERR_MAX])
         job_records_name(full, f->stream, sizeof f->stream);
         return true;
     }
-    const Sluice__Connection *c = connection_find(r->task, m->connection);
+    const char *name = m->bucket[0] != '\0' ? m->bucket_connection : m->connection;
+    const Sluice__Connection *c = connection_find(r->task, name);
     if (c == NULL) {
-        return err_fail(err, "the on-failure connection '%.100s' is missing", m->connection);
+        return err_fail(err, "the on-failure connection '%.100s' is missing", name);
+    }
+    if (m->bucket[0] != '\0') {
+        f->bucket = failure_bucket_open(r->task->job, c, job_get_s3_role(r->job), err);
+        return f->bucket != NULL;
     }
     return http_function_open(c, &f->http, err) == 0;
 }
@@ -240,6 +254,7 @@ void failures_close(struct mapping_run *r)
 {
     if (r->failures != NULL) {
         http_function_close(r->failures->http);
+        failure_bucket_close(r->failures->bucket);
         free(r->failures);
         r->failures = NULL;
     }

@@ -36,6 +36,7 @@ struct mapping {
     uint64_t tumbling_ms;
     const struct filter *filter; /* event filter; NULL: all records are passed on */
     bool failures;           /* the mapping has an on-failure destination for discarded batches */
+    bool failure_payloads;   /* its reports include the records */
     const char *dead_letter; /* stream for the records of those batches; NULL: none */
     Sluice__JobRecord *const *skips; /* records that a user has asked to pass */
     size_t n_skips;

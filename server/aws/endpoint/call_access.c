@@ -16,6 +16,7 @@
 #include "server/state/key_state.h"
 #include "server/keys/keyring.h"
 #include "server/aws/endpoint/call.h"
+#include "server/aws/endpoint/call_channel.h"
 #include "server/aws/endpoint/call_rules.h"
 #include "server/aws/endpoint/shard_filter.h"
 
@@ -305,7 +306,9 @@ static bool find(struct call *c, const struct rule_right *need, struct call_righ
     case OF_CONSUMER:
         return of_consumer(c, r);
     case OF_RESOURCE:
-        return of_resource(c, r);
+        return call_tags_channel(c) ? call_set_channel_resource(c, r) : of_resource(c, r);
+    case OF_CHANNEL:
+        return call_set_channel_resource(c, r);
     case OF_KEY:
         of_key(c, r, member);
         return true;

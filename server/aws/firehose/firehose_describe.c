@@ -1,10 +1,13 @@
 /* firehose_describe.c: operations that describe and list delivery streams and their tags. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
 #include "server/aws/firehose/firehose_impl.h"
 #include "server/aws/firehose/firehose_write.h"
+#include "server/control/own_connection_name.h"
+#include "server/keys/seal.h"
 #include "server/state/access_state.h"
 
 enum { LIST_LIMIT = 10, TAGS_LIMIT = 50 };
@@ -70,7 +73,20 @@ static void write_encryption(struct call *c, struct aws_writer *w, const Sluice_
     aws_write_object_end(w);
 }
 
-static void write_destination(struct aws_writer *w, const struct firehose_destination *d)
+/* AWS describes Splunk's token, and Terraform plans an update whenever it is missing. Returns NULL
+ * unless the caller may obtain the secret. The caller wipes and frees the result. */
+static char *read_splunk_token(const struct call *c, const Sluice__JobInfo *job)
+{
+    struct lane *lane = c->k->lane;
+    const struct rights r = lane_rights(lane);
+    bool allowed = job->delivery->to == SLUICE__CONNECTION__KIND__SPLUNK &&
+                   rights_on_connection(&r, &c->caller, "sluice:ShareConnectionSecret",
+                                        job->account, job->delivery->connection, NULL) == 0;
+    return allowed ? own_connection_read_secret(lane->map, sealer_keys(lane->sealer), job) : NULL;
+}
+
+static void write_destination(struct aws_writer *w, const struct firehose_destination *d,
+                              const char *token)
 {
     static const char configuration[] = "Configuration";
     char key[80];
@@ -80,13 +96,14 @@ static void write_destination(struct aws_writer *w, const struct firehose_destin
     aws_write_list(w);
     aws_write_object(w);
     aws_member_write_text(w, "DestinationId", "destinationId-000000000001");
-    firehose_write_destination(w, key, d->v);
+    firehose_write_destination(w, key, d->v, token);
     if (d->member == AWS_M_ExtendedS3DestinationConfiguration ||
         d->member == AWS_M_S3DestinationConfiguration) {
         /* AWS returns both descriptions */
         bool extended = d->member == AWS_M_ExtendedS3DestinationConfiguration;
         firehose_write_destination(
-            w, extended ? "S3DestinationDescription" : "ExtendedS3DestinationDescription", d->v);
+            w, extended ? "S3DestinationDescription" : "ExtendedS3DestinationDescription", d->v,
+            NULL);
     }
     aws_write_object_end(w);
     aws_write_list_end(w);
@@ -118,7 +135,12 @@ static void reply_description(struct call *c, Sluice__JobStatus *const *statuses
     aws_member_write_time(w, "CreateTimestamp", (int64_t)job->created_ms);
     aws_member_write_time(w, "LastUpdateTimestamp", (int64_t)job->updated_ms);
     write_source(w, job, d.source);
-    write_destination(w, &d);
+    char *token = read_splunk_token(c, job);
+    write_destination(w, &d, token);
+    if (token != NULL) {
+        explicit_bzero(token, strlen(token));
+        free(token);
+    }
     aws_member_write_boolean(w, "HasMoreDestinations", false);
     aws_write_object_end(w);
     call_reply(c);

@@ -11,6 +11,7 @@
 #include "server/aws/endpoint/call_jobs.h"
 
 enum { FIREHOSE_ARN_SIZE = 512, FIREHOSE_ADDRESS_MAX = 1024 };
+enum { FIREHOSE_SPLUNK_BUFFER_S = 60 }; /* the default; other destinations have the native one */
 
 /* ---- names (firehose_lookup.c) ---- */
 
@@ -45,6 +46,9 @@ struct firehose_destination {
  * false if there is none, more than one, or an unsupported one. */
 bool destination_parse(struct call *c, const struct aws_value *input,
                        struct firehose_destination *out);
+/* Fails the call and returns false if a configuration or update in a request has members that
+ * cannot be honored. Stored configurations may have them, because releases accepted them. */
+bool destination_check_request(struct call *c, const struct aws_value *v);
 /* Applies the call's UpdateDestination request to *d. Returns false if the call has been failed. */
 bool destination_apply_update(struct call *c, struct firehose_destination *d);
 /* Serializes the CreateDeliveryStream input that would create this delivery, without secrets, as
@@ -71,6 +75,8 @@ enum { FIREHOSE_ROTATIONS = 5 };
 extern const char *const firehose_rotations[FIREHOSE_ROTATIONS];
 /* Returns why an option for the Parquet schema cannot be honored, or NULL. */
 const char *firehose_schema_problem(const struct firehose_destination *d);
+/* Returns the type of a processor that the destination has more than once, or NULL. */
+const char *firehose_find_repeated_processor(const struct aws_value *destination);
 
 /* ---- updates (firehose_update.c) ---- */
 

@@ -68,6 +68,20 @@ static void write_source(struct call *c, struct aws_writer *w, const Sluice__Job
     aws_write_object_end(w);
 }
 
+static void write_splunk(struct call *c, struct aws_writer *w, const Sluice__Delivery *d)
+{
+    bool events =
+        d->splunk != NULL && d->splunk->collector == SLUICE__DELIVERY_SPLUNK__COLLECTOR__EVENT;
+    aws_member_write_text(w, "HECEndpoint", d->connection[0] != '\0' ? d->connection : "default");
+    aws_member_write_text(w, "HECEndpointType", events ? "Event" : "Raw");
+    if (d->splunk != NULL && d->splunk->ack_timeout_ms != 0) {
+        aws_member_write_integer(w, "HECAcknowledgmentTimeoutInSeconds",
+                                 (int64_t)(d->splunk->ack_timeout_ms / 1000));
+    }
+    write_buffering_hints(w, d);
+    write_bucket(c, w, "S3Configuration", d->backup);
+}
+
 static void write_destination(struct call *c, struct aws_writer *w, const Sluice__Delivery *d)
 {
     static const char *const keys[] = {
@@ -75,6 +89,7 @@ static void write_destination(struct call *c, struct aws_writer *w, const Sluice
         [SLUICE__CONNECTION__KIND__OPENSEARCH] = "AmazonopensearchserviceDestinationConfiguration",
         [SLUICE__CONNECTION__KIND__REDSHIFT] = "RedshiftDestinationConfiguration",
         [SLUICE__CONNECTION__KIND__HTTP] = "HttpEndpointDestinationConfiguration",
+        [SLUICE__CONNECTION__KIND__SPLUNK] = "SplunkDestinationConfiguration",
     };
     const struct job_destination *to = destination_find(d->to);
     Sluice__Connection__Kind kind = to != NULL && to->firehose_kind != SLUICE__CONNECTION__KIND__ANY
@@ -99,6 +114,8 @@ static void write_destination(struct call *c, struct aws_writer *w, const Sluice
         aws_write_object_end(w);
         write_buffering_hints(w, d);
         write_bucket(c, w, "S3Configuration", d->backup);
+    } else if (kind == SLUICE__CONNECTION__KIND__SPLUNK) {
+        write_splunk(c, w, d);
     } else if (kind == SLUICE__CONNECTION__KIND__OPENSEARCH) {
         write_role(c, w);
         aws_member_write_text(w, "IndexName", d->index->name);

@@ -2,14 +2,13 @@
  * settings of a delivery.
  *
  * AWS requests name a role and a bucket but no address, so the delivery uses the default connection
- * of its kind. If a request does supply an address and a secret (HTTP endpoints, Redshift), they
- * become a connection owned by the delivery. */
-#include <stdio.h>
+ * of its kind. If a request does supply an address and a secret (HTTP endpoints, Splunk, Redshift),
+ * they become a connection owned by the delivery. */
 #include <string.h>
 
 #include "proto/base.h"
 #include "proto/util/err.h"
-#include "server/aws/firehose/firehose_impl.h"
+#include "server/aws/firehose/firehose_builder.h"
 
 #define COMPRESSION(name) SLUICE__DELIVERY_OBJECTS__COMPRESSION__##name
 static const char *const compressions[] = {
@@ -43,30 +42,21 @@ static struct aws_text after_last(struct aws_text t, char mark)
     return at != NULL ? (struct aws_text){at + 1, t.n - (size_t)(at + 1 - t.p)} : t;
 }
 
-struct delivery_builder {
-    struct call *call;
-    struct firehose_settings *out;
-    bool failed; /* the call has been failed */
-    /* scratch memory that builder_alloc() returns after a failure, so that callers need no
-     * checks */
-    _Alignas(16) uint8_t spare[1024];
-};
-
-static char *copy_string(struct delivery_builder *b, struct aws_text t)
+char *builder_copy_text(struct delivery_builder *b, struct aws_text t)
 {
     char *p = b->failed ? NULL : call_text(b->call, t);
     b->failed = p == NULL;
     return p != NULL ? p : (char *)(uintptr_t) "";
 }
 
-static void *builder_alloc(struct delivery_builder *b, size_t n)
+void *builder_alloc(struct delivery_builder *b, size_t n)
 {
     void *p = b->failed ? NULL : call_room(b->call, n);
     b->failed = p == NULL;
     return p != NULL ? p : b->spare;
 }
 
-static void builder_fail(struct delivery_builder *b, const char *err)
+void builder_fail(struct delivery_builder *b, const char *err)
 {
     if (!b->failed) {
         call_fail_text(b->call, AWS_E_InvalidArgumentException, err);
@@ -80,9 +70,9 @@ static Sluice__DeliveryObjects *build_objects(struct delivery_builder *b, const 
 {
     Sluice__DeliveryObjects *o = builder_alloc(b, sizeof *o);
     sluice__delivery_objects__init(o);
-    o->bucket = copy_string(b, after_last(aws_member_text(v, AWS_M_BucketARN), ':'));
-    o->prefix = copy_string(b, aws_member_text(v, AWS_M_Prefix));
-    o->error_prefix = copy_string(b, aws_member_text(v, AWS_M_ErrorOutputPrefix));
+    o->bucket = builder_copy_text(b, after_last(aws_member_text(v, AWS_M_BucketARN), ':'));
+    o->prefix = builder_copy_text(b, aws_member_text(v, AWS_M_Prefix));
+    o->error_prefix = builder_copy_text(b, aws_member_text(v, AWS_M_ErrorOutputPrefix));
     o->compression = (Sluice__DeliveryObjects__Compression)enum_index(
         aws_member_text(v, AWS_M_CompressionFormat), compressions, ARRAY_LEN(compressions));
     return o;
@@ -115,117 +105,10 @@ static void set_backup(struct delivery_builder *b, const struct aws_value *v,
         b->out->delivery.backup = build_objects(b, to);
     }
     b->out->delivery.backup_all = aws_text_is(mode, "Enabled") || aws_text_is(mode, "AllData") ||
-                                  aws_text_is(mode, "AllDocuments");
+                                  aws_text_is(mode, "AllDocuments") ||
+                                  aws_text_is(mode, "AllEvents");
     if (b->out->delivery.backup_all && to == NULL) {
         builder_fail(b, "S3BackupMode needs the configuration of a bucket.");
-    }
-}
-
-/* ---- processors ---- */
-
-static struct aws_text processor_parameter(const struct aws_value *processor, const char *name)
-{
-    const struct aws_value *list = aws_member(processor, AWS_M_Parameters);
-    for (uint32_t i = 0; list != NULL && i < list->list.n; i++) {
-        if (aws_text_is(aws_member_text(&list->list.v[i], AWS_M_ParameterName), name)) {
-            return aws_member_text(&list->list.v[i], AWS_M_ParameterValue);
-        }
-    }
-    return (struct aws_text){NULL, 0};
-}
-
-static uint32_t parse_count(struct delivery_builder *b, struct aws_text t)
-{
-    uint32_t n = 0;
-    for (size_t i = 0; i < t.n; i++) {
-        if (t.p[i] < '0' || t.p[i] > '9' || n > 100000) {
-            builder_fail(b, "A processor parameter is not a whole number.");
-            return 0;
-        }
-        n = n * 10 + (uint32_t)(t.p[i] - '0');
-    }
-    return n;
-}
-
-static void set_transform(struct delivery_builder *b, const struct aws_value *processor)
-{
-    Sluice__DeliveryTransform *t = builder_alloc(b, sizeof *t);
-    sluice__delivery_transform__init(t);
-    struct aws_text arn = processor_parameter(processor, "LambdaArn");
-    const char *function = arn.n > 0 ? memmem(arn.p, arn.n, ":function:", 10) : NULL;
-    if (function != NULL) { /* a version may follow the name */
-        function += 10;
-        size_t n = (size_t)(arn.p + arn.n - function);
-        const char *colon = memchr(function, ':', n);
-        arn = (struct aws_text){function, colon != NULL ? (size_t)(colon - function) : n};
-    }
-    t->function = copy_string(b, arn);
-    if (t->function[0] == '\0') {
-        builder_fail(b, "A processor of type Lambda needs the parameter LambdaArn.");
-    }
-    t->retries = parse_count(b, processor_parameter(processor, "NumberOfRetries"));
-    t->buffer_bytes = (uint64_t)parse_count(b, processor_parameter(processor, "BufferSizeInMBs"))
-                      << 20;
-    b->out->delivery.transform = t;
-}
-
-/* Sets up dynamic partitioning. AWS has one query for all partition keys; a delivery needs one for
- * each key that the prefix names. */
-static void set_partitions(struct delivery_builder *b, const struct aws_value *processor)
-{
-    static const char mark[] = "!{partitionKeyFromQuery:";
-    Sluice__DeliveryObjects *o = b->out->delivery.objects;
-    char *query = copy_string(b, processor_parameter(processor, "MetadataExtractionQuery"));
-    if (o == NULL) {
-        builder_fail(b, "Partition keys are supported only for deliveries to S3.");
-        return;
-    }
-    size_t most = 0;
-    for (const char *at = o->prefix; (at = strstr(at, mark)) != NULL; at++) {
-        most++;
-    }
-    o->partitions = builder_alloc(b, most * sizeof *o->partitions + 1);
-    for (const char *at = o->prefix; !b->failed && (at = strstr(at, mark)) != NULL; at++) {
-        const char *key = at + strlen(mark);
-        int n = (int)strcspn(key, "}");
-        Sluice__DeliveryObjects__Partition *p = builder_alloc(b, sizeof *p);
-        sluice__delivery_objects__partition__init(p);
-        p->name = copy_string(b, (struct aws_text){key, (size_t)n});
-        size_t size = strlen(query) + (size_t)n + 16;
-        p->query = builder_alloc(b, size);
-        if (!b->failed) {
-            snprintf(p->query, size, "%s | .[\"%.*s\"]", query, n, key);
-            o->partitions[o->n_partitions++] = p;
-        }
-    }
-}
-
-static void apply_processors(struct delivery_builder *b, const struct aws_value *v)
-{
-    const struct aws_value *p = aws_member(v, AWS_M_ProcessingConfiguration);
-    const struct aws_value *list = aws_member(p, AWS_M_Processors);
-    if (!aws_member_boolean(p, AWS_M_Enabled, false)) {
-        return;
-    }
-    for (uint32_t i = 0; list != NULL && i < list->list.n && !b->failed; i++) {
-        struct aws_text type = aws_member_text(&list->list.v[i], AWS_M_Type);
-        if (aws_text_is(type, "Lambda")) {
-            set_transform(b, &list->list.v[i]);
-        } else if (aws_text_is(type, "MetadataExtraction")) {
-            set_partitions(b, &list->list.v[i]);
-        } else if (aws_text_is(type, "AppendDelimiterToRecord")) {
-            struct aws_text mark = processor_parameter(&list->list.v[i], "Delimiter");
-            if (b->out->delivery.objects == NULL ||
-                (mark.p != NULL && !aws_text_is(mark, "\\n") && !aws_text_is(mark, "\n"))) {
-                builder_fail(b, "AppendDelimiterToRecord is supported only for deliveries to S3, "
-                                "with the delimiter \\n.");
-            } else {
-                b->out->delivery.objects->format = SLUICE__DELIVERY_OBJECTS__FORMAT__LINES;
-            }
-        } else {
-            builder_fail(b, "The supported processors are Lambda, MetadataExtraction and "
-                            "AppendDelimiterToRecord.");
-        }
     }
 }
 
@@ -286,8 +169,8 @@ static void build_s3(struct delivery_builder *b, const struct aws_value *v)
     Sluice__Delivery *d = &b->out->delivery;
     d->to = SLUICE__CONNECTION__KIND__S3;
     d->objects = build_objects(b, v);
-    d->objects->extension = copy_string(b, aws_member_text(v, AWS_M_FileExtension));
-    d->objects->time_zone = copy_string(b, aws_member_text(v, AWS_M_CustomTimeZone));
+    d->objects->extension = builder_copy_text(b, aws_member_text(v, AWS_M_FileExtension));
+    d->objects->time_zone = builder_copy_text(b, aws_member_text(v, AWS_M_CustomTimeZone));
     set_backup(b, v, AWS_M_S3BackupConfiguration);
     if (d->backup == NULL && d->objects->error_prefix[0] != '\0') {
         /* failed records go to the same bucket */
@@ -305,10 +188,10 @@ static void set_connection(struct delivery_builder *b, Sluice__Connection__Kind 
 {
     Sluice__Connection *x = &b->out->connection; /* the controller chooses its name */
     x->kind = kind;
-    x->address = copy_string(b, address);
-    x->user = copy_string(b, user != AWS_MEMBER_COUNT ? aws_member_text(v, user)
-                                                      : (struct aws_text){NULL, 0});
-    x->secret = copy_string(b, aws_member_text(v, secret));
+    x->address = builder_copy_text(b, address);
+    x->user = builder_copy_text(b, user != AWS_MEMBER_COUNT ? aws_member_text(v, user)
+                                                            : (struct aws_text){NULL, 0});
+    x->secret = builder_copy_text(b, aws_member_text(v, secret));
 }
 
 static void build_http(struct delivery_builder *b, const struct aws_value *v)
@@ -320,14 +203,14 @@ static void build_http(struct delivery_builder *b, const struct aws_value *v)
     sluice__delivery_http__init(h);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__HTTP;
     b->out->delivery.http = h;
-    h->name = copy_string(b, aws_member_text(endpoint, AWS_M_Name));
+    h->name = builder_copy_text(b, aws_member_text(endpoint, AWS_M_Name));
     h->gzip = aws_text_is(aws_member_text(request, AWS_M_ContentEncoding), "GZIP");
     h->attributes = builder_alloc(b, (list != NULL ? list->list.n : 0) * sizeof *h->attributes + 1);
     for (uint32_t i = 0; list != NULL && i < list->list.n && !b->failed; i++) {
         Sluice__Tag *t = builder_alloc(b, sizeof *t);
         sluice__tag__init(t);
-        t->key = copy_string(b, aws_member_text(&list->list.v[i], AWS_M_AttributeName));
-        t->value = copy_string(b, aws_member_text(&list->list.v[i], AWS_M_AttributeValue));
+        t->key = builder_copy_text(b, aws_member_text(&list->list.v[i], AWS_M_AttributeName));
+        t->value = builder_copy_text(b, aws_member_text(&list->list.v[i], AWS_M_AttributeValue));
         if (!b->failed) {
             h->attributes[h->n_attributes++] = t;
         }
@@ -336,13 +219,29 @@ static void build_http(struct delivery_builder *b, const struct aws_value *v)
                    aws_member_text(endpoint, AWS_M_Url));
 }
 
+static void build_splunk(struct delivery_builder *b, const struct aws_value *v)
+{
+    Sluice__Delivery *d = &b->out->delivery;
+    d->to = SLUICE__CONNECTION__KIND__SPLUNK;
+    d->buffer_ms = d->buffer_ms != 0 ? d->buffer_ms : FIREHOSE_SPLUNK_BUFFER_S * UINT64_C(1000);
+    d->splunk = builder_alloc(b, sizeof *d->splunk);
+    sluice__delivery_splunk__init(d->splunk);
+    if (aws_text_is(aws_member_text(v, AWS_M_HECEndpointType), "Event")) {
+        d->splunk->collector = SLUICE__DELIVERY_SPLUNK__COLLECTOR__EVENT;
+    }
+    d->splunk->ack_timeout_ms =
+        (uint64_t)aws_member_integer(v, AWS_M_HECAcknowledgmentTimeoutInSeconds, 0) * 1000;
+    set_connection(b, d->to, v, AWS_MEMBER_COUNT, AWS_M_HECToken,
+                   aws_member_text(v, AWS_M_HECEndpoint));
+}
+
 static void build_opensearch(struct delivery_builder *b, const struct aws_value *v)
 {
     Sluice__DeliveryIndex *x = builder_alloc(b, sizeof *x);
     sluice__delivery_index__init(x);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__OPENSEARCH;
     b->out->delivery.index = x;
-    x->name = copy_string(b, aws_member_text(v, AWS_M_IndexName));
+    x->name = builder_copy_text(b, aws_member_text(v, AWS_M_IndexName));
     struct aws_text rotation = aws_member_text(v, AWS_M_IndexRotationPeriod);
     x->rotation = rotation.p == NULL ? SLUICE__DELIVERY_INDEX__ROTATION__DAY /* AWS's default */
                                      : (Sluice__DeliveryIndex__Rotation)enum_index(
@@ -363,13 +262,13 @@ static void build_redshift(struct delivery_builder *b, const struct aws_value *v
     sluice__delivery_table__init(t);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__REDSHIFT;
     b->out->delivery.table = t;
-    t->name = copy_string(b, aws_member_text(copy, AWS_M_DataTableName));
+    t->name = builder_copy_text(b, aws_member_text(copy, AWS_M_DataTableName));
     struct aws_text options = aws_member_text(copy, AWS_M_CopyOptions);
     /* Redshift's default; the native default is JSON */
     static const char usual[] = "DELIMITER '|'";
     t->copy_options =
-        copy_string(b, options.n > 0 ? options : (struct aws_text){usual, strlen(usual)});
-    char *names = copy_string(b, aws_member_text(copy, AWS_M_DataTableColumns)), *rest = NULL;
+        builder_copy_text(b, options.n > 0 ? options : (struct aws_text){usual, strlen(usual)});
+    char *names = builder_copy_text(b, aws_member_text(copy, AWS_M_DataTableColumns)), *rest = NULL;
     size_t most = strlen(names) / 2 + 1;
     t->columns = builder_alloc(b, most * sizeof *t->columns);
     for (char *name = strtok_r(names, ", ", &rest); name != NULL && !b->failed;
@@ -400,6 +299,15 @@ struct firehose_settings *firehose_settings(struct call *c, const struct firehos
         build_http(&b, d->v);
         set_backup(&b, d->v, AWS_M_S3Configuration);
         break;
+    case AWS_M_SplunkDestinationConfiguration:
+        build_splunk(&b, d->v);
+        set_backup(&b, d->v, AWS_M_S3Configuration);
+        break;
+    case AWS_M_AmazonOpenSearchServerlessDestinationConfiguration:
+        build_opensearch(&b, d->v);
+        b.out->delivery.index->rotation = SLUICE__DELIVERY_INDEX__ROTATION__NEVER;
+        set_backup(&b, d->v, AWS_M_S3Configuration);
+        break;
     case AWS_M_RedshiftDestinationConfiguration:
         build_redshift(&b, d->v);
         break;
@@ -411,6 +319,6 @@ struct firehose_settings *firehose_settings(struct call *c, const struct firehos
     default:
         build_s3(&b, d->v);
     }
-    apply_processors(&b, d->v);
+    builder_apply_processors(&b, d->v);
     return b.failed ? NULL : b.out;
 }

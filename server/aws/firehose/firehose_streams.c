@@ -120,7 +120,13 @@ void firehose_CreateDeliveryStream(struct call *c)
     const struct aws_value *source;
     struct firehose_job_change *x = call_room(c, sizeof *x);
     char *name = x != NULL ? requested_name(c) : NULL;
-    if (name == NULL || !destination_parse(c, c->input, &d) || !check_schema(c, &d)) {
+    if (name == NULL || !destination_parse(c, c->input, &d) || !destination_check_request(c, d.v) ||
+        !check_schema(c, &d)) {
+        return;
+    }
+    if (d.member == AWS_M_SplunkDestinationConfiguration &&
+        aws_member_text(d.v, AWS_M_HECToken).n == 0) {
+        call_fail_text(c, AWS_E_InvalidArgumentException, "A delivery to Splunk needs HECToken.");
         return;
     }
     if (aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput) != NULL &&

@@ -19,16 +19,17 @@ static const struct {
     {AWS_M_ElasticsearchDestinationConfiguration, AWS_M_ElasticsearchDestinationUpdate},
     {AWS_M_AmazonopensearchserviceDestinationConfiguration,
      AWS_M_AmazonopensearchserviceDestinationUpdate},
+    {AWS_M_SplunkDestinationConfiguration, AWS_M_SplunkDestinationUpdate},
+    {AWS_M_AmazonOpenSearchServerlessDestinationConfiguration,
+     AWS_M_AmazonOpenSearchServerlessDestinationUpdate},
     {AWS_M_HttpEndpointDestinationConfiguration, AWS_M_HttpEndpointDestinationUpdate},
 };
 
 static const enum aws_member_id unsupported_members[] = {
-    AWS_M_SplunkDestinationConfiguration,
-    AWS_M_AmazonOpenSearchServerlessDestinationConfiguration,
+    AWS_M_MSKSourceConfiguration,
+    AWS_M_DatabaseSourceConfiguration,
     AWS_M_SnowflakeDestinationConfiguration,
     AWS_M_IcebergDestinationConfiguration,
-    AWS_M_SplunkDestinationUpdate,
-    AWS_M_AmazonOpenSearchServerlessDestinationUpdate,
     AWS_M_SnowflakeDestinationUpdate,
     AWS_M_IcebergDestinationUpdate,
 };
@@ -41,8 +42,8 @@ static bool count_destinations(struct call *c, const struct aws_value *input, bo
     for (size_t i = 0; i < ARRAY_LEN(unsupported_members); i++) {
         if (aws_member(input, unsupported_members[i]) != NULL) {
             call_fail(c, AWS_E_InvalidArgumentException,
-                      "%s is not supported. Use S3, Redshift, OpenSearch or an HTTP endpoint "
-                      "(which also works for Splunk).",
+                      "%s is not supported. Records go from a stream or direct puts to S3, "
+                      "Redshift, OpenSearch, Splunk or an HTTP endpoint.",
                       aws_member_names[unsupported_members[i]]);
             return false;
         }
@@ -79,6 +80,27 @@ bool destination_parse(struct call *c, const struct aws_value *input,
     return true;
 }
 
+bool destination_check_request(struct call *c, const struct aws_value *v)
+{
+    const char *repeated = firehose_find_repeated_processor(v);
+    if (repeated != NULL) {
+        call_fail(c, AWS_E_InvalidArgumentException, "Only one processor of type %s is allowed.",
+                  repeated);
+    } else if (aws_member(v, AWS_M_VpcConfiguration) != NULL) {
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "VpcConfiguration is not supported. Omit it, and run the workers in a "
+                       "network from which they can reach the destination.");
+    } else if (aws_member_boolean(aws_member(v, AWS_M_SecretsManagerConfiguration), AWS_M_Enabled,
+                                  false)) {
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "SecretsManagerConfiguration is not supported. Supply the secret in the "
+                       "request; it is stored encrypted.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
 /* ---- updates ---- */
 
 /* Returns the id that a member of a configuration has in an update. */
@@ -111,6 +133,9 @@ static const struct aws_value *merge_update(struct call *c, const struct aws_sha
                 return NULL;
             }
         }
+        if (id == AWS_M_SecretsManagerConfiguration && aws_member(before, AWS_M_Enabled) == NULL) {
+            before = NULL; /* releases stored it without its required member */
+        }
         now = now != NULL ? now : before;
         if (now != NULL) {
             v->list.v[i] = *now;
@@ -132,6 +157,9 @@ bool destination_apply_update(struct call *c, struct firehose_destination *d)
         return false;
     }
     const struct aws_value *change = aws_member(c->input, kinds[at].update_member);
+    if (!destination_check_request(c, change)) {
+        return false;
+    }
     const struct aws_shape *shape = NULL;
     const struct aws_shape *input = aws_operation(AWS_FIREHOSE_CreateDeliveryStream)->input;
     bool s3 = kinds[at].create_member == AWS_M_S3DestinationConfiguration &&

@@ -24,7 +24,8 @@ static bool settings_differ(const Sluice__Delivery *a, const Sluice__Delivery *b
                                         "objects.format",
                                         "index.name",
                                         "index.rotation",
-                                        "table.name"};
+                                        "table.name",
+                                        "splunk.collector"};
     for (size_t i = 0; i < ARRAY_LEN(shown); i++) {
         if (!job_field_equals(job_field_find(&a->base, shown[i]),
                               job_field_find(&b->base, shown[i]))) {

@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
+#include "server/aws/firehose/firehose_impl.h"
 
 static bool is_secret(enum aws_member_id id)
 {
-    return id == AWS_M_Password || id == AWS_M_AccessKey;
+    return id == AWS_M_Password || id == AWS_M_AccessKey || id == AWS_M_HECToken;
 }
 
 static const char *name_of(enum aws_member_id id, enum firehose_purpose purpose)
@@ -29,11 +31,12 @@ static const char *name_of(enum aws_member_id id, enum firehose_purpose purpose)
 
 /* ---- defaults, which AWS describes as if they had been supplied ---- */
 
-static void write_default_buffering(struct aws_writer *w)
+static void write_default_buffering(struct aws_writer *w, const struct aws_shape *shape)
 {
+    bool splunk = strcmp(shape->name, "SplunkBufferingHints") == 0;
     aws_write_object(w);
     aws_member_write_integer(w, "SizeInMBs", 5);
-    aws_member_write_integer(w, "IntervalInSeconds", 300);
+    aws_member_write_integer(w, "IntervalInSeconds", splunk ? FIREHOSE_SPLUNK_BUFFER_S : 300);
     aws_write_object_end(w);
 }
 
@@ -42,7 +45,7 @@ static void write_default(struct aws_writer *w, const struct aws_member *m)
     switch (m->id) {
     case AWS_M_BufferingHints:
         aws_write_key(w, "BufferingHints");
-        write_default_buffering(w);
+        write_default_buffering(w, m->shape);
         break;
     case AWS_M_CompressionFormat:
         aws_member_write_text(w, "CompressionFormat", "UNCOMPRESSED");
@@ -62,6 +65,9 @@ static void write_default(struct aws_writer *w, const struct aws_member *m)
     case AWS_M_S3BackupMode: /* the default is the first value of the destination's enumeration */
         aws_member_write_text(w, "S3BackupMode", m->shape->values[0]);
         break;
+    case AWS_M_HECAcknowledgmentTimeoutInSeconds:
+        aws_member_write_integer(w, aws_member_names[m->id], SPLUNK_DEFAULT_ACK_TIMEOUT_MS / 1000);
+        break;
     case AWS_M_RetryOptions:
         aws_write_key(w, "RetryOptions");
         aws_write_object(w);
@@ -78,7 +84,6 @@ static void write_default(struct aws_writer *w, const struct aws_member *m)
 static void write_members(struct aws_writer *w, const struct aws_value *v,
                           enum firehose_purpose purpose, bool defaults)
 {
-    aws_write_object(w);
     for (unsigned i = 0; i < v->shape->n_members; i++) {
         const struct aws_member *m = &v->shape->members[i];
         if (v->list.v[i].shape == NULL) {
@@ -90,7 +95,6 @@ static void write_members(struct aws_writer *w, const struct aws_value *v,
             firehose_write(w, &v->list.v[i], purpose);
         }
     }
-    aws_write_object_end(w);
 }
 
 /* Returns true for a bucket nested in another destination, which has its own defaults in
@@ -105,7 +109,9 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
 {
     switch (v->shape->type) {
     case AWS_STRUCTURE:
+        aws_write_object(w);
         write_members(w, v, purpose, has_defaults(v, purpose));
+        aws_write_object_end(w);
         break;
     case AWS_LIST:
         aws_write_list(w);
@@ -142,8 +148,12 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
     }
 }
 
-void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v)
+void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v,
+                                const char *token)
 {
     aws_write_key(w, key);
+    aws_write_object(w);
     write_members(w, v, FIREHOSE_FOR_DESCRIPTION, true);
+    aws_member_write_text(w, "HECToken", token);
+    aws_write_object_end(w);
 }

@@ -10,7 +10,8 @@ enum firehose_purpose {
     FIREHOSE_FOR_DESCRIPTION
 };
 void firehose_write(struct aws_writer *w, const struct aws_value *v, enum firehose_purpose purpose);
-/* Writes the description of a destination as an object under `key`. */
-void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v);
+/* Writes the description of a destination under `key`. `token` is Splunk's, or NULL. */
+void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v,
+                                const char *token);
 
 #endif

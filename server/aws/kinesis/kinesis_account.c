@@ -1,4 +1,4 @@
-/* kinesis_account.c: limits and settings of an account; channels and queues, which there are none of. */
+/* kinesis_account.c: limits and settings of an account; the empty list of queues. */
 #include <stdio.h>
 #include <string.h>
 
@@ -84,33 +84,13 @@ void kinesis_UpdateAccountSettings(struct call *c)
     call_native(c, FRAME_ACCOUNT, &m.base, settings_changed);
 }
 
-/* ---- channels ---------------------------------------------------------------------------------------------------------------------- */
+/* ---- queues ---- */
 
-void kinesis_CreateChannel(struct call *c)
-{
-    call_fail_text(
-        c, AWS_E_InvalidArgumentException,
-        "Channels are not supported, because there is no built-in S3 service to deliver to.");
-}
-
-static void no_channel(struct call *c)
-{
-    struct aws_text arn = aws_member_text(c->input, AWS_M_ChannelARN);
-    call_fail(c, AWS_E_ResourceNotFoundException, "Channel %.*s under account %s not found.", (int)min_u64(arn.n, 512), arn.p, c->account);
-}
-
-void kinesis_DeleteChannel(struct call *c) { no_channel(c); }
-void kinesis_DescribeChannel(struct call *c) { no_channel(c); }
-void kinesis_UpdateChannel(struct call *c) { no_channel(c); }
-
-static void answer_none(struct call *c, const char *what)
+void kinesis_ListQueues(struct call *c)
 {
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, what);
+    aws_write_key(w, "QueueSummaries");
     aws_write_list(w);
     aws_write_list_end(w);
     call_reply(c);
 }
-
-void kinesis_ListChannels(struct call *c) { answer_none(c, "ChannelSummaries"); }
-void kinesis_ListQueues(struct call *c) { answer_none(c, "QueueSummaries"); }

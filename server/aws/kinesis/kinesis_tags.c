@@ -5,6 +5,7 @@
 #include "proto/base.h"
 #include "proto/aws_partition.h"
 #include "proto/util/err.h"
+#include "server/aws/kinesis/channel_impl.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/policy/policy.h"
 
@@ -57,7 +58,9 @@ static void tagged(struct call *c, const struct sluice_result *r)
 static void add_tags(struct call *c)
 {
     Sluice__ResourceChange m = SLUICE__RESOURCE_CHANGE__INIT;
-    if (resource_of(c, &m) && call_tags(c, &m.tags, &m.n_tags)) {
+    if (call_tags_channel(c)) {
+        channel_change_tags(c);
+    } else if (resource_of(c, &m) && call_tags(c, &m.tags, &m.n_tags)) {
         call_native(c, FRAME_RESOURCE_CHANGE, &m.base, tagged);
     }
 }
@@ -65,7 +68,9 @@ static void add_tags(struct call *c)
 static void remove_tags(struct call *c)
 {
     Sluice__ResourceChange m = SLUICE__RESOURCE_CHANGE__INIT;
-    if (resource_of(c, &m) && call_tag_keys(c, &m.untag, &m.n_untag)) {
+    if (call_tags_channel(c)) {
+        channel_change_tags(c);
+    } else if (resource_of(c, &m) && call_tag_keys(c, &m.untag, &m.n_untag)) {
         call_native(c, FRAME_RESOURCE_CHANGE, &m.base, tagged);
     }
 }
@@ -105,7 +110,9 @@ void kinesis_ListTagsForResource(struct call *c)
 {
     const struct map_stream *s;
     const struct map_consumer *consumer;
-    if (call_resource(c, &s, &consumer)) {
+    if (call_tags_channel(c)) {
+        channel_list_tags(c);
+    } else if (call_resource(c, &s, &consumer)) {
         const struct map_resource *r = consumer != NULL ? &consumer->resource : &s->resource;
         call_write_tags(call_writer(c), r->tags, r->n_tags);
         call_reply(c);

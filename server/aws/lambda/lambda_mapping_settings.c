@@ -65,6 +65,16 @@ static char *arn_resource_name(struct call *c, struct aws_text arn, const char *
     return fits ? call_text(c, (struct aws_text){name, (size_t)(arn.p + arn.n - name)}) : NULL;
 }
 
+/* Returns the BUCKET or BUCKET/PREFIX of an S3 ARN, or NULL. */
+static char *parse_bucket_arn(struct call *c, struct aws_text arn)
+{
+    char start[LAMBDA_ARN_SIZE];
+    size_t len =
+        (size_t)snprintf(start, sizeof start, "arn:%s:s3:::", aws_partition(call_region(c)));
+    bool matches = arn.n > len && memcmp(arn.p, start, len) == 0;
+    return matches ? call_text(c, (struct aws_text){arn.p + len, arn.n - len}) : NULL;
+}
+
 /* Applies the request's DestinationConfig to m->failures. Returns false if the call has been
  * failed. */
 static bool parse_failure_destination(struct call *c, Sluice__Mapping *m)
@@ -80,6 +90,7 @@ static bool parse_failure_destination(struct call *c, Sluice__Mapping *m)
         return false;
     }
     struct aws_text arn = aws_member_text(aws_member(config, AWS_M_OnFailure), AWS_M_Destination);
+    const Sluice__MappingFailures *before = m->failures;
     m->failures = NULL;
     if (arn.n == 0) {
         return true;
@@ -89,13 +100,20 @@ static bool parse_failure_destination(struct call *c, Sluice__Mapping *m)
         return false;
     }
     sluice__mapping_failures__init(f);
+    char *bucket = parse_bucket_arn(c, arn);
+    if (bucket != NULL) {
+        f->bucket = bucket;
+        f->bucket_connection = before != NULL ? before->bucket_connection : f->bucket_connection;
+        m->failures = f;
+        return true;
+    }
     char *stream = arn_resource_name(c, arn, "kinesis", "stream/");
     char *delivery =
         stream == NULL ? arn_resource_name(c, arn, "firehose", "deliverystream/") : NULL;
     if (stream == NULL && delivery == NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "The on-failure destination must be the ARN of a Kinesis stream or of a "
-                       "delivery stream, which can write to S3.");
+                       "The on-failure destination must be the ARN of a Kinesis stream, a delivery "
+                       "stream or an S3 bucket. SQS and SNS are not supported.");
         return false;
     }
     f->stream = stream != NULL ? stream : f->stream;
@@ -226,6 +244,9 @@ static void write_failures(struct call *c, struct aws_writer *w, const Sluice__M
         snprintf(arn, sizeof arn, "arn:%s:%s:%.64s:%s:%s/%s", aws_partition(region),
                  stream ? "kinesis" : "firehose", region, c->account,
                  stream ? "stream" : "deliverystream", stream ? f->stream : f->delivery);
+        aws_member_write_text(w, "Destination", arn);
+    } else if (f != NULL && f->bucket[0] != '\0') {
+        snprintf(arn, sizeof arn, "arn:%s:s3:::%s", aws_partition(region), f->bucket);
         aws_member_write_text(w, "Destination", arn);
     }
     aws_write_object_end(w);

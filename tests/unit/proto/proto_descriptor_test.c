@@ -15,6 +15,7 @@
 #include "proto/jobs/destination.h"
 #include "server/state/access_state.h"
 #include "server/state/controller_entry.h"
+#include "tests/unit/golden.h"
 
 #define KIND(name) SLUICE__JOB_KIND__##name
 #define WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
@@ -502,10 +503,44 @@ static void references_follow_the_kind(void **state)
     sluice__job_info__free_unpacked(job, NULL);
 }
 
+static void append_option(void *out, const struct job_option *o, const char *value, bool is_default)
+{
+    (void)is_default;
+    strbuf_printf(out, "%s=%s;", o->name, value);
+}
+
+static void stored_options_of_level_14_need_a_new_worker(void **state)
+{
+    (void)state;
+    static const char *const expected[] = {"decompress=cloudwatch-logs;",
+                                           "split=json;",
+                                           "require=json;",
+                                           "collector=event;ack-timeout=1s;",
+                                           "channel=c;",
+                                           "exact-prefix=yes;",
+                                           "storage-class=X;",
+                                           "failures=s3://b;"};
+    uint8_t golden[256];
+    size_t len = golden_read("job_delivery_options", golden, sizeof golden), at = 0;
+    for (size_t i = 0; i < ARRAY_LEN(expected); i++, at += 1 + golden[at]) {
+        Sluice__JobInfo *job = sluice__job_info__unpack(NULL, golden[at], golden + at + 1);
+        struct strbuf shown = {0};
+        assert_non_null(job);
+        job_visit_options(job, append_option, &shown);
+        assert_non_null(strstr(shown.data, expected[i]));
+        assert_int_equal(job_get_feature_level(job), 14);
+        assert_false(job_can_run_on_worker(job, 13));
+        strbuf_free(&shown);
+        sluice__job_info__free_unpacked(job, NULL);
+    }
+    assert_int_equal(at, len);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_field_is_an_option_or_internal),
+        cmocka_unit_test(stored_options_of_level_14_need_a_new_worker),
         cmocka_unit_test(every_kind_has_a_descriptor),
         cmocka_unit_test(every_destination_has_a_descriptor_and_a_sink),
         cmocka_unit_test(every_option_round_trips),

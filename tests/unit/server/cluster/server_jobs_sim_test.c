@@ -403,11 +403,61 @@ STORY(latest_follows_the_slowest_clock)
     sluice__job_list_reply__free_unpacked(r, NULL);
 }
 
+static size_t count_worker_jobs(struct client *c, uint32_t level)
+{
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    m.all_accounts = true;
+    m.features = level;
+    const struct got *g = client_await(c, client_send(c, FRAME_JOB_LIST, &m, NULL, 0), 5000);
+    Sluice__JobListReply *r = sluice__job_list_reply__unpack(NULL, g->len, g->message);
+    CHECK(g->kind == FRAME_JOB_LIST_REPLY && r != NULL);
+    size_t n = r->n_jobs;
+    sluice__job_list_reply__free_unpacked(r, NULL);
+    return n;
+}
+
+/* A released worker ignores `auth`, and would send the signing key as a password. */
+STORY(old_workers_get_no_signing_key)
+{
+    w->tune = auth_on;
+    world_open(w, 1);
+    struct user admin;
+    struct client *a = sign_in_admin(w, &admin);
+    Sluice__ConnectionChange change = SLUICE__CONNECTION_CHANGE__INIT;
+    Sluice__Connection x = SLUICE__CONNECTION__INIT;
+    x.name = x.user = x.secret = x.region = TEXT("search");
+    x.kind = SLUICE__CONNECTION__KIND__OPENSEARCH;
+    x.address = TEXT("https://search");
+    change.connection = &x;
+    CHECK(request_code(a, FRAME_CONNECTION_CHANGE, &change) == 0);
+    Sluice__JobChange create = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Delivery d = SLUICE__DELIVERY__INIT;
+    Sluice__DeliveryIndex index = SLUICE__DELIVERY_INDEX__INIT;
+    job.name = index.name = TEXT("logs");
+    d.to = x.kind;
+    d.index = &index;
+    job.kind = SLUICE__JOB_KIND__DELIVERY;
+    job.delivery = &d;
+    create.job = &job;
+    CHECK(request_code(a, FRAME_JOB_CHANGE, &create) == 0);
+    CHECK(count_worker_jobs(a, 0) == 1);
+
+    x.auth = TEXT("sigv4");
+    change.change = SLUICE__CONNECTION_CHANGE__CHANGE__UPDATE;
+    CHECK(request_code(a, FRAME_CONNECTION_CHANGE, &change) == 0);
+    CHECK(count_worker_jobs(a, 0) == 0 && count_worker_jobs(a, 14) == 1);
+    int code;
+    struct client *c = connect_as_job(w, &admin, "delivery/logs", &code, NULL);
+    CHECK(request_task(c, "logs", &code) == NULL && code == SLUICE_E_NOT_SUPPORTED);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_job_has_the_rights_of_its_owner),
         cmocka_unit_test(secrets_stay_in_the_cluster),
+        cmocka_unit_test(old_workers_get_no_signing_key),
         cmocka_unit_test(hidden_streams_come_and_go),
         cmocka_unit_test(whoever_is_asked_knows_the_last_change),
         cmocka_unit_test(direct_puts_wait_for_their_delivery),

@@ -44,6 +44,7 @@ const destinationTypes: Record<string, string> = {
   HTTP: "HTTP",
   FILES: "Files",
   WEBHOOK: "Webhook",
+  SPLUNK: "Splunk",
 };
 
 /** Returns the link to a vertex's page. A destination links to the first job that writes to it. */
