@@ -16,7 +16,7 @@ const char *job_noun(Sluice__JobKind kind)
 
 Sluice__JobKind job_split(const char *full, const char **name)
 {
-    for (int i = 1; i <= JOB_KIND_COUNT; i++) {
+    for (int i = 1; i <= JOB_STORED_KIND_COUNT; i++) {
         const char *noun = job_descriptor_find(i)->noun;
         size_t n = strlen(noun);
         if (strncmp(full, noun, n) == 0 && (full[n] == ':' || full[n] == '/')) {

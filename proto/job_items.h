@@ -8,6 +8,7 @@
  *   "j/l/" | u64 time in ms | u32 index | worker       JobLine: one line of the job's log
  *   "j/c/", and "j/c/b" for the backup                 text: a delivery's inferred Parquet schema
  *   "j/w/idle"                                         text: a query has logged its idle warning
+ *   "j/m/"                                             u64: when a worker began to move archives
  *   "j/v/" | u64 version                               JobInfo: a delivery's earlier settings
  *
  * Reports are input for the status (server/application/job_status.h). A report remains after its
@@ -24,6 +25,7 @@
 #define JOB_REPORT_PREFIX "j/s/"
 #define JOB_LINE_PREFIX "j/l/"
 #define JOB_VERSION_PREFIX "j/v/"
+#define JOB_MOVE_KEY "j/m/"
 #define JOB_SCHEMA_KEY "j/c/"
 #define JOB_BACKUP_SCHEMA_KEY "j/c/b"
 #define JOB_IDLE_WARNING_KEY "j/w/idle"

@@ -1,5 +1,6 @@
 /* sluice: the command line. Arguments are read here, each noun has a file of its own. */
 #include "client/cli/cli.h"
+#include "client/cli/jobs/function.h"
 #include "client/cli/kafka_terms.h"
 
 #include <errno.h>
@@ -25,6 +26,11 @@ const struct cli_command *const cli_commands[] = {
     &cli_delivery_create, &cli_delivery_list, &cli_delivery_describe, &cli_delivery_update, &cli_delivery_pause, &cli_delivery_resume, &cli_delivery_delete, &cli_delivery_logs,
     &cli_delivery_skip, &cli_delivery_test,
     &cli_function_create, &cli_function_list, &cli_function_describe, &cli_function_update, &cli_function_invoke, &cli_function_pause, &cli_function_resume, &cli_function_delete, &cli_function_logs,
+    &cli_function_version_publish, &cli_function_version_list, &cli_function_version_delete,
+    &cli_function_alias_create, &cli_function_alias_update, &cli_function_alias_list,
+    &cli_function_alias_delete, &cli_function_permission_add, &cli_function_permission_list,
+    &cli_function_permission_remove, &cli_function_layer_publish, &cli_function_layer_list,
+    &cli_function_layer_delete,
     &cli_mapping_create, &cli_mapping_list, &cli_mapping_describe, &cli_mapping_update, &cli_mapping_pause, &cli_mapping_resume, &cli_mapping_delete, &cli_mapping_logs,
     &cli_mapping_skip,
     &cli_query_create, &cli_query_list, &cli_query_describe, &cli_query_update, &cli_query_pause, &cli_query_resume, &cli_query_delete, &cli_query_logs,

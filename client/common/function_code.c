@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base.h"
 #include "proto/job.h"
@@ -12,7 +13,7 @@ static void code_stream_name(const char *function, char out[JOB_FULL_NAME_MAX + 
 {
     char full[JOB_FULL_NAME_MAX + 1];
     snprintf(full, sizeof full, "function:%.*s", JOB_NAME_MAX, function);
-    job_records_name(full, out, JOB_FULL_NAME_MAX + 2);
+    job_records_name(strchr(function, ':') != NULL ? function : full, out, JOB_FULL_NAME_MAX + 2);
 }
 
 int function_code_put(struct sluice *s, const char *function, const void *archive, size_t size,
@@ -60,6 +61,11 @@ int function_code_get(struct sluice *s, const char *function, const Sluice__Func
     }
     code_stream_name(function, stream);
     int rc = sluice_get(s, stream, 0, &from, add_archive_part, &a);
+    if (a.missing > 0 && (rc == 0 || rc == SLUICE_E_EXPIRED)) {
+        /* The archive may have been moved or restored since `code` was read. */
+        const struct sluice_position oldest = {.kind = SLUICE_TRIM_HORIZON};
+        rc = sluice_get(s, stream, 0, &oldest, add_archive_part, &a);
+    }
     rc = rc == 0 && a.missing > 0 ? SLUICE_E_NOT_FOUND : rc;
     if (rc == 0) {
         *archive = a.data;

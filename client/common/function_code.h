@@ -1,7 +1,9 @@
 /* function_code.h: uploads and downloads a function's code, which is stored in its hidden stream
- * (proto/function.h). Used by the CLI and by workers. */
-#ifndef SLUICE_FUNCTION_CODE_H
-#define SLUICE_FUNCTION_CODE_H
+ * (proto/function.h). Used by the CLI and by workers.
+ *
+ * `function` is a function's name, "function:NAME" or "layer:NAME". */
+#ifndef SLUICE_COMMON_FUNCTION_CODE_H
+#define SLUICE_COMMON_FUNCTION_CODE_H
 
 #include "client/sluice.h"
 #include "proto/function.h"

@@ -3,13 +3,14 @@
  *
  * - Direct puts are trimmed up to the delivery's checkpoints.
  * - A query's rows are trimmed up to the checkpoints of its partitions.
- * - A function's code is trimmed up to the current archive, once that is SETTLED_MS old. Until
- *   then, an upload that began earlier may still be in progress and replace it. */
+ * - The archives of a function or layer are trimmed up to the oldest one in use, once the last
+ *   change is SETTLED_MS old. Until then, an upload that began earlier may still be in progress. */
 #include "client/worker/worker.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "client/worker/job_archives.h"
 #include "proto/job.h"
 
 enum { SETTLED_MS = 600000 };
@@ -56,19 +57,24 @@ static void trim_delivered(struct job *j, const char *stream)
 
 static void trim_code(struct job *j, const char *stream, const Sluice__JobInfo *job)
 {
-    const Sluice__FunctionCode *code = job->function->code;
+    struct archive_list stored;
     /* an empty id selects the stream that now has this name */
     const ProtobufCBinaryData current_stream = {0};
-    if (code != NULL && code->first_offset > 0 && worker_wall_ms() > job->updated_ms + SETTLED_MS) {
-        trim_shard(j, stream, current_stream, 0, code->first_offset);
+    archives_list_stored(job, &stored);
+    if (stored.n == 0 || worker_wall_ms() <= job->updated_ms + SETTLED_MS) {
+        return;
     }
+    if (stored.v[0]->first_offset > 0) {
+        trim_shard(j, stream, current_stream, 0, stored.v[0]->first_offset);
+    }
+    job_archives_move(j, &stored);
 }
 
 void job_trim(struct job *j, const Sluice__JobInfo *job)
 {
     char stream[100];
     job_records_name(j->application, stream, sizeof stream);
-    if (job->function != NULL) {
+    if (job->function != NULL || job->layer != NULL) {
         trim_code(j, stream, job);
     } else {
         trim_delivered(j, stream);

@@ -16,6 +16,7 @@
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/jobs/descriptor.h"
 #include "storage/env_uv.h"
 
 enum {
@@ -252,6 +253,7 @@ static void refill_polls(struct work_link *l)
     const struct sluice_call_options o = {
         .timeout_ms = POLL_TIMEOUT_MS, .once = true, .patient = true};
     m.worker = w->worker->name;
+    m.features = JOB_WORKER_LEVEL;
     m.no_calls = w->worker->settings->function.off;
     m.statements = w->queries;
     m.tests = true;

@@ -45,6 +45,7 @@ void work_call_run(struct work_task *t)
     sluice__invoke_reply__init(&t->invoke);
     t->invoke.error = (char *)(uintptr_t)error;
     t->invoke.version = a->version;
+    t->invoke.published = a->published;
     t->invoke.crc = crc32c(0, a->payload, a->len);
     t->invoke.tail = (ProtobufCBinaryData){a->tail_len, (uint8_t *)(uintptr_t)a->tail};
     t->done.invoke = &t->invoke;

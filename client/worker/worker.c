@@ -10,6 +10,7 @@
 
 #include "client/remote/aws_credentials.h"
 #include "client/worker/functions/functions.h"
+#include "client/worker/job_archives.h"
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
@@ -23,7 +24,7 @@ enum {
 
 /* All kinds of job. Add a new kind here. */
 static const struct job_kind *const kinds[] = {&job_delivery, &job_functions, &job_mapping,
-                                               &job_query};
+                                               &job_query, &job_layer};
 
 static uint64_t clock_ms(clockid_t clock)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/jobs/releases.h"
 #include "proto/jobs/columns.h"
 #include "proto/jobs/destination.h"
 #include "proto/seqno.h"
@@ -12,11 +13,12 @@
 
 enum { DEAD_LETTER_LEVEL = 10, ROLE_LEVEL = 14 };
 
-static const struct job_descriptor *const descriptors[JOB_KIND_COUNT + 1] = {
+static const struct job_descriptor *const descriptors[JOB_STORED_KIND_COUNT + 1] = {
     [SLUICE__JOB_KIND__DELIVERY] = &delivery_descriptor,
     [SLUICE__JOB_KIND__MAPPING] = &mapping_descriptor,
     [SLUICE__JOB_KIND__QUERY] = &query_descriptor,
     [SLUICE__JOB_KIND__FUNCTION] = &function_descriptor,
+    [SLUICE__JOB_KIND__LAYER] = &layer_descriptor,
 };
 
 const struct job_descriptor *job_descriptor_find(int kind)
@@ -107,6 +109,9 @@ unsigned job_get_feature_level(const Sluice__JobInfo *job)
     if (d != NULL && has_settings(d, job) && d->get_feature_level != NULL) {
         level = max_u64(level, d->get_feature_level(job));
     }
+    if (strchr(job_function(job), ':') != NULL) {
+        level = max_u64(level, RELEASES_FEATURE_LEVEL);
+    }
     if (destination != NULL) {
         level = max_u64(level, destination->feature_level);
         level = max_u64(level, job_options_get_feature_level(destination->options, &job->base));
@@ -137,7 +142,7 @@ bool job_ok(const Sluice__JobInfo *job, char err[ERR_MAX])
 
 static bool has_foreign_settings(const Sluice__JobInfo *job)
 {
-    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+    for (int kind = 1; kind <= JOB_STORED_KIND_COUNT; kind++) {
         if (kind != (int)job->kind && has_settings(descriptors[kind], job)) {
             return true;
         }
@@ -157,7 +162,7 @@ bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
 {
     const Sluice__JobInfo *job = change->job;
     const struct job_descriptor *d = job != NULL ? job_descriptor_find((int)job->kind) : NULL;
-    if (d == NULL || (unsigned)change->change > CHANGE(SKIP)) {
+    if (d == NULL || (unsigned)change->change > CHANGE(MOVE_CODE)) {
         return err_fail(err,
                         "unknown job kind or operation; a delivery, mapping, query or function can "
                         "be created, updated, paused, resumed, deleted, tagged, or given code");
@@ -168,6 +173,12 @@ bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
     }
     if (change->change == CHANGE(SKIP)) {
         return check_skip(job, err);
+    }
+    if (change->publish && change->change != CHANGE(CODE)) {
+        return err_fail(err, "only a change of a function's code can also publish a version");
+    }
+    if (change->n_archives > RELEASE_VERSIONS_MAX) {
+        return err_fail(err, "at most %d archives can be moved at once", RELEASE_VERSIONS_MAX);
     }
     bool sets_all = change->change == CHANGE(CREATE) || change->change == CHANGE(UPDATE);
     if (sets_all && !job_ok(job, err)) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/unpack.h"
 
 static void *get_member(struct job_field f)
 {
@@ -104,6 +105,16 @@ void *job_message_create(const ProtobufCMessageDescriptor *descriptor)
     return message;
 }
 
+void *job_message_copy(const ProtobufCMessage *message)
+{
+    uint8_t *packed = xmalloc(protobuf_c_message_get_packed_size(message) + 1);
+    size_t n = protobuf_c_message_pack(message, packed);
+    void *copy = protobuf_c_message_unpack(message->descriptor, unpack_memory(), n, packed);
+    free(packed);
+    sluice_assert(copy != NULL);
+    return copy;
+}
+
 void job_string_set(char **member, const char *value, size_t len)
 {
     char *copy = xcalloc(1, len + 1);
@@ -157,6 +168,25 @@ void job_field_append_string(struct job_field f, const char *value)
 {
     sluice_assert(f.descriptor->type == PROTOBUF_C_TYPE_STRING);
     append_item(f, xstrdup(value));
+}
+
+void job_field_append_copy(struct job_field f, const ProtobufCMessage *message)
+{
+    sluice_assert(f.descriptor->descriptor == message->descriptor);
+    append_item(f, job_message_copy(message));
+}
+
+void job_field_remove(struct job_field f, ProtobufCMessage *item)
+{
+    void **list = *(void ***)get_member(f);
+    size_t kept = 0;
+    for (size_t i = 0; i < *get_count(f); i++) {
+        if (list[i] != item) {
+            list[kept++] = list[i];
+        }
+    }
+    *get_count(f) = kept;
+    protobuf_c_message_free_unpacked(item, NULL);
 }
 
 void job_field_clear(struct job_field f)

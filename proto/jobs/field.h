@@ -34,11 +34,17 @@ void *job_field_open_message(struct job_field f);
 /* Appends an empty message to a list and returns it. */
 void *job_field_append_message(struct job_field f);
 void job_field_append_string(struct job_field f, const char *value);
+/* Appends a deep copy of a message to a list. */
+void job_field_append_copy(struct job_field f, const ProtobufCMessage *message);
+/* Removes a message from the list that contains it, and frees it. */
+void job_field_remove(struct job_field f, ProtobufCMessage *item);
 /* Frees a message, or all items of a list. */
 void job_field_clear(struct job_field f);
 
 /* Returns an empty message, to be freed with protobuf_c_message_free_unpacked(). */
 void *job_message_create(const ProtobufCMessageDescriptor *descriptor);
+/* Returns a deep copy, to be freed with protobuf_c_message_free_unpacked(). */
+void *job_message_copy(const ProtobufCMessage *message);
 /* Replaces a string member of a message with a copy of the first `len` bytes of `value`. */
 void job_string_set(char **member, const char *value, size_t len);
 

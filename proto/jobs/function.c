@@ -4,7 +4,9 @@
 #include "proto/base.h"
 #include "proto/function.h"
 #include "proto/function_runtime.h"
+#include "proto/jobs/archives.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/layer.h"
 #include "proto/utf8.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -60,6 +62,8 @@ static const struct job_option options[] = {
     {"handler", "NAME", "entry point; for example, app.handler means handler() in app.py",
      "function.handler", .type = &job_type_string, .max = 128, .title = "the handler",
      .json_key = "handler"},
+    {"layers", "NAME:VERSION,...", "up to 5 layers, unpacked in this order under /opt; or none",
+     "function.layers", .type = &job_type_layers},
     {"timeout", "DURATION", "time limit for each invocation", "function.timeout_ms",
      .type = &job_type_duration, .max = 900000, .title = "the timeout", .unit = "ms",
      .default_number = FUNCTION_DEFAULT_TIMEOUT_MS, .json_key = "timeout_ms"},
@@ -148,14 +152,6 @@ static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])
            err_fail(err, "the environment has %zu bytes; the limit is %d", bytes, ENVIRONMENT_MAX);
 }
 
-static bool function_code_ok(const Sluice__FunctionCode *c, char err[ERR_MAX])
-{
-    return (c->sha256.len == FUNCTION_HASH && c->size > 0 && c->size <= FUNCTION_ARCHIVE_MAX) ||
-           err_fail(err,
-                    "the code must be a zip archive of at most %d MiB, identified by its SHA-256",
-                    FUNCTION_ARCHIVE_MAX >> 20);
-}
-
 static bool has_records(const Sluice__JobInfo *job)
 {
     return job->function->connection[0] == '\0';
@@ -171,6 +167,9 @@ static bool check_function(const Sluice__JobInfo *job, char err[ERR_MAX])
     if (http && (f->runtime[0] != '\0' || f->handler[0] != '\0' || f->code != NULL)) {
         return err_fail(err, "an HTTP function cannot have a runtime, handler or code");
     }
+    if (http && f->n_layers > 0) {
+        return err_fail(err, "an HTTP function cannot have layers");
+    }
     if (!http && !runtime_ok(f->runtime, err)) {
         return false;
     }
@@ -178,7 +177,7 @@ static bool check_function(const Sluice__JobInfo *job, char err[ERR_MAX])
         return err_fail(err, "a function needs a handler without whitespace, such as app.handler");
     }
     return environment_ok(f->environment, f->n_environment, err) &&
-           (f->code == NULL || function_code_ok(f->code, err));
+           (f->code == NULL || archive_check(f->code, err));
 }
 
 static bool has_code(const Sluice__JobInfo *job)
@@ -189,12 +188,15 @@ static bool has_code(const Sluice__JobInfo *job)
 static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
 {
     const Sluice__Function *f = change->job->function;
+    if (!releases_check_change(change, err)) {
+        return false;
+    }
     switch (change->change) {
     case CHANGE(CREATE):
         return !has_code(change->job) ||
                err_fail(err, "create the function first, then upload its code");
     case CHANGE(CODE):
-        return has_code(change->job) ? function_code_ok(f->code, err)
+        return has_code(change->job) ? archive_check(f->code, err)
                                      : err_fail(err, "a code update must specify the code");
     case CHANGE(CONCURRENCY):
         return (f != NULL && f->processes <= FUNCTION_PROCESSES_MAX) ||
@@ -223,6 +225,13 @@ static void list_references(const Sluice__JobInfo *job, struct job_references *o
     }
 }
 
+/* Workers of earlier releases would ignore layers, and trim the code of published versions. */
+static unsigned get_feature_level(const Sluice__JobInfo *job)
+{
+    const Sluice__FunctionReleases *r = releases_get(job);
+    return job->function->n_layers + r->n_versions + r->n_aliases > 0 ? RELEASES_FEATURE_LEVEL : 0;
+}
+
 static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
 {
     const Sluice__Function *f = job->function;
@@ -247,9 +256,10 @@ const struct job_descriptor function_descriptor = {
     .feature_level = 8,
     .size_max = 24 << 10,
     .options = options,
-    .internal_fields = "function.aws function.environment_sealed",
+    .internal_fields = "function.architecture function.aws function.environment_sealed",
     .check = check_function,
     .check_change = check_change,
+    .get_feature_level = get_feature_level,
     .merge_update = merge_update,
     .list_references = list_references,
     .has_records = has_records,
@@ -269,6 +279,14 @@ const struct job_descriptor function_descriptor = {
             [JOB_OP_UNTAG] = {.action = "lambda:UntagResource"},
             [JOB_OP_SET_CODE] = {.action = "lambda:UpdateFunctionCode",
                                  .alternative = "lambda:CreateFunction"},
+            [JOB_OP_PUBLISH] = {.action = "lambda:PublishVersion"},
+            [JOB_OP_DELETE_VERSION] = {.action = "lambda:DeleteFunction"},
+            [JOB_OP_CREATE_ALIAS] = {.action = "lambda:CreateAlias"},
+            [JOB_OP_UPDATE_ALIAS] = {.action = "lambda:UpdateAlias"},
+            [JOB_OP_DELETE_ALIAS] = {.action = "lambda:DeleteAlias"},
+            [JOB_OP_ADD_PERMISSION] = {.action = "lambda:AddPermission"},
+            [JOB_OP_REMOVE_PERMISSION] = {.action = "lambda:RemovePermission"},
+            [JOB_OP_MOVE_CODE] = {.action = "sluice:Restore", .on_all = true},
             [JOB_OP_LIST] = {.action = "lambda:ListFunctions", .on_all = true},
             [JOB_OP_DESCRIBE] = {.action = "lambda:GetFunction",
                                  .alternative = "lambda:GetFunctionConfiguration"},

@@ -160,7 +160,8 @@ static bool lent(const char *action)
 {
     static const char *const actions[] = {"kinesis:DescribeStream", "kinesis:DescribeStreamSummary", "kinesis:ListShards", "kinesis:GetShardIterator", "kinesis:GetRecords", "kinesis:PutRecord",
                                           "kinesis:PutRecords", "kinesis:DescribeStreamConsumer", "kinesis:SubscribeToShard", "kms:DescribeKey", "kms:GetKeyRotationStatus", "kms:Encrypt", "kms:Decrypt",
-                                          "kms:GenerateDataKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncryptFrom", "kms:ReEncryptTo", "sts:AssumeRole"};
+                                          "kms:GenerateDataKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncryptFrom", "kms:ReEncryptTo",
+                                          "sts:AssumeRole", "lambda:InvokeFunction"};
     for (size_t i = 0; i < ARRAY_LEN(actions); i++) {
         if (strcmp(action, actions[i]) == 0) {
             return true;

@@ -43,6 +43,7 @@ struct actions {
     struct action_subject subject;                   /* its texts lie in the message */
     struct action_tags tags;
     char stream[96];                                 /* the subject's, if the message names none */
+    char job[200]; /* the subject's, if it is a version or an alias */
     char detail[ACTIONS_DETAIL_MAX];                 /* for the audit log: what the subject's name does not tell, as "node 3"; mostly empty */
     ProtobufCMessage *message;
 };

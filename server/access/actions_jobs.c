@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
 
@@ -50,6 +51,24 @@ static enum job_operation operation_of_change(const Sluice__JobChange *m)
     return (enum job_operation)m->change;
 }
 
+/* Archives are moved by a restore, and by the job's workers, which own its hidden stream. */
+static unsigned require_code_move(struct actions *a, const struct action_choice **all,
+                                  const struct job_descriptor *d)
+{
+    static const struct action_choice restore = {{{"sluice:Restore", ACTION_ON_CLUSTER}}};
+    snprintf(a->stream, sizeof a->stream, "%c%s:%.65s", DIRECT_MARK, d->noun, a->subject.job);
+    a->subject.stream = a->stream;
+    all[0] = &restore;
+    return 1;
+}
+
+static bool changes_qualified_resource(const Sluice__JobChange *m)
+{
+    return m->change == SLUICE__JOB_CHANGE__CHANGE__DELETE_VERSION ||
+           m->change == SLUICE__JOB_CHANGE__CHANGE__ADD_PERMISSION ||
+           m->change == SLUICE__JOB_CHANGE__CHANGE__REMOVE_PERMISSION;
+}
+
 unsigned actions_job_change(struct actions *a, const struct action_choice **all)
 {
     const Sluice__JobChange *m = (const Sluice__JobChange *)a->message;
@@ -60,10 +79,17 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->subject.job_kind = kind;
     a->subject.job = m->job != NULL ? m->job->name : "";
     a->tags = (struct action_tags){.drop = m->untag, .n_drop = m->n_untag};
-    if (d == NULL || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__SKIP ||
+    if (d == NULL || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__MOVE_CODE ||
         d->permissions[m->change].action == NULL) {
         all[n++] = &run_jobs; /* a malformed request fails later, but must not skip authorization */
         return n;
+    }
+    if (m->change == SLUICE__JOB_CHANGE__CHANGE__MOVE_CODE) {
+        return require_code_move(a, all, d);
+    }
+    if (changes_qualified_resource(m)) {
+        _Static_assert(sizeof a->job >= QUALIFIED_NAME_SIZE, "holds a qualified name");
+        a->subject.job = release_join_name(m->job->name, m->qualifier, a->job);
     }
     bool tags = m->change == SLUICE__JOB_CHANGE__CHANGE__TAG;
     bool sets = m->job->n_tags > 0 && (tags || m->change == SLUICE__JOB_CHANGE__CHANGE__CREATE);

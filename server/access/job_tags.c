@@ -2,9 +2,13 @@
 #include "server/access/job_tags.h"
 
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/function_policy.h"
+#include "proto/jobs/layer.h"
+#include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/access/request_context.h"
+#include "server/state/map_resource.h"
 
 /* Returns the stored job, which the caller frees, or NULL. */
 static Sluice__JobInfo *read_job(const struct cluster_map *map, const char *account,
@@ -33,7 +37,7 @@ static const char *skip_arn_part(const char *arn, const char *part)
 static const struct job_descriptor *parse_job_arn(const char *arn, const char **name)
 {
     const char *service = strncmp(arn, "arn:", 4) == 0 ? strchr(arn + 4, ':') : NULL;
-    for (int kind = 1; service != NULL && kind <= JOB_KIND_COUNT; kind++) {
+    for (int kind = 1; service != NULL && kind <= JOB_STORED_KIND_COUNT; kind++) {
         const struct job_descriptor *d = job_descriptor_find(kind);
         size_t len = strlen(d->arn_service);
         if (strncmp(service + 1, d->arn_service, len) == 0 && service[len + 1] == ':' &&
@@ -90,6 +94,46 @@ static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
     return code;
 }
 
+bool job_tags_uses_layer(const struct cluster_map *map, const struct caller *caller,
+                         const struct map_stream *s)
+{
+    const char *function, *layer;
+    if (s->name[0] != DIRECT_MARK || strcmp(s->account, caller->account) != 0 ||
+        job_split(caller->job, &function) != SLUICE__JOB_KIND__FUNCTION ||
+        job_of_records(s->name, &layer) != SLUICE__JOB_KIND__LAYER) {
+        return false;
+    }
+    Sluice__JobInfo *job = read_job(map, s->account, &function_descriptor, function);
+    bool uses = job != NULL && layer_is_used_by(job, layer, 0);
+    sluice__job_info__free_unpacked(job, NULL);
+    return uses;
+}
+
+/* Decides with the job's tags, and with the policy of the function, version or alias. */
+static int allows_on_job(const struct access *a, const Sluice__JobInfo *job, const char *qualifier,
+                         struct access_question q, bool *lasting, char err[ERR_MAX])
+{
+    const struct function_policy_target target = {qualifier, q.resource, .grants_only = true};
+    struct strbuf policy = {0};
+    struct map_tag tags[TAGS_MAX];
+    struct map_resource resource;
+    /* A request can supply any text as the ARN, which must not become part of the policy. */
+    if (!job->deleting && strpbrk(q.resource, "\"\\") == NULL &&
+        strncmp(q.action, "lambda:", strlen("lambda:")) == 0) {
+        function_policy_write(job, &target, &policy);
+    }
+    map_resource_make(&resource, NULL, 0, policy.data);
+    resource.tags = tags;
+    for (size_t i = 0; i < job->n_tags && i < TAGS_MAX; i++) {
+        tags[resource.n_tags++] = (struct map_tag){job->tags[i]->key, job->tags[i]->value};
+    }
+    q.carries = &resource;
+    int code = access_allows(a, &q, lasting, err);
+    map_resource_unref(&resource);
+    strbuf_free(&policy);
+    return code;
+}
+
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char err[ERR_MAX])
 {
@@ -97,19 +141,15 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
         q->carries == NULL && map != NULL && q->account != NULL && !caller_may_all(q->caller);
     const char *name = NULL;
     const struct job_descriptor *d = wanted ? parse_job_arn(q->resource, &name) : NULL;
-    Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, name) : NULL;
+    char unqualified[JOB_NAME_MAX + 1];
+    const char *qualifier = d != NULL ? release_split_name(name, unqualified) : "";
+    Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, unqualified) : NULL;
     if (job == NULL) {
         return access_allows(a, q, lasting, err);
     }
-    struct map_tag tags[TAGS_MAX];
-    struct map_resource resource = {.tags = tags};
-    for (size_t i = 0; i < job->n_tags && i < TAGS_MAX; i++) {
-        tags[resource.n_tags++] = (struct map_tag){job->tags[i]->key, job->tags[i]->value};
-    }
-    struct access_question tagged = *q;
-    tagged.carries = &resource;
-    int code = completes_creation(d, q->action) ? allows_creation(a, job, q, lasting, err)
-                                                : access_allows(a, &tagged, lasting, err);
+    int code = completes_creation(d, q->action)
+                   ? allows_creation(a, job, q, lasting, err)
+                   : allows_on_job(a, job, qualifier, *q, lasting, err);
     sluice__job_info__free_unpacked(job, NULL);
     return code;
 }

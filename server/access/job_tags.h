@@ -15,4 +15,8 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
 const char *job_tags_stream_action(const struct cluster_map *map, const char *account,
                                    const char *stream, const char *action);
 
+/* Returns true if the caller acts for a function that uses the layer with this hidden stream. */
+bool job_tags_uses_layer(const struct cluster_map *map, const struct caller *caller,
+                         const struct map_stream *s);
+
 #endif

@@ -8,6 +8,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/access/acting.h"
@@ -50,6 +51,10 @@ static void of_job(const struct rights *r, const char *account, int kind, const 
     const struct job_descriptor *d = job_descriptor_find(kind);
     if (d != NULL && name[0] != '\0') {
         arn(r, t, d->arn_service, account, d->arn_type, name);
+        char *qualifier = strrchr(t->arn, ':');
+        if (qualifier != NULL && strcmp(qualifier + 1, RELEASE_LATEST) == 0) {
+            *qualifier = '\0'; /* both spellings need the same permissions */
+        }
     }
 }
 
@@ -219,6 +224,19 @@ static bool of_own_job(const struct rights *r, const struct caller *caller, cons
     return caller->job[0] != '\0' && acting_owns_stream(caller, s != NULL ? s->account : m->account, s != NULL ? s->name : m->stream);
 }
 
+/* A function's workers may read its layers. The controller authorized them when they were added. */
+static bool reads_own_layer(const struct rights *r, const struct caller *caller,
+                            const struct action_choice *c, const struct action_subject *m)
+{
+    const struct map_stream *s = caller->job[0] != '\0' ? stream_of(r, m) : NULL;
+    for (const struct action *a = c->any; s != NULL && a->name != NULL; a++) {
+        if (strcmp(a->name, "kinesis:GetRecords") == 0) {
+            return job_tags_uses_layer(r->map, caller, s);
+        }
+    }
+    return false;
+}
+
 /* Who may describe a job may look at its application, where its states and its lag are. */
 static bool may_describe_job(const struct rights *r, const struct caller *caller, const struct action_subject *m)
 {
@@ -269,7 +287,7 @@ static int choose(const struct rights *r, const struct caller *caller,
         of_source.stream_id = source->id;
         m = &of_source;
     }
-    int code = of_own_job(r, caller, m) ? 0 : SLUICE_E_DENIED;
+    int code = of_own_job(r, caller, m) || reads_own_layer(r, caller, c, m) ? 0 : SLUICE_E_DENIED;
     for (const struct action *a = c->any; a->name != NULL && code != 0; a++) {
         bool first = a == c->any, some = a->on == ACTION_ON_CONSUMER && m->consumer_id == 0 && m->consumer[0] == '\0';
         struct thing t;

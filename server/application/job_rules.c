@@ -153,7 +153,9 @@ static void set_function_state(Sluice__JobStatus *status, const struct job_defin
 
 static void set_active_state(Sluice__JobStatus *status, const struct job_definition *d)
 {
-    if (d->job->trouble[0] != '\0') {
+    if (d->job->layer != NULL) {
+        job_status_set(status, JOB_STATUS(UNKNOWN), "a layer has no status");
+    } else if (d->job->trouble[0] != '\0') {
         job_status_set(status, JOB_STATUS(STUCK), "%s", d->job->trouble);
         status->shards_stuck = status->shards;
     } else if (!d->permitted) {

@@ -143,7 +143,7 @@ void job_status_complete_stats(const struct lane *zero, struct application_stats
         apply_stored_job(status, job_find(zero->map, s->account, s->job_kind, name), definition);
         s->job.state = status->state;
         s->job.shards_stuck = status->shards_stuck;
-        if (status->state == JOB_STATUS(UNKNOWN)) {
+        if (status->state == JOB_STATUS(UNKNOWN) || s->job_kind == SLUICE__JOB_KIND__LAYER) {
             s->job_kind = SLUICE__JOB_KIND__JOB_NONE;
         }
         job_status_free(status);

@@ -120,7 +120,7 @@ static bool is_account(struct aws_text t)
     return t.n == 12;
 }
 
-bool aws_function_parse(struct aws_text text, struct aws_function *out)
+static bool parse_lambda_name(struct aws_text text, const char *type, struct aws_function *out)
 {
     enum { PARTS = 8 }; /* arn:aws:lambda:REGION:ACCOUNT:function:NAME:QUALIFIER */
     struct aws_text part[PARTS];
@@ -134,7 +134,7 @@ bool aws_function_parse(struct aws_text text, struct aws_function *out)
         part[n] = (struct aws_text){p, (size_t)((colon != NULL ? colon : end) - p)};
         p = colon != NULL ? colon + 1 : NULL;
     }
-    if (n >= 7 && aws_text_is(part[0], "arn") && aws_text_is(part[2], "lambda") && aws_text_is(part[5], "function")) {
+    if (n >= 7 && aws_text_is(part[0], "arn") && aws_text_is(part[2], "lambda") && aws_text_is(part[5], type)) {
         out->region = part[3];
         out->account = part[4];
         at = 6;
@@ -142,7 +142,7 @@ bool aws_function_parse(struct aws_text text, struct aws_function *out)
         if (n - at > 1 && is_account(part[at])) {
             out->account = part[at++];
         }
-        at += n - at > 1 && aws_text_is(part[at], "function");
+        at += n - at > 1 && aws_text_is(part[at], type);
     }
     if (at < n) {
         out->name = part[at++];
@@ -151,6 +151,16 @@ bool aws_function_parse(struct aws_text text, struct aws_function *out)
         out->qualifier = part[at++];
     }
     return at == n && out->name.n > 0 && (out->qualifier.p == NULL || out->qualifier.n > 0);
+}
+
+bool aws_function_parse(struct aws_text text, struct aws_function *out)
+{
+    return parse_lambda_name(text, "function", out);
+}
+
+bool aws_layer_parse(struct aws_text text, struct aws_function *out)
+{
+    return parse_lambda_name(text, "layer", out);
 }
 
 /* ---- what an input names ---------------------------------------------------------------------------------------------------- */

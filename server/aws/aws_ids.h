@@ -33,6 +33,8 @@ struct aws_function {
     struct aws_text region, account, name, qualifier;
 };
 bool aws_function_parse(struct aws_text text, struct aws_function *out);
+/* Parses the name or ARN of a layer. The qualifier is the number of its version. */
+bool aws_layer_parse(struct aws_text text, struct aws_function *out);
 
 /* Who the endpoint is. */
 struct aws_scope {

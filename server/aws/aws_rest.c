@@ -116,7 +116,7 @@ static enum aws_decoded decode_scalar(struct aws_text text, const struct aws_sha
     sluice_assert(shape->type == AWS_INTEGER || shape->type == AWS_LONG);
     bool negative = text.n > 0 && text.p[0] == '-';
     for (size_t i = negative; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9' || i > 18) {
+        if (text.p[i] < '0' || text.p[i] > '9' || i >= 18) {
             *message = "A numeric query parameter is not a valid number.";
             return AWS_WRONG_TYPE;
         }

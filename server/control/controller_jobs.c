@@ -12,11 +12,13 @@
 #include "proto/filter/filter.h"
 #include "proto/function_runtime.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/archives.h"
 #include "proto/jobs/s3_auth.h"
 #include "proto/seqno.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/job_binding.h"
+#include "server/control/job_releases.h"
 #include "server/control/own_connection.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
@@ -57,10 +59,12 @@ static int encode_job(struct job_change *x, Sluice__JobInfo next)
     next.updated_ms = controller_time(x->call->c);
     next.version++;
     size_t n = sluice__job_info__get_packed_size(&next);
-    int most = (int)job_descriptor_find((int)x->m->job->kind)->size_max;
+    int most = next.releases != NULL ? RELEASES_JOB_SIZE_MAX
+                                     : (int)job_descriptor_find((int)x->m->job->kind)->size_max;
     if (n > (size_t)most) {
         return err_code(SLUICE_E_TOO_LARGE, x->err,
-                        "the settings and tags have %zu bytes; the limit is %d", n, most);
+                        "the settings%s and tags have %zu bytes; the limit is %d",
+                        next.releases != NULL ? ", versions" : "", n, most);
     }
     x->body = xmalloc(n);
     sluice__job_info__pack(&next, x->body);
@@ -108,7 +112,8 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
     if (next.function != NULL) {
         function = *next.function;
         next.function = &function;
-        int code = seal_environment(x, &function);
+        int code = job_releases_bind_layers(x->call, x->m->account, before, &function, x->err);
+        code = code == SLUICE_E_OK ? seal_environment(x, &function) : code;
         if (code != SLUICE_E_OK) {
             return code;
         }
@@ -154,6 +159,7 @@ static int create_job(struct job_change *x)
     next.created_ms = controller_time(x->call->c);
     next.version = 0;
     next.n_skips = 0;
+    next.releases = NULL;
     next.latest_ms = latest_start_ms(x->call->c);
     next.deleting = next.draining = false;
     return encode_job_as_owner(x, NULL, next);
@@ -208,15 +214,36 @@ static int update_job(struct job_change *x, const Sluice__JobInfo *job)
     *job_settings_member(d, &next) = settings;
     bool merges = d->merge_update != NULL && job_get_descriptor(job) == d;
     bool allowed = !merges || d->merge_update(job, &next, x->err);
+    releases_mark_modified(&next, controller_time(x->call->c));
     int code = allowed ? encode_job_as_owner(x, job, next) : SLUICE_E_INVALID;
     free(settings);
     return code;
 }
 
-static int set_code(struct job_change *x, const Sluice__JobInfo *job)
+static int change_releases(struct job_change *x, Sluice__JobInfo *job)
 {
-    Sluice__JobInfo next = *job;
-    Sluice__Function function = *job->function;
+    x->unchanged = x->m->change == CHANGE(PUBLISH) && releases_are_current(job);
+    int code = job_releases_change(x->call, x->m, job, x->err);
+    return code == SLUICE_E_OK ? encode_job(x, *job) : code;
+}
+
+static void replace_code(struct job_change *x, Sluice__JobInfo *job)
+{
+    const Sluice__Function *wanted = x->m->job->function;
+    Sluice__Function *f = job->function;
+    bool sets_architecture = wanted->architecture[0] != '\0';
+    if (sets_architecture) {
+        job_string_set(&f->architecture, wanted->architecture, strlen(wanted->architecture));
+    }
+    if (sets_architecture || !archive_equals(f->code, wanted->code)) {
+        releases_mark_modified(job, controller_time(x->call->c));
+    }
+    sluice__function_code__free_unpacked(f->code, NULL);
+    f->code = job_message_copy(&wanted->code->base);
+}
+
+static int set_code(struct job_change *x, Sluice__JobInfo *job)
+{
     char err[ERR_MAX];
     if (!job_has_records(job)) {
         return err_code(SLUICE_E_INVALID, x->err, "%s is called over HTTP: it has no code",
@@ -224,7 +251,7 @@ static int set_code(struct job_change *x, const Sluice__JobInfo *job)
     }
     /* Uploading the first code is part of creating the function; later uploads need
      * UpdateFunctionCode. */
-    if (function.code != NULL &&
+    if (job->function->code != NULL &&
         call_may_on_job(x->call, function_descriptor.permissions[JOB_OP_SET_CODE].action,
                         x->m->account, (int)job->kind, x->m->job->name, err) != 0) {
         return err_code(SLUICE_E_DENIED, x->err, "%s", err);
@@ -232,9 +259,11 @@ static int set_code(struct job_change *x, const Sluice__JobInfo *job)
     if (job_binding_check_code(x->call, job, x->err) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
     }
-    function.code = x->m->job->function->code;
-    next.function = &function;
-    return encode_job(x, next);
+    replace_code(x, job);
+    if (job_releases_check_size(job->function, x->err) != SLUICE_E_OK) {
+        return SLUICE_E_TOO_LARGE;
+    }
+    return x->m->publish ? change_releases(x, job) : encode_job(x, *job);
 }
 
 /* Sets how many processes may run the function, and whether it is paused. The owner stays. */
@@ -274,8 +303,9 @@ static int add_skip(struct job_change *x, const Sluice__JobInfo *job)
 static bool calls_function(const void *function, const struct access_object *o,
                            Sluice__JobInfo *job)
 {
+    char name[JOB_NAME_MAX + 1];
     (void)o;
-    return strcmp(job_function(job), function) == 0;
+    return strcmp(job_function_name(job, name), function) == 0;
 }
 
 static bool can_be_invoked(const Sluice__JobInfo *job)
@@ -380,8 +410,10 @@ static int change(struct job_change *x, Sluice__JobInfo *job)
         return resume_job(x, job);
     case CHANGE(DELETE):
         return delete_job(x, job);
-    default:
+    case CHANGE(TAG):
         return change_tags(x, job);
+    default:
+        return change_releases(x, job);
     }
 }
 
@@ -474,6 +506,9 @@ static void on_applied(struct call *call, const struct controller_result *r)
     } else {
         Sluice__JobReply reply = SLUICE__JOB_REPLY__INIT;
         Sluice__JobInfo *job = o != NULL ? job_read(map, o) : NULL;
+        if (job != NULL && (m->publish || m->change == CHANGE(PUBLISH))) {
+            reply.published = releases_find_published(job, m->request_id);
+        }
         if (job != NULL) {
             job_show_permitted(call, o, job, true);
         }
@@ -570,6 +605,9 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
     }
     if (whole && job != NULL && job_binding_requires_role(job)) {
         call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older leader would ignore the role */
+    }
+    if (m->publish || m->change >= CHANGE(PUBLISH)) {
+        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_AWS_RESOURCES);
     }
     *err = call->reason;
     if (!job_change_ok(m, call->reason)) {

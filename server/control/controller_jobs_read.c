@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/job_binding.h"
 #include "server/control/job_connections.h"
+#include "server/control/job_releases.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
@@ -114,14 +116,13 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
 
 /* ---- reading ---- */
 
-/* Prepares a job for a reply: decrypts a function's environment if `secrets` is set, and always
+/* Decrypts a function's environment if `secrets` is set, and always
  * removes the sealed form. Returns 0 or a key error. */
-int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job,
-             bool secrets)
+static int show_environment(const struct call *call, const struct access_object *o,
+                            Sluice__Function *f, bool secrets)
 {
-    Sluice__Function *f = job->function;
     int code = SLUICE_E_OK;
-    if (f != NULL && secrets) {
+    if (secrets) {
         Sluice__Function *opened =
             environment_open(keys_keyring(call->c->o.keys), o->account, o->name, f, &code);
         if (opened != NULL) { /* move the decrypted list into the job, whose own list is empty */
@@ -132,17 +133,52 @@ int job_show(const struct call *call, const struct access_object *o, Sluice__Job
         }
         environment_free(opened);
     }
-    if (f != NULL) {
-        free(f->environment_sealed.data);
-        f->environment_sealed = (ProtobufCBinaryData){0};
+    free(f->environment_sealed.data);
+    f->environment_sealed = (ProtobufCBinaryData){0};
+    return code;
+}
+
+/* Removes the statements of the policies that the caller may not read. */
+static void hide_permissions(const struct call *call, Sluice__JobInfo *job)
+{
+    char checked[QUALIFIED_NAME_SIZE] = "", name[QUALIFIED_NAME_SIZE], err[ERR_MAX];
+    bool allowed = false;
+    for (size_t i = releases_get(job)->n_permissions; i-- > 0;) {
+        Sluice__FunctionPermission *p = job->releases->permissions[i];
+        if (strcmp(release_join_name(job->name, p->qualifier, name), checked) != 0) {
+            memcpy(checked, name, sizeof checked);
+            allowed = call_may_on_job(call, "lambda:GetPolicy", job->account, (int)job->kind, name,
+                                      err) == SLUICE_E_OK;
+        }
+        if (!allowed) {
+            job_field_remove(job_field_find(&job->base, "releases.permissions"), &p->base);
+        }
+    }
+}
+
+/* Prepares a job for a reply. Lists, which have no `secrets`, omit a function's releases. Only its
+ * workers get the environments of published versions. Returns 0 or a key error. */
+int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job,
+             bool secrets)
+{
+    Sluice__Function *f;
+    int code = SLUICE_E_OK;
+    if (!secrets || job->function == NULL) {
+        job_field_clear(job_field_find(&job->base, "releases"));
+    }
+    hide_permissions(call, job);
+    for (size_t i = 0; (f = release_get_settings(job, i)) != NULL; i++) {
+        int one = show_environment(call, o, f, secrets && (i == 0 || call->kind == FRAME_JOB_TASK));
+        code = code != SLUICE_E_OK ? code : one;
     }
     return code;
 }
 
 void job_free(Sluice__JobInfo *job)
 {
-    if (job != NULL && job->function != NULL) {
-        environment_wipe(job->function);
+    Sluice__Function *f;
+    for (size_t i = 0; job != NULL && (f = release_get_settings(job, i)) != NULL; i++) {
+        environment_wipe(f);
     }
     sluice__job_info__free_unpacked(job, NULL);
 }
@@ -181,7 +217,7 @@ bool jobs_one(const struct call *call)
  * and source. */
 static void hide_settings(Sluice__JobInfo *job)
 {
-    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+    for (int kind = 1; kind <= JOB_STORED_KIND_COUNT; kind++) {
         job_field_clear(job_field_find(&job->base, job_descriptor_find(kind)->noun));
     }
     for (size_t i = 0; i < job->n_tags; i++) {
@@ -227,6 +263,12 @@ static uint32_t count_source_shards(const struct cluster_map *map, const struct 
 
 _Static_assert((int)JOB_WORKER_LEVEL == (int)FEATURE_LEVEL, "workers of this version run all jobs");
 
+static bool lists_kind(const Sluice__JobList *m, Sluice__JobKind kind)
+{
+    return m->kind != SLUICE__JOB_KIND__JOB_NONE ? kind == m->kind
+                                                 : m->all_accounts || (int)kind <= JOB_KIND_COUNT;
+}
+
 /* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is
  * "ACCOUNT/KIND:NAME". */
 static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
@@ -247,8 +289,7 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
         Sluice__JobKind kind = job_split(o->name, &name);
         snprintf(at, sizeof at, "%s/%.*s", o->account, JOB_FULL_NAME_MAX, o->name);
         if ((!m->all_accounts && strcmp(o->account, m->account) != 0) ||
-            strcmp(at, m->after) <= 0 ||
-            (m->kind != SLUICE__JOB_KIND__JOB_NONE && kind != m->kind)) {
+            strcmp(at, m->after) <= 0 || !lists_kind(m, kind)) {
             continue;
         }
         if (reply.n_jobs == limit || bytes + o->n > LIST_BYTES) {
@@ -257,7 +298,7 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
         }
         Sluice__JobInfo *job = job_read(map, o);
         if (job == NULL || (m->all_accounts &&
-                            !(job_can_run_on_worker(job, m->features) &&
+                            !(job_releases_suit_worker(map, job, m->features) &&
                               job_connections_suit_worker(map, o->account, job, m->features)))) {
             job_free(job);
             continue;
@@ -331,12 +372,14 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
     if (code != SLUICE_E_OK) {
         return code;
     }
-    const struct access_object *o = job_find(call->c->map, account, kind, function);
+    char name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(function, name);
+    const struct access_object *o = job_find(call->c->map, account, kind, name);
     Sluice__JobInfo *found = o != NULL ? job_read(call->c->map, o) : NULL;
-    bool exists = found != NULL && !found->deleting;
+    bool exists = found != NULL && !found->deleting && release_exists(found, qualifier);
     job_free(found);
     if (!exists) {
-        return err_code(SLUICE_E_NOT_FOUND, err, "there is no function %.*s", JOB_NAME_MAX,
+        return err_code(SLUICE_E_NOT_FOUND, err, "there is no function %.*s", QUALIFIED_NAME_SIZE,
                         function);
     }
     return SLUICE_E_OK;
@@ -389,6 +432,7 @@ static void reply_with_task(struct call *call, const struct access_object *o, Sl
         call_error(call, code, err[0] != '\0' ? err : NULL);
     } else {
         resolve_start(job);
+        job_releases_locate_layers(map, job);
         reply.job = job;
         reply.map_version = map->version;
         reply.feature_level = map->level;
@@ -413,7 +457,7 @@ static void read_task(struct call *call)
             "a job's secrets are available only to a worker connection that acts for the job");
     } else if (job == NULL || job_has_ended(job)) {
         reply_not_found(call, m->kind, m->name);
-    } else if (!job_can_run_on_worker(job, m->features) ||
+    } else if (!job_releases_suit_worker(call->c->map, job, m->features) ||
                !job_connections_suit_worker(call->c->map, o->account, job, m->features)) {
         call_error(call, SLUICE_E_NOT_SUPPORTED,
                    "this worker is too old for the job's settings: upgrade it");

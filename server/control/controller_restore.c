@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/jobs/archives.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
 #include "server/access/access.h"
@@ -253,13 +255,28 @@ static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobI
 {
     const Sluice__BackupObject *o = x->m->item->object;
     char name[ENVIRONMENT_CONTEXT_MAX];
-    if (job->function == NULL) {
-        return SLUICE_E_OK;
+    if ((job->layer != NULL || job->releases != NULL ||
+         job_get_feature_level(job) >= FEATURE_LEVEL_AWS_RESOURCES) &&
+        controller_machine_level(x->call->c->machine) < FEATURE_LEVEL_AWS_RESOURCES) {
+        return invalid(x, "this job needs a newer version on all nodes: finish the upgrade");
     }
-    sluice__function_code__free_unpacked(job->function->code, NULL);
-    job->function->code = NULL;
-    return reseal(x, old, environment_context(o->account, o->name, name),
-                  &job->function->environment_sealed);
+    struct archive_list published;
+    archives_list_published(job, &published);
+    for (size_t i = 0; i < published.n; i++) {
+        published.v[i]->missing = true;
+        published.v[i]->first_offset = 0;
+    }
+    if (job->function != NULL) {
+        sluice__function_code__free_unpacked(job->function->code, NULL);
+        job->function->code = NULL;
+    }
+    Sluice__Function *f;
+    int code = SLUICE_E_OK;
+    for (size_t i = 0; code == SLUICE_E_OK && (f = release_get_settings(job, i)) != NULL; i++) {
+        code =
+            reseal(x, old, environment_context(o->account, o->name, name), &f->environment_sealed);
+    }
+    return code;
 }
 
 static int validate_policy(struct restore *x, const Sluice__BackupObject *o)

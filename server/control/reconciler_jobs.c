@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "server/control/job_releases.h"
 #include "server/control/own_connection.h"
 #include "server/state/access_state.h"
 
@@ -101,13 +102,14 @@ static bool stream_is_drained(const struct controller *c, const struct map_strea
     return true;
 }
 
-static void end_draining(struct controller *c, const struct access_object *o, Sluice__JobInfo *job)
+/* Proposes a new body for the job, unless a change that the map lacks is in flight. */
+static void replace_job(struct controller *c, const struct access_object *o,
+                        const Sluice__JobInfo *job)
 {
     struct controller_entry e = {.kind = CONTROLLER_JOB,
                                  .access = {.type = ACCESS_JOB, .known = o->index}};
     memcpy(e.access.account, o->account, sizeof e.access.account);
     memcpy(e.access.name, o->name, sizeof e.access.name);
-    job->draining = false;
     uint8_t *body = xmalloc(sluice__job_info__get_packed_size(job));
     e.access.n = (uint32_t)sluice__job_info__pack(job, body);
     e.access.body = body;
@@ -129,7 +131,8 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
     unsigned n = job_streams(o->name, job_has_records(job), names), n_existing = 0;
     if (job->draining) {
         if (stream_is_drained(c, cluster_map_stream(map, o->account, names[1]))) {
-            end_draining(c, o, job);
+            job->draining = false;
+            replace_job(c, o, job);
         }
         sluice__job_info__free_unpacked(job, NULL);
         return;
@@ -145,6 +148,9 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
     }
     if (job->deleting && n_existing == 0) {
         remove_job_object(c, o);
+    } else if (job->layer != NULL && !job->deleting &&
+               job_releases_prune_layer(map, o, job, controller_time(c))) {
+        replace_job(c, o, job);
     }
     sluice__job_info__free_unpacked(job, NULL);
 }

@@ -146,6 +146,7 @@ void request_work_take(struct request *r, const struct frame *f)
     r->u.taker.it = (struct work_taker){.owner = r->conn_id,
                                         .give = on_work_assigned,
                                         .look = m != NULL && m->look,
+                                        .features = m != NULL ? m->features : 0,
                                         .calls = m != NULL && !m->no_calls,
                                         .statements = m != NULL && m->statements,
                                         .tests = m != NULL && m->tests};

@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/jobs/archives.h"
 #include "proto/log_group.h"
 #include "server/control/job_lookup.h"
 #include "server/shard/shard.h"
@@ -41,6 +42,7 @@ bool shard_direct_look(struct shard *s)
                     : stream_name_of_copy(stream->name)  ? DIRECT_COPY
                     : kind == SLUICE__JOB_KIND__JOB_NONE ? DIRECT_NO
                     : kind == SLUICE__JOB_KIND__FUNCTION ? DIRECT_CODE
+                    : kind == SLUICE__JOB_KIND__LAYER    ? DIRECT_CODE
                     : kind == SLUICE__JOB_KIND__QUERY    ? DIRECT_ROWS
                                                          : DIRECT_PUTS;
     }
@@ -91,11 +93,32 @@ static bool is_subject_to_limit(const struct shard *s, const struct put *put)
            (f != NULL && memcmp(f->current.source.stream, s->state.identity.stream_id, 16) != 0);
 }
 
+/* Returns the space beyond CODE_BYTES_MAX for published versions and the gaps between them. A
+ * worker gets more, because it frees space by moving archives (proto/jobs/archives.h). */
+static uint64_t get_versions_allowance(const struct shard *s, const struct put *put)
+{
+    const struct request *r = container_of((struct put *)(uintptr_t)put, struct request, u.put);
+    const struct cluster_map *m = s->lane->map;
+    const struct map_stream *stream = cluster_map_stream_by_id(m, s->state.identity.stream_id);
+    const struct access_object *o =
+        stream != NULL ? access_state_find(m->jobs, ACCESS_JOB, stream->account, stream->name + 1)
+                       : NULL;
+    Sluice__JobInfo *job = o != NULL ? job_read(m, o) : NULL;
+    uint64_t bytes = 0;
+    if (job != NULL && (job->layer != NULL || releases_get(job)->n_versions > 0)) {
+        bool moves = r->caller != NULL && strcmp(r->caller->job, o->name) == 0;
+        bytes = moves ? 3ULL * ARCHIVES_BYTES_MAX : 2 * archives_get_bytes(job);
+    }
+    job_free(job);
+    return bytes;
+}
+
 bool shard_direct_full(struct shard *s, const struct put *put, char err[200])
 {
     bool code = s->direct == DIRECT_CODE;
     uint64_t limit = code ? CODE_BYTES_MAX : s->lane->node->settings.direct_bytes;
-    uint64_t allowance = STATE_ALLOWANCE * s->direct_state_bytes;
+    uint64_t allowance =
+        code ? get_versions_allowance(s, put) : STATE_ALLOWANCE * s->direct_state_bytes;
     if (tier_needed_bytes(s) < limit + allowance || !is_subject_to_limit(s, put)) {
         return false;
     }

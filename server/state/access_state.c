@@ -58,8 +58,11 @@ void access_state_unref(const struct access_state *s)
 
 uint32_t access_body_max(enum access_type type, const char *name)
 {
+    /* Functions and layers grow with their versions, from feature level 14. */
+    bool grows = strncmp(name, "query:", 6) == 0 || strncmp(name, "function:", 9) == 0 ||
+                 strncmp(name, "layer:", 6) == 0;
     bool large = type == ACCESS_STORE || type == ACCESS_ROLE || type == ACCESS_POLICY ||
-                 (type == ACCESS_JOB && strncmp(name, "query:", 6) == 0);
+                 (type == ACCESS_JOB && grows);
     return large ? ACCESS_QUERY_MAX : ACCESS_BODY_MAX;
 }
 

@@ -35,7 +35,8 @@ bool application_name_ok(const char *marked)
 /* The kind of a job stands before its name, which has 64 characters at most. */
 bool job_stream_name_ok(const char *name)
 {
-    static const char *const marks[] = {"@delivery:", "@mapping:", "@query:", "@function:", ">function:", ">query:", ">"};
+    static const char *const marks[] = {"@delivery:", "@mapping:", "@query:", "@function:", ">function:", ">query:",
+                                        "@layer:", ">layer:", ">"};
     if (stream_name_of_copy(name) || stream_name_of_log_group(name)) {
         return true;
     }

@@ -14,6 +14,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/jobs/field.h"
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
@@ -43,6 +44,7 @@ struct work_queue {
     } ended[ENDED_MAX];
     size_t n_ended;
     struct presence presence;
+    uint32_t worker_level; /* the highest that a worker for function calls has reported */
     bool closed;
 };
 
@@ -174,12 +176,13 @@ static void complete_poll(struct lane *zero, struct work_taker *t, struct work_c
     t->give(t, &m, payload, len);
 }
 
-static struct work_taker *find_taker(struct work_queue *w, enum work_group group)
+static struct work_taker *find_taker(struct work_queue *w, enum work_group group, uint32_t level)
 {
     struct work_taker *t;
     TAILQ_FOREACH(t, &w->takers, others)
     {
-        if (group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements) {
+        bool accepts = group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements;
+        if (accepts && t->features >= level) {
             return t;
         }
     }
@@ -250,7 +253,7 @@ static void dispatch_waiting(struct lane *zero)
         if (code == WORK_MAP_STALE && now - k->since_ms < MAP_WAIT_MS) {
             continue;
         }
-        struct work_taker *t = find_taker(w, group_of(k));
+        struct work_taker *t = find_taker(w, group_of(k), k->worker_level);
         if (code != 0) {
             finish_call(w, k, code == WORK_MAP_STALE ? SLUICE_E_NOT_FOUND : code);
         } else if (k->kind == WORK_INVOKE && k->m->invoke->dry_run) {
@@ -264,7 +267,7 @@ static void dispatch_waiting(struct lane *zero)
         } else if (k->kind == WORK_TEST && k->m->test->no_wait && !has_worker(w, TESTS, now)) {
             finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
         } else {
-            stuck[group_of(k)] = true;
+            stuck[group_of(k)] = find_taker(w, group_of(k), 0) == NULL;
         }
         if (stuck[CALLS] && stuck[STATEMENTS] && stuck[TESTS]) {
             break;
@@ -296,18 +299,6 @@ static void enqueue_call(struct lane *zero, void *arg)
     }
 }
 
-/* Returns a deep copy of the message. */
-static Sluice__Work *work_copy(const Sluice__Work *m)
-{
-    size_t n = sluice__work__get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    sluice__work__pack(m, packed);
-    Sluice__Work *copy = sluice__work__unpack(unpack_memory(), n, packed);
-    free(packed);
-    sluice_assert(copy != NULL);
-    return copy;
-}
-
 struct work_call *work_submit(struct lane *l, const struct work_request *w,
                               void (*done)(void *arg, struct work_result *r), void *arg)
 {
@@ -327,7 +318,7 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
                                     : w->test != NULL      ? WORK_TEST
                                                            : WORK_INVOKE,
                             .owner = w->owner,
-                            .m = work_copy(&m),
+                            .m = job_message_copy(&m.base),
                             .payload = w->payload,
                             .len = w->len,
                             .done = done,
@@ -369,6 +360,7 @@ void work_take(struct lane *zero, struct work_taker *t)
     w->groups[STATEMENTS].last_poll_ms =
         t->statements ? t->since_ms : w->groups[STATEMENTS].last_poll_ms;
     w->groups[TESTS].last_poll_ms = t->tests ? t->since_ms : w->groups[TESTS].last_poll_ms;
+    w->worker_level = (uint32_t)max_u64(w->worker_level, t->calls ? t->features : 0);
     TAILQ_INSERT_TAIL(&w->takers, t, others);
     if (t->look) {
         complete_poll(zero, t, NULL, 0);
@@ -482,7 +474,8 @@ static void expire_waiting_call(struct work_queue *w, struct work_call *k, uint6
 {
     enum work_group group = group_of(k);
     uint64_t waited = now - k->since_ms;
-    if (!has_worker(w, group, now) && waited >= WORK_NO_WORKER_MS) {
+    bool has_suitable = has_worker(w, group, now) && k->worker_level <= w->worker_level;
+    if (!has_suitable && waited >= WORK_NO_WORKER_MS) {
         finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
     } else if (waited >= WORK_BUSY_MS) {
         snprintf(k->err, sizeof k->err, "all workers have been busy for %d s", WORK_BUSY_MS / 1000);

@@ -20,8 +20,9 @@ struct work_call {
     void *payload;        /* the request's payload, later the result's */
     size_t len;
     uint64_t since_ms, deadline_ms; /* deadline_ms is when a running task times out */
-    uint64_t worker;      /* connection id of the worker that runs the task; 0 while it waits */
-    atomic_bool canceled; /* set by work_cancel() on the caller's lane */
+    uint64_t worker;       /* connection id of the worker that runs the task; 0 while it waits */
+    uint32_t worker_level; /* the lowest WorkTake.features that can run it */
+    atomic_bool canceled;  /* set by work_cancel() on the caller's lane */
     void (*done)(void *arg, struct work_result *r);
     void *arg;
     int code;

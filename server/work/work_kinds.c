@@ -8,6 +8,8 @@
 #include "proto/frame.h"
 #include "proto/function.h"
 #include "proto/job.h"
+#include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/access/ticket.h"
@@ -28,8 +30,9 @@ int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
         return lane_authorize_message(l, &k->caller, FRAME_CONNECTION_TEST, &k->m->test->base, err);
     }
     bool invokes = k->kind == WORK_INVOKE;
-    const char *function = invokes ? k->m->invoke->function : NULL;
-    if (invokes && (!stream_name_ok(function) || strlen(function) > JOB_NAME_MAX)) {
+    char function[JOB_NAME_MAX + 1];
+    release_split_name(invokes ? k->m->invoke->function : "", function);
+    if (invokes && !stream_name_ok(function)) {
         return err_code(SLUICE_E_INVALID, err,
                         "a function name must have 1 to 64 characters from a-z A-Z 0-9 _ . -");
     }
@@ -106,28 +109,37 @@ int work_validate(struct work_call *k, char err[ERR_MAX])
 
 /* ---- functions ---- */
 
-static int check_function(struct lane *zero, Sluice__Work *m, char err[ERR_MAX])
+static int check_function(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 {
+    Sluice__Work *m = k->m;
     const Sluice__Invoke *invoke = m->invoke;
-    char full[JOB_FULL_NAME_MAX + 1];
-    snprintf(full, sizeof full, "function:%.*s", JOB_NAME_MAX, invoke->function);
+    char full[JOB_FULL_NAME_MAX + 1], name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(invoke->function, name);
+    snprintf(full, sizeof full, "function:%s", name);
     const struct access_object *o =
         zero->map != NULL ? access_state_find(zero->map->jobs, ACCESS_JOB, invoke->account, full)
                           : NULL;
     Sluice__JobInfo *job =
         o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
-    const Sluice__Function *f = job != NULL && !job->deleting ? job->function : NULL;
+    const Sluice__Function *f = job != NULL && !job->deleting
+                                    ? release_resolve(job, qualifier, RELEASE_DRAW_FIRST, NULL)
+                                    : NULL;
     int code = 0;
     if (f == NULL) {
-        code = err_code(WORK_MAP_STALE, err, "there is no function %.*s", JOB_NAME_MAX,
-                        invoke->function);
+        code = err_code(WORK_MAP_STALE, err, "there is no function %s", invoke->function);
     } else if (job->paused) {
         code = err_code(SLUICE_E_REFUSED, err, "function %s is paused", invoke->function);
     } else if (job_has_records(job) && f->code == NULL) {
         /* the code may have been uploaded just now */
         code = err_code(WORK_MAP_STALE, err, "function %s has no code yet", invoke->function);
     } else {
-        m->deadline_ms = function_timeout_ms(f) + WORK_START_MS;
+        /* The worker chooses between the versions of a weighted alias. */
+        const Sluice__Function *second = release_resolve(job, qualifier, 0, NULL);
+        m->deadline_ms = WORK_START_MS + max_u64(function_timeout_ms(f),
+                                                 function_timeout_ms(second != NULL ? second : f));
+        bool needs_level = strchr(invoke->function, ':') != NULL ||
+                           job_get_feature_level(job) >= RELEASES_FEATURE_LEVEL;
+        k->worker_level = needs_level ? RELEASES_FEATURE_LEVEL : 0;
         m->updated_ms = job->updated_ms;
     }
     sluice__job_info__free_unpacked(job, NULL);
@@ -137,7 +149,7 @@ static int check_function(struct lane *zero, Sluice__Work *m, char err[ERR_MAX])
 int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 {
     if (k->kind == WORK_INVOKE) {
-        return check_function(zero, k->m, err);
+        return check_function(zero, k, err);
     }
     if (k->kind == WORK_TEST) {
         k->m->deadline_ms = WORK_TEST_MS;
@@ -216,6 +228,10 @@ const char *work_no_worker_message(const struct work_call *k)
     if (k->kind == WORK_TEST) {
         return "no worker that can test connections is connected to this node: start or upgrade "
                "sluice-worker";
+    }
+    if (k->worker_level != 0) {
+        return "no worker that can run functions with roles, layers or versions is connected to "
+               "this node: check that sluice-worker is running and has been upgraded";
     }
     return k->kind == WORK_INVOKE
                ? "no worker that can run functions is connected to this node: check that "

@@ -298,19 +298,10 @@ def errors() -> None:
         "layers",
         "InvalidParameterValueException",
         make,
-        "Layers is not supported",
+        "layer:l:1 does not exist",
         400,
         name="x",
         Layers=["arn:aws:lambda:us-east-1:000000000000:layer:l:1"],
-    )
-    refused(
-        "a version",
-        "InvalidParameterValueException",
-        make,
-        "Published versions are not supported",
-        400,
-        name="x",
-        Publish=True,
     )
     refused(
         "no such mapping",
@@ -323,8 +314,8 @@ def errors() -> None:
     refused(
         "an operation that is not there",
         "UnsupportedOperationException",
-        c.list_layers,
-        "ListLayers is not supported",
+        c.list_code_signing_configs,
+        "ListCodeSigningConfigs is not supported",
     )
     refused("no policy", "ResourceNotFoundException", c.get_policy, status=404, FunctionName="echo")
     refused(

@@ -17,6 +17,7 @@ import table_kms
 import table_native
 import table_native_access
 import table_native_jobs
+import table_releases
 import table_services
 from checker import Checker, split
 from common import UNSUPPORTED, SetupError
@@ -39,9 +40,9 @@ def product_operations():
 
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
-    native += table_iam.NATIVE + table_kafka.NATIVE
+    native += table_iam.NATIVE + table_kafka.NATIVE + table_releases.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
-    entries += table_iam.ENTRIES
+    entries += table_iam.ENTRIES + table_releases.ENTRIES
     for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
         entries += table.ENTRIES
     # An operation that gets an implementation drops out of this list, and then needs an entry.

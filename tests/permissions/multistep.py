@@ -117,7 +117,7 @@ CASES = [
         "lambda",
         "CreateFunction invalid-publish",
         f"{CREATE_FUNCTION} *",
-        lambda t: t.function_input(t.new) | {"Publish": True},
+        lambda t: t.function_input(t.new) | {"PublishTo": "LATEST_PUBLISHED"},
     ),
     Case(
         "lambda",

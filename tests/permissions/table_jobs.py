@@ -147,9 +147,7 @@ LAMBDA = [
     on_function("GetFunctionConfiguration", shows=CONFIGURATION),
     on_function("GetFunctionCodeSigningConfig"),
     on_function("GetFunctionConcurrency"),
-    on_function("GetPolicy", control=NOT_FOUND),  # functions have no resource policies
     on_function("ListVersionsByFunction", shows="description"),
-    on_function("PublishVersion", control=INVALID),  # there are no versions
     on_function("PutFunctionConcurrency", {"ReservedConcurrentExecutions": 2}, fresh="function"),
     on_function("PutFunctionConcurrency zero", {"ReservedConcurrentExecutions": 0}),
     on_function("DeleteFunctionConcurrency", cleanup=pause_function),

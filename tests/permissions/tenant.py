@@ -45,6 +45,7 @@ ARN_FORMS = {
     "policy": ("iam", "policy/"),
     "delivery": ("firehose", "deliverystream/"),
     "function": ("lambda", "function:"),
+    "layer": ("lambda", "layer:"),
     "mapping": ("lambda", "event-source-mapping:"),
     "query": ("kinesisanalytics", "application/"),
     "table": ("dynamodb", "table/"),
@@ -488,6 +489,30 @@ class Tenant:
         self.call("lambda", "CreateFunction", **self.function_input(self.name), Tags=tags)
         self.change_job("PAUSE", "FUNCTION", self.name)
         return self.await_job("FUNCTION", self.name)
+
+    @resource
+    def published_function(self):
+        name = f"{self.name}-published"
+        grant = {"StatementId": "s3", "Action": "*", "Principal": "s3.amazonaws.com"}
+        self.call("lambda", "CreateFunction", **self.function_input(name), Publish=True)
+        self.call("lambda", "CreateAlias", FunctionName=name, Name="live", FunctionVersion="$LATEST")
+        self.call("lambda", "AddPermission", FunctionName=name, **grant)
+        self.change_job("PAUSE", "FUNCTION", name)
+        return self.await_job("FUNCTION", name)
+
+    @resource
+    def version_function(self):
+        return f"{self.published_function}:1"
+
+    @resource
+    def layer(self):
+        content = {"ZipFile": b64(self.archive())}
+        self.call("lambda", "PublishLayerVersion", LayerName=self.name, Content=content)
+        return self.await_job("LAYER", self.name)
+
+    @resource
+    def version_layer(self):
+        return f"{self.layer}:1"
 
     def create_delivery(self, name):
         request = self.delivery_input(name) | {"Tags": self.aws_tags()}

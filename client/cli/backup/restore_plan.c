@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "proto/iam.h"
+#include "proto/jobs/archives.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/layer.h"
 #include "proto/util/err.h"
 
 #define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
@@ -30,6 +32,7 @@ static const char *short_name(const struct restore_step *s)
 static enum restore_stage job_stage(const Sluice__JobInfo *job)
 {
     return job->deleting           ? RESTORE_NEVER
+           : job->layer != NULL    ? RESTORE_LAYERS
            : job->function != NULL ? RESTORE_FUNCTIONS
            : job->delivery != NULL ? RESTORE_DELIVERIES
                                    : RESTORE_OTHER_JOBS;
@@ -89,32 +92,31 @@ static bool add_step(struct restore_plan *p, Sluice__BackupItem *item)
     return true;
 }
 
-static Sluice__BackupItem *make_missing_code(const struct restore_step *function)
+static Sluice__BackupItem *make_missing_code(const struct restore_step *function, const char *name)
 {
     Sluice__BackupItem *item = xmalloc(sizeof *item);
     sluice__backup_item__init(item);
     item->code = xmalloc(sizeof *item->code);
     sluice__backup_code__init(item->code);
     item->code->account = xstrdup(function->account);
-    item->code->function = xstrdup(short_name(function));
+    item->code->function = xstrdup(name);
     return item;
 }
 
 /* Adds a step for code that the backup lacks, and skips the code of a deleted function. */
-static void plan_code(struct restore_plan *p, const struct restore_step *function)
+static void plan_code(struct restore_plan *p, const struct restore_step *function, const char *name)
 {
-    const struct restore_step *code =
-        restore_plan_find(p, "code", function->account, short_name(function));
+    const struct restore_step *code = restore_plan_find(p, "code", function->account, name);
     if (code != NULL && function->stage == RESTORE_NEVER) {
         p->steps[code - p->steps].stage = RESTORE_NEVER;
     } else if (code == NULL && function->stage != RESTORE_NEVER) {
-        add_step(p, make_missing_code(function));
+        add_step(p, make_missing_code(function, name));
     }
 }
 
 bool restore_plan_init(struct restore_plan *p, const Sluice__BackupContent *content)
 {
-    size_t capacity = 2 * content->n_items + 1; /* any item may be a function without its code */
+    size_t capacity = 3 * content->n_items + 1; /* a function may lack its code and its versions */
     *p = (struct restore_plan){.steps = xcalloc(capacity, sizeof *p->steps),
                                .failed = xcalloc(capacity, sizeof *p->failed)};
     for (size_t i = 0; i < content->n_items; i++) {
@@ -127,7 +129,11 @@ bool restore_plan_init(struct restore_plan *p, const Sluice__BackupContent *cont
     for (size_t i = 0; i < p->n_stored; i++) {
         const Sluice__JobInfo *job = p->steps[i].job;
         if (job != NULL && job->function != NULL && job->function->code != NULL) {
-            plan_code(p, &p->steps[i]);
+            plan_code(p, &p->steps[i], short_name(&p->steps[i]));
+        }
+        if (job != NULL && archives_get_bytes(job) > 0 &&
+            (job->layer != NULL || releases_get(job)->n_versions > 0)) {
+            plan_code(p, &p->steps[i], p->steps[i].name);
         }
     }
     return true;
@@ -273,15 +279,18 @@ static bool job_uses_connection(Sluice__JobInfo *job, const struct restore_step 
 static bool job_uses(Sluice__JobInfo *job, const struct restore_step *other)
 {
     const char *name = short_name(other);
+    char function[JOB_NAME_MAX + 1];
     switch (other->stage) {
     case RESTORE_STREAMS:
         return equal(other->kind, "stream") && (job->query != NULL || job_reads(job, name) ||
                                                 job_refers_to(job, JOB_WRITES_STREAM, name));
     case RESTORE_CONNECTIONS:
         return job_uses_connection(job, other, false) || job_uses_connection(job, other, true);
+    case RESTORE_LAYERS:
+        return layer_is_used_by(job, name, 0);
     case RESTORE_FUNCTIONS:
     case RESTORE_CODE:
-        return equal(job_function(job), name);
+        return equal(job_function_name(job, function), name);
     case RESTORE_DELIVERIES:
         return job->query != NULL || job_refers_to(job, JOB_WRITES_DELIVERY, name);
     default:
@@ -321,7 +330,8 @@ static bool step_depends_on(const struct restore_step *s, const struct restore_s
                stream_uses_key(s->item->stream->stream, other->name);
     }
     if (s->stage == RESTORE_CODE) {
-        return other->stage == RESTORE_FUNCTIONS && equal(short_name(other), s->name);
+        return (other->job != NULL && equal(other->name, s->name)) ||
+               (other->stage == RESTORE_FUNCTIONS && equal(short_name(other), s->name));
     }
     return s->job != NULL && job_uses(s->job, other);
 }

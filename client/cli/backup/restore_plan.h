@@ -21,6 +21,7 @@ enum restore_stage {
     /* after streams: the users' programs might create streams that are still missing */
     RESTORE_USERS,
     RESTORE_ROLES,
+    RESTORE_LAYERS,
     RESTORE_FUNCTIONS,
     RESTORE_CODE,
     RESTORE_DELIVERIES,

@@ -98,12 +98,11 @@ static int run_describe(struct cli *c)
 
 /* ---- create, update and delete ---- */
 
-/* Polls until the function's hidden streams exist. Returns the exit status. */
-static int wait_ready(struct cli *c)
+int cli_archive_wait_ready(struct cli *c, Sluice__JobKind kind)
 {
     for (unsigned waited = 0;; waited += POLL_MS) {
         Sluice__JobListReply *reply;
-        int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
+        int status = cli_job_fetch(c, kind, c->words[0], "", &reply);
         if (status != CLI_DONE) {
             return status;
         }
@@ -113,8 +112,8 @@ static int wait_ready(struct cli *c)
             return CLI_DONE;
         }
         if (waited >= READY_MS) {
-            return cli_error("function %s is still being created: see 'sluice cluster status'",
-                             c->words[0]);
+            return cli_error("%s %s is still being created: see 'sluice cluster status'",
+                             job_noun(kind), c->words[0]);
         }
         cli_sleep(c, POLL_MS);
     }
@@ -163,7 +162,7 @@ static int create_function(struct cli *c, const struct cli_archive *archive)
     }
     uint8_t hash[FUNCTION_HASH];
     Sluice__FunctionCode code;
-    status = wait_ready(c);
+    status = cli_archive_wait_ready(c, KIND);
     status = status == CLI_DONE ? cli_archive_store(c, c->words[0], archive, hash, &code) : status;
     status = status == CLI_DONE ? cli_archive_activate(c, &code) : status;
     if (status != CLI_DONE) {
@@ -233,7 +232,7 @@ static int run_update(struct cli *c)
     uint8_t hash[FUNCTION_HASH];
     Sluice__FunctionCode code;
     if (status == CLI_DONE && uploads) {
-        status = wait_ready(c);
+        status = cli_archive_wait_ready(c, KIND);
     }
     if (status == CLI_DONE && uploads) {
         status = cli_archive_store(c, c->words[0], &archive, hash, &code);

@@ -19,7 +19,7 @@ enum { BLOCK = 64 << 10 };
 
 /* Checks the archive's entries: it must be readable, unencrypted, not empty and not too large
  * unpacked. Prints an error and returns false otherwise. */
-static bool validate_archive(const char *name, const struct cli_archive *a)
+static bool validate_archive(const char *name, struct cli_archive *a)
 {
     struct archive *in = archive_read_new();
     struct archive_entry *entry;
@@ -46,6 +46,7 @@ static bool validate_archive(const char *name, const struct cli_archive *a)
         cli_error("'%s' is %llu MiB uncompressed; the limit is %d MiB", name,
                   (unsigned long long)(unpacked >> 20), FUNCTION_UNPACKED_MAX >> 20);
     } else {
+        a->unpacked_size = unpacked;
         return true;
     }
     return false;
@@ -220,6 +221,7 @@ int cli_archive_store(struct cli *c, const char *function, const struct cli_arch
         return cli_error("cannot upload the code: %s", sluice_error_text(rc));
     }
     rc = function_code_put(s, function, a->data, a->size, hash, code);
+    code->unpacked_size = a->unpacked_size;
     int status = CLI_DONE;
     if (rc != 0) {
         status = cli_failed(c, "cannot upload the code", rc, sluice_error_outcome(rc),

@@ -109,13 +109,15 @@ static bool evict_for_space(struct code_cache *c)
 
 static bool load_code(struct code *code, const struct code_source *s, char err[ERR_MAX])
 {
-    uint8_t *archive = s->fetch(s->user, err);
-    bool done = archive != NULL;
+    uint8_t *archive = s->layers == NULL ? s->fetch(s->user, err) : NULL;
+    bool done = archive != NULL || s->layers != NULL;
     if (done && (mkdir(code->directory, 0755) != 0 || chmod(code->directory, 0755) != 0)) {
         err_set(err, "%.200s: %s", code->directory, strerror(errno));
         done = false;
     }
-    done = done && code_unpack(archive, s->code->size, code->directory, &code->bytes, err);
+    done = done && (s->layers != NULL
+                        ? code_unpack_layers(s->layers, code->directory, &code->bytes, err)
+                        : code_unpack(archive, s->code->size, code->directory, &code->bytes, err));
     free(archive);
     if (!done) {
         code_remove(code->directory);

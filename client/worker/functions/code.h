@@ -24,12 +24,21 @@ enum { CODE_FILES_MAX = 100000 };
 struct code_cache *code_cache_open(const char *directory, uint64_t max_bytes, char err[ERR_MAX]);
 void code_cache_close(struct code_cache *c);
 
+/* Archives that are unpacked in order into one directory. */
+struct code_layers {
+    size_t n;
+    /* Like code_source.fetch, for archive i; also sets its size. */
+    uint8_t *(*fetch)(void *user, size_t i, size_t *len, char err[ERR_MAX]);
+    void *user;
+};
+
 struct code_source {
     const Sluice__FunctionCode *code;
     /* Fetches the archive and verifies its hash. Returns `code->size` bytes, which the caller
      * frees, or NULL with a message in `err`. */
     uint8_t *(*fetch)(void *user, char err[ERR_MAX]);
     void *user;
+    const struct code_layers *layers; /* if not NULL, replaces `fetch`; `code` is only the key */
 };
 /* Returns a reference to the unpacked code, after fetching and unpacking it if it is not cached.
  * Concurrent callers for the same code wait. Returns NULL and fills `err` on failure.
@@ -44,6 +53,10 @@ void code_release(struct code_cache *c, struct code *code);
  * some files behind. */
 bool code_unpack(const void *archive, size_t len, const char *directory, uint64_t *bytes,
                  char err[ERR_MAX]);
+/* Like code_unpack(). Later files and links replace earlier ones, and the limits apply to the
+ * sum. */
+bool code_unpack_layers(const struct code_layers *layers, const char *directory, uint64_t *bytes,
+                        char err[ERR_MAX]);
 /* Removes a directory recursively. */
 void code_remove(const char *directory);
 

@@ -27,6 +27,7 @@ struct code_unpacker {
     const char *directory;
     uint64_t bytes;
     size_t files, n_links;
+    bool merges; /* several archives share the directory */
     struct pending_symlink *links;
     char *err;
 };
@@ -105,6 +106,10 @@ static bool unpack_entry(struct code_unpacker *u, struct archive *a, struct arch
         return false;
     }
     if (kind == AE_IFLNK && archive_entry_symlink(e) != NULL && u->n_links < LINKS_MAX) {
+        /* A directory is never replaced, so the parents of all links remain real directories. */
+        if (u->merges && unlink(path) != 0 && errno != ENOENT) {
+            return unpack_path_error(u, path, errno);
+        }
         u->links[u->n_links++] =
             (struct pending_symlink){xstrdup(path), xstrdup(archive_entry_symlink(e))};
         return true;
@@ -119,8 +124,9 @@ static bool unpack_entry(struct code_unpacker *u, struct archive *a, struct arch
 
 static bool make_links(struct code_unpacker *u)
 {
-    for (size_t i = 0; i < u->n_links; i++) {
-        if (symlink(u->links[i].target, u->links[i].path) != 0) {
+    /* Newest first: when merging, a path that exists now belongs to a later entry. */
+    for (size_t i = u->n_links; i-- > 0;) {
+        if (symlink(u->links[i].target, u->links[i].path) != 0 && !(u->merges && errno == EEXIST)) {
             return unpack_path_error(u, u->links[i].path, errno);
         }
     }
@@ -141,31 +147,59 @@ static bool make_links(struct code_unpacker *u)
     return inside;
 }
 
-bool code_unpack(const void *archive, size_t len, const char *directory, uint64_t *bytes,
-                 char err[ERR_MAX])
+static bool unpack_archive(struct code_unpacker *u, const void *archive, size_t len)
 {
-    struct code_unpacker u = {
-        .directory = directory, .err = err, .links = xcalloc(LINKS_MAX, sizeof *u.links)};
     struct archive *a = archive_read_new();
     struct archive_entry *e;
     archive_read_support_format_zip_seekable(a);
     int code = archive_read_open_memory(a, archive, len);
     bool done = true;
     while (done && code == ARCHIVE_OK && (code = archive_read_next_header(a, &e)) == ARCHIVE_OK) {
-        done = unpack_entry(&u, a, e);
+        done = unpack_entry(u, a, e);
     }
     if (done && code != ARCHIVE_EOF) {
-        done = err_fail(u.err, "not a valid zip archive: %.200s", archive_error_string(a));
+        done = err_fail(u->err, "not a valid zip archive: %.200s", archive_error_string(a));
     }
-    done = done && make_links(&u);
     archive_read_free(a);
-    for (size_t i = 0; i < u.n_links; i++) {
-        free(u.links[i].path);
-        free(u.links[i].target);
-    }
-    free(u.links);
-    *bytes = u.bytes;
     return done;
+}
+
+/* Creates the links if all files were unpacked, and frees the unpacker. */
+static bool finish_unpacking(struct code_unpacker *u, bool unpacked, uint64_t *bytes)
+{
+    bool done = unpacked && make_links(u);
+    for (size_t i = 0; i < u->n_links; i++) {
+        free(u->links[i].path);
+        free(u->links[i].target);
+    }
+    free(u->links);
+    *bytes = u->bytes;
+    return done;
+}
+
+bool code_unpack(const void *archive, size_t len, const char *directory, uint64_t *bytes,
+                 char err[ERR_MAX])
+{
+    struct code_unpacker u = {
+        .directory = directory, .err = err, .links = xcalloc(LINKS_MAX, sizeof *u.links)};
+    return finish_unpacking(&u, unpack_archive(&u, archive, len), bytes);
+}
+
+bool code_unpack_layers(const struct code_layers *layers, const char *directory, uint64_t *bytes,
+                        char err[ERR_MAX])
+{
+    struct code_unpacker u = {.directory = directory,
+                              .err = err,
+                              .merges = true,
+                              .links = xcalloc(LINKS_MAX, sizeof *u.links)};
+    bool done = true;
+    for (size_t i = 0; done && i < layers->n; i++) {
+        size_t len;
+        uint8_t *archive = layers->fetch(layers->user, i, &len, err);
+        done = archive != NULL && unpack_archive(&u, archive, len);
+        free(archive);
+    }
+    return finish_unpacking(&u, done, bytes);
 }
 
 static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)

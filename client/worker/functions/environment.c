@@ -8,6 +8,7 @@
 #include "client/worker/functions/process_log.h"
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/jobs/releases.h"
 
 bool process_environment_has(const struct process_environment *e, const char *name)
 {
@@ -50,7 +51,9 @@ static void add_reserved_variables(struct process_environment *e, const struct f
     process_environment_add(e, "LAMBDA_RUNTIME_DIR", "%s",
                             o->runtime != NULL ? sandbox_runtime(o) : "");
     process_environment_add(e, "AWS_LAMBDA_FUNCTION_NAME", "%s", f->name);
-    process_environment_add(e, "AWS_LAMBDA_FUNCTION_VERSION", "$LATEST");
+    char version[RELEASE_NUMBER_SIZE];
+    process_environment_add(e, "AWS_LAMBDA_FUNCTION_VERSION", "%s",
+                            release_format_number(f->published, version));
     process_environment_add(e, "AWS_LAMBDA_FUNCTION_MEMORY_SIZE", "%u", memory);
     process_environment_add(e, "AWS_LAMBDA_INITIALIZATION_TYPE", "on-demand");
     process_environment_add(e, "AWS_EXECUTION_ENV", "AWS_Lambda_%s", f->settings->runtime);

@@ -12,27 +12,67 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/jobs/releases.h"
 #include "proto/util/err.h"
 
 enum { ATTEMPTS_MAX = 3 }; /* attempts per call, if processes exit before they fetch the event */
+
+static void apply_settings(struct function *f, const struct functions *all,
+                           const Sluice__Function *s)
+{
+    uint64_t memory_kib = (uint64_t)function_memory_mib(s) << 10;
+    f->settings = s;
+    f->timeout_ms = function_timeout_ms(s);
+    pool_share_open(&f->share, memory_kib + all->o->files_kib, f->definition->function->processes);
+}
+
+/* Call this last, because the versions share what `f` has opened. */
+static void open_versions(struct function *f, const struct functions *all)
+{
+    const Sluice__FunctionReleases *r = releases_get(f->definition);
+    struct function *versions = r->n_versions > 0 ? xcalloc(r->n_versions, sizeof *versions) : NULL;
+    for (size_t i = 0; i < r->n_versions; i++) {
+        versions[i] = *f;
+        versions[i].published = r->versions[i]->number;
+        apply_settings(&versions[i], all, r->versions[i]->function);
+    }
+    f->versions = versions;
+}
+
+struct function *function_select_version(struct function *latest, const char *qualified_name)
+{
+    char name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(qualified_name, name);
+    if (qualifier[0] == '\0') {
+        return latest;
+    }
+    const Sluice__JobInfo *job = latest->definition;
+    const Sluice__Function *s =
+        release_resolve(job, qualifier, arc4random() / (UINT32_MAX + 1.0), NULL);
+    for (size_t i = 0; latest->versions != NULL && i < job->releases->n_versions; i++) {
+        if (latest->versions[i].settings == s) {
+            return &latest->versions[i];
+        }
+    }
+    return s == latest->settings ? latest : NULL;
+}
 
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
                   char err[ERR_MAX])
 {
     const Sluice__Function *s = task->job->function;
-    f->settings = s;
+    f->definition = task->job;
     f->version = task->job->version;
     f->updated_ms = task->job->updated_ms;
-    f->timeout_ms = function_timeout_ms(s);
     snprintf(f->account, sizeof f->account, "%s", task->job->account);
     snprintf(f->name, sizeof f->name, "%s", task->job->name);
     f->region = task->region;
     snprintf(f->arn, sizeof f->arn, "arn:%s:lambda:%s:%s:function:%s", aws_partition(f->region),
              f->region, f->account, f->name);
-    uint64_t memory_kib = (uint64_t)function_memory_mib(s) << 10;
-    pool_share_open(&f->share, memory_kib + all->o->files_kib, s->processes);
+    apply_settings(f, all, s);
     if (s->connection[0] == '\0') {
         f->relay = relay_open(f->job);
+        open_versions(f, all);
         return 0;
     }
     if (task->n_connections == 0) {
@@ -43,6 +83,10 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
 
 void function_close(struct function *f, struct functions *all)
 {
+    for (size_t i = 0; f->versions != NULL && i < f->definition->releases->n_versions; i++) {
+        pool_share_close(&all->pool, &f->versions[i].share);
+    }
+    free(f->versions);
     pool_share_close(&all->pool, &f->share);
     relay_close(f->relay);
     http_function_close(f->http);
@@ -68,6 +112,7 @@ static struct runner *open_runner(const struct function *f, struct runner_option
         r = runner_open(&o, c, out);
     } else {
         code_release(o.codes, o.code);
+        code_release(o.codes, o.layers);
     }
     if (r != NULL) {
         r->credentials_expire_ms = expires_ms;
@@ -82,16 +127,15 @@ static struct runner *start_runner(struct function *f, struct functions *all,
                                    struct process_log *log, const struct function_call *c,
                                    struct function_result *out)
 {
-    const struct code_source source = {f->settings->code, function_fetch, f};
     bool own = function_runtime_is_provided(f->settings->runtime);
     char *runtime = own ? NULL : runtime_catalog_find(all->o, f->settings->runtime, out->err);
-    struct code *code = NULL;
+    struct code *code = NULL, *layers = NULL;
     if (f->settings->code == NULL) {
         err_set(out->err, "its code has not been uploaded yet");
     } else if (all->codes == NULL) {
         memcpy(out->err, all->err, sizeof out->err);
     } else if (own || runtime != NULL) {
-        code = code_acquire(all->codes, &source, out->err);
+        code = function_acquire_code(f, all->codes, &layers, out->err);
     }
     if (code == NULL) {
         free(runtime);
@@ -104,6 +148,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
     struct runner_options o = {.box = {.open = all->o->open,
                                        .service = all->o->service,
                                        .code = code_directory(code),
+                                       .layers = layers != NULL ? code_directory(layers) : NULL,
                                        .runtime = runtime,
                                        .own = own,
                                        .memory_kib = f->share.need_kib - all->o->files_kib,
@@ -112,6 +157,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
                                .print = log_output_line,
                                .user = f,
                                .codes = all->codes,
+                               .layers = layers,
                                .code = code};
     struct runner *r = open_runner(f, o, c, out);
     free(runtime);
@@ -140,7 +186,9 @@ static struct runner *start_logged_runner(struct function *f, struct functions *
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
                   const char id[37], struct function_result *out)
 {
-    const struct runner_event e = {.id = id, .arn = f->arn, .timeout_ms = f->timeout_ms};
+    char arn[sizeof f->arn + QUALIFIED_NAME_SIZE];
+    snprintf(arn, sizeof arn, "%s%s", f->arn, c->name + strcspn(c->name, ":"));
+    const struct runner_event e = {.id = id, .arn = arn, .timeout_ms = f->timeout_ms};
     for (int i = 0; i < ATTEMPTS_MAX; i++) {
         struct runner *r = NULL;
         enum pool_grant grant = runner_pool_acquire(&all->pool, &f->share, c, &r, out->err);

@@ -34,6 +34,12 @@ struct function {
     struct http_function *http;
     struct endpoint_relay *relay; /* carries the AWS requests of its processes */
     struct pool_share share;
+
+    const Sluice__JobInfo *definition; /* points into the job's task */
+    uint64_t published;                /* the version's number; 0: $LATEST */
+    /* Only $LATEST is registered and counts calls. Its published versions are copies of it with
+     * their own settings and processes, in the order of definition->releases. */
+    struct function *versions;
 };
 
 /* State that all functions of a worker share. */
@@ -53,7 +59,13 @@ void function_close(struct function *f, struct functions *all);
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
                   const char id[37], struct function_result *out);
 
-/* Implements code_source.fetch; `user` is the struct function. */
-uint8_t *function_fetch(void *user, char err[ERR_MAX]);
+/* Returns the version that a call's name selects, or NULL. Chooses at random for a weighted
+ * alias. */
+struct function *function_select_version(struct function *latest, const char *qualified_name);
+
+/* Returns a cache reference to the code, and stores one to the merged layers, or NULL if there are
+ * none. Returns NULL, without any reference, and fills `err` on failure. */
+struct code *function_acquire_code(struct function *f, struct code_cache *cache,
+                                   struct code **layers, char err[ERR_MAX]);
 
 #endif

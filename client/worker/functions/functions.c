@@ -8,6 +8,7 @@
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/jobs/releases.h"
 #include "proto/md5.h"
 #include "proto/util/err.h"
 
@@ -81,8 +82,12 @@ static struct function *find_by_name(const char *account, const char *name)
 
 static struct function *find_function(const struct function_call *c)
 {
-    struct function *f = find_by_name(c->account, c->name);
-    return f != NULL && f->updated_ms >= c->updated_ms ? f : NULL;
+    char name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(c->name, name);
+    struct function *f = find_by_name(c->account, name);
+    return f != NULL && f->updated_ms >= c->updated_ms && release_exists(f->definition, qualifier)
+               ? f
+               : NULL;
 }
 
 /* Finds the function and registers a caller. Waits up to wait_ms, because a changed function is
@@ -201,11 +206,15 @@ static void run_call(struct function *f, const struct function_call *c, struct f
     char id[37];
     make_request_id(id);
     uint64_t began = now_ms();
-    if (f->http != NULL) {
+    struct function *version = function_select_version(f, c->name);
+    if (version == NULL) {
+        err_set(out->err, "the version that %s refers to does not exist", c->name);
+    } else if (f->http != NULL) {
         http_function_call(f->http, c, f->timeout_ms, out);
         out->duration_ms = (double)(now_ms() - began);
     } else {
-        function_run(f, &registry.all, c, id, out);
+        function_run(version, &registry.all, c, id, out);
+        out->published = version->published;
     }
     out->version = f->version;
     report_call(f, id, now_ms() - began, out);

@@ -191,9 +191,11 @@ struct runner *runner_open(const struct runner_options *o, const struct function
     r->memory_mib = o->box.memory_kib >> 10;
     r->codes = o->codes;
     r->code = o->code;
+    r->layers = o->layers;
     out->outcome = FUNCTION_UNAVAILABLE;
     if (!start_sandbox(r, o, out)) {
         code_release(r->codes, r->code);
+        code_release(r->codes, r->layers);
         free(r);
         return NULL;
     }
@@ -212,6 +214,7 @@ void runner_close(struct runner *r)
     runtime_close(r->runtime);
     sandbox_end(&r->box);
     code_release(r->codes, r->code);
+    code_release(r->codes, r->layers);
     free(r);
 }
 

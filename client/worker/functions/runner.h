@@ -23,7 +23,8 @@ struct runner {
     uint64_t credentials_expire_ms; /* in ms since the Unix epoch; 0: the process has none */
     bool broken;                    /* the process cannot be reused and must be terminated */
     struct code_cache *codes;
-    struct code *code; /* reference to the cached code, released by runner_close(); NULL: none */
+    struct code *code;   /* reference to the cached code, released by runner_close(); NULL: none */
+    struct code *layers; /* like `code`, for the merged layers */
 };
 
 struct runner_options {
@@ -35,6 +36,7 @@ struct runner_options {
     struct code_cache *codes;
     /* reference to the cached code; runner_open() takes ownership, even on failure */
     struct code *code;
+    struct code *layers; /* like `code`; NULL: none */
 };
 
 enum runner_outcome {

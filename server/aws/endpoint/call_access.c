@@ -259,7 +259,7 @@ static void of_delivery(const struct call *c, struct call_right *r, struct aws_t
     snprintf(r->resource, sizeof r->resource, "arn:%s:firehose:%.64s:%s:deliverystream/%.*s", partition_of(c), call_region(c), r->account, TEXT(name));
 }
 
-/* The name without a qualifier: a function has no versions with rights of their own. */
+/* Sets the resource to the ARN of the unqualified function. */
 static void of_function(const struct call *c, struct call_right *r, struct aws_text name)
 {
     struct aws_function f;
@@ -268,6 +268,43 @@ static void of_function(const struct call *c, struct call_right *r, struct aws_t
         belongs_to(r, f.account.p);
     }
     snprintf(r->resource, sizeof r->resource, "arn:%s:lambda:%.64s:%s:function:%.*s", partition_of(c), call_region(c), r->account, TEXT(ok ? f.name : name));
+}
+
+/* $LATEST has the permissions of the unqualified function. */
+static void append_qualifier(struct call_right *r, struct aws_text qualifier)
+{
+    size_t n = strlen(r->resource);
+    if (qualifier.n > 0 && !aws_text_is(qualifier, "$LATEST")) {
+        snprintf(r->resource + n, sizeof r->resource - n, ":%.*s", TEXT(qualifier));
+    }
+}
+
+static void set_version_resource(const struct call *c, struct call_right *r)
+{
+    struct aws_text name = aws_member_text(c->input, AWS_M_FunctionName);
+    struct aws_text qualifier = aws_member_text(c->input, AWS_M_Qualifier);
+    struct aws_function f;
+    of_function(c, r, name);
+    if (aws_function_parse(name, &f)) {
+        append_qualifier(r, qualifier.p != NULL ? qualifier : f.qualifier);
+    }
+}
+
+/* The operations refuse layers of other accounts and regions. */
+static void set_layer_resource(const struct call *c, struct call_right *r)
+{
+    bool by_arn = aws_member(c->input, AWS_M_Arn) != NULL;
+    const struct aws_value *number = aws_member(c->input, AWS_M_VersionNumber);
+    struct aws_function layer;
+    char digits[24];
+    aws_layer_parse(aws_member_text(c->input, by_arn ? AWS_M_Arn : AWS_M_LayerName), &layer);
+    snprintf(r->resource, sizeof r->resource, "arn:%s:lambda:%.64s:%s:layer:%.*s", partition_of(c),
+             call_region(c), r->account, TEXT(layer.name));
+    if (number != NULL) {
+        snprintf(digits, sizeof digits, "%lld", (long long)number->integer);
+        layer.qualifier = text_of(digits);
+    }
+    append_qualifier(r, layer.qualifier);
 }
 
 static void of_mapping(const struct call *c, struct call_right *r, struct aws_text uuid)
@@ -322,6 +359,12 @@ static bool find(struct call *c, const struct rule_right *need, struct call_righ
         return true;
     case OF_FUNCTION:
         of_function(c, r, aws_member_text(c->input, AWS_M_FunctionName));
+        return true;
+    case OF_VERSION:
+        set_version_resource(c, r);
+        return true;
+    case OF_LAYER:
+        set_layer_resource(c, r);
         return true;
     case OF_MAPPING:
         of_mapping(c, r, aws_member_text(c->input, AWS_M_UUID));

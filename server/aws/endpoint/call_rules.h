@@ -20,6 +20,8 @@ enum rule_of {
     OF_CHANNEL,    /* ChannelARN */
     OF_DELIVERY,   /* DeliveryStreamName */
     OF_FUNCTION,   /* FunctionName */
+    OF_VERSION,    /* FunctionName with its version or alias, if it has one */
+    OF_LAYER,      /* LayerName and VersionNumber, or Arn */
     OF_MAPPING,    /* UUID */
     OF_LAMBDA,     /* Resource: the ARN of either */
     OF_APPLICATION /* of SQL: ApplicationName, or ResourceARN */

@@ -27,7 +27,8 @@ int kinesis_large_admit(void *arg, const struct http_request *r, uint64_t n)
     const struct aws_request head = {.method = {r->method.p, r->method.n},
                                      .target = {r->target.p, r->target.n}};
     int op = n <= LARGE_BODY_MAX ? aws_rest_find(&head) : -1;
-    if (op != AWS_LAMBDA_CreateFunction && op != AWS_LAMBDA_UpdateFunctionCode) {
+    if (op != AWS_LAMBDA_CreateFunction && op != AWS_LAMBDA_UpdateFunctionCode &&
+        op != AWS_LAMBDA_PublishLayerVersion) {
         return 413;
     }
     if (atomic_fetch_add(large_body_count(p->k), 1) >= LARGE_BODIES_MAX) {

@@ -9,6 +9,7 @@
 #include "proto/jobs/processing.h"
 #include "proto/util/units.h"
 #include "server/aws/firehose/firehose_builder.h"
+#include "server/aws/firehose/firehose_function.h"
 
 #define DECOMPRESS(name) SLUICE__DELIVERY_PROCESSING__DECOMPRESS__##name
 
@@ -53,13 +54,7 @@ static void set_transform(struct delivery_builder *b, const struct aws_value *pr
     Sluice__DeliveryTransform *t = builder_alloc(b, sizeof *t);
     sluice__delivery_transform__init(t);
     struct aws_text arn = processor_parameter(processor, "LambdaArn");
-    const char *function = arn.n > 0 ? memmem(arn.p, arn.n, ":function:", 10) : NULL;
-    if (function != NULL) { /* a version may follow the name */
-        function += 10;
-        size_t n = (size_t)(arn.p + arn.n - function);
-        const char *colon = memchr(function, ':', n);
-        arn = (struct aws_text){function, colon != NULL ? (size_t)(colon - function) : n};
-    }
+    b->failed = b->failed || !firehose_resolve_function(b->call, &arn);
     t->function = builder_copy_text(b, arn);
     if (t->function[0] == '\0') {
         builder_fail(b, "A processor of type Lambda needs the parameter LambdaArn.");

@@ -11,9 +11,8 @@
 #include "server/aws/lambda/lambda_impl.h"
 #include "server/keys/environment.h"
 #include "server/keys/keyring.h"
-#include "server/state/key_state.h"
 
-enum { UPLOAD_TIMEOUT_MS = 120000, SHA256_TEXT = 45, TIME_TEXT = CALENDAR_TEXT_MAX + 8 };
+enum { UPLOAD_TIMEOUT_MS = 120000, TIME_TEXT = CALENDAR_TEXT_MAX + 8 };
 
 /* ---- passthrough members ---- */
 
@@ -24,10 +23,56 @@ static const enum aws_member_id passthrough_members[] = {
     AWS_M_SnapStart, AWS_M_EphemeralStorage, AWS_M_LoggingConfig,
 };
 
-static const struct aws_value *passthrough_of(struct call *c, const Sluice__JobInfo *job)
+static const struct aws_value *passthrough_of(struct call *c, const Sluice__Function *f)
 {
-    return job != NULL ? lambda_passthrough_load(c, AWS_LAMBDA_CreateFunction, job->function->aws)
-                       : NULL;
+    return lambda_passthrough_load(c, AWS_LAMBDA_CreateFunction, f->aws);
+}
+
+static struct aws_text get_architecture(const Sluice__Function *f, const struct aws_value *all)
+{
+    const struct aws_value *created = aws_member(all, AWS_M_Architectures);
+    if (f->architecture[0] == '\0' && created != NULL && created->list.n > 0) {
+        return created->list.v[0].text;
+    }
+    const char *name = f->architecture[0] != '\0' ? f->architecture : "x86_64";
+    return (struct aws_text){name, strlen(name)};
+}
+
+struct aws_text lambda_get_architecture(struct call *c, const Sluice__Function *f)
+{
+    return get_architecture(f, passthrough_of(c, f));
+}
+
+/* An empty dead-letter target or subnet list means that the setting was removed. */
+static bool has_dead_letter_target(const struct aws_value *all)
+{
+    return aws_member_text(aws_member(all, AWS_M_DeadLetterConfig), AWS_M_TargetArn).n > 0;
+}
+
+static bool has_subnets(const struct aws_value *all)
+{
+    const struct aws_value *subnets = aws_member(aws_member(all, AWS_M_VpcConfig), AWS_M_SubnetIds);
+    return subnets != NULL && subnets->list.n > 0;
+}
+
+/* Names the request's settings for services that Sluice does not have. Released versions accept
+ * them, so they cannot be refused. Returns false if the call has been failed. */
+static bool warn_of_ignored_settings(struct call *c)
+{
+    const struct aws_value *in = c->input;
+    bool traces =
+        aws_text_is(aws_member_text(aws_member(in, AWS_M_TracingConfig), AWS_M_Mode), "Active");
+    if (!has_subnets(in) && !has_dead_letter_target(in) && !traces) {
+        return true;
+    }
+    char *text = call_room(c, ERR_MAX);
+    if (text != NULL) {
+        err_set(text, "Stored, but without effect:%s%s%s", has_subnets(in) ? " VpcConfig" : "",
+                has_dead_letter_target(in) ? " DeadLetterConfig" : "",
+                traces ? " TracingConfig" : "");
+        call_header(c, LAMBDA_WARNING_HEADER, text);
+    }
+    return text != NULL;
 }
 
 /* ---- settings ---- */
@@ -46,7 +91,6 @@ static bool check_supported(struct call *c)
         enum aws_member_id id;
         const char *instead;
     } missing[] = {
-        {AWS_M_Layers, "include their contents in the function's archive"},
         {AWS_M_FileSystemConfigs, "functions can access only their archive and /tmp"},
         {AWS_M_ImageConfig, "use a zip archive instead of an image"},
         {AWS_M_TenancyConfig, "create a function for each tenant"},
@@ -68,14 +112,6 @@ static bool check_supported(struct call *c)
         return false;
     }
     return true;
-}
-
-/* Returns a copy of the request's string member, or `before` if it is absent. Returns NULL if the
- * call has been failed. */
-static char *member_or_default(struct call *c, enum aws_member_id id, char *before)
-{
-    struct aws_text t = aws_member_text(c->input, id);
-    return t.p != NULL ? call_text(c, t) : before;
 }
 
 /* Copies the request's map of environment variables to f->environment, in the call's arena. Returns
@@ -100,11 +136,12 @@ static bool copy_request_variables(struct call *c, const struct aws_value *map, 
 
 /* Decrypts the function's stored environment. Returns NULL and sets *code if it cannot be decrypted
  * now. */
-static Sluice__Function *decrypt_environment(struct call *c, const Sluice__JobInfo *job, int *code)
+static Sluice__Function *decrypt_environment(struct call *c, const Sluice__JobInfo *job,
+                                             const Sluice__Function *f, int *code)
 {
     char full[JOB_FULL_NAME_MAX + 1];
     snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
-    return environment_open(sealer_keys(c->k->lane->sealer), c->account, full, job->function, code);
+    return environment_open(sealer_keys(c->k->lane->sealer), c->account, full, f, code);
 }
 
 /* Copies the function's current environment variables to f->environment, in the call's arena.
@@ -113,7 +150,7 @@ static bool copy_current_variables(struct call *c, const Sluice__JobInfo *before
                                    Sluice__Function *f)
 {
     int code;
-    Sluice__Function *opened = decrypt_environment(c, before, &code);
+    Sluice__Function *opened = decrypt_environment(c, before, before->function, &code);
     if (opened == NULL) {
         lambda_error(c, &(struct sluice_result){.code = code});
         return false;
@@ -150,45 +187,18 @@ Sluice__Function *lambda_settings(struct call *c, const Sluice__JobInfo *before)
         sluice__function__init(f);
     }
     const struct aws_value *in = c->input, *environment = aws_member(in, AWS_M_Environment);
-    f->runtime = member_or_default(c, AWS_M_Runtime, f->runtime);
-    f->handler = f->runtime != NULL ? member_or_default(c, AWS_M_Handler, f->handler) : NULL;
-    f->description =
-        f->handler != NULL ? member_or_default(c, AWS_M_Description, f->description) : NULL;
     f->timeout_ms = (uint32_t)(aws_member_integer(in, AWS_M_Timeout, f->timeout_ms / 1000) * 1000);
     f->memory_mib = (uint32_t)aws_member_integer(in, AWS_M_MemorySize, f->memory_mib);
-    bool ok = f->description != NULL &&
+    bool ok = lambda_copy_member(c, AWS_M_Runtime, &f->runtime) &&
+              lambda_copy_member(c, AWS_M_Handler, &f->handler) &&
+              lambda_copy_member(c, AWS_M_Description, &f->description) &&
+              lambda_read_layers(c, f) && warn_of_ignored_settings(c) &&
               (environment != NULL || before == NULL
                    ? copy_request_variables(c, aws_member(environment, AWS_M_Variables), f)
                    : copy_current_variables(c, before, f)) &&
               lambda_passthrough_store(c, passthrough_members, ARRAY_LEN(passthrough_members),
-                                       passthrough_of(c, before), &f->aws);
+                                       passthrough_of(c, f), &f->aws);
     return ok ? f : NULL;
-}
-
-/* ---- revisions ---- */
-
-/* Formats the RevisionId: a UUID built from the function's id and version. */
-static void revision_text(const Sluice__JobInfo *job, char out[LAMBDA_ID_SIZE])
-{
-    uint8_t id[16] = {0};
-    memcpy(id, job->id.data, min_u64(job->id.len, 8));
-    for (unsigned i = 0; i < 8; i++) {
-        id[8 + i] = (uint8_t)(job->version >> (56 - 8 * i));
-    }
-    key_id_text(id, out);
-}
-
-bool lambda_revision(struct call *c, const Sluice__JobInfo *job, uint64_t *version)
-{
-    struct aws_text wanted = aws_member_text(c->input, AWS_M_RevisionId);
-    char now[LAMBDA_ID_SIZE];
-    revision_text(job, now);
-    *version = wanted.n > 0 ? job->version : 0;
-    if (wanted.n > 0 && !aws_text_is(wanted, now)) {
-        call_fail_text(c, AWS_E_PreconditionFailedException, lambda_old_revision);
-        return false;
-    }
-    return true;
 }
 
 /* ---- responses ---- */
@@ -220,20 +230,15 @@ static void write_snap_start(struct aws_writer *w, struct aws_text applies)
     aws_write_object_end(w);
 }
 
-/* Writes the stored passthrough members. An empty dead-letter target or subnet list means that the
- * setting was removed. */
 static void write_passthrough(struct aws_writer *w, const struct aws_value *all)
 {
-    lambda_write_member(w, all, AWS_M_Role);
     lambda_write_member(w, all, AWS_M_KMSKeyArn);
     lambda_write_member(w, all, AWS_M_TracingConfig);
-    lambda_write_member(w, all, AWS_M_Architectures);
     lambda_write_member(w, all, AWS_M_EphemeralStorage);
-    if (aws_member_text(aws_member(all, AWS_M_DeadLetterConfig), AWS_M_TargetArn).n > 0) {
+    if (has_dead_letter_target(all)) {
         lambda_write_member(w, all, AWS_M_DeadLetterConfig);
     }
-    const struct aws_value *subnets = aws_member(aws_member(all, AWS_M_VpcConfig), AWS_M_SubnetIds);
-    if (subnets != NULL && subnets->list.n > 0) {
+    if (has_subnets(all)) {
         lambda_write_member(w, all, AWS_M_VpcConfig);
     }
 }
@@ -247,12 +252,6 @@ static void write_defaults(struct aws_writer *w, const struct aws_value *all)
         aws_member_write_text(w, "Mode", "PassThrough");
         aws_write_object_end(w);
     }
-    if (aws_member(all, AWS_M_Architectures) == NULL) {
-        aws_write_key(w, "Architectures");
-        aws_write_list(w);
-        aws_write_text(w, "x86_64", strlen("x86_64"));
-        aws_write_list_end(w);
-    }
     if (aws_member(all, AWS_M_EphemeralStorage) == NULL) {
         aws_write_key(w, "EphemeralStorage");
         aws_write_object(w);
@@ -263,14 +262,18 @@ static void write_defaults(struct aws_writer *w, const struct aws_value *all)
 
 /* The variables are secrets: a caller who may only list or change the function gets an error in
  * their place, as at AWS without permission to decrypt them. */
-static void write_environment(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)
+static void write_environment(struct call *c, struct aws_writer *w, const struct lambda_target *t)
 {
-    if (job->function->environment_sealed.len == 0) {
+    if (t->settings->environment_sealed.len == 0) {
         return;
     }
+    char name[QUALIFIED_NAME_SIZE];
+    Sluice__JobInfo qualified = *t->job;
+    qualified.name = release_join_name(t->name, t->qualifier, name);
     int code = SLUICE_E_DENIED;
-    Sluice__Function *opened =
-        lambda_may_describe(c, job) ? decrypt_environment(c, job, &code) : NULL;
+    Sluice__Function *opened = lambda_may_describe(c, &qualified)
+                                   ? decrypt_environment(c, t->job, t->settings, &code)
+                                   : NULL;
     aws_write_key(w, "Environment");
     aws_write_object(w);
     if (opened != NULL) {
@@ -296,13 +299,18 @@ static void write_environment(struct call *c, struct aws_writer *w, const Sluice
     environment_free(opened);
 }
 
-static void write_code(struct aws_writer *w, const Sluice__FunctionCode *code)
+void lambda_hash_format(const Sluice__FunctionCode *code, char out[LAMBDA_HASH_SIZE])
 {
-    char hash[SHA256_TEXT] = "";
+    memset(out, 0, LAMBDA_HASH_SIZE);
     if (code != NULL && code->sha256.len == AWS_SHA256) {
-        base64_encode(hash, code->sha256.data, AWS_SHA256);
-        hash[SHA256_TEXT - 1] = '\0';
+        base64_encode(out, code->sha256.data, AWS_SHA256);
     }
+}
+
+void lambda_write_code(struct aws_writer *w, const Sluice__FunctionCode *code)
+{
+    char hash[LAMBDA_HASH_SIZE];
+    lambda_hash_format(code, hash);
     aws_member_write_text(w, "CodeSha256", hash);
     aws_member_write_integer(w, "CodeSize", code != NULL ? (int64_t)code->size : 0);
 }
@@ -336,39 +344,69 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
     }
 }
 
-/* Formats a time like "2015-08-30T12:36:00.500+0000". */
-static void time_text(char out[TIME_TEXT], int64_t ms)
+/* Writes a time like "2015-08-30T12:36:00.500+0000". */
+void lambda_write_time(struct aws_writer *w, const char *key, uint64_t ms)
 {
-    char seconds[CALENDAR_TEXT_MAX];
-    aws_time_iso(seconds, ms - ms % 1000);
-    snprintf(out, TIME_TEXT, "%.*s.%03d+0000", (int)strcspn(seconds, "Z"), seconds,
+    char seconds[CALENDAR_TEXT_MAX], text[TIME_TEXT];
+    aws_time_iso(seconds, (int64_t)(ms - ms % 1000));
+    snprintf(text, sizeof text, "%.*s.%03d+0000", (int)strcspn(seconds, "Z"), seconds,
              (int)(ms % 1000));
+    aws_member_write_text(w, key, text);
+}
+
+static void write_version(struct aws_writer *w, const struct lambda_target *t)
+{
+    const Sluice__JobInfo *job = t->job;
+    const Sluice__FunctionVersion *version = release_find_version(job, t->number);
+    uint64_t latest_ms = job->releases != NULL ? job->releases->modified_ms : job->updated_ms;
+    char number[RELEASE_NUMBER_SIZE], revision[LAMBDA_ID_SIZE];
+    lambda_write_time(w, "LastModified", version != NULL ? version->modified_ms : latest_ms);
+    aws_member_write_text(w, "Version", release_format_number(t->number, number));
+    lambda_version_revision(job, t->number, revision);
+    aws_member_write_text(w, "RevisionId", revision);
+}
+
+static void write_architecture(struct aws_writer *w, struct aws_text name)
+{
+    aws_write_key(w, "Architectures");
+    aws_write_list(w);
+    aws_write_text(w, name.p, name.n);
+    aws_write_list_end(w);
 }
 
 void lambda_write_function(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
                            enum lambda_change change)
 {
-    const Sluice__Function *f = job->function;
-    char text[LAMBDA_ARN_SIZE], time[TIME_TEXT], revision[LAMBDA_ID_SIZE];
+    struct lambda_target t;
+    lambda_target_init(&t, job, "");
+    lambda_write_target(c, w, &t, change);
+}
+
+void lambda_write_target(struct call *c, struct aws_writer *w, const struct lambda_target *t,
+                         enum lambda_change change)
+{
+    const Sluice__JobInfo *job = t->job;
+    const Sluice__Function *f = t->settings;
+    char text[LAMBDA_ARN_SIZE];
     aws_member_write_text(w, "FunctionName", job->name);
-    lambda_function_arn(c, (struct aws_text){job->name, strlen(job->name)}, text);
+    lambda_qualified_arn(c, job->name, t->shown, text);
     aws_member_write_text(w, "FunctionArn", text);
     if (f->runtime[0] != '\0') { /* HTTP functions have no runtime */
         aws_member_write_text(w, "Runtime", f->runtime);
         aws_member_write_text(w, "Handler", f->handler);
     }
-    write_code(w, f->code);
+    lambda_write_code(w, f->code);
+    lambda_write_layers(c, w, f);
     aws_member_write_text(w, "Description", f->description);
     aws_member_write_integer(w, "Timeout", (function_timeout_ms(f) + 999) / 1000);
     aws_member_write_integer(w, "MemorySize", function_memory_mib(f));
-    time_text(time, (int64_t)job->updated_ms);
-    aws_member_write_text(w, "LastModified", time);
-    aws_member_write_text(w, "Version", "$LATEST");
-    revision_text(job, revision);
-    aws_member_write_text(w, "RevisionId", revision);
+    write_version(w, t);
     aws_member_write_text(w, "PackageType", "Zip");
-    write_environment(c, w, job);
-    const struct aws_value *all = passthrough_of(c, job);
+    write_environment(c, w, t);
+    const struct aws_value *all = passthrough_of(c, f);
+    /* All versions run with the function's current role. */
+    lambda_write_member(w, t->number == 0 ? all : passthrough_of(c, job->function), AWS_M_Role);
+    write_architecture(w, get_architecture(f, all));
     write_passthrough(w, all);
     write_defaults(w, all);
     write_logging(w, job->name, aws_member(all, AWS_M_LoggingConfig));

@@ -1,36 +1,13 @@
-/* lambda_functions.c: operations that update, delete, describe and list functions. lambda_code.c
+/* lambda_functions.c: operations that update, delete and describe functions. lambda_code.c
  * creates them. */
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/jobs/archives.h"
 #include "server/aws/endpoint/call_roles.h"
 #include "server/aws/lambda/lambda_impl.h"
 
-enum { LIST_MAX = 50 };
-
 /* ---- changes ---- */
-
-/* A JobChange request for a function. It and everything it points to live in the call's arena. */
-struct lambda_function_change {
-    Sluice__JobChange m;
-    Sluice__JobInfo job;
-    Sluice__Function function;
-};
-
-static struct lambda_function_change *change_new(struct call *c, const Sluice__JobInfo *job,
-                                                 Sluice__JobChange__Change kind)
-{
-    struct lambda_function_change *x = job != NULL ? call_room(c, sizeof *x) : NULL;
-    if (x != NULL) {
-        sluice__job_change__init(&x->m);
-        call_job_init(c, &x->job, SLUICE__JOB_KIND__FUNCTION, job->name);
-        x->m.change = kind;
-        x->m.require_runtime = true;
-        x->m.job = &x->job;
-        c->user = x;
-    }
-    return x;
-}
 
 static void on_configured(struct call *c, const struct sluice_result *r)
 {
@@ -47,7 +24,7 @@ static void on_configured(struct call *c, const struct sluice_result *r)
 void lambda_UpdateFunctionConfiguration(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_function(c);
-    struct lambda_function_change *x = change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
+    struct lambda_job_change *x = lambda_change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
     if (x != NULL && lambda_revision(c, job, &x->m.version) &&
         call_name_function_role(c, &x->job) &&
         (x->job.function = lambda_settings(c, job)) != NULL) {
@@ -55,30 +32,31 @@ void lambda_UpdateFunctionConfiguration(struct call *c)
     }
 }
 
-static void on_deleted(struct call *c, const struct sluice_result *r)
-{
-    if (r->code != 0) {
-        lambda_error(c, r);
-        return;
-    }
-    c->status = 204;
-    call_reply_empty(c);
-}
-
 void lambda_DeleteFunction(struct call *c)
 {
-    struct lambda_function_change *x =
-        change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__DELETE);
-    if (x == NULL) {
+    struct lambda_target t;
+    if (!lambda_target_find(c, &t)) {
         return;
     }
-    if (aws_member(c->input, AWS_M_Qualifier) != NULL) {
+    bool whole = t.qualifier[0] == '\0' && aws_member(c->input, AWS_M_Qualifier) == NULL;
+    if (t.job == NULL) {
+        lambda_fail_not_found(c, "Function not found", t.name, "");
+        return;
+    }
+    if (!whole && release_parse_number(t.qualifier) == 0) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "$LATEST version cannot be deleted without deleting the function.");
+                       t.qualifier[0] == '\0'
+                           ? "$LATEST version cannot be deleted without deleting the function."
+                           : "Deletion of aliases is not currently supported.");
         return;
     }
-    x->m.force = true; /* as in AWS, its mappings remain; they are stuck from now on */
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_deleted);
+    struct lambda_job_change *x = lambda_change_new(
+        c, t.job,
+        whole ? SLUICE__JOB_CHANGE__CHANGE__DELETE : SLUICE__JOB_CHANGE__CHANGE__DELETE_VERSION);
+    if (x != NULL) {
+        x->m.qualifier = (char *)(uintptr_t)t.qualifier;
+        call_native(c, FRAME_JOB_CHANGE, &x->m.base, lambda_reply_deleted);
+    }
 }
 
 /* ---- concurrency: the number of processes per worker; 0 pauses the function ---- */
@@ -93,7 +71,7 @@ static void write_concurrency(struct aws_writer *w, const Sluice__JobInfo *job)
 
 static void on_concurrency_set(struct call *c, const struct sluice_result *r)
 {
-    struct lambda_function_change *x = c->user;
+    struct lambda_job_change *x = c->user;
     if (r->code != 0) {
         lambda_error(c, r);
     } else if (c->op_number == AWS_LAMBDA_DeleteFunctionConcurrency) {
@@ -106,8 +84,8 @@ static void on_concurrency_set(struct call *c, const struct sluice_result *r)
 
 static void set_concurrency(struct call *c, int64_t processes, bool pause)
 {
-    struct lambda_function_change *x =
-        change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY);
+    struct lambda_job_change *x =
+        lambda_change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY);
     if (x == NULL) {
         return;
     }
@@ -142,29 +120,30 @@ void lambda_GetFunctionConcurrency(struct call *c)
 
 void lambda_GetFunctionConfiguration(struct call *c)
 {
-    const Sluice__JobInfo *job = lambda_function(c);
-    if (job != NULL) {
-        lambda_write_function(c, call_writer(c), job, LAMBDA_UNCHANGED);
+    struct lambda_target t;
+    if (lambda_target(c, &t)) {
+        lambda_write_target(c, call_writer(c), &t, LAMBDA_UNCHANGED);
         call_reply(c);
     }
 }
 
 void lambda_GetFunction(struct call *c)
 {
-    const Sluice__JobInfo *job = lambda_function(c);
-    if (job == NULL) {
+    struct lambda_target t;
+    if (!lambda_target(c, &t)) {
         return;
     }
+    const Sluice__JobInfo *job = t.job;
     struct aws_writer *w = call_writer(c);
     aws_write_key(w, "Configuration");
     aws_write_object(w);
-    lambda_write_function(c, w, job, LAMBDA_UNCHANGED);
+    lambda_write_target(c, w, &t, LAMBDA_UNCHANGED);
     aws_write_object_end(w);
     aws_write_key(w, "Code"); /* no Location: archives are downloaded with `sluice function` */
     aws_write_object(w);
     aws_member_write_text(w, "RepositoryType", "S3");
     aws_write_object_end(w);
-    if (job->n_tags > 0) {
+    if (job->n_tags > 0 && t.qualifier[0] == '\0') {
         lambda_write_tags(w, job);
     }
     if (job->paused || job->function->processes > 0) {
@@ -174,59 +153,6 @@ void lambda_GetFunction(struct call *c)
         aws_write_object_end(w);
     }
     call_reply(c);
-}
-
-void lambda_ListFunctions(struct call *c)
-{
-    struct lambda_page p;
-    if (!lambda_page_begin(c, &p, SLUICE__JOB_KIND__FUNCTION, LIST_MAX)) {
-        return;
-    }
-    struct aws_writer *w = call_writer(c);
-    const Sluice__JobInfo *job;
-    aws_write_key(w, "Functions");
-    aws_write_list(w);
-    while ((job = lambda_page_next(c, &p)) != NULL) {
-        aws_write_object(w);
-        lambda_write_function(c, w, job, LAMBDA_UNCHANGED);
-        aws_write_object_end(w);
-        lambda_page_count_entry(&p);
-    }
-    aws_write_list_end(w);
-    lambda_page_end(c, &p);
-}
-
-/* ---- versions, policies and code signing (not supported) ---- */
-
-void lambda_ListVersionsByFunction(struct call *c)
-{
-    const Sluice__JobInfo *job = lambda_function(c);
-    if (job == NULL) {
-        return;
-    }
-    struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "Versions");
-    aws_write_list(w);
-    aws_write_object(w);
-    lambda_write_function(c, w, job, LAMBDA_UNCHANGED);
-    aws_write_object_end(w);
-    aws_write_list_end(w);
-    call_reply(c);
-}
-
-void lambda_PublishVersion(struct call *c)
-{
-    if (lambda_function(c) != NULL) {
-        call_fail_text(c, AWS_E_InvalidParameterValueException, lambda_no_versions);
-    }
-}
-
-void lambda_GetPolicy(struct call *c)
-{
-    if (lambda_function(c) != NULL) {
-        call_fail_text(c, AWS_E_ResourceNotFoundException,
-                       "The resource you requested does not exist.");
-    }
 }
 
 void lambda_GetFunctionCodeSigningConfig(struct call *c)
@@ -247,11 +173,10 @@ void lambda_GetAccountSettings(struct call *c)
     int64_t functions = 0, bytes = 0;
     while ((o = call_jobs_next(c, SLUICE__JOB_KIND__FUNCTION, &at)) != NULL) {
         struct arena scratch;
-        arena_init(&scratch, CALL_MEMORY);
+        arena_init(&scratch, LAMBDA_MEMORY);
         const Sluice__JobInfo *job = call_job_read(&scratch, o);
         functions++;
-        bytes +=
-            job != NULL && job->function->code != NULL ? (int64_t)job->function->code->size : 0;
+        bytes += job != NULL ? (int64_t)archives_get_bytes(job) : 0;
         arena_deinit(&scratch);
     }
     struct aws_writer *w = call_writer(c);

@@ -12,6 +12,7 @@
 struct lambda_invocation {
     struct call *call;
     struct work_call *work;
+    char version[RELEASE_NUMBER_SIZE];
 };
 
 static void on_call_abandoned(struct call *c)
@@ -40,7 +41,8 @@ static void on_invoke_result(void *arg, struct work_result *r)
         lambda_error(c, &(struct sluice_result){.code = r->code, .message = r->err});
         return;
     }
-    call_header(c, "X-Amz-Executed-Version", "$LATEST");
+    call_header(c, "X-Amz-Executed-Version",
+                release_format_number(r->invoke->published, i->version));
     if (r->invoke->error[0] != '\0') {
         /* AWS also reports raised errors as Unhandled */
         call_header(c, "X-Amz-Function-Error", "Unhandled");
@@ -121,9 +123,10 @@ static bool check_supported(struct call *c, struct aws_text type)
 void lambda_Invoke(struct call *c)
 {
     struct aws_text type = aws_member_text(c->input, AWS_M_InvocationType);
-    const Sluice__JobInfo *job = lambda_function(c);
+    struct lambda_target t;
+    char *function = lambda_target(c, &t) ? lambda_target_name(c, &t) : NULL;
     struct lambda_invocation *i =
-        job != NULL && check_supported(c, type) ? call_room(c, sizeof *i) : NULL;
+        function != NULL && check_supported(c, type) ? call_room(c, sizeof *i) : NULL;
     char *context = i != NULL ? call_text(c, aws_member_text(c->input, AWS_M_ClientContext)) : NULL;
     if (context == NULL) {
         return;
@@ -140,7 +143,7 @@ void lambda_Invoke(struct call *c)
     }
     Sluice__Invoke m = SLUICE__INVOKE__INIT;
     m.account = c->account;
-    m.function = job->name;
+    m.function = function;
     m.tail = aws_text_is(aws_member_text(c->input, AWS_M_LogType), "Tail");
     m.client_context = context;
     void *payload = xmalloc(event.n);

@@ -12,9 +12,7 @@
 
 #define TEXT(t) (int)min_u64((t).n, 300), (t).n > 0 ? (t).p : ""
 
-const char lambda_no_versions[] =
-    "Published versions are not supported: a function is always $LATEST. Omit Publish, or use a "
-    "separate function for each version.";
+enum { LIST_MAX = 50 };
 
 /* ---- permissions ---- */
 
@@ -44,12 +42,19 @@ void lambda_function_arn(const struct call *c, struct aws_text name, char out[LA
              region, c->account, TEXT(name));
 }
 
-void lambda_fail_no_function(struct call *c, const struct aws_function *f)
+const Sluice__JobInfo *lambda_job(struct call *c, Sluice__JobKind kind, const char *name)
 {
-    char arn[LAMBDA_ARN_SIZE];
-    lambda_function_arn(c, f->name, arn);
-    call_fail(c, AWS_E_ResourceNotFoundException, "Function not found: %s%s%.*s", arn,
-              f->qualifier.n > 0 ? ":" : "", TEXT(f->qualifier));
+    c->arena.limit = max_u64(c->arena.limit, LAMBDA_MEMORY);
+    const Sluice__JobInfo *job = call_job(c, kind, (struct aws_text){name, strlen(name)});
+    return job != NULL && !job->deleting ? job : NULL;
+}
+
+void lambda_fail_no_resource(struct call *c)
+{
+    if (!call_refresh(c)) {
+        call_fail_text(c, AWS_E_ResourceNotFoundException,
+                       "The resource you requested does not exist.");
+    }
 }
 
 bool lambda_function_name(struct call *c, struct aws_function *out)
@@ -82,20 +87,17 @@ bool lambda_function_name(struct call *c, struct aws_function *out)
 
 const Sluice__JobInfo *lambda_function(struct call *c)
 {
-    struct aws_function name;
-    if (!lambda_function_name(c, &name)) {
+    struct lambda_target t;
+    if (!lambda_target(c, &t)) {
         return NULL;
     }
-    bool here = name.account.n == 0 || aws_text_is(name.account, c->account);
-    const Sluice__JobInfo *job = here ? call_job(c, SLUICE__JOB_KIND__FUNCTION, name.name) : NULL;
-    if (job != NULL && !job->deleting &&
-        (name.qualifier.n == 0 || aws_text_is(name.qualifier, "$LATEST"))) {
-        return job;
+    if (t.qualifier[0] != '\0') {
+        call_fail(c, AWS_E_InvalidParameterValueException,
+                  "%s does not apply to versions and aliases: use the unqualified function name.",
+                  c->op->name);
+        return NULL;
     }
-    if (!call_refresh(c)) {
-        lambda_fail_no_function(c, &name);
-    }
-    return NULL;
+    return t.job;
 }
 
 /* ---- mappings ---- */
@@ -147,9 +149,8 @@ const Sluice__JobInfo *lambda_mapping_by_id(struct call *c, struct aws_text uuid
 const Sluice__JobInfo *lambda_mapping(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_mapping_by_id(c, aws_member_text(c->input, AWS_M_UUID));
-    if (job == NULL && !call_refresh(c)) {
-        call_fail_text(c, AWS_E_ResourceNotFoundException,
-                       "The resource you requested does not exist.");
+    if (job == NULL) {
+        lambda_fail_no_resource(c);
     }
     return job != NULL && lambda_resolved_allowed(c, job) ? job : NULL;
 }
@@ -164,10 +165,12 @@ bool lambda_page_begin(struct call *c, struct lambda_page *p, Sluice__JobKind ki
     if (marker.n > 0 && !call_token_open(c, marker, cursor, &n)) {
         return false;
     }
-    cursor[min_u64(n, JOB_NAME_MAX)] = '\0';
-    *p = (struct lambda_page){.kind = kind,
-                              .at = call_jobs_from(c, kind, (const char *)cursor),
-                              .left = call_page(c, AWS_M_MaxItems, most)};
+    char name[JOB_NAME_MAX + 1];
+    *p = (struct lambda_page){.kind = kind, .left = call_page(c, AWS_M_MaxItems, most)};
+    memcpy(p->start, cursor, min_u64(n, sizeof p->start - 1));
+    release_split_name(p->start, name);
+    p->at = call_jobs_from(c, kind, name);
+    c->arena.limit = max_u64(c->arena.limit, LAMBDA_MEMORY);
     return true;
 }
 
@@ -205,4 +208,37 @@ void lambda_page_end(struct call *c, struct lambda_page *p)
         aws_member_write_text(&c->writer, "NextMarker", token);
     }
     call_reply(c);
+}
+
+const char *lambda_page_get_start(const struct lambda_page *p, const Sluice__JobInfo *job)
+{
+    char name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(p->start, name);
+    return strcmp(name, job->name) == 0 ? qualifier : "";
+}
+
+bool lambda_page_admit(struct lambda_page *p, const Sluice__JobInfo *job, const char *qualifier)
+{
+    if (p->left == 0) {
+        release_join_name(job->name, qualifier, p->next);
+        return false;
+    }
+    lambda_page_count_entry(p);
+    return true;
+}
+
+bool lambda_list_begin(struct call *c, struct lambda_page *p, Sluice__JobKind kind, const char *key)
+{
+    if (!lambda_page_begin(c, p, kind, LIST_MAX)) {
+        return false;
+    }
+    aws_write_key(call_writer(c), key);
+    aws_write_list(&c->writer);
+    return true;
+}
+
+void lambda_list_end(struct call *c, struct lambda_page *p)
+{
+    aws_write_list_end(&c->writer);
+    lambda_page_end(c, p);
 }

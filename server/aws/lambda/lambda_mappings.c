@@ -118,25 +118,16 @@ static bool parse_start(struct call *c, Sluice__Mapping *m)
  * will be rerun. */
 static bool resolve_function(struct call *c, Sluice__Mapping *m)
 {
-    struct aws_function f;
-    if (!lambda_function_name(c, &f)) {
+    struct lambda_target t;
+    if (!lambda_target_find(c, &t)) {
         return false;
     }
-    bool latest = f.qualifier.n == 0 || aws_text_is(f.qualifier, "$LATEST");
-    bool here = f.account.n == 0 || aws_text_is(f.account, c->account);
-    const Sluice__JobInfo *job =
-        here && latest ? call_job(c, SLUICE__JOB_KIND__FUNCTION, f.name) : NULL;
-    if (job == NULL || job->deleting) {
-        if (!call_refresh(c)) {
-            call_fail_text(c, AWS_E_InvalidParameterValueException,
-                           latest ? "Function does not exist"
-                                  : "Function versions and aliases are not supported: use the "
-                                    "unqualified function name.");
-        }
+    if (t.settings == NULL) {
+        call_fail_text(c, AWS_E_InvalidParameterValueException, "Function does not exist");
         return false;
     }
-    m->function = job->name;
-    return true;
+    m->function = lambda_target_name(c, &t);
+    return m->function != NULL;
 }
 
 /* As in AWS, each pair of event source and function can have only one mapping. Fails the call and
@@ -256,6 +247,16 @@ void lambda_GetEventSourceMapping(struct call *c)
     }
 }
 
+/* An unqualified name also selects the mappings of the function's versions and aliases. */
+static bool calls_function(const Sluice__JobInfo *job, const struct aws_function *f)
+{
+    char name[JOB_NAME_MAX + 1];
+    const char *qualifier = release_split_name(job->mapping->function, name);
+    return aws_text_is(f->name, name) &&
+           (f->qualifier.n == 0 ||
+            aws_text_is(f->qualifier, qualifier[0] != '\0' ? qualifier : RELEASE_LATEST));
+}
+
 /* Returns true if the mapping reads `source` and calls `f`. An absent filter matches every
  * mapping. */
 static bool mapping_matches(const Sluice__JobInfo *job, const struct aws_arn *source,
@@ -265,7 +266,7 @@ static bool mapping_matches(const Sluice__JobInfo *job, const struct aws_arn *so
             (aws_text_is(source->stream, job->stream) &&
              (source->consumer.p == NULL ||
               aws_text_is(source->consumer, job->mapping->consumer)))) &&
-           (f->name.p == NULL || aws_text_is(f->name, job->mapping->function));
+           (f->name.p == NULL || calls_function(job, f));
 }
 
 struct mapping_list {

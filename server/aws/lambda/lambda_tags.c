@@ -38,6 +38,7 @@ static const Sluice__JobInfo *resolve_resource(struct call *c)
                        "function ARN.");
         return NULL;
     } else if (aws_text_is(f.account, c->account)) {
+        c->arena.limit = max_u64(c->arena.limit, LAMBDA_MEMORY);
         job = call_job(c, SLUICE__JOB_KIND__FUNCTION, f.name);
     }
     if (job != NULL && !job->deleting) {

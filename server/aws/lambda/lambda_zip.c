@@ -32,9 +32,10 @@ static const uint8_t *find_end(const uint8_t *p, size_t n)
     return NULL;
 }
 
-const char *lambda_zip_check(const void *archive, size_t size)
+const char *lambda_zip_check(const void *archive, size_t size, uint64_t *unpacked)
 {
     const uint8_t *p = archive, *end = find_end(p, size);
+    *unpacked = 0;
     if (size < 2 || end == NULL || memcmp(p, "PK", 2) != 0) {
         return corrupt_message;
     }
@@ -46,7 +47,6 @@ const char *lambda_zip_check(const void *archive, size_t size)
     if (directory > (size_t)(end - p)) {
         return corrupt_message;
     }
-    uint64_t unpacked = 0;
     const uint8_t *at = end - directory;
     for (unsigned i = 0; i < entries; i++) {
         size_t left = (size_t)(end - at);
@@ -64,10 +64,11 @@ const char *lambda_zip_check(const void *archive, size_t size)
         if (!function_path_is_safe((const char *)at + ENTRY_SIZE, name)) {
             return "The archive contains a path outside its root directory.";
         }
-        unpacked += get_u32(at + 24);
+        *unpacked += get_u32(at + 24);
         at += whole;
     }
-    return entries == 0                       ? "Uploaded file must be a non-empty zip"
-           : unpacked > FUNCTION_UNPACKED_MAX ? "Unzipped size must be smaller than 262144000 bytes"
-                                              : NULL;
+    return entries == 0 ? "Uploaded file must be a non-empty zip"
+           : *unpacked > FUNCTION_UNPACKED_MAX
+               ? "Unzipped size must be smaller than 262144000 bytes"
+               : NULL;
 }

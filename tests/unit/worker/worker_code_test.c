@@ -164,7 +164,7 @@ static struct code *acquire_code(struct code_cache *c, uint8_t hash, const char 
     Sluice__FunctionCode code = SLUICE__FUNCTION_CODE__INIT;
     code.sha256 = (ProtobufCBinaryData){32, sha256};
     code.size = write_zip(&v, 1, data, sizeof data);
-    const struct code_source s = {&code, fetch, (void *)(uintptr_t)text};
+    const struct code_source s = {&code, fetch, (void *)(uintptr_t)text, NULL};
     return code_acquire(c, &s, err);
 }
 
@@ -202,6 +202,46 @@ static void test_folder(void **state)
     code_cache_close(c);
 }
 
+static uint8_t *fetch_layer(void *user, size_t i, size_t *len, char err[ERR_MAX])
+{
+    enum { CAPACITY = 64 << 10 };
+    const struct zip_test_entry *entries = user;
+    uint8_t *data = xmalloc(CAPACITY);
+    err[0] = '\0';
+    *len = write_zip(&entries[i], 1, data, CAPACITY);
+    return data;
+}
+
+/* Unpacks three layers of one entry each. */
+static bool merge(struct zip_test_entry a, struct zip_test_entry b, struct zip_test_entry c)
+{
+    struct zip_test_entry entries[] = {a, b, c};
+    const struct code_layers layers = {ARRAY_LEN(entries), fetch_layer, entries};
+    uint64_t bytes;
+    char err[ERR_MAX];
+    code_remove(test_dir);
+    assert_int_equal(mkdir(test_dir, 0755), 0);
+    return code_unpack_layers(&layers, test_dir, &bytes, err);
+}
+
+static void test_layers_replace_but_never_follow_links(void **state)
+{
+    (void)state;
+    const struct zip_test_entry target = {"d/t", "x", S_IFREG | 0644},
+                                link = {"a", "d", S_IFLNK | 0777},
+                                file = {"a", "x", S_IFREG | 0755},
+                                below = {"a/t", "x", S_IFREG | 0755};
+    assert_true(merge(target, link, file));
+    assert_true(S_ISREG(mode_of("a")));
+    assert_true(merge(target, file, link));
+    assert_int_equal(mode_of("a/t") & 0777, 0644);
+    assert_true(merge(target, link, below));
+    assert_int_equal(mode_of("a/t") & 0777, 0755);
+    assert_int_equal(mode_of("d/t") & 0777, 0644);
+    assert_false(merge(target, below, link));
+    assert_false(merge(target, file, (struct zip_test_entry){"a", "..", S_IFLNK | 0777}));
+}
+
 int main(void)
 {
     umask(077);
@@ -211,6 +251,7 @@ int main(void)
         cmocka_unit_test(test_stays_inside),
         cmocka_unit_test(test_damaged),
         cmocka_unit_test(test_folder),
+        cmocka_unit_test(test_layers_replace_but_never_follow_links),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     code_remove(test_dir);

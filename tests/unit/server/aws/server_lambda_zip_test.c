@@ -23,7 +23,7 @@ static const char *validate_archive_with(const char *name)
     memcpy(zip + directory, "PK\5\6", 4);
     zip[directory + 10] = 1;
     zip[directory + 12] = (uint8_t)directory;
-    return lambda_zip_check(zip, directory + 22);
+    return lambda_zip_check(zip, directory + 22, &(uint64_t){0});
 }
 
 static void names(void **state)
