@@ -218,7 +218,9 @@ static void check_entries(struct report *r, const struct path *path, const struc
     const struct aws_shape *item = v->shape->item;
     if (v->shape->type == AWS_MAP) {
         check_strings(r, path, v, v->shape->key, 0, "Map keys");
-        check_strings(r, path, v, item, 1, "Map value");
+        if (item->type != AWS_DOUBLE) { /* lambda_aliases.c checks the only such map */
+            check_strings(r, path, v, item, 1, "Map value");
+        }
     } else if (item->type == AWS_STRING) {
         check_strings(r, path, v, item, 0, "Member");
     } else {

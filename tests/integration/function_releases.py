@@ -43,7 +43,9 @@ def refused(what: str, text: str, call: Callable, **request: object) -> None:
 def invoke(name: str) -> dict:
     response = api.invoke(FunctionName=name)
     result = json.load(response["Payload"])
-    assert (result.pop("name", ""), result.get("version")) == (name, response["ExecutedVersion"]), result
+    assert (result.pop("name", ""), result.get("version")) == (name, response["ExecutedVersion"]), (
+        result
+    )
     return result
 
 
@@ -63,7 +65,9 @@ def stored_job(kind: str, name: str) -> dict:
 def deploy() -> None:
     base = publish_layer("base", {"bootstrap": BOOTSTRAP, "base.txt": "base", "shared.txt": "base"})
     top = publish_layer("top", {"shared.txt": "top"})
-    made = create("f", Layers=[base, top], Publish=True, Environment={"Variables": {"SECRET": "s1"}})
+    made = create(
+        "f", Layers=[base, top], Publish=True, Environment={"Variables": {"SECRET": "s1"}}
+    )
     equal("creation publishes version 1", made["Version"], "1")
     api.update_function_configuration(
         FunctionName="f", Layers=[top, base], Environment={"Variables": {"SECRET": "s2"}}
@@ -99,19 +103,29 @@ def layers() -> None:
     sluice("function", "layer", "delete", "top", "2")
     await_nodes()
     listed = json.loads(sluice("-o", "json", "function", "layer", "list"))
-    equal("deleted versions are not listed", [v["name"] for v in listed], ["base"])
+    equal("deleted versions are not listed", [v["name"] for v in listed], ["base", "private"])
     dropped = until(lambda: len(stored_job("LAYER", "top")["layer"]["versions"]) == 1)
     check("only the unused one is dropped", dropped)
 
 
 def aliases() -> None:
     sluice("function", "alias", "create", "f", "mix", "1", "--canary", "2", "--percent", "50")
+    routing = {"AdditionalVersionWeights": {"2": 0.5}}
+    updated = api.update_alias(FunctionName="f", Name="mix", RoutingConfig=routing)
+    equal("the API accepts a weight", updated["RoutingConfig"], routing)
     seen = collections.Counter(invoke("f:mix")["code"] for _ in range(40))
     equal("a weighted alias runs both versions", sorted(seen), ["one", "two"])
     api.update_alias(FunctionName="f", Name="mix", FunctionVersion="2", RoutingConfig={})
     equal("an update applies at once", invoke("f:mix"), SECOND)
-    refused("deleting a version in use", "ResourceConflict", api.delete_function, FunctionName="f:2")
-    refused("changing a version", "InvalidParameter", api.update_function_configuration, FunctionName="f:1")
+    refused(
+        "deleting a version in use", "ResourceConflict", api.delete_function, FunctionName="f:2"
+    )
+    refused(
+        "changing a version",
+        "InvalidParameter",
+        api.update_function_configuration,
+        FunctionName="f:1",
+    )
     refused("another spelling", "ResourceNotFound", api.invoke, FunctionName="f:01")
     for operation, path, request, wanted in (
         ("list_versions_by_function", "Versions[].Version", {"FunctionName": "f"}, "$LATEST 1 2"),
@@ -135,7 +149,18 @@ def map_stream() -> None:
 
 def callers() -> None:
     store = world.Store()
-    sluice("connection", "create", "lake", "--kind", "s3", "--address", store.url, "--user", "u", secret="s")
+    sluice(
+        "connection",
+        "create",
+        "lake",
+        "--kind",
+        "s3",
+        "--address",
+        store.url,
+        "--user",
+        "u",
+        secret="s",
+    )
     parameter = {"ParameterName": "LambdaArn", "ParameterValue": f"{ARN}:function:f:2"}
     processing = {"Enabled": True, "Processors": [{"Type": "Lambda", "Parameters": [parameter]}]}
     firehose = aws("firehose")
@@ -174,13 +199,18 @@ def policies() -> None:
     grant = {"Action": "lambda:InvokeFunction", "StatementId": "ada"}
     api.add_permission(FunctionName="f", Principal="*", SourceArn="arn:aws:s3:::b", **grant)
     for name in "f:1", "f:live":
-        api.add_permission(FunctionName=name, Principal="arn:aws:iam::000000000000:user/ada", **grant)
+        api.add_permission(
+            FunctionName=name, Principal="arn:aws:iam::000000000000:user/ada", **grant
+        )
     equal("a grant, an unmet condition and a Deny", callable_names(user), ["f:live"])
     api.remove_permission(FunctionName="f:live", StatementId="ada")
     equal("a removed grant", callable_names(user), [])
 
     account = ("--account", OTHER_ACCOUNT)
-    everything = {"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}
+    everything = {
+        "Version": "2012-10-17",
+        "Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"},
+    }
     sluice("user", "create", "bob", *account)
     lines = sluice("user", "key", "create", "bob", *account).splitlines()
     other = tuple(line.split("=", 1)[1] for line in lines if line.startswith("AWS_"))

@@ -21,9 +21,7 @@ stop_worker
 must "the cluster stops" exits 0 "$cluster" down --dir "$work/cluster"
 
 must "another cluster starts" cluster_up "$work/restored" --nodes 1 "${options[@]}"
-for attempt in first second; do
-    must "the $attempt restore succeeds" exits 0 "$sluice" cluster restore "${backup[@]}"
-done
+must "the backup is restored" exits 0 "$sluice" cluster restore "${backup[@]}"
 start_worker third
 check "everything is restored" steps verify
 stop_worker

@@ -62,9 +62,20 @@ ENTRIES = [
         lambda t: {"query": {"Arn": t.arn("version_layer")}},
         verdict=foreign_layer,
     ),
-    on_layer("DeleteLayerVersion", "DeleteLayerVersion version_layer", first_version, fresh=OWN_LAYER, own_account=True),
+    on_layer(
+        "DeleteLayerVersion",
+        "DeleteLayerVersion version_layer",
+        first_version,
+        fresh=OWN_LAYER,
+        own_account=True,
+    ),
     on_layer("ListLayers", "ListLayers *", lambda t: {}, own_account=True),
-    on_layer("ListLayerVersions", "ListLayerVersions *", lambda t: {"LayerName": t.layer}, own_account=True),
+    on_layer(
+        "ListLayerVersions",
+        "ListLayerVersions *",
+        lambda t: {"LayerName": t.layer},
+        own_account=True,
+    ),
     lambda_(
         "UpdateFunctionConfiguration layers",
         "lambda:UpdateFunctionConfiguration function;lambda:GetLayerVersion version_layer",
@@ -100,18 +111,43 @@ def name_layer(t: Tenant) -> dict:
 
 NATIVE = [
     job_change("PUBLISH.FUNCTION", "lambda:PublishVersion published_function"),
-    job_change("DELETE_VERSION.FUNCTION", "lambda:DeleteFunction version_function", lambda t: {"qualifier": "1"}, fresh=OWN_FUNCTION),
+    job_change(
+        "DELETE_VERSION.FUNCTION",
+        "lambda:DeleteFunction version_function",
+        lambda t: {"qualifier": "1"},
+        fresh=OWN_FUNCTION,
+    ),
     function_change("CREATE_ALIAS", lambda t: {"alias": {"name": t.unique()}}),
     function_change("UPDATE_ALIAS", lambda t: {"alias": {"name": "live"}}),
     function_change("DELETE_ALIAS", lambda t: {"alias": {"name": "live"}}, fresh=OWN_FUNCTION),
     function_change("ADD_PERMISSION", new_permission),
-    function_change("REMOVE_PERMISSION", lambda t: {"permission": {"id": "s3"}}, fresh=OWN_FUNCTION),
+    function_change(
+        "REMOVE_PERMISSION", lambda t: {"permission": {"id": "s3"}}, fresh=OWN_FUNCTION
+    ),
     job_change("MOVE_CODE.FUNCTION", "sluice:Restore *"),
     job_change("MOVE_CODE.LAYER", "sluice:Restore *"),
-    job_change("CREATE.LAYER", "lambda:PublishLayerVersion new_layer", lambda t: change(t, "CREATE", "LAYER", t.new, layer={})),
-    job_change("PUBLISH.LAYER", "lambda:PublishLayerVersion layer", lambda t: change(t, "PUBLISH", "LAYER", layer={"versions": [code(t)["function"]]})),
-    job_change("DELETE_VERSION.LAYER", "lambda:DeleteLayerVersion version_layer", lambda t: {"qualifier": "1"}, fresh=OWN_LAYER),
-    native("fetch layer", "lambda:GetLayerVersion layer", lambda t: t.shard(f">layer:{t.layer}"), shows="code"),
+    job_change(
+        "CREATE.LAYER",
+        "lambda:PublishLayerVersion new_layer",
+        lambda t: change(t, "CREATE", "LAYER", t.new, layer={}),
+    ),
+    job_change(
+        "PUBLISH.LAYER",
+        "lambda:PublishLayerVersion layer",
+        lambda t: change(t, "PUBLISH", "LAYER", layer={"versions": [code(t)["function"]]}),
+    ),
+    job_change(
+        "DELETE_VERSION.LAYER",
+        "lambda:DeleteLayerVersion version_layer",
+        lambda t: {"qualifier": "1"},
+        fresh=OWN_LAYER,
+    ),
+    native(
+        "fetch layer",
+        "lambda:GetLayerVersion layer",
+        lambda t: t.shard(f">layer:{t.layer}"),
+        shows="code",
+    ),
     native("job_list.LAYER", "lambda:ListLayers *", lambda t: name_layer(t) | {"name": ""}),
     native("job_list.LAYER one", "lambda:ListLayerVersions *", name_layer),
     native("job_status.LAYER", "lambda:ListLayerVersions *", name_layer),

@@ -495,7 +495,9 @@ class Tenant:
         name = f"{self.name}-published"
         grant = {"StatementId": "s3", "Action": "*", "Principal": "s3.amazonaws.com"}
         self.call("lambda", "CreateFunction", **self.function_input(name), Publish=True)
-        self.call("lambda", "CreateAlias", FunctionName=name, Name="live", FunctionVersion="$LATEST")
+        self.call(
+            "lambda", "CreateAlias", FunctionName=name, Name="live", FunctionVersion="$LATEST"
+        )
         self.call("lambda", "AddPermission", FunctionName=name, **grant)
         self.change_job("PAUSE", "FUNCTION", name)
         return self.await_job("FUNCTION", name)

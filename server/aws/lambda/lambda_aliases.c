@@ -75,8 +75,9 @@ static bool read_routing(struct call *c, const struct lambda_target *function,
         return false;
     }
     struct aws_text version = weights->list.v[0].text;
-    a->second_weight = weights->list.v[1].number;
-    if (a->second_weight < 0 || a->second_weight > 1) {
+    const struct aws_value *weight = &weights->list.v[1];
+    a->second_weight = weight->shape != NULL ? weight->number : 0;
+    if (weight->shape == NULL || a->second_weight < 0 || a->second_weight > 1) {
         call_fail(c, AWS_E_ValidationException,
                   "1 validation error detected: Value '{%.*s=%.1f}' at "
                   "'routingConfig.additionalVersionWeights' failed to satisfy constraint: Map "
