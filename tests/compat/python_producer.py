@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import concurrent.futures
 import copy
 import gc
 import logging
@@ -33,6 +34,48 @@ def in_child(function, *args, method="fork"):
     child.start()
     child.join()
     assert child.exitcode == 0, child.exitcode
+
+
+# ---- futures ----
+
+
+@scenario()
+def futures_work_with_the_standard_library(stream):
+    with sluice.Producer() as producer:
+        early = put_all(producer, stream, 2000)
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            waits = list(pool.map(concurrent.futures.wait, [early[::-1]] * 4))
+        assert all(wait.done == set(early) for wait in waits)
+        late = put_all(producer, stream, 10)
+    assert all(isinstance(f, concurrent.futures.Future) and f.done() for f in late)
+    assert set(concurrent.futures.as_completed(late, 0)) == set(late)
+    assert "finished returned PutResult" in repr(late[0])
+    sequence = [int(f.result(0).sequence_number) for f in early + late]
+    assert sequence == sorted(set(sequence))
+
+
+@scenario(stderr="ZeroDivisionError")
+def callbacks_run_once_and_in_order(stream):
+    calls, added = [], threading.Event()
+    with sluice.Producer() as producer:
+        main_thread, blocked = threading.current_thread(), threading.Event()
+
+        def block_results(_):
+            if threading.current_thread() is not main_thread:
+                blocked.set()
+                added.wait()
+
+        while not blocked.wait(0.05):
+            producer.put(stream, "k", b"x").add_done_callback(block_results)
+        producer.put(stream, "k", b"x").add_done_callback(lambda _: 1 / 0)
+        futures = put_all(producer, stream, 30)
+        expected = [(future, n) for i, future in enumerate(futures) for n in range(i % 3)]
+        for future, n in expected:
+            future.add_done_callback(fn=lambda f, n=n: calls.append((f, n)))
+        assert not any(future.done() for future in futures)
+        added.set()
+    futures[1].add_done_callback(calls.append)
+    assert calls == [*expected, futures[1]]
 
 
 # ---- Ctrl-C ----

@@ -1,7 +1,7 @@
 """Type stubs for the C extension module. Handles are opaque."""
 
 from collections.abc import Callable
-from typing import Any, NewType, TypeAlias
+from typing import Any, NewType, TypeAlias, TypeVar
 
 ClientHandle = NewType("ClientHandle", object)
 ProducerHandle = NewType("ProducerHandle", object)
@@ -10,7 +10,8 @@ ShardHandle = NewType("ShardHandle", object)
 Position: TypeAlias = tuple[int, str | None, int]
 ShardTuple: TypeAlias = tuple[int, bool, bytes, bytes, tuple[int, ...]]
 StreamTuple: TypeAlias = tuple[str, str, bool, int, int, int, list[ShardTuple]]
-ResultTuple: TypeAlias = tuple[Any, int, bool, bytes | None, int, str, int, int, bool]
+ResultFields: TypeAlias = tuple[int, str, int, int, bool]
+ResultTuple: TypeAlias = tuple[Any, int, bool, bytes | None, ResultFields]
 
 version: str
 
@@ -38,6 +39,17 @@ class Record:
     @property
     def kafka_key(self) -> bytes | None: ...
 
+class PutState:
+    _stream: str
+    _record: Any  # (key, data, explicit hash key, extras), kept only for on_error
+    _callback: Callable[[Any], object] | None
+    _compact: bool
+    _acknowledged: bool
+    def _get_result_fields(self) -> ResultFields: ...
+
+_Future = TypeVar("_Future", bound=PutState)
+
+def future_create(kind: type[_Future], stream: str, record: object, /) -> _Future: ...
 def set_error(error: type[Exception], /) -> None: ...
 def error_name(code: int, /) -> tuple[str, str]: ...
 def header_encode(name: bytes, value: str | bytes | None, /) -> bytes: ...
@@ -91,7 +103,18 @@ def producer_put(
 ) -> int: ...
 def producer_admit(producer: ProducerHandle, /) -> int: ...
 def producer_withdraw(producer: ProducerHandle, ticket: int, /) -> bool: ...
-def producer_results(producer: ProducerHandle, /) -> list[ResultTuple]: ...
+def producer_try_put(
+    producer: ProducerHandle,
+    kind: type[_Future],
+    may_wait: bool,
+    stream: str,
+    key: object,
+    data: bytes,
+    record: object,
+    /,
+) -> _Future | None: ...
+def producer_take_results(producer: ProducerHandle, /) -> bool: ...
+def producer_next_result(producer: ProducerHandle, /) -> ResultTuple | None: ...
 def producer_wake(producer: ProducerHandle, /) -> None: ...
 def producer_flush(producer: ProducerHandle, timeout_ms: int, /) -> bool: ...
 def producer_close(producer: ProducerHandle, /) -> None: ...

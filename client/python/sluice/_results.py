@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import os
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from typing import Any, NamedTuple
 
+from . import _native
 from ._errors import Error, shutting_down
-from ._extras import Extras, Header, Key
+from ._extras import Header, Key
 
 
 class PutResult(NamedTuple):
@@ -42,14 +43,12 @@ class FailedPut(_FailedPutFields):
     null_value: bool = False
 
 
-class PutFuture(concurrent.futures.Future[PutResult]):
+class PutFuture(_native.PutState, concurrent.futures.Future[PutResult]):
     """The pending outcome of a put, which cannot be canceled.
 
     Wait for it with ``result()`` in a thread, or with ``await`` in asyncio.
     """
 
-    _stream: str
-    _record: tuple[Key, bytes, int | None, Extras] | None = None  # kept only for on_error
     _pid: int | None = None  # the process that completes the future
 
     def __await__(self) -> Generator[Any, None, PutResult]:
@@ -57,16 +56,61 @@ class PutFuture(concurrent.futures.Future[PutResult]):
         return asyncio.wrap_future(self).__await__()
 
     def result(self, timeout: float | None = None) -> PutResult:
+        if self._acknowledged:
+            return PutResult._make(self._get_result_fields())
         self._check_process()
         return super().result(timeout)
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
+        if self._acknowledged:
+            return None
         self._check_process()
         return super().exception(timeout)
 
     def cancel(self) -> bool:
         return False
 
+    def cancelled(self) -> bool:
+        return False
+
+    def done(self) -> bool:
+        return not self._compact and (self._acknowledged or super().done())
+
+    def _add_expanded_callback(self, fn: Callable[[Any], object]) -> None:
+        concurrent.futures.Future.add_done_callback(self, fn)
+
+    def _expand(self) -> None:
+        """Gives a compact future (src/future.c) the attributes of a Future.
+
+        Threads may do this concurrently: they compute equal values, and the first one is kept.
+        """
+        self._compact = False
+        template: concurrent.futures.Future[PutResult] = concurrent.futures.Future()
+        if self._acknowledged:
+            template.set_result(self.result())
+        elif self._callback is not None:
+            template.add_done_callback(self._callback)
+        attributes = vars(self)
+        for name, value in vars(template).items():
+            attributes.setdefault(name, value)
+
     def _check_process(self) -> None:
         if self._pid is not None and self._pid != os.getpid():
             raise shutting_down("only the parent process gets the outcome of this put", True)
+
+
+class _ExpandingAttribute:
+    """Replaces an attribute of Future until its first use. __getattr__ would slow every call."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, future: PutFuture | None, owner: type | None = None) -> object:
+        if future is None:
+            return self
+        future._expand()
+        return vars(future)[self._name]
+
+
+for _name in vars(concurrent.futures.Future()):
+    setattr(PutFuture, _name, _ExpandingAttribute(_name))

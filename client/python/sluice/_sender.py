@@ -11,6 +11,7 @@ producer then does the result thread's work itself.
 
 from __future__ import annotations
 
+import functools
 import math
 import os
 import re
@@ -71,6 +72,11 @@ class Sender:
             options.aggregate_bytes,
             self._pending,
         )
+        self.keeps_records = options.on_error is not None
+        # A faster submit() for records without options. Returns None if submit() is needed.
+        self.try_put: Callable[[str, Key, bytes, object], PutFuture | None] = functools.partial(
+            _native.producer_try_put, self._native, PutFuture, options.waits_when_full
+        )
         try:
             self._selector = selectors.DefaultSelector()
             self._selector.register(wake_fd, selectors.EVENT_READ)
@@ -92,10 +98,8 @@ class Sender:
         """
         if self.closing:
             raise shutting_down("the producer is closed")
-        future = PutFuture()
-        future._stream = stream
-        if self._options.on_error is not None:
-            future._record = key, data, explicit_hash_key, extras
+        record = (key, data, explicit_hash_key, extras) if self.keeps_records else None
+        future = _native.future_create(PutFuture, stream, record)
         at = None if explicit_hash_key is None else explicit_hash_key.to_bytes(16, "big")
         partition_key, packed = encode(key, data, extras)
         waits = self._options.waits_when_full
@@ -162,6 +166,8 @@ class Sender:
         futures = list(self._pending)
 
         def all_done() -> bool:
+            if not self._pending:
+                return True
             while futures and futures[-1] not in self._pending:
                 futures.pop()
             return not futures
@@ -256,23 +262,34 @@ class Sender:
             self._closed = True
             self._changed.notify_all()
 
-    def _complete_futures(self) -> None:
-        acknowledged = False
-        for future, code, unknown, detail, *stored in _native.producer_results(self._native):
-            record, future._record = future._record, None
+    def _complete_future(self, result: _native.ResultTuple) -> None:
+        future, code, unknown, detail, stored = result
+        record, future._record = future._record, None
+        try:
+            if code == 0:
+                future.set_result(PutResult._make(stored))
+            else:
+                name, text = _native.error_name(code)
+                message = detail.decode(errors="replace") if detail else text
+                error = Error(code, name, message, unknown)
+                self._report_failure(future._stream, record, error)
+                future.set_exception(error)
+        finally:
+            self._pending.discard(future)
+
+    def _complete_taken_futures(self) -> None:
+        while True:
             try:
-                if code == 0:
-                    acknowledged = True
-                    future.set_result(PutResult._make(stored))
-                else:
-                    name, text = _native.error_name(code)
-                    message = detail.decode(errors="replace") if detail else text
-                    error = Error(code, name, message, unknown)
-                    self._report_failure(future._stream, record, error)
-                    future.set_exception(error)
+                while (result := _native.producer_next_result(self._native)) is not None:
+                    self._complete_future(result)
+                return
             except BaseException:  # noqa: BLE001 (sys.exit() must not end this thread)
                 log.exception("a callback of a put's future failed")
-            self._pending.discard(future)
+
+    def _complete_futures(self) -> None:
+        self._complete_taken_futures()  # finalization may have stopped the result thread midway
+        acknowledged = _native.producer_take_results(self._native)
+        self._complete_taken_futures()
         with self._changed:
             if acknowledged:
                 self._acknowledged_at = time.monotonic()

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Literal
 from . import _process
 from ._callables import require_plain_function
 from ._errors import Error, shutting_down
-from ._extras import Headers, Key, collect
+from ._extras import NO_EXTRAS, Headers, Key, collect
 from ._results import FailedPut, PutFuture, PutResult
 from ._sender import CLOSE_S, INTERRUPTED_STALL_S, Sender, SenderOptions
 
@@ -98,11 +98,17 @@ class Producer:
         ``explicit_hash_key`` (0 to 2**128 - 1) selects the shard if given; otherwise ``key`` does.
         ``headers`` is a mapping or a list of pairs. ``null_value`` makes empty data a tombstone.
         """
-        sender = self._own_sender()
-        extras = collect(headers, timestamp_ms, null_value)
-        future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
-        if ticket != 0:
-            sender.wait_for_space(ticket)
+        sender, future = self._sender, None
+        plain = explicit_hash_key is None and headers is None and timestamp_ms is None
+        if plain and not (null_value or sender.closing or sender.inherited):
+            record = (key, data, None, NO_EXTRAS) if sender.keeps_records else None
+            future = sender.try_put(stream, key, data, record)
+        if future is None:
+            sender = self._own_sender()
+            extras = collect(headers, timestamp_ms, null_value)
+            future, ticket = sender.submit(stream, key, data, explicit_hash_key, extras)
+            if ticket != 0:
+                sender.wait_for_space(ticket)
         if _process.exiting and not sender.on_result_thread():
             sender.finish_at_exit()  # nothing else would wait for this record
         return future

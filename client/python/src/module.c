@@ -70,7 +70,7 @@ PyMODINIT_FUNC PyInit__native(void)
     if (module == NULL) {
         return NULL;
     }
-    if (!native_record_init_type(module) ||
+    if (!native_record_init_type(module) || !native_future_init_type(module) ||
         PyModule_AddFunctions(module, native_client_methods) != 0 ||
         PyModule_AddFunctions(module, native_extras_methods) != 0 ||
         PyModule_AddFunctions(module, native_producer_methods) != 0 ||

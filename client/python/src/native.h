@@ -11,6 +11,9 @@
 #include "client/sluice.h"
 #include "proto/record_extras.h"
 
+/* Casts a METH_FASTCALL function for a PyMethodDef. */
+#define NATIVE_FAST_FUNCTION(f) ((PyCFunction)(void (*)(void))(f))
+
 /* ---- module.c ---- */
 
 /* Raises sluice.Error(code, name, message). A NULL or empty message selects the code's default
@@ -46,6 +49,23 @@ PyObject *native_record_new(const struct native_record *r);
  * set if the object is not a Record of this shard. */
 bool native_record_position(PyObject *record, uint32_t shard, struct sluice_consumer_record *out);
 bool native_record_init_type(PyObject *module);
+
+/* ---- future.c ---- */
+
+struct native_acknowledgement {
+    uint64_t offset, shard_created_s, time_ms;
+    uint32_t shard;
+    unsigned attempts;
+    bool duplicate;
+};
+/* Returns the fields of a PutResult as a tuple. */
+PyObject *native_acknowledgement_fields(const struct native_acknowledgement *a);
+/* Returns a compact future of `type`, a subclass of PutState. */
+PyObject *native_future_create(PyObject *type, PyObject *stream, PyObject *record);
+bool native_future_is_compact(PyObject *future);
+/* Completes a compact future and runs its callback. Returns false if that raised an exception. */
+bool native_future_acknowledge(PyObject *future, const struct native_acknowledgement *result);
+bool native_future_init_type(PyObject *module);
 
 /* ---- consumer.c ---- */
 

@@ -20,12 +20,8 @@ struct py_put_result {
     PyObject *future; /* owned reference */
     int code;
     enum sluice_outcome outcome;
-    uint32_t shard;
-    unsigned attempts;
-    bool duplicate;
-    uint64_t time_ms;
-    char sequence[SEQNO_TEXT_MAX];
-    char *message; /* error detail, or NULL */
+    struct native_acknowledgement stored; /* if code is 0 */
+    char *message;                        /* error detail, or NULL */
 };
 
 struct py_put {
@@ -46,7 +42,9 @@ struct py_producer {
     PyObject *pending;                  /* set to which the future of each accepted put is added */
     TAILQ_HEAD(, py_put) waiting;
     uint64_t tickets;
-    int wake_fd; /* -1 once the publisher's thread has ended */
+    int wake_fd;                 /* -1 once the publisher's thread has ended */
+    struct py_put_result *taken; /* results that the result thread is working through */
+    size_t n_taken, next_taken;
     /* Fields protected by `lock`. */
     pthread_mutex_t lock;
     struct py_put_result *done;
@@ -83,15 +81,14 @@ static void wake_result_thread(const struct py_producer *p)
 static void put_done(const struct sluice_put_result *r, void *user)
 {
     struct py_producer *p = r->producer_user;
-    struct py_put_result d = {.future = user,
-                              .code = r->code,
-                              .outcome = r->outcome,
-                              .shard = r->shard,
-                              .attempts = r->attempts,
-                              .duplicate = r->duplicate,
-                              .time_ms = r->time_ms};
+    struct py_put_result d = {.future = user, .code = r->code, .outcome = r->outcome};
     if (r->code == 0) {
-        sluice_put_sequence(r, d.sequence);
+        d.stored = (struct native_acknowledgement){.offset = r->offset,
+                                                   .shard_created_s = r->shard_created_s,
+                                                   .time_ms = r->time_ms,
+                                                   .shard = r->shard,
+                                                   .attempts = r->attempts,
+                                                   .duplicate = r->duplicate};
     } else if (r->message != NULL && r->message[0] != '\0') {
         d.message = strdup(r->message);
     }
@@ -113,44 +110,63 @@ static void put_done(const struct sluice_put_result *r, void *user)
     }
 }
 
-/* producer_results(producer): returns the queued results as a list of (future, code, unknown,
- * message, shard, sequence number, arrival time, attempts, duplicate). */
-static PyObject *producer_results(PyObject *self, PyObject *capsule)
+/* producer_take_results(producer): takes the queued results for producer_next_result(), unless
+ * earlier ones remain. Returns whether there is an acknowledgement among them. */
+static PyObject *producer_take_results(PyObject *self, PyObject *capsule)
 {
     (void)self;
     struct py_producer *p = producer_of(capsule);
     if (p == NULL) {
         return NULL;
     }
-    eventfd_t wakes;
-    if (p->wake_fd >= 0) {
-        eventfd_read(p->wake_fd, &wakes);
+    if (p->next_taken == p->n_taken) {
+        eventfd_t wakes;
+        if (p->wake_fd >= 0) {
+            eventfd_read(p->wake_fd, &wakes);
+        }
+        free(p->taken);
+        pthread_mutex_lock(&p->lock);
+        p->taken = p->done;
+        p->n_taken = p->n;
+        p->done = NULL;
+        p->next_taken = p->n = p->size = 0;
+        pthread_mutex_unlock(&p->lock);
     }
-    pthread_mutex_lock(&p->lock);
-    struct py_put_result *done = p->done;
-    size_t n = p->n;
-    p->done = NULL;
-    p->n = p->size = 0;
-    pthread_mutex_unlock(&p->lock);
-    PyObject *list = PyList_New((Py_ssize_t)n);
-    for (size_t i = 0; i < n; i++) {
-        struct py_put_result *d = &done[i];
-        PyObject *one =
-            list != NULL
-                ? Py_BuildValue("NiOyIsKIO", d->future, d->code,
-                                d->outcome == SLUICE_UNKNOWN ? Py_True : Py_False, d->message,
-                                (unsigned)d->shard, d->sequence, (unsigned long long)d->time_ms,
-                                d->attempts, d->duplicate ? Py_True : Py_False)
-                : NULL;
-        free(d->message);
-        if (one == NULL) {
-            Py_CLEAR(list);
-        } else {
-            PyList_SetItem(list, (Py_ssize_t)i, one);
+    for (size_t i = p->next_taken; i < p->n_taken; i++) {
+        if (p->taken[i].code == 0) {
+            Py_RETURN_TRUE;
         }
     }
-    free(done);
-    return list;
+    Py_RETURN_FALSE;
+}
+
+/* producer_next_result(producer): acknowledges compact futures, in order, up to the first result
+ * that needs Python. Returns that as (future, code, unknown, message, fields of PutResult), or None
+ * at the end. If a callback raises an exception, the next call continues after its future. */
+static PyObject *producer_next_result(PyObject *self, PyObject *capsule)
+{
+    (void)self;
+    struct py_producer *p = producer_of(capsule);
+    if (p == NULL) {
+        return NULL;
+    }
+    while (p->next_taken < p->n_taken) {
+        const struct py_put_result d = p->taken[p->next_taken++];
+        if (d.code != 0 || !native_future_is_compact(d.future)) {
+            PyObject *result = Py_BuildValue("NiOyN", d.future, d.code,
+                                             d.outcome == SLUICE_UNKNOWN ? Py_True : Py_False,
+                                             d.message, native_acknowledgement_fields(&d.stored));
+            free(d.message);
+            return result;
+        }
+        bool ok = native_future_acknowledge(d.future, &d.stored);
+        PySet_Discard(p->pending, d.future); /* compares addresses, so it keeps the exception */
+        Py_DECREF(d.future);
+        if (!ok) {
+            return NULL;
+        }
+    }
+    Py_RETURN_NONE;
 }
 
 static PyObject *producer_wake(PyObject *self, PyObject *capsule)
@@ -228,7 +244,7 @@ static int start_waiting(struct py_producer *p, struct py_put *put)
 }
 
 /* producer_put(producer, stream, key, data, hash key or None, extras, future, may_wait): queues a
- * record. producer_results() later returns its result together with the future. Returns 0 if the
+ * record. producer_next_result() later handles its result and its future. Returns 0 if the
  * record is in the buffer, or its ticket if it waits for space. */
 static PyObject *producer_put(PyObject *self, PyObject *args)
 {
@@ -275,6 +291,63 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     }
     Py_INCREF(put.future);
     return PyLong_FromUnsignedLongLong(put.ticket);
+}
+
+/* Returns the contents of bytes or the UTF-8 of a str. Returns NULL, without an exception, for
+ * other objects and for a str with surrogates. */
+static const char *get_contents(PyObject *object, size_t *len)
+{
+    Py_ssize_t n = 0;
+    const char *contents = NULL;
+    if (PyBytes_CheckExact(object)) {
+        n = PyBytes_Size(object);
+        contents = PyBytes_AsString(object);
+    } else if (PyUnicode_CheckExact(object)) {
+        contents = PyUnicode_AsUTF8AndSize(object, &n);
+    }
+    if (contents == NULL) {
+        PyErr_Clear();
+    }
+    *len = (size_t)n;
+    return contents;
+}
+
+/* producer_try_put(producer, future type, may_wait, stream, key, data, record): queues a record
+ * that has no options, and returns its new future. Returns None if the caller must use
+ * producer_put(), which waits for space and reports invalid arguments. */
+static PyObject *producer_try_put(PyObject *self, PyObject *const *args, Py_ssize_t n)
+{
+    (void)self;
+    enum { PRODUCER, TYPE, MAY_WAIT, STREAM, KEY, DATA, RECORD, ARGUMENTS };
+    if (n != ARGUMENTS || !PyUnicode_CheckExact(args[STREAM]) || !PyBytes_CheckExact(args[DATA])) {
+        Py_RETURN_NONE;
+    }
+    struct py_put put = {0};
+    size_t stream_len;
+    const char *stream = get_contents(args[STREAM], &stream_len);
+    put.record.key = get_contents(args[KEY], &put.record.key_len);
+    put.record.data = get_contents(args[DATA], &put.record.data_len);
+    if (stream == NULL || strlen(stream) != stream_len || put.record.key == NULL) {
+        Py_RETURN_NONE;
+    }
+    /* The allocation may run finalizers and other threads, so it precedes the producer's checks. */
+    put.future = native_future_create(args[TYPE], args[STREAM], args[RECORD]);
+    struct py_producer *p = put.future != NULL ? get_open_producer(args[PRODUCER]) : NULL;
+    if (p == NULL || PySet_Add(p->pending, put.future) != 0) {
+        Py_XDECREF(put.future);
+        return NULL;
+    }
+    put.stream = sluice_publisher_stream(p->publisher, stream);
+    int code = put.stream != NULL && TAILQ_EMPTY(&p->waiting) ? publish(&put) : SLUICE_E_BUSY;
+    if (code == 0) {
+        return Py_NewRef(put.future);
+    }
+    PySet_Discard(p->pending, put.future);
+    Py_DECREF(put.future);
+    if (put.stream == NULL || (code == SLUICE_E_BUSY && args[MAY_WAIT] == Py_True)) {
+        Py_RETURN_NONE;
+    }
+    return native_raise(code, rejection_message(code));
 }
 
 /* producer_admit(producer): moves waiting puts to the buffer while they fit. Returns the ticket of
@@ -378,6 +451,7 @@ static void producer_free(struct py_producer *p)
         close(p->wake_fd);
     }
     Py_DECREF(p->pending);
+    free(p->taken);
     free(p->done);
     pthread_mutex_destroy(&p->lock);
     free(p);
@@ -468,7 +542,9 @@ PyMethodDef native_producer_methods[] = {
     {"producer_put", producer_put, METH_VARARGS, NULL},
     {"producer_admit", producer_admit, METH_O, NULL},
     {"producer_withdraw", producer_withdraw, METH_VARARGS, NULL},
-    {"producer_results", producer_results, METH_O, NULL},
+    {"producer_try_put", NATIVE_FAST_FUNCTION(producer_try_put), METH_FASTCALL, NULL},
+    {"producer_take_results", producer_take_results, METH_O, NULL},
+    {"producer_next_result", producer_next_result, METH_O, NULL},
     {"producer_wake", producer_wake, METH_O, NULL},
     {"producer_flush", producer_flush, METH_VARARGS, NULL},
     {"producer_close", producer_close, METH_O, NULL},
