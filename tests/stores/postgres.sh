@@ -6,3 +6,4 @@ must "PostgreSQL runs" postgres_start
 stories postgres
 stories postgres_rows
 stories postgres_changes
+stories postgres_copy

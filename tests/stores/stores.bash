@@ -44,7 +44,8 @@ s3_start() {
 }
 
 # postgres_start: starts a private PostgreSQL with optional TLS. Sets STORE_POSTGRES to
-# host:port/database. The user is postgres, with the password "open sesame".
+# host:port/database. The user is postgres, with the password "open sesame". Arguments are passed
+# to the server.
 postgres_start() {
     local programs folder as=() port
     programs=$(pg_config --bindir) || return 1
@@ -62,7 +63,7 @@ postgres_start() {
         "${as[@]}" "$programs/initdb" -D data -U postgres -E UTF8 --locale C -A scram-sha-256 --pwfile password -N >/dev/null &&
             "${as[@]}" "$programs/postgres" -D data -k "$folder" -p "$port" -c listen_addresses=127.0.0.1 -c fsync=off \
                 -c ssl=on -c "ssl_cert_file=$folder/server.pem" -c "ssl_key_file=$folder/server.key" \
-                -c "wal_level=${postgres_wal_level:-replica}"
+                -c "wal_level=${postgres_wal_level:-replica}" "$@"
         rm -rf "$folder"
     ) >"$work/postgres.log" 2>&1 &
     local starter=$!

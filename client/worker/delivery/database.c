@@ -371,15 +371,17 @@ bool database_execute(struct database_session *u, const char *sql)
     return r != NULL;
 }
 
-bool database_copy(struct database_session *u, const char *sql, const char *data, size_t len)
+bool database_copy_begin(struct database_session *u, const char *sql)
 {
-    unsigned left_ms = u->statement_ms;
     PGresult *r = database_query(u, sql, 0, NULL);
-    if (r == NULL || PQresultStatus(r) != PGRES_COPY_IN) {
-        PQclear(r);
-        return false;
-    }
+    bool ok = r != NULL && PQresultStatus(r) == PGRES_COPY_IN;
     PQclear(r);
+    u->copy_left_ms = u->statement_ms;
+    return ok;
+}
+
+bool database_copy_send(struct database_session *u, const char *data, size_t len)
+{
     while (len > 0) {
         size_t n = min_u64(len, COPY_CHUNK);
         int put = PQputCopyData(u->c, data, (int)n);
@@ -388,14 +390,19 @@ bool database_copy(struct database_session *u, const char *sql, const char *data
         }
         data += put * n;
         len -= (size_t)put * n;
-        if (!flush_output(u, &left_ms)) {
+        if (!flush_output(u, &u->copy_left_ms)) {
             /* flush each chunk, or libpq would buffer all of the data */
             return false;
         }
     }
+    return true;
+}
+
+bool database_copy_end(struct database_session *u, size_t *rows)
+{
     int ended;
     while ((ended = PQputCopyEnd(u->c, NULL)) == 0) {
-        if (!flush_output(u, &left_ms)) {
+        if (!flush_output(u, &u->copy_left_ms)) {
             return false;
         }
     }
@@ -403,9 +410,17 @@ bool database_copy(struct database_session *u, const char *sql, const char *data
         mark_connection_lost(u, PQerrorMessage(u->c));
         return false;
     }
-    r = flush_output(u, &left_ms) ? read_result(u, &left_ms) : NULL;
+    PGresult *r = flush_output(u, &u->copy_left_ms) ? read_result(u, &u->copy_left_ms) : NULL;
+    *rows = r != NULL ? strtoull(PQcmdTuples(r), NULL, 10) : 0;
     PQclear(r);
     return r != NULL;
+}
+
+bool database_copy(struct database_session *u, const char *sql, const char *data, size_t len)
+{
+    size_t rows;
+    return database_copy_begin(u, sql) && database_copy_send(u, data, len) &&
+           database_copy_end(u, &rows);
 }
 
 bool database_fail(struct database_session *u, const char *state, const char *format, ...)

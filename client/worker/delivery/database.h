@@ -27,6 +27,7 @@ struct database_session {
     char error[256], state[6];
     bool lost;
     unsigned statement_ms; /* time limit of each statement */
+    unsigned copy_left_ms; /* the part of statement_ms that the current COPY has left */
 };
 
 /* Begins a session on an idle or new connection. Returns false, with the error message in `u` and
@@ -44,6 +45,11 @@ PGresult *database_query(struct database_session *u, const char *sql, int n,
 bool database_execute(struct database_session *u, const char *sql);
 /* Runs a COPY ... FROM STDIN statement with `data` as its input. Returns false on failure. */
 bool database_copy(struct database_session *u, const char *sql, const char *data, size_t len);
+/* The steps of database_copy(), for input that is produced in parts. Each returns false on failure.
+ * The last one reports errors in the data, and sets *rows to the number of rows stored. */
+bool database_copy_begin(struct database_session *u, const char *sql);
+bool database_copy_send(struct database_session *u, const char *data, size_t len);
+bool database_copy_end(struct database_session *u, size_t *rows);
 /* Sets the session's SQLSTATE and error to a failure that the caller detected. Returns false. */
 bool database_fail(struct database_session *u, const char *state, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -1,10 +1,12 @@
 /* document.c: see document.h. */
 #include "client/worker/delivery/document.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base.h"
 #include "proto/json_reader.h"
 
 /* Jansson only validates. Reading integers as doubles lets it accept those beyond 64 bits. */
@@ -25,10 +27,16 @@ static bool is_separator(char c)
 /* Returns the position after the string that starts at `p`. */
 static const char *skip_string(const char *p, const char *end)
 {
-    for (p++; p < end && *p != '"'; p++) {
-        p += *p == '\\' && p + 1 < end;
+    while ((p = memchr(p + 1, '"', (size_t)(end - p - 1))) != NULL) {
+        const char *backslashes = p;
+        while (backslashes[-1] == '\\') { /* the opening quote ends this loop */
+            backslashes--;
+        }
+        if ((p - backslashes) % 2 == 0) {
+            return p + 1;
+        }
     }
-    return p < end ? p + 1 : end;
+    return end;
 }
 
 /* Returns the position after the value that starts at `p`, which is before `end`. */
@@ -88,11 +96,54 @@ bool document_next_member(struct document_iterator *it, struct json_slice *name,
 
 /* ---- validating ---- */
 
+/* Reads a value. Returns false if it is invalid, or nested more than `depth` levels deep. */
+static bool read_valid_value(struct json_reader *reader, unsigned depth)
+{
+    struct json_level level;
+    const char *text;
+    size_t len;
+    enum json_token token = json_reader_next(reader, &level);
+    if (token == JSON_IS_TEXT) {
+        return json_reader_text(reader, &text, &len);
+    }
+    if (token != JSON_IS_LIST && token != JSON_IS_MAP) {
+        return token != JSON_IS_BAD && (token != JSON_IS_FLOAT || isfinite(reader->number));
+    }
+    int more;
+    while ((more = json_reader_more(reader, &level)) == 1) {
+        if (depth == 0 ||
+            (level.map &&
+             (!json_reader_key(reader, &text, &len) || memchr(text, 0, len) != NULL)) ||
+            !read_valid_value(reader, depth - 1)) {
+            return false;
+        }
+    }
+    return more == 0;
+}
+
+/* Recognizes the usual record, one valid object, several times faster than Jansson. */
+static bool is_single_document(const struct sink_record *r)
+{
+    enum { DEPTH_MAX = 32 };
+    const char *data = (const char *)r->data;
+    if (r->len == 0 || data[0] != '{') {
+        return false;
+    }
+    char *copy = memcpy(xmalloc(r->len), data, r->len); /* the reader overwrites its input */
+    struct json_reader reader = {.at = copy, .end = copy + r->len};
+    bool ok = read_valid_value(&reader, DEPTH_MAX) && json_reader_ended(&reader);
+    free(copy);
+    return ok;
+}
+
 size_t document_count(const struct sink_record *r, char err[ERR_MAX])
 {
     if (r->len == 0) {
         err_set(err, "the record is empty; this destination cannot apply delete records");
         return 0;
+    }
+    if (is_single_document(r)) {
+        return 1;
     }
     struct document_iterator it = document_iterate(r->data, r->len);
     for (size_t n = 0;; n++) {

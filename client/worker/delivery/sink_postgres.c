@@ -3,6 +3,7 @@
  * Each batch is one transaction:
  *
  * - Lock the shard's progress marker (table_marker.h), and skip what is already written.
+ * - Copy new records straight into the table while that is possible (table_copy.h).
  * - Turn the other records into rows (table_rows.h).
  * - Insert, update or delete them in their order (table_insert.h).
  * - Update the marker and commit.
@@ -14,16 +15,22 @@
 
 #include "client/worker/delivery/database.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/table_copy.h"
 #include "client/worker/delivery/table_insert.h"
 #include "client/worker/delivery/table_marker.h"
 #include "client/worker/delivery/table_statement.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
+/* A rejected COPY wastes work and leaves an error in the server's log, so these many batches after
+ * it do not try one. */
+enum { COPY_PAUSE_BATCHES = 16 };
+
 struct postgres_sink {
     struct database *database;
     Sluice__DeliveryTable *settings;
     char job_id[33];
+    atomic_int copy_pause; /* batches until COPY is tried again */
 };
 
 static void postgres_close(void *sink)
@@ -64,15 +71,37 @@ static void *postgres_open(const struct sink_options *o, char err[ERR_MAX])
 
 /* ---- a batch ---- */
 
+/* Copies the first *copied records, if no earlier attempt wrote them. Returns false on failure. */
+static bool copy_new_records(struct postgres_sink *p, struct database_session *u,
+                             struct pg_rows *rows, const struct pg_marker *m, size_t *copied)
+{
+    *copied = 0;
+    if (atomic_load(&p->copy_pause) > 0) {
+        atomic_fetch_sub(&p->copy_pause, 1);
+        return true;
+    }
+    size_t n = 0;
+    while (n < rows->batch->n && pg_marker_get_outcome(m, rows->batch, n) == SINK_RETRY) {
+        n++;
+    }
+    enum pg_copy_result result = pg_copy_records(u, rows, n, copied);
+    if (result == PG_COPY_REJECTED) {
+        atomic_store(&p->copy_pause, COPY_PAUSE_BATCHES);
+    }
+    return result != PG_COPY_FAILED;
+}
+
 /* Writes the records that the marker leaves to be written, and all from `repeat_from` on. Returns
  * false on failure. */
-static bool write_records(struct database_session *u, struct sink_batch *b,
+static bool write_records(struct postgres_sink *p, struct database_session *u, struct sink_batch *b,
                           const struct pg_table *t, const struct pg_marker *m, size_t repeat_from)
 {
     struct pg_rows rows;
     pg_rows_init(&rows, t, b);
+    size_t copied;
+    bool ok = copy_new_records(p, u, &rows, m, &copied);
     sink_set_outcome(b, 0, b->n, SINK_WRITTEN, NULL, NULL);
-    for (size_t i = 0; i < b->n; i++) {
+    for (size_t i = copied; ok && i < b->n; i++) {
         enum sink_outcome known = pg_marker_get_outcome(m, b, i);
         if (known == SINK_RETRY || i >= repeat_from) {
             pg_rows_add_record(&rows, i);
@@ -80,7 +109,7 @@ static bool write_records(struct database_session *u, struct sink_batch *b,
             pg_mark_duplicate(b, i);
         }
     }
-    bool ok = pg_insert_rows(u, &rows);
+    ok = ok && pg_insert_rows(u, &rows);
     pg_rows_deinit(&rows);
     return ok;
 }
@@ -109,13 +138,13 @@ static bool write_uncommitted(struct postgres_sink *p, struct database_session *
               database_execute(u, "SET CONSTRAINTS ALL IMMEDIATE") &&
               pg_marker_lock(u, t, p->job_id, b, &m) &&
               (m.refused.n == 0 || database_execute(u, "SAVEPOINT sluice_batch")) &&
-              write_records(u, b, t, &m, b->n);
+              write_records(p, u, b, t, &m, b->n);
     /* A change that was refused before may succeed now. It must not win over later ones, so those
      * are then repeated. */
     size_t overtaken = ok && t->upserts ? find_overtaken(b, &m) : b->n;
     if (overtaken < b->n) {
         ok = database_execute(u, "ROLLBACK TO SAVEPOINT sluice_batch") &&
-             write_records(u, b, t, &m, overtaken);
+             write_records(p, u, b, t, &m, overtaken);
     }
     ok = ok && pg_marker_save(u, &m, b);
     pg_marker_free(&m);

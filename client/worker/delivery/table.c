@@ -95,8 +95,10 @@ static struct pg_column read_column(const PGresult *r, int row)
                           .is_array = get_flag(r, row, CATALOG_IS_ARRAY),
                           .is_range = get_flag(r, row, CATALOG_IS_RANGE),
                           .defaults_to_null = get_flag(r, row, CATALOG_DEFAULTS_TO_NULL)};
+    const char *base_type = PQgetvalue(r, row, CATALOG_BASE_TYPE);
+    c.is_json = strcmp(base_type, "json") == 0 || strcmp(base_type, "jsonb") == 0;
     for (size_t i = 0; i < ARRAY_LEN(base_types); i++) {
-        if (strcmp(base_types[i].name, PQgetvalue(r, row, CATALOG_BASE_TYPE)) == 0) {
+        if (strcmp(base_types[i].name, base_type) == 0) {
             apply_base_type(&c, &base_types[i], get_flag(r, row, CATALOG_HAS_MODIFIER));
         }
     }

@@ -28,6 +28,7 @@ struct pg_column {
     char *name, *quoted;
     char *type; /* as in SQL, such as "numeric(10,2)" */
     enum pg_value_kind kind;
+    bool is_json; /* the base type is json or jsonb */
     bool is_array;
     bool is_range; /* or multirange */
     /* If PostgreSQL may round or truncate the column's values without an error: a type that holds
@@ -71,6 +72,7 @@ struct pg_table {
     bool has_rules;       /* for INSERT or UPDATE */
     bool may_divert;      /* a rule or trigger may skip a row, or store it elsewhere */
     bool is_indirect;     /* a view or foreign table is involved, so `keys` may be incomplete */
+    bool has_policies;    /* row-level security applies to the user */
     bool emulates_upsert; /* PostgreSQL does not allow ON CONFLICT for the key of upserts */
 };
 

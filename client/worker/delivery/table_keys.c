@@ -25,10 +25,11 @@ static const char flags_query[] = WITH_RELATIONS
     " EXISTS (SELECT FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid"
     "  JOIN pg_language l ON l.oid = p.prolang WHERE tgrelid = ANY (oids) AND l.lanispl"
     "  AND tgtype & 5 = 5 AND tgtype & 66 <> 0 AND tgenabled <> 'D'),"
-    " EXISTS (SELECT FROM pg_class WHERE oid = ANY (oids) AND relkind NOT IN ('r', 'p'))"
+    " EXISTS (SELECT FROM pg_class WHERE oid = ANY (oids) AND relkind NOT IN ('r', 'p')),"
+    " row_security_active(to_regclass($1))"
     " FROM (SELECT array_agg(oid) FROM tree) relations (oids)";
 
-enum flags_field { FLAGS_RULES, FLAGS_TRIGGERS, FLAGS_INDIRECT };
+enum flags_field { FLAGS_RULES, FLAGS_TRIGGERS, FLAGS_INDIRECT, FLAGS_POLICIES };
 
 /* Expressions and generated columns are replaced by the columns that they read. These come from the
  * stored expressions, because pg_depend mixes them with those of WHERE and INCLUDE. */
@@ -111,6 +112,7 @@ static bool read_flags(struct database_session *u, struct pg_table *t)
         t->has_rules = is_true(r, 0, FLAGS_RULES);
         t->may_divert = t->has_rules || is_true(r, 0, FLAGS_TRIGGERS);
         t->is_indirect = is_true(r, 0, FLAGS_INDIRECT);
+        t->has_policies = is_true(r, 0, FLAGS_POLICIES);
     }
     PQclear(r);
     return true;

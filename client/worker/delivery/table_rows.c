@@ -14,13 +14,6 @@
  * the time that it takes. */
 enum { SEGMENT_SHAPES = 32, SEGMENT_ROWS = 20000 };
 
-/* A column's value in the current document. */
-struct pg_field {
-    struct json_slice name, value;
-    bool exact; /* the field's name has the same case as the column's */
-    bool ambiguous;
-};
-
 void pg_rows_init(struct pg_rows *rows, const struct pg_table *t, struct sink_batch *b)
 {
     /* the signature, no flags, and no header extension */
@@ -79,6 +72,19 @@ static struct json_slice assign_field(struct pg_field *f, const struct pg_field 
     return loser;
 }
 
+/* Returns true if a field's name, without decoding, selects column k. */
+static bool is_column_name(const struct pg_table *t, size_t k, struct json_slice name)
+{
+    if (k >= t->n || t->settings->n_columns > 0) {
+        return false;
+    }
+    const char *wanted = t->v[k].name, *p = name.text + 1;
+    for (; *p == *wanted && *p != '"' && *p != '\\'; p++) {
+        wanted++;
+    }
+    return *p == '"' && *wanted == '\0';
+}
+
 /* Fills rows->fields. Returns the name of the first top-level field that has no column of its name,
  * or an empty slice. */
 static struct json_slice match_fields(struct pg_rows *rows, struct json_slice document)
@@ -92,10 +98,14 @@ static struct json_slice match_fields(struct pg_rows *rows, struct json_slice do
         }
     }
     struct json_slice extra = {0};
+    int column = -1;
     struct document_iterator it = document_enter(document);
     for (struct pg_field f = {0}; document_next_member(&it, &f.name, &f.value);) {
-        document_decode_string(f.name, &rows->name);
-        int column = pg_table_match_field(t, rows->name.data, rows->name.len, &f.exact);
+        f.exact = is_column_name(t, (size_t)++column, f.name); /* the order is often the table's */
+        if (!f.exact) {
+            document_decode_string(f.name, &rows->name);
+            column = pg_table_match_field(t, rows->name.data, rows->name.len, &f.exact);
+        }
         struct json_slice left = column >= 0 ? assign_field(&rows->fields[column], &f) : f.name;
         extra = extra.text != NULL ? extra : left;
     }
@@ -138,6 +148,18 @@ static bool check_fields(struct pg_rows *rows, size_t i, struct json_slice extra
               "use --columns or --extra-fields refuse",
               len, extra.text);
     return true;
+}
+
+bool pg_rows_match_document(struct pg_rows *rows, size_t i, struct json_slice document)
+{
+    return check_fields(rows, i, match_fields(rows, document));
+}
+
+void pg_rows_warn_of_rounding(struct pg_rows *rows)
+{
+    if (rows->table->settings->inexact == SLUICE__DELIVERY_TABLE__INEXACT__REFUSE_VALUE) {
+        sink_warn(rows->batch, "times are rounded to microseconds, the resolution of PostgreSQL");
+    }
 }
 
 /* ---- rows ---- */
@@ -224,8 +246,8 @@ static bool write_values(struct pg_rows *rows, size_t i)
         }
     }
     strbuf_putc(w.out, '}');
-    if (w.rounded_time && t->settings->inexact == SLUICE__DELIVERY_TABLE__INEXACT__REFUSE_VALUE) {
-        sink_warn(rows->batch, "times are rounded to microseconds, the resolution of PostgreSQL");
+    if (w.rounded_time) {
+        pg_rows_warn_of_rounding(rows);
     }
     return true;
 }
@@ -238,7 +260,7 @@ static bool add_row(struct pg_rows *rows, struct pg_segment *s, size_t i, size_t
     bool is_delete = document.text == NULL;
     if (is_delete) {
         memset(rows->fields, 0, rows->table->n * sizeof *rows->fields);
-    } else if (!check_fields(rows, i, match_fields(rows, document))) {
+    } else if (!pg_rows_match_document(rows, i, document)) {
         return false;
     }
     const uint16_t columns = htons(4);

@@ -30,6 +30,13 @@ struct pg_segment {
     json_t *shapes;
 };
 
+/* A column's value in the current document. */
+struct pg_field {
+    struct json_slice name, value;
+    bool exact; /* the field's name has the same case as the column's */
+    bool ambiguous;
+};
+
 struct pg_rows {
     const struct pg_table *table;
     struct sink_batch *batch;
@@ -50,5 +57,10 @@ void pg_rows_deinit(struct pg_rows *rows);
  * fit, adds none and refuses the record. Records must be added in their order. May set the batch's
  * warning. */
 void pg_rows_add_record(struct pg_rows *rows, size_t i);
+
+/* Fills rows->fields from a valid document of record i. Returns false after refusing the record. */
+bool pg_rows_match_document(struct pg_rows *rows, size_t i, struct json_slice document);
+/* Reports that a time was rounded, unless the delivery allows rounding. */
+void pg_rows_warn_of_rounding(struct pg_rows *rows);
 
 #endif

@@ -107,6 +107,12 @@ static bool parse_decimal(struct json_slice value, struct decimal_number *d)
     return p == end;
 }
 
+bool pg_value_fits_scale(struct json_slice value, long scale)
+{
+    struct decimal_number d;
+    return parse_decimal(value, &d) && d.n - d.point <= scale;
+}
+
 long pg_value_count_decimals(struct json_slice value)
 {
     struct decimal_number d;
@@ -355,11 +361,42 @@ static bool write_time_text(struct pg_value_writer *w, const struct pg_column *c
     return ok;
 }
 
+bool pg_value_is_plain_time(struct json_slice value)
+{
+    static const char pattern[] = "\"0000-00-00T00:00:00";
+    enum { SECONDS_POSITION = 18, MICROSECOND_DIGITS = 6 };
+    const char *p = value.text, *end = p + value.len;
+    if (value.len < sizeof pattern || p[SECONDS_POSITION] == '6') { /* a leap second */
+        return false;
+    }
+    for (const char *wanted = pattern; *wanted != '\0'; wanted++, p++) {
+        if (*wanted == '0' ? !is_digit(p, end) : *p != *wanted && (*wanted != 'T' || *p != ' ')) {
+            return false;
+        }
+    }
+    if (*p == '.' && is_digit(p + 1, end)) {
+        const char *point = p++;
+        while (is_digit(p, end) && (p - point <= MICROSECOND_DIGITS || *p == '0')) {
+            p++;
+        }
+    }
+    static const struct json_slice endings[] = {{"\"", 1}, {"Z\"", 2}, {"+00:00\"", 7}};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        if (json_slice_equals((struct json_slice){p, (size_t)(end - p)}, endings[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool write_time_value(struct pg_value_writer *w, const struct pg_column *c,
                              struct json_slice value)
 {
     if (value.text[0] != '"') {
         return c->kind == PG_VALUE_TIME ? copy_value(w, value) : write_time(w, c, value);
+    }
+    if (c->kind == PG_VALUE_TIMESTAMP && !c->is_range && pg_value_is_plain_time(value)) {
+        return copy_value(w, value);
     }
     struct strbuf text = {0};
     document_decode_string(value, &text);

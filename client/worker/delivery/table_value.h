@@ -24,5 +24,10 @@ bool pg_value_write(struct pg_value_writer *w, const struct pg_column *c, struct
 /* Returns the digits after the decimal point, without trailing zeros, of a number or of a string
  * that contains one. Returns 0 for other values. */
 long pg_value_count_decimals(struct json_slice value);
+/* Returns true for a number, or a string with one, that has at most `scale` such digits. */
+bool pg_value_fits_scale(struct json_slice value, long scale);
+/* Returns true for a string like "2026-12-23T02:17:37.5Z": whole microseconds, in UTC or without a
+ * zone. The numbers are not checked. */
+bool pg_value_is_plain_time(struct json_slice value);
 
 #endif
