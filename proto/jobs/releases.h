@@ -65,6 +65,8 @@ bool releases_check_change(const Sluice__JobChange *change, char err[ERR_MAX]);
 int releases_apply_change(Sluice__JobInfo *job, const Sluice__JobChange *change, char err[ERR_MAX]);
 /* Records that the job's next version has other code or settings. */
 void releases_mark_modified(Sluice__JobInfo *job, uint64_t now_ms);
+/* Returns true if the version exists and was published with the function's current role. */
+bool release_has_current_role(const Sluice__JobInfo *job, uint64_t number);
 /* Returns true if the most recently published version exists and equals $LATEST. */
 bool releases_are_current(const Sluice__JobInfo *job);
 /* Returns the version of a function or layer that a request published; otherwise the latest. */

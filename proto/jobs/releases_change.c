@@ -155,10 +155,21 @@ void releases_mark_modified(Sluice__JobInfo *job, uint64_t now_ms)
     }
 }
 
+static uint64_t get_bound_role(const Sluice__JobInfo *job)
+{
+    return job->owner != NULL ? job->owner->bound_role : 0;
+}
+
+bool release_has_current_role(const Sluice__JobInfo *job, uint64_t number)
+{
+    const Sluice__FunctionVersion *version = release_find_version(job, number);
+    return version != NULL && version->bound_role == get_bound_role(job);
+}
+
 bool releases_are_current(const Sluice__JobInfo *job)
 {
     const Sluice__FunctionReleases *r = releases_get(job);
-    return !r->modified && release_find_version(job, r->last_version) != NULL;
+    return !r->modified && release_has_current_role(job, r->last_version);
 }
 
 static bool is_same_request(ProtobufCBinaryData a, ProtobufCBinaryData b)
@@ -200,6 +211,7 @@ static int publish_version(Sluice__JobInfo *job, const Sluice__JobChange *change
     }
     Sluice__FunctionVersion version = SLUICE__FUNCTION_VERSION__INIT;
     version.number = ++r->last_version;
+    version.bound_role = get_bound_role(job);
     version.function = &settings;
     version.modified_ms = r->modified_ms;
     version.revision = r->revision = next_revision(job);

@@ -3,15 +3,17 @@
 
 #include "proto/aws_partition.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 
 void job_principal_init(struct job_principal *p, const char *region, const char *account,
                         const Sluice__JobInfo *job, const char *name)
 {
     const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    char function[JOB_NAME_MAX + 1];
     if (d == NULL || d == &mapping_descriptor) {
         d = &function_descriptor;
-        name = job_function(job);
+        name = job_function_name(job, function);
     }
     snprintf(p->service, sizeof p->service, "%s.amazonaws.com", d->arn_service);
     snprintf(p->arn, sizeof p->arn, "arn:%s:%s:%s:%s:%s%s", aws_partition(region), d->arn_service,
@@ -45,8 +47,9 @@ const Sluice__RoleInfo *job_role_find(const struct access *a, const char *accoun
 Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
                                         const Sluice__JobInfo *mapping)
 {
-    char name[JOB_FULL_NAME_MAX + 1];
-    snprintf(name, sizeof name, "%s:%s", function_descriptor.noun, job_function(mapping));
+    char name[JOB_FULL_NAME_MAX + 1], function[JOB_NAME_MAX + 1];
+    snprintf(name, sizeof name, "%s:%s", function_descriptor.noun,
+             job_function_name(mapping, function));
     const struct access_object *o = access_state_find(map->jobs, ACCESS_JOB, account, name);
     return o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
 }
@@ -109,7 +112,7 @@ bool job_role_resolve(const struct rights *r, const struct access_object *o,
 static bool is_output_action(const char *action)
 {
     static const char *const prefixes[] = {"kinesis:PutRecord", "firehose:PutRecord",
-                                           "lambda:InvokeFunction", "kms:GenerateDataKey"};
+                                           "lambda:InvokeFunction", "kms:GenerateDataKey", "logs:"};
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
         if (strncmp(action, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;
@@ -122,7 +125,7 @@ bool job_role_select(const struct rights *r, const char *action, struct caller *
                      char err[ERR_MAX])
 {
     const struct access_object *o =
-        is_output_action(action)
+        caller_is_role(caller) && is_output_action(action)
             ? access_state_find(r->map->jobs, ACCESS_JOB, caller->account, caller->job)
             : NULL;
     Sluice__JobInfo *job =

@@ -8,6 +8,7 @@
 #include "proto/job.h"
 #include "proto/unpack.h"
 #include "proto/util/strbuf.h"
+#include "server/access/job_role.h"
 #include "server/state/access_state.h"
 #include "server/state/map_log_group.h"
 
@@ -21,7 +22,12 @@ int log_rights_check(const struct rights *r, const struct log_question *q,
     strbuf_printf(&stream_arn, "%s:log-stream:%s", group_arn.data, q->stream);
     /* As in AWS, policies name a group with ":*", except for the actions on a resource's tags. */
     bool on_tags = strstr(q->action, "Resource") != NULL;
-    struct access_question question = {.caller = q->caller,
+    struct caller caller = *q->caller;
+    char ignored[ERR_MAX];
+    if (!job_role_select(r, q->action, &caller, ignored)) {
+        caller.kind = CALLER_NOBODY;
+    }
+    struct access_question question = {.caller = &caller,
                                        .action = q->action,
                                        .resource = on_tags ? group_arn.data : stream_arn.data,
                                        .account = q->account,

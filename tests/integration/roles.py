@@ -93,8 +93,14 @@ def put(session: Fields, stream: str = "orders", node: int = 0) -> None:
 
 
 def list_all(operation: str, key: str, **arguments: Any) -> list[Any]:
-    pages = iam.get_paginator(operation).paginate(**arguments, PaginationConfig={"PageSize": 1})
-    return [item for page in pages for item in page[key]]
+    """Returns all items of a list, which it reads in pages of one."""
+    items = []
+    while True:
+        page = getattr(iam, operation)(**arguments, MaxItems=1)
+        items += page[key]
+        if not page["IsTruncated"]:
+            return items
+        arguments["Marker"] = page["Marker"]
 
 
 def roles() -> None:
@@ -231,7 +237,7 @@ def sessions() -> None:
     refused("an untrusted administrator", "AccessDenied", assume, role="second")
 
     policy = allow("kinesis:PutRecord", STREAM + "other", Principal={"AWS": arn})
-    aws("kinesis").put_resource_policy(ResourceARN=STREAM + "other", Policy=policy)
+    sluice("stream", "policy", "other", "--set", "-", text=policy)
     await_nodes()
     put(session, "other")
 

@@ -164,7 +164,7 @@ struct cli_command cli_delivery_update = {
     1,
     1,
     "Update a delivery. Omitted options keep their values. The delivery runs with the permissions "
-    "of the user who last updated it.",
+    "of its role, or else of the user who last updated it.",
     .run = run_update};
 const struct cli_command cli_delivery_pause = {
     "delivery",

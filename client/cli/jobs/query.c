@@ -288,8 +288,8 @@ struct cli_command cli_query_update = {
     "NAME [STATEMENTS]",
     1,
     2,
-    "Update a query. Omitted options keep their values. The query runs with the permissions of the "
-    "user who last updated it.",
+    "Update a query. Omitted options keep their values. The query runs with the permissions of its "
+    "role, or else of the user who last updated it.",
     .run = run_update};
 const struct cli_command cli_query_list = {
     "query",          "list",  "", 0, 0, "List the queries with their sources and states.",

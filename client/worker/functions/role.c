@@ -6,6 +6,7 @@
 #include "client/worker/functions/relay.h"
 #include "client/worker/job_credentials.h"
 #include "proto/base.h"
+#include "proto/jobs/releases.h"
 
 /* Covers a process's start, and the clock skew that request signatures tolerate. */
 enum { EXPIRY_MARGIN_MS = 20 * 60000 };
@@ -76,7 +77,9 @@ bool function_role_export(const struct function *f, struct process_environment *
     Sluice__FunctionAccess *access = job_credentials_get(f->job);
     bool ok = true;
     *expires_ms = 0;
-    if (access->credentials != NULL && !has_own_credentials(e)) {
+    /* The author of an older version may not be allowed to pass the current role. */
+    bool entitled = f->published == 0 || release_has_current_role(f->definition, f->published);
+    if (access->credentials != NULL && entitled && !has_own_credentials(e)) {
         *expires_ms = access->credentials->expires_ms;
         ok = export_credentials(f, e, access->credentials, err) && export_endpoints(f, e, err);
     }

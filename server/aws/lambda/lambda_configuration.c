@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/function.h"
+#include "server/access/job_role.h"
 #include "server/aws/aws_signature.h"
 #include "server/aws/aws_time.h"
 #include "server/aws/lambda/lambda_impl.h"
@@ -404,8 +405,12 @@ void lambda_write_target(struct call *c, struct aws_writer *w, const struct lamb
     aws_member_write_text(w, "PackageType", "Zip");
     write_environment(c, w, t);
     const struct aws_value *all = passthrough_of(c, f);
-    /* All versions run with the function's current role. */
-    lambda_write_member(w, t->number == 0 ? all : passthrough_of(c, job->function), AWS_M_Role);
+    if (job->role[0] != '\0' &&
+        (t->number == 0 || (job_has_role(job) && release_has_current_role(job, t->number)))) {
+        aws_member_write_text(w, "Role", job->role); /* it may have been set natively */
+    } else {
+        lambda_write_member(w, all, AWS_M_Role);
+    }
     write_architecture(w, get_architecture(f, all));
     write_passthrough(w, all);
     write_defaults(w, all);

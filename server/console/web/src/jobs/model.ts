@@ -63,7 +63,8 @@ export interface Job {
   draining: boolean;
   ready: boolean;
   stream: string;
-  owner?: { user: string };
+  owner?: { user: string; bound_role?: number | string };
+  role?: string;
   tags: object[];
   delivery?: { to: string; connection: string; dead_letter: string };
   function?: { connection: string; code?: FunctionCode };

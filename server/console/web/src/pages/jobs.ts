@@ -212,7 +212,9 @@ function detail(k: Kind, name: string, where: Where): Page {
           "p.quiet",
           {},
           `Created ${time(j.created_ms)}, version ${j.version}.`,
-          j.owner?.user && ` Runs with the permissions of ${j.owner.user}.`,
+          Number(j.owner?.bound_role) > 0
+            ? ` Runs with ${j.mapping ? "its function's role" : `the role ${j.role}`}.`
+            : j.owner?.user && ` Runs with the permissions of ${j.owner.user}.`,
         ),
       );
     },
