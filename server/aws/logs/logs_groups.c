@@ -6,7 +6,7 @@
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name
 #define BORROW(string) ((char *)(uintptr_t)(string))
 
-enum { GROUPS_PER_PAGE = 50, SIZE_TIMEOUT_MS = 1000 };
+enum { GROUPS_PER_PAGE = 50, NAMES_PER_PAGE = 1000, SIZE_TIMEOUT_MS = 1000 };
 
 /* ---- changes ---- */
 
@@ -137,11 +137,15 @@ static void list_tags(struct logs_request *q)
 /* AWS returns only the `brief` form for a search by pattern. */
 static json_t *format_group(const struct logs_request *q, const Sluice__LogGroup *g, bool brief)
 {
-    json_t *o = json_pack("{s:s, s:I, s:i, s:o, s:s, s:o}", "logGroupName", g->name, "creationTime",
-                          (json_int_t)g->created_ms, "metricFilterCount", 0, "arn",
-                          logs_format_arn(q, g->name, ":*", ""), "logGroupClass",
+    json_t *o = json_pack("{s:s, s:s, s:o}", "logGroupName", g->name, "logGroupClass",
                           name_class(g->infrequent_access), "logGroupArn",
                           logs_format_arn(q, g->name, "", ""));
+    if (q->operation == &logs_list_groups) {
+        return o;
+    }
+    json_object_update_new(o, json_pack("{s:I, s:i, s:o}", "creationTime",
+                                        (json_int_t)g->created_ms, "metricFilterCount", 0, "arn",
+                                        logs_format_arn(q, g->name, ":*", "")));
     if (brief) {
         return o;
     }
@@ -183,7 +187,8 @@ static void on_size(struct logs_request *q, const struct sluice_result *r)
 static void request_next_size(struct logs_request *q)
 {
     const char *name = json_string_value(json_object_get(find_unsized_group(q), "logGroupName"));
-    if (name == NULL || logs_get_string(q, "logGroupNamePattern")[0] != '\0') {
+    if (name == NULL || q->operation == &logs_list_groups ||
+        logs_get_string(q, "logGroupNamePattern")[0] != '\0') {
         logs_reply(q);
         return;
     }
@@ -207,6 +212,23 @@ static json_t *collect_identifiers(const struct logs_request *q)
     return names;
 }
 
+/* Matches a pattern of ListLogGroups: substrings, or prefixes after ^, separated by |. */
+static bool matches_alternatives(const char *name, const char *pattern)
+{
+    for (size_t n = 0;; pattern += n + 1) {
+        bool anchored = *pattern == '^';
+        pattern += anchored;
+        n = strcspn(pattern, "|");
+        const char *found = memmem(name, strlen(name), pattern, n);
+        if (anchored ? found == name : found != NULL) {
+            return true;
+        }
+        if (pattern[n] == '\0') {
+            return false;
+        }
+    }
+}
+
 static void write_groups(struct logs_request *q, const struct map_stream *const *all)
 {
     const char *pattern = logs_get_string(q, "logGroupNamePattern");
@@ -214,7 +236,7 @@ static void write_groups(struct logs_request *q, const struct map_stream *const 
     json_t *names = collect_identifiers(q), *groups = json_array();
     for (; *all != NULL; all++) {
         const Sluice__LogGroup g = map_log_group_describe(*all);
-        if (strstr(g.name, pattern) == NULL ||
+        if (!matches_alternatives(g.name, pattern) ||
             (names != NULL && json_object_get(names, g.name) == NULL) ||
             (wanted[0] != '\0' && strcmp(wanted, name_class(g.infrequent_access)) != 0)) {
             continue;
@@ -246,6 +268,18 @@ static void describe_groups(struct logs_request *q)
     }
 }
 
+static void list_groups(struct logs_request *q)
+{
+    static const char *const filters[] = {"dataSources", "fieldIndexNames", "logGroupTags"};
+    for (size_t i = 0; i < ARRAY_LEN(filters); i++) {
+        if (json_object_get(q->input, filters[i]) != NULL) {
+            logs_fail_invalid(q, "Filtering by %s is not supported.", filters[i]);
+            return;
+        }
+    }
+    describe_groups(q);
+}
+
 const struct logs_operation
     logs_associate_key = {associate_key, LOGS_ON_GROUP, .required = "kmsKeyId"},
     logs_create_group = {create_group, .subject = LOGS_ON_NEW_GROUP},
@@ -253,6 +287,7 @@ const struct logs_operation
     logs_delete_retention = {delete_retention, .subject = LOGS_ON_GROUP},
     logs_describe_groups = {describe_groups, LOGS_ON_ACCOUNT, .limit_max = GROUPS_PER_PAGE},
     logs_disassociate_key = {disassociate_key, .subject = LOGS_ON_GROUP},
+    logs_list_groups = {list_groups, LOGS_ON_ACCOUNT, .limit_max = NAMES_PER_PAGE},
     logs_list_tags = {list_tags, .subject = LOGS_ON_GROUP},
     logs_protect_group = {protect_group, LOGS_ON_GROUP, .required = "deletionProtectionEnabled"},
     logs_put_retention = {put_retention, LOGS_ON_GROUP, .required = "retentionInDays"},

@@ -15,6 +15,7 @@ static const struct service_operation operations[] = {
     SERVICE_OPERATION(logs, DisassociateKmsKey, logs_handle, .data = &logs_disassociate_key),
     SERVICE_OPERATION(logs, FilterLogEvents, logs_handle, .data = &logs_filter_events),
     SERVICE_OPERATION(logs, GetLogEvents, logs_handle, .data = &logs_get_events),
+    SERVICE_OPERATION(logs, ListLogGroups, logs_handle, .data = &logs_list_groups),
     SERVICE_OPERATION(logs, ListTagsForResource, logs_handle, .data = &logs_list_tags),
     SERVICE_OPERATION(logs, ListTagsLogGroup, logs_handle, .data = &logs_list_tags),
     SERVICE_OPERATION(logs, PutLogEvents, logs_handle, .data = &logs_put_events),

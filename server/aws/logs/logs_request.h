@@ -116,7 +116,7 @@ json_t *logs_format_position(const struct logs_request *q, const char *prefix, u
 extern const struct logs_operation logs_associate_key, logs_create_group, logs_create_stream,
     logs_delete_group, logs_delete_retention, logs_delete_stream, logs_describe_groups,
     logs_describe_streams, logs_disassociate_key, logs_filter_events, logs_get_events,
-    logs_list_tags, logs_protect_group, logs_put_events, logs_put_retention, logs_tag,
-    logs_untag_group, logs_untag_resource;
+    logs_list_groups, logs_list_tags, logs_protect_group, logs_put_events, logs_put_retention,
+    logs_tag, logs_untag_group, logs_untag_resource;
 
 #endif
