@@ -102,7 +102,8 @@ static struct batch_summary review_batch(const struct delivery_monitor *m,
             s.bytes += r->len;
         } else if (!s.failed && (r->outcome == SINK_RETRY || r->outcome == SINK_REFUSED)) {
             s.failed = true;
-            delivery_monitor_log(m, r->code, r->message != NULL ? r->message : b->error);
+            bool own = r->message != NULL && (r->outcome == SINK_REFUSED || b->error[0] == '\0');
+            delivery_monitor_log(m, r->code, own ? r->message : b->error);
         }
     }
     return s;
