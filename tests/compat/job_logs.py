@@ -16,6 +16,7 @@ from typing import Any
 
 import boto3
 import logs_client as client
+from botocore.config import Config
 from harness import check, equal, matches, run, soon, until
 from logs_client import ARN, DIRECTORY, ENDPOINTS, await_messages, logs, messages, post, sluice
 
@@ -155,16 +156,17 @@ def delivery() -> None:
     user = client.create_user("hose", grants | {"logs:PutLogEvents": f"{ARN}errors:log-stream:s"})
     keys = {"aws_access_key_id": user.access_key, "aws_secret_access_key": user.secret_key}
     options = {"Enabled": True, "LogGroupName": "errors", "LogStreamName": "s"}
-    boto3.client("firehose", endpoint_url=FIRST, **keys).create_delivery_stream(
+    config = Config(parameter_validation=False)  # older models require an interval of 60 s
+    boto3.client("firehose", endpoint_url=FIRST, config=config, **keys).create_delivery_stream(
         DeliveryStreamName="hose",
         ExtendedS3DestinationConfiguration={
             "RoleARN": ROLE,
             "BucketARN": "arn:aws:s3:::bucket",
-            "BufferingHints": {"SizeInMBs": 1, "IntervalInSeconds": 60},
+            "BufferingHints": {"SizeInMBs": 1, "IntervalInSeconds": 1},
             "CloudWatchLoggingOptions": options,
         },
     )
-    firehose.put_record_batch(DeliveryStreamName="hose", Records=[{"Data": "x" * 600000}] * 2)
+    firehose.put_record_batch(DeliveryStreamName="hose", Records=[{"Data": "x" * 60}] * 2)
     error = json.loads(await_messages("errors", "")[0])
     matches("the error is logged", error["message"], "403")
     matches("with the delivery", error["deliveryStreamARN"], ":deliverystream/hose$")
@@ -201,7 +203,7 @@ def metrics() -> None:
         ("IncomingRecords", hose, 2),
         ("PutRecordBatch.Requests", hose, 1),
         ("DeliveryToS3.Records", hose, 2),
-        ("DeliveryToS3.Bytes", hose | {"unit": "Bytes"}, 1200000),
+        ("DeliveryToS3.Bytes", hose | {"unit": "Bytes"}, 120),
     ):
         soon(name, lambda n=name, o=options: metric(n, **o), wanted, 30)
     check("Duration", metric("Duration", "Milliseconds", FunctionName="json") >= 999)
@@ -215,7 +217,7 @@ def node_loss() -> None:
     invoke("loud", "print('\u20ac' * 100000)")
     equal("a long line is split", "".join(await_messages(group, "\u20ac", 2)).count("\u20ac"), 1e5)
     hidden = f">logs:{hashlib.md5(group.encode()).hexdigest()}"
-    leader = sluice(f"stream describe {hidden}")["shards"][0]["leader"]
+    leader = sluice(f"shard list {hidden}")[0]["leader"]
     ENDPOINTS.remove(os.environ["KINESIS_ENDPOINTS"].split(",")[leader - 1])
     code = "for n in range(30000): print(f'line {n}'); n % 100 or time.sleep(0.01)"
     call = threading.Thread(target=invoke, args=("loud", code))

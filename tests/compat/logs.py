@@ -46,6 +46,8 @@ def groups() -> None:
         create(name, "s" * 512, tags={"team": "a"})
     listed = pages("DescribeLogGroups", "logGroups", logGroupNamePrefix="/g/", limit=2)
     equal("groups are listed in pages", [g["arn"] for g in listed], [f"{ARN}{n}:*" for n in names])
+    listed = logs("ListLogGroups", logGroupNamePattern="^g|^/g/b|xx")["logGroups"]
+    equal("and by pattern", [g["logGroupName"] for g in listed], names[1:])
     equal("the command lists them", [g["name"] for g in sluice("logs list /g/")], names)
     equal("their streams are hidden", (sluice("stream list"), sluice("app list")), ([], []))
     refused("ResourceAlreadyExists", "CreateLogGroup", "/g/a")

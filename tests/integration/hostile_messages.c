@@ -122,6 +122,7 @@ static void empty_messages(struct hostile *h)
     for (int kind = FRAME_PUT; kind <= FRAME_CLIENT_LAST; kind += 2) {
         bool good = kind == FRAME_STREAM_LIST || kind == FRAME_CLUSTER_STATUS || kind == FRAME_PING || kind == FRAME_ACCOUNT || kind == FRAME_KEY_LIST || kind == FRAME_ACCESS_LIST || kind == FRAME_REBALANCE || kind == FRAME_USAGE || kind == FRAME_METRICS || kind == FRAME_JOB_LIST || kind == FRAME_CONNECTION_LIST || kind == FRAME_WORK_TAKE ||
                     kind == FRAME_STORE_DESCRIBE || kind == FRAME_KAFKA_GROUPS ||
+                    kind == FRAME_LOG_GROUP_LIST ||
                     kind == FRAME_KEY_CHANGE; /* makes a key */
         if (good || kind == FRAME_CREDIT || !is_request(kind)) { /* which is not answered */
             continue;
@@ -129,7 +130,8 @@ static void empty_messages(struct hostile *h)
         char what[64];
         snprintf(what, sizeof what, "kind %d without fields", kind);
         send_frame(fd, (uint8_t)kind, 1, NULL, NULL, 0);
-        if (kind == FRAME_KAFKA_COORDINATE) { /* only a node's front may send it */
+        /* only a node's front, or a job, may send these */
+        if (kind == FRAME_KAFKA_COORDINATE || kind == FRAME_JOB_METRICS) {
             expect_error(h, fd, what, false, CODES(SLUICE_E_DENIED));
             continue;
         }

@@ -33,6 +33,7 @@ SIGNING_NAMES = {"analytics": "kinesisanalytics", "cloudwatch": "monitoring"}
 TARGETS = {
     "kinesis": "Kinesis_20131202",
     "kms": "TrentService",
+    "logs": "Logs_20140328",
     "firehose": "Firehose_20150804",
     "analytics": "KinesisAnalytics_20150814",
     "dynamodb": "DynamoDB_20120810",

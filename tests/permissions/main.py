@@ -14,6 +14,7 @@ import table_jobs
 import table_kafka
 import table_kinesis
 import table_kms
+import table_logs
 import table_native
 import table_native_access
 import table_native_jobs
@@ -41,10 +42,12 @@ def product_operations():
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
     native += table_iam.NATIVE + table_kafka.NATIVE + table_releases.NATIVE
+    native += table_logs.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
     entries += table_iam.ENTRIES + table_releases.ENTRIES
     for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
         entries += table.ENTRIES
+    entries += table_logs.ENTRIES
     # An operation that gets an implementation drops out of this list, and then needs an entry.
     return entries + [
         Entry(front, name, "", lambda t: {}, closed=UNSUPPORTED)

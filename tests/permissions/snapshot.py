@@ -20,6 +20,7 @@ def parse_item(digits):
     kind = item.get("type", kind).lower()
     # Mappings have generated names, and a connection's name may be derived.
     generated = (kind == "connection" and "victim" not in name) or name.startswith("mapping:")
+    generated = generated or name.startswith(">logs:")
     if "scratch" in name or (generated and b"scratch" in data):
         return None
     if info.get("account") == OTHER_ACCOUNT or kind == "key":  # keys: see key_state()
@@ -70,6 +71,9 @@ def shard_state(world):
     for name in victim.application, victim.table:
         request = victim.shard(f"@{name}") | {"limit": 1000, "fresh": True}
         state[f"items of {name}"] = world.must("native", "items", request)
+    state["log streams"] = world.must("logs", "DescribeLogStreams", {"logGroupName": victim.log})
+    request = victim.log_shard(">") | {"kind": "LATEST"}
+    state["log events"] = world.must("native", "position", request).get("end_offset")
     while is_fenced(world):
         victim.epoch += 1
     state["epoch of the fenced producer"] = victim.epoch

@@ -9,7 +9,7 @@ from entry import Entry
 from source import REQUESTS
 
 console = functools.partial(Entry, "console")
-FOR_WORKERS = ("work_take", "work_done", "job_task")
+FOR_WORKERS = ("work_take", "work_done", "job_task", "job_metrics")
 
 
 def with_other_name(entry):

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import hashlib
 import io
 import json
 import time
@@ -49,6 +50,7 @@ ARN_FORMS = {
     "mapping": ("lambda", "event-source-mapping:"),
     "query": ("kinesisanalytics", "application/"),
     "table": ("dynamodb", "table/"),
+    "log": ("logs", "log-group:"),
 }
 RESOURCES = []
 
@@ -123,6 +125,8 @@ class Tenant:
         if what.startswith("channel."):  # the delivery that implements a channel
             name = getattr(self, what.removeprefix("channel."))
             return f"arn:aws:firehose:{REGION}:{self.account}:deliverystream/channel.{name}"
+        if kind == "streams":  # all log streams of a log group
+            return self.arn("new_log" if what == "new_streams" else "log") + ":*"
         if kind == "consumer":
             return f"{self.arn('stream')}/consumer/{self.consumer['name']}:{self.consumer['s']}"
         name = self.new if what.startswith("new_") else getattr(self, what)
@@ -143,6 +147,9 @@ class Tenant:
 
     def compacted_copy(self) -> dict:
         return self.shard(f">compact:{self.stream_id(self.compacted_stream)}")
+
+    def log_shard(self, mark: str) -> dict:
+        return self.shard(f"{mark}logs:{hashlib.md5(self.log.encode()).hexdigest()}")
 
     def group(self):
         return self.shard(f"@{self.application}")
@@ -388,6 +395,16 @@ class Tenant:
         item = {"id": {"S": "planted"}, "owner": {"S": "o"}, "v": {"S": self.marker("row")}}
         self.call("dynamodb", "PutItem", TableName=name, Item=item)
         return name
+
+    @resource
+    def log(self) -> str:
+        """Is a log group whose log stream `planted` has an event."""
+        group = {"logGroupName": self.name}
+        event = {"timestamp": int(time.time() * 1000), "message": self.marker("log event")}
+        self.call("logs", "CreateLogGroup", **group, tags={"planted": self.marker("tag")})
+        self.call("logs", "CreateLogStream", **group, logStreamName="planted")
+        self.call("logs", "PutLogEvents", **group, logStreamName="planted", logEvents=[event])
+        return self.name
 
     # ---- keys, users and connections ----
 

@@ -138,6 +138,10 @@ STORY(whatever_he_sends)
     job_info.name = TEXT("logs");
     job.job = &job_info;
     job.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
+    Sluice__LogGroup log_group = SLUICE__LOG_GROUP__INIT;
+    log_group.name = TEXT("/aws/lambda/f");
+    Sluice__LogGroupChange log_change = SLUICE__LOG_GROUP_CHANGE__INIT;
+    log_change.group = &log_group;
     Sluice__JobList jobs = SLUICE__JOB_LIST__INIT;
     Sluice__JobTask task = SLUICE__JOB_TASK__INIT;
     task.kind = SLUICE__JOB_KIND__DELIVERY;
@@ -173,6 +177,9 @@ STORY(whatever_he_sends)
         {FRAME_KAFKA_COORDINATE, &(Sluice__KafkaCoordinate)SLUICE__KAFKA_COORDINATE__INIT},
         {FRAME_KAFKA_GROUPS, &(Sluice__KafkaGroups)SLUICE__KAFKA_GROUPS__INIT},
         {FRAME_KAFKA_GROUP_CHANGE, &(Sluice__KafkaGroupChange)SLUICE__KAFKA_GROUP_CHANGE__INIT},
+        {FRAME_LOG_GROUP_CHANGE, &log_change},
+        {FRAME_LOG_GROUP_LIST, &(Sluice__LogGroupList)SLUICE__LOG_GROUP_LIST__INIT},
+        {FRAME_JOB_METRICS, &(Sluice__JobMetrics)SLUICE__JOB_METRICS__INIT},
         {FRAME_STORE_CHANGE, &store},
         {FRAME_STORE_RESTORE, &restore},
         {FRAME_STORE_DESCRIBE, &(Sluice__StoreDescribe)SLUICE__STORE_DESCRIBE__INIT},
