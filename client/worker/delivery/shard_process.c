@@ -1,6 +1,7 @@
 /* shard_process.c: replaces the records of a batch with the output of the delivery's processor. */
 #include <stdlib.h>
 
+#include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
 
@@ -89,6 +90,10 @@ bool shard_process_records(struct delivery_shard *s, bool may_fail, char err[ERR
         return false;
     }
     size_t failed = b->n_failed - failed_before;
+    if (failed > 0) {
+        const struct sink_record *first = &b->failed[failed_before].record;
+        delivery_monitor_log(s->latest->monitor, first->code, first->message);
+    }
     s->counts.records_failed += failed;
     s->counts.records_dropped += out.dropped;
     /* Parts count as input records, like those of an aggregate, so that the counts add up. */
