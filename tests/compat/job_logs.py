@@ -139,8 +139,9 @@ class Bucket(BaseHTTPRequestHandler):
     def do_PUT(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         self.send_response(self.status)
-        self.send_header("Content-Length", "0")
         self.end_headers()
+        if self.status != 200:
+            self.wfile.write(b"<Error><Code>AccessDenied</Code><Message>Keep out</Message></Error>")
 
     def log_message(self, *_: Any) -> None:
         pass
@@ -168,7 +169,8 @@ def delivery() -> None:
     )
     firehose.put_record_batch(DeliveryStreamName="hose", Records=[{"Data": "x" * 60}] * 2)
     error = json.loads(await_messages("errors", "")[0])
-    matches("the error is logged", error["message"], "403")
+    matches("the error is logged", error["message"], "Keep out")
+    equal("with its code", error["errorCode"], "S3.AccessDenied")
     matches("with the delivery", error["deliveryStreamARN"], ":deliverystream/hose$")
     Bucket.status = 200
 
