@@ -97,6 +97,19 @@ def json_format() -> None:
     equal("a timeout is reported", json.loads(report)["record"]["status"], "timeout")
 
 
+def role_and_version() -> None:
+    iam = boto3.client("iam", endpoint_url=FIRST)
+    trust = {"Effect": "Allow", "Action": "sts:AssumeRole"}
+    trust |= {"Principal": {"Service": "lambda.amazonaws.com"}}
+    document = json.dumps({"Version": "2012-10-17", "Statement": [trust]})
+    role = iam.create_role(RoleName="basic", AssumeRolePolicyDocument=document)["Role"]["Arn"]
+    policy = "arn:aws:iam::aws:policy/service-role/AWSLambdaBasicExecutionRole"
+    iam.attach_role_policy(RoleName="basic", PolicyArn=policy)
+    group = create_function("published", Role=role, Publish=True)
+    invoke("published%3A1", "pass")
+    matches("a role can log a version", await_messages(group, "START")[0], "Version: 1$")
+
+
 def tail() -> None:
     group, path = create_function("tail"), DIRECTORY / "tail"
     invoke("tail", "print('wanted 1'); print('other')")
@@ -199,6 +212,7 @@ def metrics() -> None:
     for name, options, wanted in (
         ("Invocations", {"FunctionName": "text"}, 3),
         ("Errors", {"FunctionName": "text", "Resource": "text"}, 2),
+        ("Invocations", {"FunctionName": "published", "Resource": "published:1"}, 1),
         ("Errors", {}, 5),
         ("FailedInvokeEventCount", {"EventSourceMappingUUID": uuid}, 2),
         ("DroppedEventCount", {"EventSourceMappingUUID": uuid}, 1),
@@ -232,5 +246,5 @@ def node_loss() -> None:
     equal("every line is there once, in order", lines, [f"line {n}\n" for n in range(30000)])
 
 
-parts = delivery, mapping, text_format, json_format, tail, dropped_lines, metrics, node_loss
-run("job logs", *parts)
+parts = delivery, mapping, text_format, json_format, role_and_version, tail, dropped_lines
+run("job logs", *parts, metrics, node_loss)

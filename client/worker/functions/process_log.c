@@ -14,6 +14,7 @@
 #include "proto/base.h"
 #include "proto/function.h"
 #include "proto/function_runtime.h"
+#include "proto/jobs/releases.h"
 #include "proto/util/calendar.h"
 
 enum {
@@ -25,7 +26,7 @@ enum {
 struct process_log {
     struct log_queue *queue;
     struct log_target target;
-    char version[24];
+    char version[RELEASE_NUMBER_SIZE];
     uint32_t memory_mib;
     bool restores_newlines; /* AWS's runtime clients print '\r' for newlines within a message */
     struct strbuf line;     /* the incomplete line */
@@ -59,7 +60,7 @@ struct process_log *process_log_open(const struct function *f)
 {
     struct process_log *l = xcalloc(1, sizeof *l);
     log_target_of_function(f->name, f->settings, &l->target);
-    snprintf(l->version, sizeof l->version, "$LATEST");
+    release_format_number(f->published, l->version);
     name_log_stream(l, f->name);
     l->queue = job_events_get_queue(f->job, l->target.group, true);
     l->memory_mib = function_memory_mib(f->settings);
