@@ -181,11 +181,9 @@ def a_bad_record_blocks_until_it_is_skipped() -> Iterator:
     connect("plain", "splunk", "/splunk/plain?sourcetype=plain", secret=server.TOKEN)
     deliver("plain", "--to splunk --connection plain --split json", b"{}{}", b"text")
     yield
-    reason = until(
-        lambda: re.search(r"delivery skip plain [\d.]+", sluice("delivery describe plain"))
-    )
+    until(lambda: "not a JSON object" in sluice("delivery describe plain"))
     assert not server.received["plain"]
-    sluice(reason[0])
+    sluice("delivery skip plain")
     expect_counts("plain", processed=2, skipped=1)
     assert server.received["plain"] == [b"{}\n{}\n"]
     until(lambda: "acknowledgement is disabled" in sluice("delivery logs plain"))

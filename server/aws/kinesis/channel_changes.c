@@ -233,6 +233,7 @@ void kinesis_UpdateChannel(struct call *c)
         return;
     }
     x->m.version = job->version;
+    x->job.stream = job->stream;
     x->delivery = *job->delivery;
     x->channel = *job->delivery->channel;
     if (set_mutable_settings(c, x)) {
