@@ -129,7 +129,7 @@ def requests(work, uid):
     refused("no sandbox", "unprotected", function(open=1, program=cache / "good/bootstrap"))
     for program in "/usr/bin/id", "/var/task/../../usr/bin/id", "/var/runtime/bootstrap":
         refused(f"program {program}", "must be the bootstrap", function(program=program))
-    for field, base in ("code", cache), ("runtime", runtimes):
+    for field, base in ("code", cache), ("runtime", runtimes), ("layers", cache):
         for path in (
             hidden / "code",
             "/",
@@ -146,6 +146,9 @@ def requests(work, uid):
         refused(f"{field} by a link", "symbolic link", function(**{field: base / "link"}))
     refused("root's link in the cache", "symbolic link", function(code=cache / "root-link"))
     refused("code of another user", "does not belong", function(code=cache / "foreign"))
+    refused("layers of another user", "does not belong", function(layers=cache / "foreign"))
+    refused("a missing layer's program", "must be the", function(program="/opt/bootstrap"))
+    runs("a layer's bootstrap", "good", function(layers=cache / "good", program="/opt/bootstrap"))
     refused("code that is a file", "not a directory", function(code=cache / "file"))
     refused("a long name", "too long", function(code=cache / ("x" * 300)))
     refused("too much memory", "exceeds", function(memory=(10 << 20) + 1))
