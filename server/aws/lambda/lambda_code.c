@@ -84,6 +84,9 @@ static void on_code_registered(struct call *c, const struct sluice_result *r)
 
 static void on_created(struct call *c, const struct sluice_result *r)
 {
+    if (!lambda_keep_warning(c, r)) {
+        return;
+    }
     struct lambda_code_change *x = c->user;
     struct lambda_upload *u = &x->upload;
     if (r->code == SLUICE_E_EXISTS || r->code == SLUICE_E_IN_USE) {

@@ -326,6 +326,7 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
     bool failed = !there && late;
     bool pending = change == LAMBDA_CREATED || (!there && !late) ||
                    job_lifecycle(c->k->lane->map, job) == JOB_STATUS(CREATING);
+    const char *progress = c->warning != NULL ? c->warning : "The function is being created.";
     aws_member_write_text(w, "State", failed ? "Failed" : pending ? "Pending" : "Active");
     if (failed) {
         aws_member_write_text(w, "StateReason",
@@ -333,12 +334,12 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
                               "UpdateFunctionCode.");
         aws_member_write_text(w, "StateReasonCode", "InternalError");
     } else if (pending) {
-        aws_member_write_text(w, "StateReason", "The function is being created.");
+        aws_member_write_text(w, "StateReason", progress);
         aws_member_write_text(w, "StateReasonCode", "Creating");
     }
     if (change == LAMBDA_UPDATED) {
         aws_member_write_text(w, "LastUpdateStatus", "InProgress");
-        aws_member_write_text(w, "LastUpdateStatusReason", "The function is being created.");
+        aws_member_write_text(w, "LastUpdateStatusReason", progress);
         aws_member_write_text(w, "LastUpdateStatusReasonCode", "Creating");
     } else if (!pending && !failed) {
         aws_member_write_text(w, "LastUpdateStatus", "Successful");

@@ -114,3 +114,13 @@ void lambda_error(struct call *c, const struct sluice_result *r)
     bool has_message = r->message != NULL && r->message[0] != '\0';
     call_fail_text(c, error_of(r->code), has_message ? r->message : sluice_error_text(r->code));
 }
+
+bool lambda_keep_warning(struct call *c, const struct sluice_result *r)
+{
+    const char *warning = r->code == 0 ? ((const Sluice__JobReply *)r->reply)->warning : "";
+    if (warning[0] == '\0') {
+        return true;
+    }
+    c->warning = call_text(c, (struct aws_text){warning, strlen(warning)});
+    return c->warning != NULL;
+}

@@ -11,6 +11,9 @@
 
 static void on_configured(struct call *c, const struct sluice_result *r)
 {
+    if (!lambda_keep_warning(c, r)) {
+        return;
+    }
     /* the map now has the new version, with its environment encrypted */
     const Sluice__JobInfo *job = r->code == 0 ? lambda_function(c) : NULL;
     if (r->code != 0) {

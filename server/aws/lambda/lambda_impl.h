@@ -23,6 +23,8 @@ enum { LAMBDA_MEMORY = 8 * CALL_MEMORY };
 
 /* Fails the call with the AWS exception that corresponds to a native error. */
 void lambda_error(struct call *c, const struct sluice_result *r);
+/* Copies the warning of a JobReply to c->warning. Returns false if the call has been failed. */
+bool lambda_keep_warning(struct call *c, const struct sluice_result *r);
 extern const char lambda_old_revision[]; /* AWS's error message for an outdated RevisionId */
 
 /* ---- names (lambda_lookup.c) ---- */
