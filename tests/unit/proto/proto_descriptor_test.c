@@ -104,7 +104,8 @@ static void every_kind_has_a_descriptor(void **state)
     static const enum job_operation required[] = {JOB_OP_CREATE, JOB_OP_UPDATE, JOB_OP_PAUSE,
                                                   JOB_OP_RESUME, JOB_OP_DELETE, JOB_OP_TAG,
                                                   JOB_OP_UNTAG,  JOB_OP_LIST,   JOB_OP_DESCRIBE};
-    assert_int_equal(sluice__job_kind__descriptor.n_values, JOB_KIND_COUNT + 1);
+    assert_int_equal(sluice__job_kind__descriptor.n_values, JOB_STORED_KIND_COUNT + 1);
+    assert_int_equal(job_descriptor_find(KIND(LAYER))->feature_level, FEATURE_LEVEL_AWS_RESOURCES);
     for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
         const struct job_descriptor *d = job_descriptor_find(kind);
         bool query = kind == KIND(QUERY);
@@ -118,6 +119,7 @@ static void every_kind_has_a_descriptor(void **state)
     assert_int_equal(JOB_OP_TAG, SLUICE__JOB_CHANGE__CHANGE__TAG);
     assert_int_equal(JOB_OP_START_ENCRYPTION, SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION);
     assert_int_equal(JOB_OP_SKIP, SLUICE__JOB_CHANGE__CHANGE__SKIP);
+    assert_int_equal(JOB_OP_MOVE_CODE, SLUICE__JOB_CHANGE__CHANGE__MOVE_CODE);
 }
 
 static void every_destination_has_a_descriptor_and_a_sink(void **state)
@@ -189,6 +191,7 @@ static const char *get_sample(const struct job_option *o, struct strbuf *buffer)
         {"COLUMN:TYPE=FIELD,...", "id:bigint,total:decimal(10,2)=order.total"},
         {"KEY=VALUE,...", "a=1,b="},
         {"NAME=VALUE,...", "a=1,b=2=3"},
+        {"NAME:VERSION,...", "a:1,b:20"},
         {"FUNCTION", "function:f"},
         {"DEST", "delivery:d"},
         {"TABLE=NAME", "t=store"},

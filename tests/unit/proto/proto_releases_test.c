@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include "golden.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/function.h"
@@ -14,6 +13,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/function_policy.h"
 #include "proto/jobs/layer.h"
+#include "tests/unit/golden.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))

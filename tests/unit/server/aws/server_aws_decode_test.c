@@ -111,7 +111,7 @@ static void test_every_operation_has_a_shape_and_is_found_by_its_target(void **s
     assert_int_equal(with_input[0], 46);
     assert_int_equal(with_input[1], 32);
     assert_int_equal(with_input[2], 12);
-    assert_int_equal(with_input[3], 24);
+    assert_int_equal(with_input[3], 37);
     assert_int_equal(with_input[4], 20);
     assert_int_equal(aws_operation_find("GetFunction", 11), -1); /* REST has no targets */
     assert_int_equal(aws_operation_find("Firehose_20150804.PutRecord", 27), AWS_FIREHOSE_PutRecord);
