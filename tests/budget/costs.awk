@@ -13,8 +13,8 @@ function base(path) { sub(/.*\//, "", path); return path }
 # The folder a function belongs to; "" if it is none of ours (a library, the simulator, the course).
 function part_of(object, file, name) {
     if (object ~ /\/libraft\./) { return "libraft" }
-    if (object !~ /\/sluice-budget$/) { return "" }
-    if (file ~ /\/env_sim[^\/]*$/ || file ~ /\/proto\/base\.c$/ || file ~ /\/tests\/budget\//) { return "" }
+    if (object !~ /\/sluice-budget[a-z-]*$/) { return "" }
+    if (file ~ /\/(env|object_store)_sim[^\/]*$/ || file ~ /\/proto\/base\.c$/ || file ~ /\/tests\//) { return "" }
     if (match(file, /\/(proto|storage|raft|server|client)\/[^\/]*$/)) {
         file = substr(file, RSTART + 1)
         sub(/\/.*/, "", file)
@@ -24,7 +24,7 @@ function part_of(object, file, name) {
 }
 
 function library(object, name) {
-    return (object !~ /\/sluice-budget$/ && object !~ /\/libraft\./) || name ~ /^(xmalloc|xcalloc|xrealloc|xstrdup|xmemdup)$/
+    return (object !~ /\/sluice-budget[a-z-]*$/ && object !~ /\/libraft\./) || name ~ /^(xmalloc|xcalloc|xrealloc|xstrdup|xmemdup)$/
 }
 
 /^ob=/ { object = substr($0, 4); next }

@@ -48,10 +48,11 @@ export OPENSSL_ia32cap=0x0200020207800000:0x0
 
 # count ROLE HOST OPTION...: one run. A dump per phase: $work/ROLE.1, .2, ...; the phases in their order in $work/ROLE.phases.
 count() {
-    local role=$1 host=$2
+    local role=$1 host=$2 program=$build/sluice-budget
+    [ "$role" != nodes ] || program+=-features
     shift 2
     valgrind --quiet --tool=callgrind --instr-atstart=no --compress-strings=no --compress-pos=no "$@" \
-        --callgrind-out-file="$work/$role" "$build/sluice-budget" "$host" >"$work/$role.phases" 2>"$work/$role.err" ||
+        --callgrind-out-file="$work/$role" "$program" "$host" >"$work/$role.phases" 2>"$work/$role.err" ||
         { echo "FAIL: sluice-budget for $role:"; tail -n 5 "$work/$role.err"; exit 1; }
 }
 
@@ -60,6 +61,7 @@ for role in leader follower producer reader; do
     echo "$role $role --collect-atstart=no"
 done >"$work/runs"
 echo "apply none --toggle-collect=sink_apply" >>"$work/runs"
+echo "nodes none --collect-atstart=no" >>"$work/runs"
 echo "all none --collect-atstart=yes" >>"$work/runs"
 while read -r role host option; do
     while [ "$(jobs -rp | wc -l)" -ge "${SLUICE_JOBS:-2}" ]; do
@@ -122,6 +124,12 @@ read-disk reader
 read-disk all
 read-cache leader
 read-cache reader
+kafka-put-1k nodes
+kafka-put-100 nodes
+kafka-read-1k nodes
+kafka-read-100 nodes
+tier-upload nodes
+tier-read nodes
 PATHS
 [ "$top" = 0 ] || exit 0
 settle "$record" instructions "$compiler"

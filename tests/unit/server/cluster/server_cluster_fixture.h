@@ -47,6 +47,7 @@ struct world {
     unsigned first;                                            /* how many nodes form the cluster */
     void (*tune)(struct settings *s, unsigned node);           /* settings of a story */
     void (*passed)(struct env_watch *w, struct env *env, enum env_point p); /* sees the places of env_points.h; w: of a test_node. NULL: nobody does */
+    void (*turn)(void *world, struct sim_host *host, bool begins); /* as in struct sim_options */
     struct sim_host *clients;
     struct env *env;                                           /* the clients' */
     uint8_t stream_id[16];
@@ -503,6 +504,7 @@ static inline void world_open(struct world *w, unsigned first)
     w->first = first;
     struct sim_options o = {.seed = w->seed, .net = {.delay_ns = {100000, 1 * MS}}, .log = world_log, .exited = world_exited, .arg = w,
                             .disk = {.sync_ns = {100000, 2 * MS}, .write_ns = {10000, 50000}, .read_ns = {10000, 50000}}};
+    o.turn = w->turn;
     w->sim = sim_open(&o);
     for (unsigned i = 0; i < NODES; i++) {
         char name[8];
