@@ -152,6 +152,9 @@ static PyObject *producer_next_result(PyObject *self, PyObject *capsule)
     }
     while (p->next_taken < p->n_taken) {
         const struct py_put_result d = p->taken[p->next_taken++];
+        if (!PyObject_GC_IsTracked(d.future)) {
+            PyObject_GC_Track(d.future); /* producer_try_put() has untracked it */
+        }
         if (d.code != 0 || !native_future_is_compact(d.future)) {
             PyObject *result = Py_BuildValue("NiOyN", d.future, d.code,
                                              d.outcome == SLUICE_UNKNOWN ? Py_True : Py_False,
@@ -340,6 +343,8 @@ static PyObject *producer_try_put(PyObject *self, PyObject *const *args, Py_ssiz
     put.stream = sluice_publisher_stream(p->publisher, stream);
     int code = put.stream != NULL && TAILQ_EMPTY(&p->waiting) ? publish(&put) : SLUICE_E_BUSY;
     if (code == 0) {
+        /* A pending future is never garbage, so the collector need not scan it again and again. */
+        PyObject_GC_UnTrack(put.future);
         return Py_NewRef(put.future);
     }
     PySet_Discard(p->pending, put.future);
