@@ -5,9 +5,11 @@
 
 #include "proto/aws_partition.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/strbuf.h"
 #include "server/access/iam_rights.h"
+#include "server/access/job_tags.h"
 #include "server/keys/keys.h"
 
 enum { FUNCTION_SESSION_MS = 6 * 3600000 };
@@ -188,17 +190,20 @@ static bool may_call_latest(const struct call *call, const char *account,
                             const Sluice__JobInfo *job, const char *action)
 {
     const struct rights r = call_rights(call);
-    const char *function = job_function(job);
-    char arn[IAM_ARN_SIZE], latest[IAM_ARN_SIZE], unused[ERR_MAX];
-    snprintf(arn, sizeof arn, "arn:%s:lambda:%s:%s:function:%s", aws_partition(r.region), r.region,
-             account, function);
-    snprintf(latest, sizeof latest, "%s:$LATEST", function);
+    char name[JOB_NAME_MAX + 1], arn[IAM_ARN_SIZE], unused[ERR_MAX];
     struct caller role = call->caller;
+    if (release_split_name(job_function(job), name)[0] != '\0' ||
+        !job_role_select(&r, action, &role, unused)) {
+        return false;
+    }
+    struct strbuf b = strbuf_fixed(arn, sizeof arn);
+    strbuf_printf(&b, "arn:%s:lambda:%s:%s:function:%s", aws_partition(r.region), r.region, account,
+                  name);
     const struct access_question q = {
         .caller = &role, .action = action, .resource = arn, .account = account, .now_ms = r.now_ms};
-    return strchr(function, ':') == NULL && job_role_select(&r, action, &role, unused) &&
-           access_denies(r.access, &q, unused) == 0 &&
-           call_may_on_job(call, action, account, SLUICE__JOB_KIND__FUNCTION, latest, unused) == 0;
+    bool denied = access_denies(r.access, &q, unused) != 0;
+    strbuf_puts(&b, ":" RELEASE_LATEST);
+    return !denied && job_tags_allows(r.access, r.map, &q, NULL, unused) == 0;
 }
 
 int job_binding_authorize_call(const struct call *call, const char *account,

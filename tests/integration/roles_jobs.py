@@ -234,6 +234,8 @@ def query() -> None:
     )
     grant("sql", allow("kinesis:PutRecords", STREAM + "results"), "write")
     shows("and writes once it may", '"row"', "get", "results")
+    sluice("query", "update", "copy", "--role", "none")
+    shows("an update removes its role", "runs as     admin", "query", "describe", "copy")
 
 
 def session_as_owner() -> None:

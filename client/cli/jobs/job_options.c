@@ -97,6 +97,7 @@ int cli_job_send_update(struct cli *c, Sluice__JobInfo *job, const char *done)
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo request = SLUICE__JOB_INFO__INIT;
     request.kind = job->kind;
+    request.role = cli_has(c, "role") && cli_value(c, "role") != NULL ? job->role : request.role;
     *job_settings_member(d, &request) = *job_settings_member(d, job);
     m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
     m.version = job->version;

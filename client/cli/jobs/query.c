@@ -220,6 +220,7 @@ static int update_query(struct cli *c, Sluice__JobInfo *now)
     }
     if (status == CLI_DONE) {
         job.kind = KIND;
+        job.role = cli_value(c, "role") != NULL ? now->role : job.role;
         m.change = CHANGE(UPDATE);
         m.version = now->version;
         status = cli_job_change(c, &m, &job, "updated");

@@ -97,7 +97,8 @@ function renderForm(x: FormContext, part: FormPart, mayUpdate: boolean): HTMLEle
       await call("job_change", { change: "CREATE", job: { ...job, name: name.control.value } });
       return;
     }
-    const settings = { kind: k.kind, name: stored.name, [k.noun]: job[k.noun] };
+    const role = job.role === stored.role ? "" : job.role || "none";
+    const settings = { kind: k.kind, name: stored.name, role, [k.noun]: job[k.noun] };
     try {
       await call("job_change", { change: "UPDATE", version: stored.version, job: settings });
     } catch (e) {
