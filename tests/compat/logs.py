@@ -53,6 +53,7 @@ def groups() -> None:
     refused("ResourceAlreadyExists", "CreateLogGroup", "/g/a")
     for name in "a b", "x" * 513, "":
         refused("InvalidParameter", "CreateLogGroup", name)
+    refused("InvalidParameter", "DescribeLogStreams", logGroupIdentifier=ARN + "/g/a:*")
     refused("Serialization", "CreateLogGroup", "a\0b")
     refused("InvalidParameter", "PutRetentionPolicy", "/g/a", retentionInDays=2)
     logs("PutRetentionPolicy", "/g/a", retentionInDays=3653)

@@ -42,7 +42,7 @@ static const struct logs_member members[] = {
     {"logStreamNamePrefix", MEMBER_STRING, 1, LOG_NAME_MAX},
     {"logStreamNames", MEMBER_STRINGS, 1, 100},
     {"nextToken", MEMBER_STRING, 1, IDENTIFIER_MAX},
-    {"orderBy", MEMBER_STRING, 1, IDENTIFIER_MAX},
+    {"orderBy", MEMBER_STRING, 0, IDENTIFIER_MAX},
     {"resourceArn", MEMBER_STRING, 1, IDENTIFIER_MAX},
     {"resourceIdentifier", MEMBER_STRING, 1, IDENTIFIER_MAX},
     {"retentionInDays", MEMBER_INTEGER, INT32_MIN, INT32_MAX},
@@ -136,10 +136,8 @@ bool logs_parse_identifier(const struct logs_request *q, const char *identifier,
     bool is_arn = n > 0 && strncmp(identifier, json_string_value(prefix), n) == 0;
     json_decref(prefix);
     identifier += is_arn ? n : 0;
-    n = strcspn(identifier, ":");
-    snprintf(name, LOG_NAME_MAX + 1, "%.*s", (int)min_u64(n, LOG_NAME_MAX), identifier);
-    return n <= LOG_NAME_MAX && log_group_name_ok(name) &&
-           (identifier[n] == '\0' || (is_arn && strcmp(identifier + n, ":*") == 0));
+    snprintf(name, LOG_NAME_MAX + 1, "%s", identifier);
+    return log_group_name_ok(identifier);
 }
 
 static bool parse_group(struct logs_request *q)
@@ -155,6 +153,12 @@ static bool parse_group(struct logs_request *q)
                       "LogGroup name and LogGroup ARN are mutually exclusive parameters.");
         } else if (logs_parse_identifier(q, identifier, q->group)) {
             return true;
+        } else if (strchr(identifier, '*') != NULL) {
+            logs_fail_invalid(
+                q,
+                "1 validation error detected: Value at '%s' failed to satisfy constraint: Member "
+                "must satisfy regular expression pattern: [\\w#+=/:,.@-]*",
+                others[i]);
         } else {
             logs_fail_invalid(q, "Invalid %s: it must name a log group of this account and region.",
                               others[i]);

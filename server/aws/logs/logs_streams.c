@@ -240,7 +240,8 @@ static void describe_streams(struct logs_request *q)
     l->by_time = strcmp(order, "LastEventTime") == 0;
     l->descending = logs_get_boolean(q, "descending");
     l->limit = logs_get_limit(q);
-    if (order[0] != '\0' && !l->by_time && strcmp(order, "LogStreamName") != 0) {
+    if (json_object_get(q->input, "orderBy") != NULL && !l->by_time &&
+        strcmp(order, "LogStreamName") != 0) {
         logs_fail_invalid(q,
                           "1 validation error detected: Value '%s' at 'orderBy' failed to satisfy "
                           "constraint: Member must satisfy enum value set: [LogStreamName, "
