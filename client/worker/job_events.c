@@ -58,14 +58,15 @@ struct job_event_totals job_events_get_totals(void)
 
 static size_t event_size(const char *stream, size_t len)
 {
-    return sizeof(struct log_event) + len + strlen(stream) + 1;
+    return sizeof(struct queued_log_event) + len + strlen(stream) + 1;
 }
 
 static void append_event(struct log_queue *q, const char *stream, const char *message, size_t len)
 {
     size_t size = event_size(stream, len);
-    struct log_event *e = xmalloc(size);
-    *e = (struct log_event){.outcome = SLUICE_REJECTED, .time_ms = worker_wall_ms(), .len = len};
+    struct queued_log_event *e = xmalloc(size);
+    *e = (struct queued_log_event){
+        .outcome = SLUICE_REJECTED, .time_ms = worker_wall_ms(), .len = len};
     memcpy(e->message, message, len);
     job_log_replace_invalid_bytes(e->message, len);
     e->stream = memcpy(e->message + len, stream, strlen(stream) + 1);
@@ -86,9 +87,9 @@ static void count_lost_event(struct log_queue *q, const char *stream)
 /* Counts and frees the events of a list. With `keep`, those that can be sent again remain. */
 static void retire_events(struct log_queue *q, struct log_event_list *list, bool keep)
 {
-    struct log_event *e = STAILQ_FIRST(list);
+    struct queued_log_event *e = STAILQ_FIRST(list);
     STAILQ_INIT(list);
-    for (struct log_event *next; e != NULL; e = next) {
+    for (struct queued_log_event *next; e != NULL; e = next) {
         next = STAILQ_NEXT(e, next);
         if (keep && e->outcome == SLUICE_REJECTED) {
             STAILQ_INSERT_TAIL(list, e, next);
@@ -158,7 +159,7 @@ static void write_oldest(struct log_queue *q)
 {
     struct log_event_list batch = STAILQ_HEAD_INITIALIZER(batch);
     for (size_t bytes = 0; bytes < WRITE_BYTES && !STAILQ_EMPTY(&q->events);) {
-        struct log_event *e = STAILQ_FIRST(&q->events);
+        struct queued_log_event *e = STAILQ_FIRST(&q->events);
         STAILQ_REMOVE_HEAD(&q->events, next);
         STAILQ_INSERT_TAIL(&batch, e, next);
         bytes += event_size(e->stream, e->len);

@@ -58,7 +58,7 @@ static void signal_if_written(struct log_writer *w)
 static void on_event_put(const struct sluice_put_result *r, void *user)
 {
     struct log_writer *w = r->producer_user;
-    struct log_event *e = user;
+    struct queued_log_event *e = user;
     e->outcome = r->code == 0 ? SLUICE_DONE : r->outcome;
     if (r->code == 0) {
         log_item_add_event(find_unindexed(w, e->stream), r->offset, e->time_ms, r->time_ms);
@@ -73,7 +73,7 @@ static void put_unsent_events(struct sluice_producer *producer, void *user)
 {
     struct log_writer *w = user;
     while (w->writing && w->unsent != NULL && w->code == 0) {
-        struct log_event *e = w->unsent;
+        struct queued_log_event *e = w->unsent;
         const struct sluice_record record = {e->stream, strlen(e->stream), e->message, e->len,
                                              NULL};
         const struct batch_extras time = {.has_timestamp = true,

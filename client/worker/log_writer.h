@@ -9,15 +9,15 @@
 #include "client/worker/job.h"
 #include "proto/log_group.h"
 
-struct log_event {
-    STAILQ_ENTRY(log_event) next;
+struct queued_log_event {
+    STAILQ_ENTRY(queued_log_event) next;
     enum sluice_outcome outcome; /* SLUICE_REJECTED until it has been sent */
     uint64_t time_ms;
     size_t len;
     const char *stream; /* points into `message`, after the message itself */
     char message[];
 };
-STAILQ_HEAD(log_event_list, log_event);
+STAILQ_HEAD(log_event_list, queued_log_event);
 
 /* Initialize the first four fields, and set the others to zero. */
 struct log_writer {
@@ -32,7 +32,7 @@ struct log_writer {
 
     /* the write in progress, which belongs to the job's loop */
     struct sluice_producer *producer;
-    struct log_event *unsent;
+    struct queued_log_event *unsent;
     size_t in_flight;
     bool writing;
     int code;

@@ -1,11 +1,11 @@
 /* log_rights.c: see log_rights.h. */
 #include "server/access/log_rights.h"
 
-#include "client/common/log_target.h"
 #include "proto/aws_partition.h"
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/job.h"
+#include "proto/logs/log_target.h"
 #include "proto/unpack.h"
 #include "proto/util/strbuf.h"
 #include "server/access/job_role.h"

@@ -4,12 +4,12 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "client/common/log_target.h"
 #include "client/worker/job_events.h"
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/aws_partition.h"
 #include "proto/base.h"
+#include "proto/logs/log_target.h"
 
 struct delivery_monitor {
     struct job *job;
@@ -20,7 +20,7 @@ struct delivery_monitor {
 };
 
 /* The outcome of a call to a sink or a transformation. */
-struct batch_summary {
+struct sink_call_summary {
     size_t records, bytes; /* that succeeded */
     bool failed;
 };
@@ -92,10 +92,10 @@ void delivery_monitor_log(const struct delivery_monitor *m, const char *code, co
 }
 
 /* Sums up a call, and logs its first error. */
-static struct batch_summary review_batch(const struct delivery_monitor *m,
-                                         const struct sink_batch *b)
+static struct sink_call_summary review_batch(const struct delivery_monitor *m,
+                                             const struct sink_batch *b)
 {
-    struct batch_summary s = {0};
+    struct sink_call_summary s = {0};
     for (const struct sink_record *r = b->v; r < b->v + b->n; r++) {
         if (r->outcome == SINK_WRITTEN) {
             s.records++;
@@ -127,7 +127,7 @@ void delivery_monitor_transformed(const struct delivery_monitor *m, const struct
                                   uint64_t duration_ms)
 {
     if (m != NULL && !b->interrupted) {
-        const struct batch_summary s = review_batch(m, b);
+        const struct sink_call_summary s = review_batch(m, b);
         job_metrics_add(m->job, JOB_METER_PROCESSING_DURATION, "", (double)duration_ms);
         job_metrics_add(m->job, JOB_METER_PROCESSING_SUCCESS, "", b->v[0].outcome != SINK_RETRY);
         job_metrics_add(m->job, JOB_METER_PROCESSED_RECORDS, "", (double)s.records);
@@ -138,7 +138,7 @@ void delivery_monitor_transformed(const struct delivery_monitor *m, const struct
 void delivery_monitor_written(const struct delivery_monitor *m, const struct sink_batch *b)
 {
     if (m != NULL) {
-        const struct batch_summary s = review_batch(m, b);
+        const struct sink_call_summary s = review_batch(m, b);
         job_metrics_add(m->job, JOB_METER_DELIVERY_SUCCESS, m->destination, !s.failed);
         job_metrics_add(m->job, JOB_METER_DELIVERED_RECORDS, m->destination, (double)s.records);
         job_metrics_add(m->job, JOB_METER_DELIVERED_BYTES, m->destination, (double)s.bytes);

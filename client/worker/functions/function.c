@@ -164,7 +164,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
     return r;
 }
 
-/* Like start_runner(), with a new log stream. A failed initialization is logged as the call `id`. */
+/* Like start_runner(), with a new log stream. A failed initialization is logged as call `id`. */
 static struct runner *start_logged_runner(struct function *f, struct functions *all,
                                           const struct function_call *c, const char *id,
                                           struct function_result *out)

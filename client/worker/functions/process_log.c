@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-#include "client/common/log_target.h"
 #include "client/worker/functions/environment.h"
 #include "client/worker/job_events.h"
 #include "client/worker/worker.h"
@@ -15,6 +14,7 @@
 #include "proto/function.h"
 #include "proto/function_runtime.h"
 #include "proto/jobs/releases.h"
+#include "proto/logs/log_target.h"
 #include "proto/util/calendar.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* controller_job_metrics.c: turns a worker's measurements of a job into the metrics of AWS/Lambda
+/* controller_job_history.c: turns a worker's measurements of a job into the metrics of AWS/Lambda
  * and AWS/Firehose. The node derives the dimensions, so a job can write only its own series. */
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* log_target.h: the log group of a job, from the settings that it received through an AWS API:
  * a function's LoggingConfig, or the CloudWatchLoggingOptions of a delivery's destination. */
-#ifndef SLUICE_COMMON_LOG_TARGET_H
-#define SLUICE_COMMON_LOG_TARGET_H
+#ifndef SLUICE_PROTO_LOG_TARGET_H
+#define SLUICE_PROTO_LOG_TARGET_H
 
 #include "proto/log_group.h"
 

@@ -1,5 +1,5 @@
 /* log_target.c: see log_target.h. */
-#include "client/common/log_target.h"
+#include "proto/logs/log_target.h"
 
 #include <jansson.h>
 #include <stdio.h>
