@@ -211,6 +211,8 @@ def node_loss() -> None:
     control("resume", "2")
     control("kill", "3")
     write_through_each_node("killed")
+    functions.update_function_configuration(FunctionName="survivor", Description="replaced")
+    write_through_each_node("updated")
 
 
 def javascript() -> None:

@@ -67,17 +67,17 @@ static void attempt_failed(struct mapping_shard *s, struct key_group *l)
 static void batch_failed(struct mapping_shard *s, struct key_group *l, const struct event_result *a,
                          const char *error, const char *err)
 {
-    uint32_t invokes = l->invokes;
     bool smaller = key_group_split(l, a->failed, a->named, s->m->bisect);
     /* the user records of an aggregate share the sequence number by which one is named */
     bool first_failed = l->n_batch - a->failed == 1 || (a->named && l->batch[a->failed]->subs == 1);
     mapping_drop_records(s, l, a->failed);
     l->first_failed = first_failed;
-    l->invokes = invokes;
     l->error = error;
     mapping_record_failure(s, l, "failed", err);
     if (smaller) {
         s->dirty = true;
+    } else if (a->failed > 0) { /* as in Lambda, the remaining records are a new batch */
+        mapping_back_off(s, l);
     } else {
         attempt_failed(s, l);
     }

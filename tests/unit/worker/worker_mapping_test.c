@@ -335,6 +335,29 @@ static void test_a_record_that_is_named_goes_alone(void **state)
     fixture_close(g);
 }
 
+static void test_the_rest_of_a_batch_has_its_own_retries(void **state)
+{
+    (void)state;
+    struct mapping_fixture *g = fixture_open(
+        (struct mapping){.partial = true, .gives_up = true, .retries = 3, .failures = true});
+    feed_records(g, "a", 3);
+    run_steps(g);
+    char sequence[SEQNO_TEXT_MAX], text[200];
+    event_sequence(&g->s->source, g->calls[0].v[2], sequence);
+    snprintf(text, sizeof text, "{\"batchItemFailures\":[{\"itemIdentifier\":\"%s\"}]}", sequence);
+    for (int i = 0; i < 5; i++) {
+        assert_true(g->message[0] == '\0');
+        assert_int_equal(g->calls[0].n, i == 0 ? 3 : 1);
+        complete_call(g, 0, FUNCTION_RETURNED, text);
+        advance_clock(g, 60000);
+    }
+    assert_non_null(strstr(g->message, "\"approximateInvokeCount\":4"));
+    mapping_shard_failed(g->s, 0, NULL);
+    run_steps(g);
+    assert_done(g);
+    fixture_close(g);
+}
+
 static void test_a_lane_that_fails_holds_up_no_other(void **state)
 {
     (void)state;
@@ -597,6 +620,7 @@ int main(void)
         cmocka_unit_test(test_batches),
         cmocka_unit_test(test_retries_are_counted_and_survive_the_worker),
         cmocka_unit_test(test_halves),
+        cmocka_unit_test(test_the_rest_of_a_batch_has_its_own_retries),
         cmocka_unit_test(test_a_record_that_is_named_goes_alone),
         cmocka_unit_test(test_a_lane_that_fails_holds_up_no_other),
         cmocka_unit_test(test_records_that_are_too_old),
