@@ -31,6 +31,12 @@ void log_target_of_function(const char *name, const Sluice__Function *f, struct 
 
 bool log_target_of_delivery(const Sluice__Delivery *d, struct log_target *out)
 {
+    if (d->channel != NULL && d->channel->logging) {
+        *out = (struct log_target){0};
+        snprintf(out->group, sizeof out->group, "%s", d->channel->log_group);
+        snprintf(out->stream, sizeof out->stream, "%s", d->channel->log_stream);
+        return log_group_name_ok(out->group) && log_stream_name_ok(out->stream);
+    }
     json_t *all = json_loadb((const char *)d->aws.data, d->aws.len, 0, NULL);
     const json_t *options = NULL;
     for (void *i = json_object_iter(all); i != NULL && options == NULL;

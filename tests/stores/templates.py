@@ -227,6 +227,7 @@ def create_channel(name: str, stream: str, form: str, refused: str = "", **stora
     s3["DeadLetterQueueS3Configuration"] = owned | {"ErrorOutputPrefix": f"{form}/"}
     request = {"ChannelName": name, "ServiceExecutionRoleARN": ROLE, "Tags": {"a": "1"}}
     request["S3DestinationConfiguration"] = s3 | {"DataFreshnessInSeconds": 1}
+    request["LoggingConfiguration"] = {"CloudWatchLogs": {"Enabled": name == "a"}}
     source = {"StreamARN": stream, "RecordConfiguration": {"RecordFormatType": form}}
     response = call("kinesis:CreateChannel", refused, StreamConfigurationList=[source], **request)
     return response.get("ChannelDescription")
@@ -234,6 +235,8 @@ def create_channel(name: str, stream: str, form: str, refused: str = "", **stora
 
 def channels_deliver() -> Iterator:
     stream = create_stream("source")
+    log_group = {"logGroupName": "/aws/kinesis/a/a"}
+    call("logs:CreateLogGroup", **log_group)
     first = create_channel("a", stream, "JSON", CompressionType="GZIP")
     cold = {"BucketARN": "arn:aws:s3:::cold", "StorageClass": "GLACIER_IR"}
     second = create_channel(
@@ -255,6 +258,7 @@ def channels_deliver() -> Iterator:
     assert re.fullmatch(r"cold/source/x-[^/]+\.txt", key) and data == b"{}text", key
     assert server.storage_classes["cold"] == "GLACIER_IR"
     assert list(read_failures("channels/STRING/")) == [b"\xff"]
+    until(lambda: "not a JSON object" in str(call("logs:FilterLogEvents", **log_group)))
     manage_channels(stream, first)
 
 

@@ -1,4 +1,5 @@
 /* channel_changes.c: operations that create, update, tag and delete channels. */
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"
@@ -20,7 +21,7 @@ struct channel_change {
     Sluice__DeliveryProcessing processing;
     Sluice__Position start;
     struct channel_key key;
-    char name[JOB_NAME_MAX + 1];
+    char name[JOB_NAME_MAX + 1], default_log_group[AWS_ARN_SIZE];
 };
 
 /* The functions below that return false or NULL have failed the call. */
@@ -80,6 +81,18 @@ static unsigned find_choice(struct aws_text text, const char *const choices[CHAN
     return i;
 }
 
+static void set_default_log_names(struct channel_change *x)
+{
+    if (x->channel.log_group[0] == '\0') {
+        snprintf(x->default_log_group, sizeof x->default_log_group, "/aws/kinesis/%.128s/%.64s",
+                 x->channel.name, x->job.name + strlen(CHANNEL_JOB_PREFIX));
+        x->channel.log_group = x->default_log_group;
+    }
+    if (x->channel.log_stream[0] == '\0') {
+        x->channel.log_stream = (char *)(uintptr_t) "DestinationDelivery";
+    }
+}
+
 /* Applies the members that both CreateChannel and UpdateChannel have. */
 static bool set_mutable_settings(struct call *c, struct channel_change *x)
 {
@@ -101,6 +114,9 @@ static bool set_mutable_settings(struct call *c, struct channel_change *x)
     x->job.delivery = &x->delivery;
     x->delivery.channel = &x->channel;
     x->channel.logging = aws_member_boolean(logs, AWS_M_Enabled, x->channel.logging);
+    if (x->channel.logging) {
+        set_default_log_names(x);
+    }
     return copy_member(c, logs, AWS_M_LogGroupName, &x->channel.log_group) &&
            copy_member(c, logs, AWS_M_LogStreamName, &x->channel.log_stream);
 }
