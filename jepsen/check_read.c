@@ -169,7 +169,6 @@ static void take_put(struct line *l)
     p.shard = p.result == CHECK_OK || field(l, "shard") != NULL ? shard_in(l, number(l, "shard")) : CHECK_SHARD_UNKNOWN;
     if (p.result == CHECK_OK && field(l, "offset") != NULL) {
         p.offset = number(l, "offset");
-        p.to_partition = true;
     } else if (p.result == CHECK_OK) {
         p.offset = offset_of(l, field(l, "seq"), p.shard, &p.created_s);
     }

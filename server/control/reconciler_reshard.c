@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raft/links.h"
 #include "server/control/controller_topics.h"
 #include "server/state/reshard_plan.h"
 
@@ -45,6 +46,20 @@ static bool led(const struct controller *c, const struct map_stream *s, const ui
     return true;
 }
 
+/* A node that is down gets time to return, since the parents accept records meanwhile. A wanted
+ * Kafka partition accepts none until the stream's reshards have finished. */
+static bool may_go_without(struct controller *c, const struct map_stream *s,
+                           const struct map_reshard *x, uint32_t node)
+{
+    bool disconnected = node != c->self && !links_peer_up(groups_links(c->o.groups), node);
+    for (unsigned i = 0; i < s->n_partitions && disconnected; i++) {
+        if (s->partitions[i].wanted) {
+            return true;
+        }
+    }
+    return !node_up(c, node) && out_of_patience(c, x, DEAD_MS);
+}
+
 /* Each member of the children has taken an entry, so its log is there. A child whose members did not all begin has less left to lose than its parent had: one disk, and
  * it would be without a quorum. */
 static bool whole(struct controller *c, const struct map_stream *s, const struct map_reshard *x)
@@ -54,7 +69,8 @@ static bool whole(struct controller *c, const struct map_stream *s, const struct
         const struct actual_group *a = actual_group(c, child->group);
         for (unsigned k = 0; k < child->n_replicas; k++) {
             uint64_t raft_id = raft_id_make(child->replicas[k].node, child->replicas[k].generation);
-            bool there = raft_id == a->leader_raft_id || (!node_up(c, child->replicas[k].node) && out_of_patience(c, x, DEAD_MS));
+            bool there = raft_id == a->leader_raft_id ||
+                         may_go_without(c, s, x, child->replicas[k].node);
             for (unsigned p = 0; p < a->n_peers && !there; p++) {
                 there = a->peers[p].raft_id == raft_id && a->peers[p].voter && a->peers[p].match_index > 0;
             }

@@ -34,7 +34,6 @@ struct check_put {
     struct hash128 hash;       /* its hash key */
     uint64_t created_s;        /* of the shard, as its sequence number says; 0: not told */
     uint64_t limit;            /* the call's own deadline in ns; 0: none */
-    bool to_partition;         /* Kafka's: it may have begun long before its shard existed */
 };
 struct check_read {
     uint32_t process, shard, session;

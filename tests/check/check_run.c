@@ -167,7 +167,7 @@ static void check_silence(struct run *x)
     size_t n = 0;
     for (size_t i = 0; i < h->n_puts; i++) {
         const struct check_put *p = &h->puts[i];
-        if (p->shard != CHECK_SHARD_UNKNOWN && !p->to_partition) {
+        if (p->shard != CHECK_SHARD_UNKNOWN) {
             v[n++] = (struct event){p->shard, PUT, p->start};
             v[n++] = (struct event){p->shard, p->result == CHECK_OK ? ACK : OTHER_END, min_u64(p->end, x->r->to)};
         }

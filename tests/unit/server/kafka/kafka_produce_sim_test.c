@@ -162,6 +162,33 @@ STORY(topic_settings_apply)
     CHECK(log.n == 2 && log.records[1].timestamp_ms == appended_ms);
 }
 
+static void merge_children(struct world *w)
+{
+    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.name = (char *)"s";
+    m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
+    m.shard = 1;
+    m.adjacent = 2;
+    change_stream(w, FRAME_STREAM_RESHARD, &m);
+}
+
+STORY(an_idle_partition_does_not_wait_for_a_dead_node)
+{
+    open_topic(w, 3);
+    split_first_shard(w);
+    merge_children(w);
+    unsigned controller = controller_leader_node(w->nodes[0].node->controller) - 1;
+    node_down(w, (controller + 1) % 3, SIM_CRASH_KILL);
+    struct kafka_client *c = kafka_dial(w, controller);
+    struct test_batch b = numbered(0, 2);
+    b.partition = 1;
+    uint64_t began_ms = now_ms(w);
+    while (produce(c, sequenced(b, 7, 0))->error_code != 0) {
+        CHECK(now_ms(w) - began_ms < 20000);
+    }
+    CHECK(now_ms(w) - began_ms < 2000); /* simulated time; Jepsen's limit during a kill */
+}
+
 STORY(a_write_continues_an_idle_partition)
 {
     struct kafka_client *c = open_topic(w, 3);
@@ -169,12 +196,7 @@ STORY(a_write_continues_an_idle_partition)
     struct test_batch b = numbered(0, 2);
     b.partition = 1;
     CHECK(produce(c, sequenced(b, 7, 0))->base_offset == 0);
-    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
-    m.name = (char *)"s";
-    m.kind = SLUICE__STREAM_RESHARD__KIND__MERGE;
-    m.shard = 1;
-    m.adjacent = 2;
-    change_stream(w, FRAME_STREAM_RESHARD, &m);
+    merge_children(w);
     const struct kafka_produce_response_partition *r = produce(c, sequenced(b, 7, 0));
     for (int i = 0; i < 10 && r->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER; i++) {
         r = produce(c, sequenced(b, 7, 0));
@@ -243,6 +265,7 @@ int main(void)
         cmocka_unit_test(k9_aggregates_stay_within_their_shard),
         cmocka_unit_test(k10_records_return_as_sent),
         cmocka_unit_test(topic_settings_apply),
+        cmocka_unit_test(an_idle_partition_does_not_wait_for_a_dead_node),
         cmocka_unit_test(a_write_continues_an_idle_partition),
         cmocka_unit_test(invalid_requests_store_nothing),
         cmocka_unit_test(a_producer_id_belongs_to_its_user),
