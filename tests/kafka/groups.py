@@ -20,6 +20,9 @@ GROUPS = {
     'KIP-848 "ü"/*': {"group.protocol": "consumer"},
 }
 
+# Once librdkafka has seen every broker fail, it discards them all and bootstraps again. Its cache
+# of coordinators keeps the discarded ones, and sends nothing until one is unused for this long.
+admin = AdminClient(SERVER | {"metadata.max.age.ms": 500})
 producer = Producer(SERVER | {"enable.idempotence": True})
 written: list[int] = []
 received: dict[str, list[int]] = {group: [] for group in GROUPS}
@@ -68,8 +71,6 @@ def await_shares(count: int) -> None:
 
 
 def has_committed_all(group: str) -> bool:
-    # librdkafka's admin client keeps a cached coordinator even after it has dropped that broker.
-    admin = AdminClient(SERVER)
     request = [ConsumerGroupTopicPartitions(group)]
     future = admin.list_consumer_group_offsets(request, request_timeout=2)[group]
     if future.exception():
@@ -88,7 +89,6 @@ def transfer_records(partitions: int) -> None:
 
 
 def members_share_partitions() -> None:
-    admin = AdminClient(SERVER)
     admin.create_topics([NewTopic(TOPIC, 4)])[TOPIC].result()
     members.extend(Member(group, TOPIC) for group in GROUPS)
     await_shares(4)
@@ -126,7 +126,6 @@ def members_outlive_their_coordinator() -> None:
 
 
 def only_empty_groups_are_deleted() -> None:
-    admin = AdminClient(SERVER)
     for group, future in admin.delete_consumer_groups(list(GROUPS)).items():
         equal(f"{group} is in use", future.exception().args[0].code(), KafkaError.NON_EMPTY_GROUP)
     for _ in GROUPS:
