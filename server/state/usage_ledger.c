@@ -7,7 +7,7 @@
 enum {
     DAY_HOURS = 24,
     REPORTER_BYTES = 36, /* estimated size of a node's counters in a snapshot */
-    SUBJECT_BYTES = 160 /* fixed size of a subject in a snapshot, excluding its series */
+    SUBJECT_BYTES = 160  /* fixed size of a subject in a snapshot, excluding its series */
 };
 
 /* ---- subjects ---- */

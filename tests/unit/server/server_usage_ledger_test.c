@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "server/state/usage_ledger.h"
 #include "server/state/usage_stored.h"
+#include "tests/unit/golden.h"
 
 enum { HOUR = 3600000, DAY = 24 };
 static const uint64_t BEGIN = 480000ull * HOUR; /* midnight UTC */
@@ -376,6 +377,61 @@ static void stored_records_are_reckoned(void **state)
     usage_ledger_free(l);
 }
 
+/* Ten records of 1 KiB arrive per hour and are kept for 48 hours. In hour 60, the oldest 105 are
+ * deleted: those of hours 12 to 21, and half of hour 22. */
+static void deleted_records_are_not_stored(void **state)
+{
+    (void)state;
+    struct ledger_test_stream a;
+    struct usage_ledger *l = usage_ledger_new(1, BEGIN);
+    struct usage_count c = make_count(1, 0, 0);
+    init_stream(&a, 1, 1);
+    a.s.settings.retention_hours = 48;
+    usage_ledger_stream(l, a.s.id, &a.s);
+    for (uint64_t h = 0; h <= 80; h++) {
+        size_t bytes;
+        usage_ledger_time(l, BEGIN + h * HOUR);
+        c.n[USAGE_RECORDS_IN] += 10;
+        c.n[USAGE_BYTES_IN] += 10240;
+        c.deleted = h >= 60 ? 105 : 0;
+        apply_report(l, 1, 1, c);
+        l = through_snapshot(l, &bytes);
+    }
+    struct usage_stored stored;
+    struct usage_reader r;
+    usage_stored_begin(&stored, l->subjects[0]);
+    usage_read_begin(&r, &l->subjects[0]->hours);
+    for (uint64_t h = 0; usage_read(&r); h++) {
+        uint64_t kib = 0;
+        usage_stored_add(&stored, r.at - 1, 1, &r.row, HOUR, &kib, &kib);
+        assert_true(h < 48 || kib == (h > 60 && h <= 70 ? (h - 24) * 10 - 225 : 240));
+    }
+    usage_stored_end(&stored);
+    usage_ledger_free(l);
+}
+
+static void deletions_have_their_golden_bytes(void **state)
+{
+    (void)state;
+    uint8_t golden[256];
+    size_t n = golden_read("usage_deleted", golden, sizeof golden);
+    struct cursor c = {.p = golden, .left = n};
+    struct usage_report report = {0};
+    usage_report_decode(&report, &c);
+    struct usage_ledger *l = usage_ledger_decode(&c);
+    assert_true(!c.bad && c.left == 0 && report.counts->deleted == 9);
+    assert_int_equal(l->subjects[0]->now.n[USAGE_RECORDS_DELETED], 4);
+    assert_int_equal(l->subjects[0]->heard->deleted, 9);
+    struct out_buffer out = {0};
+    usage_report_encode(&report, &out);
+    usage_ledger_encode(l, &out);
+    assert_int_equal(out.len, n);
+    assert_memory_equal(out.data, golden, n);
+    out_free(&out);
+    free(report.counts);
+    usage_ledger_free(l);
+}
+
 /* At the size limit, old hours are rolled up into days early, without losing any counts. */
 static void the_ledger_is_bounded(void **state)
 {
@@ -398,6 +454,8 @@ int main(void)
         cmocka_unit_test(time_is_counted),
         cmocka_unit_test(hours_become_days),
         cmocka_unit_test(stored_records_are_reckoned),
+        cmocka_unit_test(deleted_records_are_not_stored),
+        cmocka_unit_test(deletions_have_their_golden_bytes),
         cmocka_unit_test(a_thousand_busy_streams_fit),
         cmocka_unit_test(the_ledger_is_bounded),
     };

@@ -237,6 +237,50 @@ STORY(hours_and_days_go_by)
     CHECK(r->subjects[1 - old]->ended_ms == 0 && r->subjects[1 - old]->rows[0]->records_in == 10);
 }
 
+static void use_hours_of_a_second(struct settings *s, unsigned node)
+{
+    (void)node;
+    s->time_scale = 3600;
+}
+
+/* Returns the KiB that were more than a day old in the last complete hour. */
+static uint64_t stored_kib(struct world *w)
+{
+    Sluice__UsageReply *r = query_usage(w, 0, "s", SLUICE__USAGE__BY__HOUR);
+    return r->subjects[0]->rows[r->subjects[0]->n_rows - 2]->extended_kib_hours;
+}
+
+STORY(trimmed_records_stop_counting_as_stored)
+{
+    w->tune = use_hours_of_a_second;
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    struct client *c = dial(w, leader(w));
+    Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
+    update.name = (char *)"s";
+    update.retention_hours = 168;
+    uint64_t request = client_send(c, FRAME_STREAM_UPDATE, &update, NULL, 0);
+    CHECK(client_await(c, request, 5000)->kind != FRAME_ERROR);
+    CHECK(decode(client_await(c, put_send(c, NULL, 0, 30, 1024), 5000)).code == 0);
+    run_ms(w, 30000);
+    CHECK(stored_kib(w) == 30);
+    c = dial(w, leader(w));
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+    trim.offset = 12;
+    for (int i = 0; i < 2; i++) {
+        request = client_send(c, FRAME_STREAM_TRIM, &trim, NULL, 0);
+        CHECK(client_await(c, request, 5000)->kind == FRAME_STREAM_TRIM_REPLY);
+    }
+    run_ms(w, 2000);
+    for (unsigned i = 0; i < 3; i++) { /* replaying the trim must not count it again */
+        node_down(w, i, SIM_CRASH_POWER);
+        node_up(w, i);
+        run_ms(w, 6000);
+        CHECK(stored_kib(w) == 18);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +288,7 @@ int main(void)
         cmocka_unit_test(a_node_that_dies_loses_a_minute),
         cmocka_unit_test(a_node_that_stops_loses_nothing),
         cmocka_unit_test(a_single_node_that_stops_loses_nothing),
+        cmocka_unit_test(trimmed_records_stop_counting_as_stored),
         cmocka_unit_test(hours_and_days_go_by),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
