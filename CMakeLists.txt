@@ -22,7 +22,8 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 #   libcbor      CBOR of the Kinesis endpoint, its streaming decoder alone; used by server/aws
 #   SQLite       checkpoints of the Kinesis Agent, read once by client/agent
 #   zlib         CRC32 of event stream frames, in server/aws; logs that were compressed before they were read, in client/agent
-#   snappy, zstd compressed batches of Kafka producers, in server/kafka (with zlib and lz4)
+#   snappy, zstd compressed batches of Kafka producers, in server/kafka (with zlib and lz4);
+#                zstd also for the headers of packed segments, in storage
 #   cmocka       unit tests
 option(SLUICE_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(SLUICE_TSAN "ThreadSanitizer" OFF)
@@ -89,6 +90,9 @@ pkg_check_modules(PROTOBUFC REQUIRED IMPORTED_TARGET libprotobuf-c)
 # Dependencies point one way: proto <- storage <- raft <- server; client -> proto and storage's env library; server/aws/endpoint -> client.
 include(GNUInstallDirs)
 include_directories(${PROJECT_SOURCE_DIR})
+if(PROJECT_IS_TOP_LEVEL)
+    pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+endif()
 add_subdirectory(proto)
 add_subdirectory(storage)
 if(NOT PROJECT_IS_TOP_LEVEL) # part of another project (FetchContent): that one gets the library alone
@@ -105,7 +109,6 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 add_subdirectory(proto/filter)
 add_subdirectory(proto/logs)
 add_subdirectory(raft)

@@ -50,6 +50,7 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
     j->next_seq = 1;
     j->next_jseq = 1;
     j->planned_size = j->o.segment_first;
+    j->traffic.tick_ms = j->traffic.window_ms = j->traffic.sealed_ms = env_now_ms(j->env);
     uint64_t passing = max_u64(j->o.cache_bytes / 8, min_u64(j->o.cache_bytes / 2, JOURNAL_PASSING_MIN));
     j->cache = cache_open(j->o.cache_bytes - passing);
     j->passing = cache_open(passing);
@@ -80,6 +81,9 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
 static void journal_free(struct journal *j)
 {
     journal_reads_free(j);
+    pack_free(j);
+    pack_reader_clear(&j->loop_reader);
+    pack_reader_clear(&j->queue_reader);
     carry_abort(j);
     carried_free_all(j);
     unit_free_all(j);
@@ -90,6 +94,7 @@ static void journal_free(struct journal *j)
         }
         free(s->dir);
         free(s->groups);
+        free(s->packed);
         free(s->holes);
         free(s->index.holes);
         free(s);
@@ -432,6 +437,11 @@ void journal_stats(const struct journal *j, struct journal_stats *out)
 {
     *out = j->stats;
     out->segments = j->n_segments;
+    for (size_t i = 0; i < j->n_segments; i++) {
+        const struct segment *s = j->segments[i];
+        out->segment_bytes += s->allocated - min_u64(s->allocated, s->punched);
+        out->packed_segments += s->packed != NULL;
+    }
     out->pool_segments = j->n_pool;
     out->pool_bytes = j->pool_bytes;
     out->pool_want = j->pool_want;

@@ -20,7 +20,7 @@ void recovery_complain(struct recovery *r, const char *format, ...)
 int journal_pread(struct journal *j, struct segment *s, void *buf, size_t n, uint64_t pos, uint32_t crc)
 {
     for (int i = 0; i < 3; i++) {
-        ssize_t got = env_file_pread(j->env, s->file, buf, n, pos);
+        ssize_t got = segment_pread(s, &j->loop_reader, buf, n, pos);
         if (got >= 0 && (size_t)got == n && crc32c(0, buf, n) == crc) {
             return 0;
         }

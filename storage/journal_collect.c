@@ -320,7 +320,7 @@ static void carry_submit(struct carry *c, void *buf, size_t n, uint64_t pos, env
     c->io = (struct env_io){.file = c->segment->file, .op = ENV_IO_READ, .iov = &c->iov, .n_iov = 1, .pos = pos};
     c->segment->pins++;
     c->journal->refs++;
-    env_io_submit(c->journal->env, ENV_QUEUE_READ, &c->io, cb);
+    segment_submit_read(c->segment, &c->io, cb);
 }
 
 /* Others took the room meanwhile. A smaller segment may still fit; what was copied of this one need not be copied again. */
@@ -452,9 +452,22 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
     bool unsealed = s->footer_pos == 0; /* left by an earlier life: scanned at every start until it is gone */
     /* What holes gave back is not gained again; with room to spare, few large segments are better all the same. */
     uint64_t size = s->tail - JF_DATA - (space_needs_holes(j, all) ? s->punched : 0);
+    if (s->packed != NULL) {
+        size = segment_record_bytes(s); /* its padding takes no space */
+        /* Carrying takes the place of holes. The copies save space only once they are packed. */
+        if (copy > 0 && space_needs_holes(j, 0)) {
+            return !pack_is_pending(j) && copy <= size / 8 * 7 && space_for_copies(j, all);
+        }
+        unsealed = false;
+    }
     /* Copies fill their segment to more than seven eighths: they are not copied again for the rest. */
     return space_for_copies(j, all) &&
            (2 * copy <= size || (unsealed && copy <= JOURNAL_CARRY_PER_CALL) || (all <= size / 8 * 7 && space_needs_copies(j, all)));
+}
+
+bool carry_is_due(const struct journal *j, const struct segment *s)
+{
+    return carry_is_busy(j, s) || is_worth_carrying(j, s);
 }
 
 /* The smallest copy first: it needs the least room, and makes some for the next one. */
@@ -463,6 +476,9 @@ static void carry_smallest(struct journal *j)
     struct segment *best = NULL;
     for (size_t i = 0; i < j->n_segments; i++) {
         struct segment *s = j->segments[i];
+        if (pack_is_busy(j, s)) {
+            continue;
+        }
         if (is_settled(j, s) && !holes_busy(j, s) && is_worth_carrying(j, s) && (best == NULL || left_to_copy(s) < left_to_copy(best))) {
             best = s;
         }
@@ -511,6 +527,7 @@ void journal_collect(struct journal *j)
         return;
     }
     space_tick(j);
+    traffic_tick(j);
     vouch(j);
     pool_tick(j);
     scrub_tick(j);
@@ -544,4 +561,5 @@ void journal_collect(struct journal *j)
         carry_smallest(j);
     }
     holes_make(j);
+    pack_tick(j);
 }

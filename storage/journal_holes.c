@@ -372,21 +372,13 @@ static uint64_t reclaimable_bytes(const struct journal *j, const struct segment 
              alive = s->live_seen + s->state_bytes, part = size / MIN_GAIN_DIVISOR;
     bool settled = s->state == SEGMENT_SEALED && s->number < j->durable_segment &&
                    s->stable >= JOURNAL_STABLE_CALLS;
+    if (s->packed != NULL || pack_is_busy(j, s)) {
+        return 0;
+    }
     bool scanned_before = s->holes_seen != 0 && s->live_seen + part > s->holes_seen;
     return settled && !scanned_before && !s->gaps && !s->damaged && taken > alive + part
                ? taken - alive
                : 0;
-}
-
-/* Appends an empty record, so that the active segment has a block and therefore a manifest. Until
- * that is durable, the previous segment lists which segments exist. */
-static void begin_manifest(struct journal *j)
-{
-    if (j->active->n_dir == 0) {
-        struct journal_append *a = xcalloc(1, sizeof *a);
-        a->record.kind = (enum journal_kind)JF_KIND_FREE;
-        journal_put_own(j, a);
-    }
 }
 
 void holes_make(struct journal *j)
@@ -406,7 +398,7 @@ void holes_make(struct journal *j)
         return;
     }
     if (!j->served) {
-        begin_manifest(j);
+        segment_put_manifest(j); /* until it is durable, the previous segment lists the segments */
         return;
     }
     if (!segment_has_directory(best)) {

@@ -15,6 +15,8 @@
  * journal_replay.c   recovery: directory entries in the order of jseq -> what each group has
  * journal_collect.c  frees and carries forward
  * journal_holes.c    gives the dead parts of segments back to the file system
+ * journal_pack.c     replaces sealed segments by packed copies
+ * journal_traffic.c  sizes segments and the pool by the traffic
  * journal_scrub.c    looks for damage in what nobody reads
  * journal_read.c     reads through the cache
  * journal_index*.c   index files (journal_index_impl.h) */
@@ -28,6 +30,7 @@
 #include "storage/journal.h"
 #include "storage/journal_format.h"
 #include "storage/journal_index.h"
+#include "storage/pack_file.h"
 #include "storage/reserve_file.h"
 
 enum {
@@ -104,6 +107,9 @@ struct segment {
     unsigned stable;
     size_t copied;                /* so many of its directory entries were copied before room ran out; a later carry goes on there */
     uint64_t copied_bytes;        /* of live_seen */
+    struct pack_table *packed;    /* NULL: not packed. It and `file` change only without pins */
+    uint64_t pack_from_ms;        /* earliest time of the next attempt to pack it */
+    bool repack;                  /* one copy of some packed metadata is damaged */
     struct segment_index index;
     struct journal_append free_append;
     struct journal *journal;
@@ -218,6 +224,16 @@ struct witness {
     uint64_t given_up_from;       /* and where that began, as in journal_loss */
 };
 
+struct journal_traffic {
+    uint64_t tick_ms, written, payload, carried; /* the clock and the counters at the last tick */
+    uint64_t level, burst; /* dense bytes of about the last minute, and their fading maximum */
+    uint64_t window_ms, window_bytes, last_window_bytes;
+    uint64_t sealed_ms;
+    bool busy;  /* in the last second */
+    bool quiet; /* in the last window and since */
+};
+
+struct pack_job;
 struct carry;
 struct carried;
 struct punch;
@@ -276,8 +292,8 @@ struct journal {
     uint64_t pool_step_ns;        /* when that was */
     uint64_t pool_rested_ns;      /* how long the loop had rested by then */
     bool pool_beside;             /* records came in or went out at that time */
-    uint64_t pool_tick_ns, pool_tick_bytes; /* clock and stats.bytes_written at the last tick */
-    uint64_t pool_level, pool_want; /* bytes: of about the last minute; to be kept ready */
+    uint64_t pool_want;           /* bytes to be kept ready */
+    struct journal_traffic traffic;
 
     /* room */
     bool space_busy;
@@ -316,6 +332,10 @@ struct journal {
     struct carried *carried;       /* copies being made or on their way */
     struct punch *punch;           /* a segment in which holes are being made */
     bool no_holes;                 /* the file system cannot */
+
+    bool may_pack;
+    struct pack_job *pack_job;
+    struct pack_reader loop_reader, queue_reader; /* for the loop, and for the READ queue */
 
     bool scrub_busy;
     uint64_t scrub_number, scrub_from_ms; /* the segment that is next; when */
@@ -385,6 +405,8 @@ bool space_needs_copies(const struct journal *j, uint64_t bytes);
 bool space_needs_holes(const struct journal *j, uint64_t bytes);
 /* Returns the bytes that index files may take without bringing the disk near its reserve. */
 uint64_t space_for_index(const struct journal *j);
+/* Returns true if a packed copy of this size fits. */
+bool space_for_packing(const struct journal *j, uint64_t bytes);
 /* Bytes that the next segment should have. */
 uint64_t space_segment_size(const struct journal *j);
 /* The disk itself has less than it should: what is freed goes to it. */
@@ -407,8 +429,42 @@ void spare_again(struct env_timer *t);
 /* The segment holds nothing any more and nobody reads it. */
 void segment_recycle(struct journal *j, struct segment *s);
 void segment_unpin(struct journal *j, struct segment *s);
+/* Returns the bytes that copies of all its entries and batches would take. */
+uint64_t segment_record_bytes(const struct segment *s);
+/* Appends an empty record if the active segment has no block, and therefore no manifest. */
+void segment_put_manifest(struct journal *j);
+/* Truncates the spare to the planned size. */
+void spare_shrink(struct journal *j);
+/* Truncates one sealed segment whose file is much longer than its blocks. */
+void segment_release_slack(struct journal *j);
+
+/* journal_traffic.c */
+void traffic_tick(struct journal *j);      /* once a second */
+void traffic_note_seal(struct journal *j); /* plans the next segment's size */
+
+/* journal_pack.c */
+#define PACK_TEMPORARY_NAME "packing"
+/* Reads into one buffer on the READ queue. The segment must be pinned, and may be packed. */
+void segment_submit_read(struct segment *s, struct env_io *io, env_io_cb cb);
+/* Like env_file_pread() for a segment that may be packed. `r` is the calling thread's reader. */
+ssize_t segment_pread(const struct segment *s, struct pack_reader *r, void *buf, size_t n,
+                      uint64_t pos);
+/* Loads a packed segment's table. Returns 0 or -EIO. */
+int pack_recover(struct journal *j, struct segment *s);
+void pack_delete_temporary(struct journal *j);
+void pack_tick(struct journal *j); /* once a second */
+/* Makes the job's segment use the packed file, if that is ready and no read is in flight. */
+void pack_switch_files(struct journal *j);
+bool pack_is_busy(const struct journal *j, const struct segment *s);
+/* Returns true if a segment is being packed, or the newest sealed one may be soon. */
+bool pack_is_pending(const struct journal *j);
+/* Returns true if the segment's name may refer to another file than s->file. */
+bool pack_may_rename(const struct journal *j, const struct segment *s);
+void pack_free(struct journal *j);
 
 /* journal_pool.c */
+/* Deletes one file that the traffic no longer justifies. */
+void pool_release(struct journal *j);
 int pool_open(struct journal *j);
 void pool_close(struct journal *j);
 /* A file that belongs to the pool from now on. */
@@ -518,6 +574,8 @@ bool place_is_durable(const struct journal *j, const struct place *p);
 bool record_is_needed(struct journal *j, const struct jf_dirent *d);
 void carry_abort(struct journal *j);
 bool carry_is_busy(const struct journal *j, const struct segment *s);
+/* Returns true if the segment is being carried, or waits for its turn. */
+bool carry_is_due(const struct journal *j, const struct segment *s);
 void carried_free_all(struct journal *j);
 void carry_state_record(struct journal *j, struct segment *s, const struct state_record *r); /* writes it again if it lies in s */
 

@@ -20,6 +20,7 @@ void index_source_init(struct index_source *src, struct segment *s, bool with_di
                                              .position = s->position,
                                              .first_seq = s->first_seq,
                                              .file = s->file,
+                                             .packed = s->packed,
                                              .tail = s->tail,
                                              .footer_pos = s->footer_pos,
                                              .holes = holes_copy(s->holes)},

@@ -21,8 +21,6 @@ enum {
     PREWRITE_PAUSE_MAX_MS = 30000,
     PREWRITE_BUSY = 12 << 20,      /* bytes appended per second from which on the traffic has the disk for itself */
     PREWRITE_BUSY_PAUSE_MS = 100,
-    BURST_S = 60,                  /* the time whose traffic the pool should take */
-    MEMORY_S = 1800,               /* the time in which a past burst is forgotten */
     POOL_SHARE = 10,               /* the pool pre-writes at most this part of the free disk */
 };
 
@@ -174,22 +172,45 @@ static void prewrite_step(struct env_timer *t)
     env_job_submit(j->env, ENV_QUEUE_BULK, &s->job, prewrite_work, prewrite_done);
 }
 
-/* What a minute of the traffic of late wrote, as a leaky bucket, and the largest such value, slowly forgotten. */
+static void delete_work(struct env_job *job)
+{
+    struct segment_job *s = container_of(job, struct segment_job, job);
+    env_unlink(s->journal->env, s->from);
+}
+
+static void delete_done(struct env_job *job)
+{
+    struct segment_job *s = container_of(job, struct segment_job, job);
+    journal_unref(s->journal);
+    free(s);
+}
+
+void pool_release(struct journal *j)
+{
+    uint64_t largest = 0, keep = max_u64(j->traffic.burst, j->planned_size);
+    for (size_t i = 0; i < j->n_pool; i++) {
+        largest = max_u64(largest, j->pool[i].size);
+    }
+    /* Segments wait some seconds to be carried, so their successors need files meanwhile. */
+    keep = max_u64(keep, j->traffic.last_window_bytes);
+    if (largest > keep || j->pool_bytes - largest >= keep) {
+        struct segment_job *s = xcalloc(1, sizeof *s);
+        s->journal = j;
+        pool_take(j, s);
+        j->disk_free += s->size;
+        j->refs++;
+        env_job_submit(j->env, ENV_QUEUE_BULK, &s->job, delete_work, delete_done);
+    }
+}
+
 static void want_update(struct journal *j)
 {
-    uint64_t now = env_clock_ns(j->env);
-    uint64_t ms = min_u64((now - j->pool_tick_ns) / 1000000u, BURST_S * 1000u);
-    uint64_t bytes = j->stats.bytes_written - j->pool_tick_bytes;
-    j->pool_tick_ns = now;
-    j->pool_tick_bytes = j->stats.bytes_written;
-    j->pool_level = j->pool_level - j->pool_level / (BURST_S * 1000u) * ms + bytes;
-    j->pool_want = max_u64(j->pool_want - j->pool_want / (MEMORY_S * 1000u) * ms, max_u64(j->pool_level, j->planned_size));
+    j->pool_want = max_u64(j->traffic.burst, j->planned_size);
     j->pool_want = min_u64(j->pool_want, min_u64(j->o.pool_max, j->disk_free / POOL_SHARE));
 }
 
 int pool_open(struct journal *j)
 {
-    j->pool_tick_ns = env_clock_ns(j->env);
     return env_timer_init(j->env, &j->pool_timer, prewrite_step);
 }
 

@@ -124,7 +124,7 @@ static void disk_read_done(struct env_io *io)
     struct journal *j = d->journal;
     bool good = is_good(d, d->head);
     if (!good && ++d->attempts < READ_ATTEMPTS && !j->closed) {
-        env_io_submit(j->env, ENV_QUEUE_READ, &d->io, disk_read_done); /* the disk may do better the next time */
+        segment_submit_read(d->segment, &d->io, disk_read_done); /* the disk may do better the next time */
         return;
     }
     LIST_REMOVE(d, others);
@@ -214,7 +214,7 @@ static bool read_from_disk(struct journal *j, struct journal_read *r, bool alone
     s->pins++;
     j->refs++;
     j->stats.disk_reads++;
-    env_io_submit(j->env, ENV_QUEUE_READ, &d->io, disk_read_done);
+    segment_submit_read(d->segment, &d->io, disk_read_done);
     return false;
 }
 

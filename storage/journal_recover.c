@@ -51,6 +51,8 @@ static void name_found(void *arg, const char *name)
     uint64_t number;
     if (name_number(name, "pool-", &number)) {
         pool_found(l->j, number);
+    } else if (strcmp(name, PACK_TEMPORARY_NAME) == 0) {
+        l->has_temporary = true;
     } else if (name_number(name, "index-", &number)) {
         if (l->n_indexes == l->cap_indexes) {
             l->cap_indexes = l->cap_indexes > 0 ? 2 * l->cap_indexes : 16;
@@ -110,9 +112,9 @@ static int read_header(struct journal *j, struct recovery *r, struct found *f)
     }
     static const uint8_t none[16];
     const struct jf_segment_header *h = &f->h;
-    if (h->version != JF_VERSION) {
-        recovery_complain(r, "%s has format version %u; this program supports version %d", path,
-                          h->version, JF_VERSION);
+    if (h->version != JF_VERSION && h->version != JF_VERSION_PACKED) {
+        recovery_complain(r, "%s has format version %u; this program supports up to %d", path,
+                          h->version, JF_VERSION_PACKED);
         return ENV_EXIT_FORMAT;
     }
     if (h->node_id != j->o.node_id || h->lane != j->o.lane) {
@@ -147,7 +149,7 @@ static int to_pool(struct journal *j, struct found *f)
         return 0;
     }
     segment_path(j, from, "seg", f->number);
-    if (holes != NULL || newer) {
+    if (holes != NULL || newer || f->h.version == JF_VERSION_PACKED) {
         free(holes);
         return env_unlink(j->env, from);
     }
@@ -169,6 +171,15 @@ static int take_holes(struct journal *j, struct recovery *r, struct segment *s, 
     } else if (s->holes != NULL) {
         int64_t taken = env_file_allocated(j->env, s->file);
         s->punched = taken >= 0 ? min_u64(holes_bytes(s->holes), s->size - min_u64(s->size, (uint64_t)taken)) : 0;
+    }
+    return e;
+}
+
+static int load_packed(struct journal *j, struct recovery *r, struct segment *s)
+{
+    int e = pack_recover(j, s);
+    if (e != 0) {
+        recovery_complain(r, "cannot read segment %" PRIx64 ": %s", s->number, strerror(-e));
     }
     return e;
 }
@@ -319,7 +330,7 @@ static int recover_segments(struct journal *j, struct recovery *r, struct segmen
         j->next_jseq = max_u64(j->next_jseq, f->h.first_jseq);
         r->header_copies += f->one_bad;
         struct segment *s = take_segment(j, f);
-        e = take_holes(j, r, s, f);
+        e = f->h.version == JF_VERSION_PACKED ? load_packed(j, r, s) : take_holes(j, r, s, f);
         if (e != 0) {
             break;
         }
@@ -432,6 +443,9 @@ static int recover(struct journal *j, struct recovery *r)
     if (j->o.read_only) {
         j->active = tail;
         return replay_run(j, &r->replay, r->rec);
+    }
+    if (r->names.has_temporary) {
+        pack_delete_temporary(j);
     }
     env_point(j->env, POINT_RECOVER_READ);
     /* F3: what recovery read may still be only in the page cache. Nothing leaves this function before it is on the disk. */

@@ -26,11 +26,11 @@ static int flush_rewritten(struct journal *j, struct rewritten **list)
 }
 
 /* What the scan found good must be good again; a record that was found damaged is taken as it is, under the checksum that tells so. */
-static int read_checked(struct journal *j, struct env_file *file, uint8_t *buf, size_t n, uint64_t from, const struct jf_dirent *d, bool damaged_too)
+static int read_checked(struct pack_reader *file, uint8_t *buf, size_t n, uint64_t from, const struct jf_dirent *d, bool damaged_too)
 {
     ssize_t got = 0;
     for (int i = 0; i < 3 && n > 0; i++) {
-        got = env_file_pread(j->env, file, buf, n, from);
+        got = pack_read(file, buf, n, from);
         if (got >= 0 && (uint64_t)got >= d->pos - from + d->len && crc32c(0, buf + (d->pos - from), d->len) == d->crc) {
             return 0;
         }
@@ -44,8 +44,8 @@ int rewrite_tail(struct journal *j, struct replay *replay, struct segment *old)
 {
     char path[JOURNAL_PATH_MAX];
     segment_path(j, path, "seg", old->number);
-    struct env_file *file;
-    int e = scan_open_direct(j, old->number, &file);
+    struct pack_reader reader = {.env = j->env, .table = old->packed};
+    int e = scan_open_direct(j, old->number, &reader.file);
     if (e != 0) {
         return e;
     }
@@ -66,7 +66,7 @@ int rewrite_tail(struct journal *j, struct replay *replay, struct segment *old)
         pending = w;
         w->bytes = aligned_alloc(JF_ALIGN, n > 0 ? n : JF_ALIGN);
         w->bytes = w->bytes != NULL ? w->bytes : memory_exhausted(NULL, n);
-        e = read_checked(j, file, w->bytes, n, from, d, old->damaged);
+        e = read_checked(&reader, w->bytes, n, from, d, old->damaged);
         w->append.record = (struct journal_record){.kind = (enum journal_kind)d->kind, .data = w->bytes + (d->pos - from), .len = d->len};
         if (e == 0) {
             journal_put_raw(j, &w->append, d);
@@ -76,7 +76,8 @@ int rewrite_tail(struct journal *j, struct replay *replay, struct segment *old)
         }
     }
     e = e == 0 ? flush_rewritten(j, &pending) : e;
-    env_file_close(j->env, file);
+    env_file_close(j->env, reader.file);
+    pack_reader_clear(&reader);
     if (e != 0) {
         return e;
     }

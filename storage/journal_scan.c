@@ -9,8 +9,7 @@ enum { WINDOW_BYTES = 1 << 20 };
 
 /* A window onto a file, moved forward; what lies beyond the end of the file reads as zeros. */
 struct window {
-    struct env *env;
-    struct env_file *file;
+    struct pack_reader reader;
     uint8_t *buf;
     uint64_t pos;
     size_t len, cap;
@@ -21,10 +20,16 @@ struct window {
 enum { FAILING_BYTES = 32 << 10 }; /* so much on end that cannot be read is no bad place of a disk but a disk that fails */
 enum { READ_ATTEMPTS = 3 }; /* an error or a flipped bit on the way from the disk must not pass for a torn tail */
 
+static int64_t window_file_size(const struct window *w)
+{
+    const struct pack_reader *r = &w->reader;
+    return r->table != NULL ? r->table->end : env_file_size(r->env, r->file);
+}
+
 static bool read_page(struct window *w, uint8_t *to, uint64_t pos)
 {
     for (int i = 0; i < READ_ATTEMPTS; i++) {
-        ssize_t n = env_file_pread(w->env, w->file, to, JF_ALIGN, pos);
+        ssize_t n = pack_read(&w->reader, to, JF_ALIGN, pos);
         if (n >= 0) {
             memset(to + n, 0, JF_ALIGN - (size_t)n);
             return true;
@@ -41,7 +46,7 @@ static const uint8_t *window_at(struct window *w, uint64_t pos, size_t n)
     }
     uint64_t from = pos / JF_ALIGN * JF_ALIGN;
     size_t want = (size_t)ALIGN_UP(pos + n - from, JF_ALIGN);
-    int64_t size = env_file_size(w->env, w->file);
+    int64_t size = window_file_size(w);
     uint64_t ahead = size > 0 && (uint64_t)size > from ? min_u64(WINDOW_BYTES, ALIGN_UP((uint64_t)size - from, JF_ALIGN)) : 0;
     want = max_u64(want, ahead); /* no more than there is: segments may be small */
     if (want > w->cap) {
@@ -51,7 +56,7 @@ static const uint8_t *window_at(struct window *w, uint64_t pos, size_t n)
         w->buf = w->buf != NULL ? w->buf : memory_exhausted(NULL, want); /* not an error of the disk, as which it would be told */
         w->cap = want;
     }
-    ssize_t got = env_file_pread(w->env, w->file, w->buf, want, from);
+    ssize_t got = pack_read(&w->reader, w->buf, want, from);
     if (got < 0) {
         /* One bad sector must not hide the rest: what cannot be read piece by piece either reads as zeros, which is damage. */
         size_t on_end = 0;
@@ -185,14 +190,14 @@ int scan_open_direct(struct journal *j, uint64_t segment, struct env_file **out)
 int scan_segment(struct journal *j, struct segment *s, uint64_t limit, bool direct, struct scan *out)
 {
     memset(out, 0, sizeof *out);
-    struct window w = {.env = j->env, .file = s->file};
+    struct window w = {.reader = {.env = j->env, .file = s->file, .table = s->packed}};
     if (direct) {
-        int e = scan_open_direct(j, s->number, &w.file);
+        int e = scan_open_direct(j, s->number, &w.reader.file);
         if (e != 0) {
             return e;
         }
     }
-    int64_t size = env_file_size(j->env, w.file);
+    int64_t size = window_file_size(&w);
     if (size < 0) {
         w.error = (int)size;
     }
@@ -236,9 +241,10 @@ int scan_segment(struct journal *j, struct segment *s, uint64_t limit, bool dire
         pos = start + h.length;
     }
     if (direct) {
-        env_file_close(j->env, w.file);
+        env_file_close(j->env, w.reader.file);
     }
     out->unreadable = w.unreadable;
+    pack_reader_clear(&w.reader);
     free(w.buf);
     if (w.error != 0) {
         scan_free(out);
@@ -256,7 +262,7 @@ void scan_free(struct scan *s)
 
 static bool footer_once(struct journal *j, struct segment *s, uint64_t end, struct jf_dirent **dir, size_t *n, uint32_t *footer_pos, struct jf_block_header *h)
 {
-    struct window w = {.env = j->env, .file = s->file};
+    struct window w = {.reader = {.env = j->env, .file = s->file, .table = s->packed}};
     bool ok = false;
     const uint8_t *p = NULL;
     if (end >= JF_DATA + JF_ALIGN && end % JF_ALIGN == 0) {
@@ -280,6 +286,7 @@ static bool footer_once(struct journal *j, struct segment *s, uint64_t end, stru
         }
         *footer_pos = (uint32_t)(end - h->length);
     }
+    pack_reader_clear(&w.reader);
     free(w.buf);
     return ok;
 }

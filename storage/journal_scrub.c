@@ -14,7 +14,7 @@ struct scrub {
     struct env_job job;
     struct journal *journal;
     struct segment *segment;     /* pinned */
-    struct env_file *file;
+    struct pack_reader reader;
     uint64_t budget, read;
     uint32_t pos, end;           /* what is left of the segment */
     uint64_t salt;
@@ -35,7 +35,7 @@ static bool load(struct scrub *s, uint32_t pos, size_t n)
         s->buf = aligned_alloc(JF_ALIGN, n);
         s->cap = s->buf != NULL ? n : 0;
     }
-    return s->buf != NULL && env_file_pread(s->journal->env, s->file, s->buf, n, pos) == (ssize_t)n;
+    return s->buf != NULL && pack_read(&s->reader, s->buf, n, pos) == (ssize_t)n;
 }
 
 /* Checks the block at pos. Returns its length; 0: nothing there says so. *good: every byte of it is right. Bad records are noted if `note`. */
@@ -72,6 +72,12 @@ static uint32_t check_block(struct scrub *s, bool note, bool *good)
 static void work(struct env_job *job)
 {
     struct scrub *s = container_of(job, struct scrub, job);
+    const struct pack_table *table = s->reader.table;
+    if (table != NULL && s->pos == JF_DATA) {
+        struct pack_table *stored = pack_table_new(table->salt, table->position, table->size);
+        pack_read_table(&s->reader, stored); /* a failure sets `degraded` */
+        free(stored);
+    }
     while ((s->pos = (uint32_t)holes_end(s->holes, s->pos)) < s->end && s->read < s->budget) {
         bool good = false;
         uint32_t length = 0;
@@ -89,7 +95,8 @@ static void work(struct env_job *job)
 
 static void scrub_free(struct scrub *s)
 {
-    env_file_close(s->journal->env, s->file);
+    env_file_close(s->journal->env, s->reader.file);
+    pack_reader_clear(&s->reader);
     free(s->holes);
     free(s->buf);
     free(s->bad);
@@ -121,6 +128,7 @@ static void done(struct env_job *job)
     if (!j->closed && !j->dead) {
         j->stats.scrubbed_bytes += s->read;
         segment->damaged = segment->damaged || s->broken;
+        segment->repack = segment->repack || s->reader.degraded;
         for (size_t i = 0; i < s->n_bad; i++) {
             tell(j, segment, &s->bad[i]);
         }
@@ -164,8 +172,12 @@ void scrub_tick(struct journal *j)
         j->scrub_from_ms = now + j->o.scrub_rest_ms;
         return;
     }
+    if (pack_may_rename(j, segment)) {
+        return;
+    }
     struct scrub *s = xcalloc(1, sizeof *s);
-    if (scan_open_direct(j, segment->number, &s->file) != 0) {
+    s->reader = (struct pack_reader){.env = j->env, .table = segment->packed, .check_copies = true};
+    if (scan_open_direct(j, segment->number, &s->reader.file) != 0) {
         free(s); /* no descriptor, say: again in a second */
         return;
     }

@@ -6,7 +6,7 @@
 
 #include "storage/journal_index_impl.h"
 
-enum { SPARE_AGAIN_MS = 100 };
+enum { SPARE_AGAIN_MS = 100, SLACK_DIVISOR = 8 };
 
 /* ---- the list ---- */
 
@@ -61,6 +61,7 @@ void segment_remove(struct journal *j, struct segment *s)
     }
     free(s->dir);
     free(s->groups);
+    free(s->packed);
     free(s->holes);
     free(s->index.holes);
     free(s);
@@ -125,6 +126,24 @@ void segment_note(struct segment *s, const struct jf_dirent *d)
     g->bytes += jf_record_length(d->len) + 2 * JF_DIRENT_SIZE;
 }
 
+uint64_t segment_record_bytes(const struct segment *s)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < s->n_groups; i++) {
+        sum += s->groups[i].bytes;
+    }
+    return sum;
+}
+
+void segment_put_manifest(struct journal *j)
+{
+    if (j->active->n_dir == 0) {
+        struct journal_append *a = xcalloc(1, sizeof *a);
+        a->record.kind = (enum journal_kind)JF_KIND_FREE;
+        journal_put_own(j, a);
+    }
+}
+
 void segment_path(const struct journal *j, char *buf, const char *prefix, uint64_t number)
 {
     snprintf(buf, JOURNAL_PATH_MAX, "%s/%s-%016" PRIx64, j->dir, prefix, number);
@@ -148,7 +167,7 @@ void segment_begin(struct journal *j, uint64_t need)
         struct unit *footer = unit_add(j, UNIT_FOOTER, old);
         unit_close(j, footer);
         old->state = SEGMENT_SEALED;
-        j->planned_size = min_u64(2 * j->planned_size, j->o.segment_max);
+        traffic_note_seal(j);
     }
     uint64_t size = space_segment_size(j);
     struct segment *s = segment_add(j, j->next_number++);
@@ -329,6 +348,53 @@ void spare_prepare(struct journal *j)
     }
 }
 
+static void truncate_work(struct env_job *job)
+{
+    struct segment_job *s = container_of(job, struct segment_job, job);
+    if (env_file_truncate(s->journal->env, s->file, s->step) == 0) {
+        s->size = s->step;
+    }
+}
+
+void spare_shrink(struct journal *j)
+{
+    if (j->spare_state == SPARE_READY && j->spare.size > j->planned_size) {
+        j->spare_state = SPARE_RUNNING;
+        j->spare.step = j->planned_size;
+        j->spare.kept = UINT64_MAX;
+        j->refs++;
+        env_job_submit(j->env, ENV_QUEUE_BULK, &j->spare.job, truncate_work, spare_done);
+    }
+}
+
+static void slack_released(struct env_job *job)
+{
+    struct segment_job *s = container_of(job, struct segment_job, job);
+    segment_unpin(s->journal, segment_find(s->journal, s->number));
+    journal_unref(s->journal);
+    free(s);
+}
+
+void segment_release_slack(struct journal *j)
+{
+    for (size_t i = 0; i < j->n_segments; i++) {
+        struct segment *s = j->segments[i];
+        /* A hole map follows the blocks, and the rest of a damaged file may help an operator. */
+        bool plain = s->holes == NULL && !s->damaged && !s->gaps && s->footer_pos != 0;
+        if (plain && s->state == SEGMENT_SEALED && s->pins == 0 && s->allocated <= s->size &&
+            s->stable > JOURNAL_STABLE_CALLS && s->allocated > s->tail + s->size / SLACK_DIVISOR) {
+            struct segment_job *job = xmalloc(sizeof *job);
+            *job = (struct segment_job){
+                .journal = j, .file = s->file, .number = s->number, .step = s->tail};
+            s->allocated = s->tail;
+            s->pins++;
+            j->refs++;
+            env_job_submit(j->env, ENV_QUEUE_BULK, &job->job, truncate_work, slack_released);
+            return;
+        }
+    }
+}
+
 /* to is empty: the file is not worth keeping. */
 static void recycle_work(struct env_job *job)
 {
@@ -364,7 +430,7 @@ void segment_recycle(struct journal *j, struct segment *s)
     job->size = max_u64(s->allocated, s->tail);
     s->file = NULL;
     segment_path(j, job->from, "seg", s->number);
-    if (s->holes == NULL) { /* F9: what was written into holes would need room anew */
+    if (s->holes == NULL && s->packed == NULL) { /* F9: what was written into holes would need room anew */
         pool_name(j, job);
     }
     cache_drop_segment(j->cache, s->number);
@@ -379,6 +445,9 @@ void segment_unpin(struct journal *j, struct segment *s)
 {
     sluice_assert(s->pins > 0);
     s->pins--;
+    if (j->pack_job != NULL) {
+        pack_switch_files(j);
+    }
     if (s->pins == 0 && s->state == SEGMENT_FREE && !j->closed && !j->dead) {
         segment_recycle(j, s);
     }

@@ -28,6 +28,7 @@ enum {
     SEGMENT_BYTES_MIN = 1 << 20,
     /* limit on undersized segments: each costs a descriptor and an entry in every manifest */
     SEGMENTS_SMALL = 64,
+    PACKED_PER_SMALL = 4, /* it takes this many more segments to fill the disk if they are packed */
     /* hole punching starts this many segments before records would be refused */
     SEGMENTS_AHEAD = 4,
     DESCRIPTORS_MIN = 4,
@@ -122,10 +123,24 @@ uint64_t space_for_index(const struct journal *j)
     return journal_space(j) ? min_u64(above_reserve, free_now(j)) / 2 : 0;
 }
 
+/* Packing may use more of the reserve than carrying, whose copies it has to shrink. */
+bool space_for_packing(const struct journal *j, uint64_t bytes)
+{
+    return free_now(j) > j->o.reserve / 8 + bytes;
+}
+
 bool space_needs_holes(const struct journal *j, uint64_t bytes)
 {
     return !journal_space(j) ||
            available_bytes(j) <= 2 * j->o.reserve + SEGMENTS_AHEAD * j->planned_size + bytes;
+}
+
+/* Returns true if the traffic, rather than a lack of space, gave a segment this size. */
+static bool is_regular_size(const struct journal *j, uint64_t size)
+{
+    uint64_t factor = size / j->o.segment_first;
+    return size % j->o.segment_first == 0 && (factor & (factor - 1)) == 0 &&
+           size != SEGMENT_BYTES_MIN;
 }
 
 /* Returns the size for a new segment. Freeing a segment first needs space to copy its live records,
@@ -133,10 +148,15 @@ bool space_needs_holes(const struct journal *j, uint64_t bytes)
  * freeing each makes space to copy a larger one. */
 uint64_t space_segment_size(const struct journal *j)
 {
-    unsigned n_small = 0;
+    unsigned n_small = 0, n_packed = 0;
     for (size_t i = 0; i < j->n_segments; i++) {
-        n_small += j->segments[i]->size < j->planned_size / 2;
+        const struct segment *s = j->segments[i];
+        if (s->size < j->planned_size / 2 && !is_regular_size(j, s->size)) {
+            n_small += s->packed == NULL;
+            n_packed += s->packed != NULL;
+        }
     }
+    n_small += n_packed / PACKED_PER_SMALL;
     uint64_t part =
         max_u64(available_bytes(j) / SEGMENT_SIZE_DIVISOR / JF_ALIGN * JF_ALIGN, SEGMENT_BYTES_MIN);
     return n_small < SEGMENTS_SMALL ? min_u64(part, j->planned_size) : j->planned_size;

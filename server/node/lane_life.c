@@ -451,6 +451,9 @@ static void map_here(struct lane *l, void *arg)
         cluster_map_unref(l->map);
     }
     l->map = map;
+    if (map->level >= FEATURE_LEVEL_AWS_RESOURCES) {
+        journal_allow_packing(l->journal);
+    }
     lane_store_update(l);
     struct links *links = groups_links(l->groups);
     for (unsigned i = 0; i < map->n_nodes; i++) {

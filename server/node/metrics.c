@@ -46,6 +46,12 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(backlog, "journal_backlog_bytes", "gauge", "Bytes waiting to be flushed to disk.") \
     X(pool_written, "journal_pool_written_bytes_total", "counter", \
       "Bytes written to prepare spare segment files.") \
+    X(segment_bytes, "journal_segment_bytes", "gauge", \
+      "Disk space of the journal segments that are in use.") \
+    X(packed_segments, "journal_packed_segments", "gauge", \
+      "Journal segments that are stored without padding and repeated headers.") \
+    X(pack_failures, "journal_pack_failures_total", "counter", \
+      "Attempts to pack a journal segment that met damage or a disk error.") \
     X(index_written_bytes, "index_written_bytes_total", "counter", \
       "Bytes written to the index files of journal segments.") \
     X(index_loads, "index_loads_total", "counter", "Parts of the batch index read from disk.") \

@@ -54,8 +54,8 @@ struct run {
 
     uint64_t calls;           /* that changed the disk */
     uint64_t step, part;      /* crash at every step-th call */
-    uint64_t states, failures, freed, carried, punched;
-    bool tracing, child;
+    uint64_t states, failures, freed, carried, punched, packed;
+    bool tracing, child, pack;
     int way;
     struct sim_disk_copy *disk;
 };
@@ -159,7 +159,7 @@ static const char *differs(struct run *run, const struct group *g, const struct 
             }
             next = f->index + 1;
         }
-        if (i + 3 >= r->n_entries && !same_bytes(run, f, e)) {
+        if ((run->pack || i + 3 >= r->n_entries) && !same_bytes(run, f, e)) {
             return "an entry has other bytes";
         }
     }
@@ -261,6 +261,7 @@ static void passed(struct env_watch *w, struct env *env, enum env_point p)
 {
     (void)w;
     (void)env;
+    the_run->packed += p == POINT_PACK_RENAMED;
     if (p == POINT_DISK_WRITTEN || p == POINT_DISK_SYNCED) {
         crash_here(the_run, env_point_name(p));
     }
@@ -282,6 +283,9 @@ static void life(struct env *env, void *arg)
     }
     if (run->open_error == 0) {
         journal_set_owner(run->journal, run, needs, NULL, NULL);
+    }
+    if (run->open_error == 0 && run->pack) {
+        journal_allow_packing(run->journal);
     }
 }
 
@@ -422,12 +426,12 @@ static void one_record(struct run *run, uint64_t group)
 static void turn(void *arg)
 {
     struct run *run = arg;
-    for (uint64_t n = 1 + pick(run, 6); n > 0; n--) {
+    for (uint64_t n = 1 + pick(run, run->pack ? 12 : 6); n > 0; n--) {
         /* The first group rests most of the time: what it has left is carried forward. */
         uint64_t group = 1 + pick(run, GROUPS);
         one_record(run, group == 1 && pick(run, 10) != 0 ? 2 : group);
     }
-    if (pick(run, 4) == 0) {
+    if (pick(run, 4) == 0 || run->pack) {
         journal_collect(run->journal);
     }
 }
@@ -500,10 +504,11 @@ static void play(struct run *run, uint64_t turns)
 }
 
 static const char usage[] =
-    "sluice-journal-states [--seed N] [--turns N] [--step N [--from N]] [--jobs N] [--holes] [--disable-journal MASK]\n"
+    "sluice-journal-states [--seed N] [--turns N] [--step N [--from N]] [--jobs N] [--holes] [--pack] [--disable-journal MASK]\n"
     "Crashes a scripted run of a journal before each call that changes the disk, with all unsynced bytes and names lost, all kept, and 8 random subsets of them, and judges what is recovered.\n"
     "  --turns N  length of the script (450 unless told); --step N: at every N-th call only, the first of them being call --from; --seed N: another script\n"
     "  --holes: the disk is nearly full all the time, so that holes are punched into segments\n"
+    "  --pack: segments are packed, and all recovered entries are read\n"
     "  --disable-journal MASK: without single rules (storage/README.md), which must then fail\n"
     "Exit status: 0 as it should be, 1 a state was not recovered, 2 a wrong argument.\n";
 
@@ -511,9 +516,10 @@ int main(int argc, char **argv)
 {
     uint64_t seed = 1, turns = 450, step = 1, from = 0, jobs = 2;
     unsigned disable = 0;
-    bool holes = false;
+    bool holes = false, pack = false;
     static const struct option options[] = {{"help", no_argument, NULL, 'h'}, {"seed", required_argument, NULL, 's'}, {"turns", required_argument, NULL, 't'},
                                             {"step", required_argument, NULL, 'e'}, {"from", required_argument, NULL, 'f'}, {"jobs", required_argument, NULL, 'j'}, {"holes", no_argument, NULL, 'o'},
+                                            {"pack", no_argument, NULL, 'p'},
                                             {"disable-journal", required_argument, NULL, 'd'}, {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         uint64_t v = optarg != NULL ? strtoull(optarg, NULL, 10) : 0;
@@ -525,6 +531,7 @@ int main(int argc, char **argv)
         case 'f': from = v; break;
         case 'j': jobs = v; break;
         case 'o': holes = true; break;
+        case 'p': pack = true; break;
         case 'd': disable = (unsigned)strtoul(optarg, NULL, 0); break;
         default: return 2;
         }
@@ -541,6 +548,7 @@ int main(int argc, char **argv)
         if (pid == 0) {
             struct run *run = xcalloc(1, sizeof *run);
             run->seed = seed;
+            run->pack = pack;
             run->o.test_disable = disable;
             run->o.reserve = holes ? NEARLY_ALL : 0;
             run->step = step * jobs;
@@ -553,6 +561,10 @@ int main(int argc, char **argv)
             if (run->freed == 0 || run->carried == 0 || (holes && run->punched == 0)) {
                 printf("FAIL: this script shows nothing of freeing, carrying or punching\n");
                 run->failures++;
+            }
+            if (pack) {
+                printf("%llu segments packed\n", (unsigned long long)run->packed);
+                run->failures += run->packed == 0;
             }
             exit(run->failures > 0);
         }

@@ -7,7 +7,7 @@
 
 #include "proto/base.h"
 #include "storage/env_sim.h"
-#include "storage/journal_format.h"
+#include "storage/pack_file.h"
 
 enum { WALK_SEGMENTS = 256 };
 
@@ -23,6 +23,33 @@ static inline const uint8_t *walk_block(const struct walk_segment *s, uint64_t *
     }
     *pos += b->length;
     return p;
+}
+
+/* Visits the records of a packed segment. Their pos and len are those of their data in the file. */
+static inline unsigned walk_packed(const struct walk_segment *s, struct sim_host *h,
+                                   bool (*visit)(void *arg, struct sim_host *h, const char *path,
+                                                 const struct jf_dirent *d),
+                                   void *arg)
+{
+    unsigned n = 0;
+    struct pack_table *t = pack_table_new(s->h.salt, s->h.position, s->h.size);
+    bool whole = JF_DATA + pack_table_length(t) <= (uint64_t)s->size &&
+                 pack_table_decode(t, s->bytes + JF_DATA) && t->frames->copy_pos <= s->size;
+    for (uint32_t i = 0; whole && i < t->n_frames; i++) {
+        uint32_t pos = t->frames[i].file_pos;
+        uint32_t len = t->frames[i + 1].copy_pos - t->frames[i].copy_pos;
+        struct pack_frame *f = pack_frame_decode(s->bytes + pos, len, t->salt, t->position);
+        for (size_t k = 0; f != NULL && k < f->n_records; k++) {
+            struct jf_dirent d;
+            jf_dirent_decode(f->directory + k * JF_DIRENT_SIZE, &d);
+            d.pos = pos + len + f->data_pos[k];
+            d.len = f->data_pos[k + 1] - f->data_pos[k];
+            n += visit(arg, h, s->path, &d);
+        }
+        pack_frame_free(f);
+    }
+    free(t);
+    return n;
 }
 
 /* visit: once per copy of a record (not for what footers say) that a later block vouches for: damage to any other is a torn tail to the journal. Returns how often it said true. */
@@ -54,6 +81,7 @@ static inline unsigned journal_walk(struct sim_host *h, const char *dir, bool (*
         struct walk_segment *s = &segments[i];
         struct jf_block_header b;
         const uint8_t *p;
+        n += s->h.version == JF_VERSION_PACKED ? walk_packed(s, h, visit, arg) : 0;
         for (uint64_t pos = JF_DATA; (p = walk_block(s, &pos, &b)) != NULL;) {
             for (uint32_t k = 0; k < b.n_records && b.kind == JF_BLOCK_DATA && b.position + b.length <= vouched; k++) {
                 struct jf_dirent d;
