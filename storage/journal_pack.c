@@ -219,16 +219,24 @@ static uint64_t estimate_gain(const struct segment *s)
     return min_u64(padding + s->n_dir * SAVED_PER_RECORD, size / 4 * 3);
 }
 
+static bool will_stay(const struct journal *j, const struct segment *s)
+{
+    if (j->o.test_disable & JOURNAL_TEST_PACK_DELAY) {
+        return !carry_is_busy(j, s);
+    }
+    return s->stable >= JOURNAL_STABLE_CALLS && !carry_is_due(j, s);
+}
+
 static bool is_worth_packing(const struct journal *j, const struct segment *s)
 {
     if (s->state != SEGMENT_SEALED || s->number >= j->durable_segment ||
-        (s->packed != NULL && !s->repack) || s->stable < JOURNAL_STABLE_CALLS || s->damaged ||
-        s->gaps || s->holes != NULL || env_now_ms(j->env) < s->pack_from_ms) {
+        (s->packed != NULL && !s->repack) || s->damaged || s->gaps || s->holes != NULL ||
+        env_now_ms(j->env) < s->pack_from_ms) {
         return false;
     }
     uint64_t gain = estimate_gain(s);
     return (s->repack || gain >= max_u64(s->tail / GAIN_DIVISOR, GAIN_MIN)) && !holes_busy(j, s) &&
-           !carry_is_due(j, s) && space_for_packing(j, s->tail - gain);
+           will_stay(j, s) && space_for_packing(j, s->tail - gain);
 }
 
 static void begin_job(struct journal *j, struct segment *s)
@@ -260,7 +268,8 @@ void pack_tick(struct journal *j)
     }
     /* A paused job must not keep its segment from being freed, carried or punched. */
     x->abandon = x->segment->state != SEGMENT_SEALED || !space_for_packing(j, 0) ||
-                 carry_is_due(j, x->segment) || (!may_work && space_needs_holes(j, 0));
+                 (x->writer.file != NULL && carry_is_due(j, x->segment)) ||
+                 (!may_work && space_needs_holes(j, 0));
     if (may_work || x->abandon) {
         submit_job(j, pack_work, pack_done);
     }

@@ -5,6 +5,10 @@
 
 #include "storage/pack_file.h"
 
+/* For journal_options.test_disable: packs segments without waiting to see whether they stay, so
+ * that short simulations have packed ones. */
+enum { JOURNAL_TEST_PACK_DELAY = 128 };
+
 /* Zero it, then set the first three fields. */
 struct pack_writer {
     struct pack_reader source;

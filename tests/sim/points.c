@@ -9,6 +9,7 @@
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "server/node/node_impl.h"
+#include "storage/pack_writer.h"
 
 #include <stdlib.h>
 
@@ -233,6 +234,9 @@ void points_settings(const struct world *w, struct settings *s)
 {
     enum env_point at = w->points->cell.point;
     s->disk_reserve = at == POINT_HOLES_NOTED || at == POINT_HOLES_PUNCHED ? 600ull << 30 : s->disk_reserve;
+    if (at == POINT_PACK_WRITTEN || at == POINT_PACK_RENAMED) {
+        s->test_disable_journal |= JOURNAL_TEST_PACK_DELAY;
+    }
 }
 
 uint64_t points_run(struct world *w, uint64_t seconds)

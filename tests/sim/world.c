@@ -182,7 +182,7 @@ static void make_settings(struct world *w, struct world_node *n)
         tiering_settings(n);
     }
     s->test_disable_raft = w->options.disable_raft;
-    s->test_disable_journal = w->options.disable_journal;
+    s->test_disable_journal |= w->options.disable_journal;
     s->test_disable_server = w->options.disable_server;
     s->test_seal_watch = nonces_watch(w->nonces);
 }
