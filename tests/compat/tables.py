@@ -128,6 +128,8 @@ def deletion() -> None:
     table = create("deleted")
     fill(table, [{"p": str(n)} for n in range(1100)])
     equal("its size", cli("app", "tables", "deleted")[0]["items"], 1100)
+    costly = table.scan(FilterExpression=Attr("p").is_in(["x" * 5000] * 100))
+    equal("a costly filter gets shorter pages", "LastEvaluatedKey" in costly, True)
     errors: list[str | None] = [None]
 
     def write() -> None:

@@ -64,7 +64,8 @@ bool dynamodb_check_members(struct dynamodb_request *w, json_t *input)
     json_t *value;
     void *next;
     if (!json_is_object(input)) {
-        dynamodb_fail(w, "SerializationException", "The request is not a JSON object", NULL);
+        dynamodb_fail(w, "SerializationException",
+                      "The request is not a JSON object, or contains U+0000", NULL);
         return false;
     }
     json_object_foreach_safe(input, next, name, value)

@@ -9,6 +9,8 @@
 #include "server/aws/dynamodb/dynamodb_impl.h"
 
 enum { PAGE_ROWS_MAX = 10000, PAGE_BYTES_MAX = 3 << 20, SEGMENTS_MAX = 1000000 };
+/* Limits on expressions_cost(), so that one page does not stall the lane. */
+enum { ROW_COST_MAX = 2 << 20, PAGE_COST_MAX = 16 << 20 };
 
 struct scanned_row {
     struct strbuf position; /* the encoded keys of the index and the table */
@@ -283,9 +285,9 @@ static bool parse_scan(struct table_scan *s, json_t *input, char err[ERR_MAX])
         (start != NULL && !attributes_normalize(start, err))) {
         return false;
     }
-    if (s->query && s->expressions.key_condition == NULL) {
+    if (s->query != (s->expressions.key_condition != NULL)) {
         return err_fail(err, "Either the KeyConditions or KeyConditionExpression parameter must be "
-                             "specified in the request.");
+                             "specified in a Query, and neither in a Scan.");
     }
     if (select[0] != '\0' &&
         (strcmp(select, "SPECIFIC_ATTRIBUTES") == 0) != (s->expressions.projection != NULL)) {
@@ -296,6 +298,11 @@ static bool parse_scan(struct table_scan *s, json_t *input, char err[ERR_MAX])
     }
     s->limit =
         limit != NULL ? min_u64((uint64_t)json_integer_value(limit), PAGE_ROWS_MAX) : PAGE_ROWS_MAX;
+    size_t cost = expressions_cost(&s->expressions, ROW_COST_MAX);
+    if (cost > ROW_COST_MAX) {
+        return err_fail(err, "The expressions exceed 2 MiB with their names and values");
+    }
+    s->limit = min_u64(s->limit, PAGE_COST_MAX / (cost + 1));
     s->backward = s->query && json_is_false(json_object_get(input, "ScanIndexForward"));
     return true;
 }

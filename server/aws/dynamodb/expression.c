@@ -88,6 +88,16 @@ void expressions_free(struct dynamodb_expressions *all)
     }
 }
 
+size_t expressions_cost(const struct dynamodb_expressions *all, size_t max)
+{
+    size_t cost = 0;
+    for (const struct dynamodb_expression *e = all->last_allocated; e != NULL && cost <= max;
+         e = e->allocated_before) {
+        cost += sizeof *e + json_dumpb(e->json, NULL, 0, JSON_COMPACT);
+    }
+    return cost;
+}
+
 /* ---- checks ---- */
 
 static const json_t *constant_argument(const struct dynamodb_expression *e, size_t i)

@@ -73,6 +73,8 @@ struct dynamodb_expressions {
  * false if one is invalid. Call expressions_free() in either case. */
 bool expressions_compile(struct dynamodb_expressions *out, json_t *input, char err[ERR_MAX]);
 void expressions_free(struct dynamodb_expressions *all);
+/* Estimates the work of evaluating the expressions once, in bytes. Stops counting above `max`. */
+size_t expressions_cost(const struct dynamodb_expressions *all, size_t max);
 
 /* Evaluates a condition. `item` is NULL if it does not exist. A NULL condition holds. */
 bool expression_holds(const struct dynamodb_expression *condition, const json_t *item);

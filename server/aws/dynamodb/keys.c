@@ -5,6 +5,8 @@
 
 #include "proto/base.h"
 
+enum { KEY_CONSTANT_MAX = 4096 }; /* more than the longest key in base64 */
+
 size_t dynamodb_find(const json_t *list, const char *member, const char *value)
 {
     size_t i = 0;
@@ -151,6 +153,9 @@ static bool add_key_term(const struct key_schema *s, const struct dynamodb_expre
         return err_fail(err, "KeyConditionExpressions must only contain one condition per key");
     }
     for (size_t i = 0; i < e->n_args; i++) {
+        if (json_string_length(attribute_content(e->args[i]->json)) > KEY_CONSTANT_MAX) {
+            return err_fail(err, INVALID_PARAMETER "A value is too long for the key %s", name);
+        }
         if (e->args[i] != path && !attribute_is(e->args[i]->json, s->types[part])) {
             return err_fail(err, INVALID_PARAMETER
                             "Condition parameter type does not match schema type");
