@@ -1,5 +1,6 @@
 """The client of table_expiry.sh."""
 
+import json
 import os
 import re
 import subprocess
@@ -51,6 +52,16 @@ def delete_tables() -> None:
         create(name).delete()
 
 
+def interrupt_deletion() -> None:
+    """Leaves a table as a node does that fails after the first step of DeleteTable."""
+    fill(create("interrupted"), [{"p": str(n)} for n in range(EXPIRED)])
+    key, value = (b.hex() for b in (b"t/interrupted", b'{"Deleting":true}'))
+    body = {"stream": "@interrupted", "writes": [{"key": key, "value": value, "any": True}]}
+    url = os.environ["ADMIN_ENDPOINTS"].split(",")[0] + "/api/items"
+    request = urllib.request.Request(url, json.dumps(body).encode(), {"X-Sluice": "1"})
+    urllib.request.urlopen(request, timeout=30).close()
+
+
 def expiry() -> None:
     now = int(time.time())
     kept = [{"t": 1}, {"t": now + 86400}, {}, {"t": str(now - 1)}]
@@ -63,6 +74,7 @@ def expiry() -> None:
     set_ttl("disabled", enabled=False)
     disabled.put_item(Item={"p": "due", "t": now - 1})
     delete_tables()
+    interrupt_deletion()
     subprocess.run(
         [os.environ["COMPAT_CLUSTER"], "kill", "3", "--dir", os.environ["COMPAT_DIR"]], check=True
     )
@@ -73,7 +85,7 @@ def expiry() -> None:
         soon(f"{name} keeps only live items", lambda n=name: keys(n), KEPT, 20)
     soon("the metric", expired_total, EXPIRED * len(TABLES))
     soon(
-        "only the empty application is removed",
+        "only the empty applications are removed",
         applications,
         ["disabled", *TABLES, "group", "sibling"],
         20,
@@ -83,7 +95,10 @@ def expiry() -> None:
 
 
 def applications() -> list[str]:
-    return [application["name"] for application in cli("app", "list")]
+    try:
+        return [application["name"] for application in cli("app", "list")]
+    except subprocess.CalledProcessError:  # one was deleted during the command
+        return []
 
 
 def restored() -> None:

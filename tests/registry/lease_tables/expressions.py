@@ -54,25 +54,7 @@ def item(key: str) -> dict[str, Any]:
 
 
 def path() -> str:
-    return rng.choice(
-        [
-            "a",
-            "n",
-            "t",
-            "x",
-            "x.y",
-            "m",
-            "m.a",
-            "m.x",
-            "m.l",
-            "m.l[0]",
-            "l",
-            "l[0]",
-            "l[1].a",
-            "l[2]",
-            "l[7]",
-        ]
-    )
+    return rng.choice("a n t x x.y m m.a m.x m.l m.l[0] l l[0] l[1].a l[2] l[7]".split())
 
 
 def constant(v: Any) -> str:
@@ -99,15 +81,19 @@ def predicate() -> str:
 
 
 def action() -> str:
+    target, source = path(), path()
+    while target != source and target.startswith(source):  # dynalite builds a cycle and crashes
+        source = path()
+    number, elements = constant(rng.choice(SCALARS[1])), constant([value()])
     return rng.choice(
         [
-            f"SET {path()} = {rng.choice([path(), constant(value())])}",
-            f"SET {path()} = {rng.choice(['n', path()])} {rng.choice('+-')} {constant(rng.choice(SCALARS[1]))}",
-            f"SET {path()} = if_not_exists({path()}, {constant(value())})",
-            f"SET {path()} = list_append({constant([value()])}, {rng.choice(['m.l', path()])})",
-            f"REMOVE {path()}",
-            f"ADD {path()} {constant(rng.choice([2, {'a', 'c'}]))}",
-            f"DELETE {rng.choice(['t', path()])} {constant(rng.choice(OTHERS))}",
+            f"SET {target} = {rng.choice([source, constant(value())])}",
+            f"SET {target} = {rng.choice(['n', source])} {rng.choice('+-')} {number}",
+            f"SET {target} = if_not_exists({source}, {constant(value())})",
+            f"SET {target} = list_append({elements}, {rng.choice(['m.l', source])})",
+            f"REMOVE {target}",
+            f"ADD {target} {constant(rng.choice([2, {'a', 'c'}]))}",
+            f"DELETE {rng.choice(['t', target])} {constant(rng.choice(OTHERS))}",
         ]
     )
 
