@@ -18,7 +18,7 @@ struct scanned_row {
     size_t bytes;
 };
 
-struct table_scan {
+struct lease_scan {
     struct dynamodb_expressions expressions;
     bool query, backward;
     size_t limit;
@@ -30,7 +30,7 @@ struct table_scan {
     size_t n_rows;
 };
 
-static void truncate_rows(struct table_scan *s, size_t n)
+static void truncate_rows(struct lease_scan *s, size_t n)
 {
     while (s->n_rows > n) {
         struct scanned_row *row = &s->rows[--s->n_rows];
@@ -41,7 +41,7 @@ static void truncate_rows(struct table_scan *s, size_t n)
 
 static void free_scan(struct dynamodb_request *w)
 {
-    struct table_scan *s = w->state;
+    struct lease_scan *s = w->state;
     truncate_rows(s, 0);
     free(s->rows);
     expressions_free(&s->expressions);
@@ -50,13 +50,13 @@ static void free_scan(struct dynamodb_request *w)
     strbuf_free(&s->after);
 }
 
-static bool in_stored_order(const struct table_scan *s)
+static bool in_stored_order(const struct lease_scan *s)
 {
     return s->index == NULL && !s->backward;
 }
 
 /* Encodes an item's position. Returns false if it lacks a key, and so is not in the index. */
-static bool encode_position(const struct table_scan *s, const json_t *item, struct strbuf *out)
+static bool encode_position(const struct lease_scan *s, const json_t *item, struct strbuf *out)
 {
     char err[ERR_MAX];
     if (!key_check(&s->index_key, item, err) || !key_check(&s->table_key, item, err)) {
@@ -70,7 +70,7 @@ static bool encode_position(const struct table_scan *s, const json_t *item, stru
 /* ---- the response ---- */
 
 /* Returns a new object with the item's key attributes, of the index and of the table. */
-static json_t *key_attributes(const struct table_scan *s, const json_t *item)
+static json_t *key_attributes(const struct lease_scan *s, const json_t *item)
 {
     json_t *keys = json_object();
     key_copy(&s->table_key, item, keys);
@@ -93,7 +93,7 @@ static bool index_is_local(const struct dynamodb_request *w)
 }
 
 /* Returns a new reference to the attributes of an item that the index contains. */
-static json_t *index_entry(const struct table_scan *s, json_t *item)
+static json_t *index_entry(const struct lease_scan *s, json_t *item)
 {
     if (!index_is_partial(s->index)) {
         return json_incref(item);
@@ -110,7 +110,7 @@ static json_t *index_entry(const struct table_scan *s, json_t *item)
 
 static void reply_page(struct dynamodb_request *w, bool full)
 {
-    const struct table_scan *s = w->state;
+    const struct lease_scan *s = w->state;
     const struct dynamodb_expression *projection = s->expressions.projection;
     const char *select = dynamodb_string(w->input, "Select");
     bool local = index_is_local(w);
@@ -147,7 +147,7 @@ static int descending(const void *a, const void *b)
 }
 
 /* Keeps a row if it satisfies the key condition and comes after the start. */
-static void consider_row(struct table_scan *s, const Sluice__Item *it)
+static void consider_row(struct lease_scan *s, const Sluice__Item *it)
 {
     struct scanned_row *row = &s->rows[s->n_rows++];
     *row = (struct scanned_row){.item = item_json(it), .bytes = it->value.len};
@@ -160,7 +160,7 @@ static void consider_row(struct table_scan *s, const Sluice__Item *it)
 }
 
 /* Sorts the rows and drops those beyond the page. Returns true if the page is full. */
-static bool keep_first_rows(struct table_scan *s)
+static bool keep_first_rows(struct lease_scan *s)
 {
     size_t n = 0, bytes = 0;
     qsort(s->rows, s->n_rows, sizeof *s->rows, s->backward ? descending : ascending);
@@ -175,7 +175,7 @@ static void read_rows(struct dynamodb_request *w, size_t limit);
 
 static void on_rows_read(struct dynamodb_request *w, const struct sluice_result *r)
 {
-    struct table_scan *s = w->state;
+    struct lease_scan *s = w->state;
     const Sluice__ItemsReply *reply = dynamodb_items_reply(w, r);
     if (reply == NULL) {
         return;
@@ -198,7 +198,7 @@ static void on_rows_read(struct dynamodb_request *w, const struct sluice_result 
 
 static void read_rows(struct dynamodb_request *w, size_t limit)
 {
-    const struct table_scan *s = w->state;
+    const struct lease_scan *s = w->state;
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.prefix = table_key(w->name.table, &s->prefix);
     m.after = table_key(w->name.table, &s->after);
@@ -210,7 +210,7 @@ static void read_rows(struct dynamodb_request *w, size_t limit)
 
 static bool resolve_index(struct dynamodb_request *w, char err[ERR_MAX])
 {
-    struct table_scan *s = w->state;
+    struct lease_scan *s = w->state;
     const char *name = json_string_value(json_object_get(w->input, "IndexName"));
     s->table_key = key_schema_of(w->definition, NULL);
     if (name == NULL) {
@@ -226,7 +226,7 @@ static bool resolve_index(struct dynamodb_request *w, char err[ERR_MAX])
            err_fail(err, INVALID_PARAMETER "The index %s does not have ALL_ATTRIBUTES", name);
 }
 
-static bool resolve_partition(struct table_scan *s, char err[ERR_MAX])
+static bool resolve_partition(struct lease_scan *s, char err[ERR_MAX])
 {
     const struct key_schema *key = s->index != NULL ? &s->index_key : &s->table_key;
     const json_t *partition = key_condition_partition(key, s->expressions.key_condition, err);
@@ -236,7 +236,7 @@ static bool resolve_partition(struct table_scan *s, char err[ERR_MAX])
     return partition != NULL;
 }
 
-static bool resolve_start(struct table_scan *s, const json_t *start, char err[ERR_MAX])
+static bool resolve_start(struct lease_scan *s, const json_t *start, char err[ERR_MAX])
 {
     json_t *keys = key_attributes(s, start);
     bool valid = json_equal(keys, start) && encode_position(s, start, &s->start) &&
@@ -250,7 +250,7 @@ static bool resolve_start(struct table_scan *s, const json_t *start, char err[ER
 
 static void on_scanned_table_read(struct dynamodb_request *w, const struct sluice_result *r)
 {
-    struct table_scan *s = w->state;
+    struct lease_scan *s = w->state;
     const Sluice__ItemsReply *reply = dynamodb_items_reply(w, r);
     if (reply == NULL || !dynamodb_load_definition(w, reply->items[0], false)) {
         return;
@@ -276,7 +276,7 @@ static bool check_segment(const json_t *input, char err[ERR_MAX])
            err_fail(err, "Segment must be less than TotalSegments, and each requires the other");
 }
 
-static bool parse_scan(struct table_scan *s, json_t *input, char err[ERR_MAX])
+static bool parse_scan(struct lease_scan *s, json_t *input, char err[ERR_MAX])
 {
     const json_t *limit = json_object_get(input, "Limit");
     json_t *start = json_object_get(input, "ExclusiveStartKey");
@@ -309,7 +309,7 @@ static bool parse_scan(struct table_scan *s, json_t *input, char err[ERR_MAX])
 
 void table_scan(struct dynamodb_request *w)
 {
-    struct table_scan *s = w->state = xcalloc(1, sizeof *s);
+    struct lease_scan *s = w->state = xcalloc(1, sizeof *s);
     char err[ERR_MAX];
     w->cleanup = free_scan;
     s->query = strcmp(w->c->op->name, "Query") == 0;
