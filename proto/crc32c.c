@@ -141,6 +141,7 @@ VECTOR_TARGET static uint32_t crc_vector_block(uint32_t crc, const uint8_t *p,
 
 __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *p, size_t n)
 {
+    crc = ~crc; /* here, so that crc32c() needs no stack frame */
     if (n >= 3 * SHORT_BLOCK) { /* headers skip all three loops */
         for (; n >= 3 * HUGE_BLOCK; p += 3 * HUGE_BLOCK, n -= 3 * HUGE_BLOCK) {
             crc = crc_three(crc, p, HUGE_BLOCK, HUGE_OVER_1, HUGE_OVER_2);
@@ -171,7 +172,7 @@ __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint
     while (n-- > 0) {
         crc = _mm_crc32_u8(crc, *p++);
     }
-    return crc;
+    return ~crc;
 }
 
 VECTOR_TARGET static uint32_t crc_by_vector(uint32_t crc, const uint8_t *p, size_t n)
@@ -179,7 +180,7 @@ VECTOR_TARGET static uint32_t crc_by_vector(uint32_t crc, const uint8_t *p, size
     for (size_t i = 0; i < ARRAY_LEN(vector_blocks); i++) {
         size_t size = (size_t)vector_blocks[i].steps * BLOCK_STEP;
         for (; n >= size; p += size, n -= size) {
-            crc = crc_vector_block(crc, p, &vector_blocks[i]);
+            crc = ~crc_vector_block(~crc, p, &vector_blocks[i]);
         }
     }
     return crc_by_instruction(crc, p, n);
@@ -192,9 +193,9 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t n)
     if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
         if (n >= LONG_BLOCK && __builtin_cpu_supports("vpclmulqdq") &&
             __builtin_cpu_supports("avx2")) {
-            return ~crc_by_vector(~crc, data, n);
+            return crc_by_vector(crc, data, n);
         }
-        return ~crc_by_instruction(~crc, data, n);
+        return crc_by_instruction(crc, data, n);
     }
 #endif
     return crc32c_portable(crc, data, n);
