@@ -106,6 +106,9 @@ class Builder {
   }
 }
 
+/** Removes the version or alias from a function's name. */
+const unqualified = (name: string | undefined) => name?.split(":")[0];
+
 function addDelivery(b: Builder, v: Vertex, job: Job, d: NonNullable<Job["delivery"]>): void {
   // The summary ends with the option --to, such as "s3://archive/", "postgres:orders" or "http".
   const to = job.summary.slice(job.summary.indexOf("→ ") + 2);
@@ -115,7 +118,7 @@ function addDelivery(b: Builder, v: Vertex, job: Job, d: NonNullable<Job["delive
     b.deliver(v, d.backup_to, d.backup_connection, target, d.backup_all ? "backup" : "failures");
   }
   if (d.transform?.connection) b.deliver(v, "HTTP", d.transform.connection, "", "calls");
-  b.write(v, "function", d.transform?.function, "calls");
+  b.write(v, "function", unqualified(d.transform?.function), "calls");
   b.write(v, "stream", d.dead_letter, "dead letters");
 }
 
@@ -125,7 +128,7 @@ function addJob(b: Builder, job: Job): void {
   b.read(v, job.stream);
   if (delivery) addDelivery(b, v, job, delivery);
   if (mapping) {
-    b.write(v, "function", mapping.function, "calls");
+    b.write(v, "function", unqualified(mapping.function), "calls");
     b.write(v, "stream", mapping.dead_letter, "dead letters");
     b.write(v, "stream", mapping.failures?.stream, "failures");
     b.write(v, "delivery", mapping.failures?.delivery, "failures");
