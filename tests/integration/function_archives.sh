@@ -13,14 +13,16 @@ must "a mapping calls it without a qualifier" \
 start_worker old "$released/build/sluice-worker"
 check "the old worker cannot call it" steps old_workers
 
-# Uploads are kept for ten minutes, so this worker's clock is eleven minutes ahead.
+# Uploads are kept for ten minutes, so this worker's clock is eleven minutes ahead. It logs in with
+# a certificate, because access keys need a correct clock.
 PYTHONPATH=$repo/jepsen python3 -B - "$work/clock" <<'PYTHON'
 import sys
 from harness.inject import Control
 Control(sys.argv[1], '/nowhere').clock.set(wall_s=660)
 PYTHON
 start_worker ahead env SLUICE_INJECT="$work/clock" LD_PRELOAD="$build/libsluice-inject.so" \
-    "$build/sluice-worker"
+    "$build/sluice-worker" --cert "$work/cluster/certs/node-1.pem" \
+    --key "$work/cluster/certs/node-1.key"
 check "the space is freed" steps space_is_freed
 stop_worker
 start_worker new

@@ -246,7 +246,7 @@ def waste_space() -> None:
 def space_is_freed() -> None:
     def count_records(stream: str) -> int:
         shard = json.loads(sluice("-o", "json", "shard", "list", stream))[0]
-        return shard["next_offset"] - shard["first_offset"]
+        return shard["next"] - shard["first"]
 
     for stream, archives in (">function:f", 3), (">layer:base", 2):
         until(lambda stream=stream, archives=archives: count_records(stream) <= archives, 200)

@@ -2,7 +2,7 @@
 
 import functools
 
-from common import INVALID, NOT_FOUND, UNSUPPORTED
+from common import INVALID, UNSUPPORTED
 from entry import Entry
 from tenant import BUCKET, ROLE, b64
 
