@@ -71,7 +71,7 @@ void cli_help_line(const struct cli_command *k, FILE *to)
 {
     char name[64];
     format_command_name(k, name);
-    fprintf(to, "  %-20s %.*s\n", name, (int)strcspn(k->summary, ".:;("), k->summary);
+    fprintf(to, "  %-19s  %.*s\n", name, (int)strcspn(k->summary, ".:;("), k->summary);
 }
 
 void cli_help_all(FILE *to)
