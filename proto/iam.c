@@ -25,7 +25,8 @@ const struct iam_operation *iam_operation_find(const char *name)
 
 bool iam_name_is_valid(const char *name, size_t max)
 {
-    size_t n = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@_-");
+    size_t n =
+        strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@_-");
     return n > 0 && n <= max && name[n] == '\0';
 }
 
@@ -86,5 +87,6 @@ void iam_arn_format(char out[IAM_ARN_SIZE], enum iam_resource type, const char *
                     const char *account, const char *path, const char *name)
 {
     snprintf(out, IAM_ARN_SIZE, "arn:%.16s:iam::%.12s:%s%.*s%.*s", partition, account,
-             type == IAM_ON_ROLE ? "role" : "policy", IAM_PATH_MAX, path, IAM_POLICY_NAME_MAX, name);
+             type == IAM_ON_ROLE ? "role" : "policy", IAM_PATH_MAX, path, IAM_POLICY_NAME_MAX,
+             name);
 }

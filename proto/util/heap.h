@@ -1,4 +1,4 @@
-/* The malloc settings of Sluice's programs. Libraries leave these to the program that hosts them. */
+/* The malloc settings of Sluice's programs. Libraries leave these to their host program. */
 #ifndef SLUICE_UTIL_HEAP_H
 #define SLUICE_UTIL_HEAP_H
 

@@ -38,7 +38,7 @@ int ticket_seal(const struct keyring *k, struct env *env, const struct ticket_fo
     if (!ok) {
         return SLUICE_E_KEY_UNAVAILABLE;
     }
-    char *encoded = stpcpy(out, format->prefix);
+    char *encoded = out + snprintf(out, TICKET_ID_MAX + 1, "%s", format->prefix);
     base64_encode(encoded, sealed, n + KEYRING_BLOB);
     encoded[base64_encoded_size(n + KEYRING_BLOB)] = '\0';
     return 0;

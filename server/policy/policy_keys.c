@@ -1,4 +1,4 @@
-/* policy_keys.c: the condition keys that requests have, and the check of new policies for others. */
+/* policy_keys.c: the condition keys of requests, and the check of new policies for others. */
 #include <strings.h>
 
 #include "proto/base.h"

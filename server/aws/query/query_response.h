@@ -33,8 +33,8 @@ void query_put_time(struct query_response *a, const char *name, uint64_t ms);
 /* Writes one entry of a map from strings to numbers. */
 void query_put_pair(struct query_response *a, const char *key, double v);
 
-/* Copies `text` to `out` with XML's special characters and line breaks escaped, and other control characters removed.
- * Truncates it to fit. */
+/* Copies `text` to `out` with XML's special characters and line breaks escaped, and other control
+ * characters removed. Truncates it to fit. */
 void query_escape(char *out, size_t size, const char *text);
 
 #endif
