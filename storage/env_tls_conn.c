@@ -560,6 +560,7 @@ void tls_conn_accept(struct env_conn *c, struct tls_context *context) { put_unde
 void tls_conn_connect(struct env_conn *c, struct tls_context *context, const char *host, int64_t node)
 {
     struct tls_conn *t = put_under(c, context);
+    t->inner.read_max = 4 * READ_MAX; /* outgoing connections are few, and receive backlogs */
     t->connecting = true;
     t->host = host;
     t->node = node;
