@@ -113,6 +113,7 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
     put_u32(p + AT_CRC, htobe32(crc32c(0, p + AT_ATTRIBUTES, len - AT_ATTRIBUTES)));
     e->len += len;
     e->plain_len += plain_len;
+    e->largest_plain_len = max_u64(e->largest_plain_len, plain_len);
     e->next_offset = b->last_offset + 1;
 }
 

@@ -12,8 +12,9 @@ struct batch_encoder {
     bool append_time; /* marks batches without producer timestamps as LogAppendTime */
     uint8_t *data;
     size_t len, capacity;
-    size_t plain_len;     /* `len` without compression */
-    uint64_t next_offset; /* after the last batch */
+    size_t plain_len;         /* `len` without compression */
+    uint64_t next_offset;     /* after the last batch */
+    size_t largest_plain_len; /* of one batch */
 };
 
 /* Makes space for n more bytes. It is optional, and returns false if memory is short. */

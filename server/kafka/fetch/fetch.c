@@ -121,6 +121,7 @@ static void release_records(struct kafka_call *call)
     for (size_t i = 0; i < f->n_partitions; i++) {
         free(f->partitions[i].encoder.data);
     }
+    f->connection->sent_ms = env_now_ms(call->lane->env);
     fetch_memory_charge(f->connection, -(int64_t)f->bytes);
 }
 

@@ -25,6 +25,7 @@ struct fetch_connection {
     uint64_t stored, encoded;         /* the size of recent batches before and after encoding */
     struct read_ahead *ahead;         /* read_ahead.h; or NULL */
     uint64_t ahead_paused_until_ms;
+    uint64_t sent_ms; /* when the socket had taken the last response */
     /* The first partition that did not fit into the last response. The next one begins with it. */
     struct {
         uint8_t stream_id[16];

@@ -2,6 +2,9 @@
 #include "server/kafka/fetch/read_ahead.h"
 
 enum { RESPONSE_BYTES_MIN = 256 << 10, LIFETIME_MS = 250, PAUSE_AFTER_MISS_MS = 500 };
+/* Smaller responses stay in the processor caches of both sides, but need more round trips. They are
+ * therefore only for clients that send their next request promptly. */
+enum { PROMPT_MS = 20, PROMPT_BYTES_MAX = 3 << 20 };
 
 struct read_ahead {
     struct fetch_connection *connection;
@@ -131,6 +134,9 @@ void read_ahead_start(const struct fetch_partition *p)
     size_t limit = min_u64(p->max_bytes, l->fetch_room.max / FETCH_ROOM_SHARE);
     if (limit < p->encoder.plain_len || l->fetch_room.used + limit > l->fetch_room.max / 2) {
         return;
+    }
+    if (p->fetch->began_ms < c->sent_ms + PROMPT_MS) {
+        limit = min_u64(limit, max_u64(PROMPT_BYTES_MAX, p->encoder.largest_plain_len));
     }
     struct read_ahead *a = xmalloc(sizeof *a);
     uint64_t offset = p->encoder.next_offset;

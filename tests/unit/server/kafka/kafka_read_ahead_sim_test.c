@@ -1,7 +1,7 @@
 /* A read ahead serves only the request that it was made for, and releases its memory. */
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
-enum { TOTAL = 50, VALUE_BYTES = 100000, PER_RESPONSE = 10 };
+enum { TOTAL = 90, VALUE_BYTES = 100000, PER_RESPONSE = 10 };
 
 static struct kafka_client *open_filled_topic(struct world *w, unsigned nodes)
 {
@@ -15,8 +15,8 @@ static struct kafka_client *open_filled_topic(struct world *w, unsigned nodes)
     return c;
 }
 
-/* Fetches with space for `count` records, and checks that those arrive. */
-static void check_fetch(struct kafka_client *c, int64_t offset, int32_t count)
+/* Fetches with space for `count` records, and returns how many arrive. */
+static int64_t fetch_records(struct kafka_client *c, int64_t offset, int32_t count)
 {
     struct kafka_fetch_request *q = KAFKA_NEW(c, fetch_request);
     KAFKA_ARRAY(c, q, topics, 1)->topic = "s";
@@ -29,7 +29,13 @@ static void check_fetch(struct kafka_client *c, int64_t offset, int32_t count)
         read_batch(&in, &log);
         CHECK(log.records[log.n - 1].timestamp_ms == log.n - 1);
     }
-    CHECK(log.n == offset + count && p->high_watermark == TOTAL);
+    CHECK(p->high_watermark == TOTAL);
+    return log.n - offset;
+}
+
+static void check_fetch(struct kafka_client *c, int64_t offset, int32_t count)
+{
+    CHECK(fetch_records(c, offset, count) == count);
     run_ms(c->w, 20);
 }
 
@@ -77,11 +83,25 @@ STORY(other_requests_and_time_discard_it)
     }
 }
 
+STORY(only_prompt_clients_get_smaller_responses)
+{
+    enum { WANTED = 40, IN_3_MIB = 31, SLOW_MS = 50 };
+    open_filled_topic(w, 1);
+    for (int slow = 0; slow <= 1; slow++) {
+        struct kafka_client *c = kafka_dial(w, 0);
+        CHECK(fetch_records(c, TOTAL - 1, 1) == 1);
+        run_ms(w, slow ? SLOW_MS : 0);
+        check_fetch(c, 0, WANTED);
+        CHECK(fetch_records(c, WANTED, WANTED) == (slow ? WANTED : IN_3_MIB));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_is_read_once),
         cmocka_unit_test(other_requests_and_time_discard_it),
+        cmocka_unit_test(only_prompt_clients_get_smaller_responses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
