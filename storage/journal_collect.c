@@ -268,6 +268,7 @@ void carry_abort(struct journal *j)
 bool carry_is_busy(const struct journal *j, const struct segment *s) { return j->carry != NULL && j->carry->segment == s; }
 
 static void carry_step(struct carry *c);
+static void carry_pause(struct carry *c);
 
 static void carry_settled(struct journal_append *a)
 {
@@ -294,7 +295,10 @@ static void carry_record_read(struct env_io *io)
                                         .damaged = true, .place = r->from};
             if (j->damaged == NULL || j->damaged(j->owner, r->d.group, (enum journal_kind)r->d.kind, &e)) {
                 c->segment->damaged = true; /* kept where it is until its owner has got it from elsewhere */
-                carry_abort(j);
+                /* The next attempt resumes at this record. Repeated copies would fill the disk. */
+                c->next--;
+                c->copied_bytes -= jf_record_length(r->d.len) + 2 * JF_DIRENT_SIZE;
+                carry_pause(c);
             } else {
                 c->reading = NULL;
                 carried_free(r);
@@ -389,6 +393,7 @@ static void carry_dir_read(struct env_io *io)
                   h.length == c->footer_len && jf_directory_crc(s->salt, c->footer + h.dir_pos, (size_t)h.n_records * JF_DIRENT_SIZE) == h.dir_crc;
         if (!ok) {
             s->damaged = true;
+            s->stable = s->packed != NULL ? 0 : s->stable;
             carry_abort(j);
             if (s->index.built) {
                 index_restore_directory(j, s); /* recovery no longer reads this footer */
@@ -454,9 +459,14 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
     uint64_t size = s->tail - JF_DATA - (space_needs_holes(j, all) ? s->punched : 0);
     if (s->packed != NULL) {
         size = segment_record_bytes(s); /* its padding takes no space */
+        /* A file with damaged records cannot be packed again to restore its metadata (F6). */
+        if (s->repack && s->damaged && !space_needs_holes(j, all)) {
+            return true;
+        }
         /* Carrying takes the place of holes. The copies save space only once they are packed. */
         if (copy > 0 && space_needs_holes(j, 0)) {
-            return !pack_is_pending(j) && copy <= size / 8 * 7 && space_for_copies(j, all);
+            bool gains = 2 * copy <= size || (copy <= size / 8 * 7 && space_needs_copies(j, all));
+            return gains && !pack_is_pending(j) && space_for_copies(j, all);
         }
         unsealed = false;
     }

@@ -142,6 +142,61 @@ STORY(the_scrubber_restores_a_lost_copy)
     }
 }
 
+static void free_op(struct journal_append *a)
+{
+    free(container_of(a, struct op, a));
+}
+
+/* Acts as the owner, which fetches a damaged entry from a peer. */
+static bool repair_entry(void *arg, uint64_t group, enum journal_kind kind,
+                         const struct recovered_entry *e)
+{
+    struct world *w = arg;
+    struct model_entry *entry = &w->g[group].e[e->index];
+    if (entry->place.segment != e->place.segment) {
+        return false;
+    }
+    struct op *op = op_new(w, kind, group, entry->len);
+    fill(op->bytes, entry->len, entry->seed);
+    op->a.done = free_op;
+    journal_mend(w->j, &op->a, group, e);
+    entry->place = op->a.place;
+    return true;
+}
+
+/* A bad page usually holds the end of some metadata and the start of its data. */
+static void damage_metadata_and_record(struct world *w)
+{
+    const struct pack_frame_ref *ref = &segment_find(w->j, 1)->packed->frames[1];
+    uint32_t data = ref->file_pos + ref[1].copy_pos - ref->copy_pos;
+    segment_zero(w, 1, data - 8, 16);
+    w->j->o.scrub_rate = SEGMENT_BYTES;
+}
+
+STORY(a_lost_copy_beside_damaged_records_is_restored)
+{
+    struct world *w = pack_segment(fill_segment(seed));
+    uint32_t other_copy = segment_find(w->j, 1)->packed->frames[1].copy_pos;
+    damage_metadata_and_record(w);
+    journal_set_damaged(w->j, repair_entry);
+    collect_for(w, 150);
+    if (segment_find(w->j, 1) != NULL) {
+        segment_zero(w, 1, other_copy, 8);
+    }
+    restart(w);
+    check_recovered(w);
+}
+
+STORY(damage_that_nobody_repairs_does_not_fill_the_disk)
+{
+    struct world *w = pack_segment(fill_segment(seed));
+    damage_metadata_and_record(w);
+    collect_for(w, 300);
+    CHECK(stats_of(w).carried_bytes < SEGMENT_BYTES);
+    restart(w);
+    CHECK(count_unreadable(w) == 1);
+}
+
 static void damage_copy(struct env_watch *watch, struct env *env, enum env_point point)
 {
     (void)watch;
@@ -188,6 +243,25 @@ static void delete_group(struct world *w, uint64_t group)
     put_trim(w, group, w->g[group].offset);
 }
 
+STORY(a_carry_that_meets_damage_does_not_repeat_its_copies)
+{
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = SEGMENT_BYTES;
+    world_start(w);
+    for (unsigned i = 0; i < SEGMENT_BYTES / JF_ALIGN; i++) {
+        put_entry(w, 1, 1, JF_ALIGN / 4, 1);
+        world_run_ms(w, 5);
+    }
+    segment_zero(w, 1, w->g[1].e[100].place.pos, 8);
+    collect_for(w, 300);
+    CHECK(stats_of(w).carried_bytes < SEGMENT_BYTES / 2);
+    journal_set_damaged(w->j, repair_entry);
+    collect_for(w, 150);
+    CHECK(segment_find(w->j, 1) == NULL);
+    restart(w);
+    check_recovered(w);
+}
+
 STORY(a_deletion_frees_packed_space_on_a_full_disk)
 {
     struct world *w = world_new(seed);
@@ -209,6 +283,23 @@ STORY(a_deletion_frees_packed_space_on_a_full_disk)
     CHECK(journal_space(w->j) && stats_of(w).segment_bytes < full / 6 * 5);
     restart(w);
     check_recovered(w);
+}
+
+STORY(carrying_a_packed_segment_does_not_cause_refusals)
+{
+    struct world *w = pack_segment(fill_segment(seed));
+    w->j->o.reserve = 4 << 20;
+    w->j->o.pool_max = 0;
+    collect_for(w, 10);
+    /* Records are accepted, but the unpacked copies of group 2 would reach the reserve. */
+    uint64_t used = sim_disk_used(w->host) - stats_of(w).pool_bytes;
+    uint64_t capacity = used + w->j->o.reserve + SEGMENT_BYTES / 4;
+    sim_host_set_disk(w->host, &(struct sim_disk){.sync_ns = {1000, 1000}, .capacity = capacity});
+    delete_group(w, 1);
+    for (unsigned i = 0; i < 30; i++) {
+        collect_for(w, 1);
+        CHECK(journal_space(w->j));
+    }
 }
 
 STORY(the_space_of_a_burst_is_kept_and_later_released)
@@ -283,9 +374,13 @@ int main(void)
         cmocka_unit_test(f6_a_lost_page_costs_only_the_data_in_it),
         cmocka_unit_test(f6_losing_both_copies_is_reported),
         cmocka_unit_test(the_scrubber_restores_a_lost_copy),
+        cmocka_unit_test(a_lost_copy_beside_damaged_records_is_restored),
+        cmocka_unit_test(damage_that_nobody_repairs_does_not_fill_the_disk),
         cmocka_unit_test(damage_to_either_file_keeps_the_original),
         cmocka_unit_test(f7_a_read_in_flight_keeps_the_old_file),
+        cmocka_unit_test(a_carry_that_meets_damage_does_not_repeat_its_copies),
         cmocka_unit_test(a_deletion_frees_packed_space_on_a_full_disk),
+        cmocka_unit_test(carrying_a_packed_segment_does_not_cause_refusals),
         cmocka_unit_test(the_space_of_a_burst_is_kept_and_later_released),
         cmocka_unit_test(the_golden_file_expands_to_its_segment),
     };
