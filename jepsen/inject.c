@@ -76,6 +76,9 @@ static uint8_t class_of(const char *path)
     if (strncmp(name, "lane-", 5) == 0 && strchr(name, '/') == NULL) {
         return INJECT_LANE_DIR;
     }
+    if (strncmp(name, "lane-", 5) == 0 && strstr(name, "/packing") != NULL) {
+        return INJECT_POOL; /* after an error, the node deletes this copy and continues */
+    }
     return strncmp(name, "lane-", 5) == 0       ? strstr(name, "/pool-") != NULL || strstr(name, "/room") != NULL ? INJECT_POOL : INJECT_JOURNAL
            : strncmp(name, "identity", 8) == 0  ? INJECT_IDENTITY
            : strncmp(name, "formation", 9) == 0 ? INJECT_FORMATION

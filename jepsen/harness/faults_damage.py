@@ -32,7 +32,7 @@ class Damage(Fault):
                 path = rng.choice(paths)
                 with open(path, 'r+b') as file:
                     data = bytearray(file.read())
-                    written = max((at + length for at, length in journal.blocks(data)), default=journal.FIRST_BLOCK)
+                    written = journal.written_length(data)
                     del data[written:]
                     whole = bytes(data)
                     self.harm(data, rng)

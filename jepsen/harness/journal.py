@@ -4,6 +4,7 @@ import os
 import struct
 
 HEADER, FIRST_BLOCK = 4096, 8192
+PACKED = b'\x02\x00'  # the version in a packed segment's header
 ENTRY = 1  # kind of a directory entry: an entry of a Raft log
 
 
@@ -28,6 +29,13 @@ def blocks(data):
             return
         yield at, length
         at += length
+
+
+def written_length(data: bytes) -> int:
+    """Returns how many of a segment file's bytes are in use. A packed file has no unused ones."""
+    if data[8:10] == PACKED:
+        return len(data)
+    return max((at + length for at, length in blocks(data)), default=FIRST_BLOCK)
 
 
 def entries(folder):
