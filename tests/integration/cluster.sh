@@ -10,6 +10,9 @@ must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 for name in SLUICE_ENDPOINTS KINESIS_ENDPOINT AWS_ENDPOINT_URL_KINESIS AWS_ENDPOINT_URL_CLOUDWATCH AWS_ENDPOINT_URL_FIREHOSE AWS_ENDPOINT_URL_LAMBDA KINESIS_ENDPOINTS ADMIN_ENDPOINTS AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_DEFAULT_REGION AWS_CA_BUNDLE NODE_EXTRA_CA_CERTS SLUICE_CA SLUICE_CERT SLUICE_KEY; do
     check "up prints $name" grep -q "^$name=." "$dir.endpoints"
 done
+for name in AWS_ENDPOINT_URL_{KINESIS_ANALYTICS,CLOUDWATCH_LOGS,DYNAMODB,IAM,KMS,STS}; do
+    check "up prints $name" grep -q "^$name=." "$dir.endpoints"
+done
 for n in 1 2 3; do
     check "node $n has its files" [ -s "$dir/node-$n/pid" -a -s "$dir/node-$n/config" -a -e "$dir/node-$n/log" -a -d "$dir/node-$n/data" ]
 done
