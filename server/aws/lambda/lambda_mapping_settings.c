@@ -221,9 +221,9 @@ static void write_source(struct call *c, struct aws_writer *w, const Sluice__Job
 
 static void write_start(struct aws_writer *w, const Sluice__Position *start)
 {
-    if (start == NULL || start->kind == SLUICE__POSITION__KIND__LATEST) {
+    if (start != NULL && start->kind == SLUICE__POSITION__KIND__LATEST) {
         aws_member_write_text(w, "StartingPosition", "LATEST");
-    } else if (start->kind == SLUICE__POSITION__KIND__AT_TIME) {
+    } else if (start != NULL && start->kind == SLUICE__POSITION__KIND__AT_TIME) {
         aws_member_write_text(w, "StartingPosition", "AT_TIMESTAMP");
         aws_member_write_time(w, "StartingPositionTimestamp", (int64_t)start->time_ms);
     } else {
