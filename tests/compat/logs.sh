@@ -13,6 +13,7 @@ settings() { "$sluice" -o json logs list | jq -S 'map(del(.created_ms))'; }
 events() { "$sluice" logs tail "$1" --since oldest; }
 settings >"$work/settings"
 events e >"$work/events"
+check "--since takes the AWS CLI's form" cmp "$work/events" <("$sluice" logs tail e --since 30d)
 must "the nodes stop" "$cluster" down --dir "$COMPAT_DIR"
 must "and start again" cluster_up "$COMPAT_DIR"
 check "the events are unchanged" cmp "$work/events" <(events e)

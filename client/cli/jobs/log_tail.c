@@ -129,12 +129,21 @@ static int read_log_events(struct log_tail *t)
                         : cli_failed(t->cli, "logs tail", t->code, SLUICE_REJECTED, t->message, "");
 }
 
+/* Also accepts "1h" for "-1h", as `aws logs tail` does. */
+static bool parse_since(struct cli *c, const char *since, uint64_t *ms)
+{
+    char ago[32];
+    return strcmp(since, "oldest") == 0 || cli_parse_time(c, since, ms) ||
+           (snprintf(ago, sizeof ago, "-%s", since) < (int)sizeof ago &&
+            cli_parse_time(c, ago, ms));
+}
+
 static int tail_log_group(struct cli *c)
 {
     const char *since = cli_value(c, "since") != NULL ? cli_value(c, "since") : "-10m";
     struct log_tail t = {
         .cli = c, .hidden = log_group_streams(c->words[0]), .terminal = isatty(STDOUT_FILENO)};
-    if (strcmp(since, "oldest") != 0 && !cli_parse_time(c, since, &t.since_ms)) {
+    if (!parse_since(c, since, &t.since_ms)) {
         return cli_usage(c, "--since: expected oldest or a time (" MOMENT_FORMS "), not '%s'",
                          since);
     }
