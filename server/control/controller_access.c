@@ -13,6 +13,7 @@
 
 #include "server/access/access.h"
 #include "server/access/administrator.h"
+#include "server/access/aws_policies.h"
 #include "server/control/controller_iam.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
@@ -357,7 +358,10 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
                         name);
     }
     if (m->kind == KIND(ATTACH) && access_state_find(x->c->map->access, ACCESS_POLICY, m->account, m->policy) == NULL) {
-        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s%s", m->policy,
+                        aws_policy_find(m->policy) != NULL
+                            ? " in this account; AWS managed policies apply only to roles"
+                            : "");
     }
     if (m->kind == KIND(ATTACH) && at < 0 && u->n_policies >= ATTACHED_MAX) {
         return err_code(SLUICE_E_LIMIT, x->why, "%s already has %d policies", name, ATTACHED_MAX);

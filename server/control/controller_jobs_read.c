@@ -327,6 +327,9 @@ static void reply_not_found(struct call *call, Sluice__JobKind kind, const char 
 {
     char err[ERR_MAX];
     err_set(err, "there is no %s %.*s", job_noun(kind), JOB_NAME_MAX, name);
+    if (kind == SLUICE__JOB_KIND__FUNCTION && strchr(name, ':') != NULL) {
+        err_append(err, "; this request takes the plain name, without a version or alias");
+    }
     call_error(call, SLUICE_E_NOT_FOUND, err);
 }
 

@@ -245,6 +245,9 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
                     ? "there is no access key %.64s, or it or its user is disabled"
                     : "access key %.64s: this node currently cannot decrypt access key secrets",
                 named);
+        if (code == SLUICE_E_UNAUTHENTICATED && strncmp(m->access_key, "ASIA", 4) == 0) {
+            err_append(why, "; temporary credentials work only at the AWS endpoint");
+        }
         return code;
     }
     uint8_t binding[HELLO_BINDING];

@@ -222,6 +222,26 @@ def function_and_mapping() -> None:
     check("a plain name must exist", "there is no role typo" in output, output)
 
 
+def mistakes() -> None:
+    def reports(expected: str, *words: str) -> None:
+        output = sluice.run(*words)[1]
+        check(" ".join(words), expected in output, output)
+
+    create_function("g", IAM + "role/next")
+    reports(f"runs as     {IAM}role/next", "function", "describe", "g")
+    sluice("mapping", "create", "g", "--from", "clicks", "--function", "g")
+    (mapping,) = functions.list_event_source_mappings(FunctionName="g")["EventSourceMappings"]
+    equal("Lambda reports the default start", mapping["StartingPosition"], "TRIM_HORIZON")
+    reports("runs without a role", "function", "update", "g", "--role", IAM + "role/typo")
+    reports("runs as     admin", "function", "describe", "g")
+    reports("without one as admin", "mapping", "describe", "g")
+    for command in "describe", "logs":
+        reports("without a version or alias", "function", command, "f:1")
+    reports("only to roles", "policy", "attach", "AmazonKinesisFullAccess", "--user", "eve")
+    sluice("mapping", "delete", "g")
+    sluice("function", "delete", "g")
+
+
 def query() -> None:
     sluice("stream", "create", "rows")
     sluice("stream", "create", "results")

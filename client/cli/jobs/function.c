@@ -65,7 +65,6 @@ static int run_describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
-    char created[32];
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status != CLI_DONE) {
         return status;
@@ -80,7 +79,6 @@ static int run_describe(struct cli *c)
                                       : json_object());
         cli_print_json(out);
     } else {
-        cli_time_text(job->created_ms, created);
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
         if (job->function != NULL) {
@@ -90,7 +88,7 @@ static int run_describe(struct cli *c)
             printf("calls       %llu (%llu failed)\n", (unsigned long long)s.sum.records_in,
                    (unsigned long long)s.sum.records_failed);
         }
-        printf("created     %s\n", created);
+        cli_job_print_origin(job);
     }
     cli_free(reply);
     return status;

@@ -127,6 +127,18 @@ static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
             job->name, job_noun(job->kind));
 }
 
+/* The cluster accepts an ARN that names no role, so a misspelled one would go unnoticed. */
+static void warn_if_role_unbound(struct cli *c, const Sluice__JobInfo *stored)
+{
+    const char *role = cli_has(c, "role") ? cli_value(c, "role") : NULL;
+    if (role != NULL && stored != NULL && stored->role[0] != '\0' && stored->owner != NULL &&
+        stored->owner->bound_role == 0) {
+        cli_error("warning: this account has no role %s, so the %s runs without a role; see "
+                  "'sluice role list'",
+                  role, job_noun(stored->kind));
+    }
+}
+
 int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done)
 {
     Sluice__JobReply *reply;
@@ -141,6 +153,9 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
     }
     if (m->change == SLUICE__JOB_CHANGE__CHANGE__DELETE) {
         await_deletion(c, job);
+    } else if (m->change == SLUICE__JOB_CHANGE__CHANGE__CREATE ||
+               m->change == SLUICE__JOB_CHANGE__CHANGE__UPDATE) {
+        warn_if_role_unbound(c, reply->job);
     }
     if (done != NULL && c->json) {
         cli_print_json(json_pack("{s:s, s:I}", done, job->name, "version",

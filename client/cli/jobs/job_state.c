@@ -185,8 +185,11 @@ void cli_job_print_origin(const Sluice__JobInfo *job)
     char created[32];
     cli_time_text(job->created_ms, created);
     if (job->owner != NULL && job->owner->bound_role != 0) {
-        printf("created     %s\nruns as     %s\n", created,
-               job->mapping != NULL ? "the role of its function" : job->role);
+        bool falls_back =
+            job->mapping != NULL && job->owner->user[0] != '\0' && job->owner->session == NULL;
+        printf("created     %s\nruns as     %s%s%s\n", created,
+               job->mapping != NULL ? "the role of its function" : job->role,
+               falls_back ? ", or without one as " : "", falls_back ? job->owner->user : "");
         if (job->owner->bound_output_role != 0) {
             printf("writes as   %s\n", job->output_role);
         }
