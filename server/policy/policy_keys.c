@@ -116,7 +116,8 @@ static bool is_source_key(const char *key)
     return strcasecmp(key, "aws:SourceArn") == 0 || strcasecmp(key, "aws:SourceAccount") == 0;
 }
 
-/* A Deny that depends on a key that no request has would apply never, or always. An Allow would grant what the key was to narrow, if its condition holds without it. */
+/* A Deny that depends on a key that no request has would apply never, or always. An Allow would
+ * grant what the key was to narrow, if its condition holds without it. */
 bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX])
 {
     if (!may_apply(s, use)) {
