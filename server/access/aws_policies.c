@@ -20,6 +20,12 @@
 #define WRITE_INSIGHTS \
     ALLOW("\"Action\":[\"logs:CreateLogStream\",\"logs:PutLogEvents\"]," \
           "\"Resource\":\"arn:aws:logs:*:*:log-group:/aws/lambda-insights:*\"")
+#define DYNAMODB_RELATED_READS \
+    "cloudwatch:GetMetricData cloudwatch:GetMetricStatistics cloudwatch:ListMetrics iam:GetRole " \
+    "iam:ListRoles kinesis:DescribeStream kinesis:DescribeStreamSummary kinesis:ListStreams " \
+    "kms:DescribeKey kms:ListAliases lambda:GetFunctionConfiguration " \
+    "lambda:ListEventSourceMappings lambda:ListFunctions"
+#define ALL_OF_CLOUDWATCH "cloudwatch:* logs:* iam:GetPolicy iam:GetPolicyVersion iam:GetRole"
 
 const struct aws_policy aws_policies[] = {
     {"/", "AWSKeyManagementServicePowerUser",
@@ -53,7 +59,7 @@ const struct aws_policy aws_policies[] = {
      "logs:CreateLogStream logs:PutLogEvents",
      NULL},
     {"/", "AWSLambda_FullAccess",
-     "lambda:* cloudwatch:GetMetricData cloudwatch:ListMetrics kms:ListAliases "
+     "lambda:* cloudwatch:GetMetricData cloudwatch:ListMetrics kms:DescribeKey kms:ListAliases "
      "logs:DescribeLogGroups iam:GetPolicy iam:GetPolicyVersion iam:GetRole iam:GetRolePolicy "
      "iam:ListAttachedRolePolicies iam:ListRolePolicies iam:ListRoles",
      READ_FUNCTION_LOGS "," PASS_TO_LAMBDA},
@@ -71,10 +77,13 @@ const struct aws_policy aws_policies[] = {
      "xray:GetSamplingStatisticSummaries",
      NULL},
     {"/", "AdministratorAccess", "*", NULL},
-    {"/", "AmazonDynamoDBFullAccess", "dynamodb:*", NULL},
+    {"/", "AmazonDynamoDBFullAccess",
+     "dynamodb:* lambda:CreateEventSourceMapping lambda:CreateFunction "
+     "lambda:DeleteEventSourceMapping lambda:DeleteFunction " DYNAMODB_RELATED_READS,
+     NULL},
     {"/", "AmazonDynamoDBReadOnlyAccess",
      "dynamodb:BatchGetItem dynamodb:Describe* dynamodb:List* dynamodb:GetItem dynamodb:Query "
-     "dynamodb:Scan",
+     "dynamodb:Scan dynamodb:GetResourcePolicy " DYNAMODB_RELATED_READS,
      NULL},
     {"/", "AmazonKinesisAnalyticsFullAccess",
      "kinesisanalytics:* kinesis:CreateStream kinesis:DeleteStream kinesis:PutRecord "
@@ -97,8 +106,8 @@ const struct aws_policy aws_policies[] = {
     {"/", "AmazonS3ReadOnlyAccess", "s3:Get* s3:List* s3:Describe*", NULL},
     {"/", "AmazonSNSFullAccess", "sns:*", NULL},
     {"/", "AmazonSQSFullAccess", "sqs:*", NULL},
-    {"/", "CloudWatchFullAccess", "cloudwatch:* logs:*", NULL},
-    {"/", "CloudWatchFullAccessV2", "cloudwatch:* logs:*", NULL},
+    {"/", "CloudWatchFullAccess", ALL_OF_CLOUDWATCH, NULL},
+    {"/", "CloudWatchFullAccessV2", ALL_OF_CLOUDWATCH, NULL},
     {"/", "CloudWatchLambdaInsightsExecutionRolePolicy", "logs:CreateLogGroup", WRITE_INSIGHTS},
     {"/", "CloudWatchLogsFullAccess", "logs:*", NULL},
     {"/", "CloudWatchLogsReadOnlyAccess",
