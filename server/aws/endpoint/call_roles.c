@@ -33,12 +33,12 @@ static const char *search_tree(json_t *tree, const char *(*get)(const json_t *ob
 }
 
 /* Descriptions of jobs that were created natively have the placeholder "role/sluice", which must
- * not replace the job's real role. */
+ * not replace the job's real role, or its lack of one. `stored` is NULL for a new job. */
 static char *copy_role(struct call *c, const char *arn, const char *stored)
 {
     const char *name = arn != NULL ? strrchr(arn, ':') : NULL;
-    bool keeps = name == NULL || (stored[0] != '\0' && strcmp(name, ":role/sluice") == 0);
-    const char *role = keeps ? stored : arn;
+    bool keeps = name == NULL || (stored != NULL && strcmp(name, ":role/sluice") == 0);
+    const char *role = !keeps ? arn : stored != NULL ? stored : "";
     return call_text(c, (struct aws_text){role, strlen(role)});
 }
 
@@ -47,7 +47,7 @@ bool call_name_roles(struct call *c, Sluice__JobInfo *job, ProtobufCBinaryData c
 {
     const Sluice__JobInfo *stored =
         call_job(c, job->kind, (struct aws_text){job->name, strlen(job->name)});
-    const char *role = stored != NULL ? stored->role : "";
+    const char *role = stored != NULL ? stored->role : NULL;
     const char *output_role =
         stored != NULL && stored->output_role[0] != '\0' ? stored->output_role : role;
     json_t *all = json_loadb((const char *)configuration.data, configuration.len, 0, NULL);
