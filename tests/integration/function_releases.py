@@ -108,6 +108,21 @@ def layers() -> None:
     check("only the unused one is dropped", dropped)
 
 
+def claimed_hash() -> None:
+    """A layer that only declares the hash of another must not get its files from the cache."""
+    create("genuine", Layers=[f"{ARN}:layer:base:1"])
+    until(lambda: not error_of(api.invoke, FunctionName="genuine"))
+    equal("the worker has the layer", invoke("genuine")["base"], "base")
+    publish_layer("claim", {"other.txt": "other"})
+    code = stored_job("LAYER", "base")["layer"]["versions"][0]["code"]
+    job = {"kind": "LAYER", "name": "claim", "layer": {"versions": [{"code": code}]}}
+    status, body = world.console("job_change", change="PUBLISH", job=job)
+    check("a hash is declared", status == 200, body)
+    create("claimant", Layers=[f"{ARN}:layer:claim:2"])
+    output = sluice.run("function", "invoke", "claimant", "--event", "{}")[1]
+    check("a hash alone gives no files", "cannot fetch layer:claim" in output, output)
+
+
 def aliases() -> None:
     sluice("function", "alias", "create", "f", "mix", "1", "--canary", "2", "--percent", "50")
     routing = {"AdditionalVersionWeights": {"2": 0.5}}

@@ -24,4 +24,5 @@ must "another cluster starts" cluster_up "$work/restored" --nodes 1 "${options[@
 must "the backup is restored" exits 0 "$sluice" cluster restore "${backup[@]}"
 start_worker third
 check "everything is restored" steps verify
+check "the code cache separates layers" steps claimed_hash
 stop_worker

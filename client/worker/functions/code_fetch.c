@@ -6,6 +6,7 @@
 #include "client/worker/functions/function.h"
 #include "proto/jobs/layer.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 /* `owner` is as in function_code_get(), and `title` names the archive in errors. */
 static uint8_t *fetch_archive(const struct function *f, const char *owner, const char *title,
@@ -42,30 +43,54 @@ static uint8_t *fetch_layer(void *user, size_t i, size_t *len, char err[ERR_MAX]
     return fetch_archive(f, owner, owner, layer->code, err);
 }
 
-/* The merged layers are cached under the hash of their archives' hashes. */
+/* Users declare the hashes of their archives, and only a fetch verifies them. So that knowing a
+ * hash is not enough to get another owner's cached code, an entry's key also covers the account and
+ * the names of layers. `layer` is empty for the function's own code. */
+static void add_to_identity(struct strbuf *identity, const struct function *f, const char *layer,
+                            const Sluice__FunctionCode *code)
+{
+    strbuf_printf(identity, "%s/%s/", f->definition->account, layer);
+    strbuf_add(identity, code->sha256.data, code->sha256.len);
+}
+
+/* Frees `identity`. */
+static struct code *acquire_by_identity(struct code_cache *cache, struct code_source source,
+                                        struct strbuf *identity, char err[ERR_MAX])
+{
+    uint8_t key[FUNCTION_HASH];
+    function_hash(identity->data, identity->len, key);
+    strbuf_free(identity);
+    Sluice__FunctionCode keyed = SLUICE__FUNCTION_CODE__INIT;
+    keyed.sha256 = (ProtobufCBinaryData){sizeof key, key};
+    keyed.size = source.code != NULL ? source.code->size : 0;
+    source.code = &keyed;
+    return code_acquire(cache, &source, err);
+}
+
+/* The merged layers are one entry of the cache. */
 static struct code *acquire_layers(struct function *f, struct code_cache *cache, char err[ERR_MAX])
 {
-    uint8_t hashes[FUNCTION_LAYERS_MAX][FUNCTION_HASH], key[FUNCTION_HASH];
+    struct strbuf identity = {0};
     const struct code_layers layers = {f->settings->n_layers, fetch_layer, f};
     for (size_t i = 0; i < layers.n; i++) {
         const Sluice__FunctionCode *code = f->settings->layers[i]->code;
         if (i == FUNCTION_LAYERS_MAX || code == NULL || code->sha256.len != FUNCTION_HASH) {
             err_set(err, "its list of layers is invalid: set it again");
+            strbuf_free(&identity);
             return NULL;
         }
-        memcpy(hashes[i], code->sha256.data, FUNCTION_HASH);
+        add_to_identity(&identity, f, f->settings->layers[i]->name, code);
     }
-    Sluice__FunctionCode merged = SLUICE__FUNCTION_CODE__INIT;
-    function_hash(hashes, layers.n * FUNCTION_HASH, key);
-    merged.sha256 = (ProtobufCBinaryData){sizeof key, key};
-    return code_acquire(cache, &(struct code_source){.code = &merged, .layers = &layers}, err);
+    return acquire_by_identity(cache, (struct code_source){.layers = &layers}, &identity, err);
 }
 
 struct code *function_acquire_code(struct function *f, struct code_cache *cache,
                                    struct code **layers, char err[ERR_MAX])
 {
     const struct code_source source = {.code = f->settings->code, .fetch = fetch_code, .user = f};
-    struct code *code = code_acquire(cache, &source, err);
+    struct strbuf identity = {0};
+    add_to_identity(&identity, f, "", source.code);
+    struct code *code = acquire_by_identity(cache, source, &identity, err);
     bool needs_layers = code != NULL && f->settings->n_layers > 0;
     *layers = needs_layers ? acquire_layers(f, cache, err) : NULL;
     if (needs_layers && *layers == NULL) {
