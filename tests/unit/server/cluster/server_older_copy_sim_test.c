@@ -179,10 +179,17 @@ static uint64_t written(struct world *w)
     return n;
 }
 
+/* Segments of the default size do not fill here, so no flush is due to a change of segments. */
+static void with_default_segments(struct settings *s, unsigned node)
+{
+    one_three_two(s, node);
+    s->segment_first = s->segment_max = 4 << 20;
+}
+
 /* A note moves the end of the journal that it is in; if that were told and noted in turn, idle nodes would write for ever. */
 STORY(an_idle_cluster_writes_nothing)
 {
-    w->tune = one_three_two;
+    w->tune = with_default_segments;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     put_some(w, 20);
