@@ -50,7 +50,7 @@ struct policy_use_search {
 static void remember_entity(void *arg, const struct iam_policy_use *use)
 {
     struct policy_use_search *search = arg;
-    if (!use->of_aws && strcmp(use->policy, search->policy) == 0) {
+    if (search->entity == NULL && !use->of_aws && strcmp(use->policy, search->policy) == 0) {
         search->entity = use->entity;
     }
 }
