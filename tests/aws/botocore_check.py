@@ -126,7 +126,7 @@ def model():
         operation, path, kind, required = line.split()
         ours[operation, path] = (kind, required)
     kinds = [kind for kind, _ in ours.values()]
-    check(kinds.count('operation') == 46 + 32 + 12 + 24 + 20, '46 operations of Kinesis, 32 of KMS, 12 of Firehose, 24 of Lambda and 20 of Kinesis Data Analytics')
+    check(kinds.count('operation') == 46 + 32 + 12 + 37 + 20, '46 operations of Kinesis, 32 of KMS, 12 of Firehose, 37 of Lambda and 20 of Kinesis Data Analytics')
     service_model(ours, 'kinesis', '2013-12-02')
     service_model(ours, 'kms', '2014-11-01')
     service_model(ours, 'firehose', '2015-08-04')
