@@ -302,6 +302,16 @@ def deliveries() -> None:
     )
 
 
+def count_dead_letters() -> int | None:
+    """Returns None while a job is between two parts of a dead letter."""
+    try:
+        return len(json.loads(sluice("-o json dead-letter list dead")))
+    except AssertionError as error:
+        if "dead letters are incomplete" not in str(error):
+            raise
+        return None
+
+
 def dead_letters() -> None:
     large = Message(b"large", b'{"n":5}', T0, [("large", os.urandom(900_000))])  # needs two parts
     messages = [*MESSAGES, large]
@@ -321,12 +331,7 @@ def dead_letters() -> None:
         "query:f": [m for m in messages if m.value],
     }
     total = sum(map(len, jobs.values()))
-    soon(
-        "all records fail",
-        lambda: len(json.loads(sluice("-o json dead-letter list dead"))),
-        total,
-        30,
-    )
+    soon("all records fail", count_dead_letters, total, 30)
     for job, wanted in jobs.items():
         target = job.replace(":", "-")
         create(target)
