@@ -66,7 +66,7 @@ static int print_row(const struct overview_row *row, FILE *to)
 void cli_help_overview(FILE *to)
 {
     fputs(CLI_USAGE_LINE, to);
-    for (size_t i = 0; i < ARRAY_LEN(left_rows) || i < ARRAY_LEN(right_rows); i++) {
+    for (size_t i = 0; i < max_u64(ARRAY_LEN(left_rows), ARRAY_LEN(right_rows)); i++) {
         int width = i < ARRAY_LEN(left_rows) ? print_row(&left_rows[i], to) : 0;
         if (i < ARRAY_LEN(right_rows)) {
             fprintf(to, "%*s", COLUMN_WIDTH - width, "");
