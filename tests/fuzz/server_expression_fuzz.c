@@ -50,7 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     const char *parameter = parameters[data[0] % ARRAY_LEN(parameters)];
-    char *text = strndup((const char *)data + 1, size - 1), err[ERR_MAX];
+    char *text = xcalloc(size, 1), err[ERR_MAX];
+    memcpy(text, data + 1, size - 1);
     json_t *item = json_pack("{s:{s:s}, s:{s:s}, s:{s:[s]}, s:{s:[{s:{s:{s:s}}}]}}", "k", "S", "a",
                              "n", "N", "5", "s", "NS", "7", "l", "L", "M", "b", "B", "AAE=");
     json_t *input = json_loads(parameter == NULL ? text : "{}", 0, NULL);
