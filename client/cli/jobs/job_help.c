@@ -222,8 +222,9 @@ static void expand_man_page(void)
 static void print_option_words(const struct command_pair *p, const char *name)
 {
     const struct job_option *o = job_option_find(get_own_options(p), name);
-    for (size_t i = 0; o == NULL && get_destination(p, i) != NULL; i++) {
-        o = job_option_find(get_destination(p, i)->options, name);
+    const struct job_destination *d;
+    for (size_t i = 0; o == NULL && (d = get_destination(p, i)) != NULL; i++) {
+        o = job_option_find(d->options, name);
     }
     if (o == NULL || o->arg == NULL) {
         return;
