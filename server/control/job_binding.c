@@ -115,7 +115,7 @@ static int bind_named_roles(const struct binding_context *x, const Sluice__JobIn
                : code;
 }
 
-/* A job without a role has its owner's permissions for ever, but a session expires and may be
+/* A job without a role has its owner's permissions forever, but a session expires and may be
  * restricted. A session therefore passes its own role to such a job. */
 static int check_session_as_owner(const struct binding_context *x)
 {

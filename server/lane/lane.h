@@ -35,16 +35,15 @@ struct lane_tier;
 
 enum {
     LANE_TICK_MS = 100,
-    LANE_BUSY_PERCENT = 20,      /* one that rests less is busy */
-    LANE_CROWDED_PERCENT = 50,   /* and one that rests less wants larger batches */
+    LANE_BUSY_PERCENT = 20,        /* one that rests less is busy */
+    LANE_CROWDED_PERCENT = 50,     /* and one that rests less wants larger batches */
     LANE_CLOCK_AHEAD_MS = 60000, /* a step of the wall clock that puts wait for */
-    LANE_CLOCKS_HEARD_MS =
-        600, /* by then every peer has told its clock anew, if it can: it does every 400 ms */
+    LANE_CLOCKS_HEARD_MS = 600,  /* by then every peer has told its clock anew, if it can: it does every 400 ms */
     LANE_CLOCK_STEADY_MS = 10000,
     LANE_CONNECTIONS_MS = 1000,
     LANE_RETENTION_MS = 5000,
     LANE_STATUS_MS = 1000,
-    LANE_STATUS_IDLE_MS = 5000 /* while nothing goes on */
+    LANE_STATUS_IDLE_MS = 5000     /* while nothing goes on */
 };
 
 struct lane {
@@ -53,98 +52,77 @@ struct lane {
     unsigned number;
     struct log log;
     struct journal *journal;
-    struct recovered *recovered; /* from journal_open() until all its groups were opened */
+    struct recovered *recovered;   /* from journal_open() until all its groups were opened */
     struct groups *groups;
-    struct cluster_map *map; /* newest this lane has; NULL at first */
-    struct sealer *sealer;   /* seals and opens batches: server/keys/seal.h */
-    struct access *access;   /* who may do what (server/access/access.h); NULL: not known yet */
-    struct routes
-        routes; /* which lane has which group; the same on every lane, kept up by messages */
-    struct leader_hints *leaders;      /* server/lane/leader_hints.h; NULL: none */
-    uint64_t write_notice_ms[32];      /* rate limits of server/control/write_notice.h */
-    LIST_HEAD(, shard) shards;         /* the newest first */
+    struct cluster_map *map;       /* newest this lane has; NULL at first */
+    struct sealer *sealer;         /* seals and opens batches: server/keys/seal.h */
+    struct access *access;         /* who may do what (server/access/access.h); NULL: not known yet */
+    struct routes routes;          /* which lane has which group; the same on every lane, kept up by messages */
+    struct leader_hints *leaders;  /* server/lane/leader_hints.h; NULL: none */
+    uint64_t write_notice_ms[32];  /* rate limits of server/control/write_notice.h */
+    LIST_HEAD(, shard) shards;     /* the newest first */
     LIST_HEAD(, shard) by_group[1024]; /* hash by group id */
     unsigned n_shards;
-    LIST_HEAD(, shard)
-    stirred; /* those that the tick looks at: thousands of idle shards cost it nothing */
+    LIST_HEAD(, shard) stirred;    /* those that the tick looks at: thousands of idle shards cost it nothing */
     /* connections */
     struct env_listener listener;
     bool listening;
     LIST_HEAD(, connection) connections;
     TAILQ_HEAD(, connection) silent; /* those that have not said HELLO, the oldest first */
     uint64_t connections_made;
-    uint64_t rights_map,
-        rights_ms; /* connections_access(): when the rights of connections were looked at last, and by which map */
-    unsigned n_connections, n_connections_max,
-        n_accept_max; /* now; of clients; of all, with nodes and those that have not said HELLO */
+    uint64_t rights_map, rights_ms;  /* connections_access(): when the rights of connections were looked at last, and by which map */
+    unsigned n_connections, n_connections_max, n_accept_max; /* now; of clients; of all, with nodes and those that have not said HELLO */
     uint64_t bytes_held, bytes_max; /* payloads of requests of this lane's connections; the bound */
     bool reads_paused;              /* bytes_held reached the bound: no connection is read */
-    uint64_t
-        bytes_receiving; /* payloads of clients that are not whole yet; bytes_max bounds them too */
-    unsigned n_parked;   /* connections that wait for room there */
-    struct fetch_room
-        fetch_room; /* answers to fetches of this lane's shards, until they are written */
-    struct env_task
-        fetch_task;       /* at the end of the turn: those that waited for room and have it now */
-    bool fetch_next_turn; /* enough of them for this turn */
-    struct id_table subscriptions; /* of this lane's shards, by their numbers */
-    uint64_t subscriptions_made;   /* by connections of this lane: for their numbers */
-    uint64_t
-        crowded_until_ms; /* on some lane fetches lack room: connections that do not drain are closed */
-    struct usage_counts usage; /* for the controller's ledger */
-    struct meters meters;      /* for the history of metrics */
-    struct kinesis *kinesis;   /* while its port is served; NULL: none */
-    struct kafka_front *kafka; /* server/kafka/front.h; NULL: the port is not served */
-    unsigned n_kafka_clients;  /* authenticated; n_connections includes all of Kafka's */
+    uint64_t bytes_receiving;       /* payloads of clients that are not whole yet; bytes_max bounds them too */
+    unsigned n_parked;              /* connections that wait for room there */
+    struct fetch_room fetch_room;   /* answers to fetches of this lane's shards, until they are written */
+    struct env_task fetch_task;     /* at the end of the turn: those that waited for room and have it now */
+    bool fetch_next_turn;           /* enough of them for this turn */
+    struct id_table subscriptions;  /* of this lane's shards, by their numbers */
+    uint64_t subscriptions_made;    /* by connections of this lane: for their numbers */
+    uint64_t crowded_until_ms;      /* on some lane fetches lack room: connections that do not drain are closed */
+    struct usage_counts usage;      /* for the controller's ledger */
+    struct meters meters;           /* for the history of metrics */
+    struct kinesis *kinesis;        /* while its port is served; NULL: none */
+    struct kafka_front *kafka;      /* server/kafka/front.h; NULL: the port is not served */
+    unsigned n_kafka_clients;       /* authenticated; n_connections includes all of Kafka's */
     struct kafka_group_pools *kafka_group_pools; /* server/kafka/groups/lane_pools.h, or NULL */
-    struct work_queue
-        *work; /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
+    struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
     const struct presence *presence; /* lane 0: the live workers; points into `work`, or is NULL */
-    struct lane_store *store;        /* server/store/lane_store.h; NULL: the cluster has none */
-    struct lane_tier *tier;          /* uploads and cached objects (server/shard/tier.h), or NULL */
+    struct lane_store *store;       /* server/store/lane_store.h; NULL: the cluster has none */
+    struct lane_tier *tier;         /* uploads and cached objects (server/shard/tier.h), or NULL */
     struct lane_compaction *compaction; /* server/kafka/compaction/; NULL until it leads a copy */
-    unsigned job_gathers;               /* lane 0: status requests in flight (job_gather.h) */
+    unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;
-    uint64_t looked_ns, rested_ns,
-        rest_percent; /* when it last looked how busy it is, how long it had rested by then, and of late */
-    uint64_t ticks, began_ms; /* when it began, by the monotonic clock */
-    int64_t
-        wall_less_clock_ms; /* own wall clock less the monotonic one at the last tick, to tell of steps */
-    uint64_t
-        clock_ahead_ms; /* when it last stepped ahead by more than LANE_CLOCK_AHEAD_MS; 0: never */
-    uint64_t clock_back_ms;    /* the same for steps back */
-    uint64_t clock_stepped_ms; /* when it last stepped at all, or the lane began */
-    void *scratch;             /* batch_check() */
+    uint64_t looked_ns, rested_ns, rest_percent; /* when it last looked how busy it is, how long it had rested by then, and of late */
+    uint64_t ticks, began_ms;      /* when it began, by the monotonic clock */
+    int64_t wall_less_clock_ms;    /* own wall clock less the monotonic one at the last tick, to tell of steps */
+    uint64_t clock_ahead_ms;       /* when it last stepped ahead by more than LANE_CLOCK_AHEAD_MS; 0: never */
+    uint64_t clock_back_ms;        /* the same for steps back */
+    uint64_t clock_stepped_ms;     /* when it last stepped at all, or the lane began */
+    void *scratch;                 /* batch_check() */
     size_t scratch_size;
     struct lane_metrics metrics;
     struct env_timer status_timer; /* gathers changes of a few ms into one report to lane 0 */
-    bool status_armed,
-        status_settled; /* settled: the last report held nothing that changes by itself */
-    bool
-        removed; /* a peer has said that this node was removed; while others talk to it, that was an old story */
-    bool serving;          /* recovered replicas are open, requests are taken */
-    bool stopping;         /* leaderships are handed over, no new puts */
-    bool quiet;            /* none is left, and the Kinesis endpoint has closed */
-    unsigned transfers;    /* hand-overs going on */
-    bool closing, drained; /* shards and connections are being closed; all are gone */
+    bool status_armed, status_settled; /* settled: the last report held nothing that changes by itself */
+    bool removed;                  /* a peer has said that this node was removed; while others talk to it, that was an old story */
+    bool serving;                  /* recovered replicas are open, requests are taken */
+    bool stopping;                 /* leaderships are handed over, no new puts */
+    bool quiet;                    /* none is left, and the Kinesis endpoint has closed */
+    unsigned transfers;            /* hand-overs going on */
+    bool closing, drained;         /* shards and connections are being closed; all are gone */
     struct journal_append barrier;
-    struct lane_past *past; /* replicas whose data was here and may not be created anew */
-    bool
-        gaps; /* the journal has lost whole blocks: replicas may have been here that it does not know */
-    uint64_t
-        new_groups; /* with gaps: groups from this id on were made after this node came back; 0: not known yet */
-    struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound,
-        limit_audit, limit_strangers;
+    struct lane_past *past;        /* replicas whose data was here and may not be created anew */
+    bool gaps;                     /* the journal has lost whole blocks: replicas may have been here that it does not know */
+    uint64_t new_groups;           /* with gaps: groups from this id on were made after this node came back; 0: not known yet */
+    struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound, limit_audit, limit_strangers;
     struct audit_count not_audited; /* events that are only counted (lane_audit.c) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */
-struct lane_past {
-    struct lane_past *next;
-    uint64_t group, raft_id;
-    bool lost, pinned; /* pinned: raft_id covers what the map knew at the return */
-};
+struct lane_past { struct lane_past *next; uint64_t group, raft_id; bool lost, pinned; /* pinned: raft_id covers what the map knew at the return */ };
 
 /* This lane's part of what the node may have in all. Lanes beyond those that serve share a quarter of it, as they only run what they have. */
 uint64_t lane_part(const struct lane *l, uint64_t total);
@@ -156,8 +134,7 @@ bool lane_clock_ahead(struct lane *l);
 bool lane_clock_steady(const struct lane *l);
 /* Writes the event to the node's audit log, from any lane: it is copied. What changed nothing is bounded: beyond 50 in a second it is counted. */
 void lane_audit(struct lane *l, const struct audit_event *e);
-void lane_audit_tick(
-    struct lane *l); /* every second, and at the end: what was only counted is told */
+void lane_audit_tick(struct lane *l); /* every second, and at the end: what was only counted is told */
 /* Returns the lane's current policies and map, valid in this turn. */
 struct rights lane_rights(const struct lane *l);
 /* Like rights_message(), and records a denial in the audit log. */
@@ -172,8 +149,7 @@ struct lane *lane_for_group(struct lane *from, uint64_t group);
 /* While draining: something has closed, which may have been the last (server/node/lane_close.c). */
 void lane_close_step(struct lane *l);
 /* Tells the routes of every lane that a replica is here, or is not any more. */
-void lane_announce(struct lane *l, uint64_t group, bool here, const uint8_t stream_id[16],
-                   uint32_t shard);
+void lane_announce(struct lane *l, uint64_t group, bool here, const uint8_t stream_id[16], uint32_t shard);
 /* Something that lane 0 reports to the controller changed. */
 void lane_status_changed(struct lane *l);
 /* It was removed from the cluster, by the lane's map: whatever certificate it has, it may ask to be added again, and nothing else. */
