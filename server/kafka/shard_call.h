@@ -83,6 +83,7 @@ struct kafka_shard_result {
     const struct iovec *body;
     unsigned n_body;
     size_t body_len;
+    bool authenticated; /* this node has just decrypted all of the body, which verifies it */
 };
 
 typedef void (*kafka_shard_cb)(const struct kafka_shard_result *result, void *user);

@@ -320,10 +320,12 @@ static void read_finished(struct shard_batches_read *read)
     bool copy = false;
     uint64_t bytes = 0;
     read->opened_to = r->next_offset;
+    read->all_sealed = true;
     for (unsigned i = 0; r->status == 0 && i < r->n; i++) {
         read->iov[i] = (struct iovec){ .iov_base = (void *)(uintptr_t)r->reads[i].data, .iov_len = r->reads[i].place.len };
         bytes += r->reads[i].place.len;
         read->opened_to -= r->counts[i];
+        read->all_sealed &= batch_is_sealed(r->reads[i].data);
         copy |= batch_is_sealed(r->reads[i].data) ||
                 (read->owner->strip_extras && batch_is_extended(r->reads[i].data));
     }

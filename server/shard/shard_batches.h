@@ -27,6 +27,7 @@ struct shard_batches_read {
     struct shard_batches *owner;
     struct tier_object *stored;          /* pins released batches until they are copied, or NULL */
     /* Of sealed ones. */
+    bool all_sealed;                     /* decryption has verified every batch of the answer */
     uint8_t *opened;                     /* NULL: there are none */
     unsigned n_opened;
     uint64_t opened_to;                  /* offset after them */

@@ -77,6 +77,16 @@ static uint8_t *write_record(uint8_t *p, const struct stored_record *r,
     return write_field(p, headers, x->headers, x->headers_len);
 }
 
+/* Another core has decrypted the records, and the processor does not prefetch across pages. */
+static void prefetch_following(const void *source, const void *target, size_t n)
+{
+    enum { DISTANCE = 3072, CACHE_LINE = 64 };
+    for (size_t i = 0; i < n && i < DISTANCE; i += CACHE_LINE) {
+        __builtin_prefetch((const void *)((uintptr_t)source + DISTANCE + i));
+        __builtin_prefetch((const void *)((uintptr_t)target + DISTANCE + i), 1);
+    }
+}
+
 /* Compresses in place and returns the new length, which is n if that gains nothing. */
 static size_t compress_records(uint8_t *records, size_t n)
 {
@@ -137,6 +147,7 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
         if (r.offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */
             return SLUICE_E_CORRUPT;
         }
+        prefetch_following(r.record.data, p, r.record.data_len);
         p = write_record(p, &r, &b);
         if ((size_t)(p - start) > limit) {
             return SLUICE_E_TOO_LARGE;

@@ -87,7 +87,6 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
 {
     struct fetch_connection *c = f->connection;
     reauthorize_topics(f);
-    read_ahead_discard(c);
     const struct fetch_partition *served = NULL;
     bool skipped = false;
     memset(&c->skipped, 0, sizeof c->skipped);
@@ -109,10 +108,12 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
         }
     }
     env_timer_close(&f->timer);
-    kafka_call_respond(f->call);
     if (served != NULL && !skipped) { /* a skipped partition has the next turn */
-        read_ahead_start(served);
+        read_ahead_continue(served);
+    } else {
+        read_ahead_discard(c);
     }
+    kafka_call_respond(f->call);
 }
 
 static void release_records(struct kafka_call *call)

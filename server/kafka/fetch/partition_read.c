@@ -30,6 +30,7 @@ static struct partition_records make_result(const struct partition_read *read,
     return (struct partition_records){.bytes = r->body_len,
                                       .records = {.pieces = r->body,
                                                   .n_pieces = r->n_body,
+                                                  .authenticated = r->authenticated,
                                                   .from = read->offset,
                                                   .base = read->base,
                                                   .in_copy = in_copy,
@@ -217,6 +218,8 @@ static void deliver_from_shard(struct partition_read *read, const struct map_sha
     }
     if (!shard->ended) {
         result.end = (int64_t)(shard->base + reply->end_offset);
+        result.following_offset =
+            reply->following_offset > 0 ? shard->base + reply->following_offset : 0;
     }
     read->cb(read, &result);
 }

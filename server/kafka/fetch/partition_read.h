@@ -15,6 +15,7 @@ struct partition_records {
     size_t bytes;      /* as stored; 0 at the partition's end, which then is the read's `offset` */
     struct stored_records records; /* it uses the lane's scratch memory */
     int64_t start, end;            /* of the partition; -1 if the read has not revealed them */
+    uint64_t following_offset;     /* where the next read of the same size will end; 0 if unknown */
 };
 
 /* The callback may restart or free the read. */

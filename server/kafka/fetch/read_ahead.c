@@ -5,6 +5,7 @@ enum { RESPONSE_BYTES_MIN = 256 << 10, LIFETIME_MS = 250, PAUSE_AFTER_MISS_MS = 
 /* Smaller responses stay in the processor caches of both sides, but need more round trips. They are
  * therefore only for clients that send their next request promptly. */
 enum { PROMPT_MS = 20, PROMPT_BYTES_MAX = 3 << 20 };
+enum { PROMPT_DEPTH = 3 }; /* one response is read, one decrypted, and one encoded or sent */
 
 struct read_ahead {
     struct fetch_connection *connection;
@@ -14,13 +15,22 @@ struct read_ahead {
     struct batch_encoder encoder;
     int64_t start, end; /* of the partition */
     bool ready;
+    unsigned depth; /* the number of reads that the connection may have */
+    /* Where the next read starts, and the one after it; 0 if unknown. Until this one is ready,
+     * next_offset is the shard's prediction. */
+    uint64_t next_offset, following_offset;
+    struct read_ahead *next; /* only the connection's first read has a waiter, or expires */
     struct fetch_partition *waiter;
     struct env_timer expiry;
 };
 
-static void free_read_ahead(struct read_ahead *a)
+static void fill_pipeline(struct fetch_connection *c);
+
+/* Frees the read at *link, and puts its successor there. */
+static void remove_read(struct read_ahead **link)
 {
-    a->connection->ahead = NULL;
+    struct read_ahead *a = *link;
+    *link = a->next;
     fetch_memory_charge(a->connection, -(int64_t)a->limit);
     partition_read_cancel(&a->read);
     env_timer_close(&a->expiry);
@@ -30,9 +40,9 @@ static void free_read_ahead(struct read_ahead *a)
 
 void read_ahead_discard(struct fetch_connection *c)
 {
-    if (c->ahead != NULL) {
+    while (c->ahead != NULL) {
         c->ahead_paused_until_ms = env_now_ms(c->lane->env) + PAUSE_AFTER_MISS_MS;
-        free_read_ahead(c->ahead);
+        remove_read(&c->ahead);
     }
 }
 
@@ -67,7 +77,10 @@ static void hand_over(struct read_ahead *a)
     /* A shard returns a limited number of batches, so small ones need further reads. */
     bool enough = bytes >= a->limit / 2 && f->bytes >= f->min_bytes;
     fetch_partition_set_state(p, enough ? PARTITION_DONE : PARTITION_QUEUED);
-    free_read_ahead(a);
+    if (a->next != NULL) {
+        env_timer_start_ms(&a->next->expiry, LIFETIME_MS);
+    }
+    remove_read(&a->connection->ahead);
 }
 
 static void on_shard_start(struct partition_link *link, const struct kafka_shard_result *r)
@@ -96,6 +109,20 @@ static void check_shard_start(struct read_ahead *a)
                             on_shard_start);
 }
 
+/* Keeps the later reads only if this one is a full response that ends where they begin. */
+static void update_successors(struct read_ahead *a, uint64_t following_offset)
+{
+    a->next_offset = a->encoder.plain_len >= a->limit / 2 ? a->encoder.next_offset : 0;
+    a->following_offset = following_offset;
+    while (a->next != NULL && a->next->offset != a->next_offset) {
+        a->depth = 1; /* predictions fail if the compression ratio varies */
+        remove_read(&a->next);
+    }
+    if (a->next != NULL && !a->next->ready) {
+        a->next->next_offset = following_offset;
+    }
+}
+
 /* Errors are left to a normal read, which reports them. */
 static void on_read_ahead(struct partition_read *read, struct partition_records *result)
 {
@@ -110,9 +137,56 @@ static void on_read_ahead(struct partition_read *read, struct partition_records 
     a->start = result->start;
     a->end = result->end;
     a->ready = true;
+    update_successors(a, more ? result->following_offset : 0);
+    fill_pipeline(a->connection);
     if (a->waiter != NULL) {
         fetch_schedule(a->waiter->fetch);
         check_shard_start(a);
+    }
+}
+
+/* Reads what follows the records of `plan`, with its options, if the lane has memory to spare. */
+static void start_read(struct read_ahead **link, const struct read_ahead *plan)
+{
+    struct fetch_connection *c = plan->connection;
+    struct lane *l = c->lane;
+    if (l->fetch_room.used + plan->limit > l->fetch_room.max / 2) {
+        return;
+    }
+    struct read_ahead *a = xmalloc(sizeof *a);
+    const struct partition_link *to = &plan->read.link;
+    uint64_t offset = plan->next_offset;
+    *a = (struct read_ahead){
+        .connection = c,
+        .read = {.link = partition_link_make(l, to->client, to->stream_id, to->partition),
+                 .offset = offset,
+                 .max_bytes = plan->read.max_bytes},
+        .offset = offset,
+        .map_version = plan->map_version,
+        .limit = plan->limit,
+        .encoder = {.lz4 = plan->encoder.lz4, .append_time = plan->encoder.append_time},
+        .end = plan->end,
+        .depth = plan->depth,
+        .next_offset = plan->following_offset};
+    if (env_timer_init(l->env, &a->expiry, on_expired) != 0) {
+        free(a);
+        return;
+    }
+    *link = a;
+    if (a == c->ahead) {
+        env_timer_start_ms(&a->expiry, LIFETIME_MS);
+    }
+    fetch_memory_charge(c, (int64_t)a->limit);
+    partition_read_start(&a->read, on_read_ahead);
+}
+
+static void fill_pipeline(struct fetch_connection *c)
+{
+    struct read_ahead *a = c->ahead;
+    for (unsigned n = 1; a != NULL && n < a->depth; n++, a = a->next) {
+        if (a->next == NULL && a->next_offset > a->offset && (int64_t)a->next_offset < a->end) {
+            start_read(&a->next, a);
+        }
     }
 }
 
@@ -123,53 +197,52 @@ static bool is_catching_up(const struct fetch_partition *p)
            p->out->high_watermark > (int64_t)p->encoder.next_offset && !f->call->canceled;
 }
 
-void read_ahead_start(const struct fetch_partition *p)
+/* A new map may have disabled the stream's key, or changed its settings. */
+static bool can_serve(const struct read_ahead *a, const struct fetch_partition *p)
 {
-    struct fetch_connection *c = p->fetch->connection;
-    struct lane *l = c->lane;
-    if (!is_catching_up(p) || env_now_ms(l->env) < c->ahead_paused_until_ms) {
+    const struct partition_link *link = &p->read.link;
+    return a != NULL && a->waiter == NULL && link->partition == a->read.link.partition &&
+           memcmp(link->stream_id, a->read.link.stream_id, sizeof link->stream_id) == 0 &&
+           p->read.offset == a->offset && p->max_bytes >= a->limit &&
+           p->fetch->map_version == a->map_version;
+}
+
+void read_ahead_continue(const struct fetch_partition *p)
+{
+    const struct kafka_fetch *f = p->fetch;
+    struct fetch_connection *c = f->connection;
+    bool prompt = f->began_ms < c->sent_ms + PROMPT_MS;
+    if (is_catching_up(p) && can_serve(c->ahead, p)) {
+        if (prompt) {
+            fill_pipeline(c);
+        }
         return;
     }
-    /* It may double what the connection holds, so it is only for a lane with memory to spare. */
-    size_t limit = min_u64(p->max_bytes, l->fetch_room.max / FETCH_ROOM_SHARE);
-    if (limit < p->encoder.plain_len || l->fetch_room.used + limit > l->fetch_room.max / 2) {
+    read_ahead_discard(c);
+    size_t share = c->lane->fetch_room.max / FETCH_ROOM_SHARE, limit = min_u64(p->max_bytes, share);
+    if (!is_catching_up(p) || env_now_ms(c->lane->env) < c->ahead_paused_until_ms ||
+        limit < p->encoder.plain_len) {
         return;
     }
-    if (p->fetch->began_ms < c->sent_ms + PROMPT_MS) {
+    if (prompt) {
         limit = min_u64(limit, max_u64(PROMPT_BYTES_MAX, p->encoder.largest_plain_len));
     }
-    struct read_ahead *a = xmalloc(sizeof *a);
-    uint64_t offset = p->encoder.next_offset;
-    *a = (struct read_ahead){
+    bool pipelined = prompt && f->min_bytes <= limit / 2;
+    const struct read_ahead plan = {
         .connection = c,
-        .read = {.link = p->read.link,
-                 .offset = offset,
-                 .max_bytes = fetch_estimate_stored(c, limit)},
-        .offset = offset,
-        .map_version = p->fetch->map_version,
+        .read = {.link = p->read.link, .max_bytes = fetch_estimate_stored(c, limit)},
+        .map_version = f->map_version,
         .limit = limit,
-        .encoder = {.lz4 = p->encoder.lz4, .append_time = p->encoder.append_time}};
-    if (env_timer_init(l->env, &a->expiry, on_expired) != 0) {
-        free(a);
-        return;
-    }
-    c->ahead = a;
-    fetch_memory_charge(c, (int64_t)limit);
-    env_timer_start_ms(&a->expiry, LIFETIME_MS);
-    partition_read_start(&a->read, on_read_ahead);
+        .encoder = p->encoder,
+        .depth = pipelined ? (unsigned)min_u64(PROMPT_DEPTH, share / limit) : 1,
+        .next_offset = p->encoder.next_offset};
+    start_read(&c->ahead, &plan);
 }
 
 bool read_ahead_claim(struct fetch_partition *p)
 {
     struct read_ahead *a = p->fetch->connection->ahead;
-    const struct partition_link *link = &p->read.link;
-    if (a == NULL || a->waiter != NULL || link->partition != a->read.link.partition ||
-        memcmp(link->stream_id, a->read.link.stream_id, sizeof link->stream_id) != 0) {
-        return false;
-    }
-    /* A new map may have disabled the stream's key, or changed its settings. */
-    if (p->read.offset != a->offset || p->max_bytes < a->limit ||
-        p->fetch->map_version != a->map_version) {
+    if (!can_serve(a, p)) {
         return false;
     }
     a->waiter = p;

@@ -13,6 +13,15 @@ void stored_origin_encode(struct hash128 *hash, uint32_t partition, uint64_t off
     put_u64(hash->b + ORIGIN_OFFSET, htobe64(offset));
 }
 
+static int open_batch(struct stored_records *s, const uint8_t *batch, size_t len)
+{
+    if (s->authenticated) {
+        return batch_reader_open_verified(&s->reader, batch, len, s->scratch, s->scratch_size,
+                                          NULL);
+    }
+    return batch_reader_open(&s->reader, batch, len, s->scratch, s->scratch_size, NULL);
+}
+
 bool stored_records_next_batch(struct stored_records *s)
 {
     while (s->piece < s->n_pieces && s->position == s->pieces[s->piece].iov_len) {
@@ -26,7 +35,7 @@ bool stored_records_next_batch(struct stored_records *s)
     size_t available = s->pieces[s->piece].iov_len - s->position;
     struct batch_header h;
     if (batch_header_decode(&h, batch, available, false, NULL) != 0 ||
-        batch_reader_open(&s->reader, batch, h.total_len, s->scratch, s->scratch_size, NULL) != 0) {
+        open_batch(s, batch, h.total_len) != 0) {
         s->damaged = true;
         return false;
     }

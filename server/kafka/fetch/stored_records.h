@@ -20,8 +20,9 @@ struct stored_records {
     /* Set by the caller. The other fields start as zero. */
     const struct iovec *pieces; /* each holds whole batches */
     unsigned n_pieces;
-    uint64_t from; /* records before this Kafka offset are skipped */
-    uint64_t base; /* of the shard, unless `in_copy` */
+    bool authenticated; /* decryption has verified the bodies, so their checksums are skipped */
+    uint64_t from;      /* records before this Kafka offset are skipped */
+    uint64_t base;      /* of the shard, unless `in_copy` */
     bool in_copy;
     uint32_t partition; /* with `in_copy`: records of other partitions are skipped */
     void **scratch;     /* as for batch_reader_open() */

@@ -96,12 +96,64 @@ STORY(only_prompt_clients_get_smaller_responses)
     }
 }
 
+/* Returns a client that has read three responses without a pause. */
+static struct kafka_client *start_prompt_client(struct world *w)
+{
+    struct kafka_client *c = kafka_dial(w, 0);
+    for (int64_t i = 0; i < 3; i++) {
+        CHECK(fetch_records(c, i * PER_RESPONSE, PER_RESPONSE) == PER_RESPONSE);
+    }
+    run_ms(w, 100);
+    CHECK(held_bytes(w) / ((uint64_t)PER_RESPONSE * VALUE_BYTES) == 3);
+    return c;
+}
+
+STORY(a_prompt_client_has_three_responses_prepared_until_it_stops_or_seeks)
+{
+    open_filled_topic(w, 1);
+    start_prompt_client(w);
+    run_ms(w, 250);
+    CHECK(held_bytes(w) == 0);
+    kafka_hang_up(start_prompt_client(w));
+    run_ms(w, 10);
+    CHECK(held_bytes(w) == 0);
+    check_fetch(start_prompt_client(w), (int64_t)4 * PER_RESPONSE, PER_RESPONSE);
+    CHECK(held_bytes(w) == 0);
+}
+
+/* The stored size of these batches says little about how many fit into a response. */
+STORY(wrong_predictions_skip_no_record)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    uint8_t *value = xmalloc(VALUE_BYTES);
+    uint64_t noise = 1;
+    for (int64_t i = 0; i < TOTAL; i++) {
+        for (size_t k = 0; k < VALUE_BYTES; k++) {
+            noise = noise * 6364136223846793005u + 1;
+            value[k] = i > TOTAL / 3 && i % 7 < 3 ? 0 : (uint8_t)(noise >> 56);
+        }
+        struct test_batch b = {.zstd = true};
+        add_record(&b, i, fields_of(NULL, value, VALUE_BYTES));
+        CHECK(produce(c, b)->base_offset == i);
+    }
+    free(value);
+    for (int64_t offset = 0, n; offset < TOTAL; offset += n) {
+        n = fetch_records(c, offset, 5);
+        CHECK(n > 0 && n <= 5);
+    }
+    run_ms(w, 10);
+    CHECK(held_bytes(w) == 0);
+    CHECK(w->nodes[0].node->shared.lanes[0]->metrics.fetch_records_total > TOTAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_is_read_once),
         cmocka_unit_test(other_requests_and_time_discard_it),
         cmocka_unit_test(only_prompt_clients_get_smaller_responses),
+        cmocka_unit_test(a_prompt_client_has_three_responses_prepared_until_it_stops_or_seeks),
+        cmocka_unit_test(wrong_predictions_skip_no_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
