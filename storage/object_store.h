@@ -64,7 +64,8 @@ struct object_request {
     uint8_t *data;                /* freed with the request; set it to NULL to take it over */
     struct object_entry *entries; /* the same */
     size_t n_entries;
-    /* Of a read-back: the bytes that were written, which the store takes over, and the result. */
+    /* Of a read-back: the bytes that were written, and the result. The store takes the bytes over,
+     * and returns them here if the request succeeds. */
     uint8_t *expected;
     size_t expected_len;
     bool identical;

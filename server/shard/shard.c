@@ -487,6 +487,7 @@ bool shard_tick(struct shard *s)
     }
     if (s->ready) {
         shard_control_step(s);
+        tier_review_growth(s);
         if (!STAILQ_EMPTY(&s->queue)) {
             shard_put_pump(s);
         }

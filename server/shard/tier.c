@@ -124,12 +124,26 @@ static bool is_short_of_space(const struct shard *s)
     return false;
 }
 
+static bool uses_store(struct shard *s)
+{
+    const struct lane_store *store = s->lane->store;
+    return store != NULL && s->phase == SHARD_RUNNING && s->state.opened &&
+           !s->state.settings.items && (!shard_is_direct(s) || store->backs_up);
+}
+
+void tier_review_growth(struct shard *s)
+{
+    if (uses_store(s) && (s->tier == NULL || !s->tier->unreadable) &&
+        tier_bytes_from(s, s->state.manifest.stored) >= s->lane->node->settings.store_extent) {
+        tier_upload_review(s);
+    }
+}
+
 static void review_shard(struct shard *s)
 {
     struct lane *l = s->lane;
     const struct shard_manifest *m = &s->state.manifest;
-    if (s->phase != SHARD_RUNNING || !s->state.opened || s->state.settings.items ||
-        (shard_is_direct(s) && !l->store->backs_up)) {
+    if (!uses_store(s)) {
         return;
     }
     tier_sweep_review(s);
@@ -143,10 +157,18 @@ static void review_shard(struct shard *s)
         l->metrics.store_shards_behind +=
             tier_has_older(s, m->stored, BEHIND_HOURS * tier_hour_ms(l));
         shard_tier(s)->short_of_space = is_short_of_space(s);
+        s->tier->unreadable = false;
         tier_upload_review(s);
         if (!shard_is_direct(s)) { /* jobs must not depend on the store (T7) */
             tier_release_review(s);
         }
+    }
+}
+
+static void free_spares(struct lane_tier *t)
+{
+    while (t->n_spares > 0) {
+        out_free(&t->spares[--t->n_spares]);
     }
 }
 
@@ -166,6 +188,9 @@ void tier_tick(struct lane *l, bool review)
             review_shard(s);
         }
         tier_sweep_next(t);
+        if (t->uploads == 0 && TAILQ_EMPTY(&t->due)) {
+            free_spares(t);
+        }
     }
     tier_upload_pump(t);
     tier_scrub_step(t);
@@ -215,6 +240,7 @@ void tier_close(struct lane *l)
 {
     if (l->tier != NULL) {
         object_request_cancel(l->tier->discarding);
+        free_spares(l->tier);
         tier_cache_deinit(l->tier);
         free(l->tier);
         l->tier = NULL;

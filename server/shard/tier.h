@@ -19,6 +19,8 @@ struct tier_object;
 
 /* Call on every tick of the lane. With `review`, it also looks for new work in each shard. */
 void tier_tick(struct lane *l, bool review);
+/* Call on every tick of a leader that takes puts, so that full extents do not wait for a review. */
+void tier_review_growth(struct shard *s);
 /* Ends the work of a replica that no longer leads. */
 void tier_stop_leading(struct shard *s);
 /* Also wakes the shard's waiters. Call it once the shard is closing. */

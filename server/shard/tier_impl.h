@@ -9,6 +9,7 @@
 #include "server/store/lane_store.h"
 
 enum { TIER_READ_BLOCKS_MAX = 8, TIER_DISCARDS_MAX = 64 };
+enum { TIER_UPLOADS_MAX = 4 }; /* per lane; each holds its object until that is read back */
 
 /* The result of one read from the store: an object's metadata, or consecutive blocks of an extent.
  * Unless it is pinned, a pointer to it is valid only until the next load or the end of the turn. */
@@ -55,6 +56,9 @@ struct lane_tier {
     /* Uploads. */
     TAILQ_HEAD(, shard_tier) due;
     unsigned uploads;
+    /* The buffers of finished extents. New ones would need the kernel to clear their pages. */
+    struct out_buffer spares[TIER_UPLOADS_MAX];
+    unsigned n_spares;
     struct quota rate;
     uint64_t backoff_ms, retry_at_ms;
     struct object_entry discards[TIER_DISCARDS_MAX]; /* uploads that no manifest will name */
@@ -108,6 +112,7 @@ struct shard_tier {
     uint64_t check_ms, checked, check_to;
     unsigned checks_left;
     bool short_of_space;
+    bool unreadable;     /* an upload could not read its records, and waits for the next review */
     uint64_t release_to; /* the entry to propose; 0: none */
     uint64_t retract_to; /* the same; UINT64_MAX: none */
     /* Deletion: the shard's first offset was `marked` at marked_ms. Objects below `sweep_to` are to

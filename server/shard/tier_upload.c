@@ -9,7 +9,6 @@
 #include "server/shard/tier_impl.h"
 
 enum {
-    UPLOADS_MAX = 4, /* per lane; each holds its object until that is read back */
     READ_BYTES = 1 << 20,
     READS_PER_TURN = 2,
     URGENT_AGE_MS = 60000, /* replaces the hour while a replica is short of space */
@@ -34,6 +33,7 @@ struct tier_upload {
     bool abandoned; /* while a read of the journal was in flight */
     struct upload_source *source;
     uint64_t limit, salt;
+    size_t capacity; /* of an extent's buffer */
     struct object_ref ref;
     struct object_request *request;
 };
@@ -152,6 +152,15 @@ static void submit(struct tier_upload *u, struct object_request *r, object_done_
     }
 }
 
+static void keep_buffer(const struct tier_upload *u, struct object_request *r)
+{
+    struct lane_tier *t = u->shard->lane->tier;
+    if (u->capacity > 0 && t->n_spares < TIER_UPLOADS_MAX) {
+        t->spares[t->n_spares++] = (struct out_buffer){.data = r->expected, .cap = u->capacity};
+        r->expected = NULL;
+    }
+}
+
 static void read_back_done(struct object_request *r)
 {
     struct tier_upload *u = r->user;
@@ -166,6 +175,7 @@ static void read_back_done(struct object_request *r)
         s->lane->metrics.store_uploaded_bytes_total += r->expected_len;
         s->lane->tier->backoff_ms = 0;
         u->step = UPLOADED;
+        keep_buffer(u, r);
         shard_control_step(s);
     }
     object_request_free(r);
@@ -210,6 +220,7 @@ static void finish_extent(struct tier_upload *u)
     struct out_buffer object = builder->out;
     builder->out = (struct out_buffer){0};
     free_source(u);
+    u->capacity = object.cap;
     put(u, object.data, object.len);
     tier_upload_review(s);
 }
@@ -234,6 +245,7 @@ static bool add_batches(struct tier_upload *u)
     } else if (status != 0) {
         char prefix[OBJECT_NAME_MAX];
         store_shard_prefix(builder->shard.stream_id, builder->shard.shard, prefix);
+        s->tier->unreadable = true;
         fail_upload(u, prefix, "the records are damaged or still missing on this replica");
     } else if (r->offset >= u->limit || builder->out.len >= s->lane->node->settings.store_extent) {
         finish_extent(u);
@@ -304,7 +316,7 @@ static bool is_extent_due(struct shard *s)
     const struct tier_upload *last = TAILQ_LAST(&s->tier->extents, tier_uploads);
     uint64_t from = next_offset(s), age_ms = tier_hour_ms(s->lane);
     if ((last != NULL && last->step == BUILDING) || from == s->state.next ||
-        s->state.manifest.n >= MANIFEST_REFS_MAX - UPLOADS_MAX) {
+        s->state.manifest.n >= MANIFEST_REFS_MAX - TIER_UPLOADS_MAX) {
         return false;
     }
     return s->state.closed || tier_bytes_from(s, from) >= s->lane->node->settings.store_extent ||
@@ -368,6 +380,10 @@ static void start_extent(struct shard *s)
     uint64_t from = next_offset(s), target = s->lane->node->settings.store_extent;
     struct extent_shard shard = tier_shard_of(s);
     extent_builder_init(&source->builder, &shard, target);
+    struct lane_tier *t = s->lane->tier;
+    if (t->n_spares > 0) {
+        source->builder.out = t->spares[--t->n_spares];
+    }
     out_reserve(&source->builder.out, min_u64(tier_bytes_from(s, from), target));
     source->read.offset = from;
     struct tier_upload *u = source->upload = new_upload(s);
@@ -404,7 +420,7 @@ void tier_upload_pump(struct lane_tier *t)
         return;
     }
     delete_discards(t);
-    while (!TAILQ_EMPTY(&t->due) && t->uploads < UPLOADS_MAX &&
+    while (!TAILQ_EMPTY(&t->due) && t->uploads < TIER_UPLOADS_MAX &&
            quota_wait_ms(&t->rate, 1, now) == 0) {
         struct shard *s = TAILQ_FIRST(&t->due)->shard;
         TAILQ_REMOVE(&t->due, s->tier, due);

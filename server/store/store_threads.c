@@ -251,7 +251,8 @@ static void complete_finished_call(struct store_threads *s, struct store_call *c
         r->data = work->data;
         r->len = work->len;
         r->identical = work->identical;
-        work->data = NULL;
+        r->expected = work->expected;
+        work->data = work->expected = NULL;
     } else if (r->status == 0 && r->op == OBJECT_LIST) {
         free(r->entries);
         r->entries = work->entries;

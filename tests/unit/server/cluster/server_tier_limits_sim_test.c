@@ -188,6 +188,18 @@ STORY(a_shard_whose_deletions_fail_does_not_block_the_others)
     CHECK(object_sim_list(tier.store, prefixes[1], NULL, 0) == 0);
 }
 
+STORY(a_full_extent_is_uploaded_without_waiting_for_the_next_review)
+{
+    tier_open(w);
+    run_ms(w, LANE_RETENTION_MS);
+    for (unsigned i = 0; i < 5; i++) {
+        uint64_t before = end_offset();
+        put_batches(w, 10, 0);
+        run_ms(w, LANE_RETENTION_MS / 5);
+        CHECK(leading_shard(w)->state.manifest.stored > before);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +211,7 @@ int main(void)
         cmocka_unit_test(the_time_does_not_follow_slow_clocks_into_released_records),
         cmocka_unit_test(the_smallest_cache_holds_the_pages_above_a_record),
         cmocka_unit_test(readers_that_have_left_do_not_end_reading_ahead),
+        cmocka_unit_test(a_full_extent_is_uploaded_without_waiting_for_the_next_review),
         cmocka_unit_test(a_shard_whose_deletions_fail_does_not_block_the_others)};
     if (getenv("TEST") != NULL) {
         cmocka_set_test_filter(getenv("TEST"));
