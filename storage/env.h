@@ -103,7 +103,7 @@ enum env_io_op {
 typedef void (*env_io_cb)(struct env_io *io);
 
 /* Asynchronous file request. Buffers and iov stay valid and unchanged until cb. Requests of one queue complete in the order of
- * submission. A write in pieces of 64 KiB is the implementation's business, not the caller's. */
+ * submission. A write in pieces is the implementation's business, not the caller's. */
 struct env_io {
     struct env_file *file;
     enum env_io_op op;

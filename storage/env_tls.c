@@ -268,9 +268,17 @@ int tls_handshake(struct tls *t)
     return done == 1 ? 1 : SSL_get_error(t->ssl, done) == SSL_ERROR_WANT_READ ? 0 : broken(t);
 }
 
+/* ERR_clear_error() visits every slot of the queue, which is too slow to do for each record. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 ssize_t tls_read(struct tls *t, void *buf, size_t n)
 {
-    ERR_clear_error();
+    clear_errors();
     if (t->refused) {
         return broken(t);
     }
@@ -311,7 +319,7 @@ static bool renew_key(struct tls *t, size_t n)
 int tls_write(struct tls *t, const void *p, size_t n)
 {
     while (n > 0) {
-        ERR_clear_error();
+        clear_errors();
         int put = SSL_write(t->ssl, p, (int)min_u64(n, PIECE_MAX));
         if (put <= 0 || !renew_key(t, (size_t)put)) {
             return broken(t);

@@ -1,7 +1,8 @@
 /* Files: blocking calls, and what a helper thread does for a request.
  *
- * Every call is repeated after EINTR and after a short count. Writes go to the kernel in pieces of 64 KiB: measured 1.5 to 3
- * times as fast as one call with megabytes. An error is reported and never hidden by a retry: after a failed write or flush
+ * Every call is repeated after EINTR and after a short count. Writes go to the kernel in pieces of
+ * 256 KiB: smaller ones cost more CPU time, and larger ones delay the start of the disk's work.
+ * An error is reported and never hidden by a retry: after a failed write or flush
  * nobody knows what the disk holds.
  */
 #include "storage/env_uv_impl.h"
@@ -17,7 +18,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define PIECE_BYTES ((size_t)64 * 1024)
+#define PIECE_BYTES ((size_t)256 * 1024)
 #define BEGIN_BYTES (2 * PIECE_BYTES)
 #define READ_BYTES_MAX (1u << 30) /* below what one call of the kernel takes */
 #define PIECE_IOVS 64u            /* far below IOV_MAX, and small enough for the stack */
