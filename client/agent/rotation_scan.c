@@ -32,14 +32,19 @@ enum {
 /* Returns true if the inode of the closed log file c, now at s, still holds the same file. */
 static bool is_same_file(const struct logfile *c, const struct file_entry *s)
 {
+    bool unchanged = file_mtime_ns(&s->st) == c->mtime_ns &&
+                     (is_compressed(s->path) || (uint64_t)s->st.st_size == c->size);
     if ((c->head.n == 0 && c->read.position > 0) || /* imported from the Kinesis Agent */
-        (file_mtime_ns(&s->st) == c->mtime_ns &&
-         (is_compressed(s->path) || (uint64_t)s->st.st_size == c->size))) {
+        (unchanged && strcmp(c->path, s->path) == 0)) {
         return true;
     }
     uint64_t birth_ns = c->birth_ns != 0 ? file_birth_ns(s->path) : 0;
     if (birth_ns != 0 && birth_ns != c->birth_ns) {
         return false;
+    }
+    /* A finished archive has no recorded creation time, and is costly to compare on each rename. */
+    if (unchanged && (birth_ns != 0 || (c->finished && is_compressed(c->path)))) {
+        return true;
     }
     /* the position in a file that is temporarily unreadable is kept */
     return (access(s->path, R_OK) != 0 && errno != ENOENT && errno != ENOTDIR) ||

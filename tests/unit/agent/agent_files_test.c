@@ -267,6 +267,23 @@ static void test_a_vanished_file_with_the_same_inode_is_not_the_log(void **state
     assert_int_equal(flow.counts.rotations, 0);
 }
 
+/* Compression keeps the mtime, and its output may get the inode of a log that was just deleted. */
+static void test_another_file_with_the_same_inode_and_mtime_is_not_the_log(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"other.gz", "other"};
+    start_flow("*.log", true);
+    run_shell("echo one >a.log");
+    settle();
+    restart_around("sleep 0.02 && echo two >other && gzip -k other");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct file_entry listed = {0};
+        assert_int_equal(stat(path("a.log"), &listed.st), 0);
+        listed.path = (char *)path(names[i]);
+        assert_null(logfile_for_entry(&flow, &listed));
+    }
+}
+
 static void test_truncation_during_backpressure_is_reported(void **state)
 {
     (void)state;
@@ -338,6 +355,7 @@ int main(void)
         CASE(test_a_link_in_a_released_checkpoint),
         CASE(test_files_that_vanish_while_stopped_are_reported),
         CASE(test_a_vanished_file_with_the_same_inode_is_not_the_log),
+        CASE(test_another_file_with_the_same_inode_and_mtime_is_not_the_log),
         CASE(test_truncation_during_backpressure_is_reported),
         CASE(test_more_files_than_descriptors),
         CASE(test_rotated_files_are_closed_but_watched),
