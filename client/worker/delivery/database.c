@@ -70,7 +70,8 @@ void database_close(struct database *d)
 
 static char *copy_range(const char *from, const char *to)
 {
-    return strndup(from, (size_t)(to - from));
+    size_t n = (size_t)(to - from);
+    return memcpy(xcalloc(n + 1, 1), from, n);
 }
 
 /* Parses "host:port/database?sslmode=MODE", where the host may be in brackets. Returns false if the
