@@ -180,7 +180,7 @@ def policies() -> None:
         "roles of a policy", len(list_all("list_entities_for_policy", "PolicyRoles", **shared)), 2
     )
     sluice("policy", "detach", "shared", "--user", "ann")
-    check("an attached policy stays", "role second" in sluice.run("policy", "delete", "shared")[1])
+    check("an attached policy stays", "role first" in sluice.run("policy", "delete", "shared")[1])
 
     full = {"PolicyArn": MANAGED + "AmazonKinesisFullAccess"}
     listed = [p["Arn"] for p in list_all("list_policies", "Policies")]

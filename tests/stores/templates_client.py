@@ -61,6 +61,9 @@ def call(action: str, refused: str = "", **members: object) -> dict:
             return json.loads(response.read() or "{}")
     except urllib.error.HTTPError as error:
         text = error.read().decode()
+        if "Rate exceeded" in text:  # an SDK would retry, too
+            time.sleep(1)
+            return call(action, refused, **members)
         assert refused and refused in text, text
         return {}
 
