@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/agent/file_list.h"
 #include "client/agent/records.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -83,6 +84,10 @@ void flow_move(struct flow *f, struct logfile *c, const char *path, const struct
         c->birth_ns = c->listed_size = 0;
     }
     logfile_set_path(c, path, st);
+    if (c->finished && c->ino != 0) { /* otherwise it is recorded when the file is opened */
+        uint64_t birth_ns = file_birth_ns(c->path);
+        c->birth_ns = logfile_is_at(c, c->path) ? birth_ns : 0;
+    }
     c->poll_due_ms = 0;
     LIST_INSERT_HEAD(inode_bucket(f, c->dev, c->ino), c, bucket_link);
 }

@@ -42,7 +42,7 @@ static bool is_same_file(const struct logfile *c, const struct file_entry *s)
     if (birth_ns != 0 && birth_ns != c->birth_ns) {
         return false;
     }
-    /* A finished archive has no recorded creation time, and is costly to compare on each rename. */
+    /* Even without a creation time, a finished archive is too costly to compare on each rename. */
     if (unchanged && (birth_ns != 0 || (c->finished && is_compressed(c->path)))) {
         return true;
     }

@@ -284,6 +284,27 @@ static void test_another_file_with_the_same_inode_and_mtime_is_not_the_log(void 
     }
 }
 
+static void test_another_archive_with_the_same_inode_and_mtime_is_unread(void **state)
+{
+    (void)state;
+    start_flow("a.log", true);
+    run_shell(LINES "lines 0 60 >a.log && touch -d tomorrow a.log");
+    settle();
+    run_shell("mv a.log a.log.1 && : >a.log");
+    settle();
+    scan_after(3600000);
+    run_shell("gzip a.log.1 && sleep 0.02 && echo two | gzip >other.gz");
+    run_shell("mv a.log a.log.0 && echo three >a.log");
+    settle();
+    struct file_entry listed = {0};
+    assert_int_equal(stat(path("a.log.1.gz"), &listed.st), 0);
+    run_shell("mv a.log.1.gz a.log.2.gz");
+    listed.path = (char *)path("a.log.2.gz");
+    assert_non_null(logfile_for_entry(&flow, &listed));
+    listed.path = (char *)path("other.gz");
+    assert_null(logfile_for_entry(&flow, &listed));
+}
+
 static void test_truncation_during_backpressure_is_reported(void **state)
 {
     (void)state;
@@ -356,6 +377,7 @@ int main(void)
         CASE(test_files_that_vanish_while_stopped_are_reported),
         CASE(test_a_vanished_file_with_the_same_inode_is_not_the_log),
         CASE(test_another_file_with_the_same_inode_and_mtime_is_not_the_log),
+        CASE(test_another_archive_with_the_same_inode_and_mtime_is_unread),
         CASE(test_truncation_during_backpressure_is_reported),
         CASE(test_more_files_than_descriptors),
         CASE(test_rotated_files_are_closed_but_watched),
