@@ -44,8 +44,8 @@ static void print_setting(void *arg, const char *name, const char *type, const c
 static void help(void)
 {
     printf("Usage: sluiced [--config FILE] [--SETTING VALUE ...]\n"
-           "       sluiced --salvage URL --passphrase-file FILE [--address URL] [--SETTING VALUE "
-           "...]\n\n"
+           "       sluiced --salvage URL --passphrase-file FILE [--address URL] [--store-ca FILE]\n"
+           "               [--SETTING VALUE ...]\n\n"
            "Runs a node of a Sluice cluster, which stores streams of records. Without arguments, "
            "it runs a\n"
            "single-node cluster that stores its data in ./sluice-data and accepts only local "
@@ -66,7 +66,8 @@ static void help(void)
            "  --passphrase-file FILE   with --salvage: the backup's passphrase\n"
            "  --address URL            with --salvage: the S3 endpoint, used with the AWS "
            "credential chain\n"
-           "                           (default: the cluster's own connection, or Amazon S3)\n\n"
+           "                           (default: the cluster's own connection, or Amazon S3)\n"
+           "  --store-ca FILE          with --salvage: the endpoint's CA certificates (PEM)\n\n"
            "Settings:\n");
     settings_each(print_setting, NULL);
     puts("\nExit status:");

@@ -19,7 +19,8 @@ static const char **find_option(struct salvage_options *o, const char *arg, cons
         const char **variable;
     } options[] = {{"--salvage", &o->url},
                    {"--passphrase-file", &o->passphrase_file},
-                   {"--address", &o->address}};
+                   {"--address", &o->address},
+                   {"--store-ca", &o->ca_file}};
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         size_t n = strlen(options[i].name);
         if (strncmp(arg, options[i].name, n) == 0 && (arg[n] == '\0' || arg[n] == '=')) {
@@ -43,7 +44,7 @@ const char *salvage_parse_options(struct salvage_options *o, int *argc, char **a
         if (variable == NULL) {
             argv[n++] = argv[i];
         } else if (value == NULL && (i + 1 == *argc || strncmp(argv[i + 1], "--", 2) == 0)) {
-            return "--salvage, --passphrase-file and --address each need a value";
+            return "--salvage, --passphrase-file, --address and --store-ca each need a value";
         } else {
             *variable = value != NULL ? value : argv[++i];
         }

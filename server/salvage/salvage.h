@@ -10,6 +10,7 @@ struct salvage_options {
     const char *url;             /* NULL: the command line does not ask for a salvage */
     const char *passphrase_file; /* "-" is standard input */
     const char *address;         /* of the S3 server, or NULL */
+    const char *ca_file;         /* with that server's CA certificates, or NULL */
     int (*run)(struct env *env); /* runs the loop until env_stop() */
 };
 
