@@ -163,6 +163,20 @@ static bool is_stale_key(const char *code)
            strcmp(code, "InvalidToken") == 0 || strcmp(code, "InvalidAccessKeyId") == 0;
 }
 
+/* Explains a failure that has no S3 error message. The body is never quoted, because the address
+ * may be that of an internal server which the user cannot read. */
+static const char *explain_response(const struct remote_response *a)
+{
+    if (a->status >= 300 && a->status < 400) {
+        return "the store redirects to another address: set that address and its region in the "
+               "connection";
+    }
+    if (a->status == 400 && a->body != NULL && strstr((const char *)a->body, "HTTPS") != NULL) {
+        return "the store appears to require TLS: use an https:// address";
+    }
+    return "the store returned no error message";
+}
+
 int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_request *q,
             struct remote_response *a, struct s3_response *xml, struct s3_error *err)
 {
@@ -199,11 +213,7 @@ int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_req
     char number[64];
     snprintf(number, sizeof number, "HTTP %d", a->status);
     s3_set_error(err, xml->code[0] != '\0' ? xml->code : number,
-                 xml->message[0] != '\0' ? xml->message
-                 : a->status >= 300 && a->status < 400
-                     ? "the store redirects to another address: set that address and its "
-                       "region in the connection"
-                     : "the store returned no error message");
+                 xml->message[0] != '\0' ? xml->message : explain_response(a));
     /* a multipart upload can fail with status 200 */
     e = status_to_code(good ? 500 : a->status, xml->code);
     if (s->credentials != NULL && is_stale_key(xml->code)) {

@@ -28,6 +28,7 @@ static void close_objects(struct controller *c)
     store_rounds_cancel(c);
     object_store_close(c->store->objects);
     c->store->objects = NULL;
+    c->store->claim.error[0] = c->store->sweep_error[0] = '\0';
 }
 
 const Sluice__StoreConfig *store_control_config(struct controller *c)
@@ -128,7 +129,6 @@ static void stop_leading(struct controller *c)
     store_restore_cancel(c);
     store_change_reply_waiting(c, true);
     close_objects(c);
-    c->store->claim.error[0] = c->store->sweep_error[0] = '\0';
 }
 
 void controller_store_tick(struct controller *c)

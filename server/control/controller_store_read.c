@@ -46,6 +46,11 @@ static uint32_t count_restoring(const struct controller *c)
     return n;
 }
 
+static char *get_last_error(struct store_control *s)
+{
+    return s->claim.error[0] != '\0' ? s->claim.error : s->sweep_error;
+}
+
 bool store_status_note(struct controller *c, char note[ERR_MAX])
 {
     const Sluice__StoreConfig *m = store_control_config(c);
@@ -54,6 +59,10 @@ bool store_status_note(struct controller *c, char note[ERR_MAX])
                 "this cluster is fenced from its object store, so it uploads and backs up "
                 "nothing: %s",
                 m->fenced);
+        return true;
+    }
+    if (get_last_error(c->store)[0] != '\0') {
+        err_set(note, "the last check of the object store failed: see 'sluice store describe'");
         return true;
     }
     bool first_round =
@@ -101,7 +110,7 @@ static void fill_state(struct controller *c, Sluice__StoreReply *reply,
     reply->plain = m->plain;
     reply->owner = m->owner;
     reply->fenced = m->fenced;
-    reply->error = s->claim.error[0] != '\0' ? s->claim.error : s->sweep_error;
+    reply->error = get_last_error(s);
     reply->claimed_ms = m->claimed_ms;
     reply->tombstones = count_tombstones(c->map);
     if (store_config_backs_up(m)) {

@@ -4,14 +4,18 @@ Usage: mock_s3.py PORT LOG [ADDRESS]. Every bucket except "missing" exists. The 
 selects a fault; see Store.inject_fault() and the uses of self.fault. The bucket "unreliable" has
 the fault that the file LOG.fault names. The secret of an access key ID is "secret-ID". An ID that
 begins with ASIA needs the session token "token-ID". LOG gets one line for each authenticated
-request: method, host, path and access key ID.
+request: method, host, path and access key ID. If MOCK_S3_TLS names a PEM file with a certificate
+and its key, the store requires TLS. It reads that file for each connection.
 """
 
 import base64
 import hashlib
 import hmac
 import http.server
+import os
 import re
+import socket
+import ssl
 import sys
 import threading
 import time
@@ -20,6 +24,7 @@ from urllib.parse import parse_qsl, quote, unquote
 from xml.etree import ElementTree
 
 AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
+TLS_HANDSHAKE = b"\x16"
 objects: dict[tuple[str, str], bytes] = {}
 lock = threading.Lock()
 
@@ -197,6 +202,20 @@ def sort_query(query: str) -> str:
 
 class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
+
+    def finish_request(self, request, client_address):
+        if "MOCK_S3_TLS" not in os.environ:
+            super().finish_request(request, client_address)
+        elif request.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(os.environ["MOCK_S3_TLS"])
+            with context.wrap_socket(request, server_side=True) as secured:
+                super().finish_request(secured, client_address)
+        else:
+            request.sendall(b"HTTP/1.0 400 Bad Request\r\n\r\nThis is an HTTPS server.\n")
+            request.shutdown(socket.SHUT_WR)
+            while request.recv(65536):
+                pass
 
 
 address = sys.argv[3] if len(sys.argv) > 3 else "127.0.0.1"
