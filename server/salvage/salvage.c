@@ -64,6 +64,18 @@ static bool read_passphrase(struct salvage *x)
     return err == NULL || err_fail(x->error, "cannot use the passphrase in %s: %s", path, err);
 }
 
+static bool read_ca(struct salvage *x)
+{
+    enum { CA_FILE_KIB = 1024 };
+    const char *path = x->options->ca_file;
+    if (path == NULL) {
+        return true;
+    }
+    x->ca = text_file_read(path, CA_FILE_KIB, x->error);
+    return x->ca != NULL && (strstr(x->ca, "CERTIFICATE-----") != NULL ||
+                             err_fail(x->error, "%s contains no certificate in PEM format", path));
+}
+
 /* ---- the state ---- */
 
 /* The restored cluster takes its passphrase and options from the state's configuration. */
@@ -172,7 +184,7 @@ int salvage_run(struct env *env, const struct settings *settings, const struct s
 {
     struct salvage *x = xmalloc(sizeof *x);
     *x = (struct salvage){.env = env, .settings = settings, .options = o};
-    bool ok = read_passphrase(x) && salvage_open_node(x) && salvage_open_store(x) &&
+    bool ok = read_passphrase(x) && read_ca(x) && salvage_open_node(x) && salvage_open_store(x) &&
               salvage_streams(x) && write_state(x);
     if (ok) {
         print_result(x);
@@ -188,6 +200,7 @@ int salvage_run(struct env *env, const struct settings *settings, const struct s
         explicit_bzero(x->passphrase, strlen(x->passphrase));
     }
     free(x->passphrase);
+    free(x->ca);
     salvage_close_node(x);
     free(x);
     return status;

@@ -21,6 +21,7 @@ struct salvage {
     const struct salvage_options *options;
     char error[ERR_MAX];
     char *passphrase;
+    char *ca; /* the PEM text of --store-ca, or NULL */
     /* The node. */
     struct env_file *lock;
     struct identity identity;

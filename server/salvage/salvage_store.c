@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/text_file.h"
 #include "server/keys/secret.h"
 #include "server/salvage/salvage_impl.h"
 #include "server/store/lane_store.h"
@@ -11,7 +10,7 @@
 #include "server/store/store_open.h"
 #include "server/store/store_upload.h"
 
-enum { PUT_ATTEMPTS = 3, CLAIM_BYTES_MAX = 256, CA_FILE_KIB = 1024 };
+enum { PUT_ATTEMPTS = 3, CLAIM_BYTES_MAX = 256 };
 
 /* ---- blocking requests ---- */
 
@@ -79,38 +78,21 @@ bool salvage_put_tail(struct salvage *x)
 
 /* ---- opening ---- */
 
-/* Returns the PEM text, which the caller frees, or NULL with the reason in `err`. */
-static char *read_ca_file(const char *path, char err[ERR_MAX])
-{
-    char *text = text_file_read(path, CA_FILE_KIB, err);
-    if (text != NULL && strstr(text, "CERTIFICATE-----") == NULL) {
-        err_set(err, "%s contains no certificate in PEM format", path);
-        free(text);
-        return NULL;
-    }
-    return text;
-}
-
 static bool open_objects(struct salvage *x, const Sluice__StoreConfig *own)
 {
     const struct salvage_options *o = x->options;
-    char *ca = NULL;
-    if (o->ca_file != NULL && (ca = read_ca_file(o->ca_file, x->error)) == NULL) {
-        return false;
-    }
     if (own != NULL && o->address == NULL) {
         Sluice__StoreConfig config = *own;
         config.url = (char *)(uintptr_t)o->url;
-        if (ca != NULL) {
-            config.ca = ca;
+        if (x->ca != NULL) {
+            config.ca = x->ca;
             config.no_verify = false;
         }
         x->objects = store_config_open(&config, x->ring, x->env, x->settings, x->error);
     } else {
-        const struct store_options options = {.url = o->url, .address = o->address, .ca = ca};
+        const struct store_options options = {.url = o->url, .address = o->address, .ca = x->ca};
         x->objects = store_open(x->env, x->settings, &options, x->error);
     }
-    free(ca);
     return x->objects != NULL;
 }
 
