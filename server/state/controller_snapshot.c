@@ -632,7 +632,7 @@ int controller_machine_restore(struct controller_machine **out, const void *data
     m->index = cursor_u64(&c);
     m->time_ms = cursor_u64(&c);
     m->next_group = cursor_u64(&c);
-    c.bad |= m->next_group <= CONTROLLER_GROUP;
+    c.bad |= m->next_group <= CONTROLLER_GROUP || m->next_group > INT64_MAX; /* must not wrap */
     m->controller_generation = cursor_u32(&c);
     if (version > SNAPSHOT_BEFORE_BACKUP) {
         m->index_base = cursor_u64(&c);
