@@ -97,20 +97,28 @@ bool index_read_directory(struct index_source *src)
     return true;
 }
 
-/* ---- index files ---- */
-
-uint8_t *index_build(struct index_source *src, size_t *len)
+void index_omit_punched(struct index_source *src)
 {
     const struct segment punched = {.holes = src->index_holes};
     size_t kept = 0;
     for (size_t i = 0; i < src->n_dir; i++) {
         const struct jf_dirent *d = &src->dir[i];
-        src->facts.next_jseq = max_u64(src->facts.next_jseq, d->jseq + 1);
         if (d->kind > JOURNAL_NOTE || !record_is_punched(&punched, d->pos, d->len)) {
             src->dir[kept++] = *d;
         }
     }
-    uint8_t *bytes = index_encode(&src->facts, src->segment.salt, src->dir, kept, len);
+    src->n_dir = kept;
+}
+
+/* ---- index files ---- */
+
+uint8_t *index_build(struct index_source *src, size_t *len)
+{
+    for (size_t i = 0; i < src->n_dir; i++) {
+        src->facts.next_jseq = max_u64(src->facts.next_jseq, src->dir[i].jseq + 1);
+    }
+    index_omit_punched(src);
+    uint8_t *bytes = index_encode(&src->facts, src->segment.salt, src->dir, src->n_dir, len);
     free(src->dir);
     src->dir = NULL;
     src->n_dir = 0;

@@ -24,6 +24,9 @@ void index_source_free(struct index_source *src);
 /* Fills src->dir from the footer, or else from the blocks. Returns false if records may be
  * missing; src->dir then has those that were found. */
 bool index_read_directory(struct index_source *src);
+/* Removes the records that the index omits from src->dir. A run's range can include such records,
+ * so call this before selecting a run. */
+void index_omit_punched(struct index_source *src);
 /* Builds the index file's bytes from src->dir, which it frees. The caller frees the result. */
 uint8_t *index_build(struct index_source *src, size_t *len);
 /* Reads and verifies the header and tables, and with `whole` also reads the details. Returns bytes

@@ -31,19 +31,6 @@ struct cache_entry *journal_index_cached(struct journal *j, const struct index_r
     return cache_get(j->run_cache, cache_key(ref), ref->pos_first, 0);
 }
 
-/* Selects the run from a directory. Punched records are dead, and the index may omit them. */
-static void select_records(struct run_read *x, const struct jf_dirent *dir, size_t n)
-{
-    size_t found = index_select(dir, n, x->group, &x->ref, x->records);
-    for (size_t i = 0; i < found; i++) {
-        const struct jf_dirent *d = &x->records[i];
-        const struct segment punched = {.holes = x->source.index_holes};
-        if (!record_is_punched(&punched, d->pos, d->len)) {
-            x->records[x->n_records++] = *d;
-        }
-    }
-}
-
 static void read_work(struct env_job *job)
 {
     struct run_read *x = container_of(job, struct run_read, job);
@@ -55,7 +42,8 @@ static void read_work(struct env_job *job)
     x->file_failed = x->try_file && x->n_records == 0;
     if (x->n_records == 0) {
         index_read_directory(&x->source);
-        select_records(x, x->source.dir, x->source.n_dir);
+        index_omit_punched(&x->source);
+        x->n_records = index_select(x->source.dir, x->source.n_dir, x->group, &x->ref, x->records);
         free(x->source.dir);
         x->source.dir = NULL;
     }
@@ -144,11 +132,12 @@ void journal_index_load(struct journal *j, struct index_load *load)
     if (s != NULL && s->file != NULL && s->state != SEGMENT_FREE) {
         x->segment = s;
         x->try_file = s->index.on_disk;
-        index_source_init(&x->source, s, false);
+        /* Punched records must be removed from a copy of the directory. */
+        index_source_init(&x->source, s, !x->try_file && s->holes != NULL);
         s->pins++;
-        if (!x->try_file && s->dir != NULL) {
+        if (!x->try_file && s->dir != NULL && s->holes == NULL) {
             x->records = xmalloc(INDEX_RUN_MAX * sizeof *x->records);
-            select_records(x, s->dir, s->n_dir);
+            x->n_records = index_select(s->dir, s->n_dir, x->group, &x->ref, x->records);
         }
     }
     LIST_INSERT_HEAD(&j->run_reads, x, others);

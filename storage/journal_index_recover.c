@@ -165,6 +165,7 @@ static bool reader_read(struct run_reader *reader, const struct index_run *run)
         index_source_free(src);
         index_source_init(src, s, true);
         index_read_directory(src);
+        index_omit_punched(src);
         index_sort(src->dir, src->n_dir);
     }
     size_t from = directory_find(src, run, run->ref.jseq);
