@@ -206,8 +206,44 @@ static void test_index_is_only_a_cache(void **state)
     }
 }
 
+/* A run continues over truncated entries once they are punched, but the footer still has them. */
+static void recover_run_around_punched_entries(uint64_t seed)
+{
+    struct rig *r = rig_new(seed);
+    for (unsigned i = 0; i < 60; i++) {
+        rig_append(r, 1, 1, 100);
+        world_run_ms(r->w, 50);
+        rig_append(r, 1, 0, 9000);
+        rig_append(r, 2, 1, 12000);
+        world_run_ms(r->w, 50);
+        rig_truncate(r, 1, r->replicas[1].last);
+    }
+    rig_commit(r, 1, r->replicas[1].last);
+    rig_snapshot(r, 1);
+    rig_commit(r, 2, r->replicas[2].last);
+    rig_snapshot(r, 2);
+    rig_trim(r, 2, r->replicas[2].end); /* makes the segments worth punching */
+    world_run_ms(r->w, 1000);
+    r->w->o.reserve = UINT64_MAX / 8;
+    for (unsigned i = 0; i < 2; i++) {
+        rig_crash(r, SIM_CRASH_KILL);
+        rig_start(r);
+        check_all_batches(r, 1);
+        rig_append(r, 3, 1, 100);
+        rig_collect(r, 60);
+        CHECK(rig_stats(r).punched_bytes > 0);
+    }
+}
+
+static void test_run_around_punched_entries(void **state)
+{
+    (void)state;
+    run_story(recover_run_around_punched_entries, 1);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_index_is_only_a_cache)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_index_is_only_a_cache),
+                                       cmocka_unit_test(test_run_around_punched_entries)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
