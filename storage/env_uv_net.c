@@ -18,6 +18,9 @@
 #include <unistd.h>
 
 #define READ_BUF_BYTES ((size_t)256 * 1024)
+/* libuv reads up to 32 buffers in a row. Responses, replication and flushes start only at the end
+ * of the turn, so the other threads and nodes would be idle meanwhile. */
+#define READ_BURST_BYTES ((size_t)256 * 1024)
 #define GATHER_MAX 64u
 
 struct conn {
@@ -30,6 +33,7 @@ struct conn {
     bool want_read;
     bool reading;
     bool read_ended; /* the end or an error was told */
+    size_t burst;    /* bytes of consecutive reads that filled their buffers */
 
     struct env_write *queue; /* not yet wholly taken by the system */
     struct env_write **queue_end;
@@ -241,6 +245,10 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     (void)suggested;
     struct conn *c = handle->data;
+    if (c->burst >= READ_BURST_BYTES) {
+        *buf = uv_buf_init(NULL, 0); /* libuv reports UV_ENOBUFS, and continues in the next turn */
+        return;
+    }
     if (c->conn != NULL && c->conn->ops->buffer != NULL) {
         void *base = NULL;
         size_t room = c->conn->ops->buffer(c->conn, &base);
@@ -259,6 +267,10 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
+    c->burst = n == (ssize_t)buf->len ? c->burst + buf->len : 0;
+    if (n == UV_ENOBUFS && buf->len == 0) {
+        return;
+    }
     if (c->conn == NULL || c->closing || c->e->closing || n == 0) {
         return; /* n == 0 is libuv's "not now" */
     }

@@ -208,6 +208,64 @@ static void test_abandon(void **state)
     close(fd);
 }
 
+enum { FLOOD_PIECE = 16 << 10, FLOOD_TOTAL = 4 << 20, FLOOD_TURN_MAX = 256 << 10 };
+
+struct flood {
+    struct plain plain;
+    struct env_task end_of_turn;
+    int fd;
+    size_t sent, received, in_turn;
+};
+
+/* Keeps the socket readable until everything is sent. */
+static void flood_refill(struct flood *f)
+{
+    static const char piece[FLOOD_PIECE];
+    while (f->sent < FLOOD_TOTAL && f->sent - f->received < 3 * FLOOD_PIECE) {
+        assert_int_equal(write(f->fd, piece, sizeof piece), sizeof piece);
+        f->sent += sizeof piece;
+    }
+    if (f->sent == FLOOD_TOTAL) {
+        shutdown(f->fd, SHUT_WR);
+    }
+}
+
+static void flood_turn_ended(struct env_task *t)
+{
+    container_of(t, struct flood, end_of_turn)->in_turn = 0;
+}
+
+static void flood_read(struct env_conn *c, void *data, ssize_t n)
+{
+    (void)data;
+    struct flood *f = container_of(c, struct flood, plain.conn);
+    assert_true(n >= 0);
+    f->received += (size_t)n;
+    f->in_turn += (size_t)n;
+    assert_in_range(f->in_turn, 0, FLOOD_TURN_MAX);
+    env_defer(c->env, &f->end_of_turn, flood_turn_ended);
+    flood_refill(f);
+    if (n == 0) {
+        env_stop(c->env);
+    }
+}
+
+static void test_fast_sender_does_not_delay_deferred_tasks(void **state)
+{
+    (void)state;
+    static const struct env_conn_ops ops = {.read = flood_read, .closed = plain_closed};
+    struct flood f = {0};
+    f.fd = plain_pair(&f.plain, open_loop());
+    f.plain.conn.ops = &ops;
+    f.plain.conn.read_max = FLOOD_PIECE;
+    flood_refill(&f);
+    env_conn_read(&f.plain.conn, true);
+    run_loop(f.plain.env);
+    assert_int_equal(f.received, FLOOD_TOTAL);
+    close(f.fd);
+    plain_end(&f.plain);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +275,7 @@ int main(void)
         cmocka_unit_test(test_close_inside_a_callback),
         cmocka_unit_test(test_chained_writes),
         cmocka_unit_test(test_abandon),
+        cmocka_unit_test(test_fast_sender_does_not_delay_deferred_tasks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
