@@ -1,6 +1,7 @@
 /* json_reader.c: see json_reader.h. */
 #include "proto/json_reader.h"
 
+#include <float.h>
 #include <stdlib.h>
 
 #include "proto/base.h"
@@ -38,6 +39,25 @@ static size_t digits(const char *p, const char *end)
         n++;
     }
     return n;
+}
+
+/* Converts a valid number such as 12.50, without its sign. Up to 15 digits and their power of ten
+ * are exact in a double, so one division rounds like strtod(). Returns false for other numbers. */
+static bool convert_short_decimal(const char *p, const char *end, double *out)
+{
+    if (FLT_EVAL_METHOD != 0 || end - p > DBL_DIG + 1) {
+        return false;
+    }
+    int64_t mantissa = 0, scale = 0;
+    for (; p < end; p++) {
+        if (*p == 'e' || *p == 'E') {
+            return false;
+        }
+        mantissa = *p == '.' ? mantissa : mantissa * 10 + (*p - '0');
+        scale = *p == '.' ? 1 : scale * 10;
+    }
+    *out = (double)mantissa / (double)scale;
+    return true;
 }
 
 static enum json_token number(struct json_reader *s)
@@ -82,6 +102,11 @@ static enum json_token number(struct json_reader *s)
         s->integer = negative ? -v : v;
         s->at += n;
         return JSON_IS_INTEGER;
+    }
+    if (!integer && convert_short_decimal(first, p, &s->number)) {
+        s->number = negative ? -s->number : s->number;
+        s->at += n;
+        return JSON_IS_FLOAT;
     }
     char copy[NUMBER_MAX + 1];
     memcpy(copy, s->at, n);
