@@ -7,6 +7,7 @@
 
 #include "proto/error.h"
 #include "proto/jobs/archives.h"
+#include "proto/base.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
 
@@ -27,6 +28,7 @@ Sluice__LayerVersion *layer_find_version(const Sluice__JobInfo *job, uint64_t nu
 
 static int delete_layer_version(Sluice__JobInfo *job, const char *number, char err[ERR_MAX])
 {
+    sluice_assert(job != NULL);
     Sluice__LayerVersion *version = layer_find_version(job, release_parse_number(number));
     if (version == NULL || version->deleted) {
         return err_code(SLUICE_E_NOT_FOUND, err, "layer %s has no version %s", job->name, number);
