@@ -88,6 +88,17 @@ bool document_next(struct document_iterator *it, struct json_slice *value)
     return true;
 }
 
+struct json_slice document_take(struct document_iterator *it, size_t left)
+{
+    const char *start = memchr(it->at, '{', (size_t)(it->end - it->at));
+    sluice_assert(start != NULL);
+    it->at = left > 1 ? skip_value(start, it->end) : it->end;
+    while (is_space(it->at[-1])) {
+        it->at--;
+    }
+    return (struct json_slice){start, (size_t)(it->at - start)};
+}
+
 bool document_next_member(struct document_iterator *it, struct json_slice *name,
                           struct json_slice *value)
 {

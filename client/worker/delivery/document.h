@@ -44,6 +44,9 @@ struct document_iterator document_enter(struct json_slice container);
 /* Reads the next document or array element. Returns false at the end. Iterators do not validate:
  * on invalid JSON they stay within the data, but the slices are meaningless. */
 bool document_next(struct document_iterator *it, struct json_slice *value);
+/* Returns the next document of a valid record that has `left` more. Unlike document_next(), it does
+ * not scan the last one. */
+struct json_slice document_take(struct document_iterator *it, size_t left);
 /* Reads the next member of an object. `name` is a string. Returns false at the end. */
 bool document_next_member(struct document_iterator *it, struct json_slice *name,
                           struct json_slice *value);

@@ -17,6 +17,7 @@
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/delivery/table_copy.h"
 #include "client/worker/delivery/table_insert.h"
+#include "client/worker/delivery/table_keys.h"
 #include "client/worker/delivery/table_marker.h"
 #include "client/worker/delivery/table_statement.h"
 #include "proto/base.h"
@@ -94,12 +95,12 @@ static bool copy_new_records(struct postgres_sink *p, struct database_session *u
 /* Writes the records that the marker leaves to be written, and all from `repeat_from` on. Returns
  * false on failure. */
 static bool write_records(struct postgres_sink *p, struct database_session *u, struct sink_batch *b,
-                          const struct pg_table *t, const struct pg_marker *m, size_t repeat_from)
+                          struct pg_table *t, const struct pg_marker *m, size_t repeat_from)
 {
     struct pg_rows rows;
     pg_rows_init(&rows, t, b);
     size_t copied;
-    bool ok = copy_new_records(p, u, &rows, m, &copied);
+    bool ok = copy_new_records(p, u, &rows, m, &copied) && (copied == b->n || pg_keys_load(u, t));
     sink_set_outcome(b, 0, b->n, SINK_WRITTEN, NULL, NULL);
     for (size_t i = copied; ok && i < b->n; i++) {
         enum sink_outcome known = pg_marker_get_outcome(m, b, i);
@@ -131,7 +132,7 @@ static size_t find_overtaken(const struct sink_batch *b, const struct pg_marker 
 
 /* Begins a transaction, and writes the batch and its marker in it. Returns false on failure. */
 static bool write_uncommitted(struct postgres_sink *p, struct database_session *u,
-                              struct sink_batch *b, const struct pg_table *t)
+                              struct sink_batch *b, struct pg_table *t)
 {
     struct pg_marker m = {0};
     bool ok = database_execute(u, "BEGIN") &&
@@ -155,7 +156,7 @@ static bool write_uncommitted(struct postgres_sink *p, struct database_session *
  * earlier one may then be refused, if only a later change of its key had hidden its fault. Returns
  * false on failure. */
 static bool stop_at_refusal(struct postgres_sink *p, struct database_session *u,
-                            struct sink_batch *b, const struct pg_table *t)
+                            struct sink_batch *b, struct pg_table *t)
 {
     size_t n = b->n;
     bool ok = true;
@@ -172,7 +173,7 @@ static bool stop_at_refusal(struct postgres_sink *p, struct database_session *u,
 }
 
 static bool write_batch(struct postgres_sink *p, struct database_session *u, struct sink_batch *b,
-                        const struct pg_table *t)
+                        struct pg_table *t)
 {
     static const char undefined_table[] = "42P01";
     bool ok = write_uncommitted(p, u, b, t);
@@ -249,7 +250,7 @@ static bool check_table(struct database_session *u, const Sluice__DeliveryTable 
     if (!pg_table_describe(u, settings, &t)) {
         return false;
     }
-    bool ok = run_probe(u, &t, PG_PROBE_INSERT) &&
+    bool ok = pg_keys_load(u, &t) && run_probe(u, &t, PG_PROBE_INSERT) &&
               (!t.emulates_upsert || run_probe(u, &t, PG_PROBE_UPDATE)) &&
               (!t.deletes || run_probe(u, &t, PG_PROBE_DELETE)) && check_privileges(u, &t);
     pg_table_free(&t);

@@ -241,7 +241,7 @@ bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *
                              .by_name = json_object(),
                              .by_folded_name = json_object()};
     bool ok = select_columns(u, r, out) && (!out->upserts || mark_key_columns(u, r, out)) &&
-              pg_keys_describe(u, out);
+              pg_keys_read_flags(u, out);
     PQclear(r);
     if (!ok) {
         pg_table_free(out);

@@ -67,7 +67,7 @@ struct pg_table {
     size_t n;
     struct pg_column *v;
     json_t *by_name, *by_folded_name; /* indexes of the columns that have no path */
-    struct pg_key *keys;
+    struct pg_key *keys;              /* NULL until pg_keys_load() */
     size_t n_keys;
     bool has_rules;       /* for INSERT or UPDATE */
     bool may_divert;      /* a rule or trigger may skip a row, or store it elsewhere */

@@ -135,10 +135,10 @@ static bool add_record_lines(struct pg_copy *copy, size_t i)
     const struct sink_record *r = &copy->rows->batch->v[i];
     const size_t len = copy->lines.len, n_rows = copy->n_rows;
     char err[ERR_MAX];
-    bool ok = document_count(r, err) > 0;
-    struct document_iterator it = document_iterate(r->data, r->len);
-    for (struct json_slice document; ok && document_next(&it, &document);) {
-        ok = pg_rows_match_document(copy->rows, i, document) && add_line(copy);
+    size_t left = document_count(r, err);
+    bool ok = left > 0;
+    for (struct document_iterator it = document_iterate(r->data, r->len); ok && left > 0; left--) {
+        ok = pg_rows_match_document(copy->rows, i, document_take(&it, left)) && add_line(copy);
     }
     if (!ok) {
         strbuf_truncate(&copy->lines, len);

@@ -101,7 +101,7 @@ static bool is_upsert_key(const struct pg_table *t, const struct pg_key *key)
     return key->identifies && key->is_plain && found == wanted && found == key->n_columns;
 }
 
-static bool read_flags(struct database_session *u, struct pg_table *t)
+bool pg_keys_read_flags(struct database_session *u, struct pg_table *t)
 {
     const char *const name = t->name;
     PGresult *r = database_query(u, flags_query, 1, &name);
@@ -118,10 +118,13 @@ static bool read_flags(struct database_session *u, struct pg_table *t)
     return true;
 }
 
-bool pg_keys_describe(struct database_session *u, struct pg_table *t)
+bool pg_keys_load(struct database_session *u, struct pg_table *t)
 {
+    if (t->keys != NULL) {
+        return true;
+    }
     const char *const name = t->name;
-    PGresult *r = read_flags(u, t) ? database_query(u, keys_query, 1, &name) : NULL;
+    PGresult *r = database_query(u, keys_query, 1, &name);
     if (r == NULL) {
         return false;
     }

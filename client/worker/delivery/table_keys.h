@@ -6,9 +6,12 @@
 
 #include "client/worker/delivery/table.h"
 
-/* Adds the keys, and the flags that follow them, to a table that has its columns. Returns false,
- * with the session's error set, on failure. */
-bool pg_keys_describe(struct database_session *u, struct pg_table *t);
+/* Sets the table's flags for rules, triggers, views and policies. Returns false, with the session's
+ * error set, on failure. */
+bool pg_keys_read_flags(struct database_session *u, struct pg_table *t);
+/* Sets `keys`, `in_constraint` and `emulates_upsert`, unless that is already done. Every statement
+ * but COPY needs them. Fails like pg_keys_read_flags(). */
+bool pg_keys_load(struct database_session *u, struct pg_table *t);
 
 /* Returns true if a conflict on the key makes a row of this shape (table_rows.h) a duplicate. */
 bool pg_key_is_supplied(const struct pg_key *key, const char *shape);

@@ -23,6 +23,11 @@ static void documents_keep_their_bytes(void **state)
         assert_true(json_slice_equals(d, (struct json_slice){expected[i], strlen(expected[i])}));
     }
     assert_false(document_next(&it, &d));
+    it = document_iterate(r.data, r.len);
+    for (size_t i = 0; i < ARRAY_LEN(expected); i++) {
+        d = document_take(&it, ARRAY_LEN(expected) - i);
+        assert_true(json_slice_equals(d, (struct json_slice){expected[i], strlen(expected[i])}));
+    }
 }
 
 static void anything_else_invalidates_the_record(void **state)
