@@ -200,14 +200,17 @@ static inline bool fake_fetch_answer(struct fake_conn *c, unsigned i, bool final
         return false;
     }
     uint8_t *out = NULL;
-    size_t len = 0;
+    size_t len = 0, capacity = 0;
     for (unsigned b = 0; b < s->n_batches && (len == 0 || len < c->polls[i].max_bytes); b++) {
         uint64_t first = get_u64(s->batches[b].data + 16);
         uint64_t count = get_u32(s->batches[b].data + 24);
         if (first + count <= at || first < s->horizon || (s->gap_at != 0 && first == s->gap_at)) {
             continue;
         }
-        out = xrealloc(out, len + s->batches[b].len);
+        if (len + s->batches[b].len > capacity) { /* sanitizers copy in every realloc() */
+            capacity = 2 * (len + s->batches[b].len);
+            out = xrealloc(out, capacity);
+        }
         memcpy(out + len, s->batches[b].data, s->batches[b].len);
         len += s->batches[b].len;
         at = first + count;
