@@ -121,7 +121,8 @@ static bool add_line(struct pg_copy *copy)
         }
         strbuf_putc(&copy->lines, '\t');
     }
-    copy->lines.data[copy->lines.len - 1] = '\n'; /* a matched document has at least one column */
+    sluice_assert(copy->lines.data != NULL); /* a matched document has at least one column */
+    copy->lines.data[copy->lines.len - 1] = '\n';
     copy->n_rows++;
     if (w.rounded_time) {
         pg_rows_warn_of_rounding(copy->rows);
