@@ -41,6 +41,7 @@ enum {
     GROUP_SNAPSHOT_ENTRIES = 16384,     /* entries between snapshots at most, however small */
     GROUP_INSTALL_MS = 3600 * 1000,
     GROUP_INSTALL_RETRY_MS = 2000,
+    GROUP_OVERSIZE_LOG_MS = 60000,
     GROUP_SEED_RETRY_MS = 2000,
     GROUP_SEED_FULL_MS = 1000,          /* between requests that are to tell only what is trimmed */
     GROUP_DAMAGE_TOLD_MS = 10000        /* damaged batches are found one by one: a line in the log for all */
@@ -137,6 +138,8 @@ struct peer {
     uint64_t commit_told;
     uint64_t round;          /* read-index round confirmed */
     uint64_t offered_ms;     /* a snapshot was offered */
+    uint64_t transfer_ms;    /* how long the link has been sending that snapshot */
+    uint64_t oversize_ms;    /* when a snapshot that is too large for the peer was last logged */
     uint64_t ack_at;         /* where in our log that entry ends, in bytes */
     uint64_t held_ms, stuck_ms; /* group_lag.c: how long puts waited for it in this period, and since it last took something */
     uint64_t given_up_ms;    /* likewise: when it was last too slow to be waited for */

@@ -409,6 +409,7 @@ void group_mend_data(struct group *g, uint32_t from_node, const struct link_mess
 void group_mend_tick(struct group *g)
 {
     struct mend *m = g->mend;
+    m->asked_ms = max_u64(m->asked_ms, links_large_received_ms(g->gs->links, m->asked));
     if (m->asked != 0 && (group_now(g) - m->asked_ms > MEND_PATIENCE_MS || !links_peer_up(g->gs->links, m->asked))) {
         m->asked = 0;
     }

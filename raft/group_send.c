@@ -63,12 +63,25 @@ void group_send_req_done(struct group *g, struct send_req *r)
     }
 }
 
+static void log_oversize(struct group *g, const struct link_message *m)
+{
+    struct peer *p = group_peer(g, m->to);
+    if (p->oversize_ms == 0 || group_now(g) - p->oversize_ms >= GROUP_OVERSIZE_LOG_MS) {
+        p->oversize_ms = group_now(g);
+        groups_log(g, "node %u cannot catch up: its version cannot receive a snapshot of %u MiB; "
+                      "upgrade that node", raft_id_node(m->to), m->payload_len >> 20);
+    }
+}
+
 static void outgoing_done(struct link_send *s)
 {
     struct outgoing *o = container_of(s, struct outgoing, send);
     struct group *g = o->g;
     group_enter(g);
     g->busy--;
+    if (s->status == -EMSGSIZE) {
+        log_oversize(g, &s->message);
+    }
     if (s->status != 0 && o->req != NULL) {
         o->req->status = RAFT_NOCONNECTION;
     }
@@ -345,6 +358,7 @@ static void send_install(struct group *g, struct raft_io_send *req, uint64_t to,
     struct link_message m = {.type = LINK_INSTALL, .term = a->term, .a = a->last_index, .b = a->last_term, .c = a->conf_index, .d = conf.len,
                              .payload_len = (uint32_t)(conf.len + a->data.len)};
     group_peer(g, to)->offered_ms = group_now(g);
+    group_peer(g, to)->transfer_ms = 0;
     group_lag_offered(g, group_peer(g, to), a->last_index);
     group_send_parts(g, to, &m, parts, 2, sr, max_u64(g->term_end, g->append_end));
     group_send_req_done(g, sr);

@@ -393,7 +393,10 @@ void group_snapshot_watch(struct group *g, uint64_t peer_id, bool installing)
     struct peer *peer = group_peer(g, peer_id);
     if (p->state != PROGRESS_SNAPSHOT || installing) {
         peer->offered_ms = group_now(g);
-    } else if (group_now(g) - peer->offered_ms > GROUP_INSTALL_RETRY_MS) {
+    } else if (links_sending_large(g->gs->links, raft_id_node(peer_id), g->id)) {
+        peer->transfer_ms = group_now(g) - peer->offered_ms;
+    } else if (group_now(g) - peer->offered_ms > GROUP_INSTALL_RETRY_MS + 2 * peer->transfer_ms) {
+        /* On a slow link, the end of a large snapshot stays in the socket buffers for a while. */
         peer->offered_ms = group_now(g);
         p->state = PROGRESS_PROBE;
         p->snapshot_index = 0;

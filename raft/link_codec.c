@@ -86,7 +86,7 @@ long link_record_decode(struct link_message *m, const void *data, size_t n, stru
         return 0;
     }
     uint32_t length = get_u32(p + AT_LENGTH);
-    if (length > LINK_RECORD_MAX) {
+    if (length > LINK_RECORD_MAX && length != n) { /* a large record is decoded when complete */
         return -SLUICE_E_TOO_LARGE;
     }
     uint32_t n_entries = get_u16(p + AT_COUNT);

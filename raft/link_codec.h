@@ -6,7 +6,8 @@
  *          | u32 reserved | u64 group | u64 from raft id | u64 to raft id | u64 term | u64 a | u64 b | u64 c | u64 d
  *          | n_entries x {u64 term, u32 length, u16 type, u16 reserved} | payload (entries' bytes, one after another; or the record's own)
  * Chunks of a larger record: type LINK_CHUNK: a = id of the whole, b = position, c = total length, payload = bytes; joined by the receiver, bounded by
- * LINK_RECORD_MAX, at most one per group in pieces. */
+ * LINK_RECORD_MAX. With d = LINK_CHANNEL_LARGE the limit is LINK_LARGE_RECORD_MAX. A connection has
+ * at most one unfinished record per channel. */
 #ifndef SLUICE_LINK_CODEC_H
 #define SLUICE_LINK_CODEC_H
 
@@ -48,8 +49,11 @@ enum {
     LINK_CHUNK_MAX = 64 << 10,
     LINK_POST_MAX = 8 << 10, /* payload of a record that links_post() copies */
     LINK_RECORD_MAX = (16 << 20),
+    LINK_LARGE_RECORD_MAX = 1 << 30, /* the limit of a journal record, and so of a snapshot */
+    LINK_LARGE_FEATURE_LEVEL = 15,   /* older peers close the link on a large record */
     LINK_ENTRIES_MAX = 4096
 };
+enum link_channel { LINK_CHANNEL_ORDERED, LINK_CHANNEL_LARGE, LINK_CHANNELS };
 
 struct link_entry {
     uint64_t term;

@@ -80,6 +80,7 @@ static struct links_peer *peer_add(struct links *l, uint32_t node)
     p->links = l;
     p->node = node;
     STAILQ_INIT(&p->bulk);
+    STAILQ_INIT(&p->large);
     p->backoff_ms = LINKS_BACKOFF_MIN_MS;
     l->peers = xrealloc(l->peers, (l->n_peers + 1) * sizeof *l->peers);
     unsigned at = l->n_peers;
@@ -230,6 +231,33 @@ static void push_bulk(struct links_peer *p, struct link_send *s)
     links_peer_wake(p);
 }
 
+bool links_sending_large(const struct links *l, uint32_t node, uint64_t group)
+{
+    const struct links_peer *p = links_peer_find(l, node);
+    const struct link_send *s = p != NULL ? STAILQ_FIRST(&p->large) : NULL;
+    while (s != NULL && s->message.group != group) {
+        s = STAILQ_NEXT(s, next);
+    }
+    return s != NULL;
+}
+
+uint64_t links_large_received_ms(const struct links *l, uint32_t node)
+{
+    const struct links_peer *p = links_peer_find(l, node);
+    return p != NULL ? p->large_received_ms : 0;
+}
+
+static void push_large(struct links_peer *p, struct link_send *s, size_t size)
+{
+    if (links_sending_large(p->links, p->node, s->message.group)) {
+        links_end_send(p->links, s, -EAGAIN);
+        return;
+    }
+    STAILQ_INSERT_TAIL(&p->large, s, next);
+    p->links->stats.queued += size;
+    links_peer_wake(p);
+}
+
 void links_send(struct links *l, uint32_t node, struct link_send *s)
 {
     struct links_peer *p = links_peer_find(l, node);
@@ -239,8 +267,11 @@ void links_send(struct links *l, uint32_t node, struct link_send *s)
     size_t n = link_record_size(&s->message) + s->message.payload_len;
     if (p == NULL || p->state != LINKS_READY) {
         links_end_send(l, s, -ENOTCONN);
-    } else if (n > LINK_RECORD_MAX || s->message.n_entries > LINK_ENTRIES_MAX) {
+    } else if (n > (p->accepts_large ? LINK_LARGE_RECORD_MAX : LINK_RECORD_MAX) ||
+               s->message.n_entries > LINK_ENTRIES_MAX) {
         links_end_send(l, s, -EMSGSIZE);
+    } else if (n >= LINKS_LARGE_MIN && p->accepts_large) {
+        push_large(p, s, n);
     } else if (p->bulk_bytes > 0 && p->bulk_bytes + n > l->o.window_peer) {
         links_end_send(l, s, -EAGAIN);
     } else {
@@ -372,8 +403,7 @@ void links_incoming(struct links *l, uint32_t from_node, uint64_t incarnation, b
             links_peer_connect(p); /* It is there: no need to sit out the backoff. */
         }
     } else if (p->incarnation == incarnation && p->incoming > 0 && --p->incoming == 0) {
-        free(p->whole);
-        p->whole = NULL;
+        links_drop_partials(p);
         /* Down already, because our own connection ended first; what was still unread on this one may have spoken for a leader there once more. */
         bool again = !p->up && p->heard_down;
         p->heard_ns = 0;
@@ -386,37 +416,16 @@ void links_incoming(struct links *l, uint32_t from_node, uint64_t incarnation, b
 
 /* ---- receiving ---- */
 
-static int receive_records(struct links_peer *p, void **owned, size_t n, bool joined);
+static int receive_records(struct links_peer *p, uint32_t lane, void **owned, size_t n, bool joined);
 
-static int receive_chunk(struct links_peer *p, const struct link_message *m)
+static int receive_chunk(struct links_peer *p, uint32_t lane, const struct link_message *m)
 {
-    if (m->c > LINK_RECORD_MAX || m->c < LINK_HEADER_SIZE || m->b > m->c || m->payload_len > m->c - m->b) {
-        return SLUICE_E_PROTOCOL;
+    void *record;
+    int rv = links_add_chunk(p, lane, m, &record);
+    if (record != NULL) {
+        rv = receive_records(p, lane, &record, m->c, true);
+        free(record);
     }
-    if (m->b == 0) {
-        free(p->whole);
-        p->whole = malloc(m->c);
-        if (p->whole == NULL) {
-            return SLUICE_E_MEMORY;
-        }
-        p->whole_id = m->a;
-        p->whole_len = (uint32_t)m->c;
-        p->whole_have = 0;
-    }
-    if (p->whole == NULL || p->whole_id != m->a || p->whole_len != m->c || p->whole_have != m->b) {
-        free(p->whole); /* The start of it went over a connection that broke. */
-        p->whole = NULL;
-        return 0;
-    }
-    memcpy(p->whole + m->b, m->payload, m->payload_len);
-    p->whole_have += m->payload_len;
-    if (p->whole_have < p->whole_len) {
-        return 0;
-    }
-    void *whole = p->whole;
-    p->whole = NULL;
-    int rv = receive_records(p, &whole, p->whole_len, true);
-    free(whole);
     return rv;
 }
 
@@ -431,7 +440,7 @@ static void receive_alive(struct links_peer *p, const struct link_message *m)
 
 /* owned: the memory that holds the records, n bytes. The receiver of the last one may take it, if most of it is that record's payload; it is NULL then.
  * joined: the memory was joined from chunks. */
-static int receive_records(struct links_peer *p, void **owned, size_t n, bool joined)
+static int receive_records(struct links_peer *p, uint32_t lane, void **owned, size_t n, bool joined)
 {
     const uint8_t *data = *owned;
     struct links *l = p->links;
@@ -448,7 +457,7 @@ static int receive_records(struct links_peer *p, void **owned, size_t n, bool jo
             if (joined) {
                 return SLUICE_E_PROTOCOL; /* chunks of chunks */
             }
-            int rv = receive_chunk(p, &m);
+            int rv = receive_chunk(p, lane, &m);
             if (rv != 0) {
                 return rv;
             }
@@ -482,7 +491,7 @@ int links_receive(struct links *l, const struct links_origin *from, void *payloa
         l->stats.bytes_received += n;
         links_judge(p, false);
         p->heard_down = !p->up;
-        rv = receive_records(p, &payload, n, false);
+        rv = receive_records(p, from->lane, &payload, n, false);
     }
     free(payload);
     return rv;

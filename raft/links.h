@@ -7,6 +7,8 @@
  * Order: messages to one peer that concern one group are delivered in order or not at all (a lost connection loses what was unsent; the
  * sender's `done` tells). Small messages (votes, results, heartbeats of groups with nothing queued, read-index, liveness) overtake bulk ones of other
  * groups; records larger than 256 KiB go in chunks so that they never hold up the rest for long.
+ * Records larger than any batch (snapshots and restore images) are exempt from order and window:
+ * all other records overtake them, and each group can queue one per peer.
  * Back-pressure: at most `window_peer` bytes queued per peer; at the bound bulk sends end with -EAGAIN, small ones still go.
  *
  * Detector: every link sends at least a liveness record every 100 ms (idle: that is all it sends). A peer is *down* at once when its connection to us is
@@ -85,7 +87,7 @@ struct link_send {
     const struct iovec *parts;  /* payload in pieces; message.payload_len is their sum */
     unsigned n_parts;
     link_send_done done;
-    int status;                 /* out: 0, -EAGAIN (window full), -ENOTCONN, -ECANCELED */
+    int status;                 /* out: 0, -EAGAIN (window full), -ENOTCONN, -ECANCELED, -EMSGSIZE */
     STAILQ_ENTRY(link_send) next; /* links' own, as all below */
     uint8_t *head;              /* encoded header of a record that goes in chunks */
     uint32_t sent;
@@ -97,6 +99,10 @@ uint32_t links_next_up(const struct links *l, uint32_t after);
 void links_send(struct links *l, uint32_t node, struct link_send *s);
 /* Copies a message without payload (or with a small one, up to LINK_POST_MAX). Dropped silently if the peer is not connected. */
 void links_post(struct links *l, uint32_t node, const struct link_message *m);
+/* Returns true if a large record of the group is queued for the peer or partly sent. */
+bool links_sending_large(const struct links *l, uint32_t node, uint64_t group);
+/* Returns when a chunk of a large record last arrived from the peer, or 0 if none has. */
+uint64_t links_large_received_ms(const struct links *l, uint32_t node);
 /* Counts the connections we opened to the peer; 0: none now. What was sent in another epoch may be lost. */
 uint64_t links_epoch(const struct links *l, uint32_t node);
 /* The peer's wall clock less our monotonic one (env_now_ms()), as of its last liveness record; false: unknown. Our own wall clock has no part in it: it may have stepped

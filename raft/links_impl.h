@@ -14,6 +14,7 @@ enum {
     LINKS_CUT = LINKS_FRAME_BYTES,      /* longer records go in chunks, so that others need not wait behind them. That costs a second checksum and a copy, */
     LINKS_CUT_QUICK = 2 << 20,          /* so on a quick line the batches of a busy producer pass whole: */
     LINKS_QUICK_MS = 20, LINKS_QUICK_BYTES = 64 << 10, /* one that took the last frame, of at least so many bytes, in so little time */
+    LINKS_LARGE_MIN = 11 << 20,         /* above any batch; such a record would fill the window */
     LINKS_COUNTERS = 256,
     LINKS_BACKOFF_MIN_MS = 20, LINKS_BACKOFF_MAX_MS = 500, LINKS_BACKOFF_REFUSED_MS = 2000,
     LINKS_HELLO_MS = 1000,              /* patience with the look-up of a name, then with connecting, then with the hello */
@@ -68,13 +69,15 @@ struct links_peer {
     size_t small_len, small_cap;
     struct link_sends bulk;
     uint64_t bulk_bytes;
+    struct link_sends large;       /* sent on LINK_CHANNEL_LARGE */
+    bool accepts_large;
     uint32_t counts[LINKS_COUNTERS];
     struct links_frame *spare;
     struct env_task pump;
     bool dead;                     /* freed by the queued pump */
     uint64_t sent_ns;              /* when something was last sent */
     bool quick;                    /* LINKS_QUICK_MS */
-    uint64_t chunk_id;
+    uint64_t chunk_id[LINK_CHANNELS];
     unsigned alive_turn;
     uint32_t passed;               /* the node whose address it was told last (links_pass.c) */
 
@@ -83,9 +86,8 @@ struct links_peer {
     uint64_t incarnation;
     uint64_t heard_ns;             /* 0: not since the last verdict */
     bool up, heard_down;           /* heard_down: it spoke after it was found to be down */
-    uint8_t *whole;                /* a record that comes in chunks */
-    uint32_t whole_len, whole_have;
-    uint64_t whole_id;
+    struct links_partial *partials; /* records that are arriving in chunks */
+    uint64_t large_received_ms;
 
     int64_t clock_offset_ms;
     bool clock_known;
@@ -127,6 +129,11 @@ void links_finish_send(struct link_send *s, int status);
 /* A frame came that tells a position. */
 void links_told(struct links *l, const struct links_origin *from);
 void links_send_alive(struct links_peer *p);
+/* Adds a chunk from one of the peer's lanes. If it completes a record, sets *record to its m->c
+ * bytes, which the caller frees; otherwise to NULL. Returns 0 or a SLUICE_E_ code. */
+int links_add_chunk(struct links_peer *p, uint32_t lane, const struct link_message *m,
+                    void **record);
+void links_drop_partials(struct links_peer *p);
 /* links_pass.c. The payload of the next liveness record to the peer: its length, 0: there is nothing to tell. */
 enum { LINKS_PASS_MAX = 6 + ADDRESS_HOST_MAX };
 uint32_t links_pass(struct links_peer *to, uint8_t out[LINKS_PASS_MAX]);

@@ -84,6 +84,19 @@ static struct link_send *pop_bulk(struct links_peer *p)
     return s;
 }
 
+static struct link_send *pop_large(struct links_peer *p)
+{
+    struct link_send *s = STAILQ_FIRST(&p->large);
+    STAILQ_REMOVE_HEAD(&p->large, next);
+    p->links->stats.queued -= link_record_size(&s->message) + s->message.payload_len;
+    return s;
+}
+
+static bool has_queued_records(const struct links_peer *p)
+{
+    return !STAILQ_EMPTY(&p->bulk) || !STAILQ_EMPTY(&p->large);
+}
+
 /* The bytes [pos, pos + n) of a send, header first then its parts, as pieces of the frame. */
 static unsigned slice(const struct link_send *s, size_t pos, size_t n, struct iovec *out, unsigned max)
 {
@@ -112,13 +125,14 @@ static unsigned slice(const struct link_send *s, size_t pos, size_t n, struct io
 }
 
 /* Adds a piece of a long record; true when it was the last. */
-static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_send *s)
+static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_send *s,
+                      enum link_channel channel)
 {
     size_t head = link_record_size(&s->message), total = head + s->message.payload_len;
     if (s->head == NULL) {
         s->head = xmalloc(head);
         link_record_encode(&s->message, s->parts, s->n_parts, s->head);
-        p->chunk_id++;
+        p->chunk_id[channel]++;
     }
     struct iovec pieces[256];
     size_t n = min_u64(LINK_CHUNK_MAX, total - s->sent);
@@ -127,7 +141,9 @@ static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_s
     for (unsigned i = 0; i < k; i++) {
         n += pieces[i].iov_len;
     }
-    struct link_message chunk = {.type = LINK_CHUNK, .group = s->message.group, .a = p->chunk_id, .b = s->sent, .c = total, .payload_len = (uint32_t)n};
+    struct link_message chunk = {.type = LINK_CHUNK, .group = s->message.group,
+                                 .a = p->chunk_id[channel], .b = s->sent, .c = total,
+                                 .d = channel, .payload_len = (uint32_t)n};
     link_record_encode(&chunk, pieces, k, frame_room(f, LINK_HEADER_SIZE));
     frame_piece(f, NULL, LINK_HEADER_SIZE);
     for (unsigned i = 0; i < k; i++) {
@@ -135,6 +151,25 @@ static bool add_chunk(struct links_peer *p, struct links_frame *f, struct link_s
     }
     s->sent += (uint32_t)n;
     return s->sent == total;
+}
+
+/* Fills a frame of n bytes with chunks of the first large record. Adds at least one, so that other
+ * traffic cannot starve the record. Returns the frame's new size. */
+static size_t add_large_chunks(struct links_peer *p, struct links_frame *f, size_t n)
+{
+    struct link_send *s = STAILQ_FIRST(&p->large);
+    bool complete;
+    do {
+        size_t before = s->sent;
+        complete = add_chunk(p, f, s, LINK_CHANNEL_LARGE);
+        n += LINK_HEADER_SIZE + s->sent - before;
+    } while (!complete && n < LINKS_FRAME_BYTES);
+    if (complete) {
+        p->links->stats.records_sent++;
+        pop_large(p);
+        STAILQ_INSERT_TAIL(&f->done, s, next);
+    }
+    return n;
 }
 
 static void note_pace(struct links_peer *p, const struct links_frame *f)
@@ -160,7 +195,7 @@ static void on_written(struct env_write *w)
         note_pace(c->peer, f);
         f->next = c->peer->spare;
         c->peer->spare = f;
-        if (!STAILQ_EMPTY(&c->peer->bulk)) {
+        if (has_queued_records(c->peer)) {
             links_peer_wake(c->peer);
         }
     } else {
@@ -196,7 +231,7 @@ static void send_frame(struct links_peer *p)
         }
         if (chunks) {
             size_t before = s->sent;
-            whole = add_chunk(p, f, s);
+            whole = add_chunk(p, f, s, LINK_CHANNEL_ORDERED);
             n += LINK_HEADER_SIZE + s->sent - before;
         } else {
             link_record_encode(&s->message, s->parts, s->n_parts, frame_room(f, head));
@@ -211,6 +246,9 @@ static void send_frame(struct links_peer *p)
             pop_bulk(p);
             STAILQ_INSERT_TAIL(&f->done, s, next);
         }
+    }
+    if (!STAILQ_EMPTY(&p->large) && env_conn_unsent(&p->conn->conn) < LINKS_UNSENT_MAX) {
+        n = add_large_chunks(p, f, n);
     }
     /* The position as of now covers every result in the frame: what is acknowledged was durable before its result was made. */
     frame_header_encode(f->buf, FRAME_LINK, l->o.position != NULL ? l->o.position(l->o.arg) : 0, NULL, 0, (uint32_t)n);
@@ -238,7 +276,7 @@ static void on_pump(struct env_task *t)
         links_peer_free(p);
         return;
     }
-    while (p->state == LINKS_READY && (p->small_len > 0 || (!STAILQ_EMPTY(&p->bulk) && env_conn_unsent(&p->conn->conn) < LINKS_UNSENT_MAX))) {
+    while (p->state == LINKS_READY && (p->small_len > 0 || (has_queued_records(p) && env_conn_unsent(&p->conn->conn) < LINKS_UNSENT_MAX))) {
         send_frame(p);
     }
 }
@@ -288,6 +326,7 @@ static void conn_hello_reply(struct links_peer *p, const struct frame *f)
     bool ok = r != NULL && r->node_id == p->node && r->cluster_id.len == 16 && memcmp(r->cluster_id.data, l->o.cluster_id, 16) == 0;
     bool other_cluster = r != NULL && !ok && r->node_id == p->node && r->cluster_id.len == 16;
     if (r != NULL) {
+        p->accepts_large = r->features >= LINK_LARGE_FEATURE_LEVEL;
         sluice__hello_reply__free_unpacked(r, NULL);
     }
     if (!ok) {
@@ -492,8 +531,8 @@ bool links_peer_disconnect(struct links_peer *p, bool retry)
     if (c != NULL) {
         p->conn = NULL;
         c->peer = NULL;
-        while (!STAILQ_EMPTY(&p->bulk)) {
-            struct link_send *s = pop_bulk(p);
+        while (has_queued_records(p)) {
+            struct link_send *s = STAILQ_EMPTY(&p->bulk) ? pop_large(p) : pop_bulk(p);
             STAILQ_INSERT_TAIL(&c->orphans, s, next);
         }
         env_conn_close(&c->conn);
@@ -520,6 +559,6 @@ void links_peer_free(struct links_peer *p)
         frame_free(f);
     }
     free(p->small);
-    free(p->whole);
+    links_drop_partials(p);
     free(p);
 }

@@ -320,7 +320,11 @@ static void propose_image(struct call *call, const struct controller_machine *im
                                  .image_len = (uint32_t)bytes.len};
     memcpy(e.request_id, m->request_id.data, sizeof e.request_id);
     if (bytes.len > ADOPT_IMAGE_MAX) {
-        call_error(call, SLUICE_E_TOO_LARGE, "the backup's metadata exceeds 15 MiB");
+        call_error(call, SLUICE_E_TOO_LARGE, "the backup's metadata exceeds 512 MiB");
+    } else if (bytes.len > ADOPT_SMALL_IMAGE_MAX &&
+               call->c->map->level < FEATURE_LEVEL_LARGE_IMAGES) {
+        call_error(call, SLUICE_E_TOO_LARGE,
+                   "the backup's metadata exceeds 15 MiB: upgrade all nodes first");
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
         send_description(call, map, recovery_ms, omitted);
