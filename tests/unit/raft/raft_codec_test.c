@@ -16,6 +16,7 @@
 #include "proto/frame.h"
 #include "raft/group_impl.h"
 #include "raft/link_codec.h"
+#include "tests/unit/golden.h"
 
 static struct link_entry table[LINK_ENTRIES_MAX];
 
@@ -152,6 +153,17 @@ static void golden(void **state)
     assert_true(m.type == LINK_ALIVE && m.from == 1 && m.to == 2 && m.d == 0x0198a2b3c4d5u);
 }
 
+static void golden_large_chunk(void **state)
+{
+    (void)state;
+    uint8_t bytes[128];
+    size_t n = golden_read("link_large_chunk", bytes, sizeof bytes);
+    struct link_message m;
+    assert_int_equal(link_record_decode(&m, bytes, n, table), n);
+    assert_true(m.type == LINK_CHUNK && m.d == LINK_CHANNEL_LARGE && m.a == 7);
+    assert_true(m.b == 32 << 20 && m.b + m.payload_len == m.c);
+}
+
 /* What libraft leaves of malloc()'s memory behind a configuration goes neither to disk nor to peers. */
 static void padding_is_zero(void **state)
 {
@@ -182,6 +194,7 @@ static void padding_is_zero(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(round_trip), cmocka_unit_test(known_checksums), cmocka_unit_test(refuses), cmocka_unit_test(golden), cmocka_unit_test(padding_is_zero)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(round_trip), cmocka_unit_test(known_checksums), cmocka_unit_test(refuses), cmocka_unit_test(golden), cmocka_unit_test(padding_is_zero),
+                                       cmocka_unit_test(golden_large_chunk)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
