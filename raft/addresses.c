@@ -32,6 +32,12 @@ bool addresses_set(struct addresses *a, enum address_source source, const char *
     return moved;
 }
 
+bool addresses_confirmed(const struct addresses *a)
+{
+    return address_equal(&a->of[a->at], &a->of[ADDRESS_MAP]) ||
+           address_equal(&a->of[a->at], &a->of[ADDRESS_REACHED]);
+}
+
 void addresses_set_relayed(struct addresses *a, const struct address *new, bool busy)
 {
     if (!busy || a->at != ADDRESS_RELAYED) {

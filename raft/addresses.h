@@ -37,6 +37,8 @@ static inline const struct address *addresses_current(const struct addresses *a)
 {
     return &a->of[a->at];
 }
+/* Returns true if the current address is the one in the cluster map or the one last reached. */
+bool addresses_confirmed(const struct addresses *a);
 /* Stores an address relayed by another node. It is tried in its turn and interrupts nothing,
  * because nodes may reach a peer by different routes. If `busy` (the current address is connecting
  * or connected), the current address is not overwritten. */

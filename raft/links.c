@@ -327,12 +327,42 @@ void links_post(struct links *l, uint32_t node, const struct link_message *m)
 
 /* ---- the detector ---- */
 
+static uint64_t *shared_up_word(const struct links_peer *p)
+{
+    return &p->links->o.clocks->up[(uint16_t)p->node / 64];
+}
+
+static void share_verdict(const struct links_peer *p)
+{
+    if (p->links->o.lane == 0 && p->links->o.clocks != NULL) { /* the only writer */
+        uint64_t bit = 1ull << p->node % 64, word = *shared_up_word(p);
+        __atomic_store_n(shared_up_word(p), p->up ? word | bit : word & ~bit, __ATOMIC_RELAXED);
+    }
+}
+
+/* Returns true if the peer has been silent for too long. If it has too few lanes to send to this
+ * one, applies lane 0's verdict instead. */
+static bool check_silence(struct links_peer *p, uint64_t now, uint64_t limit)
+{
+    const struct links_options *o = &p->links->o;
+    if (p->lanes == 0 || o->lane < p->lanes || p->incoming > 0 || o->clocks == NULL) {
+        return now - p->heard_ns > limit;
+    }
+    bool up = __atomic_load_n(shared_up_word(p), __ATOMIC_RELAXED) >> p->node % 64 & 1;
+    if (up) {
+        p->heard_ns = now;
+        links_judge(p, false);
+    }
+    return !up;
+}
+
 /* Up: our connection stands, the peer's has not ended, and it spoke since the last verdict. */
 void links_judge(struct links_peer *p, bool by_reset)
 {
     bool up = p->state == LINKS_READY && p->heard_ns != 0;
     if (up != p->up) {
         p->up = up;
+        share_verdict(p);
         p->heard_down = false;
         if (p->links->o.peer_changed != NULL && !p->links->closing) {
             p->links->o.peer_changed(p->links->o.arg, p->node, up, by_reset);
@@ -369,7 +399,7 @@ static void on_timer(struct env_timer *t)
                 links_send_alive(p);
             }
         }
-        if (p->heard_ns != 0 && now - p->heard_ns > limit) {
+        if (check_silence(p, now, limit) && p->heard_ns != 0) {
             p->heard_ns = 0;
             links_judge(p, false);
             if (p->state == LINKS_READY) {
@@ -380,6 +410,38 @@ static void on_timer(struct env_timer *t)
     }
 }
 
+void links_fence(struct links *l, uint32_t node, uint64_t incarnation)
+{
+    struct links_peer *p = links_peer_find(l, node);
+    if (p == NULL || incarnation <= p->min_incarnation) {
+        return;
+    }
+    p->min_incarnation = incarnation;
+    if (p->incarnation != 0) {
+        p->incoming = 0;
+        p->heard_ns = 0;
+        links_drop_partials(p);
+        links_judge(p, true);
+    }
+    if (p->state == LINKS_READY && p->reached_incarnation < incarnation) {
+        links_peer_disconnect(p, true);
+    }
+}
+
+uint64_t links_live_incarnation(const struct links *l, uint32_t node)
+{
+    const struct links_peer *p = links_peer_find(l, node);
+    return p != NULL && p->up ? p->reached_incarnation : 0;
+}
+
+void links_set_incarnation(struct links *l, uint64_t incarnation)
+{
+    l->o.incarnation = l->o.born = incarnation;
+    for (unsigned i = 0; i < l->n_peers; i++) {
+        links_peer_disconnect(l->peers[i], true);
+    }
+}
+
 void links_incoming(struct links *l, uint32_t from_node, uint64_t incarnation, bool open)
 {
     struct links_peer *p = links_peer_find(l, from_node);
@@ -387,16 +449,11 @@ void links_incoming(struct links *l, uint32_t from_node, uint64_t incarnation, b
         return;
     }
     if (open) {
-        if (p->incarnation != incarnation) {
-            if (p->incarnation != 0 && p->up) {
-                /* A new life of the peer: the former one is gone, whatever its connections say. */
-                p->heard_ns = 0;
-                links_judge(p, true);
-                links_peer_disconnect(p, true);
-            }
-            p->incarnation = incarnation;
-            p->incoming = 0;
+        links_fence(l, from_node, incarnation);
+        if (incarnation < p->min_incarnation) {
+            return; /* its first frame is refused */
         }
+        p->incarnation = incarnation;
         p->incoming++;
         if (p->state == LINKS_IDLE && p->backoff_ms < LINKS_BACKOFF_REFUSED_MS) {
             p->backoff_ms = LINKS_BACKOFF_MIN_MS;
@@ -484,7 +541,9 @@ int links_receive(struct links *l, const struct links_origin *from, void *payloa
 {
     struct links_peer *p = links_peer_find(l, from->node);
     int rv = 0;
-    if (p != NULL && !l->closing) {
+    if (p != NULL && from->incarnation < p->min_incarnation) {
+        rv = SLUICE_E_OLDER_COPY;
+    } else if (p != NULL && !l->closing) {
         p->heard_ns = env_now_ns(l->o.env);
         links_told(l, from); /* before what it covers is taken */
         l->stats.frames_received++;

@@ -14,6 +14,7 @@
  * Detector: every link sends at least a liveness record every 100 ms (idle: that is all it sends). A peer is *down* at once when its connection to us is
  * reset, or ours is refused or reset, and after 800 ms of silence (doubled while our own loop was late); it is *up* with the next
  * record received. One verdict per peer and lane, told by `peer_changed`.
+ * A lane that the peer lacks receives nothing from it, and goes by what lane 0 receives.
  *
  * Liveness records also tell, one after another, where the sender reaches the other peers right now (links_pass.c). */
 #ifndef SLUICE_LINKS_H
@@ -32,7 +33,10 @@ struct links;
 
 /* What the lanes of a node have heard of their peers' wall clocks, all together: a peer with fewer lanes speaks to some of them alone. By the peer's number; atomic: its 16 bits, then 48 of its clock less our
  * monotonic one, in ms; 0: nothing. */
-struct links_clocks { uint64_t heard[256]; };
+struct links_clocks {
+    uint64_t heard[256];
+    uint64_t up[(UINT16_MAX + 1) / 64]; /* atomic; a bit per node that is up on lane 0 */
+};
 
 struct links_options {
     struct env *env;
@@ -111,10 +115,19 @@ bool links_clock_offset(const struct links *l, uint32_t node, int64_t *offset_ms
 
 /* Where a FRAME_LINK frame came from: what the hello of its connection named, and the frame's correlation id, which carries the sender's position. */
 struct links_origin { uint32_t node, lane; uint64_t incarnation, position; };
-/* From the server: the payload of a FRAME_LINK frame; free()d by the links. 0 or a SLUICE_E_ code (malformed: the server closes the connection). */
+/* From the server: the payload of a FRAME_LINK frame; free()d by the links. 0 or a SLUICE_E_ code (malformed: the server closes the connection).
+ * SLUICE_E_OLDER_COPY: the sender is fenced, and the frame was dropped. */
 int links_receive(struct links *l, const struct links_origin *from, void *payload, size_t n);
 /* From the server: a peer's connection was accepted or ended (reset). */
 void links_incoming(struct links *l, uint32_t from_node, uint64_t incarnation, bool open);
+
+/* Fences the peer's incarnations below this one: closes the connection to them, and drops their
+ * frames from now on. Accepting a connection from a later incarnation does the same. */
+void links_fence(struct links *l, uint32_t node, uint64_t incarnation);
+/* Returns the incarnation in which the peer is up, or 0 if it is down. */
+uint64_t links_live_incarnation(const struct links *l, uint32_t node);
+/* Reconnects to all peers as a new incarnation, which begins with an empty journal. */
+void links_set_incarnation(struct links *l, uint64_t incarnation);
 
 /* ---- rule F27: what is remembered of a peer's lane (links_memory.c) ---- */
 struct links_memory {

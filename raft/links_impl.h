@@ -57,6 +57,7 @@ struct links_peer {
     struct links *links;
     uint32_t node;
     struct addresses addresses;
+    uint64_t min_incarnation;      /* earlier ones are fenced in both directions */
 
     /* outgoing */
     enum links_state state;
@@ -65,6 +66,8 @@ struct links_peer {
     unsigned backoff_ms;
     uint64_t began_ns;             /* connecting, then the hello */
     uint64_t epoch;
+    uint32_t lanes;                /* of the peer, by its last hello reply */
+    uint64_t reached_incarnation;  /* of the process that accepted the connection */
     uint8_t *small;                /* encoded small records of this turn */
     size_t small_len, small_cap;
     struct link_sends bulk;

@@ -326,6 +326,8 @@ static void conn_hello_reply(struct links_peer *p, const struct frame *f)
     bool ok = r != NULL && r->node_id == p->node && r->cluster_id.len == 16 && memcmp(r->cluster_id.data, l->o.cluster_id, 16) == 0;
     bool other_cluster = r != NULL && !ok && r->node_id == p->node && r->cluster_id.len == 16;
     if (r != NULL) {
+        p->lanes = r->lanes;
+        p->reached_incarnation = r->incarnation;
         p->accepts_large = r->features >= LINK_LARGE_FEATURE_LEVEL;
         sluice__hello_reply__free_unpacked(r, NULL);
     }
@@ -333,6 +335,10 @@ static void conn_hello_reply(struct links_peer *p, const struct frame *f)
         refused(p, SLUICE_E_WRONG_CLUSTER,
                 other_cluster ? "the peer belongs to another cluster"
                               : "a different node responded at the peer's address");
+        return;
+    }
+    if (p->reached_incarnation < p->min_incarnation) {
+        links_peer_disconnect(p, true); /* a replaced process; its successor has another address */
         return;
     }
     env_timer_stop(&p->retry);
@@ -415,6 +421,8 @@ static void conn_connected(struct env_conn *ec, int status)
     hello.born = l->o.born;
     hello.address = (char *)l->o.address;
     hello.to_node = p->node;
+    hello.target = addresses_confirmed(&p->addresses) ? SLUICE__HELLO__TARGET__MEMBER
+                                                      : SLUICE__HELLO__TARGET__UNCONFIRMED;
     hello.features = 1;
     size_t n;
     void *bytes = frame_encode(FRAME_HELLO, 1, &hello, 0, &n);

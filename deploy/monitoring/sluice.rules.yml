@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: "The continuous backup is behind, so a restore would lose more than the last two minutes."
           description: "Run 'sluice store describe' to see the reason."
+      - alert: SluicePeersUnlisted
+        expr: sluice_peers_unlisted > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The node's settings name no other node, so with an empty disk it would form a new cluster."
+          description: "List all nodes in its cluster setting, and restart it."
       - alert: SluiceStoreFenced
         expr: max by (job) (sluice_store_fenced) > 0
         for: 0m

@@ -51,6 +51,7 @@ static void set_peers(struct controller *c, const struct cluster_map *map)
             peer_client_remove(c->peers, n->id);
         } else {
             peer_client_set(c->peers, n->id, n->host, n->port);
+            peer_client_fence(c->peers, n->id, cluster_map_min_incarnation(map, n->id));
         }
     }
 }

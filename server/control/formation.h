@@ -48,6 +48,8 @@ struct formation_options {
     void *arg;
     /* Formed: identity is saved. Never inside formation_start(). */
     void (*done)(void *arg, const struct formation_result *r);
+    /* The identity was saved with a higher incarnation, to join with. May be NULL. */
+    void (*incarnation_raised)(void *arg);
     /* For the log: what it waits for. May be NULL. */
     void (*note)(void *arg, const char *text);
 };

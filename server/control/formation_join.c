@@ -10,6 +10,17 @@
 #include "server/control/formation_impl.h"
 #include "server/state/controller_entry.h"
 
+/* The random part distinguishes two empty disks that join under one ID at the same time. With equal
+ * numbers, the second request would count as a retry and get the same Raft ids. */
+static void raise_incarnation(struct formation *f, uint64_t highest_known)
+{
+    struct identity *id = f->o.identity;
+    id->incarnation = highest_known + BLANK_LIFE_JUMP + id->life / 2 % BLANK_LIFE_JUMP;
+    if (formation_save_identity(f) && f->o.incarnation_raised != NULL) {
+        f->o.incarnation_raised(f->o.arg);
+    }
+}
+
 static void on_join(void *arg, int code, uint8_t kind, const void *message, size_t len)
 {
     struct formation *f = arg;
@@ -26,6 +37,11 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
                      "waiting to be admitted: node %u has not been added to the cluster",
                      f->o.identity->node_id);
             f->join_after_ms += ADMIT_PAUSE_MS;
+        } else if (code == SLUICE_E_IN_USE) {
+            snprintf(text, sizeof text,
+                     "another process is running as node %u: stop it to let this one replace it, "
+                     "or correct node-id and empty this data directory",
+                     f->o.identity->node_id);
         } else {
             snprintf(text, sizeof text, "joining the cluster: %s", sluice_error_text(code));
         }
@@ -55,10 +71,13 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
                      f->o.identity->node_id);
             formation_note(f, text);
             f->join_after_ms += ADMIT_PAUSE_MS;
+        } else if (!f->join_all && own->incarnation > f->o.identity->incarnation) {
+            /* It would keep its shards, and create its successor's replicas a second time. */
+            env_fatal(f->o.env, ENV_EXIT_IDENTITY,
+                      "this node was replaced, or the data directory is an older disk copy");
         } else if (own->incarnation + BLANK_LIFE_JUMP > f->o.identity->incarnation) {
             /* Another disk of this node may have been there before and counted further: this life counts above all that it can have counted. */
-            f->o.identity->incarnation = own->incarnation + BLANK_LIFE_JUMP;
-            formation_save_identity(f);
+            raise_incarnation(f, own->incarnation);
         }
     }
     sluice__form_reply__free_unpacked(m, NULL);

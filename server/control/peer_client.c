@@ -48,6 +48,7 @@ struct peer {
     struct peer_client *client;
     uint32_t node;
     struct address address;
+    uint64_t incarnation, min_incarnation; /* of the connected process; the lowest accepted */
     enum peer_state state;
     struct peer_conn *conn;
     uint64_t backoff_ms, retry_at_ms, since_ms, heard_ms;
@@ -161,6 +162,14 @@ static void on_frame(struct peer *p, const struct frame *f)
 {
     if (p->state == PEER_HELLO) {
         if (f->kind == FRAME_HELLO_REPLY) {
+            Sluice__HelloReply *reply =
+                sluice__hello_reply__unpack(unpack_memory(), f->message_len, f->message);
+            p->incarnation = reply != NULL ? reply->incarnation : 0;
+            sluice__hello_reply__free_unpacked(reply, NULL);
+            if (p->incarnation < p->min_incarnation) {
+                failed(p, SLUICE_E_NO_CONNECTION);
+                return;
+            }
             p->state = PEER_READY;
             p->backoff_ms = 0;
             send_waiting(p);
@@ -407,6 +416,18 @@ void peer_client_lost(struct peer_client *c, uint32_t node)
     struct peer *p = find(c, node);
     if (p != NULL) {
         drop(p, SLUICE_E_NO_CONNECTION);
+    }
+}
+
+void peer_client_fence(struct peer_client *c, uint32_t node, uint64_t incarnation)
+{
+    struct peer *p = find(c, node);
+    if (p == NULL) {
+        return;
+    }
+    p->min_incarnation = incarnation;
+    if (p->state == PEER_READY && p->incarnation < incarnation) {
+        drop(p, 0);
     }
 }
 

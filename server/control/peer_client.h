@@ -37,6 +37,8 @@ void peer_client_identity(struct peer_client *p, const uint8_t cluster_id[16], u
 /* Adds or moves a node; a connection that stands is left alone. */
 void peer_client_set(struct peer_client *p, uint32_t node, const char *host, uint16_t port);
 void peer_client_remove(struct peer_client *p, uint32_t node);
+/* Closes and avoids connections to the node's incarnations below this one. Not inside a reply. */
+void peer_client_fence(struct peer_client *p, uint32_t node, uint64_t incarnation);
 
 /* The failure detector has lost the node: what was sent to it ends as TIMEOUT now and not when its time is over, what was not as NO_CONNECTION. Not inside a reply. */
 void peer_client_lost(struct peer_client *p, uint32_t node);

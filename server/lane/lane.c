@@ -129,6 +129,19 @@ bool lane_removed(const struct lane *l, char why[120])
     return lane_node_removed(l, own) || (l->removed && l->groups != NULL && links_next_up(groups_links(l->groups), 0) == 0);
 }
 
+bool lane_node_replaced(const struct lane *l, uint32_t node, uint64_t incarnation)
+{
+    return l->map != NULL && incarnation < cluster_map_min_incarnation(l->map, node);
+}
+
+void lane_describe_replaced(uint32_t node, uint64_t incarnation, char reason[ERR_MAX])
+{
+    err_set(reason,
+            "incarnation %llu of node %u was replaced by a later one: another process has taken "
+            "over this node ID, or the data directory is an older disk copy",
+            (unsigned long long)incarnation, node);
+}
+
 void lane_node_address(const struct lane *l, uint32_t node, char buf[96])
 {
     buf[0] = 0;

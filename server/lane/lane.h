@@ -156,6 +156,18 @@ void lane_status_changed(struct lane *l);
 bool lane_node_removed(const struct lane *l, uint32_t node);
 /* This node itself was: its own map says so, or the others do. why: what clients are told. */
 bool lane_removed(const struct lane *l, char why[120]);
+/* Returns true if the lane's map has a later incarnation of the node. */
+bool lane_node_replaced(const struct lane *l, uint32_t node, uint64_t incarnation);
+/* Writes the reason for refusing such an incarnation. */
+void lane_describe_replaced(uint32_t node, uint64_t incarnation, char reason[ERR_MAX]);
+/* A node of another cluster that connected to this node as to a member of its own. */
+struct member_claim {
+    uint32_t node;
+    char address[96];
+};
+/* Ends the process if the claim shows that this node has formed a second cluster. Runs on lane 0,
+ * and frees `arg`, a struct member_claim (server/node/node_membership.c). */
+void node_handle_claim(struct lane *zero, void *arg);
 /* "host:port" of a node by the lane's map; "" if unknown. */
 void lane_node_address(const struct lane *l, uint32_t node, char buf[96]);
 

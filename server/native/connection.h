@@ -96,6 +96,10 @@ void connection_refuse(struct connection *c, int code, uint64_t correlation, con
 void connection_close(struct connection *c);
 /* connection_hello.c: the first frame. */
 void connection_hello(struct connection *c, const struct frame *f);
+/* Passes a FRAME_LINK to the lane that the peer named in its hello. */
+void connection_receive_link(struct connection *c, struct frame *f);
+/* Refuses a peer whose incarnation is fenced. On a link, this makes the peer exit. */
+void connection_refuse_replaced(struct connection *c, uint64_t correlation);
 /* A whole frame that is no request, encoded; taken over. then_close: ends the connection when it was sent. */
 void connection_send_frame(struct connection *c, void *frame, size_t len, bool then_close);
 /* Looks at what was read, and reads on where allowed. */

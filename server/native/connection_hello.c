@@ -80,6 +80,11 @@ static void check_peer(struct hello_check *h)
             (unsigned long long)h->incarnation, h->node, (unsigned long long)known);
         return;
     }
+    if (lane_node_replaced(l, h->node, h->incarnation)) {
+        h->code = SLUICE_E_OLDER_COPY;
+        lane_describe_replaced(h->node, h->incarnation, h->why);
+        return;
+    }
     /* A node that came back with an empty disk was given new raft ids by the controller: what its earlier lives acknowledged is void. It says so itself, as the map here may be
      * old; an older copy says when the copied disk was new, and of the lives since then something is known here, or nothing of it was acknowledged to this lane. A lane that is
      * new there has no life before (its node refuses to start if the journal of an old one is gone). */
@@ -100,6 +105,14 @@ static void check_peer(struct hello_check *h)
         h->code = SLUICE_E_OLDER_COPY;
         snprintf(h->why, sizeof h->why, "older disk copy: node %u started incarnation %llu twice",
                  h->node, (unsigned long long)h->incarnation);
+        return;
+    }
+    /* A copy of the disk has the Raft ids of the original, so only one of them may be connected.
+     * After a restart, the previous incarnation is down within the silence timeout. */
+    uint64_t running = links_live_incarnation(links, h->node);
+    if (running != 0 && running < h->incarnation && h->born <= running) {
+        h->code = SLUICE_E_NOT_READY;
+        err_set(h->why, "another process is still connected as node %u", h->node);
         return;
     }
     /* The setting `cluster` may name none of today's members. Who calls is answered, or there would never be a map here to tell the addresses. */
@@ -392,6 +405,22 @@ static void note_addresses(struct hello_check *h, const struct connection *c, co
     }
 }
 
+/* Reports a node of another cluster to lane 0 if it counts this node as a member. Older versions do
+ * not specify that, but one that has joined a cluster is not just a misconfigured single node. */
+static void report_member_claim(struct connection *c, const Sluice__Hello *m)
+{
+    const struct node_shared *n = c->lane->node;
+    bool member = m->target == SLUICE__HELLO__TARGET__MEMBER ||
+                  (m->target == SLUICE__HELLO__TARGET__UNSPECIFIED && m->born != 0);
+    bool trusted = !settings_auth(&n->settings) || tls_conn_secure(&c->conn);
+    if (member && trusted && m->to_node == n->identity.node_id) {
+        struct member_claim *claim = xcalloc(1, sizeof *claim);
+        claim->node = m->node_id;
+        env_conn_peer(&c->conn, claim->address, sizeof claim->address);
+        lane_run(n->lanes[0], node_handle_claim, claim);
+    }
+}
+
 static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     struct lane *l = c->lane;
@@ -401,6 +430,7 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
     }
     bool named = m->cluster_id.len == 16;
     if (named && id->formed && memcmp(m->cluster_id.data, id->cluster_id, 16) != 0) {
+        report_member_claim(c, m);
         connection_refuse(c, SLUICE_E_WRONG_CLUSTER, correlation, NULL);
         return;
     }

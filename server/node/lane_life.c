@@ -277,6 +277,7 @@ static void tick(struct env_timer *t)
         lane_audit_tick(l);
         if (l->number == 0 && !l->closing) {
             node_peers_keep(lane_node(l));
+            node_warn_of_unlisted_peers(lane_node(l));
         }
     }
     uint64_t status_ms = LIST_EMPTY(&l->stirred) && l->status_settled ? LANE_STATUS_IDLE_MS : LANE_STATUS_MS;
@@ -465,6 +466,7 @@ static void map_here(struct lane *l, void *arg)
             links_remove_peer(links, n->id);
         } else {
             links_set_peer(links, n->id, n->host, n->port);
+            links_fence(links, n->id, cluster_map_min_incarnation(map, n->id));
         }
     }
     struct shard *s;

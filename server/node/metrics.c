@@ -103,6 +103,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
 #define NODE_METRICS(X) \
     X(incarnation, "incarnation", "gauge", \
       "Incarnation number of the node, which increases with every start.") \
+    X(peers_unlisted, "peers_unlisted", "gauge", \
+      "1 if the cluster has other nodes but this node's cluster setting names none, otherwise 0.") \
     X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data directory.") \
     X(vault_open, "vault_open", "gauge", \
       "1 if the node can use the cluster's own key, otherwise 0.") \

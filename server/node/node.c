@@ -201,7 +201,10 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
         free(n);
         return rc;
     }
-    rc = identity_open(env, settings->data, (uint32_t)settings->node_id, &n->shared.identity, err);
+    rc = node_check_former_cluster(n, err);
+    if (rc == 0) {
+        rc = identity_open(env, settings->data, (uint32_t)settings->node_id, &n->shared.identity, err);
+    }
     if (rc != 0) {
         log_error(&n->shared.log, "cannot use the data directory", "folder=\"%s\" reason=\"%s\"",
                   settings->data, err);
@@ -489,10 +492,13 @@ static bool serves(struct node *n, char why[ERR_MAX])
 
 bool node_ready(struct node *n, char why[ERR_MAX])
 {
-    char disk[ERR_MAX];
+    char warning[ERR_MAX];
     bool ready = serves(n, why);
-    if (node_disk_why(n, disk)) { /* what is there is read all the same; and it may be what a node that is not ready waits for */
-        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", disk);
+    if (node_disk_why(n, warning)) { /* what is there is read all the same; and it may be what a node that is not ready waits for */
+        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", warning);
+    }
+    if (ready && node_lists_no_peers(n, warning)) {
+        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", warning);
     }
     return ready;
 }

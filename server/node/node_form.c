@@ -21,6 +21,10 @@ static bool where(void *arg, uint32_t node, struct address *out)
 static void map_changed(void *arg, struct cluster_map *map)
 {
     struct node *n = arg;
+    if (node_stop_if_replaced(n, map)) {
+        cluster_map_unref(map);
+        return;
+    }
     if (n->map == NULL) {
         /* Entries were applied, so the controller group's own record is durable: an empty journal is from now on a loss, not a beginning. */
         int rc = formation_opened(n->formation);
@@ -304,6 +308,7 @@ static void formed(void *arg, const struct formation_result *r)
 {
     struct node *n = arg;
     n->formed = *r;
+    n->formed_ms = env_now_ms(n->shared.env);
     if (n->peers != NULL) {
         peer_client_identity(n->peers, n->shared.identity.cluster_id, n->shared.identity.incarnation);
     }
@@ -314,6 +319,21 @@ static void formed(void *arg, const struct formation_result *r)
         open_controller(n); /* came back from formation_rejoin() */
     } else {
         open_lanes(n);
+    }
+}
+
+static void renumber_links(struct lane *l, void *arg)
+{
+    (void)arg;
+    links_set_incarnation(groups_links(l->groups), l->node->identity.incarnation);
+}
+
+/* The lanes of a node that rejoins are already connected, under a number that will be fenced. */
+static void incarnation_raised(void *arg)
+{
+    struct node *n = arg;
+    for (unsigned i = 0; i < n->lanes_serving; i++) {
+        lane_run(n->shared.lanes[i], renumber_links, NULL);
     }
 }
 
@@ -334,7 +354,8 @@ int node_form_start(struct node *n, char err[256])
     }
     struct formation_options fo = {
         .env = n->shared.env, .settings = &n->shared.settings, .dir = n->shared.settings.data, .identity = &n->shared.identity, .peers = n->peers, .address = n->address,
-        .kinesis = n->shared.settings.kinesis, .admin = n->shared.settings.admin, .arg = n, .done = formed, .note = note
+        .kinesis = n->shared.settings.kinesis, .admin = n->shared.settings.admin, .arg = n, .done = formed, .note = note,
+        .incarnation_raised = incarnation_raised
     };
     n->phase = NODE_PHASE_FORMING;
     return formation_start(&n->formation, &fo, err);

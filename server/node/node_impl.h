@@ -17,6 +17,7 @@
 #include "server/node/admin.h"
 #include "server/node/metrics.h"
 #include "server/node/node.h"
+#include "server/node/node_membership.h"
 #include "server/node/node_tls.h"
 #include "server/state/cluster_map.h"
 #include "storage/identity.h"
@@ -45,6 +46,8 @@ struct node {
     char peers_text[NODE_PEERS_MAX];    /* what DATA/peers has */
     struct formation *formation;
     struct formation_result formed;
+    uint64_t formed_ms;         /* when `formed` was set */
+    uint64_t peers_warning_due_ms;
     struct controller *controller;
     struct keys *keys;          /* vault, root, keyring: server/keys/keys.h */
     struct admin *admin;

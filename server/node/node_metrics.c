@@ -60,6 +60,7 @@ static void add_node(struct gather *g)
     m->vault_failures = keys.vault.failures;
     m->keys = keys.keys;
     m->own_key_age_s = keys.own_age_ms / 1000;
+    m->peers_unlisted = node_lists_no_peers(n, why);
     m->unlocked_bytes = secret_unlocked();
     if (n->shared.audit != NULL) {
         struct audit_stats audit;

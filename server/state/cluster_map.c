@@ -256,6 +256,12 @@ const struct map_replica *cluster_map_replica(const struct map_shard *s, uint32_
     return best;
 }
 
+uint64_t cluster_map_min_incarnation(const struct cluster_map *m, uint32_t node)
+{
+    const struct map_node *n = cluster_map_node(m, node);
+    return n != NULL && m->level >= FEATURE_LEVEL_FENCING ? n->incarnation : 0;
+}
+
 enum replica_verdict cluster_map_verdict(const struct cluster_map *m, uint64_t group, uint32_t node, uint32_t generation, const struct map_replica **want)
 {
     if (want != NULL) {

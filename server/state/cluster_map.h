@@ -15,7 +15,7 @@
 #include "server/limits.h"
 
 enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 128, CONTROLLER_GROUP = 1 };
-enum { FEATURE_LEVEL_KAFKA = 13, FEATURE_LEVEL_AWS_RESOURCES = 14 };
+enum { FEATURE_LEVEL_KAFKA = 13, FEATURE_LEVEL_AWS_RESOURCES = 14, FEATURE_LEVEL_FENCING = 15 };
 
 enum node_state { NODE_ALIVE, NODE_DEAD, NODE_DRAINING, NODE_REMOVED, NODE_JOINING };
 
@@ -252,6 +252,9 @@ unsigned cluster_map_streams(const struct cluster_map *m); /* how many are not h
 const struct map_stream *cluster_map_stream_by_id(const struct cluster_map *m, const uint8_t id[16]);
 const struct map_shard *cluster_map_shard_by_group(const struct cluster_map *m, uint64_t group);
 const struct map_node *cluster_map_node(const struct cluster_map *m, uint32_t id);
+/* Returns the incarnation below which the node's processes are fenced. Returns 0 below
+ * FEATURE_LEVEL_FENCING, because the links of an older node keep their number when it rejoins. */
+uint64_t cluster_map_min_incarnation(const struct cluster_map *m, uint32_t node);
 /* What becomes of a replica that this node has on disk or running, by a map that may be older than the replica (after a restart the map lags until the
  * controller's log was replayed). KEEP: it is wanted. WAIT: the map is too old to tell: keep it, change nothing. REMOVE: gone for ever: group_close(remove) and free
  * its data. REPLACED: the same node has a replica of the group under a newer generation (*want): remove the old one, then open the new one as joining. */

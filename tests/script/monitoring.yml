@@ -88,6 +88,21 @@ tests:
               summary: "An object is missing or damaged in the object store, so some records cannot be read."
               description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
 
+  # The first node of a grown cluster still has its original settings.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_peers_unlisted{job="a",instance="1"}', values: '1x70'}
+      - {series: 'sluice_peers_unlisted{job="a",instance="2"}', values: '0x70'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: SluicePeersUnlisted}
+      - eval_time: 65m
+        alertname: SluicePeersUnlisted
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: "1"}
+            exp_annotations:
+              summary: "The node's settings name no other node, so with an empty disk it would form a new cluster."
+              description: "List all nodes in its cluster setting, and restart it."
+
   # A fenced cluster raises one alert. In another, failures continue under a new controller leader.
   - interval: 1m
     input_series:

@@ -250,6 +250,8 @@ static inline void server_read(struct env_conn *ec, void *data, ssize_t n)
             Sluice__HelloReply r = SLUICE__HELLO_REPLY__INIT;
             uint8_t cluster[16] = {1};
             r.version = 1;
+            r.incarnation = c->node->incarnation;
+            r.features = LINK_LARGE_FEATURE_LEVEL;
             r.node_id = c->node->at + 1;
             r.cluster_id.data = cluster;
             r.cluster_id.len = 16;

@@ -471,6 +471,61 @@ STORY(the_last_records_memory_may_be_taken)
     CHECK(e->last[1] == 8 && e->bad == 0);
 }
 
+/* A large record delays no other, even of its own group, and is not queued twice. */
+STORY(other_records_overtake_a_large_one)
+{
+    struct world *w = two_ends(39);
+    int ended = 0;
+    send_big(ends[0].l, 1, 100, 17 << 20, &ended);
+    send_big(ends[0].l, 1, 101, 17 << 20, &ended);
+    run_ms(w, 2);
+    CHECK(ended == 1 && last_status == -EAGAIN);
+    send_big(ends[0].l, 1, 1, 3 << 20, &ended);
+    links_post(ends[0].l, 2, &(struct link_message){.type = LINK_VOTE, .group = 1, .a = 2});
+    run_ms(w, 3000);
+    CHECK(ended == 3 && ends[1].received == 3 && ends[1].bad == 0 && ends[1].last[1] == 100);
+    CHECK(ends[0].l->stats.queued == 0);
+
+    ends[0].l->peers[0]->accepts_large = false; /* an older version */
+    send_big(ends[0].l, 1, 102, 17 << 20, &ended);
+    run_ms(w, 100);
+    CHECK(last_status == -EMSGSIZE && ends[0].downs == 0);
+}
+
+/* Delivers one half of a record without payload, as a chunk. */
+static int receive_half(const struct links_origin *from, uint64_t group, size_t half)
+{
+    enum { HALF = LINK_HEADER_SIZE / 2 };
+    uint8_t record[LINK_HEADER_SIZE], *frame = xmalloc(LINK_HEADER_SIZE + HALF);
+    link_record_encode(&(struct link_message){.type = LINK_VOTE, .group = group, .a = 1}, NULL, 0,
+                       record);
+    struct link_message chunk = {.type = LINK_CHUNK, .group = group, .a = 1, .b = half * HALF,
+                                 .c = sizeof record, .payload = record + half * HALF,
+                                 .payload_len = HALF};
+    link_record_encode(&chunk, NULL, 0, frame);
+    memcpy(frame + LINK_HEADER_SIZE, chunk.payload, HALF);
+    return links_receive(ends[1].l, from, frame, LINK_HEADER_SIZE + HALF);
+}
+
+STORY(chunks_from_two_lanes_may_interleave)
+{
+    two_ends(40);
+    for (unsigned i = 0; i < 4; i++) {
+        struct links_origin from = {.node = 1, .lane = i % 2, .incarnation = 1};
+        CHECK(receive_half(&from, 1 + from.lane, i / 2) == 0);
+    }
+    CHECK(ends[1].received == 2 && ends[1].bad == 0);
+}
+
+STORY(a_later_incarnation_fences_both_directions)
+{
+    struct world *w = two_ends(41);
+    links_incoming(ends[1].l, 1, 2, true);
+    CHECK(receive_two(ends[1].l, 1, 10, 10) == SLUICE_E_OLDER_COPY && ends[1].received == 0);
+    run_ms(w, 2000); /* incarnation 1 still accepts connections */
+    CHECK(links_epoch(ends[1].l, 1) == 0 && !links_peer_up(ends[1].l, 1));
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -478,6 +533,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(reconnects),  cmocka_unit_test(silence),             cmocka_unit_test(positions),
         cmocka_unit_test(chunks_of_chunks_are_refused), cmocka_unit_test(a_late_loop_accuses_nobody),
         cmocka_unit_test(the_last_records_memory_may_be_taken), cmocka_unit_test(last_words_of_a_peer),
+        cmocka_unit_test(other_records_overtake_a_large_one),
+        cmocka_unit_test(chunks_from_two_lanes_may_interleave),
+        cmocka_unit_test(a_later_incarnation_fences_both_directions),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);

@@ -1,0 +1,91 @@
+/* connection_link.c: passes a peer's link frames to the lane that it named, which need not be the
+ * lane that accepted the connection. */
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/util/err.h"
+#include "server/native/connection.h"
+
+struct link_frame {
+    struct env_msg msg;
+    struct lane *home, *to;
+    uint64_t connection_id;
+    struct links_origin from;
+    void *payload;
+    size_t len;
+};
+
+void connection_refuse_replaced(struct connection *c, uint64_t correlation)
+{
+    char reason[ERR_MAX];
+    lane_describe_replaced(c->peer_node, c->peer_incarnation, reason);
+    connection_refuse(c, SLUICE_E_OLDER_COPY, correlation, reason);
+}
+
+/* Gives the payload to the links, on their lane. Returns the code of links_receive(). */
+static int deliver_frame(const struct link_frame *frame)
+{
+    if (frame->to->groups == NULL || frame->to->closing) {
+        free(frame->payload);
+        return 0;
+    }
+    return links_receive(groups_links(frame->to->groups), &frame->from, frame->payload, frame->len);
+}
+
+static void refuse_on_home_lane(struct env_msg *m)
+{
+    struct link_frame *frame = container_of(m, struct link_frame, msg);
+    struct connection *c;
+    LIST_FOREACH(c, &frame->home->connections, others)
+    {
+        if (c->id == frame->connection_id) {
+            connection_refuse_replaced(c, 0);
+            break;
+        }
+    }
+    free(frame);
+}
+
+static void deliver_on_other_lane(struct env_msg *m)
+{
+    struct link_frame *frame = container_of(m, struct link_frame, msg);
+    struct lane *l = frame->to;
+    int code = deliver_frame(frame);
+    if (code == SLUICE_E_OLDER_COPY) {
+        env_post(frame->home->env, &frame->msg, refuse_on_home_lane);
+        return;
+    }
+    if (code != 0 && log_limit_ok(&l->limit_protocol, env_now_ms(l->env), 10, 10000)) {
+        log_warn(&l->log, "malformed link frame", "from=%u", frame->from.node);
+    }
+    free(frame);
+}
+
+void connection_receive_link(struct connection *c, struct frame *f)
+{
+    struct link_frame frame = {.home = c->lane,
+                               .to = c->lane->node->lanes[c->to_lane],
+                               .connection_id = c->id,
+                               .from = {.node = c->peer_node,
+                                        .lane = c->peer_lane,
+                                        .incarnation = c->peer_incarnation,
+                                        .position = f->correlation},
+                               .len = f->payload_len};
+    frame.payload = frame_take_payload(&c->reader, f);
+    if (frame.payload == NULL) {
+        connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "a link frame without payload");
+        return;
+    }
+    if (frame.to != frame.home) {
+        struct link_frame *copy = xmalloc(sizeof *copy);
+        *copy = frame;
+        env_post(frame.to->env, &copy->msg, deliver_on_other_lane);
+        return;
+    }
+    int code = deliver_frame(&frame);
+    if (code == SLUICE_E_OLDER_COPY) {
+        connection_refuse_replaced(c, 0);
+    } else if (code != 0) {
+        connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "malformed link records");
+    }
+}
