@@ -26,8 +26,7 @@ enum {
     ITEM_COST = 64, /* memory overhead charged per item, in addition to its key and value */
     ITEMS_WRITES_MAX = 1000,   /* writes per log entry */
     ITEMS_ENTRY_MAX = 4 << 20, /* bytes per log entry */
-    /* total size of a group's items: its snapshot is sent as one record of at most 16 MiB
-     * (raft/link_codec.h) */
+    /* total size of a group's items: each snapshot contains all of them */
     ITEMS_BYTES_MAX = 12 << 20
 };
 #define ITEM_ANY UINT64_MAX /* expected version that matches any version, and a missing item */
