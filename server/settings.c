@@ -425,7 +425,9 @@ static bool region_ok(const char *region)
 static const char *next_loss(const char *text, unsigned long *lane, unsigned long long *position)
 {
     char *end;
-    *lane = strtoul(text, &end, 10);
+    bool disk = strncmp(text, "node", 4) == 0; /* "nodeN" counts as lane LANES_MAX + N */
+    text += disk ? 4 : 0;
+    *lane = strtoul(text, &end, 10) + (disk ? LANES_MAX : 0);
     if (end == text || *end != ':' || end[1] < '0' || end[1] > '9') {
         return NULL;
     }
@@ -456,6 +458,11 @@ uint64_t settings_accept_loss(const struct settings *s, unsigned lane)
     return 0;
 }
 
+uint64_t settings_accept_disk_loss(const struct settings *s)
+{
+    return settings_accept_loss(s, LANES_MAX + (unsigned)s->node_id);
+}
+
 int settings_check(const struct settings *s, char err[256])
 {
     err[0] = 0;
@@ -479,8 +486,8 @@ int settings_check(const struct settings *s, char err[256])
                  cert ? "cert" : "key", cert ? "key" : "cert");
     } else if (!losses_ok(s->accept_loss)) {
         snprintf(err, 256,
-                 "setting accept-loss: \"%.80s\" is not of the form LANE:POSITION; use the value "
-                 "from the node's log",
+                 "setting accept-loss: \"%.80s\" is not of the form LANE:POSITION or "
+                 "nodeID:NUMBER; use the value from the node's log",
                  s->accept_loss);
     } else if (strlen(s->zone) > 31) {
         snprintf(err, 256, "setting zone: longer than 31 bytes");

@@ -65,6 +65,8 @@ bool settings_tls(const struct settings *s);
 bool settings_auth(const struct settings *s);
 /* What `accept-loss` says of a lane's journal: journal_options.accept_loss; 0: nothing. */
 uint64_t settings_accept_loss(const struct settings *s, unsigned lane);
+/* Returns the value of "nodeN:" in `accept-loss` for this node, or 0 if there is none. */
+uint64_t settings_accept_disk_loss(const struct settings *s);
 /* host:port that only this machine can reach. */
 bool settings_loopback(const char *address);
 /* Returns true if the host of "host:port" stands for all addresses of the machine. */

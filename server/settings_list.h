@@ -47,7 +47,8 @@
       "than an existing data directory already has.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
       "Start the node even though acknowledged records are missing, and accept their loss. The " \
-      "log shows the value to use: \"LANE:POSITION\". Separate multiple values with commas.") \
+      "log shows the value to use: \"LANE:POSITION\", or \"nodeID:NUMBER\" for a whole disk. " \
+      "Separate multiple values with commas.") \
     X(TEXT, zone, "zone", "", 0, 0, NODE, \
       "Failure zone of this node, such as its rack. The replicas of a shard are spread across " \
       "zones.") \

@@ -65,7 +65,6 @@ struct actual_node {
     uint32_t id;
     uint64_t heard_ms, up_since_ms; /* heard_ms 0: never since this leader began */
     uint64_t incarnation, map_version, disk_free;
-    uint64_t duplicate_ms;         /* when a second process last tried to join with its ID */
     uint64_t disk_size;         /* 0: unknown */
     uint64_t made_ns;           /* of the newest report, by the node's clock */
     uint64_t flush_ms, disk_slow_until_ms, disk_full_until_ms; /* reconciler_fitness.c */
@@ -241,6 +240,10 @@ struct controller {
     /* reports: received */
     struct actual_node actual_nodes[NODES_MAX];
     unsigned n_actual_nodes;
+    struct {
+        uint64_t until_ms;
+        char note[NOTE_LEN];
+    } replacement;                 /* why the latest empty disk must wait (replacement.h) */
     struct id_table actual;          /* group -> struct actual_group */
     uint64_t report_serial;
     struct usage_telling usage;

@@ -10,6 +10,7 @@
 #include "server/control/controller_iam.h"
 #include "server/control/controller_logs.h"
 #include "server/control/formation.h"
+#include "server/control/replacement.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -498,19 +499,6 @@ static bool wish_is_old(const struct controller *c, const Sluice__Form *m)
     return !m->blank && now != NULL && now->incarnation > m->incarnation;
 }
 
-/* Returns true if a join would replace a member that is running. That would discard its replicas,
- * possibly the only ones, because of a mistyped ID. A node that is still joining has none. */
-static bool replaces_running_node(const struct controller *c, const Sluice__Form *m)
-{
-    const struct map_node *known = cluster_map_node(c->map, m->node);
-    if (!m->blank || known == NULL || known->state == NODE_JOINING ||
-        c->map->level < FEATURE_LEVEL_FENCING) {
-        return false;
-    }
-    uint64_t running = links_live_incarnation(groups_links(c->o.groups), m->node);
-    return m->node == c->self || (running != 0 && running != m->incarnation);
-}
-
 static void lead_form(struct call *call)
 {
     struct controller *c = call->c;
@@ -520,8 +508,8 @@ static void lead_form(struct call *call)
     bool ok = m != NULL && m->node > 0 && m->node <= 65535 && m->n_nodes == 1 && m->nodes[0]->id == m->node && m->incarnation > 0;
     controller_fresh_map(c);
     bool old = ok && wish_is_old(c, m);
-    bool running = ok && replaces_running_node(c, m);
     bool same = ok && m->cluster_id.len == 16 && memcmp(m->cluster_id.data, c->map->cluster_id, 16) == 0;
+    int code = same ? replacement_check(c, m, call->reason) : SLUICE_E_OK;
     if (ok) {
         const Sluice__NodeInfo *n = m->nodes[0];
         e.node.id = m->node;
@@ -539,7 +527,7 @@ static void lead_form(struct call *call)
     if (m != NULL) {
         sluice__form__free_unpacked(m, NULL);
     }
-    int code = ok && same && !old && add ? may_add(call, false) : SLUICE_E_OK;
+    code = ok && same && !old && add ? may_add(call, false) : code;
     if (code != SLUICE_E_OK) {
         call_error(call, code, call->reason);
     } else if (!ok) {
@@ -549,17 +537,13 @@ static void lead_form(struct call *call)
         call_error(call, SLUICE_E_WRONG_CLUSTER, NULL);
     } else if (old) {
         call_error(call, SLUICE_E_REFUSED, "a later incarnation of this node has already joined");
-    } else if (running) {
-        struct actual_node *original = actual_node(c, e.node.id);
-        if (original != NULL) {
-            original->duplicate_ms = controller_now(c);
-        }
-        call_error(call, SLUICE_E_IN_USE, "another process is running with this node ID");
     } else if (add) {
         e.kind = CONTROLLER_NODE;
         call_propose(call, &e, join_added);
     } else if (!admitted) {
         call_error(call, SLUICE_E_NOT_FOUND, "this node is not a member of the cluster");
+    } else if (controller_proposing(c, CONTROLLER_NODE_LIFE)) {
+        call_wait(call); /* a shard may survive either replacement, but not both */
     } else {
         call_propose(call, &e, join_applied);
     }

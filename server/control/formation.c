@@ -235,14 +235,40 @@ static void propose(struct formation *f)
     }
 }
 
+/* Returns true, and notes it, if two listed nodes have recently named different clusters. */
+static bool peers_disagree(struct formation *f, uint64_t now)
+{
+    const struct other *first = NULL;
+    for (unsigned i = 0; i < f->n_others; i++) {
+        const struct other *x = &f->others[i];
+        if (!x->formed || now - x->answered_ms >= FRESH_MS) {
+            continue;
+        }
+        if (first != NULL && memcmp(first->cluster_id, x->cluster_id, 16) != 0) {
+            char note[160];
+            snprintf(note, sizeof note,
+                     "nodes %u and %u belong to different clusters: stop the wrong one, or remove "
+                     "it from the setting 'cluster'", first->node.id, x->node.id);
+            formation_note(f, note);
+            return true;
+        }
+        first = x;
+    }
+    return false;
+}
+
 static void decide(struct formation *f)
 {
     uint64_t now = env_now_ms(f->o.env);
+    if (!f->o.identity->formed && !f->join_out && peers_disagree(f, now)) {
+        f->joining = false;
+        return;
+    }
     unsigned fresh = 0;
     for (unsigned i = 0; i < f->n_others; i++) {
         const struct other *x = &f->others[i];
         fresh += x->answered_ms != 0 && now - x->answered_ms < FRESH_MS;
-        if (!x->formed) {
+        if (!x->formed || now - x->answered_ms >= FRESH_MS) {
             continue;
         }
         if (!f->joining && f->file.step == FORMATION_ACCEPTED && memcmp(x->cluster_id, f->file.cluster_id, 16) == 0) {

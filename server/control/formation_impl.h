@@ -33,7 +33,7 @@ struct formation {
     unsigned join_turn;
     unsigned out;                  /* requests that will call back */
     bool closed;
-    char state[160];
+    char state[320];
 };
 
 /* formation.c */

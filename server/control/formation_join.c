@@ -31,17 +31,16 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
     f->join_after_ms = env_now_ms(f->o.env) + 4 * TICK_MS;
     Sluice__FormReply *m = code == SLUICE_E_OK && kind == FRAME_FORM_REPLY ? sluice__form_reply__unpack(unpack_memory(), len, message) : NULL;
     if (m == NULL) {
-        char text[160];
+        char text[sizeof f->state];
         if (code == SLUICE_E_NOT_FOUND) {
             snprintf(text, sizeof text,
                      "waiting to be admitted: node %u has not been added to the cluster",
                      f->o.identity->node_id);
             f->join_after_ms += ADMIT_PAUSE_MS;
-        } else if (code == SLUICE_E_IN_USE) {
-            snprintf(text, sizeof text,
-                     "another process is running as node %u: stop it to let this one replace it, "
-                     "or correct node-id and empty this data directory",
-                     f->o.identity->node_id);
+        } else if (code == SLUICE_E_IN_USE && message != NULL) {
+            Sluice__Error *e = sluice__error__unpack(unpack_memory(), len, message);
+            snprintf(text, sizeof text, "%s", e != NULL ? e->message : sluice_error_text(code));
+            sluice__error__free_unpacked(e, NULL);
         } else {
             snprintf(text, sizeof text, "joining the cluster: %s", sluice_error_text(code));
         }
@@ -108,6 +107,7 @@ void formation_join(struct formation *f)
     info.state = f->o.settings->join ? SLUICE__NODE_INFO__STATE__JOINING : SLUICE__NODE_INFO__STATE__ALIVE;
     m.node = f->o.identity->node_id;
     m.blank = f->join_all;
+    m.accept_loss = settings_accept_disk_loss(f->o.settings);
     m.incarnation = f->o.identity->incarnation;
     m.cluster_id = (ProtobufCBinaryData){.len = 16, .data = f->join_cluster};
     m.n_nodes = 1;

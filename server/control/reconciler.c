@@ -14,6 +14,7 @@
 
 #include "proto/util/err.h"
 #include "server/control/controller_logs.h"
+#include "server/control/replacement.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,
@@ -159,26 +160,12 @@ static const struct group_peer *peer_of(const struct group_peer *peers, unsigned
     return NULL;
 }
 
-static void note_duplicate(struct controller *c, const struct map_node *n)
-{
-    enum { DUPLICATE_NOTE_MS = 3000 };
-    const struct actual_node *a = actual_node(c, n->id);
-    if (a != NULL && a->duplicate_ms > a->up_since_ms &&
-        controller_now(c) - a->duplicate_ms < DUPLICATE_NOTE_MS) {
-        reconciler_note(c,
-                        "a second process with an empty disk has the ID of node %u, and will "
-                        "replace it as soon as it is down: stop one of the two",
-                        n->id);
-    }
-}
-
 static void reconcile_nodes(struct controller *c, const struct cluster_map *map, const struct group_peer *peers, unsigned n_peers)
 {
     for (unsigned i = 0; i < map->n_nodes; i++) {
         const struct map_node *n = &map->nodes[i];
         bool up = node_up(c, n->id);
         uint64_t down = node_down_ms(c, n->id);
-        note_duplicate(c, n);
         if (n->state == NODE_ALIVE && !up && down > c->settings->silence_ms + REPORT_LATE_MS) {
             propose_state(c, n->id, NODE_DEAD);
         } else if (n->state == NODE_DEAD && up) {
@@ -433,6 +420,7 @@ void reconciler_tick(struct controller *c)
     c->rec.joins = 0;
     struct group_peer peers[NODES_MAX * 2];
     unsigned n_peers = group_peers(c->group, peers, ARRAY_LEN(peers));
+    replacement_note(c);
     reconcile_nodes(c, map, peers, n_peers);
     fitness_judge(c);
     fitness_move_controller(c, map, peers, n_peers);

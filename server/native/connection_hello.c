@@ -72,15 +72,7 @@ static void check_peer(struct hello_check *h)
     struct links *links = groups_links(l->groups);
     const struct links_memory *m = links_recall(links, h->node, h->lane);
     uint64_t known = m != NULL ? m->incarnation : 0, position = m != NULL ? m->position : 0;
-    if (known > h->incarnation) {
-        h->code = SLUICE_E_OLDER_COPY;
-        snprintf(
-            h->why, sizeof h->why,
-            "older disk copy: incarnation %llu of node %u, but incarnation %llu was already seen",
-            (unsigned long long)h->incarnation, h->node, (unsigned long long)known);
-        return;
-    }
-    if (lane_node_replaced(l, h->node, h->incarnation)) {
+    if (known > h->incarnation || lane_node_replaced(l, h->node, h->incarnation)) {
         h->code = SLUICE_E_OLDER_COPY;
         lane_describe_replaced(h->node, h->incarnation, h->why);
         return;

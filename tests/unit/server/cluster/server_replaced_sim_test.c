@@ -10,6 +10,7 @@ static struct {
     unsigned id, lanes;
     const char *cluster;
     bool join;
+    char accept_loss[32];
 } hosts[NODES] = {[NEW] = {.id = 3, .cluster = "1=n1:4570,2=n2:4570,3=n4:4570"},
                   [OTHER] = {.id = 3, .cluster = "1=n1:4570,2=n2:4570,3=n5:4570"}};
 static unsigned feature_level;
@@ -19,6 +20,7 @@ static void tune(struct settings *s, unsigned host)
     s->node_id = hosts[host].id != 0 ? hosts[host].id : s->node_id;
     s->lanes = hosts[host].lanes != 0 ? hosts[host].lanes : 1;
     s->join = hosts[host].join;
+    snprintf(s->accept_loss, sizeof s->accept_loss, "%s", hosts[host].accept_loss);
     s->test_features = feature_level;
     if (hosts[host].cluster != NULL) {
         snprintf(s->cluster, sizeof s->cluster, "%s", hosts[host].cluster);
@@ -259,10 +261,10 @@ STORY(a_node_without_its_journal_rejoins)
 static void open_and_grow(struct world *w, unsigned founders, unsigned nodes)
 {
     w->tune = tune;
+    memset(&hosts[NEW], 0, 2 * sizeof hosts[0]);
     world_open(w, founders);
     CHECK(!health_mentions(w, 0, "second cluster"));
     for (unsigned i = founders; i < nodes; i++) {
-        hosts[i].id = i + 1;
         hosts[i].cluster = FIVE_NODES;
         hosts[i].join = true;
         node_up(w, i);
@@ -377,6 +379,78 @@ STORY(a_forgotten_node_stops_no_rebuilt_cluster)
     CHECK(is_ready(w, 0) && is_ready(w, 1) && is_ready(w, 2) && !is_ready(w, 3));
 }
 
+STORY(an_empty_disk_does_not_choose_between_two_clusters)
+{
+    open_and_grow(w, 5, 5);
+    node_down(w, 3, SIM_CRASH_KILL);
+    for (unsigned i = 0; i < 3; i++) {
+        cut(w, 4, i, true);
+    }
+    hosts[4].cluster = "";
+    replace_disk(w, 4);
+    run_ms(w, 2000);
+    replace_disk(w, 3);
+    run_ms(w, 10000);
+    CHECK(health_mentions(w, 3, "different clusters"));
+    node_down(w, 4, SIM_CRASH_KILL);
+    run_ms(w, 20000);
+    const struct cluster_map *map = w->nodes[3].node->map;
+    CHECK(map != NULL && cluster_map_stream_by_id(map, w->stream_id) != NULL);
+}
+
+/* ---- disks that shards depend on ---- */
+
+STORY(the_only_replica_is_given_up_only_on_confirmation)
+{
+    open_cluster(w);
+    create_shards(w, 0, "single", 3, 1);
+    node_up(w, NEW);
+    node_down(w, OLD, SIM_CRASH_KILL);
+    run_ms(w, 10000);
+    CHECK(health_mentions(w, NEW, "single") && health_mentions(w, NEW, "--accept-loss node3:2"));
+    node_up(w, OLD);
+    run_ms(w, 10000);
+    CHECK(is_ready(w, OLD));
+
+    node_down(w, OLD, SIM_CRASH_KILL);
+    const char *values[] = {"node3:2", "node2:3", "3:3", "0:4096,node3:3"};
+    for (unsigned i = 0; i < ARRAY_LEN(values); i++) {
+        CHECK(shard_on(w, NEW) == NULL);
+        node_down(w, NEW, SIM_CRASH_KILL);
+        snprintf(hosts[NEW].accept_loss, sizeof hosts[NEW].accept_loss, "%s", values[i]);
+        node_up(w, NEW);
+        run_ms(w, 10000);
+    }
+    CHECK(shard_on(w, NEW) != NULL && shard_on(w, NEW)->state.next == 20);
+}
+
+/* Nodes 4 and 5 are two of a shard's three replicas, but no majority of the controller. */
+SEEDED(two_disks_of_a_shard_are_not_replaced_together)
+{
+    open_and_grow(w, 5, 5);
+    for (char name = 'a'; shard_on(w, 3) == NULL || shard_on(w, 4) == NULL; name++) {
+        CHECK(name < 'k');
+        create_stream(w, 0, (char[]){name, '\0'}, 3);
+        run_ms(w, 1000);
+    }
+    put_some(w, 20);
+    struct sim_disk_copy *disks[NODES];
+    for (unsigned i = 3; i < 5; i++) {
+        node_down(w, i, SIM_CRASH_POWER);
+        disks[i] = sim_disk_copy(w->nodes[i].host);
+        replace_disk(w, i);
+    }
+    run_ms(w, 15000);
+    unsigned waiting = health_mentions(w, 3, "no majority") ? 3 : 4;
+    CHECK(health_mentions(w, waiting, "no majority"));
+    node_down(w, waiting, SIM_CRASH_KILL);
+    sim_disk_restore(w->nodes[waiting].host, disks[waiting]);
+    node_up(w, waiting);
+    run_ms(w, 20000);
+    CHECK(is_ready(w, 3) && is_ready(w, 4));
+    CHECK(shard_on(w, await_leader(w, NO_NODE))->state.next == 20);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -394,6 +468,9 @@ int main(void)
         cmocka_unit_test(two_founders_of_five_nodes_stop_too),
         cmocka_unit_test(a_misconfigured_neighbor_stops_no_single_node),
         cmocka_unit_test(a_forgotten_node_stops_no_rebuilt_cluster),
+        cmocka_unit_test(an_empty_disk_does_not_choose_between_two_clusters),
+        cmocka_unit_test(the_only_replica_is_given_up_only_on_confirmation),
+        cmocka_unit_test(two_disks_of_a_shard_are_not_replaced_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
