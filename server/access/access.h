@@ -3,7 +3,7 @@
  *
  * The rule is AWS's. An explicit Deny anywhere wins. A caller of the resource's own account needs an Allow of one of his own policies or of the resource's; one of another account needs both, and
  * can be allowed only what AWS has for that: to use streams and keys, not to change them. A
- * private endpoint's policies must allow, too. The policy of a resource cannot keep those from changing it whose own policies let them, and has no say about sluice: actions. Users of the cluster's own account (setting account) are its operators: they may be given rights on iam: and sluice: actions in all accounts. */
+ * private endpoint's policies must allow, too. The policy of a resource cannot keep those from changing it whose own policies let them, and can only deny sluice: actions. Users of the cluster's own account (setting account) are its operators: they may be given rights on iam: and sluice: actions in all accounts. */
 #ifndef SLUICE_ACCESS_H
 #define SLUICE_ACCESS_H
 
@@ -68,5 +68,12 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
 /* For an action that needs no Allow. Returns DENIED if a policy denies it explicitly, or if
  * the caller is not an enabled user; otherwise 0. */
 int access_denies(const struct access *a, const struct access_question *q, char why[ERR_MAX]);
+/* Returns DENIED if the policy of `of`, which the request uses indirectly, denies it explicitly;
+ * otherwise 0. q->account must be set. *lasting is only ever cleared. */
+int access_resource_denies(const struct access *a, const struct access_question *q,
+                           const struct map_resource *of, bool *lasting, char err[ERR_MAX]);
+/* Returns an action that the policy denies by name, although only the policies of the cluster's
+ * own account can deny it. Returns NULL if there is none. */
+const char *access_find_denied_oversight(const struct policy *p);
 
 #endif

@@ -213,13 +213,38 @@ static int check_role_limits(const struct access *a, const struct access_questio
     return SLUICE_E_OK;
 }
 
+/* Other accounts cannot keep the cluster's operators from limiting and metering their streams. */
+static const char *const oversight_actions[] = {"sluice:UpdateStreamLimits", "sluice:GetUsage"};
+
+static bool is_oversight(const struct access *a, const struct access_question *q)
+{
+    for (size_t i = 0; i < ARRAY_LEN(oversight_actions); i++) {
+        if (strcmp(q->action, oversight_actions[i]) == 0) {
+            return q->account != NULL && strcmp(q->account, a->account) != 0;
+        }
+    }
+    return false;
+}
+
+const char *access_find_denied_oversight(const struct policy *p)
+{
+    for (size_t i = 0; i < ARRAY_LEN(oversight_actions); i++) {
+        if (policy_denies_by_name(p, oversight_actions[i])) {
+            return oversight_actions[i];
+        }
+    }
+    return NULL;
+}
+
 static int decide(const struct access *a, const struct access_question *q,
                   const struct access_unit *user, struct question *x, bool same, bool *lasting,
                   char why[ERR_MAX])
 {
     enum policy_effect own = evaluate_identity(a, user, &x->r, lasting);
-    /* What only operators do is not for the owners of streams to allow, or to forbid. */
-    enum policy_effect resource = begins(q->action, "sluice:") ? POLICY_SILENT : judge_resource(q, &x->r, lasting);
+    enum policy_effect resource = judge_resource(q, &x->r, lasting);
+    if (begins(q->action, "sluice:") && (resource != POLICY_DENIES || is_oversight(a, q))) {
+        resource = POLICY_SILENT;
+    }
     bool mends = own == POLICY_ALLOWS && same && mends_policy(q->action), has_policy = q->carries != NULL && map_resource_policy(q->carries) != NULL;
     if (resource == POLICY_DENIES && mends) {
         resource = POLICY_SILENT;
@@ -286,7 +311,7 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
         return SLUICE_E_DENIED;
     }
     struct question x;
-    ask(&x, a, q, owner);
+    ask(&x, a, q, q->account != NULL && q->account[0] != '\0' ? q->account : owner);
     int code = decide(a, q, user, &x, same, lasting, why);
     if (code == SLUICE_E_OK && user->role != NULL) {
         code = check_role_limits(a, q, user, &x.r, true, lasting, why);
@@ -310,12 +335,26 @@ int access_denies(const struct access *a, const struct access_question *q, char 
     ask(&x, a, q, q->account != NULL ? q->account : a->account);
     bool resource = judge_resource(q, &x.r, &lasting) == POLICY_DENIES;
     bool own = evaluate_identity(a, user, &x.r, &lasting) == POLICY_DENIES;
-    bool endpoint = e != NULL && e->info != NULL &&
-                    judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES;
+    bool endpoint = e != NULL && (e->info == NULL ||
+                    judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES);
     int code = user->role != NULL ? check_role_limits(a, q, user, &x.r, false, &lasting, why) : 0;
     free(x.names);
     enum policy_of of = own ? OF_IDENTITY : resource ? OF_RESOURCE : OF_ENDPOINT;
     return own || resource || endpoint ? refuse(a, q, of, true, why) : code;
+}
+
+int access_resource_denies(const struct access *a, const struct access_question *q,
+                           const struct map_resource *of, bool *lasting, char err[ERR_MAX])
+{
+    if (find_principal(a, q) == NULL || (q->brings != NULL && q->brings->failed)) {
+        return access_allows(a, q, NULL, err);
+    }
+    const struct policy *p = map_resource_policy(of);
+    struct question x;
+    ask(&x, a, q, q->account);
+    bool denied = p != NULL && policy_judge(p, &x.r, lasting) == POLICY_DENIES;
+    free(x.names);
+    return denied && !mends_policy(q->action) ? refuse(a, q, OF_RESOURCE, true, err) : SLUICE_E_OK;
 }
 
 static bool administers(const struct access *a, const char *name, const Sluice__UserInfo *user)

@@ -1,6 +1,8 @@
 /* See job_tags.h. */
 #include "server/access/job_tags.h"
 
+#include <stdlib.h>
+
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/function_policy.h"
 #include "proto/jobs/layer.h"
@@ -134,6 +136,30 @@ static int allows_on_job(const struct access *a, const Sluice__JobInfo *job, con
     return code;
 }
 
+/* Applies the Deny statements of a stream to its consumers, whichever of the two ARNs they name. */
+static int check_consumer_stream(const struct access *a, const struct cluster_map *map,
+                                 struct access_question q, bool *lasting, char err[ERR_MAX])
+{
+    const char *end = strstr(q.resource, "/consumer/");
+    const char *name = end != NULL ? skip_arn_part(q.resource, "stream/") : NULL;
+    end = name != NULL ? strchr(name, '/') : NULL;
+    if (end == NULL || map == NULL || q.account == NULL) {
+        return 0;
+    }
+    char *arn = xstrdup(q.resource);
+    arn[end - q.resource] = '\0';
+    const struct map_stream *s = cluster_map_stream(map, q.account, arn + (name - q.resource));
+    int code = 0;
+    if (s != NULL && s->resource.policy != NULL) {
+        code = access_resource_denies(a, &q, &s->resource, lasting, err);
+        q.resource = arn;
+        q.carries = &s->resource;
+        code = code == 0 ? access_resource_denies(a, &q, &s->resource, lasting, err) : code;
+    }
+    free(arn);
+    return code;
+}
+
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char err[ERR_MAX])
 {
@@ -145,7 +171,8 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     const char *qualifier = d != NULL ? release_split_name(name, unqualified) : "";
     Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, unqualified) : NULL;
     if (job == NULL) {
-        return access_allows(a, q, lasting, err);
+        int code = access_allows(a, q, lasting, err);
+        return code == 0 ? check_consumer_stream(a, map, *q, lasting, err) : code;
     }
     int code = completes_creation(d, q->action)
                    ? allows_creation(a, job, q, lasting, err)

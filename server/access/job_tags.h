@@ -6,7 +6,8 @@
 #include "proto/util/err.h"
 #include "server/access/access.h"
 
-/* Like access_allows(). If q->resource is the ARN of a job in `map`, its tags apply. */
+/* Like access_allows(). If q->resource is the ARN of a job in `map`, its tags apply.
+ * For a consumer, the Deny statements of its stream apply. */
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char err[ERR_MAX]);
 

@@ -25,7 +25,12 @@ static const char *concat(struct request_context *x, const char *before, struct 
     size_t size = strlen(before) + text.n + 1;
     char *p = arena_alloc(&x->arena, size);
     if (p != NULL) {
-        snprintf(p, size, "%s%.*s", before, (int)text.n, text.n > 0 ? text.p : "");
+        char *to = p + snprintf(p, size, "%s", before);
+        /* A NUL must not truncate the value. No policy contains the byte that replaces it. */
+        for (size_t i = 0; i < text.n; i++) {
+            *to++ = (char)(text.p[i] != '\0' ? text.p[i] : PATTERN_LAST);
+        }
+        *to = '\0';
     }
     x->failed = x->failed || p == NULL;
     return p;

@@ -315,17 +315,30 @@ static int choose(const struct rights *r, const struct caller *caller,
     return code;
 }
 
-/* Only with strict_keys, and of a key that users have: the cluster's own is nobody's to allow. */
+static int check_key_denial(const struct rights *r, struct caller caller, const char *action,
+                            const struct thing *key, bool *lasting, char err[ERR_MAX])
+{
+    if (caller.job[0] != '\0' && !job_role_select(r, action, &caller, err)) {
+        return SLUICE_E_DENIED;
+    }
+    const struct access_question q = {.caller = &caller, .action = action, .resource = key->arn,
+                                      .account = key->account, .carries = key->carries,
+                                      .brings = r->brings, .now_ms = r->now_ms};
+    return access_resource_denies(r->access, &q, key->carries, lasting, err);
+}
+
+/* The cluster's own key needs no permission. */
 int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
                       const struct map_stream *s, bool *lasting, struct rights_asked *asked,
                       char why[ERR_MAX])
 {
     static const uint8_t none[sizeof s->key];
-    if (caller_may_all(caller) || !access_strict_keys(r->access) || memcmp(s->key, none, sizeof none) == 0) {
+    if (caller_may_all(caller) || memcmp(s->key, none, sizeof none) == 0) {
         return 0;
     }
     const struct cluster_key *k = r->map->keys != NULL ? cluster_keys_find(r->map->keys, s->key) : NULL;
-    if (k == NULL || k->own) {
+    bool strict = access_strict_keys(r->access);
+    if (k == NULL || k->own || (!strict && k->resource.policy == NULL)) {
         return 0; /* one that is gone opens nothing, whoever asks */
     }
     struct thing stream = {.arn = "*"}, key = {.arn = "*"};
@@ -341,7 +354,8 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
     struct rights with = *r;
     with.brings = &brings;
     const char *action = write ? "kms:GenerateDataKey" : "kms:Decrypt";
-    int code = ask(&with, caller, action, &key, lasting, why);
+    int code = strict ? ask(&with, caller, action, &key, lasting, why)
+                      : check_key_denial(&with, *caller, action, &key, lasting, why);
     if (code != 0) {
         name(asked, action, &key);
     }

@@ -32,7 +32,8 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
 int rights_shard_by_name(const struct rights *r, const struct caller *caller, uint8_t kind,
                          const char *account, const char *stream, struct rights_asked *asked,
                          char why[ERR_MAX]);
-/* The right to the key that seals the stream, to write or to read by it; 0 if none is needed (access_cluster.strict_keys). A part of rights_shard(). */
+/* Authorizes the use of the stream's key, as a part of rights_shard(). Without strict_keys, only a
+ * Deny in the key's policy refuses it. */
 int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
                       const struct map_stream *s, bool *lasting, struct rights_asked *asked,
                       char why[ERR_MAX]);

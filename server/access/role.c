@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "proto/util/strbuf.h"
 #include "server/access/access_impl.h"
 #include "server/access/aws_policies.h"
 
@@ -172,6 +173,21 @@ bool role_trusts_service(const struct access *a, const char *account, const char
                          const char *service, const char *source_arn, uint64_t now_ms)
 {
     const struct access_unit *u = access_unit_find(a, ACCESS_ROLE, account, name);
+    if (u == NULL || u->policy == NULL) {
+        return false;
+    }
+    struct policy_value tags[TAGS_MAX];
+    struct strbuf keys[TAGS_MAX] = {0};
+    unsigned n_tags = (unsigned)min_u64(u->role->n_tags, TAGS_MAX);
+    for (unsigned i = 0; i < n_tags; i++) {
+        const Sluice__Tag *tag = u->role->tags[i];
+        strbuf_printf(&keys[i], POLICY_KEY_OF_TAGS "%s", tag->key);
+        tags[i] = (struct policy_value){keys[i].data, (const char *const *)&tag->value, 1};
+    }
+    const char *job = source_arn + strlen(source_arn);
+    while (job > source_arn && job[-1] != ':' && job[-1] != '/') {
+        job--;
+    }
     char seconds[24];
     snprintf(seconds, sizeof seconds, "%" PRIu64, now_ms / 1000);
     const char *now = seconds, *secure = "true";
@@ -179,6 +195,8 @@ bool role_trusts_service(const struct access *a, const char *account, const char
         {"aws:SourceArn", &source_arn, 1},
         {"aws:SourceAccount", &account, 1},
         {"sts:ExternalId", &account, 1}, /* as Firehose sends it */
+        {"sts:RoleSessionName", &job, 1},
+        {policy_keys[POLICY_KEY_RESOURCE_ACCOUNT], &account, 1},
         {policy_keys[POLICY_KEY_SECURE_TRANSPORT], &secure, 1},
         {policy_keys[POLICY_KEY_CURRENT_TIME], &now, 1},
         {policy_keys[POLICY_KEY_EPOCH_TIME], &now, 1}};
@@ -188,6 +206,12 @@ bool role_trusts_service(const struct access *a, const char *account, const char
                                      .account = "",
                                      .service = service,
                                      .context = context,
-                                     .n_context = ARRAY_LEN(context)};
-    return u != NULL && u->policy != NULL && policy_judge(u->policy, &r, NULL) == POLICY_ALLOWS;
+                                     .n_context = ARRAY_LEN(context),
+                                     .more = tags,
+                                     .n_more = n_tags};
+    bool trusts = policy_judge(u->policy, &r, NULL) == POLICY_ALLOWS;
+    for (unsigned i = 0; i < n_tags; i++) {
+        strbuf_free(&keys[i]);
+    }
+    return trusts;
 }

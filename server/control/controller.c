@@ -370,6 +370,7 @@ static void on_tick(struct env_timer *t)
         controller_features_step(c);
         controller_keys_step(c);
         controller_access_step(c);
+        policy_review_step(c);
         nudge(c);
     }
     reports_tick(c);

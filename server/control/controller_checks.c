@@ -85,7 +85,8 @@ int check_untags(char *const *keys, size_t n, const char **why)
 }
 
 /* Who else may use a stream or key. What would not be judged as it is meant is not taken. */
-static int check_policy(struct call *call, const char *text, size_t max, const char **why)
+static int check_policy(struct call *call, const char *account, const char *text, size_t max,
+                        const char **why)
 {
     if (strlen(text) > max) {
         snprintf(call->reason, sizeof call->reason, "the policy is longer than %zu KiB", max >> 10);
@@ -95,8 +96,14 @@ static int check_policy(struct call *call, const char *text, size_t max, const c
     if (p != NULL && policy_names_roles(p)) {
         call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older node would skip the whole policy */
     }
+    bool tenant = account[0] != '\0' && strcmp(account, call->c->settings->account) != 0;
+    const char *action = p != NULL && tenant ? access_find_denied_oversight(p) : NULL;
+    if (action != NULL) {
+        snprintf(call->reason, sizeof call->reason,
+                 "only the cluster's own account can deny %s: remove it from the policy", action);
+    }
     policy_free(p);
-    return p != NULL ? SLUICE_E_OK : invalid(why, call->reason);
+    return p != NULL && action == NULL ? SLUICE_E_OK : invalid(why, call->reason);
 }
 
 /* The group of an application: what streams can have is not for it. */
@@ -254,7 +261,7 @@ static int check_resource(struct call *call, void *message, const char **why)
     if (policy && m->drop_policy) {
         return invalid(why, "cannot set and delete a policy in the same request");
     }
-    int code = policy ? check_policy(call, m->policy, POLICY_BYTES, why) : SLUICE_E_OK;
+    int code = policy ? check_policy(call, m->account, m->policy, POLICY_BYTES, why) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? check_untags(m->untag, m->n_untag, why) : code;
     return code == SLUICE_E_OK ? check_tags(m->tags, m->n_tags, why) : code;
 }
@@ -308,7 +315,7 @@ static int check_key(struct call *call, void *message, const char **why)
     if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE && m->n_tags == 0 && m->n_untag == 0 && m->policy[0] == '\0') {
         return invalid(why, "nothing to change");
     }
-    int code = m->policy[0] != '\0' ? check_policy(call, m->policy, KEY_POLICY_BYTES, why) : SLUICE_E_OK;
+    int code = m->policy[0] != '\0' ? check_policy(call, m->account, m->policy, KEY_POLICY_BYTES, why) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? check_key_days(m, why) : code;
     code = code == SLUICE_E_OK ? check_untags(m->untag, m->n_untag, why) : code;
     return code == SLUICE_E_OK ? check_tags(m->tags, m->n_tags, why) : code;

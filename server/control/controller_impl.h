@@ -216,6 +216,8 @@ struct controller {
     uint64_t administered;           /* version of the users, plus one, of which it is known that one of them may administer the cluster */
     uint64_t access_after_ms;        /* no step before */
     struct log_limit access_limit;
+    uint64_t review_after_ms; /* policy_review.c */
+    unsigned review_position;
     struct administrator *first;     /* credentials that this node has proposed for the first user, until it is known whether they were taken */
     bool leading;                    /* leader and ready, as last seen */
     uint64_t leading_since_ms;
@@ -521,6 +523,7 @@ void controller_keys_step(struct controller *c);
 void reconcile_stream_key(struct controller *c, const struct cluster_map *map, const struct map_stream *s); /* its key has changed: is that known everywhere? */
 /* reconciler_access.c */
 void controller_access_step(struct controller *c);
+void policy_review_step(struct controller *c);
 void controller_access_close(struct controller *c);
 /* reconciler_balance.c: now and then moves a leadership or a replica to a node that has less to do. unwell: shards that lack a leader or replicas. */
 void reconcile_balance(struct controller *c, const struct cluster_map *map, unsigned unwell);

@@ -50,21 +50,26 @@ void restore_reply(struct call *call, bool kept)
     call_answer(call, FRAME_RESTORE_REPLY, &reply);
 }
 
-int restore_check_policy(struct restore *x, const char *policy)
+static int check_partition(struct restore *x, const char *policy, enum policy_use use)
 {
     if (policy == NULL || policy[0] == '\0') {
         return SLUICE_E_OK;
     }
     /* Early versions stored policies that are refused today. Those are restored unchanged. */
-    struct policy *p = policy_parse_new(policy, strlen(policy), POLICY_OF_RESOURCE, NULL, x->text);
+    struct policy *p = policy_parse_new(policy, strlen(policy), use, NULL, x->text);
     if (p == NULL) {
         return SLUICE_E_OK;
     }
     policy_free(p);
-    p = policy_parse_new(policy, strlen(policy), POLICY_OF_RESOURCE,
-                         aws_partition(x->call->c->settings->region), x->text);
+    p = policy_parse_new(policy, strlen(policy), use, aws_partition(x->call->c->settings->region),
+                         x->text);
     policy_free(p);
     return p != NULL ? SLUICE_E_OK : invalid(x, x->text);
+}
+
+int restore_check_policy(struct restore *x, const char *policy)
+{
+    return check_partition(x, policy, POLICY_OF_RESOURCE);
 }
 
 /* ---- keys ---- */
@@ -282,11 +287,11 @@ static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobI
 static int validate_policy(struct restore *x, const Sluice__BackupObject *o)
 {
     char *document = managed_policy_copy_document(o->body.data, o->body.len);
-    struct policy *p = policy_parse_new(document, strlen(document), POLICY_OF_IDENTITY,
-                                        aws_partition(x->call->c->settings->region), x->text);
+    struct policy *p = policy_parse(document, strlen(document), POLICY_OF_IDENTITY, x->text);
+    int code = p != NULL ? check_partition(x, document, POLICY_OF_IDENTITY) : invalid(x, x->text);
     policy_free(p);
     free(document);
-    return p != NULL ? SLUICE_E_OK : invalid(x, x->text);
+    return code;
 }
 
 /* Unpacks the body of any object but a policy. Returns NULL if it is malformed. */

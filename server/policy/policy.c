@@ -8,19 +8,38 @@
 #include "proto/base.h"
 #include "server/policy/policy_impl.h"
 
-/* UNKNOWN: the text has a variable without a value. It fits neither a positive nor a negated element, so that the statement does not apply. */
-enum answer { NO, YES, UNKNOWN };
+/* UNSET: a variable has no value. UNKNOWN: a variable's value is ambiguous or unusable.
+ * MALFORMED: the request's value is not a number, time or address. */
+enum answer { NO, YES, UNSET, UNKNOWN, MALFORMED };
 
-static const struct policy_value *context_find(const struct policy_request *r, const char *key)
+/* Combines the results of a list's values, of which one must match. */
+static enum answer add_result(enum answer sum, enum answer one)
 {
-    for (unsigned i = 0; i < r->n_context; i++) {
-        if (strcasecmp(r->context[i].key, key) == 0) {
-            return &r->context[i];
-        }
+    return one == YES || one > sum ? one : sum;
+}
+
+/* A Deny applies if it cannot be evaluated, and an unset variable in it equals nothing, as in AWS.
+ * An Allow never applies because of a variable without a value. */
+static bool result_applies(enum answer result, bool negated, bool deny)
+{
+    switch (result) {
+    case UNSET: return deny && negated;
+    case UNKNOWN: return deny;
+    case MALFORMED: return deny || negated;
+    default: return (result == YES) != negated;
     }
-    for (unsigned i = 0; i < r->n_more; i++) {
-        if (strcasecmp(r->more[i].key, key) == 0) {
-            return &r->more[i];
+}
+
+/* Returns the next entry for a key, from position *at, or NULL. A key can have several entries,
+ * because keys are case-insensitive and tags are not. */
+static const struct policy_value *context_find(const struct policy_request *r, const char *key,
+                                               unsigned *at)
+{
+    while (*at < r->n_context + r->n_more) {
+        unsigned i = (*at)++;
+        const struct policy_value *v = i < r->n_context ? &r->context[i] : &r->more[i - r->n_context];
+        if (strcasecmp(v->key, key) == 0) {
+            return v;
         }
     }
     return NULL;
@@ -38,23 +57,32 @@ static enum answer pattern_answer(struct span pattern, const char *value, enum p
     return (compare == COMPARE_ARN ? pattern_matches_arn(pattern, text) : pattern_matches(pattern, text, any_case)) ? YES : NO;
 }
 
-/* NULL: none, or more than one, or one that could be taken for a pattern. */
-static const char *variable_value(const struct policy_variable *v, const struct policy_request *r)
+/* Returns YES and the variable's value, UNSET, or UNKNOWN. */
+static enum answer variable_value(const struct policy_variable *v, const struct policy_request *r,
+                                  const char **value)
 {
-    const struct policy_value *found = context_find(r, v->name);
+    unsigned at = 0;
+    const struct policy_value *found = context_find(r, v->name, &at);
     if (found == NULL || found->n == 0) {
-        return v->otherwise;
+        *value = v->otherwise;
+        return *value != NULL ? YES : UNSET;
     }
-    const char *value = found->values[0];
-    for (const char *p = value; *p != '\0'; p++) {
+    *value = found->values[0];
+    for (const char *p = *value; *p != '\0'; p++) {
         if ((uint8_t)*p <= PATTERN_LAST) {
-            return NULL;
+            return UNKNOWN;
         }
     }
-    return found->n == 1 ? value : NULL;
+    for (; found != NULL; found = context_find(r, v->name, &at)) {
+        if (found->n != 1 || strcmp(found->values[0], *value) != 0) {
+            return UNKNOWN;
+        }
+    }
+    return YES;
 }
 
-/* Writes the pattern with its variables replaced; out NULL: only counts. 0 and UNKNOWN if one has no value. */
+/* Writes the pattern with its variables replaced, or only counts if `out` is NULL. Returns YES,
+ * or the result of a variable without a value. */
 static enum answer expand(const struct policy_text *t, const struct policy_request *r, char *out, size_t *n)
 {
     const struct policy_variable *variable = t->variables;
@@ -63,9 +91,9 @@ static enum answer expand(const struct policy_text *t, const struct policy_reque
         const char *piece = &t->pattern.p[i];
         size_t length = 1;
         if (*piece == PATTERN_VARIABLE) {
-            piece = variable_value(variable++, r);
-            if (piece == NULL) {
-                return UNKNOWN;
+            enum answer result = variable_value(variable++, r, &piece);
+            if (result != YES) {
+                return result;
             }
             length = strlen(piece);
         }
@@ -81,8 +109,9 @@ static enum answer variables_answer(const struct policy_text *t, const char *val
 {
     char room[512];
     size_t n;
-    if (expand(t, r, NULL, &n) == UNKNOWN) {
-        return UNKNOWN;
+    enum answer expanded = expand(t, r, NULL, &n);
+    if (expanded != YES) {
+        return expanded;
     }
     char *pattern = n <= sizeof room ? room : xmalloc(n);
     expand(t, r, pattern, &n);
@@ -99,14 +128,15 @@ static enum answer text_answer(const struct policy_text *t, const char *value, e
 }
 
 /* Action, Resource and their opposites. */
-static bool texts_apply(const struct policy_texts *texts, const char *value, enum policy_compare compare, const struct policy_request *r)
+static bool texts_apply(const struct policy_texts *texts, const char *value,
+                        enum policy_compare compare, const struct policy_request *r, bool deny)
 {
     enum answer answer = NO;
     for (unsigned i = 0; i < texts->n && answer != YES; i++) {
         enum answer one = text_answer(&texts->v[i], value, compare, r);
-        answer = one != NO ? one : answer;
+        answer = add_result(answer, one);
     }
-    return answer == (texts->negated ? NO : YES);
+    return result_applies(answer, texts->negated, deny);
 }
 
 /* ---- principals ---------------------------------------------------------------------------------------------------------------- */
@@ -123,8 +153,13 @@ bool policy_names_roles(const struct policy *p)
     return false;
 }
 
-static bool role_matches(const struct policy_principal *p, const struct policy_request *r)
+static bool role_matches(const struct policy_principal *p, const struct policy_request *r,
+                         bool any_path)
 {
+    if (p->kind == PRINCIPAL_ROLE && any_path) {
+        const char *slash = strrchr(p->name, '/');
+        return slash != NULL && strcmp(slash + 1, r->role) == 0;
+    }
     if (p->kind == PRINCIPAL_ROLE) {
         const char *name = strstr(r->principal, ":role/");
         return name != NULL && strcmp(p->name, name + 1) == 0;
@@ -135,7 +170,8 @@ static bool role_matches(const struct policy_principal *p, const struct policy_r
 }
 
 /* What an Allow for the caller would mean; SILENT: the statement is not about him. */
-static enum policy_effect principals_apply(const struct policy_principals *principals, const struct policy_request *r)
+static enum policy_effect principals_apply(const struct policy_principals *principals,
+                                           const struct policy_request *r, bool deny)
 {
     static const char type[] = ":user/";
     const char *name = strstr(r->principal, type);
@@ -152,7 +188,8 @@ static enum policy_effect principals_apply(const struct policy_principals *princ
             break;
         case PRINCIPAL_ROLE:
         case PRINCIPAL_SESSION:
-            user = user || (same_account && r->role != NULL && role_matches(p, r));
+            user = user || (same_account && r->role != NULL &&
+                            role_matches(p, r, deny && !principals->negated));
             others = others || same_account;
             break;
         case PRINCIPAL_USER:
@@ -194,24 +231,40 @@ static enum answer operand_answer(const struct policy_operator *op, const struct
     case COMPARE_LIKE:
     case COMPARE_BOOL:
     case COMPARE_ARN: return text_answer(&wanted->text, value, op->compare, r);
-    case COMPARE_NUMBER: fits = policy_number(value, &number) && related(number < wanted->number, number > wanted->number, op->relation); break;
-    case COMPARE_TIME: fits = policy_time(value, &ms) && related(ms < wanted->ms, ms > wanted->ms, op->relation); break;
+    case COMPARE_NUMBER:
+        if (!policy_number(value, &number)) {
+            return MALFORMED;
+        }
+        fits = related(number < wanted->number, number > wanted->number, op->relation);
+        break;
+    case COMPARE_TIME:
+        if (!policy_time(value, &ms)) {
+            return MALFORMED;
+        }
+        fits = related(ms < wanted->ms, ms > wanted->ms, op->relation);
+        break;
     case COMPARE_BINARY: fits = strlen(value) == wanted->text.pattern.n && memcmp(value, wanted->text.pattern.p, wanted->text.pattern.n) == 0; break;
-    case COMPARE_ADDRESS: fits = policy_address(value, &address) && address_within(&wanted->range, &address); break;
+    case COMPARE_ADDRESS:
+        if (!policy_address(value, &address)) {
+            return MALFORMED;
+        }
+        fits = address_within(&wanted->range, &address);
+        break;
     case COMPARE_NULL: break;
     }
     return fits ? YES : NO;
 }
 
 /* One value of the request against all of the policy's. */
-static bool value_fits(const struct policy_condition *c, const char *value, const struct policy_request *r)
+static bool value_fits(const struct policy_condition *c, const char *value,
+                       const struct policy_request *r, bool deny)
 {
     enum answer answer = NO;
     for (unsigned i = 0; i < c->n && answer != YES; i++) {
         enum answer one = operand_answer(c->op, &c->v[i], value, r);
-        answer = one != NO ? one : answer;
+        answer = add_result(answer, one);
     }
-    return answer == (c->op->negated ? NO : YES);
+    return result_applies(answer, c->op->negated, deny);
 }
 
 static bool null_holds(const struct policy_condition *c, const struct policy_value *found)
@@ -228,9 +281,9 @@ static bool null_holds(const struct policy_condition *c, const struct policy_val
     return false;
 }
 
-static bool condition_holds(const struct policy_condition *c, const struct policy_request *r)
+static bool entry_holds(const struct policy_condition *c, const struct policy_value *found,
+                        const struct policy_request *r, bool deny)
 {
-    const struct policy_value *found = context_find(r, c->key);
     if (c->op->compare == COMPARE_NULL) {
         return null_holds(c, found);
     }
@@ -239,7 +292,7 @@ static bool condition_holds(const struct policy_condition *c, const struct polic
     for (unsigned i = 0; found != NULL && i < found->n; i++) {
         if (c->set == SET_NONE || found->values[i][0] != '\0') {
             any_value = true;
-            if (value_fits(c, found->values[i], r) != all) {
+            if (value_fits(c, found->values[i], r, deny) != all) {
                 return !all;
             }
         }
@@ -247,21 +300,40 @@ static bool condition_holds(const struct policy_condition *c, const struct polic
     return all || (!any_value && c->if_exists);
 }
 
+/* A Deny needs one of the key's entries, so that another spelling cannot hide a tag. An Allow needs
+ * the first entry and its repetitions, because the last of these is stored. */
+static bool condition_holds(const struct policy_condition *c, const struct policy_request *r,
+                            bool deny)
+{
+    unsigned at = 0;
+    const struct policy_value *first = context_find(r, c->key, &at), *next;
+    bool holds = entry_holds(c, first, r, deny);
+    while (first != NULL && holds != deny && (next = context_find(r, c->key, &at)) != NULL) {
+        if (deny || strcmp(next->key, first->key) == 0) {
+            holds = entry_holds(c, next, r, deny);
+        }
+    }
+    return holds;
+}
+
 /* ---- statements ---------------------------------------------------------------------------------------------------------------- */
 
 static enum policy_effect statement_judge(const struct policy_statement *s, const struct policy_request *r, bool *lasting)
 {
-    enum policy_effect effect = s->principals.n > 0 ? principals_apply(&s->principals, r) : POLICY_ALLOWS;
-    if (effect == POLICY_SILENT || !texts_apply(&s->actions, r->action, COMPARE_TEXT_ANY_CASE, r)) {
+    bool deny = !s->allow;
+    enum policy_effect effect =
+        s->principals.n > 0 ? principals_apply(&s->principals, r, deny) : POLICY_ALLOWS;
+    if (effect == POLICY_SILENT ||
+        !texts_apply(&s->actions, r->action, COMPARE_TEXT_ANY_CASE, r, deny)) {
         return POLICY_SILENT;
     }
     *lasting = *lasting && !s->resources_vary;
-    if (!texts_apply(&s->resources, r->resource, COMPARE_LIKE, r)) {
+    if (!texts_apply(&s->resources, r->resource, COMPARE_LIKE, r, deny)) {
         return POLICY_SILENT;
     }
     *lasting = *lasting && !s->conditions_vary;
     for (unsigned i = 0; i < s->n_conditions; i++) {
-        if (!condition_holds(&s->conditions[i], r)) {
+        if (!condition_holds(&s->conditions[i], r, deny)) {
             return POLICY_SILENT;
         }
     }

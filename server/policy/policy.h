@@ -38,6 +38,11 @@ struct policy *policy_parse(const char *json, size_t n, enum policy_use use, cha
 struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use, const char *partition, char err[256]);
 /* Returns true if a principal is a role or a service, which needs feature level 14. */
 bool policy_names_roles(const struct policy *p);
+/* For a resource policy that policy_parse() rejects. Returns its Deny statements, in which each
+ * unreadable element matches every request. Returns NULL if it has none. */
+struct policy *policy_recover_denials(const char *json);
+/* Returns true if a Deny names this action, other than by a wildcard for the service. */
+bool policy_denies_by_name(const struct policy *p, const char *action);
 void policy_free(struct policy *p); /* NULL is fine */
 
 /* A key of the request's context, such as aws:SourceIp, with its values. Texts: numbers decimal, booleans true/false, times as ISO 8601 UTC or seconds since 1970. */

@@ -111,6 +111,38 @@ static bool may_apply(const struct policy_statement *s, enum policy_use use)
     return action && principal;
 }
 
+/* Returns true if the pattern begins with the service of `action`, without a wildcard. */
+static bool names_service(struct span pattern, const char *action)
+{
+    size_t n = strcspn(action, ":") + 1;
+    return pattern.n >= n && strncasecmp(pattern.p, action, n) == 0;
+}
+
+bool policy_denies_by_name(const struct policy *p, const char *action)
+{
+    for (const struct policy_statement *s = p->statements; s < p->statements + p->n; s++) {
+        for (unsigned i = 0; !s->allow && !s->actions.negated && i < s->actions.n; i++) {
+            struct span pattern = s->actions.v[i].pattern;
+            if (names_service(pattern, action) &&
+                pattern_matches(pattern, (struct span){action, strlen(action)}, true)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Tables have tags, but their requests are authorized without them. */
+static bool needs_table_tags(const struct policy_statement *s, const char *key)
+{
+    bool tables = false;
+    for (unsigned i = 0; !s->actions.negated && i < s->actions.n; i++) {
+        tables = tables || names_service(s->actions.v[i].pattern, "dynamodb:");
+    }
+    return tables && (key_of(key, POLICY_KEY_OF_TAGS) || key_of(key, POLICY_KEY_OF_REQUEST_TAGS) ||
+                      strcasecmp(key, "aws:TagKeys") == 0);
+}
+
 static bool is_source_key(const char *key)
 {
     return strcasecmp(key, "aws:SourceArn") == 0 || strcasecmp(key, "aws:SourceAccount") == 0;
@@ -135,6 +167,12 @@ bool policy_check_keys(const struct policy_statement *s, enum policy_use use, ch
                 err,
                 "the key %.80s is never set on requests, so this Deny would not work as written",
                 c->key);
+        }
+        if (!s->allow && needs_table_tags(s, c->key)) {
+            return err_fail(err,
+                            "the key %.80s is not set for dynamodb: actions, so this Deny would "
+                            "not work as written: name the tables instead",
+                            c->key);
         }
         if (!known && holds_without(c)) {
             return err_fail(err,

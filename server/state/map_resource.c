@@ -80,6 +80,7 @@ const struct policy *map_resource_policy(const struct map_resource *r)
     if (p == NULL) {
         char err[256];
         struct policy *mine = policy_parse(r->policy, strlen(r->policy), POLICY_OF_RESOURCE, err);
+        mine = mine != NULL ? mine : policy_recover_denials(r->policy);
         mine = mine != NULL ? mine : UNREADABLE;
         if (atomic_compare_exchange_strong_explicit(&r->block->policy, &p, mine, memory_order_acq_rel, memory_order_acquire)) {
             p = mine;

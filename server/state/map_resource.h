@@ -21,7 +21,8 @@ void map_resource_make(struct map_resource *out, const struct map_tag *tags, uns
 /* The same block with one more reference. */
 struct map_resource map_resource_ref(const struct map_resource *r);
 void map_resource_unref(struct map_resource *r);
-/* The policy, read; it lives as long as the block. NULL: there is none, or it cannot be read: policies of before there were rules for them were kept as they came. Any thread. */
+/* Returns the parsed policy, which lives as long as the block, or NULL. A policy that does not
+ * parse keeps only its Deny statements. Any thread. */
 struct policy;
 const struct policy *map_resource_policy(const struct map_resource *r);
 /* Bytes of its texts. */

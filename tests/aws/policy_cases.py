@@ -20,7 +20,8 @@ ORDERS = 'arn:aws:kinesis:us-east-1:111122223333:stream/orders'
 # ---- the evaluator ---------------------------------------------------------------------------------------------------------
 
 class NoValue(Exception):
-    """A policy variable cannot be resolved: the statement is not valid for this request."""
+    """A policy variable cannot be resolved: an Allow does not apply. Its argument is true if the
+    variable has several values; a Deny then applies. Otherwise it equals nothing in a Deny."""
 
 
 def as_list(x):
@@ -39,7 +40,7 @@ def fill(text, request, variables, wildcards):
             key, default = re.fullmatch(r"([^,]*)(?:, *'(.*)')?", variable).groups()
             values = request['context'].get(key.lower()) or ([default] if default is not None else [])
             if len(values) != 1:
-                raise NoValue(key)
+                raise NoValue(len(values) > 1)
             out += values[0]
         else:
             out.append((char,) if wildcards and char in '*?' else char)
@@ -101,7 +102,7 @@ def any_of(tests):
             if test():
                 return True
         except NoValue as e:
-            lacking = e
+            lacking = lacking if lacking and lacking.args[0] else e
     if lacking:
         raise lacking
     return False
@@ -121,8 +122,8 @@ def condition(operator, key, wanted, request, variables):
     def fits(value):
         try:
             return any_of(lambda w=w: compare(positive, w, value, request, variables) for w in as_list(wanted)) != negated
-        except NoValue:
-            return False
+        except NoValue as e:
+            return request['deny'] and (negated or e.args[0])
     if not values:
         return bool(if_exists) or quantifier == 'ForAllValues' or (not quantifier and negated)
     # Choice: several values without a set operator are as ForAnyValue, or none of them may match a negated one.
@@ -143,7 +144,10 @@ def principal(statement, request):
 
 def element(statement, name, value, request, variables, flags):
     tests = [lambda t=t: like(fill(t, request, variables, True), value, flags) for t in as_list(statement.get(name, statement.get('Not' + name)))]
-    return any_of(tests) == (name in statement)
+    try:
+        return any_of(tests) == (name in statement)
+    except NoValue as e:
+        return request['deny'] and (name not in statement or e.args[0])
 
 
 def evaluate(case):
@@ -152,12 +156,10 @@ def evaluate(case):
     effects = ['silent']
     for s in as_list(case['policy']['Statement']):
         who = principal(s, request) if case['of'] == 'resource' else 'allows'
-        try:
-            if (who != 'silent' and element(s, 'Action', request['action'], request, variables, re.I) and element(s, 'Resource', request['resource'], request, variables, 0) and
-                    all(condition(o, k, w, request, variables) for o, keys in s.get('Condition', {}).items() for k, w in keys.items())):
-                effects.append(who if s['Effect'] == 'Allow' else 'denies')
-        except NoValue:
-            pass
+        request['deny'] = s['Effect'] == 'Deny'
+        if (who != 'silent' and element(s, 'Action', request['action'], request, variables, re.I) and element(s, 'Resource', request['resource'], request, variables, 0) and
+                all(condition(o, k, w, request, variables) for o, keys in s.get('Condition', {}).items() for k, w in keys.items())):
+            effects.append(who if s['Effect'] == 'Allow' else 'denies')
     return max(effects, key=['silent', 'trusts', 'allows', 'denies'].index)
 
 

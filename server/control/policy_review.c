@@ -1,0 +1,100 @@
+/* policy_review.c: logs the stored policies that would be refused if they were set now. They come
+ * from earlier versions, or from their backups. The controller's leader checks them every hour, a
+ * few in each tick. */
+#include <stdlib.h>
+
+#include "proto/aws_partition.h"
+#include "proto/unpack.h"
+#include "server/access/managed_policy.h"
+#include "server/control/controller_impl.h"
+#include "server/policy/policy.h"
+
+enum { INTERVAL_MS = 3600 * 1000, TICK_BYTES = 32 << 10 };
+
+struct policy_review {
+    struct controller *c;
+    const char *kind, *account, *name; /* of the object that is being checked */
+    size_t bytes;                      /* parsed in this tick */
+};
+
+static void review_document(struct policy_review *x, const char *document, enum policy_use use)
+{
+    if (document == NULL) {
+        return;
+    }
+    char err[ERR_MAX];
+    x->bytes += strlen(document);
+    struct policy *p = policy_parse_new(document, strlen(document), use,
+                                        aws_partition(x->c->settings->region), err);
+    if (p == NULL) {
+        for (char *at = err; *at != '\0'; at++) { /* the reason quotes the document */
+            *at = (char)(*at == '"' || (uint8_t)*at < ' ' ? '\'' : *at);
+        }
+        log_warn(x->c->o.log, "a stored policy does not work as written: replace it",
+                 "account=%s %s=%s reason=\"%s\"", x->account, x->kind, x->name, err);
+    }
+    policy_free(p);
+}
+
+static void review_object(struct policy_review *x, const struct access_object *o)
+{
+    x->kind = o->type == ACCESS_ROLE ? "role" : "policy";
+    x->account = o->account;
+    x->name = o->name;
+    if (o->type == ACCESS_POLICY) {
+        char *document = managed_policy_copy_document(o->body, o->n);
+        review_document(x, document, POLICY_OF_IDENTITY);
+        free(document);
+    } else if (o->type == ACCESS_ROLE) {
+        Sluice__RoleInfo *role = sluice__role_info__unpack(unpack_memory(), o->n, o->body);
+        review_document(x, role != NULL ? role->trust_policy : "", POLICY_OF_TRUST);
+        for (size_t i = 0; role != NULL && i < role->n_inline_policies; i++) {
+            review_document(x, role->inline_policies[i]->value, POLICY_OF_IDENTITY);
+        }
+        sluice__role_info__free_unpacked(role, NULL);
+    }
+}
+
+static void review_stream(struct policy_review *x, const struct map_stream *s)
+{
+    x->kind = "stream";
+    x->account = s->account;
+    x->name = s->name;
+    review_document(x, map_stream_hidden(s) ? NULL : s->resource.policy, POLICY_OF_RESOURCE);
+    x->kind = "consumer_of";
+    for (unsigned i = 0; i < s->n_consumers; i++) {
+        review_document(x, s->consumers[i].resource.policy, POLICY_OF_RESOURCE);
+    }
+}
+
+static void review_key(struct policy_review *x, const struct cluster_key *k)
+{
+    char id[37];
+    key_id_text(k->id, id);
+    struct policy_review key = {.c = x->c, .kind = "key", .account = k->account, .name = id};
+    review_document(&key, k->resource.policy, POLICY_OF_RESOURCE);
+    x->bytes += key.bytes;
+}
+
+void policy_review_step(struct controller *c)
+{
+    const struct cluster_map *map = c->map;
+    if (map == NULL || map->access == NULL || map->keys == NULL || !settings_auth(c->settings)) {
+        return;
+    }
+    struct policy_review x = {.c = c};
+    unsigned streams = map->access->n, keys = streams + map->n_streams;
+    while (x.bytes < TICK_BYTES && controller_now(c) >= c->review_after_ms) {
+        unsigned i = c->review_position++;
+        if (i < streams) {
+            review_object(&x, &map->access->objects[i]);
+        } else if (i < keys) {
+            review_stream(&x, &map->streams[i - streams]);
+        } else if (i - keys < map->keys->n_keys) {
+            review_key(&x, &map->keys->keys[i - keys]);
+        } else {
+            c->review_position = 0;
+            c->review_after_ms = controller_now(c) + INTERVAL_MS;
+        }
+    }
+}
