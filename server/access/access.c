@@ -49,17 +49,23 @@ static void unit_unref(struct access_unit *u)
     free(u);
 }
 
-/* An object is another one whenever its index is: an entry puts but one body into the state. Mostly the old ones stand side by side, too. */
+/* An entry can change several roles, so the index alone does not identify a body. */
+static bool is_same_object(const struct access_object *a, const struct access_object *b)
+{
+    return a->index == b->index && a->type == b->type && strcmp(a->name, b->name) == 0 &&
+           strcmp(a->account, b->account) == 0;
+}
+
 static void take_units(struct access *a, const struct access *old)
 {
     const struct access_state *before = old != NULL ? old->state : NULL;
     unsigned n_old = before != NULL ? before->n : 0, at = 0;
     for (unsigned i = 0; i < a->state->n; i++) {
         const struct access_object *o = &a->state->objects[i];
-        if (at >= n_old || before->objects[at].index != o->index) {
+        if (at >= n_old || !is_same_object(&before->objects[at], o)) {
             at = access_state_position(before, o->type, o->account, o->name);
         }
-        if (at < n_old && before->objects[at].index == o->index) {
+        if (at < n_old && is_same_object(&before->objects[at], o)) {
             a->units[i] = old->units[at++];
             atomic_fetch_add_explicit(&a->units[i]->references, 1, memory_order_relaxed);
         } else {

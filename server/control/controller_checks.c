@@ -12,6 +12,7 @@
 #include "server/control/controller_iam.h"
 #include "server/control/controller_logs.h"
 #include "server/policy/policy.h"
+#include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"
 #include "server/state/map_compaction.h"
 
@@ -95,6 +96,9 @@ static int check_policy(struct call *call, const char *account, const char *text
     struct policy *p = policy_parse_new(text, strlen(text), POLICY_OF_RESOURCE, aws_partition(call->c->settings->region), call->reason);
     if (p != NULL && policy_names_roles(p)) {
         call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older node would skip the whole policy */
+    }
+    if (p != NULL && policy_names_retired(p)) {
+        call->level = FEATURE_LEVEL_RETIRED_PRINCIPALS;
     }
     bool tenant = account[0] != '\0' && strcmp(account, call->c->settings->account) != 0;
     const char *action = p != NULL && tenant ? access_find_denied_oversight(p) : NULL;

@@ -22,6 +22,7 @@
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
+#include "server/policy/policy_retire.h"
 
 #define FIRST_USER "admin" /* reconciler_access.c creates this user */
 
@@ -69,6 +70,14 @@ static int check_partition(struct restore *x, const char *policy, enum policy_us
 
 int restore_check_policy(struct restore *x, const char *policy)
 {
+    if (policy != NULL && x->call->c->map->level < FEATURE_LEVEL_RETIRED_PRINCIPALS) {
+        struct policy *p = policy_parse(policy, strlen(policy), POLICY_OF_RESOURCE, x->text);
+        bool retired = p != NULL && policy_names_retired(p);
+        policy_free(p);
+        if (retired) { /* an older node would skip the whole policy */
+            return invalid(x, "this policy needs a newer version on all nodes: finish the upgrade");
+        }
+    }
     return check_partition(x, policy, POLICY_OF_RESOURCE);
 }
 

@@ -209,7 +209,7 @@ struct adoption {
 };
 /* These propose the restore, or only describe it for a dry run, and reply to the call. */
 void store_adopt_cluster(struct call *call, const struct adoption *a);
-void store_adopt_stream(struct call *call, const struct map_stream *deleted);
+void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms);
 void store_adopt_reply(struct call *call, const struct controller_result *r);
 
 #endif

@@ -10,6 +10,7 @@
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
 #include "server/lane/lane.h"
+#include "server/state/deleted_principals.h"
 #include "server/state/restore_image.h"
 #include "server/state/map_compaction.h"
 
@@ -376,7 +377,7 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
     backup_table_deinit(&omitted);
 }
 
-void store_adopt_stream(struct call *call, const struct map_stream *deleted)
+void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms)
 {
     if (map_stream_copy(call->c->map, deleted) != NULL) {
         call_wait(call); /* the compacted copy is about to follow it into the catalog */
@@ -387,6 +388,7 @@ void store_adopt_stream(struct call *call, const struct map_stream *deleted)
         .table = &call->c->store->rounds.catalog.table, .omitted = &omitted, .attempts = 1};
     struct map_stream *s = machine_stream_copy(deleted);
     s->status = STREAM_CREATING; /* the copy may be from the moment of its deletion */
+    principals_retire_since(s, deleted_ms, call->c->map);
     struct controller_machine *image = restore_image_of_stream(s);
     const struct map_stream *compacted = store_catalog_deleted_copy(call->c, deleted);
     if (compacted != NULL) {

@@ -1,5 +1,6 @@
 /* controller_store_catalog.c: decides which sections a state object locates. */
 #include "server/control/controller_store.h"
+#include "server/state/deleted_principals.h"
 #include "server/state/map_compaction.h"
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
@@ -65,7 +66,10 @@ static void note_deleted(struct controller *c)
             cluster_map_stream_by_id(map, s->id) == NULL &&
             backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
             forget_deleted(&x->catalog, s->id);
-            backup_catalog_add_deleted(&x->catalog, s, controller_time(c));
+            struct map_stream *copy = machine_stream_copy(s);
+            principals_retire_between(copy, before, map);
+            backup_catalog_add_deleted(&x->catalog, copy, controller_time(c));
+            machine_stream_free(copy);
         }
     }
     x->catalog_map = cluster_map_ref(map);

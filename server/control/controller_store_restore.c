@@ -407,19 +407,19 @@ static void restore_stream(struct call *call, Sluice__StoreRestore *m)
     }
     size_t position = 0;
     unsigned matches = 0;
-    const struct map_stream *found = NULL;
+    const struct deleted_stream *found = NULL;
     const struct deleted_stream *d;
     while ((d = store_catalog_next_deleted(c, m->account, &position)) != NULL) {
         char id[33] = "";
         hex_write(id, d->stream->id, sizeof d->stream->id);
         if (strcmp(d->stream->name, m->stream) == 0 &&
             (m->stream_id[0] == '\0' || strcmp(id, m->stream_id) == 0)) {
-            found = d->stream;
+            found = d;
             matches++;
         }
     }
     if (matches == 1) {
-        store_adopt_stream(call, found);
+        store_adopt_stream(call, found->stream, found->deleted_ms);
     } else if (matches > 1) {
         err_set(err,
                 "%u deleted streams have the name %s: add --stream-id with an id from 'sluice "

@@ -47,7 +47,7 @@ static bool is_allowed(const struct rights *r, const struct caller *user, const 
 
 static bool has_same_author(const Sluice__Connection *a, const Sluice__Connection *b)
 {
-    return a->author != NULL && b->author != NULL &&
+    return a->author != NULL && b->author != NULL && a->author->kind == b->author->kind &&
            strcmp(a->author->account, b->author->account) == 0 &&
            strcmp(a->author->user, b->author->user) == 0;
 }
@@ -64,6 +64,7 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
         allowed = true;
     } else if (server->author != NULL) {
         allowed =
+            server->author->kind == CALLER_USER &&
             access_by_name(r.access, server->author->account, server->author->user, &user) == 0 &&
             is_allowed(&r, &user, SHARE, staging);
     } else { /* the author is unknown, so assume the job's owner if that is possible at all */

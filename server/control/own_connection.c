@@ -118,7 +118,8 @@ static int check_name_is_free(const struct call *call, const Sluice__JobChange *
     int code = SLUICE_E_OK;
     if (stored != NULL) {
         const Sluice__Caller *author = stored->author;
-        bool replaceable = (author != NULL && strcmp(author->user, caller->user) == 0 &&
+        bool replaceable = (author != NULL && author->kind == CALLER_USER &&
+                            strcmp(author->user, caller->user) == 0 &&
                             strcmp(author->account, caller->account) == 0) ||
                            rights_on_connection(&r, caller, "sluice:UpdateConnection", m->account,
                                                 name, NULL) == 0;

@@ -141,16 +141,23 @@ static bool texts_apply(const struct policy_texts *texts, const char *value,
 
 /* ---- principals ---------------------------------------------------------------------------------------------------------------- */
 
-bool policy_names_roles(const struct policy *p)
+static bool has_principal_above(const struct policy *p, unsigned kind)
 {
     for (unsigned i = 0; i < p->n; i++) {
         for (unsigned k = 0; k < p->statements[i].principals.n; k++) {
-            if (p->statements[i].principals.v[k].kind > PRINCIPAL_USER) {
+            if (p->statements[i].principals.v[k].kind > kind) {
                 return true;
             }
         }
     }
     return false;
+}
+
+bool policy_names_roles(const struct policy *p) { return has_principal_above(p, PRINCIPAL_USER); }
+
+bool policy_names_retired(const struct policy *p)
+{
+    return has_principal_above(p, PRINCIPAL_SERVICE);
 }
 
 static bool role_matches(const struct policy_principal *p, const struct policy_request *r,
@@ -183,6 +190,7 @@ static enum policy_effect principals_apply(const struct policy_principals *princ
         switch (p->kind) {
         case PRINCIPAL_ANYBODY: user = true; break;
         case PRINCIPAL_ACCOUNT: account = account || same_account; break;
+        case PRINCIPAL_RETIRED: others = others || same_account; break;
         case PRINCIPAL_SERVICE:
             user = user || (r->service != NULL && strcmp(p->name, r->service) == 0);
             break;

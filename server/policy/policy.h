@@ -38,6 +38,8 @@ struct policy *policy_parse(const char *json, size_t n, enum policy_use use, cha
 struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use, const char *partition, char err[256]);
 /* Returns true if a principal is a role or a service, which needs feature level 14. */
 bool policy_names_roles(const struct policy *p);
+/* Returns true if a principal is retired (policy_retire.h), which needs feature level 15. */
+bool policy_names_retired(const struct policy *p);
 /* For a resource policy that policy_parse() rejects. Returns its Deny statements, in which each
  * unreadable element matches every request. Returns NULL if it has none. */
 struct policy *policy_recover_denials(const char *json);

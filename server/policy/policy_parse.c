@@ -12,6 +12,7 @@
 #include "proto/base64.h"
 #include "proto/iam.h"
 #include "server/policy/policy_impl.h"
+#include "server/policy/policy_retire.h"
 
 enum { ERROR_SIZE = 256, MEMORY_MAX = 4 << 20 };
 
@@ -252,6 +253,12 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
     }
     if (account_at(s, '\0', out->account)) {
         out->kind = PRINCIPAL_ACCOUNT;
+        return true;
+    }
+    bool retired = strncmp(s, POLICY_RETIRED_PREFIX, strlen(POLICY_RETIRED_PREFIX)) == 0;
+    const char *account = retired ? strstr(s, "::") : NULL;
+    if (account != NULL && account_at(account + 2, ':', out->account)) {
+        out->kind = PRINCIPAL_RETIRED;
         return true;
     }
     const char *role = parse_role_principal(s, out);

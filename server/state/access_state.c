@@ -173,6 +173,31 @@ struct access_state *access_state_apply(const struct access_state *old, const st
     return s;
 }
 
+void access_state_rewrite(struct access_state **state, uint64_t index, access_rewriter *rewrite,
+                          const void *arg)
+{
+    struct access_state *old = *state;
+    if (old == NULL) {
+        return;
+    }
+    struct access_state *s = state_make(old->n);
+    for (; s->n < old->n; s->n++) {
+        struct access_object *o = (struct access_object *)(uintptr_t)&s->objects[s->n];
+        *o = old->objects[s->n];
+        uint8_t *body = rewrite(arg, &old->objects[s->n], &o->n);
+        if (body != NULL) {
+            o->body = body_make(body, o->n);
+            s->version = o->index = index;
+            free(body);
+        } else {
+            atomic_fetch_add_explicit(&body_of(o)->references, 1, memory_order_relaxed);
+        }
+        s->bytes += o->n;
+    }
+    *state = s->version != 0 ? s : old;
+    access_state_unref(s->version != 0 ? old : s);
+}
+
 /* ---- snapshots: u64 version | u32 n | objects in order: u8 type | text account | text name | u64 index | u32 n | body ---- */
 
 enum { OBJECT_BYTES_MIN = 1 + 13 + 2 + 8 + 4 + 1 };

@@ -66,6 +66,12 @@ void access_entry_encode(const struct access_entry *e, struct out_buffer *out);
 bool access_entry_decode(struct access_entry *e, struct cursor *c, bool jobs); /* body points into the cursor's bytes */
 /* The state after the entry, with one reference; NULL: refused with *code (CONFLICT, NOT_FOUND, LIMIT, INVALID), nothing changes. old: NULL at first. */
 struct access_state *access_state_apply(const struct access_state *old, const struct access_entry *e, uint64_t index, int *code);
+/* Returns a new body for an object, or NULL to keep it. The body is malloc'ed, and its size *n is at
+ * most the old one. */
+typedef uint8_t *access_rewriter(const void *arg, const struct access_object *o, uint32_t *n);
+/* Replaces *state if any body changes. The changed objects all get `index`. */
+void access_state_rewrite(struct access_state **state, uint64_t index, access_rewriter *rewrite,
+                          const void *arg);
 
 void access_state_encode(const struct access_state *s, struct out_buffer *out);
 struct access_state *access_state_decode(struct cursor *c, bool jobs); /* of jobs and connections, or of users and policies; NULL: malformed */

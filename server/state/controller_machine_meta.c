@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/state/deleted_principals.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
 
@@ -271,7 +272,9 @@ void machine_token_key(struct controller_machine *m, const struct controller_ent
 void machine_level(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
     (void)r;
+    unsigned old_level = m->level;
     m->level = e->level > m->level ? e->level : m->level; /* never back */
+    principals_retire_after_upgrade(m, old_level);
     for (unsigned i = 0; m->level >= FEATURE_LEVEL_KAFKA && i < m->n_streams; i++) {
         partition_chains_begin(m->streams[i]);
     }
@@ -285,5 +288,6 @@ void machine_access(struct controller_machine *m, const struct controller_entry 
     if (next != NULL) {
         access_state_unref(*state);
         *state = next;
+        principals_retire_after_entry(m, &e->access);
     }
 }

@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
+#include "server/state/deleted_principals.h"
 #include "server/state/key_draft.h"
 #include "server/state/partition_chains.h"
 
@@ -184,7 +185,9 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
     unsigned n = 0;
     bool fits = true;
     restore_image_raise_level(image);
+    unsigned old_level = image->level;
     image->level = (uint32_t)max_u64(image->level, plan->level);
+    principals_retire_after_upgrade(image, old_level);
     image->n_nodes = image->n_members = 0;
     image->n_shards = 0;
     for (unsigned i = 0; i < image->n_streams; i++) {

@@ -1,0 +1,238 @@
+/* See deleted_principals.h. */
+#include "server/state/deleted_principals.h"
+
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/unpack.h"
+#include "server/policy/policy_retire.h"
+#include "server/state/controller_machine_impl.h"
+#include "server/state/key_draft.h"
+#include "sluice.pb-c.h"
+
+struct principal_filter {
+    principal_is_deleted *is_deleted; /* its argument is this filter */
+    const struct access_entry *deletion;
+    const struct access_state *access, *earlier;
+    uint64_t time_ms;
+};
+
+/* ---- which principals are deleted ---- */
+
+#define NOT_CREATED UINT64_MAX
+
+static uint64_t find_created_ms(const struct access_state *s, bool role, const char *account,
+                                const char *name)
+{
+    const struct access_object *o =
+        access_state_find(s, role ? ACCESS_ROLE : ACCESS_USER, account, name);
+    Sluice__RoleInfo *r =
+        o != NULL && role ? sluice__role_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    Sluice__UserInfo *u =
+        o != NULL && !role ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    uint64_t ms = r != NULL ? r->created_ms : u != NULL ? u->created_ms : NOT_CREATED;
+    sluice__role_info__free_unpacked(r, NULL);
+    sluice__user_info__free_unpacked(u, NULL);
+    return ms;
+}
+
+static bool account_has(const struct access_state *s, enum access_type type, const char *account)
+{
+    return access_state_position(s, type, account, "") <
+           access_state_position(s, type, account, "~");
+}
+
+static bool is_deleted_by_entry(const void *arg, bool role, const char *account, const char *name)
+{
+    const struct access_entry *e = ((const struct principal_filter *)arg)->deletion;
+    return role == (e->type == ACCESS_ROLE) && strcmp(account, e->account) == 0 &&
+           strcmp(name, e->name) == 0;
+}
+
+/* Policies that were copied from AWS keep the principals of accounts that are unknown here. */
+static bool is_missing(const void *arg, bool role, const char *account, const char *name)
+{
+    const struct access_state *s = ((const struct principal_filter *)arg)->access;
+    return access_state_find(s, role ? ACCESS_ROLE : ACCESS_USER, account, name) == NULL &&
+           (account_has(s, ACCESS_USER, account) || account_has(s, ACCESS_POLICY, account) ||
+            account_has(s, ACCESS_ROLE, account));
+}
+
+static bool is_replaced(const void *arg, bool role, const char *account, const char *name)
+{
+    const struct principal_filter *f = arg;
+    uint64_t ms = find_created_ms(f->earlier, role, account, name);
+    return ms != NOT_CREATED && ms != find_created_ms(f->access, role, account, name);
+}
+
+static bool is_missing_or_newer(const void *arg, bool role, const char *account, const char *name)
+{
+    const struct principal_filter *f = arg;
+    return find_created_ms(f->access, role, account, name) > f->time_ms;
+}
+
+/* ---- where they are named ---- */
+
+/* A fast test that excludes most of the state. */
+static bool may_name_principal(const struct principal_filter *f, const void *data, size_t n)
+{
+    return f->deletion == NULL || memmem(data, n, "\\u", 2) != NULL ||
+           memmem(data, n, f->deletion->name, strlen(f->deletion->name)) != NULL;
+}
+
+static bool retire_in_resource(const struct principal_filter *f, struct map_resource *r)
+{
+    if (r->policy == NULL || !may_name_principal(f, r->policy, strlen(r->policy))) {
+        return false;
+    }
+    char *policy = xstrdup(r->policy);
+    bool changed = policy_retire_principals(policy, f->is_deleted, f);
+    if (changed) {
+        struct map_resource old = *r;
+        map_resource_make(r, old.tags, old.n_tags, policy);
+        map_resource_unref(&old);
+    }
+    free(policy);
+    return changed;
+}
+
+static void retire_in_stream(const struct principal_filter *f, struct map_stream *s)
+{
+    retire_in_resource(f, &s->resource);
+    for (unsigned i = 0; i < s->n_consumers; i++) {
+        retire_in_resource(f, &s->consumers[i].resource);
+    }
+}
+
+static void retire_in_keys(const struct principal_filter *f, struct controller_machine *m)
+{
+    struct key_draft d;
+    bool changed = false;
+    key_draft_begin(&d, m->keys);
+    for (unsigned i = 0; i < d.n_keys; i++) {
+        changed |= retire_in_resource(f, &d.keys[i].resource);
+    }
+    if (!changed) {
+        key_draft_drop(&d);
+        return;
+    }
+    d.version = m->index;
+    struct cluster_keys *keys = key_draft_end(&d);
+    cluster_keys_unref(m->keys);
+    m->keys = keys;
+}
+
+static bool retire_in_function(const struct principal_filter *f, Sluice__FunctionReleases *r)
+{
+    bool changed = false;
+    for (size_t i = 0; r != NULL && i < r->n_permissions; i++) {
+        changed |= policy_retire_arn(r->permissions[i]->principal, f->is_deleted, f);
+    }
+    return changed;
+}
+
+/* The author of a connection keeps the name, but gets the kind CALLER_NOBODY. */
+static bool retire_author(const struct principal_filter *f, Sluice__Caller *author)
+{
+    if (author == NULL || author->kind == 0) {
+        return false;
+    }
+    const char *role = strchr(author->user, '/');
+    if (f->is_deleted(f, role != NULL, author->account, role != NULL ? role + 1 : author->user)) {
+        author->kind = 0;
+    }
+    return author->kind == 0;
+}
+
+static bool retire_in_message(const struct principal_filter *f, enum access_type type, void *m)
+{
+    switch (type) {
+    case ACCESS_ROLE:
+        return policy_retire_principals(((Sluice__RoleInfo *)m)->trust_policy, f->is_deleted, f);
+    case ACCESS_JOB:
+        return retire_in_function(f, ((Sluice__JobInfo *)m)->releases);
+    default:
+        return retire_author(f, ((Sluice__Connection *)m)->author);
+    }
+}
+
+static uint8_t *retire_in_object(const void *filter, const struct access_object *o, uint32_t *n)
+{
+    static const ProtobufCMessageDescriptor *const types[] = {
+        [ACCESS_CONNECTION] = &sluice__connection__descriptor,
+        [ACCESS_JOB] = &sluice__job_info__descriptor,
+        [ACCESS_ROLE] = &sluice__role_info__descriptor};
+    if (types[o->type] == NULL || !may_name_principal(filter, o->body, o->n)) {
+        return NULL;
+    }
+    ProtobufCMessage *m = protobuf_c_message_unpack(types[o->type], unpack_memory(), o->n, o->body);
+    uint8_t *body = NULL;
+    if (m != NULL && retire_in_message(filter, o->type, m) &&
+        protobuf_c_message_get_packed_size(m) <= o->n) {
+        body = xmalloc(o->n);
+        *n = (uint32_t)protobuf_c_message_pack(m, body);
+    }
+    protobuf_c_message_free_unpacked(m, NULL);
+    return body;
+}
+
+static void retire_everywhere(struct controller_machine *m, struct principal_filter f)
+{
+    if (m->level < FEATURE_LEVEL_RETIRED_PRINCIPALS || m->access == NULL) {
+        return;
+    }
+    f.access = m->access;
+    for (unsigned i = 0; i < m->n_streams; i++) {
+        retire_in_stream(&f, m->streams[i]);
+    }
+    retire_in_keys(&f, m);
+    access_state_rewrite(&m->jobs, m->index, retire_in_object, &f);
+    access_state_rewrite(&m->access, m->index, retire_in_object, &f); /* last: it frees f.access */
+}
+
+/* ---- when ---- */
+
+/* Every version of `sluice cluster restore` deletes a policy with such a name as its last step. */
+static bool is_restore_marker(const struct access_entry *e)
+{
+    static const char prefix[] = "restore-";
+    const char *hash = e->name + strlen(prefix);
+    return e->type == ACCESS_POLICY && strncmp(e->name, prefix, strlen(prefix)) == 0 &&
+           strlen(hash) == 16 && strspn(hash, "0123456789abcdef") == 16;
+}
+
+void principals_retire_after_entry(struct controller_machine *m, const struct access_entry *e)
+{
+    if (e->n == 0 && (e->type == ACCESS_USER || e->type == ACCESS_ROLE)) {
+        retire_everywhere(
+            m, (struct principal_filter){.is_deleted = is_deleted_by_entry, .deletion = e});
+    } else if (e->n == 0 && is_restore_marker(e)) {
+        retire_everywhere(m, (struct principal_filter){.is_deleted = is_missing});
+    }
+}
+
+void principals_retire_after_upgrade(struct controller_machine *m, unsigned old_level)
+{
+    if (old_level < FEATURE_LEVEL_RETIRED_PRINCIPALS) {
+        retire_everywhere(m, (struct principal_filter){.is_deleted = is_missing});
+    }
+}
+
+void principals_retire_between(struct map_stream *s, const struct cluster_map *earlier,
+                               const struct cluster_map *map)
+{
+    const struct principal_filter f = {
+        .is_deleted = is_replaced, .access = map->access, .earlier = earlier->access};
+    if (map->level >= FEATURE_LEVEL_RETIRED_PRINCIPALS) {
+        retire_in_stream(&f, s);
+    }
+}
+
+void principals_retire_since(struct map_stream *s, uint64_t time_ms, const struct cluster_map *map)
+{
+    const struct principal_filter f = {
+        .is_deleted = is_missing_or_newer, .access = map->access, .time_ms = time_ms};
+    if (map->level >= FEATURE_LEVEL_RETIRED_PRINCIPALS && map->access != NULL) {
+        retire_in_stream(&f, s);
+    }
+}
