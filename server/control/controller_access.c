@@ -351,7 +351,6 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
     const Sluice__AccessChange *m = x->m;
     const char *name = m->endpoint[0] != '\0' ? m->endpoint : m->user;
     Sluice__UserInfo next = *u;
-    char *policies[ATTACHED_MAX + 1];
     int at = find_text(u->policies, u->n_policies, m->policy);
     if (m->kind == KIND(DETACH) && at < 0) {
         return err_code(SLUICE_E_NOT_FOUND, x->why, "policy %s is not attached to %s", m->policy,
@@ -363,9 +362,11 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
                             ? " in this account; AWS managed policies apply only to roles"
                             : "");
     }
-    if (m->kind == KIND(ATTACH) && at < 0 && u->n_policies >= ATTACHED_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->why, "%s already has %d policies", name, ATTACHED_MAX);
+    if (m->kind == KIND(ATTACH) && at < 0 &&
+        u->n_policies >= reserve_limit(ATTACHED_MAX, x->e.access.reserve)) {
+        return err_code(SLUICE_E_LIMIT, x->why, "%s already has %zu policies", name, u->n_policies);
     }
+    char **policies = xcalloc(u->n_policies + 1, sizeof *policies);
     if (u->n_policies > 0) {
         memcpy(policies, u->policies, u->n_policies * sizeof *policies);
     }
@@ -378,6 +379,7 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
         x->same = true;
     }
     put_user(x, m->endpoint[0] != '\0' && next.n_policies == 0 ? NULL : &next);
+    free(policies);
     return SLUICE_E_OK;
 }
 
@@ -499,18 +501,20 @@ static bool too_much(const struct controller *c, const struct access_entry *e)
 {
     const struct access_state *s = c->map->access;
     const char *own = c->settings->account;
-    if (strcmp(e->account, own) == 0) {
+    const struct access_object *before = access_state_find(s, e->type, e->account, e->name);
+    if (strcmp(e->account, own) == 0 || (before != NULL && e->n <= before->n)) {
         return false;
     }
     uint64_t bytes = e->n, n = 1;
     for (unsigned i = 0; s != NULL && i < s->n; i++) {
         const struct access_object *o = &s->objects[i];
-        if (strcmp(o->account, own) != 0 && o->index != e->known) {
+        if (strcmp(o->account, own) != 0 && o != before) {
             bytes += o->n;
             n++;
         }
     }
-    return bytes > ACCESS_BYTES_MAX / 4 * 3 || n > ACCESS_OBJECTS_MAX / 4 * 3;
+    return bytes > reserve_limit(ACCESS_BYTES_MAX / 4 * 3, e->reserve) ||
+           (before == NULL && n > reserve_limit(ACCESS_OBJECTS_MAX / 4 * 3, e->reserve));
 }
 
 static const char no_administrator[] =
@@ -519,12 +523,11 @@ static const char no_administrator[] =
 
 int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX])
 {
-    const struct access_object *o = access_state_find(c->map->access, e->type, e->account, e->name);
     uint32_t max = access_body_max(e->type, e->name);
     if (e->n > max) {
         return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
     }
-    if ((o == NULL || e->n > o->n) && too_much(c, e)) {
+    if (too_much(c, e)) {
         return err_code(SLUICE_E_LIMIT, err, "%s", no_room);
     }
     return e->type == ACCESS_POLICY && locks_out(c, e)
@@ -532,10 +535,9 @@ int access_check_entry(struct controller *c, const struct access_entry *e, char 
                : SLUICE_E_OK;
 }
 
-static bool grows(Sluice__AccessChange__Kind kind)
+static bool disables(Sluice__AccessChange__Kind kind)
 {
-    return kind == KIND(USER_CREATE) || kind == KIND(KEY_CREATE) || kind == KIND(POLICY_SET) ||
-           kind == KIND(ATTACH);
+    return kind == KIND(USER_DISABLE) || kind == KIND(KEY_DISABLE);
 }
 
 static bool takes_away(Sluice__AccessChange__Kind kind)
@@ -556,6 +558,7 @@ void lead_access(struct call *call)
     struct controller_result known = {0};
     const char *closed = NULL;
     int code = SLUICE_E_OK;
+    x.e.access.reserve = call->reserve;
     memcpy(x.e.request_id, m->request_id.data, 16);
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         access_applied(call, &known);
@@ -567,7 +570,7 @@ void lead_access(struct call *call)
         call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
     } else if (x.same) {
         access_applied(call, &known);
-    } else if (grows(m->kind) && too_much(c, &x.e.access)) {
+    } else if (!disables(m->kind) && too_much(c, &x.e.access)) {
         call_error(call, SLUICE_E_LIMIT, no_room);
     } else if (takes_away(m->kind) && locks_out(c, &x.e.access)) {
         call_error(call, SLUICE_E_IN_USE, no_administrator);

@@ -408,7 +408,8 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
     }
     char unusable[ERR_MAX];
     bool frees = kind == FRAME_STREAM_DELETE || kind == FRAME_STREAM_UPDATE; /* streams, or what has expired under a shorter retention */
-    if (code == SLUICE_E_OK && !call->read && !forwarded && !audit_usable(c->o.audit, unusable) && !(frees && audit_usable_to_free(c->o.audit))) {
+    if (code == SLUICE_E_OK && !call->read && !forwarded && !audit_usable(c->o.audit, unusable) &&
+        !((frees || call_revokes(call)) && audit_usable_to_free(c->o.audit))) {
         code = SLUICE_E_NO_SPACE; /* nothing is changed of which no trace would be left */
         why = unusable;
     }

@@ -243,6 +243,7 @@ static int propose_body(struct iam_context *x, ProtobufCBinaryData body)
     if (x->op->id != IAM_AssumeRole) {
         memcpy(e.request_id, x->m->request_id.data, sizeof e.request_id);
     }
+    e.access.reserve = x->call->reserve;
     put_u64(e.stream_id, x->created);
     int code = access_check_entry(x->call->c, &e.access, x->err);
     if (code == SLUICE_E_OK) {

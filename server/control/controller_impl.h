@@ -133,6 +133,7 @@ enum call_state {
     CALL_WAIT_GONE    /* until the stream is deleted */
 };
 struct call {
+    enum reserve_tier reserve; /* set by the leader */
     struct controller *c;
     TAILQ_ENTRY(call) next;
     enum call_state state;
@@ -308,6 +309,12 @@ int call_still_allowed(struct call *call, char why[ERR_MAX]);
 /* What an answer may tell the caller of a stream or its consumer x (NULL: the stream itself), of a key: without tags or policy if he has no right to read them. Points into the map. */
 struct map_resource call_may_read(const struct call *call, const struct map_stream *s, const struct map_consumer *x);
 struct map_resource call_may_read_key(const struct call *call, const struct cluster_key *k);
+/* call_reserve.c: returns how far the request may exceed the limits of the state. */
+enum reserve_tier call_choose_reserve(const struct call *call);
+/* Returns true for an administrator's request that can revoke access. */
+bool call_revokes(const struct call *call);
+/* Returns true if the change stops a job or removes a permission. It adds a few bytes at most. */
+bool job_change_revokes(const Sluice__JobChange *m);
 bool call_may_describe_key(const struct call *call, const struct cluster_key *k);
 bool call_may_describe_job(const struct call *call, const char *account, int kind, const char *name);
 int call_may_on_job(const struct call *call, const char *action, const char *account, int kind,

@@ -61,7 +61,7 @@ static int encode_job(struct job_change *x, Sluice__JobInfo next)
     size_t n = sluice__job_info__get_packed_size(&next);
     int most = next.releases != NULL ? RELEASES_JOB_SIZE_MAX
                                      : (int)job_descriptor_find((int)x->m->job->kind)->size_max;
-    if (n > (size_t)most) {
+    if (n > (size_t)most && !job_change_revokes(x->m)) {
         return err_code(SLUICE_E_TOO_LARGE, x->err,
                         "the settings%s and tags have %zu bytes; the limit is %d",
                         next.releases != NULL ? ", versions" : "", n, most);

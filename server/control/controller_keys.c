@@ -313,7 +313,7 @@ static int judge(struct controller *c, const struct key_entry *e)
 }
 
 /* Other accounts than the cluster's own leave its operators a quarter of the room: they must always be able to forbid something. */
-static bool too_much(const struct controller *c, const Sluice__KeyChange *m)
+static bool too_much(const struct controller *c, const Sluice__KeyChange *m, enum reserve_tier tier)
 {
     bool grows = m->kind == SLUICE__KEY_CHANGE__KIND__CREATE || m->kind == SLUICE__KEY_CHANGE__KIND__DESCRIBE || m->policy[0] != '\0' || m->n_tags > 0;
     unsigned keys;
@@ -322,7 +322,15 @@ static bool too_much(const struct controller *c, const Sluice__KeyChange *m)
         return false;
     }
     cluster_keys_of_others(c->map->keys, c->settings->account, &keys, &bytes);
-    return keys >= KEYS_MAX / 4 * 3 || bytes + strlen(m->description) + strlen(m->policy) > KEY_TEXTS_MAX / 4 * 3;
+    const struct cluster_key *k =
+        cluster_keys_named(c->map->keys, m->account, m->key, strlen(m->key));
+    if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE && m->n_tags == 0 && k != NULL &&
+        k->resource.policy != NULL && strlen(m->policy) <= strlen(k->resource.policy)) {
+        return false;
+    }
+    bytes += strlen(m->description) + strlen(m->policy);
+    return (tier == RESERVE_NONE && keys >= KEYS_MAX / 4 * 3) ||
+           bytes > reserve_limit(KEY_TEXTS_MAX / 4 * 3, tier);
 }
 
 void lead_keys(struct call *call)
@@ -341,12 +349,13 @@ void lead_keys(struct call *call)
         } else {
             call_error(call, code, why);
         }
-    } else if (too_much(c, m)) {
+    } else if (too_much(c, m, call->reserve)) {
         call_error(call, SLUICE_E_LIMIT,
                    "the key storage quota for accounts other than the cluster's own is exhausted");
     } else {
         struct controller_entry e = {0};
         entry_of(m, &e.keys);
+        e.keys.reserve = call->reserve;
         e.kind = (enum controller_entry_kind)((int)CONTROLLER_KEY_ROOT + (int)e.keys.kind);
         memcpy(e.request_id, m->request_id.data, 16);
         code = complete(c, m, &e.keys, &why);

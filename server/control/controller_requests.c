@@ -44,6 +44,7 @@ bool call_propose(struct call *call, struct controller_entry *e, void (*applied)
     *l = (struct lead){.call = call, .applied = applied};
     call->pending++;
     call->state = CALL_PROPOSED;
+    e->reserve = call->reserve;
     int code = controller_propose(call->c, e, lead_done, l);
     if (code != SLUICE_E_OK) {
         free(l);
@@ -570,6 +571,7 @@ void call_lead(struct call *call)
         call_retry(call, code);
         return;
     }
+    call->reserve = call_choose_reserve(call);
     switch (call->kind) {
     case FRAME_STREAM_CREATE:
         lead_create(call);

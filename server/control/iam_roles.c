@@ -60,24 +60,33 @@ static int change_attachment(struct iam_context *x)
         }
         iam_remove(role->attached, &role->n_attached, at);
     } else if (!attached) {
-        if (role->n_attached >= ATTACHED_MAX) {
-            return err_code(SLUICE_E_LIMIT, x->err, "role %s already has %d attached policies",
-                            role->name, ATTACHED_MAX);
+        if (role->n_attached >= reserve_limit(ATTACHED_MAX, x->call->reserve)) {
+            return err_code(SLUICE_E_LIMIT, x->err, "role %s already has %zu attached policies",
+                            role->name, role->n_attached);
         }
         role->attached = iam_insert(x, role->attached, &role->n_attached, at, arn);
     }
     return SLUICE_E_OK;
 }
 
-static int put_inline_policy(struct iam_context *x)
+static size_t count_inline_bytes(const Sluice__RoleInfo *role)
 {
-    Sluice__RoleInfo *role = x->role;
-    iam_set_pair(x, &role->inline_policies, &role->n_inline_policies, x->m->policy, x->m->document);
     size_t bytes = 0;
     for (size_t i = 0; i < role->n_inline_policies; i++) {
         bytes += sluice__tag__get_packed_size(role->inline_policies[i]);
     }
-    if (bytes > INLINE_BYTES_MAX || role->n_inline_policies > INLINE_MAX) {
+    return bytes;
+}
+
+static int put_inline_policy(struct iam_context *x)
+{
+    Sluice__RoleInfo *role = x->role;
+    uint64_t max_bytes =
+        max_u64(count_inline_bytes(role), reserve_limit(INLINE_BYTES_MAX, x->call->reserve));
+    uint64_t max_count =
+        max_u64(role->n_inline_policies, reserve_limit(INLINE_MAX, x->call->reserve));
+    iam_set_pair(x, &role->inline_policies, &role->n_inline_policies, x->m->policy, x->m->document);
+    if (count_inline_bytes(role) > max_bytes || role->n_inline_policies > max_count) {
         return err_code(SLUICE_E_LIMIT, x->err,
                         "a role is limited to %d inline policies with %d KiB in total", INLINE_MAX,
                         INLINE_BYTES_MAX >> 10);

@@ -95,6 +95,7 @@ static void propose(struct controller *c, enum access_type type, const char *nam
     struct controller_entry e = {.kind = CONTROLLER_ACCESS, .access = {.type = type, .known = before != NULL ? before->index : 0, .body = body, .n = (uint32_t)n}};
     snprintf(e.access.account, sizeof e.access.account, "%.12s", c->settings->account);
     snprintf(e.access.name, sizeof e.access.name, "%s", name);
+    e.reserve = reserve_at_level(c->map->level);
     controller_propose(c, &e, proposed, c);
 }
 

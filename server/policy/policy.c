@@ -361,3 +361,13 @@ enum policy_effect policy_judge(const struct policy *p, const struct policy_requ
     }
     return strongest;
 }
+
+bool policy_has_deny(const struct policy *p)
+{
+    for (unsigned i = 0; i < p->n; i++) {
+        if (!p->statements[i].allow) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -43,6 +43,7 @@ bool policy_names_retired(const struct policy *p);
 /* For a resource policy that policy_parse() rejects. Returns its Deny statements, in which each
  * unreadable element matches every request. Returns NULL if it has none. */
 struct policy *policy_recover_denials(const char *json);
+bool policy_has_deny(const struct policy *p);
 /* Returns true if a Deny names this action, other than by a wildcard for the service. */
 bool policy_denies_by_name(const struct policy *p, const char *action);
 void policy_free(struct policy *p); /* NULL is fine */

@@ -142,7 +142,10 @@ static int judge(const struct access_state *old, const struct access_object *bef
     }
     uint64_t bytes = (old != NULL ? old->bytes : 0) - (before != NULL ? before->n : 0) + e->n;
     unsigned n = (old != NULL ? old->n : 0) + (before == NULL);
-    return bytes > ACCESS_BYTES_MAX || n > ACCESS_OBJECTS_MAX ? SLUICE_E_LIMIT : SLUICE_E_OK;
+    bool grows = before == NULL || e->n > before->n;
+    bool full = (grows && bytes > reserve_limit(ACCESS_BYTES_MAX, e->reserve)) ||
+                (before == NULL && n > reserve_limit(ACCESS_OBJECTS_MAX, e->reserve));
+    return full ? SLUICE_E_LIMIT : SLUICE_E_OK;
 }
 
 struct access_state *access_state_apply(const struct access_state *old, const struct access_entry *e, uint64_t index, int *code)
@@ -239,7 +242,8 @@ struct access_state *access_state_decode(struct cursor *c, bool jobs)
 {
     uint64_t version = cursor_u64(c);
     uint32_t n = cursor_u32(c);
-    c->bad |= n > ACCESS_OBJECTS_MAX || (size_t)n * OBJECT_BYTES_MIN > c->left;
+    c->bad |= n > reserve_limit(ACCESS_OBJECTS_MAX, RESERVE_ALL) ||
+              (size_t)n * OBJECT_BYTES_MIN > c->left;
     if (c->bad) {
         return NULL;
     }
@@ -248,7 +252,7 @@ struct access_state *access_state_decode(struct cursor *c, bool jobs)
     while (s->n < n && !c->bad) {
         decode_object(s, c);
     }
-    c->bad |= s->bytes > ACCESS_BYTES_MAX;
+    c->bad |= s->bytes > reserve_limit(ACCESS_BYTES_MAX, RESERVE_ALL);
     for (unsigned i = 0; i < s->n; i++) {
         c->bad |= access_type_of_jobs(s->objects[i].type) != jobs;
     }

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "proto/util/cursor.h"
+#include "server/state/reserve.h"
 
 enum access_type {
     ACCESS_USER = 1,    /* body: Sluice__UserInfo, with access keys (secrets sealed) and names of attached policies */
@@ -61,7 +62,8 @@ static inline unsigned access_state_jobs_end(const struct access_state *s)
 }
 
 /* The entry (feature level 4): u8 type | text account | text name | u64 known | u32 n | body. known: index of the object that it replaces; 0: there is none yet. n = 0: it goes. */
-struct access_entry { enum access_type type; char account[13]; char name[ACCESS_NAME_MAX + 1]; uint64_t known; const uint8_t *body; uint32_t n; };
+struct access_entry { enum access_type type; char account[13]; char name[ACCESS_NAME_MAX + 1]; uint64_t known; const uint8_t *body; uint32_t n;
+                      enum reserve_tier reserve; /* from the header of the controller's entry */ };
 void access_entry_encode(const struct access_entry *e, struct out_buffer *out);
 bool access_entry_decode(struct access_entry *e, struct cursor *c, bool jobs); /* body points into the cursor's bytes */
 /* The state after the entry, with one reference; NULL: refused with *code (CONFLICT, NOT_FOUND, LIMIT, INVALID), nothing changes. old: NULL at first. */

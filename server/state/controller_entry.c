@@ -60,7 +60,7 @@ void controller_entry_encode(const struct controller_entry *e, struct out_buffer
 {
     out_u8(out, CONTROLLER_ENTRY_VERSION);
     out_u8(out, (uint8_t)e->kind);
-    out_u16(out, 0);
+    out_u16(out, (uint16_t)e->reserve);
     out_u64(out, e->now_ms);
     out_bytes(out, e->request_id, 16);
     switch (e->kind) {
@@ -297,7 +297,7 @@ int controller_entry_decode(struct controller_entry *e, const void *data, size_t
     struct cursor c = {.p = data, .left = n};
     uint8_t version = cursor_u8(&c);
     uint8_t kind = cursor_u8(&c);
-    uint16_t zero = cursor_u16(&c);
+    uint16_t reserve = cursor_u16(&c);
     e->now_ms = cursor_u64(&c);
     cursor_bytes(&c, e->request_id, 16);
     if (c.bad) {
@@ -314,10 +314,11 @@ int controller_entry_decode(struct controller_entry *e, const void *data, size_t
     if (kind == CONTROLLER_LEVEL && e->level > FEATURE_LEVEL) {
         return SLUICE_E_NOT_SUPPORTED; /* what follows is not for this program */
     }
-    if (c.bad || c.left != 0 || zero != 0) {
+    if (c.bad || c.left != 0 || reserve > RESERVE_ALL) {
         controller_entry_deinit(e);
         return SLUICE_E_INVALID;
     }
+    e->reserve = e->access.reserve = e->keys.reserve = (enum reserve_tier)reserve;
     return SLUICE_E_OK;
 }
 

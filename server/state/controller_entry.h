@@ -1,6 +1,6 @@
 /* controller_entry.h: the entries of the controller's log. Pure; little-endian; every field is bounds-checked on decoding.
  *
- *   entry = u8 version = 1 | u8 kind | u16 0 | u64 now_ms | 16 B request id (zero: none) | body
+ *   entry = u8 version = 1 | u8 kind | u16 reserve | u64 now_ms | 16 B request id (zero: none) | body
  *   text  = u8 length | bytes          node = u32 id | text host | u16 port | text zone | text kinesis | text admin
  *
  *   INIT             16 B cluster id | u16 n | u16 voters | n nodes (by id; the first `voters` of them vote)
@@ -88,6 +88,9 @@
  *   PARTITION_SPLIT    body of RESHARD_BEGIN (target 0): a split for a wanted partition
  *   NODE_KAFKA         u32 node | text host | u16 port
  *
+ * Feature level 15: `reserve` (reserve.h) may be other than 0. LEVEL, and an ACCESS that deletes,
+ * also change policies (deleted_principals.h).
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -160,6 +163,7 @@ enum partition_op {
 
 struct controller_entry {
     enum controller_entry_kind kind;
+    enum reserve_tier reserve;
     uint64_t now_ms;
     uint8_t request_id[16];
     /* INIT */

@@ -255,7 +255,9 @@ static void remember_request(struct controller_machine *m, const uint8_t request
 
 static void dispatch(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
-    if (((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
+    m->reserve = e->reserve;
+    if (e->reserve > reserve_at_level(m->level) ||
+        ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
         (e->access.type == ACCESS_ROLE && m->level < FEATURE_LEVEL_AWS_RESOURCES) ||
         (e->access.type == ACCESS_STORE && m->level < FEATURE_LEVEL_STORE)) {
         r->code = SLUICE_E_NOT_SUPPORTED;

@@ -41,7 +41,8 @@ static int check_streams(const struct controller_machine *m, const struct contro
 {
     if (m->n_streams + image->n_streams > CLUSTER_STREAMS_MAX ||
         m->n_shards + image->n_shards > CLUSTER_SHARDS_MAX ||
-        m->resource_bytes + image->resource_bytes > RESOURCES_BYTES_MAX) {
+        m->resource_bytes + image->resource_bytes >
+            reserve_limit(RESOURCES_BYTES_MAX, m->reserve)) {
         return SLUICE_E_TOO_LARGE;
     }
     for (unsigned i = 0; i < image->n_streams; i++) {

@@ -35,6 +35,7 @@ struct controller_machine {
     struct map_account *accounts;  /* by account */
     unsigned n_accounts;
     uint64_t resource_bytes;       /* of all tags and policies */
+    enum reserve_tier reserve;     /* of the entry that is being applied */
     bool has_token_key;
     uint8_t token_key[32];
     struct cluster_keys *keys;     /* NULL: none yet */

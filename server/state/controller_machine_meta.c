@@ -23,7 +23,7 @@ int machine_resource_change(struct controller_machine *m, struct map_resource *r
         return code;
     }
     uint64_t bytes = m->resource_bytes - map_resource_bytes(r) + map_resource_bytes(&new);
-    if (bytes > RESOURCES_BYTES_MAX && bytes > m->resource_bytes) {
+    if (bytes > reserve_limit(RESOURCES_BYTES_MAX, m->reserve) && bytes > m->resource_bytes) {
         map_resource_unref(&new);
         return SLUICE_E_LIMIT;
     }
@@ -211,7 +211,7 @@ void machine_stream_columns(struct controller_machine *m, const struct controlle
         return;
     }
     uint64_t bytes = m->resource_bytes - (s->columns != NULL ? s->columns->n : 0) + e->n_columns;
-    if (bytes > RESOURCES_BYTES_MAX && bytes > m->resource_bytes) {
+    if (bytes > reserve_limit(RESOURCES_BYTES_MAX, m->reserve) && bytes > m->resource_bytes) {
         r->code = SLUICE_E_LIMIT;
         return;
     }

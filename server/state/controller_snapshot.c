@@ -654,7 +654,7 @@ int controller_machine_restore(struct controller_machine **out, const void *data
             machine_stream_free(s);
         } else {
             m->resource_bytes += resource_bytes(s);
-            c.bad |= m->resource_bytes > RESOURCES_BYTES_MAX;
+            c.bad |= m->resource_bytes > reserve_limit(RESOURCES_BYTES_MAX, RESERVE_ALL);
         }
     }
     m->n_requests = cursor_u32(&c);

@@ -187,7 +187,8 @@ static int apply_create(struct key_draft *d, const struct key_entry *e, uint64_t
     }
     struct resource_change with = {.tags = e->tags, .n_tags = e->n_tags, .policy = e->policy, .policy_op = e->policy != NULL && e->policy[0] != '\0' ? POLICY_SET : POLICY_SAME};
     int code = map_resource_change(&(struct map_resource){0}, &with, &key.resource);
-    if (code != SLUICE_E_OK || texts(d) + key_texts(&key) > KEY_TEXTS_MAX) {
+    if (code != SLUICE_E_OK ||
+        texts(d) + key_texts(&key) > reserve_limit(KEY_TEXTS_MAX, e->reserve)) {
         map_resource_unref(&key.resource);
         return SLUICE_E_LIMIT;
     }
@@ -312,7 +313,8 @@ static int change_texts(struct key_draft *d, struct cluster_key *key, const stru
         map_resource_unref(&key->resource);
         key->resource = new;
     }
-    return key_texts(key) > before && texts(d) > KEY_TEXTS_MAX ? SLUICE_E_LIMIT : SLUICE_E_OK;
+    uint64_t limit = reserve_limit(KEY_TEXTS_MAX, e->reserve);
+    return key_texts(key) > before && texts(d) > limit ? SLUICE_E_LIMIT : SLUICE_E_OK;
 }
 
 static int apply_change(struct key_draft *d, struct cluster_key *key, const struct key_entry *e, uint64_t now_ms)

@@ -366,7 +366,7 @@ static void decode_keys(struct key_draft *d, char **texts, struct cursor *c)
         has_own = has_own || k->own;
         bytes += c->bad ? 0 : key_texts(k);
     }
-    c->bad |= bytes > KEY_TEXTS_MAX || (d->root == 0 && d->n_keys > 0);
+    c->bad |= bytes > reserve_limit(KEY_TEXTS_MAX, RESERVE_ALL) || (d->root == 0 && d->n_keys > 0);
 }
 
 static void decode_aliases(struct key_draft *d, char **texts, struct cursor *c)

@@ -21,6 +21,7 @@
 #include "proto/util/cursor.h"
 #include "server/state/cluster_map.h"
 #include "server/state/map_resource.h"
+#include "server/state/reserve.h"
 
 enum {
     KEYS_MAX = 2048,               /* in a cluster */
@@ -112,6 +113,7 @@ enum key_change {
     KEY_CHANGE_RENEW            /* the own key: new pairs, a new root, and then new material for every key that makes its own */
 };
 struct key_entry {
+    enum reserve_tier reserve; /* from the header of the controller's entry */
     enum key_entry_kind kind;
     uint64_t base;              /* ROOT */
     uint32_t root;              /* ROOT: the new one's number; SHARE, CREATE, MATERIAL: under which it was sealed. Another one by now: CONFLICT */

@@ -245,6 +245,7 @@ int restore_image_put(struct controller_machine *image, enum access_type type, c
     }
     struct access_entry e = {
         .type = type, .known = old != NULL ? old->index : 0, .body = body, .n = (uint32_t)n};
+    e.reserve = reserve_at_level(image->level);
     snprintf(e.account, sizeof e.account, "%s", account);
     snprintf(e.name, sizeof e.name, "%s", name);
     int code = SLUICE_E_OK;
