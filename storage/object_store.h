@@ -2,8 +2,8 @@
  *
  * A store belongs to one loop. Its functions are called there, and `done` runs there, never within
  * the call that submitted the request. A backend does its blocking work on threads of its own, so
- * a store that hangs delays nothing else. Every request ends within OBJECT_TIMEOUT_MS of its start
- * and is not retried. Requests are independent and may complete in any order.
+ * a store that hangs delays nothing else. Every request, or page of a listing, ends within
+ * OBJECT_TIMEOUT_MS and is not retried. Requests are independent and may complete in any order.
  *
  * The backends are server/store/store_s3.c and store_directory.c, and the simulator's. Names are
  * relative to the store's prefix, and consist of lower-case letters, digits, '.', '-' and '/'. */
@@ -20,6 +20,7 @@
 enum {
     OBJECT_NAME_MAX = 160, /* including the NUL */
     OBJECT_LIST_MAX = 1000,
+    OBJECT_LIST_ALL = 100000, /* the default `len` of a listing */
     OBJECT_BYTES_MAX = 256 << 20,
     OBJECT_TIMEOUT_MS = 60000
 };
@@ -35,8 +36,10 @@ enum object_op {
      * which is smaller only at or beyond the object's end. -ENOENT if there is no such object. A
      * directory store bypasses the page cache. */
     OBJECT_GET,
-    /* Returns in `entries`, in byte order, the first `len` (at most OBJECT_LIST_MAX) objects whose
-     * names start with `name` and are above `after`. It returns fewer only if there are no more.
+    /* Returns in `entries`, in byte order, the objects whose names start with `name` and are above
+     * `after`, from as many of the backend's pages as necessary. By default it returns all of them,
+     * or fails with -EIO if there are OBJECT_LIST_ALL or more. A caller that lowers `len` (to at
+     * most OBJECT_LIST_MAX) gets the first `len` objects, and must check `truncated`.
      * Names of OBJECT_NAME_MAX bytes or more are left out.
      *
      * SeaweedFS sorts a directory by its name without the slash. With objects under "a/", `after`
@@ -64,6 +67,7 @@ struct object_request {
     uint8_t *data;                /* freed with the request; set it to NULL to take it over */
     struct object_entry *entries; /* the same */
     size_t n_entries;
+    bool truncated; /* more objects may follow the listing's last entry */
     /* Of a read-back: the bytes that were written, and the result. The store takes the bytes over,
      * and returns them here if the request succeeds. */
     uint8_t *expected;
@@ -79,9 +83,10 @@ struct object_request {
     struct object_store *store;
     atomic_bool cancelled;
     void *backend;
+    struct object_request *page; /* a listing's request to the backend */
 };
 
-/* Returns a request that is zeroed except for the operation and the name. */
+/* Returns a request that is zeroed except for the operation, the name and a listing's `len`. */
 struct object_request *object_request_new(enum object_op op, const char *name);
 /* Returns a get that reads back the object of a completed put, and takes over the put's data. Its
  * result is `identical` instead of `data`, so a backend need not hold a second copy. */
@@ -104,15 +109,19 @@ void object_store_close(struct object_store *store);
 /* Sets `identical` for a read-back that has the object in `data`. Ignores other requests. */
 void object_request_compare(struct object_request *r);
 
+/* A backend lists one page. If it returns fewer than `len` entries although there are more, it sets
+ * `truncated` and returns at least one. */
 struct object_store_ops {
     void (*submit)(struct object_store *store, struct object_request *r);
     void (*cancel)(struct object_store *store, struct object_request *r);
     void (*close)(struct object_store *store);
 };
 
-/* The first member of a backend's own struct. */
+/* The first member of a backend's own struct. The backend sets `ops` and zeroes the rest. */
 struct object_store {
     const struct object_store_ops *ops;
+    size_t listings; /* in flight; they keep the backend open for their next pages */
+    bool closing;
 };
 
 #endif

@@ -220,16 +220,20 @@ static void execute_get(struct sim_store_op *op)
 
 static void execute_list(struct sim_store_op *op)
 {
+    /* Short pages make every test use several. The long one limits the time of large listings. */
+    static const size_t page_sizes[] = {1, 2, 1, 5, OBJECT_LIST_MAX};
     const struct object_sim *s = op->store;
+    size_t page_size = page_sizes[s->stats.requests[OBJECT_LIST] % ARRAY_LEN(page_sizes)];
     struct object_request *r = &op->copy;
     const char *after = op->faults.ignore_after ? "" : r->after;
     size_t at = find_position(s, strcmp(after, r->name) > 0 ? after : r->name);
     at += at < s->n_objects && strcmp(s->objects[at]->name, after) == 0;
-    size_t max = min_u64(min_u64(r->len, OBJECT_LIST_MAX), s->n_objects - at);
+    size_t max = min_u64(min_u64(r->len, page_size), s->n_objects - at);
     r->entries = sim_malloc(max * sizeof *r->entries);
     for (; r->n_entries < max && has_prefix(s->objects[at]->name, r->name); at++) {
         fill_entry(&r->entries[r->n_entries++], s->objects[at]);
     }
+    r->truncated = max > 0 && at < s->n_objects && has_prefix(s->objects[at]->name, r->name);
 }
 
 static void execute(struct sim_store_op *op)
@@ -300,6 +304,7 @@ static void move_result(struct object_request *r, struct object_request *from)
     } else if (r->op == OBJECT_LIST) {
         r->entries = from->entries;
         r->n_entries = from->n_entries;
+        r->truncated = from->truncated;
         from->entries = NULL;
     }
 }

@@ -118,18 +118,20 @@ static void on_claims_deleted(struct object_request *r)
     c->store->claim.request = NULL;
     if (r->status != 0) {
         record_failure(c, "delete old claims", r->error);
+    } else if (r->n_entries == OBJECT_LIST_MAX) {
+        c->store->claim.next_ms = controller_now(c) + BUSY_RETRY_MS; /* there may be more */
     } else {
         record_success(c);
     }
     object_request_free(r);
 }
 
-/* Deletes this owner's claims other than the newest. Returns false if there are none. */
+/* Deletes a batch of this owner's older claims. Returns false if there are none. */
 static bool delete_old_claims(struct controller *c, const Sluice__StoreConfig *m,
                               struct object_request *listing)
 {
     size_t n = 0;
-    for (size_t i = 0; i < listing->n_entries; i++) {
+    for (size_t i = 0; i < listing->n_entries && n < OBJECT_LIST_MAX; i++) {
         struct store_claim claim;
         if (store_claim_parse(listing->entries[i].name, &claim) && claim.owner == m->owner &&
             claim.serial < m->serial) {
@@ -158,8 +160,7 @@ static void act_on_listing(struct controller *c, const Sluice__StoreConfig *m,
     if (found.has_rival) {
         propose_fence(c, m, &found.rival);
     } else if (!found.complete) {
-        record_failure(c, "list the claims",
-                       listing->status != 0 ? listing->error : "owner/ has too many objects");
+        record_failure(c, "list the claims", listing->error);
     } else if (!found.has_newest && after_put) {
         record_failure(c, "write the claim", "the store accepted it, but does not list it");
     } else if (!found.has_newest) {
@@ -190,7 +191,7 @@ void store_claim_tick(struct controller *c)
     const struct store_control *s = c->store;
     if (s->claim.request == NULL && controller_now(c) >= s->claim.next_ms &&
         s->config.m->fenced[0] == '\0') {
-        submit_request(c, store_owners_request(), on_claims_listed);
+        submit_request(c, store_owners_request(s->config.m->owner), on_claims_listed);
     }
 }
 

@@ -42,7 +42,9 @@ static bool accept_response(struct object_request *r, const char *operation)
 static void continue_or_end(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
-    x->pruned_keys_version = x->round_map->keys->version;
+    if (!x->old_states->truncated) { /* otherwise the next rounds delete the remaining states */
+        x->pruned_keys_version = x->round_map->keys->version;
+    }
     if (x->tails_after[0] != '\0') {
         list_tails(c);
     } else {
@@ -80,14 +82,11 @@ static void on_owners_listed(struct object_request *r)
 static void choose_tails(struct store_rounds *x, const struct object_request *listing,
                          struct object_request *deletion)
 {
-    bool more = listing->n_entries == TAILS_PAGE, needed = false;
+    bool more = listing->truncated, needed = false;
     uint64_t checked = UINT64_MAX;
-    for (size_t i = 0; i < min_u64(listing->n_entries, TAILS_PAGE); i++) {
+    for (size_t i = 0; i < listing->n_entries; i++) {
         const struct object_entry *e = &listing->entries[i];
         uint64_t round;
-        if (strcmp(e->name, x->tails_after) <= 0) {
-            continue;
-        }
         memcpy(x->tails_after, e->name, sizeof x->tails_after);
         if (!tail_name_parse(e->name, &round)) {
             continue;
@@ -102,7 +101,7 @@ static void choose_tails(struct store_rounds *x, const struct object_request *li
             deletion->entries[deletion->n_entries++] = *e;
         }
     }
-    if (!more || strcmp(x->tails_after, listing->after) == 0) {
+    if (!more) {
         x->tails_after[0] = '\0';
     }
 }
@@ -124,7 +123,7 @@ static void on_tails_listed(struct object_request *r)
     object_request_free(r);
     if (deletion->n_entries > 0) {
         x->deletion = deletion;
-        store_round_submit(c, store_owners_request(), on_owners_listed);
+        store_round_submit(c, store_owners_request(c->store->config.m->owner), on_owners_listed);
     } else {
         object_request_free(deletion);
         continue_or_end(c);

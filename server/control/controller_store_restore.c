@@ -12,6 +12,7 @@
 #include "server/keys/secret.h"
 #include "server/store/lane_store.h"
 #include "server/store/store_claim.h"
+#include "server/store/store_newest.h"
 
 enum { REPLY_MARGIN_MS = 500, READ_ATTEMPTS = 3 };
 
@@ -25,6 +26,7 @@ struct store_restore {
     uint8_t *root; /* locked memory; NULL: the caller only asks for the state's header */
     struct object_store *objects;
     struct object_request *request;
+    struct store_newest newest;
     struct store_upload claim;
     bool claimed;
     unsigned reads;
@@ -180,15 +182,16 @@ static void on_claimed(struct store_upload *u, const char *name, const char *err
 static void on_owners_listed(struct object_request *r)
 {
     struct store_restore *x = r->user;
-    struct store_owners found;
+    struct object_request *next = store_newest_continue(&x->newest, r);
     x->request = NULL;
-    store_owners_evaluate(&x->config, r, &found);
-    if (!found.complete || found.highest == UINT32_MAX) {
+    if (next != NULL) {
+        submit_request(x, next, on_owners_listed);
+    } else if (r->status != 0 || x->newest.owner == UINT32_MAX) {
         refuse(x, SLUICE_E_REFUSED, "cannot list the store's claims", r->error);
     } else {
         char name[OBJECT_NAME_MAX];
         size_t len;
-        x->config.owner = (uint32_t)max_u64(x->config.owner, found.highest + 1);
+        x->config.owner = (uint32_t)max_u64(x->config.owner, x->newest.owner + 1);
         store_claim_name(&x->config, name);
         uint8_t *text = store_claim_text(x->c->map->cluster_id, &len);
         x->claim = (struct store_upload){.store = &x->objects, .done = on_claimed};
@@ -277,7 +280,7 @@ static void use_state(struct store_restore *x, const struct object_request *r)
     if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
         adopt(x, &a);
     } else if (!refused) {
-        submit_request(x, store_owners_request(), on_owners_listed);
+        submit_request(x, store_newest_start(&x->newest, STORE_OWNERS), on_owners_listed);
     }
     controller_machine_free(a.machine);
     backup_catalog_deinit(&a.catalog);
@@ -302,15 +305,17 @@ static void on_state_read(struct object_request *r)
 static void on_states_listed(struct object_request *r)
 {
     struct store_restore *x = r->user;
-    const char *newest = r->status == 0 ? backup_state_find_newest(r) : NULL;
+    struct object_request *next = store_newest_continue(&x->newest, r);
     x->request = NULL;
-    if (r->status != 0) {
+    if (next != NULL) {
+        submit_request(x, next, on_states_listed);
+    } else if (r->status != 0) {
         refuse(x, SLUICE_E_REFUSED, "cannot use a store at this URL", r->error);
-    } else if (newest == NULL) {
+    } else if (x->newest.name[0] == '\0') {
         refuse(x, SLUICE_E_NOT_FOUND, "there is no continuous backup at this URL",
                "a store has one only if it was set with a passphrase");
     } else {
-        struct object_request *get = object_request_new(OBJECT_GET, newest);
+        struct object_request *get = object_request_new(OBJECT_GET, x->newest.name);
         get->len = OBJECT_BYTES_MAX;
         submit_request(x, get, on_state_read);
     }
@@ -319,9 +324,7 @@ static void on_states_listed(struct object_request *r)
 
 static void list_states(struct store_restore *x)
 {
-    struct object_request *r = object_request_new(OBJECT_LIST, STORE_STATES);
-    r->len = OBJECT_LIST_MAX;
-    submit_request(x, r, on_states_listed);
+    submit_request(x, store_newest_start(&x->newest, STORE_STATES), on_states_listed);
 }
 
 static int open_store(struct store_restore *x, char err[ERR_MAX])

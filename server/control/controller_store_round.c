@@ -11,6 +11,7 @@
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/store/lane_store.h"
+#include "server/store/store_claim.h"
 
 enum { RETRIES_PER_ROUND = 6, RETRY_MIN_MS = 500, LOAD_ATTEMPTS = 3, STATES_MAX = 500 };
 
@@ -225,13 +226,25 @@ static void on_states_listed(struct object_request *r)
         object_request_free(r);
         return;
     }
-    c->store->rounds.old_states = r;
+    struct store_rounds *x = &c->store->rounds;
+    bool is_first = x->old_states == NULL;
+    if (is_first) {
+        x->old_states = r;
+    }
     if (r->status != 0) {
         fail_request(c, "list", r->name, r->error);
     } else if (!select_old_states(c, r)) {
         store_round_end(c, "another cluster writes to the store");
+    } else if (r->truncated) { /* another cluster's states would be at the end */
+        struct object_request *newer = object_request_new(OBJECT_LIST, STORE_STATES);
+        store_sequence_prefix(STORE_STATES, c->store->config.m->owner, x->capture.round + 1,
+                              newer->after);
+        store_round_submit(c, newer, on_states_listed);
     } else {
         write_state(c);
+    }
+    if (!is_first) {
+        object_request_free(r);
     }
 }
 

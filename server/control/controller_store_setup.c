@@ -281,9 +281,7 @@ static void prepare_take_over(struct store_setup *x, const struct store_owners *
 
 static void check_owners(struct store_setup *x, const struct store_owners *found)
 {
-    if (!found->complete) {
-        refuse(x, SLUICE_E_IN_USE, 0, "the prefix has too many objects under " STORE_OWNERS);
-    } else if (x->take_over) {
+    if (x->take_over) {
         prepare_take_over(x, found);
     } else if ((x->first || (x->moves && !found->has_own)) && found->claims > 0) {
         x->created_marker = false; /* the other cluster may rely on it */
@@ -321,7 +319,8 @@ static void on_marker_written(struct object_request *r)
     struct store_setup *x = r->user;
     if (accept_response(r, "write an object")) {
         x->created_marker = r->status == 0;
-        submit_request(x, store_owners_request(), on_owners_listed);
+        submit_request(x, store_owners_request(x->take_over ? x->next->owner : 0),
+                       on_owners_listed);
     }
     object_request_free(r);
 }
@@ -366,7 +365,8 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
         r->len = strlen(STORE_MARKER_TEXT);
         submit_request(x, r, on_marker_written);
     } else {
-        submit_request(x, store_owners_request(), on_owners_listed);
+        submit_request(x, store_owners_request(x->take_over ? x->next->owner : 0),
+                       on_owners_listed);
     }
 }
 

@@ -165,7 +165,7 @@ static void on_scanned(struct object_request *r)
             scan_object(x, r->entries[i].name);
         }
     }
-    x->finished = r->n_entries < SCAN_PAGE || strcmp(x->after, r->after) == 0;
+    x->finished = !r->truncated;
     object_request_free(r);
     if (!x->finished) {
         list_objects(x, STORE_EXTENTS, SCAN_PAGE, on_scanned);
@@ -279,21 +279,18 @@ static void on_purge_listed(struct object_request *r)
     for (size_t i = 0; i < r->n_entries; i++) {
         struct store_tombstone t;
         const char *name = r->entries[i].name;
-        /* The listing is not trusted to respect its prefix and start. */
-        if (strncmp(name, r->name, strlen(r->name)) == 0 && strcmp(name, x->after) > 0) {
-            memcpy(x->after, name, sizeof x->after);
-            if (parse_object(name, x->c->store->config.m->owner, &t)) {
-                r->entries[n++] = r->entries[i];
-            }
+        memcpy(x->after, name, sizeof x->after);
+        if (parse_object(name, x->c->store->config.m->owner, &t)) {
+            r->entries[n++] = r->entries[i];
         }
     }
-    x->more = r->n_entries == OBJECT_LIST_MAX && strcmp(x->after, r->after) != 0;
+    x->more = r->truncated;
     if (n > 0) {
         x->deletion = object_request_new(OBJECT_DELETE, "");
         x->deletion->entries = r->entries;
         x->deletion->n_entries = n;
         r->entries = NULL;
-        submit_request(x, store_owners_request(), on_owners_listed);
+        submit_request(x, store_owners_request(x->c->store->config.m->owner), on_owners_listed);
     } else {
         continue_purge(x);
     }

@@ -7,6 +7,7 @@
 #include "server/salvage/salvage_impl.h"
 #include "server/store/lane_store.h"
 #include "server/store/store_claim.h"
+#include "server/store/store_newest.h"
 #include "server/store/store_open.h"
 #include "server/store/store_upload.h"
 
@@ -19,23 +20,38 @@ static void on_response(struct object_request *r)
     env_stop(((struct salvage *)r->user)->env);
 }
 
-/* Returns the completed request, which the caller frees. */
-static struct object_request *request(struct salvage *x, enum object_op op, const char *name,
-                                      size_t len)
+static bool run_request(struct salvage *x, struct object_request *r)
 {
-    struct object_request *r = object_request_new(op, name);
-    r->len = len;
     object_store_submit(x->objects, r, on_response, x);
     x->options->run(x->env);
-    if (r->status != 0) {
-        err_set(x->error, "cannot %s %s: %s", op == OBJECT_LIST ? "list" : "read", name, r->error);
-    }
+    return r->status == 0 || err_fail(x->error, "cannot %s %s: %s",
+                                      r->op == OBJECT_LIST ? "list" : "read", r->name, r->error);
+}
+
+/* Returns the completed request, which the caller frees. */
+static struct object_request *get_object(struct salvage *x, const char *name, size_t len)
+{
+    struct object_request *r = object_request_new(OBJECT_GET, name);
+    r->len = len;
+    run_request(x, r);
     return r;
+}
+
+static bool find_newest(struct salvage *x, const char *prefix, struct store_newest *newest)
+{
+    bool ok = true;
+    for (struct object_request *r = store_newest_start(newest, prefix), *next; r != NULL;
+         r = next) {
+        ok = run_request(x, r);
+        next = store_newest_continue(newest, r);
+        object_request_free(r);
+    }
+    return ok;
 }
 
 bool salvage_check_object(struct salvage *x, const char *name, bool *exists)
 {
-    struct object_request *r = request(x, OBJECT_GET, name, 1);
+    struct object_request *r = get_object(x, name, 1);
     *exists = r->status == 0;
     bool ok = *exists || r->status == -ENOENT;
     object_request_free(r);
@@ -107,7 +123,7 @@ static bool check_claim(struct salvage *x, const char *name)
 {
     size_t len;
     uint8_t *text = store_claim_text(x->identity.cluster_id, &len);
-    struct object_request *r = request(x, OBJECT_GET, name, CLAIM_BYTES_MAX);
+    struct object_request *r = get_object(x, name, CLAIM_BYTES_MAX);
     bool ok = r->status == 0 &&
               ((r->len == len && memcmp(r->data, text, len) == 0) ||
                err_fail(x->error, "another cluster owns this store, or has been "
@@ -120,24 +136,16 @@ static bool check_claim(struct salvage *x, const char *name)
 /* Sets the number as which the salvage writes. */
 static bool check_owners(struct salvage *x)
 {
-    struct object_request *r = request(x, OBJECT_LIST, STORE_OWNERS, OBJECT_LIST_MAX);
-    const char *newest = NULL;
-    for (size_t i = 0; r->status == 0 && i < r->n_entries; i++) {
-        struct store_claim claim;
-        if (store_claim_parse(r->entries[i].name, &claim) && claim.owner >= x->owner) {
-            x->owner = claim.owner;
-            newest = r->entries[i].name;
-        }
+    struct store_newest newest;
+    if (!find_newest(x, STORE_OWNERS, &newest)) {
+        return false;
     }
-    x->owner++;
-    bool ok =
-        r->status == 0 &&
-        (newest != NULL
-             ? check_claim(x, newest)
-             : x->elsewhere || err_fail(x->error, "the cluster's store has no claims: if its "
-                                                  "objects are lost, salvage to an unused prefix"));
-    object_request_free(r);
-    return ok;
+    x->owner = newest.owner + 1;
+    if (newest.name[0] != '\0') {
+        return check_claim(x, newest.name);
+    }
+    return x->elsewhere || err_fail(x->error, "the cluster's store has no claims: if its objects "
+                                              "are lost, salvage to an unused prefix");
 }
 
 static bool use_state(struct salvage *x, const struct object_request *r)
@@ -165,12 +173,13 @@ static bool use_state(struct salvage *x, const struct object_request *r)
 
 static bool load_newest_state(struct salvage *x)
 {
-    struct object_request *listing = request(x, OBJECT_LIST, STORE_STATES, OBJECT_LIST_MAX);
-    const char *name = listing->status == 0 ? backup_state_find_newest(listing) : NULL;
-    struct object_request *r = name != NULL ? request(x, OBJECT_GET, name, OBJECT_BYTES_MAX) : NULL;
-    bool ok = listing->status == 0 && (r == NULL || (r->status == 0 && use_state(x, r)));
-    object_request_free(r);
-    object_request_free(listing);
+    struct store_newest newest;
+    bool ok = find_newest(x, STORE_STATES, &newest);
+    if (ok && newest.name[0] != '\0') {
+        struct object_request *r = get_object(x, newest.name, OBJECT_BYTES_MAX);
+        ok = r->status == 0 && use_state(x, r);
+        object_request_free(r);
+    }
     return ok;
 }
 

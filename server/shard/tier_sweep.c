@@ -105,8 +105,8 @@ static size_t choose_expired(struct lane_tier *t, struct object_request *list)
     uint64_t first = min_u64(t->sweeping->tier->sweep_to, t->sweeping->state.first);
     size_t prefix = strlen(list->name), n = 0;
     t->sweep_after[0] = '\0';
-    if (list->n_entries == LIST_NAMES) {
-        memcpy(t->sweep_after, list->entries[LIST_NAMES - 1].name, sizeof t->sweep_after);
+    if (list->truncated) {
+        memcpy(t->sweep_after, list->entries[list->n_entries - 1].name, sizeof t->sweep_after);
     }
     for (size_t i = 0; i < list->n_entries; i++) {
         const char *name = list->entries[i].name;
@@ -133,7 +133,7 @@ static void objects_listed(struct object_request *r)
             t->sweep_deletion->entries = r->entries;
             t->sweep_deletion->n_entries = n;
             r->entries = NULL;
-            submit(t, store_owners_request(), owners_listed);
+            submit(t, store_owners_request(t->lane->store->owner), owners_listed);
         } else {
             continue_sweep(t);
         }

@@ -49,20 +49,6 @@ bool backup_state_name_parse(const char *name, struct backup_state_name *out)
     return ok;
 }
 
-const char *backup_state_find_newest(const struct object_request *listing)
-{
-    const char *newest = NULL;
-    for (size_t i = 0; i < listing->n_entries; i++) {
-        struct backup_state_name parsed;
-        const char *name = listing->entries[i].name;
-        if (backup_state_name_parse(name, &parsed) &&
-            (newest == NULL || strcmp(name, newest) > 0)) {
-            newest = name;
-        }
-    }
-    return newest;
-}
-
 void tail_name_format(const struct tail_place *p, char out[OBJECT_NAME_MAX])
 {
     snprintf(out, OBJECT_NAME_MAX, STORE_TAILS "%016" PRIx64 "-%016" PRIx64, p->round, p->nonce);

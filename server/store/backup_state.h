@@ -33,8 +33,6 @@ struct backup_state_name {
 };
 void backup_state_name_format(const struct backup_state_name *n, char out[OBJECT_NAME_MAX]);
 bool backup_state_name_parse(const char *name, struct backup_state_name *out);
-/* Returns the newest state in a listing of STORE_STATES, or NULL. */
-const char *backup_state_find_newest(const struct object_request *listing);
 void tail_name_format(const struct tail_place *p, char out[OBJECT_NAME_MAX]);
 bool tail_name_parse(const char *name, uint64_t *round);
 

@@ -80,10 +80,10 @@ bool lane_store_is_short_of_space(const struct lane *l, uint32_t node)
     return l->store != NULL && store_config_is_short_of_space(l->store->config->m, node);
 }
 
-struct object_request *store_owners_request(void)
+struct object_request *store_owners_request(uint32_t owner)
 {
     struct object_request *r = object_request_new(OBJECT_LIST, STORE_OWNERS);
-    r->len = OBJECT_LIST_MAX;
+    store_sequence_prefix(STORE_OWNERS, owner, 0, r->after);
     return r;
 }
 

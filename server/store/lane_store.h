@@ -39,9 +39,10 @@ bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16]);
 /* Returns true if the controller has found the node's disk to be nearly full. */
 bool lane_store_is_short_of_space(const struct lane *l, uint32_t node);
 
-/* Returns a request that lists STORE_OWNERS. To delete objects, first choose them, then submit this
- * request, and go on only if lane_store_is_owner() accepts its result (T11). */
-struct object_request *store_owners_request(void);
+/* Returns a request that lists the claims of `owner` and later owners. To delete objects, first
+ * choose them, then submit this request, and go on only if lane_store_is_owner() accepts its result
+ * (T11). */
+struct object_request *store_owners_request(uint32_t owner);
 /* Returns true if the request succeeded, and shows this cluster's claim and no competing one. */
 bool lane_store_is_owner(const struct lane *l, const struct object_request *owners);
 

@@ -20,6 +20,12 @@ bool store_parse_hex(const char **p, unsigned digits, uint64_t *out)
     return true;
 }
 
+void store_sequence_prefix(const char *prefix, uint32_t owner, uint64_t sequence,
+                           char out[OBJECT_NAME_MAX])
+{
+    snprintf(out, OBJECT_NAME_MAX, "%s%08" PRIx32 "-%016" PRIx64, prefix, owner, sequence);
+}
+
 void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX])
 {
     sluice_assert(m->n_tokens > 0);
@@ -74,7 +80,7 @@ void store_owners_evaluate(const Sluice__StoreConfig *m, const struct object_req
     if (listing->status != 0) {
         return;
     }
-    out->complete = listing->n_entries < OBJECT_LIST_MAX;
+    out->complete = !listing->truncated;
     for (size_t i = 0; i < listing->n_entries; i++) {
         struct store_claim claim;
         if (store_claim_parse(listing->entries[i].name, &claim)) {

@@ -19,6 +19,10 @@ struct store_claim {
  * false if there are fewer. */
 bool store_parse_hex(const char **p, unsigned digits, uint64_t *out);
 
+/* Writes the start of the names of the claims or states with an owner and a serial or round. */
+void store_sequence_prefix(const char *prefix, uint32_t owner, uint64_t sequence,
+                           char out[OBJECT_NAME_MAX]);
+
 /* Writes the name of the configuration's newest claim. */
 void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX]);
 /* Returns the contents of a claim, which the caller frees. */
@@ -28,7 +32,7 @@ bool store_claim_parse(const char *name, struct store_claim *out);
 
 /* The result of comparing a listing of the claims with a configuration. */
 struct store_owners {
-    bool complete;    /* the listing succeeded and has all claims */
+    bool complete;    /* the listing succeeded and is not truncated */
     size_t claims;    /* of any owner */
     uint32_t highest; /* owner number; 0 without claims */
     bool has_own;     /* a claim has a token from the configuration */

@@ -121,12 +121,17 @@ class Store(http.server.BaseHTTPRequestHandler):
 
     def list_objects(self, query: dict[str, str]) -> None:
         start = "" if self.fault == "ignores-start" else query.get("start-after", "")
-        after = unquote(query.get("continuation-token", "")) or start
+        token = query.get("continuation-token", "")
+        after = unquote(token.removeprefix("*")) or start
         prefix = query.get("prefix", "")
         keys = sorted(k for b, k in objects if b == self.bucket and k.startswith(prefix))
         keys = [k for k in keys if k > after]
         page = keys[: 1 if self.fault == "repeats" else min(int(query.get("max-keys", 1000)), 400)]
         xml = "<ListBucketResult><EncodingType>url</EncodingType>"
+        if token and token[0] not in "*!":  # S3 returns empty pages while it skips delete markers
+            xml += "<IsTruncated>true</IsTruncated>"
+            xml += f"<NextContinuationToken>*{token}</NextContinuationToken>"
+            return self.respond(f"{xml}</ListBucketResult>".encode())
         for key in page[::-1] if self.fault == "reverses" else page:
             size = len(objects[self.bucket, key])
             xml += f"<Contents><Key>{quote(key)}</Key><Size>{size}</Size></Contents>"

@@ -178,6 +178,10 @@ static void test_full_pages(void **state)
         assert_true(i >= OBJECT_LIST_MAX || strcmp(page->entries[i].name, puts[i]->name) == 0);
         object_request_free(puts[i]);
     }
+    assert_true(page->truncated);
+    struct object_request *all = execute(store, object_request_new(OBJECT_LIST, "p/"), 0);
+    assert_true(all->n_entries == ARRAY_LEN(puts) && !all->truncated);
+    object_request_free(all);
     page->op = OBJECT_DELETE;
     expect_status(store, page, 0);
     expect_names(store, list_request("p/", "", OBJECT_LIST_MAX), "p/1000 p/1001 ");

@@ -130,7 +130,7 @@ static void test_each_claim_is_own_rival_or_ignored(void **state)
     m.serial = 27;
     m.tokens = (uint64_t[]){7, 300};
     m.n_tokens = 2;
-    struct object_request *r = store_owners_request();
+    struct object_request *r = store_owners_request(m.owner);
     r->entries = xcalloc(OBJECT_LIST_MAX, sizeof *r->entries);
     r->n_entries = 1;
     struct store_owners found;
@@ -142,11 +142,12 @@ static void test_each_claim_is_own_rival_or_ignored(void **state)
         assert_int_equal(found.has_rival, cases[i].rival);
         assert_int_equal(store_owners_confirm(&found), cases[i].own);
     }
-    /* A rival, a full page that may hide one, and a failure each forbid deletions. */
+    /* A rival, a truncated listing that may hide one, and a failure each forbid deletions. */
     snprintf(r->entries[0].name, OBJECT_NAME_MAX, "%s", cases[0].name);
-    r->n_entries = OBJECT_LIST_MAX;
+    r->truncated = true;
     store_owners_evaluate(&m, r, &found);
     assert_false(store_owners_confirm(&found));
+    r->truncated = false;
     r->n_entries = 2;
     snprintf(r->entries[1].name, OBJECT_NAME_MAX, "%s", cases[5].name);
     store_owners_evaluate(&m, r, &found);

@@ -471,6 +471,67 @@ STORY(a_drill_writes_nothing_and_a_newer_state_fences)
     CHECK(object_sim_read(tier.store, text, &len) != NULL);
 }
 
+/* Writes states or claims with the sequence numbers 0, stride, 2 * stride, ... */
+static void write_old_objects(bool states, uint32_t owner, unsigned n, unsigned stride)
+{
+    for (unsigned i = 0; i < n; i++) {
+        char name[OBJECT_NAME_MAX];
+        snprintf(name, sizeof name, "owner/%08x-%016x-%016x", owner, i * stride, i);
+        if (states) {
+            backup_state_name_format(
+                &(struct backup_state_name){.owner = owner, .round = i * stride, .attempt = i},
+                name);
+        }
+        object_sim_write(tier.store, name, "x", 1);
+    }
+}
+
+/* A replica of a bucket receives no deletions. */
+STORY(a_restore_finds_the_newest_of_many_states_and_claims)
+{
+    backup_open(w);
+    put_batches(w, 10, 100);
+    await_recovery_point(w);
+    lose_cluster(w);
+    write_old_objects(false, 7, 2500, 1);
+    write_old_objects(false, 8, 1, 1);
+    write_old_objects(true, 0, 2500, 1);
+    write_old_objects(true, 1, 2500, 0);
+    restore_cluster(w);
+    CHECK(tier.batches == 10 && describe_store(w)->owner == 9);
+    write_old_objects(false, 9, 2500, 0);
+    run_ms(w, 25000);
+    CHECK(list_objects(STORE_STATES) <= 2 && list_objects("owner/00000009") <= 2);
+    CHECK(describe_store(w)->error[0] == '\0');
+}
+
+/* T10 */
+STORY(keys_are_pending_until_the_last_of_many_states_is_deleted)
+{
+    backup_open(w);
+    await_recovery_point(w);
+    write_old_objects(true, 0, 4000, 1);
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    change_key(w, &m, KEY_CHANGE(CREATE));
+    for (unsigned i = 0; i == 0 || describe_store(w)->backup->keys_pending; i++) {
+        CHECK(i < 100);
+        run_ms(w, 500);
+    }
+    CHECK(object_sim_list(tier.store, STORE_STATES, NULL, 0) <= 2);
+}
+
+/* T11 */
+STORY(a_newer_state_after_many_old_ones_fences)
+{
+    backup_open(w);
+    await_recovery_point(w);
+    set_faults(&(struct object_sim_faults){.ops = 1u << OBJECT_DELETE, .deny = true});
+    write_old_objects(true, 0, 1100, 1);
+    write_old_objects(true, 1, 2, 1000);
+    run_ms(w, 5000);
+    CHECK(describe_store(w)->state == SLUICE__STORE_REPLY__STATE__FENCED);
+}
+
 STORY(a_cluster_in_use_inspects_no_foreign_store_with_its_own_access)
 {
     backup_open(w);
@@ -528,6 +589,9 @@ int main(void)
         cmocka_unit_test(a_deleted_stream_is_restored_until_its_time_is_over),
         cmocka_unit_test(a_reused_name_does_not_hide_a_deleted_stream),
         cmocka_unit_test(a_drill_writes_nothing_and_a_newer_state_fences),
+        cmocka_unit_test(a_restore_finds_the_newest_of_many_states_and_claims),
+        cmocka_unit_test(keys_are_pending_until_the_last_of_many_states_is_deleted),
+        cmocka_unit_test(a_newer_state_after_many_old_ones_fences),
         cmocka_unit_test(a_cluster_in_use_inspects_no_foreign_store_with_its_own_access),
         cmocka_unit_test(a_hanging_store_delays_no_put_and_no_shutdown),
     };
