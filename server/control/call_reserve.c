@@ -6,6 +6,7 @@
 #include "server/access/iam_rights.h"
 #include "server/access/role.h"
 #include "server/control/controller_iam.h"
+#include "server/keys/environment.h"
 #include "server/policy/policy.h"
 
 static enum reserve_tier classify_document(const char *document, enum policy_use use, bool replaces)
@@ -138,7 +139,14 @@ bool job_change_revokes(const Sluice__JobChange *m)
 static enum reserve_tier classify_job(const struct rights *r, const void *message)
 {
     (void)r;
-    return job_change_revokes(message) ? RESERVE_ALL : RESERVE_NONE;
+    const Sluice__JobChange *m = message;
+    if (m->job->function != NULL) { /* this copy of the request is about to be freed */
+        environment_wipe(m->job->function);
+    }
+    if (m->connection != NULL) {
+        explicit_bzero(m->connection->secret, strlen(m->connection->secret));
+    }
+    return job_change_revokes(m) ? RESERVE_ALL : RESERVE_NONE;
 }
 
 static enum reserve_tier classify_call(const struct call *call)

@@ -523,8 +523,11 @@ static const char no_administrator[] =
 
 int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX])
 {
+    enum { ADMINISTRATOR_BYTES = 4 << 10 }; /* of each object, kept for a Deny */
+    const struct access_object *o = access_state_find(c->map->access, e->type, e->account, e->name);
     uint32_t max = access_body_max(e->type, e->name);
-    if (e->n > max) {
+    max -= e->reserve < RESERVE_ADMINISTRATOR ? ADMINISTRATOR_BYTES : 0;
+    if (e->n > max && (o == NULL || e->n > o->n)) {
         return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
     }
     if (too_much(c, e)) {

@@ -78,7 +78,8 @@ static void review_key(struct policy_review *x, const struct cluster_key *k)
 
 void policy_review_step(struct controller *c)
 {
-    const struct cluster_map *map = c->map;
+    const struct cluster_map *map =
+        controller_now(c) >= c->review_after_ms ? controller_fresh_map(c) : NULL;
     if (map == NULL || map->access == NULL || map->keys == NULL || !settings_auth(c->settings)) {
         return;
     }
