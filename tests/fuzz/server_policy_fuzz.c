@@ -2,6 +2,28 @@
 #include "fuzz.h"
 
 #include "server/policy/policy.h"
+#include "server/policy/policy_retire.h"
+
+static bool all_are_deleted(const void *arg, bool role, const char *account, const char *name)
+{
+    (void)arg;
+    (void)role;
+    (void)account;
+    (void)name;
+    return true;
+}
+
+/* Retiring principals keeps a text's length, and a valid policy valid. */
+static void check_stored_text(char *json, enum policy_use use, bool valid)
+{
+    char err[256];
+    size_t n = strlen(json);
+    policy_free(policy_recover_denials(json));
+    policy_retire_principals(json, all_are_deleted, NULL);
+    struct policy *retired = policy_parse(json, n, use, err);
+    sluice_assert(strlen(json) == n && (retired != NULL || !valid));
+    policy_free(retired);
+}
 
 static char *line_cut(char **p, char *end)
 {
@@ -36,6 +58,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const struct policy_request without = {.action = action, .resource = resource, .principal = r.principal, .account = r.account, .context = context, .n_context = 2};
         sluice_assert(!lasting || effect == policy_judge(policy, &without, NULL)); /* it looked only at who asks and from where */
     }
+    *end = '\0';
+    check_stored_text(p, use, policy != NULL && p + strlen(p) == end);
     policy_free(policy);
     free(json);
     free(copy);

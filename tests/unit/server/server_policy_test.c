@@ -164,8 +164,6 @@ static void conditions(void **state)
         {"'StringLike':{'a:k':'X*'}", "a:k=xy", false},
         {"'StringNotLike':{'a:k':'x*'}", "a:k=xy", false},
         {"'StringEquals':{'a:k':'${a:none}'}", "a:k=", false},
-        {"'StringNotEquals':{'a:k':'${a:none}'}", "a:k=x", false}, /* a variable without a value fits nothing, nor does its opposite */
-        {"'StringEquals':{'a:k':'${a:two}'}", "a:k=x;a:two=x,y", false},
         /* Keys that the request lacks */
         {"'StringEquals':{'a:k':'x'}", "", false},
         {"'StringNotEquals':{'a:k':'x'}", "", true},
@@ -196,7 +194,6 @@ static void conditions(void **state)
         {"'NumericLessThanEquals':{'s3:max-keys':'10'}", "s3:max-keys=10", true},
         {"'NumericGreaterThan':{'a:k':'-1'}", "a:k=0", true},
         {"'NumericGreaterThanEquals':{'a:k':'10'}", "a:k=9.99", false},
-        {"'NumericLessThan':{'a:k':'10'}", "a:k=x", false},
         /* Times */
         {"'DateGreaterThan':{'aws:CurrentTime':'2020-04-01T00:00:00Z'}", "aws:CurrentTime=2020-04-01T00:00:01Z", true},
         {"'DateLessThan':{'aws:CurrentTime':'2020-06-30T23:59:59Z'}", "aws:CurrentTime=2020-07-01T00:00:00Z", false},
@@ -252,6 +249,30 @@ static void conditions(void **state)
         if (judge(policy, POLICY_OF_IDENTITY, (struct policy_request){0}, rows[i].context, NULL) != (rows[i].holds ? POLICY_DENIES : POLICY_SILENT)) {
             fail_msg("%s with %s does%s hold", rows[i].condition, rows[i].context, rows[i].holds ? " not" : "");
         }
+    }
+}
+
+static void doubtful_conditions_deny_and_never_allow(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"'StringNotEquals':{'a:k':'${a:none}'}", "a:k=x"},
+        {"'StringEquals':{'a:k':'${a:two}'}", "a:k=x;a:two=x,y"},
+        {"'StringEquals':{'a:k':'${a:v}'}", "a:k=x;a:v=\1"},
+        {"'StringEquals':{'a:k':'x'}", "a:K=y;a:k=x"},
+        {"'StringEquals':{'a:k':'x'}", "a:k=x;a:k=y"},
+        {"'NumericLessThan':{'a:k':'10'}", "a:k=x"},
+        {"'DateLessThan':{'a:k':'2020-01-01'}", "a:k=x"},
+        {"'IpAddress':{'a:k':'fe80::/10'}", "a:k=fe80::1%eth0"},
+    };
+    for (size_t i = 0; i < 2 * ARRAY_LEN(rows); i++) {
+        char policy[TEXT];
+        snprintf(policy, sizeof policy,
+                 "{'Version':'2012-10-17','Statement':{'Effect':'%s','Action':'*','Resource':'*',"
+                 "'Condition':{%s}}}", i % 2 ? "Deny" : "Allow", rows[i / 2][0]);
+        assert_int_equal(
+            judge(policy, POLICY_OF_IDENTITY, (struct policy_request){0}, rows[i / 2][1], NULL),
+            i % 2 ? POLICY_DENIES : POLICY_SILENT);
     }
 }
 
@@ -574,7 +595,8 @@ static void every_short_pattern(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(actions_and_resources),       cmocka_unit_test(variables_need_the_newer_version), cmocka_unit_test(conditions), cmocka_unit_test(principals),
+        cmocka_unit_test(actions_and_resources),       cmocka_unit_test(variables_need_the_newer_version), cmocka_unit_test(conditions),
+        cmocka_unit_test(doubtful_conditions_deny_and_never_allow), cmocka_unit_test(principals),
         cmocka_unit_test(deny_wins_wherever_it_stands), cmocka_unit_test(answers_that_last),               cmocka_unit_test(refusals_say_why), cmocka_unit_test(bounds),
         cmocka_unit_test(many_wildcards_take_no_time), cmocka_unit_test(a_deny_has_its_keys), cmocka_unit_test(every_short_pattern),
         cmocka_unit_test(an_allow_is_no_wider_than_it_says), cmocka_unit_test(partitions),
