@@ -29,6 +29,7 @@ struct agent {
     const struct agent_options *options;
     struct flow *flows;
     size_t n;
+    struct retained_entries retained;
     struct flow_reader reader;
     struct sluice_publisher *publisher;
     int wake_fd;
@@ -82,7 +83,7 @@ static void write_checkpoints(struct agent *a, uint64_t now)
 {
     size_t files = 0;
     strbuf_truncate(&a->out, 0);
-    checkpoint_print(a->flows, a->n, &a->out);
+    checkpoint_print(a->flows, a->n, &a->retained, &a->out);
     write_file(a, a->options->checkpoint_file, "the checkpoints", &a->checkpoint_code);
     for (size_t i = 0; i < a->n; i++) {
         files += a->flows[i].n_files;
@@ -94,7 +95,7 @@ static void write_checkpoints(struct agent *a, uint64_t now)
 static void write_metrics(struct agent *a, uint64_t now)
 {
     strbuf_truncate(&a->out, 0);
-    metrics_print(a->flows, a->n, &a->out);
+    metrics_print(a->flows, a->n, &a->retained, &a->out);
     if (a->publisher != NULL) {
         size_t size = sluice_publisher_metrics(a->publisher, NULL, 0) + 4096;
         size_t n = sluice_publisher_metrics(a->publisher, strbuf_reserve(&a->out, size), size);
@@ -262,7 +263,8 @@ static bool import_kinesis_checkpoints(struct agent *a)
 {
     const char *path = a->options->kinesis_checkpoints;
     char err[ERR_MAX];
-    int files = path != NULL ? takeover_import(path, a->flows, a->n, now_ms(), err) : 0;
+    int files =
+        path != NULL ? takeover_import(path, a->flows, a->n, &a->retained, now_ms(), err) : 0;
     if (files < 0) {
         agent_log("cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to start "
                   "from initialPosition",
@@ -288,7 +290,7 @@ static bool load_checkpoints(struct agent *a)
         agent_log("cannot read the checkpoints in %s: %s", path, strerror(errno));
         return false;
     }
-    int code = checkpoint_load(a->flows, a->n, text, n, now_ms(), err);
+    int code = checkpoint_load(a->flows, a->n, &a->retained, text, n, now_ms(), err);
     free(text);
     if (code != 0) {
         agent_log("invalid checkpoint file %s: %s. Specify another file, or delete it to start "
@@ -326,6 +328,7 @@ int agent_run(const struct agent_options *o)
         flow_close(&a.flows[i]);
     }
     free(a.flows);
+    retained_free(&a.retained);
     free(a.reader.block);
     strbuf_free(&a.reader.decoded);
     strbuf_free(&a.out);

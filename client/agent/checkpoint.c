@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "client/agent/file_list.h"
 #include "client/agent/text.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -41,6 +40,8 @@ static void add_marks(struct strbuf *out, const struct logfile *c)
 static void add_logfile(struct strbuf *out, const struct flow *f, const struct logfile *c)
 {
     const struct read_position *at = &c->acked;
+    /* Batches in flight end with the process. The next run must find their file or report it. */
+    bool finished = c->finished && c->batches_in_flight == 0;
     strbuf_puts(out, "  {");
     add_string_member(out, "stream", f->settings->stream);
     strbuf_puts(out, ", ");
@@ -54,8 +55,7 @@ static void add_logfile(struct strbuf *out, const struct flow *f, const struct l
                   at->position, logfile_data_size(c), c->mtime_ns, (uint64_t)c->dev,
                   (uint64_t)c->ino, c->head.n, c->head.hash, at->before.n, at->before.hash,
                   at->in_long_line ? ", \"in_long_line\": true" : "",
-                  c->rotated ? ", \"rotated\": true" : "",
-                  c->finished ? ", \"finished\": true" : "");
+                  c->rotated ? ", \"rotated\": true" : "", finished ? ", \"finished\": true" : "");
     if (c->marks[0].position > 0) {
         add_marks(out, c);
     }
@@ -66,10 +66,21 @@ static void add_logfile(struct strbuf *out, const struct flow *f, const struct l
         strbuf_puts(out, ", ");
         add_string_member(out, "target", c->target);
     }
+    if (f->processing != 0) {
+        strbuf_printf(out, ", \"processing\": %" PRIu64, f->processing);
+    }
     strbuf_add(out, "}", 1);
 }
 
-void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
+static void add_retained(struct strbuf *out, const char *comma, const struct strbuf *entries)
+{
+    if (entries->len > 0) {
+        strbuf_printf(out, "%s%s", comma, entries->data + 1);
+    }
+}
+
+void checkpoint_print(struct flow *flows, size_t n, const struct retained_entries *retained,
+                      struct strbuf *out)
 {
     const char *comma = "";
     strbuf_printf(out, "{\"version\": %d,\n \"flows\": [", VERSION);
@@ -83,6 +94,7 @@ void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
             strbuf_printf(out, ", \"since\": %" PRIu64 "}", flows[i].since_ns);
         }
     }
+    add_retained(out, comma, &retained->patterns);
     strbuf_puts(out, "],\n \"files\": [");
     comma = "";
     for (size_t i = 0; i < n; i++) {
@@ -94,6 +106,7 @@ void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
             comma = ",";
         }
     }
+    add_retained(out, comma, &retained->files);
     strbuf_puts(out, "]}\n");
 }
 
@@ -134,24 +147,10 @@ static uint64_t read_number(const json_t *o, const char *key)
     return v > 0 ? (uint64_t)v : 0;
 }
 
-struct flow *checkpoint_find_flow(struct flow *flows, size_t n, const char *stream,
-                                  const char *name, dev_t dev, ino_t ino)
+/* Parses the log file of an element of "files". Returns NULL if it is invalid. */
+static struct logfile *read_logfile(const json_t *o, uint64_t now_ms)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (strcmp(flows[i].settings->stream, stream) == 0 &&
-            file_is_selected(flows[i].settings, name) &&
-            (ino == 0 || flow_find(&flows[i], dev, ino) == NULL) &&
-            flows[i].n_files < FLOW_FILES_MAX) {
-            return &flows[i];
-        }
-    }
-    return NULL;
-}
-
-static bool load_file_entry(struct flow *flows, size_t n, const json_t *o, uint64_t now_ms)
-{
-    const char *stream = json_string_value(json_object_get(o, "stream")),
-               *name = json_string_value(json_object_get(o, "name")),
+    const char *name = json_string_value(json_object_get(o, "name")),
                *file = json_string_value(json_object_get(o, "file"));
     uint64_t time_ns = read_number(o, "modified");
     struct stat current,
@@ -159,8 +158,8 @@ static bool load_file_entry(struct flow *flows, size_t n, const json_t *o, uint6
               .st_ino = read_number(o, "inode"),
               .st_size = (off_t)read_number(o, "size"),
               .st_mtim = {(time_t)(time_ns / 1000000000u), (long)(time_ns % 1000000000u)}};
-    if (stream == NULL || name == NULL || file == NULL || name[0] != '/' || file[0] != '/') {
-        return false;
+    if (name == NULL || file == NULL || name[0] != '/' || file[0] != '/') {
+        return NULL;
     }
     if (stat(file, &current) == 0 && current.st_ino == st.st_ino) {
         st.st_dev = current.st_dev; /* device numbers can change at a reboot or remount */
@@ -168,12 +167,8 @@ static bool load_file_entry(struct flow *flows, size_t n, const json_t *o, uint6
     struct read_position at = {.position = read_number(o, "position"),
                                .before = read_fingerprint(o, "before"),
                                .in_long_line = json_is_true(json_object_get(o, "in_long_line"))};
-    struct flow *f = checkpoint_find_flow(flows, n, stream, name, st.st_dev, st.st_ino);
     if (at.before.n > at.position) {
-        return false;
-    }
-    if (f == NULL) { /* no configured flow reads this file any more */
-        return true;
+        return NULL;
     }
     struct logfile *c = logfile_new(file, &st);
     free(c->name);
@@ -193,34 +188,58 @@ static bool load_file_entry(struct flow *flows, size_t n, const json_t *o, uint6
     c->target = target != NULL && target[0] == '/' ? xstrdup(target) : NULL;
     c->poll_due_ms = c->finished || c->ino == 0 ? UINT64_MAX : 0;
     c->changed_ms = now_ms;
-    flow_add(f, c);
+    return c;
+}
+
+static struct saved_entry read_entry(json_t *o)
+{
+    return (struct saved_entry){.json = o,
+                                .stream = json_string_value(json_object_get(o, "stream")),
+                                .removed_s = read_number(o, "removed"),
+                                .pattern = json_string_value(json_object_get(o, "pattern")),
+                                .since_ns = read_number(o, "since"),
+                                .processing = read_number(o, "processing")};
+}
+
+/* The caller calls free_saved_entries(), also after a failure. */
+static bool read_saved_entries(const json_t *root, struct saved_entries *saved, uint64_t now_ms,
+                               char err[ERR_MAX])
+{
+    const json_t *patterns = json_object_get(root, "flows"),
+                 *files = json_object_get(root, "files");
+    saved->patterns = xcalloc(json_array_size(patterns) + 1, sizeof *saved->patterns);
+    saved->files = xcalloc(json_array_size(files) + 1, sizeof *saved->files);
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        struct saved_entry e = read_entry(json_array_get(patterns, i));
+        if (e.stream != NULL && e.pattern != NULL && e.pattern[0] == '/') {
+            saved->patterns[saved->n_patterns++] = e;
+        }
+    }
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        struct saved_entry e = read_entry(json_array_get(files, i));
+        e.file = e.stream != NULL ? read_logfile(e.json, now_ms) : NULL;
+        if (e.file == NULL) {
+            return err_fail(err, "file entry %zu is invalid", i + 1);
+        }
+        saved->files[saved->n_files++] = e;
+    }
     return true;
 }
 
-/* Loads one element of "flows": sets `continued` on each flow with the same stream and pattern. */
-static void load_flow_entry(struct flow *flows, size_t n, const json_t *o)
+static void free_saved_entries(struct saved_entries *saved)
 {
-    const char *stream = json_string_value(json_object_get(o, "stream")),
-               *pattern = json_string_value(json_object_get(o, "pattern"));
-    for (size_t i = 0; i < n && stream != NULL && pattern != NULL; i++) {
-        const struct flow_settings *s = flows[i].settings;
-        for (size_t k = 0; k < s->n_patterns && strcmp(s->stream, stream) == 0; k++) {
-            if (strcmp(s->patterns[k], pattern) == 0) {
-                flows[i].continued = true;
-                flows[i].since_ns = read_number(o, "since");
-            }
-        }
+    for (size_t i = 0; i < saved->n_files; i++) {
+        logfile_free(saved->files[i].file);
     }
+    free(saved->files);
+    free(saved->patterns);
 }
 
-int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char err[ERR_MAX])
+int checkpoint_load(struct flow *flows, size_t n, struct retained_entries *retained,
+                    const char *text, size_t len, uint64_t now_ms, char err[ERR_MAX])
 {
     json_error_t e;
     json_t *root = json_loadb(text, len, 0, &e);
-    const json_t *o;
-    size_t i;
-    int code = 0;
     if (root == NULL || !json_is_array(json_object_get(root, "files"))) {
         err_set(err, "%s", root == NULL ? e.text : "it has no list of files");
         json_decref(root);
@@ -231,20 +250,17 @@ int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, 
         json_decref(root);
         return -1;
     }
-    json_array_foreach(json_object_get(root, "flows"), i, o)
-    {
-        load_flow_entry(flows, n, o);
+    struct saved_entries saved = {0};
+    bool valid = read_saved_entries(root, &saved, now_ms, err);
+    if (valid) {
+        resume_flows(flows, n, &saved);
     }
-    json_array_foreach(json_object_get(root, "files"), i, o)
-    {
-        if (!load_file_entry(flows, n, o, now_ms)) {
-            err_set(err, "file entry %zu is invalid", i + 1);
-            code = -1;
-            break;
-        }
+    if (valid && retained != NULL) {
+        retained_collect(retained, flows, n, &saved);
     }
+    free_saved_entries(&saved);
     json_decref(root);
-    return code;
+    return valid ? 0 : -1;
 }
 
 /* ---- files ---- */

@@ -6,21 +6,19 @@
 #ifndef SLUICE_AGENT_CHECKPOINT_H
 #define SLUICE_AGENT_CHECKPOINT_H
 
-#include "client/agent/flow.h"
+#include "client/agent/retained.h"
 #include "proto/util/err.h"
 
 enum { CHECKPOINT_FILE_MAX = 64 << 20 };
 
 /* Appends the contents of the checkpoint file for the n flows to out. */
-void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out);
-/* Loads a checkpoint file's contents into flows that have no log files yet. Returns 0, or -1 and
- * fills err if the contents are corrupt. */
-int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char err[ERR_MAX]);
-/* Returns the first flow that sends to `stream`, has a pattern that matches `name`, does not yet
- * follow the inode and is not full. Returns NULL if there is none. */
-struct flow *checkpoint_find_flow(struct flow *flows, size_t n, const char *stream,
-                                  const char *name, dev_t dev, ino_t ino);
+void checkpoint_print(struct flow *flows, size_t n, const struct retained_entries *retained,
+                      struct strbuf *out);
+/* Loads a checkpoint file's contents into flows that have no log files yet, and the remaining
+ * entries into the zeroed `retained` unless it is NULL. Returns 0, or -1 and fills err if
+ * the contents are corrupt. */
+int checkpoint_load(struct flow *flows, size_t n, struct retained_entries *retained,
+                    const char *text, size_t len, uint64_t now_ms, char err[ERR_MAX]);
 /* Replaces a file atomically. PATH.new is kept to reserve disk space for the next call, in case the
  * disk fills up. Returns 0 or -errno. */
 int file_replace(const char *path, const char *text, size_t n);

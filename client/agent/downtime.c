@@ -5,6 +5,7 @@
 
 #include "client/agent/loss.h"
 #include "client/agent/path_pattern.h"
+#include "client/agent/resume.h"
 #include "client/agent/rotation.h"
 #include "client/agent/rotation_scan.h"
 #include "proto/base.h"
@@ -17,7 +18,7 @@ struct downtime_search {
 uint64_t downtime_start_ns(const struct flow *f)
 {
     const struct logfile *c;
-    uint64_t newest = f->since_ns;
+    uint64_t newest = 0;
     TAILQ_FOREACH(c, &f->files, flow_link)
     {
         newest = max_u64(newest, c->mtime_ns);
@@ -49,19 +50,20 @@ static bool check_file(void *user, const char *path, int code)
     char log[PATH_MAX];
     struct stat st;
     if (code != 0 || stat(path, &st) != 0 || !S_ISREG(st.st_mode) ||
-        !file_newer(&st, f->since_ns) || flow_find(f, st.st_dev, st.st_ino) != NULL ||
+        flow_find(f, st.st_dev, st.st_ino) != NULL ||
         snprintf(log, sizeof log, "%s", path) >= PATH_MAX) {
         return true;
     }
     if (is_compressed(log)) {
         *strrchr(log, '.') = '\0';
     }
-    if (!find_log_name(f->settings, log)) {
+    if (!find_log_name(f->settings, log) || !resume_covers(f, log) ||
+        !file_newer(&st, resume_since_ns(f, log))) {
         return true;
     }
     if (!is_compressed(path) || is_gzip(path)) {
         rotation_scan(f, log, search->now_ms);
-    } else if (file_mtime_ns(&st) > search->start_ns) {
+    } else if (file_mtime_ns(&st) > max_u64(search->start_ns, resume_since_ns(f, log))) {
         loss_report_compressed(f, path);
     }
     return !f->full;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/agent/resume.h"
 #include "client/agent/rotation.h"
 #include "proto/base.h"
 
@@ -92,7 +93,7 @@ enum logfile_match file_match_moved(const struct flow *f, const struct logfile *
                                     struct file_entry *s, const char *log)
 {
     bool done = c->finished && logfile_data_size(c) <= c->read.position;
-    if (done && !file_newer(&s->st, f->since_ns)) {
+    if (done && !file_newer(&s->st, resume_since_ns(f, c->name))) {
         return LOGFILE_MATCH_NONE;
     }
     enum name_relation relation = relate_names(c, s, log);

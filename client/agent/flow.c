@@ -4,16 +4,34 @@
 
 #include "client/agent/file_list.h"
 #include "client/agent/records.h"
+#include "client/agent/resume.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
 /* space that a record of joined lines leaves for what dataProcessingOptions add */
 enum { JOINED_RESERVE = 4096 };
 
+static uint64_t hash_processing(const struct flow_settings *s)
+{
+    if (s->options == NULL && s->record_start == NULL && s->footer == NULL) {
+        return 0;
+    }
+    struct strbuf text = {0};
+    char *options = json_dumps(s->options, JSON_COMPACT | JSON_SORT_KEYS);
+    const char *parts[] = {options, s->record_start, s->footer};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        strbuf_printf(&text, "%s\n", parts[i] != NULL ? parts[i] : "");
+    }
+    uint64_t hash = fingerprint_make(text.data, text.len).hash;
+    strbuf_free(&text);
+    free(options);
+    return hash >> 1; /* JSON integers are signed */
+}
+
 void flow_open(struct flow *f, const struct flow_settings *settings)
 {
     char err[ERR_MAX]; /* unused: settings.c has already validated the patterns */
-    *f = (struct flow){.settings = settings};
+    *f = (struct flow){.settings = settings, .processing = hash_processing(settings)};
     f->splitter.as_is = settings->as_is;
     f->splitter.charset = settings->charset;
     f->splitter.joined_max = records_size_max(settings) - JOINED_RESERVE;
@@ -33,6 +51,7 @@ void flow_close(struct flow *f)
     }
     pattern_close(f->splitter.start);
     pattern_close(f->footer);
+    resume_finish(f);
 }
 
 static struct content_bucket *inode_bucket(const struct flow *f, dev_t dev, ino_t ino)

@@ -40,6 +40,12 @@ struct flow {
     struct logfile *next_to_read; /* where reading resumes after the send queue was full */
     /* an earlier run scanned these patterns, so unknown files are read from their start */
     bool continued;
+    /* For the first scan of an edited flow, otherwise NULL: maps the logs and patterns that it has
+     * taken over to the since_ns of their former flows (resume.c). */
+    json_t *inherited_logs, *inherited_patterns;
+    /* hash of the settings that select and convert lines, which distinguishes flows with the same
+     * files and stream; 0 if there are no such settings */
+    uint64_t processing;
     /* in the first scan, files last modified before this time count as already read */
     uint64_t read_before_ns;
     bool scanned, full;

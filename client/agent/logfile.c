@@ -43,6 +43,17 @@ struct logfile *logfile_new(const char *path, const struct stat *st)
     return c;
 }
 
+struct logfile *logfile_copy(const struct logfile *c, const char *name)
+{
+    struct logfile *copy = xmalloc(sizeof *copy);
+    *copy = *c;
+    copy->name = xstrdup(name);
+    copy->path = xstrdup(c->path);
+    copy->real_path = c->real_path != NULL ? xstrdup(c->real_path) : NULL;
+    copy->target = c->target != NULL ? xstrdup(c->target) : NULL;
+    return copy;
+}
+
 void logfile_set_path(struct logfile *c, const char *path, const struct stat *st)
 {
     char *copy = xstrdup(path);

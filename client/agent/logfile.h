@@ -90,6 +90,8 @@ struct logfile {
 };
 
 struct logfile *logfile_new(const char *path, const struct stat *st);
+/* Returns a copy, named `name`, of a log file that has never been opened. */
+struct logfile *logfile_copy(const struct logfile *c, const char *name);
 void logfile_free(struct logfile *c);
 void logfile_set_path(struct logfile *c, const char *path, const struct stat *st);
 /* Opens the file at c->path, which may be gzip-compressed, unless it is open already. Returns 0,

@@ -28,7 +28,15 @@ static uint64_t count_followed_files(const struct flow *f)
     return n;
 }
 
-void metrics_print(struct flow *flows, size_t n, struct strbuf *out)
+static void print_agent_counter(struct strbuf *out, const char *name, const char *help,
+                                uint64_t value)
+{
+    strbuf_printf(out, "# HELP %s %s.\n# TYPE %s counter\n%s %" PRIu64 "\n", name, help, name, name,
+                  value);
+}
+
+void metrics_print(struct flow *flows, size_t n, const struct retained_entries *retained,
+                   struct strbuf *out)
 {
     static const struct {
         const char *name, *type, *help;
@@ -84,4 +92,10 @@ void metrics_print(struct flow *flows, size_t n, struct strbuf *out)
                           metrics[m].name, i + 1, f->settings->stream, values[m]);
         }
     }
+    print_agent_counter(out, "sluice_agent_unsent_files_total",
+                        "Files that left the configuration, and had or may have had unsent data",
+                        retained->unsent_files);
+    print_agent_counter(out, "sluice_agent_unsent_bytes_total",
+                        "Unsent bytes in files that left the configuration",
+                        retained->unsent_bytes);
 }

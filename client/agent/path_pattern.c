@@ -106,12 +106,15 @@ static struct strbuf list_entries(struct pattern_walk *w, const char *pattern,
         }
         return names;
     }
-    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+    for (const struct dirent *e; errno = 0, (e = readdir(d)) != NULL;) {
         size_t n = strlen(e->d_name);
         if ((!directories_only || e->d_type != DT_REG) && strcmp(e->d_name, ".") != 0 &&
             strcmp(e->d_name, "..") != 0 && component_matches(pattern, e->d_name, n)) {
             strbuf_add(&names, e->d_name, n + 1);
         }
+    }
+    if (errno != 0) {
+        report_path(w, -errno);
     }
     closedir(d);
     return names;

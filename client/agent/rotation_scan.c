@@ -10,6 +10,7 @@
 #include "client/agent/rotation_scan.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "client/agent/generations.h"
 #include "client/agent/loss.h"
 #include "client/agent/padding.h"
+#include "client/agent/resume.h"
 #include "client/agent/rotation.h"
 #include "client/agent/rotation_list.h"
 #include "proto/base.h"
@@ -169,17 +171,22 @@ bool flow_adopt_file(struct flow *f, const struct file_entry *s, const char *log
         flow_remove(f, c);
         return false;
     }
-    bool from_start = f->settings->from_start || f->continued;
+    bool from_start = f->settings->from_start || resume_covers(f, log);
     bool skip =
         c->matched && !f->scanned && (!from_start || file_mtime_ns(&s->st) <= f->read_before_ns);
     if (code != 0) { /* followed all the same, so that it is retried, or reported if it vanishes */
         loss_report_unreadable(f, s->path, code, now_ms);
         c->read.position = c->acked.position = skip ? c->size : 0;
-        return true;
+    } else {
+        logfile_fingerprint_head(c);
+        if (skip) {
+            start_at_end(f, c);
+        }
     }
-    logfile_fingerprint_head(c);
-    if (skip) {
-        start_at_end(f, c);
+    if (!from_start && c->read.position > 0) {
+        agent_log("%s, byte %" PRIu64 ": starting here, because the file has no checkpoint and "
+                  "initialPosition is END_OF_FILE",
+                  s->path, c->read.position);
     }
     logfile_limit_open(c);
     return true;
@@ -316,7 +323,7 @@ static bool adopt_new_files(struct flow *f, struct file_list *all, const char *l
     struct logfile *own = TAILQ_LAST(&f->files, content_list);
     for (size_t i = 0; i < all->n; i++) {
         struct file_entry *s = &all->v[i];
-        if (!s->assigned && s->own && file_newer(&s->st, f->since_ns)) {
+        if (!s->assigned && s->own && file_newer(&s->st, resume_since_ns(f, log))) {
             good = adopt_unless_copy(f, s, log, now_ms) && good;
         }
     }

@@ -5,6 +5,7 @@
 
 #include "client/agent/downtime.h"
 #include "client/agent/loss.h"
+#include "client/agent/resume.h"
 #include "client/agent/rotation.h"
 #include "client/agent/rotation_scan.h"
 #include "proto/base.h"
@@ -151,7 +152,7 @@ static void adopt_unseen_files(struct flow *f, const struct file_list *all, uint
             if (flow_find(f, s->st.st_dev, s->st.st_ino) != NULL || is_rotated(all, s) != rotated) {
                 continue;
             }
-            if (f->scanned || f->continued) {
+            if (f->scanned || resume_covers(f, s->path)) {
                 /* the log may already have been rotated since the last scan */
                 rotation_scan(f, s->path, now_ms);
             } else {
@@ -171,7 +172,8 @@ void flow_scan(struct flow *f, uint64_t now_ms)
     }
     struct file_list all = file_list_glob(f->settings, FLOW_FILES_MAX * 2);
     struct logfile *c;
-    uint64_t stopped_ns = !f->scanned && f->continued ? downtime_start_ns(f) : 0;
+    bool resuming = !f->scanned && (f->continued || f->inherited_logs != NULL);
+    uint64_t stopped_ns = resuming ? downtime_start_ns(f) : 0;
     if (all.error_path != NULL) {
         loss_report_unreadable(f, all.error_path, all.error, now_ms);
     }
@@ -200,8 +202,9 @@ void flow_scan(struct flow *f, uint64_t now_ms)
         }
     }
     adopt_unseen_files(f, &all, now_ms);
-    if (stopped_ns > 0) {
+    if (resuming) {
         downtime_scan(f, stopped_ns, now_ms);
+        resume_finish(f);
     }
     expire_logfiles(f, (uint64_t)now.tv_sec, f->keep_days);
     f->scanned = true;

@@ -122,7 +122,7 @@ static void fuzz_checkpoints(const char *p, size_t n)
     const struct flow_settings s = {.patterns = patterns, .n_patterns = 1, .stream = (char *)"s"};
     struct flow f;
     flow_open(&f, &s);
-    checkpoint_load(&f, 1, p, n, 1, err);
+    checkpoint_load(&f, 1, NULL, p, n, 1, err);
     flow_close(&f);
 }
 

@@ -41,6 +41,15 @@ started_pids+=("$none_pid")
 check "a delivery that does not exist is named" until_ok 10 grep -q "^delivery none is not accepting .* there is no delivery 'none' that accepts direct puts" "$work/none.log"
 kill -KILL "$none_pid"
 
+# ---- lines wait for a stream that is deleted and created again -----------------------------------
+must "the stream is deleted" exits 0 "$sluice" stream delete logs
+must "and has disappeared" until_ok 10 exits 1 "$sluice" stream describe logs
+seq 50 >"$work/logs/web.log"
+check "lines wait" until_ok 20 grep -q '^stream logs is not accepting' "$work/agent.log"
+must "the stream is created again" exits 0 "$sluice" stream create logs
+resent() { "$sluice" get logs >"$work/got"; same_lines "$work/got" "$work/logs/web.log" >/dev/null; }
+check "the waiting lines arrive" until_ok 20 resent
+
 # ---- without a node ------------------------------------------------------------------------------
 must "another stream" exits 0 "$sluice" stream create away
 kill -TERM "$agent_pid"

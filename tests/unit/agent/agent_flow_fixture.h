@@ -23,6 +23,7 @@
 static char test_dir[64];
 static struct strbuf published; /* data of all published records, concatenated in order */
 static struct flow flow;
+static struct retained_entries retained;
 static struct flow_settings settings;
 static struct flow_reader reader = {.queue_bytes_max = SEND_QUEUE_BYTES_MAX};
 static uint64_t now;
@@ -108,6 +109,7 @@ static inline void stop_flow(void)
     close(flow.queue.wake_fd);
     send_queue_free(&flow.queue);
     flow_close(&flow);
+    retained_free(&retained);
 }
 
 /* Opens the flow again after a change of `settings`. */
@@ -133,13 +135,14 @@ static inline void restart_after(void (*during_downtime)(void))
 {
     struct strbuf checkpoints = {0};
     char err[ERR_MAX];
-    checkpoint_print(&flow, 1, &checkpoints);
+    checkpoint_print(&flow, 1, &retained, &checkpoints);
     stop_flow();
     during_downtime();
     flow_open(&flow, &settings);
     flow.keep_days = 7;
     flow.queue.wake_fd = eventfd(0, EFD_NONBLOCK);
-    assert_int_equal(checkpoint_load(&flow, 1, checkpoints.data, checkpoints.len, now, err), 0);
+    assert_int_equal(
+        checkpoint_load(&flow, 1, &retained, checkpoints.data, checkpoints.len, now, err), 0);
     strbuf_free(&checkpoints);
 }
 

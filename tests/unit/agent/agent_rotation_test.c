@@ -298,13 +298,19 @@ static void test_it_goes_on_for_the_kinesis_agent(void **state)
         test_dir, test_dir);
     run_shell(code);
     assert_true(takeover_possible(path("app.db")));
-    assert_int_equal(takeover_import(path("app.db"), &flow, 1, now, err), 1);
+    assert_int_equal(takeover_import(path("app.db"), &flow, 1, &retained, now, err), 1);
     flow.read_before_ns = (uint64_t)(time(NULL) - 3600) * 1000000000u;
     scan_and_read();
     scan_and_read();
     assert_lines_published(50, 70);
+    settings.stream = (char *)"renamed";
+    reopen();
+    assert_int_equal(takeover_import(path("app.db"), &flow, 1, &retained, now, err), 1);
+    flow.read_before_ns = (uint64_t)(time(NULL) - 3600) * 1000000000u;
+    settle();
+    assert_lines_published(50, 70);
     assert_false(takeover_possible(path("app.log")));
-    assert_int_equal(takeover_import(path("app.log"), &flow, 1, now, err), -1);
+    assert_int_equal(takeover_import(path("app.log"), &flow, 1, &retained, now, err), -1);
     assert_string_equal(err, "file is not a database");
 }
 

@@ -242,6 +242,7 @@ static void test_checkpoints(void **state)
 {
     (void)state;
     struct flow flow;
+    struct retained_entries retained = {0};
     struct strbuf out = {0};
     char err[ERR_MAX];
     size_t n;
@@ -249,7 +250,7 @@ static void test_checkpoints(void **state)
     flow_open(&flow, &settings.flows[0]);
     char *golden = file_read(SLUICE_GOLDEN_DIR "/agent_checkpoints.json", 65536, &n);
     assert_non_null(golden);
-    assert_int_equal(checkpoint_load(&flow, 1, golden, n, 1, err), 0);
+    assert_int_equal(checkpoint_load(&flow, 1, &retained, golden, n, 1, err), 0);
     assert_int_equal(flow.n_files, 2);
     assert_true(flow.continued);
     const struct logfile *c = TAILQ_FIRST(&flow.files);
@@ -257,14 +258,15 @@ static void test_checkpoints(void **state)
     assert_int_equal(c->head.n, 1024);
     assert_true(c->rotated && c->acked.in_long_line);
     flow.scanned = true;
-    checkpoint_print(&flow, 1, &out);
+    checkpoint_print(&flow, 1, &retained, &out);
     assert_int_equal(out.len, n);
     assert_memory_equal(out.data, golden, n);
     flow_close(&flow);
 
     flow_open(&flow, &settings.flows[0]);
-    assert_int_equal(checkpoint_load(&flow, 1, golden, n / 2, 1, err), -1);
-    assert_int_equal(checkpoint_load(&flow, 1, "{\"version\": 2, \"files\": []}", 27, 1, err), -1);
+    assert_int_equal(checkpoint_load(&flow, 1, &retained, golden, n / 2, 1, err), -1);
+    assert_int_equal(
+        checkpoint_load(&flow, 1, &retained, "{\"version\": 2, \"files\": []}", 27, 1, err), -1);
     assert_string_equal(err, "it was written by a newer version of the agent");
     flow_close(&flow);
     free(golden);
