@@ -30,18 +30,8 @@ static void trim_shard(struct job *j, const char *stream, ProtobufCBinaryData id
     }
 }
 
-static void trim_delivered(struct job *j, const char *stream)
+static void trim_leases(struct job *j, const char *stream, const Sluice__ApplicationInfo *info)
 {
-    char application[100];
-    const struct sluice_call_options o = {.stream = application, .timeout_ms = 5000};
-    snprintf(application, sizeof application, "@%s", j->application);
-    Sluice__Application m = SLUICE__APPLICATION__INIT;
-    struct job_reply reply;
-    if (job_request(j, FRAME_APPLICATION, &m.base, &o, &reply) != 0) {
-        return;
-    }
-    const Sluice__ApplicationInfo *info =
-        ((const Sluice__ApplicationReply *)reply.message)->application;
     for (size_t i = 0; info != NULL && i < info->n_leases; i++) {
         const Sluice__Lease *l = info->leases[i];
         const Sluice__Checkpoint *c = l->checkpoint;
@@ -52,7 +42,25 @@ static void trim_delivered(struct job *j, const char *stream)
                        c->ended ? UINT64_MAX : c->offset);
         }
     }
-    protobuf_c_message_free_unpacked(reply.message, NULL);
+}
+
+static void trim_delivered(struct job *j, const char *stream)
+{
+    char application[100];
+    const struct sluice_call_options o = {.stream = application, .timeout_ms = 5000};
+    snprintf(application, sizeof application, "@%s", j->application);
+    Sluice__Application m = SLUICE__APPLICATION__INIT;
+    Sluice__ApplicationReply *page = NULL; /* m.after points into it */
+    struct job_reply reply;
+    for (bool more = true; more && job_request(j, FRAME_APPLICATION, &m.base, &o, &reply) == 0;) {
+        sluice__application_reply__free_unpacked(page, NULL);
+        page = (Sluice__ApplicationReply *)reply.message;
+        const Sluice__ApplicationInfo *info = page->application;
+        trim_leases(j, stream, info);
+        more = info != NULL && info->more && info->n_leases > 0;
+        m.after = more ? info->leases[info->n_leases - 1]->id : NULL;
+    }
+    sluice__application_reply__free_unpacked(page, NULL);
 }
 
 static void trim_code(struct job *j, const char *stream, const Sluice__JobInfo *job)

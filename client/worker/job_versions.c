@@ -32,22 +32,18 @@ void job_versions_free(struct job *j)
     j->n_versions = 0;
 }
 
-/* Deletes the oldest stored version if there are more than VERSIONS_MAX. A failure is ignored,
- * since this runs whenever a worker starts the job. */
-static void trim_oldest_version(struct job *j, const Sluice__ItemsReply *r)
+static bool delete_oldest_version(struct job *j, const Sluice__ItemsReply *r)
 {
-    if (r->n_items > VERSIONS_MAX) {
-        Sluice__Items__Write w = SLUICE__ITEMS__WRITE__INIT, *list[] = {&w};
-        Sluice__Items m = SLUICE__ITEMS__INIT;
-        w.key = r->items[0]->key;
-        w.remove = w.any = true;
-        m.writes = list;
-        m.n_writes = 1;
-        Sluice__ItemsReply *done = job_items_request(j, &m);
-        if (done != NULL) {
-            sluice__items_reply__free_unpacked(done, NULL);
-        }
-    }
+    Sluice__Items__Write w = SLUICE__ITEMS__WRITE__INIT, *list[] = {&w};
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    w.key = r->items[0]->key;
+    w.remove = w.any = true;
+    m.writes = list;
+    m.n_writes = 1;
+    Sluice__ItemsReply *done = job_items_request(j, &m);
+    bool deleted = done != NULL;
+    sluice__items_reply__free_unpacked(done, NULL);
+    return deleted;
 }
 
 bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
@@ -68,6 +64,12 @@ bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
     m.limit = VERSIONS_MAX + 1;
     Sluice__ItemsReply *r = job_items_request(j, &m);
     free(w.value.data);
+    m.n_writes = 0;
+    while (r != NULL && r->more && r->n_items > 0) { /* the page lacks the newest versions */
+        bool deleted = delete_oldest_version(j, r);
+        sluice__items_reply__free_unpacked(r, NULL);
+        r = deleted ? job_items_request(j, &m) : NULL;
+    }
     if (r == NULL) {
         return false;
     }
@@ -79,7 +81,9 @@ bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
             j->versions[j->n_versions++] = info;
         }
     }
-    trim_oldest_version(j, r);
+    if (r->n_items > VERSIONS_MAX) {
+        delete_oldest_version(j, r); /* after a failure, the next start deletes it */
+    }
     sluice__items_reply__free_unpacked(r, NULL);
     return true;
 }
