@@ -211,12 +211,16 @@ static bool find_newest(const char *directory, char where[BACKUP_LOCATION_MAX])
     if (d == NULL) {
         return report_errno(directory);
     }
-    for (struct dirent *e = readdir(d); e != NULL; e = readdir(d)) {
+    for (const struct dirent *e; errno = 0, (e = readdir(d)) != NULL;) {
         if (has_backup_suffix(e->d_name) && strcmp(e->d_name, newest) > 0) {
             snprintf(newest, sizeof newest, "%s", e->d_name);
         }
     }
+    bool complete = errno == 0 || report_errno(directory);
     closedir(d);
+    if (!complete) {
+        return false;
+    }
     if (newest[0] == '\0') {
         cli_error("%s: no backup found. For an object store's continuous backup, use its URL, "
                   "file:///PATH",

@@ -61,6 +61,7 @@ static void add_kafka_groups(struct cli *c, struct top_look *out)
         return;
     }
     size_t n = min_u64(reply->n_groups, TOP_APPLICATIONS_MAX);
+    out->more_applications |= reply->more || n < reply->n_groups;
     out->applications =
         xrealloc(out->applications, (out->n_applications + n + 1) * sizeof *out->applications);
     for (size_t i = 0; i < n; i++) {
@@ -85,6 +86,7 @@ void top_applications(struct cli *c, struct top_look *out)
     if (cli_ask(c, FRAME_STREAM_LIST, &m.base, NULL, &reply, NULL, 0) != 0) {
         return;
     }
+    out->more_applications = reply->more;
     out->applications = xcalloc(reply->n_streams + 1, sizeof *out->applications);
     for (size_t i = 0; i < reply->n_streams; i++) {
         const char *group = reply->streams[i]->name;
@@ -146,6 +148,10 @@ void top_applications_print(FILE *to, const struct top_look *now)
     }
     fputc('\n', to);
     cli_table_print(&t, to);
+    if (now->more_applications) {
+        fprintf(to, "(showing at most %d applications and %d Kafka groups)\n", TOP_APPLICATIONS_MAX,
+                TOP_APPLICATIONS_MAX);
+    }
 }
 
 json_t *top_applications_json(const struct top_look *now)

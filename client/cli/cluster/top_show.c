@@ -316,6 +316,7 @@ json_t *top_json(const struct top_look *before, const struct top_look *now)
         json_array_append_new(streams, stream_json(before, now, &all[i]));
     }
     free(all);
-    return json_pack("{s:i, s:i, s:o, s:o, s:o}", "shards_without_leader", (int)now->leaderless, "under_replicated", (int)now->under_replicated, "nodes", nodes,
-                     "streams", streams, "applications", top_applications_json(now));
+    return json_pack("{s:i, s:i, s:o, s:o, s:o, s:o*}", "shards_without_leader", (int)now->leaderless, "under_replicated", (int)now->under_replicated, "nodes", nodes,
+                     "streams", streams, "applications", top_applications_json(now),
+                     "truncated", now->more || now->more_applications ? json_true() : NULL);
 }

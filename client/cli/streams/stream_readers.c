@@ -61,9 +61,21 @@ static int check_application(struct cli *c, const char *name, struct stream_read
     return CLI_DONE;
 }
 
+/* Returns the exit status after a page of `what` could not be listed. A caller who may not list
+ * them can still delete the stream. */
+static int handle_list_error(const struct stream_reader_list *r, const char *what, int code,
+                             const char *err)
+{
+    return sluice_error_retry(code) == SLUICE_RETRY_NEVER
+               ? CLI_DONE
+               : cli_error("stream '%s' was not deleted: cannot list the %s that may read it (%s). "
+                           "Try again, or use --force",
+                           r->stream, what, err[0] != '\0' ? err : sluice_error_text(code));
+}
+
 static int check_applications(struct cli *c, struct stream_reader_list *r)
 {
-    char after[APP_GROUP_NAME] = "";
+    char after[APP_GROUP_NAME] = "", err[SLUICE_MESSAGE_MAX] = "";
     int status = CLI_DONE;
     for (bool more = true; more && status == CLI_DONE;) {
         Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
@@ -71,8 +83,9 @@ static int check_applications(struct cli *c, struct stream_reader_list *r)
         m.applications = true;
         m.after = after;
         m.limit = LIST_PAGE;
-        if (cli_ask(c, FRAME_STREAM_LIST, &m.base, NULL, &reply, NULL, 0) != 0) {
-            return CLI_DONE;
+        int code = cli_ask(c, FRAME_STREAM_LIST, &m.base, NULL, &reply, err, sizeof err);
+        if (code != 0) {
+            return handle_list_error(r, "applications", code, err);
         }
         for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
             const char *group = reply->streams[i]->name, *job;
@@ -89,15 +102,16 @@ static int check_applications(struct cli *c, struct stream_reader_list *r)
     return status;
 }
 
-static void check_jobs(struct cli *c, struct stream_reader_list *r)
+static int check_jobs(struct cli *c, struct stream_reader_list *r)
 {
-    char after[160] = "";
+    char after[160] = "", err[SLUICE_MESSAGE_MAX] = "";
     do {
         Sluice__JobList m = SLUICE__JOB_LIST__INIT;
         Sluice__JobListReply *reply;
         m.after = after;
-        if (cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, NULL, 0) != 0) {
-            return;
+        int code = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, err, sizeof err);
+        if (code != 0) {
+            return handle_list_error(r, "jobs", code, err);
         }
         for (size_t i = 0; i < reply->n_jobs; i++) {
             const Sluice__JobInfo *job = reply->jobs[i];
@@ -109,6 +123,7 @@ static void check_jobs(struct cli *c, struct stream_reader_list *r)
         snprintf(after, sizeof after, "%s", reply->next);
         cli_free(reply);
     } while (after[0] != '\0');
+    return CLI_DONE;
 }
 
 int app_check_no_readers(struct cli *c, const char *stream)
@@ -117,8 +132,8 @@ int app_check_no_readers(struct cli *c, const char *stream)
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    check_jobs(c, &r);
-    int status = check_applications(c, &r);
+    int status = check_jobs(c, &r);
+    status = status == CLI_DONE ? check_applications(c, &r) : status;
     if (status != CLI_DONE || r.n == 0) {
         return status;
     }
