@@ -272,6 +272,24 @@ async function simulateLargeAccount(other) {
   });
   return requests;
 }
+await check("the second pages of policies and leases are shown", async () => {
+  const other = await openAsAdmin(nodes[0], "#/audit");
+  await other.route(/\/api\/(access_list|application)$/, (route) => {
+    const more = !route.request().postDataJSON().after;
+    const name = more ? "first-page" : "second-page";
+    const leases = [{ id: { stream: "s", shard: Number(more) }, worker: name }];
+    const application = { name: "a", streams: [], workers: [], notes: [], leases, more };
+    const json = { application, users: [], policies: [{ name }], next: more ? name : "" };
+    return route.fulfill({ json });
+  });
+  for (const path of ["#/access", "#/applications/a"]) {
+    await go(other, "#/audit");
+    await go(other, path);
+    await see(other, "first-page");
+    await see(other, "second-page");
+  }
+  await other.context().close();
+});
 await check("hundreds of jobs are limited, can be filtered, and cost few requests", async () => {
   const other = await openAsAdmin(nodes[0], "#/audit");
   const requests = await simulateLargeAccount(other);

@@ -3,7 +3,7 @@ import { ApiError, call, type Session } from "../api";
 import { fill, h } from "../dom";
 import { bytes, number, plural } from "../format";
 import { may } from "../may";
-import { allStreams } from "../pages/streams";
+import { allStreams } from "../lists";
 import { toBase64 } from "./checksum";
 import type { DeadLetter } from "./dead_letter_reader";
 import { confirmAction } from "./dialog";

@@ -1,5 +1,5 @@
 // Completions for fields that name a stream, a connection or a function.
-import { allStreams } from "../pages/streams";
+import { allStreams } from "../lists";
 import { type Field, suggest } from "./fields";
 import type { FormContext } from "./form_part";
 import { allJobs, kinds, listConnections, type Option } from "./model";

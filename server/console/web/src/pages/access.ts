@@ -2,6 +2,7 @@
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { plural, time } from "../format";
+import { allUsersAndPolicies } from "../lists";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -69,11 +70,7 @@ export function access(where: Where): Page {
   const close = poll(
     10000,
     async (signal) => {
-      const listed = await call<{ users: User[]; policies: Policy[]; next: string }>(
-        "access_list",
-        {},
-        signal,
-      );
+      const listed = await allUsersAndPolicies<User, Policy>(signal);
       update(
         users,
         h("h2", {}, "Users"),
@@ -99,7 +96,6 @@ export function access(where: Where): Page {
           listed.users,
           "No users. Authentication is off.",
         ),
-        listed.next !== "" && h("p.quiet", {}, "Run 'sluice user list' to see all users."),
       );
       update(
         policies,

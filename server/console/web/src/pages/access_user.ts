@@ -2,6 +2,7 @@
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { time } from "../format";
+import { allUsersAndPolicies } from "../lists";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -203,7 +204,7 @@ export function user(where: Where, name: string): Page {
           known,
         ),
     );
-    const { policies } = await call<{ policies: { name: string }[] }>("access_list");
+    const { policies } = await allUsersAndPolicies<User, { name: string }>();
     fill(
       known,
       policies.map((p) => h("option", { value: p.name })),

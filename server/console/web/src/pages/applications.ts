@@ -1,10 +1,10 @@
 // The Applications page: consumer groups and their lag, including those with no running instance.
 import { applicationActivity } from "../activity";
-import { call } from "../api";
 import { h, update } from "../dom";
 import { duration, number, plural } from "../format";
 import { refreshablePoll } from "../jobs/refresh";
 import { resetApplication, resetPermission } from "../jobs/reset";
+import { allStreams, describeApplication } from "../lists";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -32,9 +32,7 @@ interface Application {
 }
 
 const SHOWN_MAX = 100;
-const describe = async (name: string, signal: AbortSignal): Promise<Application> =>
-  (await call<{ application: Application }>("application", { stream: `@${name}` }, signal))
-    .application;
+const describe = describeApplication<Application>;
 
 /** Returns the total lag in records and the largest lag in time, or null if unknown. */
 function behind(a: Application): { records: number; ms: number } | null {
@@ -166,17 +164,7 @@ export function applications(where: Where): Page {
   const close = poll(
     4000,
     async (signal) => {
-      const names: string[] = [];
-      for (let after = ""; ;) {
-        const page = await call<{ streams: { name: string }[]; more: boolean }>(
-          "stream_list",
-          { applications: true, after },
-          signal,
-        );
-        names.push(...page.streams.map((s) => s.name.slice(1)));
-        after = page.streams.at(-1)?.name ?? "";
-        if (!page.more || after === "") break;
-      }
+      const names = (await allStreams(signal, true)).map((s) => s.name.slice(1));
       // Applications of jobs are shown on the jobs' pages.
       const own = names.filter((n) => !n.includes(":"));
       const seen = await may(

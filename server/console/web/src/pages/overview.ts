@@ -1,5 +1,6 @@
 // The Overview page: cluster health, nodes, and recovery in progress.
 import { ApiError, call } from "../api";
+import { allStreams } from "../lists";
 import { cluster, consoleOf, subscribe } from "../cluster";
 import { type Child, h, update } from "../dom";
 import { events, timeline, type TimelineEvent } from "../events";
@@ -300,9 +301,7 @@ function drainWarning(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): str
 }
 
 const largest = async (signal?: AbortSignal): Promise<StreamInfo[]> =>
-  (await call<{ streams: StreamInfo[] }>("stream_list", {}, signal)).streams.sort(
-    (a, b) => b.shard_count - a.shard_count,
-  );
+  (await allStreams(signal)).sort((a, b) => b.shard_count - a.shard_count);
 
 /** Returns the scaling and balancing events of the given streams. */
 const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<TimelineEvent[]> =>

@@ -3,12 +3,12 @@ import { type ApiError, call, type Session, session } from "../api";
 import { fill, h, update } from "../dom";
 import { duration, plural } from "../format";
 import { nameInput, textInput } from "../jobs/fields";
-import { jobChange, kinds, listJobs, runStatement } from "../jobs/model";
+import { allJobs, jobChange, kinds, runStatement } from "../jobs/model";
 import { type Page, poll } from "../live";
 import { may, mayCreate } from "../may";
 import type { Where } from "../pages";
 import { form, table } from "../parts";
-import { allStreams } from "./streams";
+import { allStreams } from "../lists";
 
 interface StatementResult {
   columns: { name: string; type: string }[];
@@ -69,7 +69,7 @@ function continuousQuery(statement: () => string): HTMLElement {
 async function offerContinuousQuery(who: Session, parent: Element, statement: () => string) {
   const k = kinds.find((kind) => kind.noun === "query")!;
   if (!who.may[k.action] || !(await may(who, runStatement))[0]) return;
-  const names = (await listJobs({ kind: k.kind })).jobs.map((j) => j.name);
+  const names = (await allJobs(k)).map((j) => j.name);
   if (await mayCreate(who, names, (name) => jobChange(k, name, "CREATE")))
     parent.append(continuousQuery(statement));
 }

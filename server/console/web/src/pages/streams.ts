@@ -2,6 +2,7 @@
 import { type ApiError, call, type Session } from "../api";
 import { fill, h, update } from "../dom";
 import { bytes, number, time } from "../format";
+import { allStreams } from "../lists";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
 import { type Column, form, table, tag, errorBanner } from "../parts";
@@ -42,20 +43,6 @@ function columns(rateOf: RateOf, sizes: Map<string, number>): Column<StreamInfo>
     { name: "Retention", cell: formatRetention },
     { name: "Created", cell: (s) => time(s.created_ms) },
   ];
-}
-
-export async function allStreams(signal?: AbortSignal): Promise<StreamInfo[]> {
-  const found: StreamInfo[] = [];
-  for (let more = true; more && found.length < 10000;) {
-    const page = await call<{ streams: StreamInfo[]; more: boolean }>(
-      "stream_list",
-      { after: found.at(-1)?.name ?? "" },
-      signal,
-    );
-    found.push(...page.streams);
-    more = page.more && page.streams.length > 0;
-  }
-  return found;
 }
 
 function createForm(): HTMLElement {

@@ -1,5 +1,6 @@
 // Polls the data flow graph and the live state of its vertices, at a limited cost to the cluster.
 import { type ApiError, call, type Session } from "../api";
+import { describeApplication } from "../lists";
 import {
   type ApplicationProgress,
   type JobProgress,
@@ -74,8 +75,7 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
   const applications = rotation(
     APPLICATIONS_PER_POLL,
     async (name, signal) => {
-      type Reply = { application: ApplicationState };
-      const { application } = await call<Reply>("application", { stream: `@${name}` }, signal);
+      const application = await describeApplication<ApplicationState>(name, signal);
       streamsRead.set(name, application.streams);
       samples.set(`application:${name}`, recordApplication(session, name, application));
       return application;
