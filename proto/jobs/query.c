@@ -379,14 +379,6 @@ static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
     }
 }
 
-/* The hidden stream has rows from all inputs, so only callers who may run any job can access it. */
-static const struct job_stream_action stream_actions[] = {
-    {"kinesis:PutRecords", "sluice:RunJobs"},
-    {"kinesis:PutRecord", "sluice:RunJobs"},
-    {"kinesis:GetRecords", "sluice:RunJobs"},
-    {0},
-};
-
 const struct job_descriptor query_descriptor = {
     .kind = SLUICE__JOB_KIND__QUERY,
     .noun = "query",
@@ -418,5 +410,4 @@ const struct job_descriptor query_descriptor = {
             [JOB_OP_LIST] = {.action = "kinesisanalytics:ListApplications", .on_all = true},
             [JOB_OP_DESCRIBE] = {.action = "kinesisanalytics:DescribeApplication"},
         },
-    .stream_actions = stream_actions,
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -22,7 +23,7 @@ static bool resolve_job_owner(const struct rights *r, const struct access_object
     bool ok = by != NULL && !job_has_ended(info);
     if (info != NULL && job_has_ended(info)) {
         err_set(err, "%s is being deleted", o->name);
-    } else if (!ok || by->kind != CALLER_USER) {
+    } else if (!ok || !job_has_owner(info)) {
         err_set(err,
                 "%s was created while authentication was off (auth = off), so it has no owner "
                 "whose permissions it can use. Update it as an authenticated user",
@@ -123,10 +124,8 @@ bool acting_owns_stream(const struct caller *caller, const char *account, const 
     if (caller->job[0] == '\0' || strcmp(caller->account, account) != 0) {
         return false;
     }
-    if (stream[0] == APPLICATION_MARK) {
-        return strcmp(stream + 1, caller->job) == 0;
-    }
-    const char *name, *of;
-    return stream[0] == DIRECT_MARK &&
-           job_split(caller->job, &name) == job_of_records(stream, &of) && strcmp(name, of) == 0;
+    const char *name, *key;
+    const struct internal_kind *kind = internal_stream_find(stream, &key);
+    return kind != NULL && kind->owner == INTERNAL_OF_JOB &&
+           job_split(caller->job, &name) == kind->job && strcmp(name, key) == 0;
 }

@@ -60,6 +60,8 @@ const struct action_choice *actions_of_shard(uint8_t kind)
     static const struct action_choice put = {{STREAM("PutRecords"), STREAM("PutRecord")}}, fetch = {{STREAM("GetRecords")}},
                                       position = {{STREAM("GetShardIterator"), STREAM("GetRecords"), CONSUMER("SubscribeToShard")}}, subscribe = {{CONSUMER("SubscribeToShard")}};
     static const struct action_choice use = {{APPLICATION("UseApplication")}}, reset = {{APPLICATION("ResetApplication")}}, trim = {{{"sluice:TrimDirectPuts", ACTION_ON_STREAM}}};
+    /* Separate from `reset`, because the two differ for a job's application. */
+    static const struct action_choice change_streams = {{APPLICATION("ResetApplication")}};
     switch (kind) {
     case FRAME_KAFKA_COORDINATE:
     case FRAME_ITEMS:
@@ -69,7 +71,7 @@ const struct action_choice *actions_of_shard(uint8_t kind)
     case FRAME_COMPACTION_TRIM:
     case FRAME_STREAM_TRIM: return &trim_stream;
     case FRAME_APPLICATION: return actions_looking();
-    case FRAME_APPLICATION_STREAMS:
+    case FRAME_APPLICATION_STREAMS: return &change_streams;
     case FRAME_APPLICATION_RESET: return &reset;
     case FRAME_PUT:
     case FRAME_FENCE:
@@ -88,7 +90,7 @@ static const struct action_choice stream_tag = {{STREAM("AddTagsToStream"), STRE
                                   consumer_tag = {{CONSUMER("TagResource")}}, consumer_untag = {{CONSUMER("UntagResource")}};
 /* Every producer and consumer needs the map of its stream. */
 static const struct action_choice describe = {{STREAM("DescribeStream"), STREAM("DescribeStreamSummary"), STREAM("ListShards"), STREAM("PutRecords"), STREAM("PutRecord"), STREAM("GetRecords"),
-                                               CONSUMER("SubscribeToShard"), APPLICATION("UseApplication"), APPLICATION("DescribeApplication")}};
+                                               CONSUMER("SubscribeToShard")}};
 /* Who works for an application makes it, too. */
 static const struct action_choice application_use = {{APPLICATION("UseApplication")}}, application_delete = {{APPLICATION("DeleteApplication")}};
 static bool of_application(const char *stream) { return stream[0] == '@'; }

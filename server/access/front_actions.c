@@ -2,7 +2,7 @@
 #include "server/access/front_actions.h"
 
 #include "proto/aws_partition.h"
-#include "proto/job.h"
+#include "proto/internal_stream.h"
 #include "proto/lease_table.h"
 
 #define USE(name) (1u << FRONT_USE_##name)
@@ -37,9 +37,10 @@ static const struct {
     {"kinesisanalytics:StopApplication", USE(POLL)},
 };
 
+static const char *const suffixes[] = {LEASE_TABLE_SUFFIXES};
+
 size_t front_table_application(const char *table, size_t len)
 {
-    static const char *const suffixes[] = {LEASE_TABLE_SUFFIXES};
     for (size_t i = 1; i < ARRAY_LEN(suffixes); i++) {
         size_t n = strlen(suffixes[i]);
         if (len > n && memcmp(table + len - n, suffixes[i], n) == 0) {
@@ -72,21 +73,48 @@ bool front_action_allows(const struct rights *r, const struct front_request *q)
     while (i < ARRAY_LEN(actions) && strcmp(actions[i].action, q->action) != 0) {
         i++;
     }
-    if (i == ARRAY_LEN(actions) || (actions[i].uses & 1u << q->use) == 0 ||
-        q->stream[0] != APPLICATION_MARK) {
+    const char *key;
+    const struct internal_kind *kind = internal_stream_find(q->stream, &key);
+    if (i == ARRAY_LEN(actions) || (actions[i].uses & 1u << q->use) == 0 || kind == NULL ||
+        !kind->has_items) {
         return false;
     }
-    const char *job;
-    Sluice__JobKind kind = job_split(q->stream + 1, &job);
     if (q->use == FRONT_USE_POLL || q->use == FRONT_USE_RESET) {
-        return kind == SLUICE__JOB_KIND__QUERY &&
-               rights_on_job(r, q->caller, q->action, q->account, (int)kind, job, NULL) == 0;
+        return kind->job == SLUICE__JOB_KIND__QUERY &&
+               rights_on_job(r, q->caller, q->action, q->account, (int)kind->job, key, NULL) == 0;
     }
     const struct access_question question = {.caller = q->caller,
                                              .action = q->action,
                                              .resource = q->resource,
                                              .account = q->account,
                                              .now_ms = r->now_ms};
-    return kind == SLUICE__JOB_KIND__JOB_NONE && table_is_in_application(r, q) &&
+    return kind->owner == INTERNAL_OF_APPLICATION && table_is_in_application(r, q) &&
            access_allows(r->access, &question, NULL, NULL) == 0;
+}
+
+int front_tables_deny(const struct rights *r, const struct caller *caller,
+                      const struct map_stream *s, bool writes, struct rights_asked *asked,
+                      char err[ERR_MAX])
+{
+    enum { READS = 3 };
+    static const char *const verbs[] = {"GetItem", "Query",      "Scan",
+                                        "PutItem", "UpdateItem", "DeleteItem"};
+    const struct access_question q = {.caller = caller,
+                                      .action = asked->action,
+                                      .resource = asked->resource,
+                                      .account = s->account,
+                                      .now_ms = r->now_ms};
+    if (!internal_stream_is_of(s->name, INTERNAL_OF_APPLICATION)) {
+        return 0;
+    }
+    int code = 0;
+    for (size_t i = 0; i < ARRAY_LEN(suffixes) && code == 0; i++) {
+        snprintf(asked->resource, sizeof asked->resource, "arn:%s:dynamodb:%.64s:%s:table/%s%s",
+                 aws_partition(r->region), r->region, s->account, s->name + 1, suffixes[i]);
+        for (size_t k = 0; k < (writes ? ARRAY_LEN(verbs) : READS) && code == 0; k++) {
+            snprintf(asked->action, sizeof asked->action, "dynamodb:%s", verbs[k]);
+            code = access_denies(r->access, &q, err);
+        }
+    }
+    return code;
 }

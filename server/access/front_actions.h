@@ -19,6 +19,7 @@ enum front_use {
     FRONT_USE_NONE,
     FRONT_USE_TABLE_READ,  /* an ITEMS request without writes, on table keys only */
     FRONT_USE_TABLE_WRITE, /* an ITEMS request with writes, on table keys only */
+    FRONT_USE_MIXED_ITEMS, /* an ITEMS request on table keys and others; no action permits it */
     FRONT_USE_CREATE,      /* a STREAM_CREATE request for an application */
     FRONT_USE_POLL,        /* an APPLICATION request */
     FRONT_USE_RESET        /* an APPLICATION_RESET request */
@@ -33,6 +34,11 @@ struct front_request {
 
 /* Returns true if the action covers this use of the stream and the caller's policies allow it. */
 bool front_action_allows(const struct rights *r, const struct front_request *q);
+
+/* Returns DENIED if the caller is explicitly denied the rows of a table in the application `s`. */
+int front_tables_deny(const struct rights *r, const struct caller *caller,
+                      const struct map_stream *s, bool writes, struct rights_asked *asked,
+                      char err[ERR_MAX]);
 
 /* Returns the length of the application's name at the start of a table's name of `len` bytes. */
 size_t front_table_application(const char *table, size_t len);

@@ -23,12 +23,22 @@ static inline bool job_has_role(const Sluice__JobInfo *job)
 {
     return job->owner != NULL && job->owner->bound_role != 0;
 }
+/* Returns true if an authenticated user stored the job. A deleted one has the kind CALLER_NOBODY. */
+static inline bool job_has_owner(const Sluice__JobInfo *job)
+{
+    return job->owner != NULL &&
+           (job->owner->kind == CALLER_USER || job->owner->kind == CALLER_NOBODY);
+}
 /* Returns the job's bound role, or NULL if it has none or the role was deleted. */
 const Sluice__RoleInfo *job_role_find(const struct access *a, const char *account,
                                       const Sluice__JobInfo *job);
 /* Returns a mapping's function, which the caller frees. Returns NULL if there is none. */
 Sluice__JobInfo *job_role_read_function(const struct cluster_map *map, const char *account,
                                         const Sluice__JobInfo *mapping);
+
+/* Returns true if a mapping whose function has lost its role may run as the mapping's owner. That
+ * user must have made the function's last update, or another user could raise its permissions. */
+bool job_role_may_fall_back(const Sluice__JobInfo *mapping, const Sluice__JobInfo *function);
 
 /* Gives *caller the identity with which the stored job `o`, decoded as `job`, acts. Returns false
  * and fills `err` if that user or role cannot be used. */

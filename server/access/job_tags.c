@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "proto/jobs/descriptor.h"
+#include "proto/internal_stream.h"
 #include "proto/jobs/function_policy.h"
 #include "proto/jobs/layer.h"
 #include "proto/jobs/releases.h"
@@ -12,9 +12,8 @@
 #include "server/access/request_context.h"
 #include "server/state/map_resource.h"
 
-/* Returns the stored job, which the caller frees, or NULL. */
-static Sluice__JobInfo *read_job(const struct cluster_map *map, const char *account,
-                                 const struct job_descriptor *d, const char *name)
+Sluice__JobInfo *job_tags_read_job(const struct cluster_map *map, const char *account,
+                                   const struct job_descriptor *d, const char *name)
 {
     char full[JOB_FULL_NAME_MAX + 1];
     int n = snprintf(full, sizeof full, "%s:%s", d->noun, name);
@@ -57,19 +56,18 @@ static bool completes_creation(const struct job_descriptor *d, const char *actio
 }
 
 const char *job_tags_stream_action(const struct cluster_map *map, const char *account,
-                                   const char *stream, const char *action)
+                                   const struct job_descriptor *d, const char *name,
+                                   const char *action)
 {
-    const char *name;
-    const struct job_descriptor *d = job_descriptor_find((int)job_of_records(stream, &name));
     const struct job_stream_action *a = d->stream_actions;
     while (a != NULL && a->action != NULL && strcmp(a->stream_action, action) != 0) {
         a++;
     }
     if (a == NULL || a->action == NULL) {
-        return action;
+        return NULL;
     }
     Sluice__JobInfo *job =
-        completes_creation(d, a->action) ? read_job(map, account, d, name) : NULL;
+        completes_creation(d, a->action) ? job_tags_read_job(map, account, d, name) : NULL;
     bool replaces_code = job != NULL && d->has_code(job);
     sluice__job_info__free_unpacked(job, NULL);
     return replaces_code ? d->permissions[JOB_OP_SET_CODE].action : a->action;
@@ -100,12 +98,13 @@ bool job_tags_uses_layer(const struct cluster_map *map, const struct caller *cal
                          const struct map_stream *s)
 {
     const char *function, *layer;
-    if (s->name[0] != DIRECT_MARK || strcmp(s->account, caller->account) != 0 ||
-        job_split(caller->job, &function) != SLUICE__JOB_KIND__FUNCTION ||
-        job_of_records(s->name, &layer) != SLUICE__JOB_KIND__LAYER) {
+    const struct internal_kind *kind = internal_stream_find(s->name, &layer);
+    if (kind == NULL || kind->job != SLUICE__JOB_KIND__LAYER || kind->has_items ||
+        strcmp(s->account, caller->account) != 0 ||
+        job_split(caller->job, &function) != SLUICE__JOB_KIND__FUNCTION) {
         return false;
     }
-    Sluice__JobInfo *job = read_job(map, s->account, &function_descriptor, function);
+    Sluice__JobInfo *job = job_tags_read_job(map, s->account, &function_descriptor, function);
     bool uses = job != NULL && layer_is_used_by(job, layer, 0);
     sluice__job_info__free_unpacked(job, NULL);
     return uses;
@@ -169,7 +168,7 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     const struct job_descriptor *d = wanted ? parse_job_arn(q->resource, &name) : NULL;
     char unqualified[JOB_NAME_MAX + 1];
     const char *qualifier = d != NULL ? release_split_name(name, unqualified) : "";
-    Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, unqualified) : NULL;
+    Sluice__JobInfo *job = d != NULL ? job_tags_read_job(map, q->account, d, unqualified) : NULL;
     if (job == NULL) {
         int code = access_allows(a, q, lasting, err);
         return code == 0 ? check_consumer_stream(a, map, *q, lasting, err) : code;

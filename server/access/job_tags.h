@@ -3,6 +3,7 @@
 #ifndef SLUICE_ACCESS_JOB_TAGS_H
 #define SLUICE_ACCESS_JOB_TAGS_H
 
+#include "proto/jobs/descriptor.h"
 #include "proto/util/err.h"
 #include "server/access/access.h"
 
@@ -11,10 +12,14 @@
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char err[ERR_MAX]);
 
-/* Returns the action that a caller needs for `action` on `stream`, a job's hidden stream of
- * records. */
+/* Returns the stored job, which the caller frees, or NULL. */
+Sluice__JobInfo *job_tags_read_job(const struct cluster_map *map, const char *account,
+                                   const struct job_descriptor *d, const char *name);
+
+/* Returns the job's action that replaces `action` on its hidden stream of records, or NULL. */
 const char *job_tags_stream_action(const struct cluster_map *map, const char *account,
-                                   const char *stream, const char *action);
+                                   const struct job_descriptor *d, const char *name,
+                                   const char *action);
 
 /* Returns true if the caller acts for a function that uses the layer with this hidden stream. */
 bool job_tags_uses_layer(const struct cluster_map *map, const struct caller *caller,

@@ -9,12 +9,12 @@
 #include "proto/frame.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
-#include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/iam_rights.h"
 #include "server/access/job_role.h"
+#include "server/access/job_state_rights.h"
 #include "server/access/job_tags.h"
 #include "server/access/log_rights.h"
 #include "server/access/managed_policy.h"
@@ -61,18 +61,19 @@ static void of_job(const struct rights *r, const char *account, int kind, const 
 static void of_stream(const struct rights *r, const char *account, const char *name, const struct map_stream *s, struct thing *t)
 {
     name = s != NULL ? s->name : name;
-    if (name[0] == APPLICATION_MARK) {
-        arn(r, t, "sluice", s != NULL ? s->account : account, "application/", name + 1);
-        return;
+    account = s != NULL ? s->account : account;
+    const char *key;
+    const struct internal_kind *kind = internal_stream_find(name, &key);
+    if (kind == NULL) {
+        arn(r, t, "kinesis", account, "stream/", name);
+        t->carries = s != NULL ? &s->resource : NULL;
+    } else if (kind->owner == INTERNAL_OF_JOB) {
+        of_job(r, account, (int)kind->job, key, t);
+    } else if (kind->owner == INTERNAL_OF_APPLICATION) {
+        arn(r, t, "sluice", account, "application/", key);
+    } else { /* only for the audit log */
+        arn(r, t, "sluice", account, kind->has_items ? "application/" : "internal/", name + 1);
     }
-    if (name[0] == DIRECT_MARK) {
-        const char *job;
-        Sluice__JobKind kind = job_of_records(name, &job);
-        of_job(r, account, (int)kind, job, t);
-        return;
-    }
-    arn(r, t, "kinesis", s != NULL ? s->account : account, "stream/", name);
-    t->carries = s != NULL ? &s->resource : NULL;
 }
 
 void rights_stream_arn(const struct rights *r, const struct map_stream *s, char out[RIGHTS_ARN_MAX])
@@ -200,23 +201,6 @@ static bool as_some_consumer(const struct rights *r, const struct caller *caller
     return false;
 }
 
-static bool names_application(const struct rights *r, const struct action_subject *m)
-{
-    const struct map_stream *s = stream_of(r, m);
-    return s != NULL ? map_stream_has_items(s) : m->stream_id == NULL && m->stream[0] == APPLICATION_MARK;
-}
-
-/* The hidden streams of jobs have the actions that their descriptors name. */
-static const char *direct(const struct rights *r, const struct action_subject *m, const char *action)
-{
-    const struct map_stream *s = stream_of(r, m);
-    const char *stream = s != NULL ? s->name : m->stream;
-    if (stream[0] != DIRECT_MARK) {
-        return action;
-    }
-    return job_tags_stream_action(r->map, s != NULL ? s->account : m->account, stream, action);
-}
-
 /* A job may do everything with its own streams. */
 static bool of_own_job(const struct rights *r, const struct caller *caller, const struct action_subject *m)
 {
@@ -237,27 +221,6 @@ static bool reads_own_layer(const struct rights *r, const struct caller *caller,
     return false;
 }
 
-/* Who may describe a job may look at its application, where its states and its lag are. */
-static bool may_describe_job(const struct rights *r, const struct caller *caller, const struct action_subject *m)
-{
-    const struct map_stream *s = stream_of(r, m);
-    const char *stream = s != NULL ? s->name : m->stream, *job;
-    Sluice__JobKind kind = stream[0] == APPLICATION_MARK ? job_split(stream + 1, &job) : SLUICE__JOB_KIND__JOB_NONE;
-    return kind != SLUICE__JOB_KIND__JOB_NONE && rights_may_describe_job(r, caller, s != NULL ? s->account : m->account, kind, job);
-}
-
-/* Returns the stream that is authorized instead of its compacted copy, or NULL. */
-static const struct map_stream *source_of_copy(const struct rights *r,
-                                               const struct action_choice *c,
-                                               const struct action_subject *m)
-{
-    const struct map_stream *s = stream_of(r, m);
-    const char *stream = s != NULL ? s->name : m->stream_id == NULL ? m->stream : "";
-    return stream[0] == DIRECT_MARK && actions_apply_to_copy(c)
-               ? map_copy_source(r->map, s != NULL ? s->account : m->account, stream)
-               : NULL;
-}
-
 /* Like choose(), for actions on a log group. */
 static int choose_on_log_group(const struct rights *r, const struct caller *caller,
                                const struct action_choice *c, const struct action_subject *m,
@@ -276,25 +239,15 @@ static int choose_on_log_group(const struct rights *r, const struct caller *call
 }
 
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
-static int choose(const struct rights *r, const struct caller *caller,
-                  const struct action_choice *c, const struct action_subject *m, bool *lasting,
-                  struct rights_asked *asked, char why[ERR_MAX])
+static int choose_action(const struct rights *r, const struct caller *caller,
+                         const struct action_choice *c, const struct action_subject *m,
+                         bool *lasting, struct rights_asked *asked, char why[ERR_MAX])
 {
-    const struct map_stream *source = source_of_copy(r, c, m);
-    struct action_subject of_source;
-    if (source != NULL) {
-        of_source = *m;
-        of_source.stream_id = source->id;
-        m = &of_source;
-    }
-    int code = of_own_job(r, caller, m) || reads_own_layer(r, caller, c, m) ? 0 : SLUICE_E_DENIED;
+    int code = SLUICE_E_DENIED;
     for (const struct action *a = c->any; a->name != NULL && code != 0; a++) {
         bool first = a == c->any, some = a->on == ACTION_ON_CONSUMER && m->consumer_id == 0 && m->consumer[0] == '\0';
         struct thing t;
-        if (a->on == ACTION_ON_APPLICATION && !names_application(r, m)) {
-            continue;
-        }
-        const char *action = a->on == ACTION_ON_STREAM ? direct(r, m, a->name) : a->name;
+        const char *action = a->name;
         thing_of(r, m, a->on, &t);
         if (a->on == ACTION_ON_POLICY) {
             code = iam_rights_on_policy(r, caller, action, m->account, m->policy,
@@ -304,12 +257,6 @@ static int choose(const struct rights *r, const struct caller *caller,
         }
         if (first && code != 0) {
             name(asked, action, &t);
-        }
-    }
-    if (code != 0 && c == actions_looking() && may_describe_job(r, caller, m)) {
-        code = 0;
-        if (lasting != NULL) {
-            *lasting = false;
         }
     }
     return code;
@@ -363,6 +310,76 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
     return code;
 }
 
+/* Authorizes a request for an internal stream as its owner. `m` has the resolved name. */
+static int choose_on_owner(const struct rights *r, const struct caller *caller,
+                           const struct action_choice *c, struct action_subject m, bool *lasting,
+                           struct rights_asked *asked, char err[ERR_MAX])
+{
+    const char *key;
+    const struct internal_kind *kind = internal_stream_find(m.stream, &key);
+    struct thing t = {.arn = "*"};
+    of_stream(r, m.account, m.stream, NULL, &t);
+    switch (kind->owner) {
+    case INTERNAL_OF_APPLICATION:
+        c = c == actions_describing() ? actions_looking() : c;
+        if (c->any[0].on == ACTION_ON_APPLICATION) {
+            return choose_action(r, caller, c, &m, lasting, asked, err);
+        }
+        break;
+    case INTERNAL_OF_JOB: {
+        const struct job_state_question q = {caller, c, kind, m.account, key, t.arn};
+        return job_state_rights_check(r, &q, lasting, asked, err);
+    }
+    case INTERNAL_OF_LOG_GROUP:
+        if (lasting != NULL) {
+            *lasting = false;
+        }
+        return log_rights_check_native(r, caller, c, stream_of(r, &m), asked, err);
+    case INTERNAL_OF_STREAM: {
+        const struct map_stream *source = map_copy_source(r->map, m.account, m.stream);
+        m.stream_id = NULL;
+        m.stream = source != NULL ? source->name : "*";
+        if (source != NULL ? actions_apply_to_copy(c) : c == actions_describing()) {
+            return choose_action(r, caller, c, &m, lasting, asked, err);
+        }
+        break;
+    }
+    case INTERNAL_OF_KAFKA_GROUPS:
+    case INTERNAL_OF_UNKNOWN: break;
+    }
+    name(asked, c->any[0].name, &t);
+    return err_code(SLUICE_E_DENIED, err, "no policy can allow this request on an internal stream");
+}
+
+/* Returns 0 if the caller has one of the choice's permissions on the subject or on its owner. */
+static int choose(const struct rights *r, const struct caller *caller,
+                  const struct action_choice *c, const struct action_subject *m, bool *lasting,
+                  struct rights_asked *asked, char err[ERR_MAX])
+{
+    enum action_on on = c->any[0].on;
+    if (on == ACTION_ON_LOG_GROUP) {
+        return choose_on_log_group(r, caller, c, m, asked, err);
+    }
+    if (of_own_job(r, caller, m) || reads_own_layer(r, caller, c, m)) {
+        return 0;
+    }
+    if (on == ACTION_ON_STREAM || on == ACTION_ON_CONSUMER || on == ACTION_ON_APPLICATION) {
+        const struct map_stream *s = stream_of(r, m);
+        const char *stream = s != NULL ? s->name : m->stream_id == NULL ? m->stream : "";
+        if (stream_name_hidden(stream)) {
+            struct action_subject resolved = *m;
+            resolved.stream = stream;
+            resolved.account = s != NULL ? s->account : m->account;
+            return choose_on_owner(r, caller, c, resolved, lasting, asked, err);
+        }
+    }
+    if (on == ACTION_ON_APPLICATION) {
+        name(asked, c->any[0].name, &(struct thing){.arn = "*"});
+        return SLUICE_E_DENIED;
+    }
+    return choose_action(r, caller, c, m, lasting, asked, err);
+}
+
 static int not_ready(char why[ERR_MAX])
 {
     return err_code(SLUICE_E_NOT_READY, why, "this node has not loaded the users and policies yet");
@@ -381,26 +398,16 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
     if (r->access == NULL || r->map == NULL) {
         return not_ready(why);
     }
-    if (stream_name_of_copy(s->name) &&
-        (!actions_apply_to_copy(c) || map_copy_source(r->map, s->account, s->name) == NULL)) {
-        name(asked, c->any[0].name, &(struct thing){.arn = "*"});
-        return err_code(SLUICE_E_DENIED, why, "no policy can allow this on a compacted copy");
-    }
-    /* As in AWS, the users of a log group need no permission on its key. */
-    if (map_stream_hidden(s) && stream_name_of_log_group(s->name)) {
-        if (lasting != NULL) {
-            *lasting = false;
-        }
-        return log_rights_check_native(r, caller, c, s, asked, why);
-    }
-    if (kind == FRAME_KAFKA_COORDINATE && stream_name_of_kafka_groups(s->name)) {
+    if (kind == FRAME_KAFKA_COORDINATE &&
+        internal_stream_is_of(s->name, INTERNAL_OF_KAFKA_GROUPS)) {
         return 0; /* the coordinator authorizes the caller for each group */
     }
     const struct action_subject m = {.account = s->account, .stream = s->name, .stream_id = s->id, .consumer = "", .consumer_id = consumer, .job = "", .connection = ""};
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
     bool key_lasting = true;
-    if (code == 0 && uses_key) {
+    /* As in AWS, the users of a log group need no permission on its key. */
+    if (code == 0 && uses_key && !internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP)) {
         const struct map_stream *source = map_copy_source(r->map, s->account, s->name);
         s = source != NULL ? source : s;
         code = rights_stream_key(r, caller, kind == FRAME_PUT, s, &key_lasting, asked, why);
@@ -464,22 +471,6 @@ static void bring_tags(struct request_context *x, const struct action_tags *tags
     request_context_finish(x);
 }
 
-/* Like choose(), for a message, which can also name a log group or one of its hidden streams. */
-static int choose_for_message(const struct rights *r, const struct caller *caller,
-                              const struct action_choice *c, const struct action_subject *m,
-                              struct rights_asked *asked, char reason[ERR_MAX])
-{
-    if (c->any[0].on == ACTION_ON_LOG_GROUP) {
-        return choose_on_log_group(r, caller, c, m, asked, reason);
-    }
-    const struct map_stream *named = stream_of(r, m);
-    if (named != NULL ? stream_name_of_log_group(named->name)
-                      : m->stream_id == NULL && stream_name_of_log_group(m->stream)) {
-        return log_rights_check_native(r, caller, c, named, asked, reason);
-    }
-    return choose(r, caller, c, m, NULL, asked, reason);
-}
-
 int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind,
                    const void *message, size_t n, struct rights_asked *asked, char why[ERR_MAX])
 {
@@ -519,7 +510,7 @@ int rights_message(const struct rights *r, const struct caller *caller, uint8_t 
     struct rights with = *r;
     with.brings = &brings;
     for (unsigned i = 0; i < a.n && code == 0 && !caller_may_all(caller); i++) {
-        code = choose_for_message(&with, caller, a.all[i], m, asked, why);
+        code = choose(&with, caller, a.all[i], m, NULL, asked, why);
     }
     request_context_deinit(&brings);
     actions_free(&a);
@@ -533,6 +524,9 @@ bool rights_on_stream(const struct rights *r, const struct caller *caller, const
     struct thing stream = {.arn = "*"}, t = {.arn = "*"};
     if (caller_may_all(caller)) {
         return true;
+    }
+    if (map_stream_hidden(s)) {
+        return false;
     }
     of_stream(r, s->account, s->name, s, &stream);
     if (x != NULL) {

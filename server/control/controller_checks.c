@@ -1,4 +1,5 @@
 /* Checks and defaults of control requests, on the node that has the client: what is passed on is complete (request id, account). */
+#include "proto/internal_stream.h"
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_store.h"
@@ -391,9 +392,10 @@ static bool changes_key_of_direct_puts(const struct call *call, const void *mess
 {
     const Sluice__StreamUpdate *m = message;
     const char *job;
-    return call->kind == FRAME_STREAM_UPDATE && m->name[0] == DIRECT_MARK && m->encryption != 0 &&
-           m->columns == NULL && !stream_name_of_copy(m->name) &&
-           job_of_records(m->name, &job) == SLUICE__JOB_KIND__DELIVERY;
+    const struct internal_kind *kind =
+        call->kind == FRAME_STREAM_UPDATE ? internal_stream_find(m->name, &job) : NULL;
+    return kind != NULL && kind->job == SLUICE__JOB_KIND__DELIVERY && !kind->has_items &&
+           m->encryption != 0 && m->columns == NULL;
 }
 
 /* What a message says; the check may complete it, too. */

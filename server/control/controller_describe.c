@@ -1,5 +1,5 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
-#include "proto/log_group.h"
+#include "proto/internal_stream.h"
 #include "server/control/controller_iam.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_logs.h"
@@ -206,6 +206,19 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     free(nodes);
 }
 
+/* A job's application is listed only for a caller who may describe the job. */
+static bool is_listed(const struct call *call, const struct map_stream *s, bool applications)
+{
+    const char *key;
+    const struct internal_kind *kind = internal_stream_find(s->name, &key);
+    if (kind == NULL || !applications) {
+        return kind == NULL && !applications;
+    }
+    return kind->owner == INTERNAL_OF_APPLICATION ||
+           (kind->owner == INTERNAL_OF_JOB && kind->has_items &&
+            call_may_describe_job(call, s->account, (int)kind->job, key));
+}
+
 static void read_list(struct call *call)
 {
     Sluice__StreamList *m = sluice__stream_list__unpack(unpack_memory(), call->len, call->message);
@@ -221,8 +234,8 @@ static void read_list(struct call *call)
     reply.streams = list;
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
-        if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 || s->name[0] == DIRECT_MARK || map_stream_has_items(s) != m->applications
-            || stream_name_of_kafka_groups(s->name) || stream_name_of_log_group(s->name)) {
+        if (strcmp(s->account, m->account) != 0 || strcmp(s->name, m->after) <= 0 ||
+            !is_listed(call, s, m->applications)) {
             continue;
         }
         if (reply.n_streams == limit) {

@@ -12,18 +12,26 @@ static bool is_table_key(ProtobufCBinaryData key)
     return key.len >= n && memcmp(key.data, LEASE_TABLE_KEYS, n) == 0;
 }
 
+static bool covers_table_keys(ProtobufCBinaryData prefix)
+{
+    return prefix.len == 0 || (prefix.len < strlen(LEASE_TABLE_KEYS) &&
+                               memcmp(prefix.data, LEASE_TABLE_KEYS, prefix.len) == 0);
+}
+
 /* Classifies the request for DynamoDB actions, which may access the items of tables but not leases,
  * checkpoints or logs. */
 static enum front_use front_use_of(const Sluice__Items *m)
 {
-    bool tables = m->limit == 0 || is_table_key(m->prefix);
+    size_t n = (m->limit > 0) + m->n_get + m->n_writes;
+    size_t tables = m->limit > 0 && is_table_key(m->prefix);
     for (size_t i = 0; i < m->n_get; i++) {
-        tables = tables && is_table_key(m->get[i]);
+        tables += is_table_key(m->get[i]);
     }
     for (size_t i = 0; i < m->n_writes; i++) {
-        tables = tables && is_table_key(m->writes[i]->key);
+        tables += is_table_key(m->writes[i]->key);
     }
-    return !tables           ? FRONT_USE_NONE
+    bool includes_tables = tables > 0 || (m->limit > 0 && covers_table_keys(m->prefix));
+    return tables < n        ? (includes_tables ? FRONT_USE_MIXED_ITEMS : FRONT_USE_NONE)
            : m->n_writes > 0 ? FRONT_USE_TABLE_WRITE
                              : FRONT_USE_TABLE_READ;
 }

@@ -76,6 +76,11 @@ static bool front_is_ahead(const struct request *r, const struct rights *rights)
     return r->delegation != NULL && delegation_is_ahead(r->delegation, rights);
 }
 
+static bool touches_tables(const struct request *r)
+{
+    return r->kind == FRAME_ITEMS && r->front_use != FRONT_USE_NONE;
+}
+
 /* Like rights_shard(), and also applies the rules for delegated requests. */
 static int authorize_shard(const struct request *r, const struct map_stream *s, uint64_t consumer,
                            bool *lasting, struct rights_asked *asked, char why[ERR_MAX])
@@ -83,6 +88,9 @@ static int authorize_shard(const struct request *r, const struct map_stream *s, 
     const struct rights rights = lane_rights(r->home);
     const struct delegation *d = r->delegation;
     int code = rights_shard(&rights, r->caller, right_of(r), s, consumer, lasting, asked, why);
+    if (code == 0 && touches_tables(r)) {
+        code = front_tables_deny(&rights, r->caller, s, right_of(r) == FRAME_ITEMS, asked, why);
+    }
     if (d == NULL) {
         return code;
     }
@@ -128,6 +136,7 @@ bool request_allowed(struct request *r)
     r->map_version = memo->map;
     unsigned at = (r->stream_id[0] + kind / 2u) % MEMO;
     bool memoized = r->delegation == NULL; /* a front's connection has many callers */
+    memoized = memoized && !touches_tables(r);
     if (memoized && memo->allowed[at].kind == kind && memcmp(memo->allowed[at].stream_id, r->stream_id, 16) == 0) {
         return true;
     }

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/log_group.h"
 #include "server/state/map_resource.h"
@@ -35,18 +36,13 @@ bool application_name_ok(const char *marked)
 /* The kind of a job stands before its name, which has 64 characters at most. */
 bool job_stream_name_ok(const char *name)
 {
-    static const char *const marks[] = {"@delivery:", "@mapping:", "@query:", "@function:", ">function:", ">query:",
-                                        "@layer:", ">layer:", ">"};
     if (stream_name_of_copy(name) || stream_name_of_log_group(name)) {
         return true;
     }
-    for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
-        size_t n = strlen(marks[i]);
-        if (strncmp(name, marks[i], n) == 0) {
-            return stream_name_ok(name + n) && strlen(name + n) <= JOB_NAME_MAX;
-        }
-    }
-    return false;
+    const char *key;
+    const struct internal_kind *kind = internal_stream_find(name, &key);
+    return kind != NULL && kind->owner == INTERNAL_OF_JOB && stream_name_ok(key) &&
+           strlen(key) <= JOB_NAME_MAX;
 }
 
 bool account_ok(const char *account)

@@ -1,0 +1,177 @@
+/* See job_state_rights.h. */
+#include "server/access/job_state_rights.h"
+
+#include <inttypes.h>
+
+#include "proto/aws_partition.h"
+#include "proto/error.h"
+#include "proto/frame.h"
+#include "proto/jobs/descriptor.h"
+#include "server/access/job_role.h"
+#include "server/access/job_tags.h"
+
+struct job_state_check {
+    const struct rights *rights;
+    const struct job_state_question *q;
+    const struct job_descriptor *descriptor;
+    bool lasting;
+    const char *refused; /* the first action that was denied; `err` has the reason */
+    char *err;
+};
+
+static bool is_allowed(struct job_state_check *x, const char *action)
+{
+    if (action == NULL) {
+        return false;
+    }
+    const struct rights *r = x->rights;
+    struct caller caller = *x->q->caller;
+    const struct access_question q = {.caller = &caller,
+                                      .action = action,
+                                      .resource = x->q->arn,
+                                      .account = x->q->account,
+                                      .brings = r->brings,
+                                      .now_ms = r->now_ms};
+    char unused[ERR_MAX], *err = x->refused == NULL ? x->err : unused;
+    bool lasting = true;
+    if (job_role_select(r, action, &caller, err) &&
+        job_tags_allows(r->access, r->map, &q, &lasting, err) == 0) {
+        x->lasting = x->lasting && lasting;
+        return true;
+    }
+    x->refused = x->refused != NULL ? x->refused : action;
+    return false;
+}
+
+static bool may_operate(struct job_state_check *x, enum job_operation operation)
+{
+    const struct job_permission *p = &x->descriptor->permissions[operation];
+    return is_allowed(x, p->action) || is_allowed(x, p->alternative);
+}
+
+static bool is_denied(struct job_state_check *x, const char *action, const char *arn)
+{
+    const struct access_question q = {.caller = x->q->caller,
+                                      .action = action,
+                                      .resource = arn,
+                                      .account = x->q->account,
+                                      .now_ms = x->rights->now_ms};
+    bool denied = access_denies(x->rights->access, &q, x->err) != 0;
+    x->lasting = false;
+    x->refused = denied ? action : x->refused;
+    return denied;
+}
+
+static Sluice__JobInfo *read_owner(const struct job_state_check *x)
+{
+    return job_tags_read_job(x->rights->map, x->q->account, x->descriptor, x->q->job);
+}
+
+int job_state_rights_deny_sources(const struct rights *r, const struct caller *caller,
+                                  const char *account, const Sluice__JobInfo *job,
+                                  char err[ERR_MAX])
+{
+    size_t n = job->query != NULL ? job->query->n_inputs : job->stream[0] != '\0';
+    int code = SLUICE_E_OK;
+    for (size_t i = 0; i < n && code == SLUICE_E_OK; i++) {
+        const char *stream = job->query != NULL ? job->query->inputs[i]->stream : job->stream;
+        code = rights_deny_stream(r, caller, "kinesis:GetRecords", account, stream, err);
+    }
+    return code;
+}
+
+static bool is_denied_source(struct job_state_check *x)
+{
+    Sluice__JobInfo *job = read_owner(x);
+    bool denied = job != NULL && job_state_rights_deny_sources(x->rights, x->q->caller,
+                                                               x->q->account, job, x->err) != 0;
+    sluice__job_info__free_unpacked(job, NULL);
+    x->lasting = false;
+    return denied;
+}
+
+/* A layer's stream holds the archives of all its versions, and policies name single versions. */
+static bool is_denied_layer_version(struct job_state_check *x, const char *action)
+{
+    bool reads =
+        x->descriptor == &layer_descriptor && x->q->choice == actions_of_shard(FRAME_FETCH);
+    Sluice__JobInfo *job = reads ? read_owner(x) : NULL;
+    size_t n = job != NULL && job->layer != NULL ? job->layer->n_versions : 0;
+    bool denied = false;
+    for (size_t i = 0; i < n && !denied; i++) {
+        char arn[RIGHTS_ARN_MAX];
+        snprintf(arn, sizeof arn, "%s:%" PRIu64, x->q->arn, job->layer->versions[i]->number);
+        denied = is_denied(x, action, arn);
+    }
+    sluice__job_info__free_unpacked(job, NULL);
+    return denied;
+}
+
+/* Tries the actions that the job's descriptor substitutes for those on a stream. */
+static bool may_use_records(struct job_state_check *x)
+{
+    const struct job_state_question *q = x->q;
+    for (const struct action *a = q->choice->any; !q->kind->has_items && a->name != NULL; a++) {
+        const char *action =
+            job_tags_stream_action(x->rights->map, q->account, x->descriptor, q->job, a->name);
+        if (is_allowed(x, action)) {
+            return !is_denied_layer_version(x, action);
+        }
+    }
+    return false;
+}
+
+/* Starting a query includes choosing its position, as in AWS. For other jobs a reset is like an
+ * update. Policies for earlier releases forbid a reset on the job's application. */
+static bool may_reset(struct job_state_check *x)
+{
+    const char *region = x->rights->region;
+    char arn[RIGHTS_ARN_MAX];
+    snprintf(arn, sizeof arn, "arn:%s:sluice:%s:%s:application/%s:%s", aws_partition(region),
+             region, x->q->account, x->descriptor->noun, x->q->job);
+    bool allowed = x->descriptor == &query_descriptor
+                       ? may_operate(x, JOB_OP_RESUME)
+                       : may_operate(x, JOB_OP_UPDATE) && !is_denied_source(x);
+    return allowed && !is_denied(x, "sluice:ResetApplication", arn);
+}
+
+/* The state holds source records and steers workers that have another user's permissions. */
+static bool may_access_raw_state(struct job_state_check *x)
+{
+    return is_allowed(x, "sluice:RunJobs") &&
+           may_operate(x, x->descriptor == &layer_descriptor ? JOB_OP_PUBLISH : JOB_OP_UPDATE) &&
+           may_operate(x, JOB_OP_DESCRIBE) && !is_denied_source(x);
+}
+
+static bool decide_request(struct job_state_check *x)
+{
+    const struct action_choice *c = x->q->choice;
+    if (may_use_records(x)) {
+        return true;
+    }
+    if (c == actions_describing() || c == actions_looking()) {
+        return may_operate(x, JOB_OP_DESCRIBE);
+    }
+    if (c == actions_of_shard(FRAME_APPLICATION_RESET)) {
+        return may_reset(x);
+    }
+    return x->refused == NULL && may_access_raw_state(x);
+}
+
+int job_state_rights_check(const struct rights *r, const struct job_state_question *q,
+                           bool *lasting, struct rights_asked *asked, char err[ERR_MAX])
+{
+    struct job_state_check x = {
+        .rights = r, .q = q, .descriptor = job_descriptor_find((int)q->kind->job), .lasting = true};
+    x.err = err;
+    bool allowed = decide_request(&x);
+    if (lasting != NULL) {
+        *lasting = x.lasting;
+    }
+    if (!allowed) {
+        snprintf(asked->action, sizeof asked->action, "%s",
+                 x.refused != NULL ? x.refused : q->choice->any[0].name);
+        snprintf(asked->resource, sizeof asked->resource, "%s", q->arn);
+    }
+    return allowed ? SLUICE_E_OK : SLUICE_E_DENIED;
+}
