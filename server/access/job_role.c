@@ -77,13 +77,21 @@ bool job_role_resolve_owner(const struct access *a, const Sluice__JobInfo *job,
 {
     const Sluice__Caller *by = job->owner;
     if (by->session == NULL) {
-        return access_by_name(a, by->account, by->user, caller) == 0;
+        return by->kind != CALLER_NOBODY && access_by_name(a, by->account, by->user, caller) == 0;
     }
     const Sluice__RoleInfo *role = find_role_by_id(a, by->account, by->user, by->session->role_id);
     if (role != NULL) {
         role_become(caller, by->account, role, by->session->name);
     }
     return role != NULL;
+}
+
+bool job_role_may_fall_back(const Sluice__JobInfo *mapping, const Sluice__JobInfo *function)
+{
+    const Sluice__Caller *a = mapping->owner, *b = function->owner;
+    /* A session has passed only the function's role, not its own. */
+    return a->session == NULL && b != NULL && a->kind == b->kind &&
+           strcmp(a->account, b->account) == 0 && strcmp(a->user, b->user) == 0;
 }
 
 bool job_role_resolve(const struct rights *r, const struct access_object *o,
@@ -95,8 +103,7 @@ bool job_role_resolve(const struct rights *r, const struct access_object *o,
     bool ok;
     if (job_has_role(holder)) {
         ok = assume_bound_role(r, o, job, holder->role, holder->owner->bound_role, caller, err);
-    } else if (follows && job->owner->session != NULL) {
-        /* The session has passed only the function's role, not its own. */
+    } else if (follows && !job_role_may_fall_back(job, holder)) {
         ok = err_fail(err, "the function of %s has no role any more: update the mapping", o->name);
     } else {
         ok = job_role_resolve_owner(r->access, job, caller) ||

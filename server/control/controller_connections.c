@@ -15,6 +15,7 @@
 #include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/control/job_recipients.h"
 #include "server/control/own_connection.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
@@ -311,6 +312,19 @@ static int authorize_default(struct connection_change *x, const Sluice__Connecti
     return SLUICE_E_OK;
 }
 
+/* Authorizes a change that sends the records of existing jobs to another server. */
+static int authorize_redirection(struct connection_change *x, const Sluice__Connection *old,
+                                 const Sluice__Connection *next)
+{
+    bool redirects = old == NULL ? next->by_default
+                                 : old->by_default != next->by_default || old->kind != next->kind ||
+                                       strcmp(old->address, next->address) != 0;
+    Sluice__Connection__Kind kind = next->by_default ? next->kind : SLUICE__CONNECTION__KIND__ANY;
+    return redirects
+               ? job_recipients_check_connection(x->call, x->m->account, x->before, kind, x->err)
+               : SLUICE_E_OK;
+}
+
 /* Validates the requested connection and encodes it into the log entry. It replaces `old` entirely,
  * except that an empty secret keeps the stored one. */
 static int encode_connection(struct connection_change *x, const Sluice__Connection *old)
@@ -318,11 +332,13 @@ static int encode_connection(struct connection_change *x, const Sluice__Connecti
     Sluice__Connection next = *x->m->connection;
     uint8_t sealed[KEYRING_PLAIN_MAX + KEYRING_BLOB];
     next.updated_ms = controller_time(x->c);
-    next.created_ms = old != NULL ? old->created_ms : next.updated_ms;
+    /* With its old age, a connection of another kind could displace the one that a job uses. */
+    next.created_ms = old != NULL && old->kind == next.kind ? old->created_ms : next.updated_ms;
     bool has_secret = old != NULL && s3_auth_get(&next) != S3_AUTH_WORKER;
     next.sealed = has_secret ? old->sealed : (ProtobufCBinaryData){0};
     next.tls = connection_choose_tls(old, &next);
-    if (authorize_default(x, old, &next) != SLUICE_E_OK) {
+    if (authorize_default(x, old, &next) != SLUICE_E_OK ||
+        authorize_redirection(x, old, &next) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
     }
     if (!connection_check_security(&next, x->err)) {

@@ -18,6 +18,7 @@
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/job_binding.h"
+#include "server/control/job_recipients.h"
 #include "server/control/job_releases.h"
 #include "server/control/own_connection.h"
 #include "server/keys/environment.h"
@@ -120,6 +121,9 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
     }
     struct job_binding binding;
     int code = job_binding_apply(x->call, x->m, before, &next, &binding, x->err);
+    if (code == SLUICE_E_OK && next.function != NULL) {
+        code = job_recipients_check_function(x->call, x->m->account, &next, before == NULL, x->err);
+    }
     if (code != SLUICE_E_OK) {
         return code;
     }
@@ -222,6 +226,12 @@ static int update_job(struct job_change *x, const Sluice__JobInfo *job)
 
 static int change_releases(struct job_change *x, Sluice__JobInfo *job)
 {
+    bool selects_code =
+        x->m->change == CHANGE(CREATE_ALIAS) || x->m->change == CHANGE(UPDATE_ALIAS);
+    if (selects_code &&
+        job_recipients_check_function(x->call, job->account, job, false, x->err) != SLUICE_E_OK) {
+        return SLUICE_E_DENIED;
+    }
     x->unchanged = x->m->change == CHANGE(PUBLISH) && releases_are_current(job);
     int code = job_releases_change(x->call, x->m, job, x->err);
     return code == SLUICE_E_OK ? encode_job(x, *job) : code;
@@ -256,7 +266,8 @@ static int set_code(struct job_change *x, Sluice__JobInfo *job)
                         x->m->account, (int)job->kind, x->m->job->name, err) != 0) {
         return err_code(SLUICE_E_DENIED, x->err, "%s", err);
     }
-    if (job_binding_check_code(x->call, job, x->err) != SLUICE_E_OK) {
+    if (job_binding_check_role(x->call, job, x->err) != SLUICE_E_OK ||
+        job_recipients_check_function(x->call, job->account, job, false, x->err) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
     }
     replace_code(x, job);

@@ -58,7 +58,7 @@ bool job_is_ready(const struct cluster_map *map, const Sluice__JobInfo *job)
 static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *job)
 {
     const Sluice__Caller *by = job->owner;
-    if (by == NULL || by->kind != CALLER_USER) {
+    if (!job_has_owner(job)) {
         return NULL;
     }
     if (job_has_role(job) || by->session != NULL) {
@@ -68,7 +68,7 @@ static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *j
         access_state_find(map->access, ACCESS_USER, by->account, by->user);
     Sluice__UserInfo *user =
         o != NULL ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
-    bool inactive = user == NULL || user->disabled;
+    bool inactive = user == NULL || user->disabled || by->kind == CALLER_NOBODY;
     sluice__user_info__free_unpacked(user, NULL);
     char err[ERR_MAX];
     err_set(err,

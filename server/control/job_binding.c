@@ -163,13 +163,16 @@ int job_binding_apply(const struct call *call, const Sluice__JobChange *m,
     }
     int code = next->mapping != NULL ? bind_mapping(&x, before, next, storage)
                                      : bind_named_roles(&x, m->job, next, storage);
+    if (code == SLUICE_E_OK && !job_has_role(next) && before != NULL && next->mapping == NULL) {
+        code = job_binding_check_role(call, before, err); /* the update removes the role */
+    }
     if (code == SLUICE_E_OK && !job_has_role(next) && caller_is_role(x.caller)) {
         code = check_session_as_owner(&x);
     }
     return code;
 }
 
-int job_binding_check_code(const struct call *call, const Sluice__JobInfo *job, char err[ERR_MAX])
+int job_binding_check_role(const struct call *call, const Sluice__JobInfo *job, char err[ERR_MAX])
 {
     struct binding_context x;
     binding_context_init(&x, call, job->account, job, err);
@@ -254,6 +257,10 @@ char *job_binding_get_error(const struct cluster_map *map, const Sluice__JobInfo
     if (id != 0 && !role_exists(map, job->account, role, id)) {
         strbuf_printf(&message, "its role, %s, was deleted. Update %s with an existing role", role,
                       function != NULL ? "its function" : "it");
+    } else if (function != NULL && !job_has_role(function) &&
+               !job_role_may_fall_back(job, function)) {
+        strbuf_puts(&message, "its function has no role any more. Give the function a role, or "
+                              "update the mapping to run it with your own permissions");
     }
     sluice__job_info__free_unpacked(function, NULL);
     return message.data;

@@ -16,7 +16,7 @@ struct job_binding {
 
 /* Returns true if the job names a role that must exist, which a plain name does. */
 bool job_binding_requires_role(const Sluice__JobInfo *job);
-/* Returns a malloc'ed message if the job's role was deleted, otherwise NULL. */
+/* Returns a malloc'ed message if the job's role was deleted or removed, otherwise NULL. */
 char *job_binding_get_error(const struct cluster_map *map, const Sluice__JobInfo *job);
 /* Returns 0 if the caller, or the job for which it acts, may call the job's function. */
 int job_binding_authorize_call(const struct call *call, const char *account,
@@ -26,8 +26,8 @@ int job_binding_authorize_call(const struct call *call, const char *account,
 int job_binding_apply(const struct call *call, const Sluice__JobChange *m,
                       const Sluice__JobInfo *before, Sluice__JobInfo *next,
                       struct job_binding *storage, char err[ERR_MAX]);
-/* Returns 0 if the caller may replace a function's code, which then runs with its role. */
-int job_binding_check_code(const struct call *call, const Sluice__JobInfo *job, char err[ERR_MAX]);
+/* Returns 0 if the caller may pass the stored job's role, or if it has none. */
+int job_binding_check_role(const struct call *call, const Sluice__JobInfo *job, char err[ERR_MAX]);
 /* Returns true if the call is a worker's request for the task of a job with a role. */
 static inline bool job_binding_acts(const struct call *call, const Sluice__JobInfo *job)
 {
