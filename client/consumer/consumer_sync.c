@@ -198,6 +198,23 @@ static uint64_t sync_notify_host(struct sluice_consumer *c, const Sluice__Applic
     return idle ? longest - (env_now_ms(c->env) + longest) % ROUND_MS : ms;
 }
 
+/* Returns true if the reply grants a shard of a stream that the consumer was not opened with. */
+static bool grants_other_stream(const struct sluice_consumer *c,
+                                const Sluice__ApplicationSyncReply *m)
+{
+    for (size_t i = 0; i < m->n_leases; i++) {
+        const Sluice__LeaseId *id = m->leases[i]->id;
+        bool known = id == NULL || id->stream[0] == '\0'; /* a deleted stream has no name */
+        for (size_t k = 0; k < c->n_streams && !known; k++) {
+            known = strcmp(c->streams[k], id->stream) == 0;
+        }
+        if (!known) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_heartbeat_reply(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
@@ -229,6 +246,11 @@ static void on_heartbeat_reply(const struct sluice_result *r, void *user)
         return;
     }
     const Sluice__ApplicationSyncReply *m = (const Sluice__ApplicationSyncReply *)r->reply;
+    if (c->host != NULL && grants_other_stream(c, m)) {
+        consumer_fail(c, SLUICE_E_INVALID,
+                      "its stored state names a stream that is not its source");
+        return;
+    }
     c->sync_failures = 0;
     apply_heartbeat_reply(c, m);
     bool again = c->sync_again;

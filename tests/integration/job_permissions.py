@@ -341,6 +341,18 @@ def conditions():
     check("CreateStream alone creates a stream", status == 0, output)
 
 
+def stored_source():
+    for stream in "defined", "other":
+        sluice("stream", "create", stream, "--shards", "1")
+    deliver("steered", "s3://lake/s/", "--from", "defined", "--start", "oldest", user=ADMIN)
+    for stream in "defined", "other":
+        sluice("put", stream, text=f"from-{stream}\n")
+    check("a delivery reads its source", until(lambda: store.requests_with("from-defined")))
+    sluice("app", "streams", "delivery:steered", "other")
+    check("another source in its state stops it", is_stopped("steered", "not its source"))
+    check("before it reads from there", not store.requests_with("from-other"))
+
+
 for test in (
     choice_of_default,
     use_connection,
@@ -348,6 +360,7 @@ for test in (
     own_connections,
     functions,
     conditions,
+    stored_source,
 ):
     test()
 finish()
