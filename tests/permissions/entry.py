@@ -66,6 +66,10 @@ def allow(actions, resources):
     return {"Effect": "Allow", "Action": actions, "Resource": resources}
 
 
+def deny(actions, resources):
+    return allow(actions, resources) | {"Effect": "Deny"}
+
+
 def exact_policy(needs, *tenants):
     """Allows the documented action of each permission on the tenants' resources."""
     return [
@@ -93,6 +97,5 @@ def lesser_policy(need, victim):
 
 def deny_policy(need, victim):
     """Allows everything, and explicitly denies this one permission on the victim's resource."""
-    deny = {"Effect": "Deny", "Action": need.actions[0], "Resource": need.arn(victim)}
-    alternatives = {"Effect": "Deny", "Action": need.actions[1:], "Resource": "*"}
-    return [allow("*", "*"), deny] + ([alternatives] if need.actions[1:] else [])
+    alternatives = [deny(need.actions[1:], "*")] if need.actions[1:] else []
+    return [allow("*", "*"), deny(need.actions[0], need.arn(victim)), *alternatives]

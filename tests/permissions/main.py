@@ -6,6 +6,8 @@ import sys
 import time
 
 import delegation
+import internal
+import job_changes
 import multistep
 import source
 import table_console
@@ -42,7 +44,7 @@ def product_operations():
 def all_entries(operations):
     native = table_native.ENTRIES + table_native_access.ENTRIES + table_native_jobs.ENTRIES
     native += table_iam.NATIVE + table_kafka.NATIVE + table_releases.NATIVE
-    native += table_logs.NATIVE
+    native += table_logs.NATIVE + internal.NATIVE
     entries = native + table_console.from_native(native) + table_console.ROUTES
     entries += table_iam.ENTRIES + table_releases.ENTRIES
     for table in table_kinesis, table_kms, table_jobs, table_services, table_kafka:
@@ -94,6 +96,10 @@ def run_matrix(checker, entries, is_selected, options):
         delegation.run_subscription(checker)
     if is_selected("native", "job_task.DELIVERY connections"):
         delegation.run_job_connections(checker)
+    if is_selected("native", "internal streams"):
+        internal.run(checker)
+    if is_selected("native", "job changes"):
+        job_changes.run(checker)
     checker.check_outputs()
     if not (options.front or options.only):
         for kind in sorted({k for entry in entries for k in split(entry.shows)} - checker.seen):

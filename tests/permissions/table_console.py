@@ -89,7 +89,7 @@ ROUTES = [
     ),
     console(
         "/api/job",
-        "firehose:DescribeDeliveryStream|sluice:DescribeApplication|UseApplication delivery",
+        "firehose:DescribeDeliveryStream delivery",
         lambda t: {"kind": "delivery", "name": t.delivery},
         "log",
     ),

@@ -258,7 +258,7 @@ SHARDS = [
     native("application", INSPECT, lambda t: t.group(), "checkpoint"),
     native(
         "application of-job",
-        "firehose:DescribeDeliveryStream|sluice:DescribeApplication|UseApplication delivery",
+        "firehose:DescribeDeliveryStream delivery",
         lambda t: t.shard(f"@delivery:{t.delivery}"),
     ),
     native(
