@@ -23,7 +23,7 @@ static inline bool job_has_role(const Sluice__JobInfo *job)
 {
     return job->owner != NULL && job->owner->bound_role != 0;
 }
-/* Returns true if an authenticated user stored the job. A deleted one has the kind CALLER_NOBODY. */
+/* Returns true if an authenticated user stored the job. A deleted one is a CALLER_NOBODY. */
 static inline bool job_has_owner(const Sluice__JobInfo *job)
 {
     return job->owner != NULL &&

@@ -9,6 +9,7 @@
 #include "proto/unpack.h"
 #include "proto/util/strbuf.h"
 #include "server/access/iam_rights.h"
+#include "server/access/job_state_rights.h"
 #include "server/access/job_tags.h"
 #include "server/keys/keys.h"
 
@@ -165,6 +166,11 @@ int job_binding_apply(const struct call *call, const Sluice__JobChange *m,
                                      : bind_named_roles(&x, m->job, next, storage);
     if (code == SLUICE_E_OK && !job_has_role(next) && before != NULL && next->mapping == NULL) {
         code = job_binding_check_role(call, before, err); /* the update removes the role */
+    }
+    if (code == SLUICE_E_OK && before != NULL && before->query != NULL &&
+        (!job_has_role(before) || job_binding_check_role(call, before, err) != SLUICE_E_OK)) {
+        /* The caller takes over the rows that the query has read from its previous inputs. */
+        code = job_state_rights_deny_sources(&x.rights, x.caller, m->account, before, err);
     }
     if (code == SLUICE_E_OK && !job_has_role(next) && caller_is_role(x.caller)) {
         code = check_session_as_owner(&x);

@@ -150,7 +150,9 @@ def run_parts(checker):
         send(checker, "control", "leases", (front, "application", table), {OK})
         for fields in uses:
             send(checker, "wildcard", "a table", (front, "items", table | fields), {DENIED})
-    send(checker, "wildcard", "a layer", ("native", "fetch", t.shard(f">layer:{t.layer}")), {DENIED})
+    send(
+        checker, "wildcard", "a layer", ("native", "fetch", t.shard(f">layer:{t.layer}")), {DENIED}
+    )
 
 
 def run(checker):

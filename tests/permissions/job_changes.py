@@ -68,8 +68,8 @@ def run_role_removal(checker):
 def run_recipients(checker):
     """A user who is denied a stream cannot change what receives its records."""
     world = checker.world
-    t = world.scratch.derive("published_function function connection http_function")
-    name, other = t.published_function, world.scratch.derive("connection")
+    t = world.scratch.derive("published_function function connection http_function query")
+    name, other = t.published_function, world.scratch.derive("connection stream")
     add_mapping(t, f"{name}:live")
     add_mapping(t, t.http_function)
     add_mapping(t, t.function)
@@ -83,6 +83,7 @@ def run_recipients(checker):
         "job_change alias": change(t, "UPDATE_ALIAS", "FUNCTION", name) | alias,
         "job_change recreation": function_change(t, "CREATE", t.function),
         "job_change query": create(t, "QUERY", **settings(t, "QUERY")),
+        "job_change inputs": change(t, "UPDATE", "QUERY", **settings(other, "QUERY")),
     }
     for case, tenant in ("function", t), ("delivery", other):
         request = connection(tenant, "UPDATE", tenant.connection)
