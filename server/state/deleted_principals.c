@@ -144,13 +144,21 @@ static bool retire_author(const struct principal_filter *f, Sluice__Caller *auth
     return author->kind == 0;
 }
 
+/* A job's owner is retired like an author. A session already refers to its role by id. */
+static bool retire_in_job(const struct principal_filter *f, Sluice__JobInfo *job)
+{
+    bool of_user = job->owner != NULL && job->owner->user[0] != '\0' && job->owner->session == NULL;
+    bool changed = of_user && retire_author(f, job->owner);
+    return retire_in_function(f, job->releases) || changed;
+}
+
 static bool retire_in_message(const struct principal_filter *f, enum access_type type, void *m)
 {
     switch (type) {
     case ACCESS_ROLE:
         return policy_retire_principals(((Sluice__RoleInfo *)m)->trust_policy, f->is_deleted, f);
     case ACCESS_JOB:
-        return retire_in_function(f, ((Sluice__JobInfo *)m)->releases);
+        return retire_in_job(f, m);
     default:
         return retire_author(f, ((Sluice__Connection *)m)->author);
     }

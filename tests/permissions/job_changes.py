@@ -109,7 +109,28 @@ def run_connection_kind(checker):
     send(checker, "connection_change displaced", request, "IN_USE", "everything")
 
 
+def run_recreated_owner(checker):
+    """A deleted user's job does not get the permissions of a new user with that name."""
+    world, t = checker.world, checker.world.scratch.derive("function role bound_function")
+    jobs = {t.function: DENIED, t.bound_function: OK}
+    owner = world.create_user("former", ALLOW_ALL)
+    world.grant([])
+    for name in jobs:
+        fields = {"stream": t.stream, "mapping": {"function": name}, "paused": True}
+        world.must("native", "job_change", change(t, "CREATE", "MAPPING", name, **fields), owner)
+    world.change_access("KEY_DELETE", user=owner.name, access_key=owner.access_key)
+    world.change_access("DETACH", user=owner.name, policy=owner.name)
+    world.change_access("USER_DELETE", user=owner.name)
+    world.create_user("former", ALLOW_ALL)
+    checker.accept_state()
+    for name, expected in jobs.items():
+        check_runs(checker, "with a recreated owner", name, expected)
+    t.change_job("UPDATE", "MAPPING", t.function, **settings(t, "MAPPING"))
+    check_runs(checker, "with a new owner", t.function, OK)
+
+
 def run(checker):
+    run_recreated_owner(checker)
     run_role_removal(checker)
     run_recipients(checker)
     run_connection_kind(checker)
