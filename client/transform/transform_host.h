@@ -4,6 +4,7 @@
 #define SLUICE_TRANSFORM_HOST_H
 
 #include "client/transform/transform.h"
+#include "proto/util/err.h"
 
 struct transform_more {
     /* Bits of an output's position that number the outputs of one record; 0: OUTPUT_BITS. The same
@@ -26,10 +27,16 @@ void transform_free(struct sluice_transform *t);
 void transform_of_time(struct sluice_consumer_shard *s);
 /* Waits until everything that was put is in the targets. 0, or why not: then return it. */
 int transform_write(struct sluice_consumer_shard *s) __attribute__((warn_unused_result));
-/* How far the open shards of a target have this source shard's outputs: the offsets of the records
+/* How far the shards of a target have this source shard's outputs: the offsets of the records
  * that the last ones were made of, rising, each once. At most `max`; *n of them. 0, or an error. */
 int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t *offsets,
                       size_t max, size_t *n) __attribute__((warn_unused_result));
+/* Sets *end to the offset after the last record of which the target has an output, or to 0. Needs
+ * output_bits. Returns 0, or an error code with a message in `err`. */
+int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, uint64_t *end,
+                              char err[ERR_MAX]) __attribute__((warn_unused_result));
+/* Uses up the number of an output that is not put, so that later outputs keep theirs. */
+void transform_skip_output(struct sluice_consumer_shard *s);
 /* As sluice_consumer_checkpoint(), with a note in the same step: whoever has the shard next gets
  * both or neither. last NULL: the checkpoint stays where it is. */
 int transform_checkpoint(struct sluice_consumer_shard *s, const struct sluice_consumer_record *last,

@@ -237,6 +237,25 @@ int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t
     return 0;
 }
 
+int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, uint64_t *end,
+                              char err[ERR_MAX])
+{
+    const struct transform_work *w = work_of(s);
+    size_t n;
+    int code = transform_reached(s, target, NULL, 0, &n);
+    if (code != 0) {
+        return err_code(code, err, "cannot write to stream '%s': %s", w->transform->targets[target],
+                        w->message);
+    }
+    *end = w->n_reached > 0 ? w->reached[w->n_reached - 1] >> transform_bits(w->transform) : 0;
+    return 0;
+}
+
+void transform_skip_output(struct sluice_consumer_shard *s)
+{
+    work_of(s)->count++;
+}
+
 struct transform_checkpoint_request {
     struct env_msg msg;
     struct sluice_consumer_shard *shard;

@@ -82,6 +82,11 @@ static void begin_fence_step(struct transform_writer *w)
         if (!p->known) {
             enqueue_part(w, p);
         }
+        for (size_t k = 0; k < p->n_older; k++) {
+            if (!p->older[k]->known) {
+                enqueue_part(w, p->older[k]);
+            }
+        }
     }
     for (uint32_t i = 0; w->outputs != NULL && i < w->outputs->n; i++) {
         struct transform_output *o = &w->outputs->v[i];
@@ -234,7 +239,7 @@ uint64_t *writer_reached(const struct transform_writer *w, size_t *n)
     uint64_t *all = xcalloc(w->n_parts + 1, sizeof *all);
     *n = 0;
     for (size_t i = 0; i < w->n_parts; i++) {
-        if (w->parts[i]->open && w->parts[i]->known && w->parts[i]->sequence != 0) {
+        if (w->parts[i]->known && w->parts[i]->sequence != 0) {
             all[(*n)++] = w->parts[i]->sequence;
         }
     }

@@ -33,10 +33,10 @@ void writer_open(const struct writer_options *o, struct transform_writer **out);
  * calls. The caller keeps ownership and must not change them until `written` runs. One call at a
  * time. */
 void writer_write(struct transform_writer *w, struct transform_outputs *o);
-/* Fetches this source shard's fence position from every open target shard, without writing.
+/* Fetches this source shard's fence position from every target shard, without writing.
  * Completes through `written`. */
 void writer_read_fences(struct transform_writer *w);
-/* Returns a malloc'ed array of *n positions: the last output known to be in each open target shard.
+/* Returns a malloc'ed array of *n positions: the last output known to be in each target shard.
  * Shards without outputs are omitted. */
 uint64_t *writer_reached(const struct transform_writer *w, size_t *n);
 /* Ends the write in progress, if any, with SLUICE_E_SUPERSEDED. */

@@ -28,7 +28,7 @@ enum {
     HOUSEKEEPING_MS = 1000,
     STALE_RETRY_MS = 200,
     TASK_REFETCH_MS = 5000,
-    UPGRADE_CHECK_MS = 30000, /* until the cluster supports log groups and metrics */
+    UPGRADE_CHECK_MS = 30000, /* until the cluster has this worker's feature level */
     HEALTHY_MS = 10000,       /* without a failure; also the longest gap between heartbeats */
     DRAIN_TRIM_MS = 500,      /* a deletion waits for these trims */
     IDLE_TRIM_MS = 300000,    /* between trims while the job's state does not change */
@@ -82,6 +82,16 @@ struct memory *job_memory(struct job *j)
 uint64_t job_retention_ms(const struct job *j)
 {
     return atomic_load(&j->retention_ms);
+}
+
+unsigned job_get_cluster_level(const struct job *j)
+{
+    return atomic_load(&j->feature_level);
+}
+
+void job_restart(struct job *j)
+{
+    atomic_store(&j->restart, true);
 }
 
 void job_fail(struct job *j, const char *err)
@@ -311,7 +321,9 @@ static void job_end_run(struct job *j, const char *failure)
     atomic_store(&j->failed, false);
     r->pause_ms = worker_now_ms() - r->started_ms > RESTART_MAX_MS ? RESTART_MIN_MS : r->pause_ms;
     job_enter_phase(r, JOB_WAITING, failure != NULL ? r->pause_ms : 0);
-    r->pause_ms = backoff_next(RESTART_MIN_MS, RESTART_MAX_MS, r->pause_ms);
+    if (!atomic_exchange(&j->restart, false)) {
+        r->pause_ms = backoff_next(RESTART_MIN_MS, RESTART_MAX_MS, r->pause_ms);
+    }
     if (atomic_exchange(&j->lacks_capacity, false)) {
         r->capacity_pause_ms =
             backoff_next(RESTART_MAX_MS, CAPACITY_RESTART_MAX_MS, r->capacity_pause_ms);
@@ -345,7 +357,7 @@ static void job_step_start(struct job *j)
         r->running = j->kind->start(j, r->task, err);
     }
     if (r->running == NULL) {
-        job_end_run(j, err);
+        job_end_run(j, atomic_load(&j->restart) ? NULL : err);
         return;
     }
     job_log(j, "started with configuration version %llu",
@@ -389,7 +401,7 @@ static void job_step_stop(struct job *j)
 static bool job_task_is_stale(const struct job *j, uint64_t now_ms)
 {
     const struct job_run *r = j->run;
-    if (atomic_load(&j->feature_level) < JOB_METERS_FEATURE_LEVEL &&
+    if (atomic_load(&j->feature_level) < JOB_WORKER_LEVEL &&
         now_ms >= r->task_ms + UPGRADE_CHECK_MS) {
         return true;
     }
@@ -444,7 +456,7 @@ static void job_step_housekeeping(struct job *j)
 
 static bool job_must_stop(const struct job *j)
 {
-    return atomic_load(&j->stop) || atomic_load(&j->failed);
+    return atomic_load(&j->stop) || atomic_load(&j->failed) || atomic_load(&j->restart);
 }
 
 static void job_run_step(struct thread_task *t)

@@ -112,6 +112,8 @@ struct memory *job_memory(struct job *j);
 /* Returns the shortest retention of the job's source streams, or 0 if it is not known yet.
  * Thread-safe. */
 uint64_t job_retention_ms(const struct job *j);
+/* Returns the cluster's feature level, as last seen; 0 below level 14. Thread-safe. */
+unsigned job_get_cluster_level(const struct job *j);
 /* Returns a delivery's settings as of `version`, or NULL if that version is no longer stored. The
  * result is valid until the job stops. Thread-safe. */
 const Sluice__JobInfo *job_version(const struct job *j, uint64_t version);
@@ -125,6 +127,9 @@ enum job_item_result job_item_save(struct job *j, const char *key, const char *t
 /* Reports an error from which the job cannot recover. The worker stops the job soon and restarts it
  * after a backoff. Thread-safe. */
 void job_fail(struct job *j, const char *err);
+/* Stops the job soon and starts it again at once, without an error. A `start` that calls this may
+ * return NULL. Thread-safe. */
+void job_restart(struct job *j);
 /* Like job_fail(), if the job has outgrown this worker. Each restart here takes shards from workers
  * that can run them, so the backoff is 1 to 16 minutes. A change of the job ends it. */
 void job_fail_for_capacity(struct job *j, const char *err);

@@ -125,7 +125,7 @@ struct job {
     atomic_uint_fast64_t heartbeat_ms; /* the consumer's latest; 0: there is no consumer */
 
     struct job_run *run; /* private to job.c */
-    atomic_bool stop, failed;
+    atomic_bool stop, failed, restart;
     atomic_bool lacks_capacity; /* the failure is from job_fail_for_capacity() */
     /* it only finishes its calls, and its next version may start; see job_kind.overlaps */
     atomic_bool superseded;

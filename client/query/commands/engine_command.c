@@ -105,6 +105,7 @@ static bool open_engine(struct engine_server *s, const struct wire_head *h)
         append_line(&s->reply, "event-time", "");
     }
     s->head.a = engine_id(s->engine);
+    s->head.b = engine_count_steps(s->engine);
     return true;
 }
 
@@ -228,6 +229,8 @@ static bool handle_run(struct engine_server *s, const struct wire_head *h)
                                     .n_cuts = h->b,
                                     .ended = (h->flags & WIRE_RUN_ENDED) != 0,
                                     .closed_ms = h->c,
+                                    .gives_up = (h->flags & WIRE_RUN_GIVES_UP) != 0,
+                                    .give_up_offset = h->d,
                                     .wants_status = (h->flags & WIRE_RUN_WANTS_STATUS) != 0};
     const struct engine_sink to = {.output = on_output, .log = on_log_line, .user = s};
     struct engine_counts counts = {0};

@@ -53,11 +53,18 @@ void block_put_table_part(struct out_buffer *b, uint32_t plan, const struct bloc
     out_append(b, p->data, p->len);
 }
 
+void block_put_finish(struct out_buffer *b, uint32_t plan, const struct block_finish *f)
+{
+    block_begin(b, BLOCK_FINISH, plan);
+    out_u64(b, f->generation);
+    out_u32(b, f->step);
+}
+
 unsigned block_open(struct cursor *c, uint32_t plan)
 {
     uint8_t version = cursor_u8(c), kind = cursor_u8(c);
     uint32_t id = cursor_u32(c);
-    bool known = kind == BLOCK_ROWS || kind == BLOCK_TABLE;
+    bool known = kind == BLOCK_ROWS || kind == BLOCK_TABLE || kind == BLOCK_FINISH;
     return !c->bad && version == BLOCK_VERSION && id == plan && known ? kind : 0;
 }
 
@@ -100,6 +107,40 @@ bool block_take_table_part(struct cursor *c, struct block_table_part *p)
     p->len = c->left;
     p->data = cursor_take(c, p->len);
     return !c->bad && p->part < p->parts;
+}
+
+bool block_take_finish(struct cursor *c, struct block_finish *f)
+{
+    f->generation = cursor_u64(c);
+    f->step = cursor_u32(c);
+    return !c->bad;
+}
+
+/* Returns false if the feeds do not have the layout of this plan version. */
+static bool count_feed_records(struct cursor c, unsigned plan_version, uint64_t *n)
+{
+    *n = 0;
+    for (struct block_feed feed; block_take_feed(&c, plan_version, &feed);) {
+        struct cursor rows = {.p = feed.rows, .left = feed.len};
+        for (struct block_row row; block_take_row(&rows, &row);) {
+            *n += row.n > 0 ? (uint64_t)row.n : 1;
+        }
+        c.bad |= rows.bad;
+    }
+    return !c.bad;
+}
+
+uint64_t block_count_records(const uint8_t *data, size_t len)
+{
+    struct cursor c = {.p = data, .left = len};
+    unsigned kind = len >= BLOCK_HEAD ? block_open(&c, get_u32(data + 2)) : 0;
+    if (kind != BLOCK_ROWS) {
+        return kind == 0;
+    }
+    struct block_source source;
+    uint64_t n;
+    block_take_source(&c, &source);
+    return count_feed_records(c, 2, &n) || count_feed_records(c, 1, &n) ? n : 1;
 }
 
 uint32_t block_partition_of(const char *key, size_t n, uint32_t partitions)

@@ -3,7 +3,7 @@
  *
  *   block = u8 format = 1 | u8 kind | u32 plan id | body                     little-endian
  *
- * Blocks of another plan are skipped, so the plan's id also separates the layouts of its versions.
+ * A plan reads only its own blocks, so its id also separates the layouts of its versions.
  *
  * BLOCK_ROWS has the rows that a *source*, which is a source shard or a partition, sends to one
  * partition:
@@ -26,7 +26,12 @@
  * BLOCK_TABLE has one part of a reference table. Every partition gets all parts, which take effect
  * together. Their data, concatenated, is the table's file; a part may end anywhere:
  *
- *   body = u32 index into Query.tables | u64 load | u32 part | u32 parts | data */
+ *   body = u32 index into Query.tables | u64 load | u32 part | u32 parts | data
+ *
+ * BLOCK_FINISH, from feature level 15, ends the input of one step of a plan that an update
+ * replaces. The step then writes the results of all rows that wait for a watermark:
+ *
+ *   body = u64 generation of the update | u32 step */
 #ifndef SLUICE_QUERY_BLOCK_H
 #define SLUICE_QUERY_BLOCK_H
 
@@ -41,7 +46,7 @@ enum {
     BLOCK_ROW = 24,       /* bytes of a row without its key and cells */
     BLOCK_ORDER_CELL = 17 /* bytes of the cell with the row_order */
 };
-enum block_kind { BLOCK_ROWS = 1, BLOCK_TABLE = 2 };
+enum block_kind { BLOCK_ROWS = 1, BLOCK_TABLE = 2, BLOCK_FINISH = 3 };
 
 struct block_source {
     bool ended, at_end;
@@ -79,6 +84,10 @@ struct block_table_part {
     const void *data;
     size_t len;
 };
+struct block_finish {
+    uint64_t generation;
+    uint32_t step;
+};
 
 /* ---- writing ---- */
 
@@ -108,15 +117,20 @@ static inline void block_row_end(struct out_buffer *b, size_t at)
 size_t block_put_row(struct out_buffer *b, const struct block_row *r);
 /* Writes a whole record for the hidden stream. `plan` is engine_id(). */
 void block_put_table_part(struct out_buffer *b, uint32_t plan, const struct block_table_part *p);
+void block_put_finish(struct out_buffer *b, uint32_t plan, const struct block_finish *f);
 
 /* ---- reading ---- */
 
 /* Reads a record's header. Returns its kind, or 0 if it has another plan or a later format. */
 unsigned block_open(struct cursor *c, uint32_t plan);
 void block_take_source(struct cursor *c, struct block_source *s);
-/* These three return false at the end of the data, or if it is damaged, which sets c->bad. */
+/* Returns the number of records that the rows of a block of any plan represent. A block that cannot
+ * be parsed counts as one. */
+uint64_t block_count_records(const uint8_t *data, size_t len);
+/* These four return false at the end of the data, or if it is damaged, which sets c->bad. */
 bool block_take_feed(struct cursor *c, unsigned plan_version, struct block_feed *f);
 bool block_take_table_part(struct cursor *c, struct block_table_part *p);
+bool block_take_finish(struct cursor *c, struct block_finish *f);
 static inline bool block_take_row(struct cursor *c, struct block_row *r)
 {
     if (c->bad || c->left == 0) {

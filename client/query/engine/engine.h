@@ -55,6 +55,9 @@ bool engine_dead(const struct engine *e);
 const struct plan *engine_plan(const struct engine *e);
 /* Returns the id that marks this plan's blocks and state. */
 uint32_t engine_id(const struct engine *e);
+/* Returns the length of the longest chain of statements that run in partitions. A BLOCK_FINISH for
+ * each of these steps, from 1, ends the plan. */
+uint32_t engine_count_steps(const struct engine *e);
 /* Returns true if Query.inputs[input] is the first input of a stream that must be read from its
  * oldest record, wherever the query starts. */
 bool engine_is_changelog(const struct engine *e, size_t input);
@@ -95,6 +98,10 @@ struct engine_input {
      * unknown. It lets time advance while the other parent of a merge is still being read. */
     uint64_t closed_ms;
     bool wants_status; /* partitions: end the outputs with an ENGINE_STATUS */
+    /* Partitions: from the record at `give_up_offset` on, no statement runs. All rows that wait or
+     * arrive are reported as failed instead. */
+    bool gives_up;
+    uint64_t give_up_offset;
 };
 
 /* Destinations of an output, other than the plan's targets, which count from 0. -3 is WIRE_LOG. */

@@ -160,6 +160,37 @@ static void find_clocks(struct engine *e)
     }
 }
 
+/* ---- steps ---- */
+
+static void find_steps(struct engine *e)
+{
+    uint32_t *steps = xcalloc(e->plan->n_relations + 1, sizeof *steps);
+    for (size_t k = 0; k < e->plan->n_relations; k++) {
+        for (size_t i = 0; i < e->plan->n_statements; i++) {
+            struct engine_statement *s = &e->statements[i];
+            uint32_t step = steps[e->order[k]] + (s->plan->window != PLAN_EACH);
+            for (size_t input = 0; input < count_inputs(s->plan); input++) {
+                if (get_input(s->plan, input) == e->order[k] && step > s->step) {
+                    s->step = step;
+                }
+            }
+            if (s->plan->inner && s->step > steps[s->plan->into]) {
+                steps[s->plan->into] = s->step;
+            }
+        }
+    }
+    free(steps);
+}
+
+uint32_t engine_count_steps(const struct engine *e)
+{
+    uint32_t steps = 0;
+    for (size_t i = 0; i < e->plan->n_statements; i++) {
+        steps = e->statements[i].step > steps ? e->statements[i].step : steps;
+    }
+    return steps;
+}
+
 /* ---- the id ---- */
 
 /* The id covers the layout of blocks and state, which another release of the planner may choose
@@ -190,6 +221,7 @@ bool graph_analyze(struct engine *e, char err[ERR_MAX])
     }
     find_origins(e);
     find_clocks(e);
+    find_steps(e);
     e->id = compute_id(e);
     return true;
 }

@@ -83,6 +83,7 @@ struct engine_statement {
     int64_t pane_us;      /* for PLAN_HOP and PLAN_SLIDE */
     bool holds_rows;      /* some feed is_held */
     bool is_further_step; /* some feed has rows from partitions */
+    uint32_t step;        /* see engine_count_steps() */
 };
 
 /* ---- the current call ---- */
@@ -125,6 +126,7 @@ struct engine_run {
     size_t n;
     size_t from, until; /* the records that part_<r> shows */
     size_t at;          /* in a partition: index of the current block */
+    bool gives_up;      /* for that block; see struct engine_input */
     int64_t clock;      /* in a source task: arrival time of the last record */
 
     struct engine_statement *statement; /* the statement that is running */
@@ -183,7 +185,13 @@ static inline bool engine_is_version_2(const struct engine *e)
 
 /* ---- tasks ---- */
 
-enum lateness { LATE_FOR_ALL_WINDOWS, LATE_FOR_SOME_WINDOWS, LATE_FOR_OPERATOR, LATENESS_KINDS };
+enum lateness {
+    LATE_FOR_ALL_WINDOWS,
+    LATE_FOR_SOME_WINDOWS,
+    LATE_FOR_OPERATOR,
+    LATE_FOR_PLAN, /* the plan ends without a result for the row, which counts as failed */
+    LATENESS_KINDS
+};
 
 struct feed_state {
     struct panes panes;                     /* for PLAN_HOP and PLAN_SLIDE */
@@ -398,6 +406,16 @@ bool tables_take(struct engine_task *t, struct cursor *c);
 void tables_close(struct engine_task *t);
 /* Shows a statement's reference tables to DuckDB. Returns false if one is not loaded yet. */
 bool tables_show(struct engine_task *t, unsigned s);
+
+/* ---- engine_finish.c ---- */
+
+#define FINISH_TIME (PROGRESS_TIME_MAX / 2) /* the watermark of an input that has ended is later */
+/* Reads a BLOCK_FINISH after its header. */
+bool finish_take(struct engine_task *t, struct cursor *c);
+/* Removes the rows that wait in statement s, and reports them as failed. */
+bool finish_fail_statement(struct engine_task *t, unsigned s);
+/* Reports the rows of another plan's block as failed. */
+void finish_report_foreign_block(struct engine *e, const uint8_t *data, size_t len);
 
 /* ---- engine_errors.c ---- */
 

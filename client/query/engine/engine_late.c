@@ -10,6 +10,9 @@ static const char *get_reason(const struct engine *e, enum lateness kind)
                                   "in the others. A longer `delay :=` waits for such rows",
         [LATE_FOR_OPERATOR] = "it came after the watermark had passed its time. A longer "
                               "`delay :=` waits for such rows"};
+    if (kind == LATE_FOR_PLAN) {
+        return "the query was updated, and its previous version could not process it";
+    }
     return engine_is_version_2(e) ? reasons[kind] : "it came after its last window had been closed";
 }
 
@@ -21,7 +24,7 @@ void late_add(struct engine_task *t, const struct engine_feed *f, const struct r
     const struct rejection rejection = {.reason = reason,
                                         .reason_len = strlen(reason),
                                         .line = e->plan->statements[f->statement].line,
-                                        .late = true};
+                                        .late = kind != LATE_FOR_PLAN};
     struct block_row rest = r->row; /* its n counts the rows that have no source record */
     row_order order = f->has_order ? window_row_order(rest.cells + rest.cells_len) : 0;
     if (f->has_order && !row_order_is_computed(order) && rest.n > 0) {
@@ -32,7 +35,7 @@ void late_add(struct engine_task *t, const struct engine_feed *f, const struct r
         rejections_add(e, order, &rejection);
     }
     if (rest.n > 0) {
-        e->run.counts.late += (uint64_t)rest.n;
+        *(rejection.late ? &e->run.counts.late : &e->run.counts.failed) += (uint64_t)rest.n;
         block_put_row(&t->states[f->statement].feeds[f->index].late[kind], &rest);
     }
 }

@@ -53,7 +53,11 @@ static bool receive_rows(struct engine_task *t, const struct block_feed *feed)
         if (!validate_row(f, &r)) {
             return false;
         }
-        (is_operator ? operators_add : windows_add)(t, f, &r);
+        if (t->engine->run.gives_up) {
+            late_add(t, f, &r, LATE_FOR_PLAN);
+        } else {
+            (is_operator ? operators_add : windows_add)(t, f, &r);
+        }
     }
     return !c.bad;
 }
@@ -160,19 +164,24 @@ static bool process_block(struct engine_task *t, const uint8_t *data, size_t len
              engine_fail(e, "a record of the query's hidden stream is corrupt");
         break;
     case BLOCK_TABLE:
-        ok = tables_take(t, &c);
+        ok = e->run.gives_up || tables_take(t, &c);
+        break;
+    case BLOCK_FINISH:
+        ok = finish_take(t, &c);
         break;
     default:
-        return true; /* the block belongs to another plan */
+        finish_report_foreign_block(e, data, len);
+        return true;
     }
     for (unsigned i = 0; i < e->plan->n_statements && ok; i++) {
-        ok = e->plan->statements[i].window == PLAN_EACH || windows_advance(t, i);
+        ok = e->plan->statements[i].window == PLAN_EACH ||
+             (e->run.gives_up ? finish_fail_statement : windows_advance)(t, i);
     }
     ok = ok && push_inner(e) && !e->run.broken;
     if (ok && (e->has_further_steps || engine_is_version_2(e))) {
         send_blocks(t);
     }
-    return ok && (!engine_is_version_2(e) || task_check_memory(t));
+    return ok && (!engine_is_version_2(e) || e->run.gives_up || task_check_memory(t));
 }
 
 /* Processes a record, and then the blocks that result for this partition. Each round of those is
@@ -207,6 +216,7 @@ bool engine_partition_run(struct engine_task *t, const struct engine_input *in)
     }
     for (size_t i = 0; i < in->n; i++) {
         e->run.at = i;
+        e->run.gives_up = in->gives_up && in->records[i].offset >= in->give_up_offset;
         if (!process_record(t, &in->records[i])) {
             return false;
         }
@@ -214,5 +224,5 @@ bool engine_partition_run(struct engine_task *t, const struct engine_input *in)
             e->run.counts.rows += outputs_deliver(&e->run.outputs, e->run.to);
         }
     }
-    return task_check_memory(t);
+    return in->gives_up || task_check_memory(t);
 }

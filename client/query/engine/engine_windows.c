@@ -272,7 +272,8 @@ int64_t windows_get_watermark(const struct engine_task *t, unsigned s)
     int64_t slowest = INT64_MAX;
     for (size_t i = 0; i < statement->plan->n_feeds; i++) {
         const struct watermark_feed *f = &t->watermarks.feeds[statement->feeds[i].number];
-        bool ignored = f->idle && (any_active || f->watermark == BLOCK_NEVER);
+        bool ignored =
+            f->idle && f->watermark < FINISH_TIME && (any_active || f->watermark == BLOCK_NEVER);
         int64_t time = ignored ? f->idle_until : f->watermark;
         if (statement->feeds[i].from_stream) {
             any_counts |= !ignored;

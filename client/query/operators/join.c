@@ -313,6 +313,21 @@ static struct join_side *get_side(const struct operator_state *s, unsigned input
     return &((struct join_operator *)s->own)->sides[input];
 }
 
+uint64_t operator_count_join_rows(struct operator_state *s)
+{
+    if (s->spec->kind != OPERATOR_JOIN || s->spec->lookup) {
+        return 0;
+    }
+    uint64_t rows = s->buffer.n_rows;
+    for (unsigned input = 0; input < 2; input++) {
+        struct slot_iterator it = {0};
+        for (struct keyed_entry *e; (e = key_table_next(&s->tables[input], &it)) != NULL;) {
+            rows += join_side_count(get_side(s, input), e);
+        }
+    }
+    return rows;
+}
+
 static void release_join(struct operator_state *s, unsigned input, struct keyed_entry *e)
 {
     join_side_release(get_side(s, input), e);

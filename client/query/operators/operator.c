@@ -192,6 +192,12 @@ bool operator_advance(struct operator_state *s, int64_t watermark, const struct 
     return !s->failed;
 }
 
+void operator_take_buffered(struct operator_state *s,
+                            bool (*each)(void *user, const struct operator_row *row), void *user)
+{
+    row_buffer_drain(&s->buffer, INT64_MAX, each, user);
+}
+
 void operator_emit_for_row(struct operator_state *s, const struct operator_row *row)
 {
     operator_emit(s, &(struct operator_result){.order = row->order,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "client/worker/queries/state.h"
+#include "client/worker/queries/update.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
 
@@ -22,6 +23,12 @@ bool query_batch_check(struct query_batch *b, int code)
 static bool has_source_key(const struct query_batch *b)
 {
     return !b->shard->partition && b->output->record != SIZE_MAX;
+}
+
+int query_batch_resolve_target(const struct query_batch *b, unsigned target)
+{
+    bool replaced = (b->shard->update.replaced >> target & 1) != 0;
+    return replaced ? b->run->update->replacements[target] : (int)target;
 }
 
 int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record r)
@@ -43,7 +50,12 @@ int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record
         r.key = derived_key;
         r.key_len = DERIVED_KEY_LEN;
     }
-    code = code == 0 ? sluice_transform_to(consumer, target) : code;
+    int resolved = query_batch_resolve_target(b, target);
+    if (resolved < 0) {
+        transform_skip_output(consumer);
+        return code;
+    }
+    code = code == 0 ? sluice_transform_to(consumer, (unsigned)resolved) : code;
     return code == 0 ? sluice_transform_put(consumer, &r) : code;
 }
 
@@ -63,6 +75,9 @@ static bool put_row(struct query_batch *b)
     const struct query_output *o = b->output;
     const struct sluice_record r = {
         .key = o->key, .key_len = o->key_len, .data = o->data, .data_len = o->data_len};
+    if (query_batch_resolve_target(b, b->run->targets[o->target]) < 0) {
+        return query_report_row_without_target(b, b->run->targets[o->target]);
+    }
     int code = o->key_len <= BATCH_KEY_MAX ? query_batch_put(b, b->run->targets[o->target], r)
                                            : SLUICE_E_TOO_LARGE;
     if (code == 0) {
@@ -139,6 +154,7 @@ bool query_batch_run(struct query_shard *h, const struct query_input *in, char e
     struct query_run *q = h->run;
     struct query_reply reply;
     if (!query_task_run(q->engine, &h->task, in, &reply, err)) {
+        query_update_note_failure(h, in, err);
         return false;
     }
     struct query_batch b = {.run = q,

@@ -35,6 +35,9 @@ struct query_batch {
 /* batch.c */
 /* Puts a record for b->output to a target of the transformation. Returns 0 or an error code. */
 int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record r);
+/* Returns the target that takes the outputs for `target`. Returns -1 if an update has removed it
+ * and it can no longer be written; query_batch_put() then skips the output. */
+int query_batch_resolve_target(const struct query_batch *b, unsigned target);
 /* Returns true if `code`, the result of a put or a write, is 0. */
 bool query_batch_check(struct query_batch *b, int code);
 
@@ -43,6 +46,8 @@ bool query_report_error(struct query_batch *b);     /* an ENGINE_ERRORS */
 bool query_report_rejection(struct query_batch *b); /* an ENGINE_REJECTED */
 /* Also counts the row, which its target cannot store, as failed. */
 bool query_report_unwritable_row(struct query_batch *b);
+/* Also counts the row, for which query_batch_resolve_target() finds no target, as failed. */
+bool query_report_row_without_target(struct query_batch *b, unsigned target);
 
 /* dead_letters.c */
 /* Copies the letter, if the query has a stream for them. Writes the buffer when it is full. */

@@ -12,7 +12,7 @@
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
 
-enum { PIPE_BYTES = 1 << 20 };
+enum { PIPE_BYTES = 1 << 20, STEPS_MAX = 4096 };
 
 /* ---- starting the process ---- */
 
@@ -32,6 +32,7 @@ static char *send_open(struct query_engine *e, char err[ERR_MAX])
               query_pipe_await_reply(e, WIRE_OPEN, &head, err);
     free(query);
     e->plan = (uint32_t)head.a;
+    e->steps = (uint32_t)min_u64(head.b, STEPS_MAX);
     char *targets = ok ? query_pipe_text(e, head.len) : NULL;
     if (targets == NULL) { /* the process is still running if it has rejected the SQL */
         query_pipe_end(e);
@@ -76,6 +77,11 @@ char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_
     *plan = e->plan;
     pthread_mutex_unlock(&e->lock);
     return targets;
+}
+
+uint32_t query_engine_get_steps(const struct query_engine *e)
+{
+    return e->steps;
 }
 
 void query_engine_end_if_unused(struct query_engine *e)
@@ -181,11 +187,13 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
     struct wire_head head = {.kind = WIRE_RUN,
                              .task = task,
                              .flags = WIRE_STREAMED | (in->ended ? WIRE_RUN_ENDED : 0u) |
-                                      (in->wants_status ? WIRE_RUN_WANTS_STATUS : 0u),
+                                      (in->wants_status ? WIRE_RUN_WANTS_STATUS : 0u) |
+                                      (in->gives_up ? WIRE_RUN_GIVES_UP : 0u),
                              .n = (uint32_t)in->n,
                              .a = in->tip_ms,
                              .b = in->n_cuts,
                              .c = in->closed_ms,
+                             .d = in->give_up_offset,
                              .len = in->n_cuts * sizeof *in->cuts};
     for (size_t i = 0; i < in->n; i++) {
         head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len +

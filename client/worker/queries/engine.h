@@ -46,6 +46,8 @@ void query_engine_cancel(struct query_engine *e);
  * caller frees, and sets *plan to the plan's id. Returns NULL and fills `err` if the SQL is invalid
  * or the process cannot be started. The process remains for the first task. */
 char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_MAX]);
+/* Returns engine_count_steps() of the plan, after query_engine_targets(). */
+uint32_t query_engine_get_steps(const struct query_engine *e);
 /* Ends the process if it has no task. Does not wait for a call in flight. */
 void query_engine_end_if_unused(struct query_engine *e);
 
@@ -66,10 +68,11 @@ bool query_task_restore(struct query_engine *e, const struct query_task *t, cons
 struct query_input {
     const struct sluice_consumer_record *v;
     size_t n;
-    uint64_t tip_ms; /* this and the next four fields are as in struct engine_input */
+    uint64_t tip_ms; /* this and the next six fields are as in struct engine_input */
     const uint64_t *cuts;
     size_t n_cuts;
-    bool ended, wants_status;
+    bool ended, wants_status, gives_up;
+    uint64_t give_up_offset;
     uint64_t closed_ms; /* with `ended`: no record of the shard's children is earlier; 0: unknown */
 };
 struct query_reply {

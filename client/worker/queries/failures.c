@@ -240,3 +240,21 @@ bool query_report_unwritable_row(struct query_batch *b)
            add_result_letter(b, &e.record, bad_key ? "Query.KeyTooLong" : "Query.RowTooLarge",
                              e.reason);
 }
+
+bool query_report_row_without_target(struct query_batch *b, unsigned target)
+{
+    const struct query_error e = {
+        .reason = "the query was updated, and the row's previous target is deleted or denied",
+        .record = row_of(b->output)};
+    if (query_wall_ms() - b->shard->drop_logged_ms >= SAMPLE_INTERVAL_MS) {
+        job_log_loss(b->run->job, "dropped rows: %s", e.reason);
+        b->shard->drop_logged_ms = query_wall_ms();
+    }
+    b->shard->counts.records_failed++;
+    /* Exactly one output takes the row's number. */
+    bool ok = b->run->errors >= 0 ? put_error(b, &e, NULL)
+              : has_error_stream(b)
+                  ? put_aws_error(b, &e, NULL)
+                  : query_batch_check(b, query_batch_put(b, target, (struct sluice_record){0}));
+    return ok && add_result_letter(b, &e.record, "Query.RowRejected", e.reason);
+}

@@ -5,6 +5,7 @@
 
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
+#include "client/worker/queries/update.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -206,10 +207,15 @@ bool query_partition_restore(struct query_shard *h, char err[ERR_MAX])
     if (!query_note_read(c->note, c->note_len, &note)) {
         return err_fail(err, "its state was written by a newer version: upgrade this worker");
     }
-    if (note.plan != h->run->plan) {
+    bool drained = note.first < h->run->revision.first_offsets[c->shard];
+    if (!drained && note.plan != h->run->plan && h->run->update != NULL) {
+        atomic_store(&h->run->update->bypassed, true);
+        return false;
+    }
+    if (drained || note.plan != h->run->plan) {
         job_log(h->run->job,
-                "partition %u: the query has changed, so its previous state is discarded%s",
-                c->shard,
+                "partition %u: the query has changed, so its previous state is discarded%s%s",
+                c->shard, drained ? "" : ", with an unknown number of rows that had no result yet",
                 h->run->changelogs[0] != '\0'
                     ? ". To fill latest() again, pause the query and resume it with --start"
                     : "");

@@ -9,6 +9,7 @@
 
 #include "client/worker/queries/budget.h"
 #include "client/worker/queries/queries.h"
+#include "client/worker/queries/update.h"
 #include "proto/base.h"
 #include "proto/compaction.h"
 #include "proto/job.h"
@@ -21,12 +22,11 @@ enum {
     /* interval of callbacks without records, which limits how late the passing of time is
      * noticed */
     IDLE_MS = 1000,
+    UPDATE_IDLE_MS = 250,
     RECORDS_MAX = 50000,
     PREFETCH_BYTES = 32 << 20,
     BUFFERED_BYTES = 16 << 20,
     MEMORY_MIB = QUERY_DEFAULT_MEMORY_MIB,
-    /* targets of one transformation, two of which are the hidden stream and the error stream */
-    TRANSFORM_TARGETS_MAX = 32,
     RESERVE_MS = 5000, /* how long an engine waits for memory */
     WAITING_SHARE = 16 /* sources are aligned once this fraction of the memory waits */
 };
@@ -83,6 +83,17 @@ void query_link_release(struct query_run *q, struct query_link *l)
     pthread_mutex_unlock(&q->lock);
     if (l != NULL) {
         query_link_close(l);
+    }
+}
+
+void query_link_broadcast(const struct query_run *q, struct query_link *l,
+                          const struct out_buffer *block)
+{
+    for (uint32_t i = 0; i < q->partitions; i++) {
+        query_link_put(l, &(struct query_record){.hash = &q->hashes[i],
+                                                 .key = QUERY_KEY_BLOCK,
+                                                 .data = block->data,
+                                                 .data_len = block->len});
     }
 }
 
@@ -176,90 +187,12 @@ bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shar
     return found;
 }
 
-/* ---- streams that are read and written ---- */
-
-/* Searches a comma-separated list and sets *number to the name's index. Returns false, with *number
- * set to the list's length, if it is absent. */
-static bool names_find(const char *names, const char *one, unsigned *number)
-{
-    size_t n = strlen(one);
-    *number = 0;
-    for (const char *p = names; *p != '\0'; p += strcspn(p, ","), p += *p == ',') {
-        if (strncmp(p, one, n) == 0 && (p[n] == ',' || p[n] == '\0')) {
-            return true;
-        }
-        ++*number;
-    }
-    return false;
-}
-
-/* Appends a name to a comma-separated list unless it is already there. Returns its index. */
-static unsigned names_add(char **names, const char *one)
-{
-    unsigned number;
-    size_t len = strlen(*names), n = strlen(one);
-    if (!names_find(*names, one, &number)) {
-        *names = xrealloc(*names, len + n + 2);
-        snprintf(*names + len, n + 2, "%s%s", len > 0 ? "," : "", one);
-    }
-    return number;
-}
-
-/* Builds the transformation's list of targets from the engine's lines; the hidden stream comes
- * first. Also stores the other lines. Returns false and fills `err` if they are not allowed. */
-static bool parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
-{
-    unsigned n;
-    if (q->partitions > 0) {
-        names_add(&q->names, q->hidden);
-    }
-    for (char *line; (line = strsep(&text, "\n")) != NULL;) {
-        char name[160];
-        if (strncmp(line, "stream ", 7) == 0) {
-            snprintf(name, sizeof name, "%.150s", line + 7);
-        } else if (strncmp(line, "delivery ", 9) == 0) {
-            /* the hidden stream for the delivery's direct puts */
-            snprintf(name, sizeof name, ">%.150s", line + 9);
-        } else {
-            if (strncmp(line, "changelog ", 10) == 0) {
-                names_add(&q->changelogs, line + 10);
-            }
-            if (strncmp(line, "pump ", 5) == 0) {
-                error_stream_add_pump(&q->error_stream, line + 5);
-            }
-            q->uses_event_time |= strcmp(line, "event-time") == 0;
-            continue;
-        }
-        if (names_find(q->streams, name, &n)) {
-            return err_fail(
-                err, "the query reads '%.100s' and writes to it, so it would read its own results",
-                name);
-        }
-        if (q->n_targets == QUERY_TARGETS_MAX) {
-            return err_fail(err, "the statements have more than %d targets", QUERY_TARGETS_MAX);
-        }
-        q->targets[q->n_targets++] = names_add(&q->names, name);
-    }
-    q->errors = q->query->errors[0] != '\0' ? (int)names_add(&q->names, q->query->errors) : -1;
-    const Sluice__QueryOutput *o = q->error_stream.output = error_stream_find_output(q->query);
-    if (o != NULL) {
-        char name[160];
-        snprintf(name, sizeof name, o->stream[0] != '\0' ? "%.150s" : ">%.150s",
-                 o->stream[0] != '\0' ? o->stream : o->delivery);
-        q->error_stream.target = names_add(&q->names, name);
-    }
-    names_find(q->names, "", &n);
-    if (n > TRANSFORM_TARGETS_MAX) {
-        return err_fail(err, "the query writes to more than %d streams and deliveries",
-                        TRANSFORM_TARGETS_MAX - 2);
-    }
-    return true;
-}
+/* ---- streams that are read ---- */
 
 static void collect_sources(struct query_run *q)
 {
     for (size_t i = 0; i < q->query->n_inputs; i++) {
-        names_add(&q->streams, q->query->inputs[i]->stream);
+        query_names_add(&q->streams, q->query->inputs[i]->stream);
     }
 }
 
@@ -340,6 +273,18 @@ static bool on_engine_memory(void *user, uint64_t bytes, char err[ERR_MAX])
     return fits;
 }
 
+static void close_engine(struct query_run *q)
+{
+    if (q->engine != NULL) {
+        query_engine_close(q->engine);
+    }
+    if (q->engine_users > 0) {
+        query_budget_release_base(&budget);
+    }
+    q->engine = NULL;
+    q->engine_users = 0;
+}
+
 static void run_free(void *running)
 {
     struct query_run *q = running;
@@ -349,11 +294,11 @@ static void run_free(void *running)
     if (q->tables != NULL) {
         query_tables_close(q->tables);
     }
-    if (q->engine != NULL) {
-        query_engine_close(q->engine);
-    }
-    if (q->engine_users > 0) {
-        query_budget_release_base(&budget);
+    close_engine(q);
+    if (q->update != NULL) {
+        run_free(q->update->next);
+        sluice__query__free_unpacked(q->update->previous, NULL);
+        free(q->update);
     }
     for (unsigned i = 0; i < q->n_links; i++) {
         query_link_close(q->links[i]);
@@ -410,8 +355,9 @@ static bool engine_begin(struct query_run *q, char err[ERR_MAX])
                                            .user = q};
     q->engine = query_engine_open(&o);
     char *targets = query_engine_targets(q->engine, &q->plan, text);
+    q->steps = query_engine_get_steps(q->engine);
     err_set(err, "%.255s", text);
-    bool ok = targets != NULL && parse_targets(q, targets, err);
+    bool ok = targets != NULL && query_parse_targets(q, targets, err);
     free(targets);
     if (q->partitions == 0) { /* its shards reserve the engine when they have records */
         query_engine_end_if_unused(q->engine);
@@ -428,7 +374,7 @@ static bool choose_start(const struct sluice_consumer_shard *s, struct sluice_po
     const struct query_run *q = s->user;
     const struct sluice_position own = start_position(q->created_ms, q->query->start);
     unsigned number;
-    if (strcmp(s->stream, q->hidden) == 0 || names_find(q->changelogs, s->stream, &number)) {
+    if (strcmp(s->stream, q->hidden) == 0 || query_names_find(q->changelogs, s->stream, &number)) {
         *start = (struct sluice_position){.kind = SLUICE_TRIM_HORIZON};
         return true;
     }
@@ -453,8 +399,8 @@ static int transform_begin(void *arg)
                      .checkpoints = SLUICE_CONSUMER_MANUAL,
                      .prefetch_bytes = PREFETCH_BYTES,
                      .records_max = RECORDS_MAX,
-                     .gather_ms = GATHER_MS,
-                     .idle_ms = IDLE_MS,
+                     .gather_ms = q->update != NULL ? 0 : GATHER_MS,
+                     .idle_ms = q->update != NULL ? UPDATE_IDLE_MS : IDLE_MS,
                      /* never warn about slow callbacks; `describe` shows what is waiting */
                      .patience_ms = UINT32_MAX,
                      .trouble = log_consumer_error,
@@ -466,6 +412,7 @@ static int transform_begin(void *arg)
         start_position(q->created_ms, q->changelogs[0] == '\0' ? q->query->start : NULL);
     const struct transform_more more = {.output_bits = JOB_QUERY_OUTPUT_BITS};
     const struct job_consumer_options hosted = {.blocking = true,
+                                                .explicit_end = true,
                                                 .is_idle = query_shard_is_idle,
                                                 .choose_start = choose_start,
                                                 .get_pause_ms = query_shard_get_pause_ms};
@@ -475,6 +422,68 @@ static int transform_begin(void *arg)
         job_host_consumer(q->job, consumer, &hosted);
     }
     return code;
+}
+
+static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, const Sluice__Query *m)
+{
+    struct query_run *q = xcalloc(1, sizeof *q);
+    q->job = j;
+    q->query = m;
+    q->partitions = job->query->partitions;
+    q->created_ms = job_latest_ms(job);
+    q->version = job->version;
+    q->names = xstrdup("");
+    q->streams = xstrdup("");
+    q->changelogs = xstrdup("");
+    pthread_mutex_init(&q->lock, NULL);
+    pthread_mutex_init(&q->users_lock, NULL);
+    job_records_name(job_application(j), q->hidden, sizeof q->hidden);
+    collect_sources(q);
+    return q;
+}
+
+/* Returns a run of the settings that an update replaces. It owns `next` and `previous`. */
+static struct query_run *run_new_previous(struct query_run *next, const Sluice__JobInfo *job,
+                                          Sluice__Query *previous)
+{
+    struct query_update *u = xcalloc(1, sizeof *u);
+    close_engine(next);
+    u->next = next;
+    u->previous = previous;
+    u->settings = *previous;
+    u->settings.dead_letter = job->query->dead_letter;
+    u->settings.memory_mib =
+        (uint32_t)(max_u64(memory_kib(previous), memory_kib(job->query)) >> 10);
+    u->run = run_new(next->job, job, &u->settings);
+    u->run->update = u;
+    return u->run;
+}
+
+/* Makes the run join its application with the streams that this has, which a user can change. */
+static bool adopt_application_streams(struct query_run *q, char err[ERR_MAX])
+{
+    Sluice__ApplicationReply *r = query_application_describe(q->job, NULL, err);
+    if (r == NULL) {
+        return false;
+    }
+    free(q->streams);
+    q->streams = xstrdup(r->application->n_streams == 0 ? q->update->next->streams : "");
+    for (size_t i = 0; i < r->application->n_streams; i++) {
+        query_names_add(&q->streams, r->application->streams[i]);
+    }
+    sluice__application_reply__free_unpacked(r, NULL);
+    return true;
+}
+
+static bool begin_update(struct query_run *q, char err[ERR_MAX])
+{
+    char reason[ERR_MAX];
+    if (!engine_begin(q, reason)) {
+        return err_fail(err, "cannot start the previous version to finish its records: %.255s",
+                        reason);
+    }
+    query_choose_replacements(q->update);
+    return adopt_application_streams(q, err) && query_update_begin(q->update, err);
 }
 
 static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
@@ -488,22 +497,19 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char e
                                "than the nodes");
         return NULL;
     }
-    struct query_run *q = xcalloc(1, sizeof *q);
-    q->job = j;
-    q->query = m;
-    q->partitions = m->partitions;
-    q->created_ms = job_latest_ms(task->job);
-    q->names = xstrdup("");
-    q->streams = xstrdup("");
-    q->changelogs = xstrdup("");
-    pthread_mutex_init(&q->lock, NULL);
-    pthread_mutex_init(&q->users_lock, NULL);
-    job_records_name(job_application(j), q->hidden, sizeof q->hidden);
-    collect_sources(q);
-    bool ok = engine_begin(q, err);
+    struct query_run *q = run_new(j, task->job, m);
+    Sluice__Query *previous = NULL;
+    bool ok = engine_begin(q, err) && query_update_load(q, &previous, err);
+    if (previous != NULL) {
+        q = run_new_previous(q, task->job, previous);
+        ok = begin_update(q, err);
+    }
     if (ok && q->partitions > 0) {
-        names_add(&q->streams, q->hidden);
+        query_names_add(&q->streams, q->hidden);
         q->tables = query_tables_open(q, task);
+    }
+    if (ok && q->update == NULL && q->revision.generation > 1) {
+        ok = query_application_set_streams(q, err);
     }
     int code = ok ? job_run_on_loop(j, transform_begin, q) : 0;
     if (code != 0) {
@@ -512,6 +518,9 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char e
     if (!ok || code != 0) {
         run_free(q);
         return NULL;
+    }
+    if (q->update != NULL) {
+        query_update_coordinate(q->update);
     }
     return q;
 }
@@ -526,6 +535,10 @@ static void query_release_idle(void *running)
     q->links_used = false;
     pthread_mutex_unlock(&q->lock);
     query_engine_end_if_unused(q->engine); /* this worker may never be assigned a shard */
+    if (q->revision.generation == 0 &&
+        job_get_cluster_level(q->job) >= QUERY_REVISION_FEATURE_LEVEL) {
+        job_restart(q->job); /* stores the settings, which the next update needs */
+    }
 }
 
 static void query_stop(void *running)
@@ -545,7 +558,8 @@ static void query_cancel(void *running)
 static bool query_drain(void *running)
 {
     struct query_run *q = running;
-    return q->tables == NULL || !query_tables_are_loading(q->tables);
+    return (q->tables == NULL || !query_tables_are_loading(q->tables)) &&
+           (q->update == NULL || !atomic_load(&q->update->coordinating));
 }
 
 const struct job_kind job_query = {.kind = SLUICE__JOB_KIND__QUERY,

@@ -1,10 +1,12 @@
 /* query.h: declarations shared by the files of a running query.
  *
  *   query.c      starts and stops the query
+ *   targets.c    the streams that it writes
  *   shard.c      a source shard or partition: its task, checkpoints and status
  *   batch.c      passes a batch to the engine, and writes its outputs (batch.h)
  *   partition.c  saves and restores a partition's state
- *   tables.c     reference tables, loaded by the worker that holds partition 0 */
+ *   tables.c     reference tables, loaded by the worker that holds partition 0
+ *   update*.c    changes of the settings (update.h) */
 #ifndef SLUICE_WORKER_QUERY_IMPL_H
 #define SLUICE_WORKER_QUERY_IMPL_H
 
@@ -19,22 +21,31 @@
 #include "client/worker/queries/error_stream.h"
 #include "client/worker/queries/link.h"
 #include "client/worker/queries/outputs.h"
+#include "client/worker/queries/revision.h"
 #include "client/worker/queries/state.h"
 #include "proto/util/err.h"
 
-enum { QUERY_TARGETS_MAX = 64, QUERY_LINKS_IDLE = 4 };
+enum {
+    QUERY_TARGETS_MAX = 64,
+    /* targets of one transformation, two of which are the hidden stream and the error stream */
+    QUERY_TRANSFORM_TARGETS_MAX = 32,
+    QUERY_LINKS_IDLE = 4
+};
 
 struct query_tables;
+struct query_update;
 
 struct query_run {
     struct job *job;
     const Sluice__Query *query;
-    uint64_t created_ms;
-    char hidden[100]; /* name of the hidden stream, whose shards are the partitions */
+    uint64_t created_ms, version;   /* of the job */
+    struct query_revision revision; /* as of the run's start */
+    struct query_update *update; /* NULL, unless `query` has the settings that an update replaces */
+    char hidden[100];            /* name of the hidden stream, whose shards are the partitions */
     /* number of shards and maximum record size of the hidden stream */
     uint32_t partitions, record_max;
     struct hash128 hashes[QUERY_PARTITIONS_MAX]; /* an explicit hash key for each partition */
-    uint32_t plan;
+    uint32_t plan, steps;
     /* Maps each of the engine's targets to the transformation's target number. */
     unsigned targets[QUERY_TARGETS_MAX], n_targets;
     int errors; /* the transformation's target number for the error stream; -1: none */
@@ -79,6 +90,9 @@ bool query_engine_is_wanted(void);
  * opened. */
 struct query_link *query_link_acquire(struct query_run *q);
 void query_link_release(struct query_run *q, struct query_link *l);
+/* Puts a block to every partition. query_link_flush() reports errors. */
+void query_link_broadcast(const struct query_run *q, struct query_link *l,
+                          const struct out_buffer *block);
 struct query_shard_info {
     struct wire_task task; /* only the hash key range and the creation time are set */
     uint64_t retention_ms;
@@ -91,6 +105,18 @@ struct query_shard_info {
 bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shard *s, bool ended,
                           struct query_shard_info *out, char err[ERR_MAX]);
 
+/* targets.c */
+/* Searches a comma-separated list and sets *number to the name's index. Returns false, with *number
+ * set to the list's length, if it is absent. */
+bool query_names_find(const char *names, const char *one, unsigned *number);
+/* Appends a name to a comma-separated list unless it is already there. Returns its index. */
+unsigned query_names_add(char **names, const char *one);
+/* Builds the transformation's list of targets from the engine's lines; the hidden stream comes
+ * first. Also stores the other lines. Returns false and fills `err` if they are not allowed. */
+bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX]);
+/* Sets u->replacements, and adds them to the targets of u->run. */
+void query_choose_replacements(struct query_update *u);
+
 /* The state that a partition's checkpoint refers to. */
 struct query_saved_state {
     struct query_note note; /* no pieces: there is no state */
@@ -98,6 +124,21 @@ struct query_saved_state {
     uint64_t checkpoint;  /* offset of the first record after the checkpoint */
     uint64_t reported_ms; /* when the node last got its size; 0: never */
     bool replaces_large;  /* a large earlier state has not been trimmed yet */
+};
+
+/* A shard's state during an update. */
+struct query_shard_update {
+    uint64_t written_end; /* offset after the last record of which a target had outputs */
+    uint64_t next;        /* offset of the next record */
+    uint32_t step;        /* of the revision, as last read */
+    uint32_t replaced;    /* a bit for each target that is deleted or denied */
+    bool stopped;         /* the remaining records are for the new settings */
+    bool gives_up;        /* with the next field: see struct engine_input */
+    uint64_t give_up_offset;
+    unsigned failures; /* of the engine, on the records in [failed_offset, failed_end) */
+    uint64_t failed_offset, failed_end;
+    struct query_progress reported;
+    uint64_t report_due_ms;
 };
 
 struct query_shard {
@@ -123,6 +164,7 @@ struct query_shard {
     uint64_t drop_logged_ms; /* time at which the reason for dropping records was last logged */
     struct query_saved_state saved;
     struct alignment_source alignment;
+    struct query_shard_update update;
     Sluice__JobState counts; /* of the current batch */
     bool counts_unsaved;     /* the next checkpoint changes the job's counts */
     Sluice__JobState state;
@@ -139,6 +181,8 @@ uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s);
 int query_shard_ended(struct sluice_consumer_shard *s);
 int query_shard_shutdown(struct sluice_consumer_shard *s);
 int query_shard_lost(struct sluice_consumer_shard *s);
+/* Saves the shard's checkpoint. Returns 0 on success, and logs a failure. */
+int query_shard_save(struct query_shard *h);
 
 /* batch.c */
 /* Runs the engine on a batch, and writes its outputs to their targets. Returns false on failure,
@@ -168,6 +212,9 @@ void query_tables_set_owner(struct query_tables *t, uint64_t epoch);
 void query_tables_poll(struct query_tables *t);
 /* Returns true while a table is being loaded. */
 bool query_tables_are_loading(struct query_tables *t);
+/* Returns true if an update must wait for a table: it is being loaded, or it has failed and the new
+ * settings need it too. */
+bool query_tables_are_pending(struct query_tables *t);
 /* Copies the current error of the reference tables to `text`, or "" if there is none. */
 void query_tables_get_error(struct query_tables *t, char text[256]);
 

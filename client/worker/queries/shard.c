@@ -11,6 +11,7 @@
 #include "client/consumer/consumer_host.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
+#include "client/worker/queries/update.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
 #include "proto/util/calendar.h"
@@ -67,6 +68,9 @@ static void format_warning(const struct query_shard *h, char text[256])
                  "windows may stay open until %s: clocks were ahead, so the arrival time of stream "
                  "'%.100s' does not advance until then",
                  time, h->consumer->stream);
+    }
+    if (text[0] == '\0' && h->run->update != NULL) {
+        snprintf(text, 256, "updating: the previous version is finishing the records in flight");
     }
     if (text[0] == '\0' && has_idle_warning(h)) {
         snprintf(text, 256, "%s", idle_warning);
@@ -145,14 +149,18 @@ static void commit_counts(struct query_shard *h)
     sluice__job_state__init(&h->counts);
 }
 
-/* Sets *v to the records for the engine, without the pieces of the partition's own state, and
+static bool is_engine_block(const struct query_shard *h, const struct sluice_consumer_record *r)
+{
+    return !query_is_piece(r->key, r->key_len) && !query_update_is_obsolete(h, r);
+}
+
+/* Sets *v to the records for the engine, without a partition's state and obsolete blocks, and
  * returns their number. The caller frees *v if it differs from r->v. */
-static size_t filter_state_pieces(const struct query_shard *h,
-                                  const struct sluice_consumer_records *r,
-                                  const struct sluice_consumer_record **v)
+static size_t filter_records(const struct query_shard *h, const struct sluice_consumer_records *r,
+                             const struct sluice_consumer_record **v)
 {
     size_t n = 0, first = 0;
-    while (h->partition && first < r->n && !query_is_piece(r->v[first].key, r->v[first].key_len)) {
+    while (h->partition && first < r->n && is_engine_block(h, &r->v[first])) {
         first++;
     }
     *v = r->v;
@@ -161,7 +169,7 @@ static size_t filter_state_pieces(const struct query_shard *h,
     }
     struct sluice_consumer_record *some = xcalloc(r->n, sizeof *some);
     for (size_t i = 0; i < r->n; i++) {
-        if (!query_is_piece(r->v[i].key, r->v[i].key_len)) {
+        if (is_engine_block(h, &r->v[i])) {
             some[n++] = r->v[i];
         }
     }
@@ -180,6 +188,15 @@ static void count_input(struct query_shard *h, const struct sluice_consumer_reco
         /* partitions read the query's internal records, which do not count as input */
         h->counts.records_in += n;
         h->counts.bytes_in += bytes;
+    }
+}
+
+/* Moves h->last to the batch's last record that is not a piece of state. */
+static void advance_position(struct query_shard *h, const struct sluice_consumer_record *v,
+                             size_t n)
+{
+    while (n > 0 && h->partition && query_is_piece(v[n - 1].key, v[n - 1].key_len)) {
+        n--;
     }
     if (n > 0) {
         h->last = (struct sluice_consumer_record){
@@ -202,7 +219,7 @@ static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint
 
 /* ---- checkpoints ---- */
 
-static int save_checkpoint(struct query_shard *h)
+int query_shard_save(struct query_shard *h)
 {
     char err[ERR_MAX] = "";
     int code = h->partition ? query_partition_save(h, err)
@@ -276,7 +293,7 @@ static void shard_sleep_if_idle(struct query_shard *h, size_t records)
 bool query_shard_is_idle(const struct sluice_consumer_shard *s)
 {
     const struct query_shard *h = s->state;
-    return shard_is_asleep(h) && h->reported && !h->unsaved;
+    return shard_is_asleep(h) && h->reported && !h->unsaved && h->run->update == NULL;
 }
 
 /* ---- callbacks for the transformation ---- */
@@ -284,13 +301,16 @@ bool query_shard_is_idle(const struct sluice_consumer_shard *s)
 uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
+    if (h->run->update != NULL) { /* alignment would wait for shards that have stopped */
+        return h->update.stopped && !query_update_report_is_due(h) ? QUERY_UPDATE_POLL_MS : 0;
+    }
     bool is_source = !h->partition && h->run->partitions > 0;
     return is_source && alignment_must_pause(&h->run->alignment, &h->alignment, query_now_ms())
                ? PAUSE_MS
                : 0;
 }
 
-int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
+static int process_batch(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct query_shard *h = s->state;
     char err[ERR_MAX] = "";
@@ -309,8 +329,13 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
         report_expired(h, r);
     }
     const struct sluice_consumer_record *v = r->v;
-    size_t n = filter_state_pieces(h, r, &v);
-    struct query_input in = {.n = n, .v = v, .tip_ms = r->tip_ms, .wants_status = h->partition};
+    size_t n = filter_records(h, r, &v);
+    struct query_input in = {.n = n,
+                             .v = v,
+                             .tip_ms = r->tip_ms,
+                             .wants_status = h->partition,
+                             .gives_up = h->update.gives_up,
+                             .give_up_offset = h->update.give_up_offset};
     in.n_cuts = in.n > 0 ? cuts_from(h, in.v[0].offset, &in.cuts) : 0;
     /* Skip the engine for an empty batch unless it must pass on the watermark. A partition gets its
      * time from its records, and a query without partitions needs none. */
@@ -318,6 +343,7 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
         (in.n == 0 && (h->partition || h->run->partitions == 0)) || query_batch_run(h, &in, err);
     if (ok) {
         count_input(h, in.v, in.n);
+        advance_position(h, r->v, r->n);
         h->counts.records_expired = r->n > 0 ? r->expired : 0;
         commit_counts(h);
     }
@@ -328,7 +354,7 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
         return restart_shard(h, err);
     }
     if (save_is_due(h)) {
-        save_checkpoint(h); /* a failed save is retried with a later batch */
+        query_shard_save(h); /* a failed save is retried with a later batch */
     }
     if (h->partition) {
         query_partition_trim(h, r);
@@ -339,6 +365,25 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     report_state(
         h, in.n > 0 ? SLUICE__JOB_STATE__STATE__RUNNING : SLUICE__JOB_STATE__STATE__WAITING, "");
     return 0;
+}
+
+int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
+{
+    struct query_shard *h = s->state;
+    char err[ERR_MAX] = "";
+    if (h->run->update == NULL) {
+        return process_batch(s, r);
+    }
+    /* Once the update is complete, the hidden stream gets the blocks of the next plan. */
+    if (query_update_drains(h) && (r->n > 0 || h->unsaved) && !query_update_check(h, err)) {
+        return restart_shard(h, err);
+    }
+    /* The records after these stay past the checkpoint, and so must the source's clock. */
+    struct sluice_consumer_records due = *r;
+    due.n = query_update_limit_batch(h, r);
+    due.tip_ms = 0;
+    int code = due.n > 0 || h->partition || !h->reported ? process_batch(s, &due) : 0;
+    return code != 0 || query_update_report(h, r, err) ? code : restart_shard(h, err);
 }
 
 /* Passes the end of a source shard to the engine. Returns false and fills `err` on failure. */
@@ -358,6 +403,9 @@ int query_shard_ended(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
     char err[ERR_MAX] = "";
+    if (h->run->update != NULL) { /* the shard ends under the new settings */
+        return query_update_report(h, NULL, err) ? SLUICE_CONSUMER_AGAIN : restart_shard(h, err);
+    }
     if (shard_is_asleep(h) && !shard_wake(h, err)) {
         return restart_shard(h, err);
     }
@@ -379,7 +427,7 @@ int query_shard_shutdown(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
     bool intact = h->task.life != 0 || shard_is_asleep(h);
-    return h->unsaved && intact && !atomic_load(&h->run->checkpoint_failed) ? save_checkpoint(h)
+    return h->unsaved && intact && !atomic_load(&h->run->checkpoint_failed) ? query_shard_save(h)
                                                                             : 0;
 }
 
@@ -457,7 +505,7 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     h->saved =
         (struct query_saved_state){.checkpoint = checkpoint != NULL ? checkpoint->offset : 0};
     h->saved_ms = query_now_ms();
-    if (!shard_is_asleep(h) && !start_shard(h, err)) {
+    if (!query_update_open_shard(h, err) || (!shard_is_asleep(h) && !start_shard(h, err))) {
         restart_shard(h, err);
         return SLUICE_CONSUMER_AGAIN;
     }
@@ -465,5 +513,11 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
         query_tables_set_owner(h->run->tables, consumer_get_lease_counter(s));
     }
     log_idle_warning(h);
+    /* A source with nothing to replay stops here, because it may no longer be readable. */
+    if (h->run->update != NULL &&
+        !query_update_report(h, &(struct sluice_consumer_records){0}, err)) {
+        restart_shard(h, err);
+        return SLUICE_CONSUMER_AGAIN;
+    }
     return 0;
 }

@@ -55,12 +55,7 @@ static bool write_part(struct query_tables *t, struct query_link *link,
 {
     struct out_buffer block = {0};
     block_put_table_part(&block, t->run->plan, p);
-    for (uint32_t i = 0; i < t->run->partitions; i++) {
-        query_link_put(link, &(struct query_record){.hash = &t->run->hashes[i],
-                                                    .key = QUERY_KEY_BLOCK,
-                                                    .data = block.data,
-                                                    .data_len = block.len});
-    }
+    query_link_broadcast(t->run, link, &block);
     out_free(&block);
     return !atomic_load(&t->cancel);
 }
@@ -102,6 +97,30 @@ static bool reserve_table_memory(struct query_tables *t)
     return true;
 }
 
+/* Returns the table that replaces `table` in an update, or NULL. */
+static const Sluice__QueryTable *find_successor(const struct query_tables *t,
+                                                const Sluice__QueryTable *table)
+{
+    const Sluice__Query *next = t->task->job->query;
+    for (size_t i = 0; t->run->update != NULL && i < next->n_tables; i++) {
+        const Sluice__QueryTable *other = next->tables[i];
+        if (strcmp(other->name, table->name) == 0 && other->format == table->format) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+/* An update may repair a table for which rows of the previous settings wait. */
+static bool load_table(struct query_tables *t, const Sluice__QueryTable *table, uint8_t **data,
+                       size_t *len, char err[ERR_MAX])
+{
+    const struct s3_role *role = job_get_s3_role(t->run->job);
+    const Sluice__QueryTable *next = find_successor(t, table);
+    return table_load(table, t->task, role, &t->cancel, data, len, err) ||
+           (next != NULL && table_load(next, t->task, role, &t->cancel, data, len, err));
+}
+
 static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load)
 {
     struct reference_table *one = &t->v[number];
@@ -111,8 +130,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     if (!reserve_table_memory(t)) {
         return;
     }
-    bool ok = table_load(one->settings, t->task, job_get_s3_role(t->run->job), &t->cancel, &data,
-                         &len, err) &&
+    bool ok = load_table(t, one->settings, &data, &len, err) &&
               write_table(t, number, load, data, len, err);
     free(data);
     memory_release(job_memory(t->run->job), TABLE_BYTES_MAX);
@@ -184,6 +202,17 @@ bool query_tables_are_loading(struct query_tables *t)
     bool loading = t->loading;
     pthread_mutex_unlock(&t->lock);
     return loading;
+}
+
+bool query_tables_are_pending(struct query_tables *t)
+{
+    pthread_mutex_lock(&t->lock);
+    bool pending = t->loading || atomic_load(&t->cancel);
+    for (size_t i = 0; i < t->n; i++) {
+        pending |= t->v[i].error[0] != '\0' && find_successor(t, t->v[i].settings) != NULL;
+    }
+    pthread_mutex_unlock(&t->lock);
+    return pending;
 }
 
 void query_tables_set_owner(struct query_tables *t, uint64_t epoch)

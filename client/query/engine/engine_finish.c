@@ -1,0 +1,133 @@
+/* engine_finish.c: ends a plan that an update replaces, and accounts for the rows that can have no
+ * result. */
+#include <inttypes.h>
+
+#include "client/query/engine/encode.h"
+#include "client/query/engine/engine_impl.h"
+
+/* Reports rows whose values are not available, in the log and the error stream. */
+static void report_row_count(struct engine *e, uint64_t rows, const char *reason)
+{
+    struct out_buffer *out = &e->run.outputs.bytes;
+    char line[ERR_MAX];
+    if (rows == 0) {
+        return;
+    }
+    err_set(line, "partition %u dropped %" PRIu64 " rows: %s", e->run.task->o.shard, rows, reason);
+    e->run.to->log(e->run.to->user, line);
+    outputs_begin(&e->run.outputs, ENGINE_ERRORS, e->run.at, NULL, 0);
+    out_u8(out, '{');
+    encode_name(out, "reason");
+    encode_text(out, reason, strlen(reason));
+    out_u8(out, ',');
+    encode_name(out, "rows");
+    encode_whole(out, (int64_t)rows);
+    out_u8(out, '}');
+    outputs_end(&e->run.outputs);
+}
+
+void finish_report_foreign_block(struct engine *e, const uint8_t *data, size_t len)
+{
+    uint64_t rows = block_count_records(data, len);
+    e->run.counts.failed += rows;
+    report_row_count(e, rows, "they were in flight for an earlier version of the query");
+}
+
+/* ---- failing the rows that wait ---- */
+
+/* Fails the rows of a buffer that have no result yet. */
+static void fail_rows(struct engine_task *t, const struct engine_feed *f,
+                      const struct out_buffer *rows)
+{
+    bool slides = t->engine->plan->statements[f->statement].window == PLAN_SLIDE;
+    int64_t from = slides ? t->states[f->statement].done : BLOCK_NEVER;
+    struct cursor c = {.p = rows->data, .left = rows->len};
+    for (struct received_row r = {0}; block_take_row(&c, &r.row);) {
+        if (r.row.time >= from && r.row.time != WINDOW_ROW_REMOVED) {
+            late_add(t, f, &r, LATE_FOR_PLAN);
+        }
+    }
+    windows_count(t, f->statement, -(int64_t)rows->len);
+}
+
+static void fail_panes(struct engine_task *t, const struct engine_feed *f, struct panes *panes)
+{
+    for (size_t i = 0; i < panes->n; i++) {
+        fail_rows(t, f, &panes->v[i].rows);
+    }
+    panes_drop(panes, INT64_MAX);
+}
+
+static bool fail_operator_row(void *user, const struct operator_row *row)
+{
+    struct engine *e = user;
+    struct out_buffer cells = {0};
+    out_append(&cells, row->key, row->key_len);
+    out_append(&cells, row->cells, row->cells_len);
+    out_u8(&cells, 1);
+    out_append(&cells, &row->order, sizeof row->order);
+    const struct received_row r = {.row = {.time = row->time,
+                                           .n = row->retract ? -1 : 1,
+                                           .cells = cells.data,
+                                           .cells_len = (uint32_t)cells.len}};
+    late_add(e->run.task, &e->run.statement->feeds[row->input], &r, LATE_FOR_PLAN);
+    out_free(&cells);
+    return true;
+}
+
+bool finish_fail_statement(struct engine_task *t, unsigned s)
+{
+    struct engine_statement *statement = t->engine->run.statement = &t->engine->statements[s];
+    struct statement_state *w = &t->states[s];
+    for (size_t f = 0; f < statement->plan->n_feeds; f++) {
+        fail_panes(t, &statement->feeds[f], &w->feeds[f].panes);
+        fail_panes(t, &statement->feeds[f], &w->feeds[f].held);
+        fail_rows(t, &statement->feeds[f], &w->feeds[f].arrived);
+        w->feeds[f].arrived.len = 0;
+    }
+    for (struct window_key *key; (key = window_keys_first(&w->keys)) != NULL;) {
+        for (size_t f = 0; f < statement->plan->n_feeds; f++) {
+            fail_rows(t, &statement->feeds[f], &key->rows[f]);
+        }
+        window_keys_remove(&w->keys, key);
+    }
+    if (w->operator_state != NULL) {
+        operator_take_buffered(w->operator_state, fail_operator_row, t->engine);
+        operators_count_bytes(t, s);
+    }
+    return late_report_rows(t, s);
+}
+
+/* ---- ending the input ---- */
+
+/* Moves the statement's watermarks past all rows. A second call has no effect. */
+static bool end_input(struct engine_task *t, unsigned s)
+{
+    const struct engine_statement *statement = &t->engine->statements[s];
+    int64_t end = FINISH_TIME + statement->step; /* no earlier step's clock reaches it */
+    bool repeated = true;
+    for (size_t f = 0; f < statement->plan->n_feeds; f++) {
+        int64_t *watermark = &t->watermarks.feeds[statement->feeds[f].number].watermark;
+        repeated &= *watermark >= end;
+        *watermark = end;
+    }
+    if (!repeated && t->states[s].operator_state != NULL) {
+        report_row_count(t->engine, operator_count_join_rows(t->states[s].operator_state),
+                         "a join had stored them when the query was updated. They keep their "
+                         "results, but cannot match later rows");
+    }
+    return tables_show(t, s) || finish_fail_statement(t, s);
+}
+
+bool finish_take(struct engine_task *t, struct cursor *c)
+{
+    struct engine *e = t->engine;
+    struct block_finish finish;
+    bool ok = block_take_finish(c, &finish) ||
+              engine_fail(e, "a record of the query's hidden stream is corrupt");
+    for (unsigned s = 0; s < e->plan->n_statements && ok; s++) {
+        ok = e->plan->statements[s].window == PLAN_EACH || e->statements[s].step != finish.step ||
+             end_input(t, s);
+    }
+    return ok;
+}

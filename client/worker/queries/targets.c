@@ -1,0 +1,124 @@
+/* targets.c: the streams that a query writes, as targets of its transformation. */
+#include <stdio.h>
+
+#include "client/worker/queries/update.h"
+
+enum { NAME_BYTES = 160 };
+
+bool query_names_find(const char *names, const char *one, unsigned *number)
+{
+    size_t n = strlen(one);
+    *number = 0;
+    for (const char *p = names; *p != '\0'; p += strcspn(p, ","), p += *p == ',') {
+        if (strncmp(p, one, n) == 0 && (p[n] == ',' || p[n] == '\0')) {
+            return true;
+        }
+        ++*number;
+    }
+    return false;
+}
+
+unsigned query_names_add(char **names, const char *one)
+{
+    unsigned number;
+    size_t len = strlen(*names), n = strlen(one);
+    if (!query_names_find(*names, one, &number)) {
+        *names = xrealloc(*names, len + n + 2);
+        snprintf(*names + len, n + 2, "%s%s", len > 0 ? "," : "", one);
+    }
+    return number;
+}
+
+bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
+{
+    unsigned n;
+    if (q->partitions > 0) {
+        query_names_add(&q->names, q->hidden);
+    }
+    for (char *line; (line = strsep(&text, "\n")) != NULL;) {
+        char name[NAME_BYTES];
+        if (strncmp(line, "stream ", 7) == 0) {
+            snprintf(name, sizeof name, "%.150s", line + 7);
+        } else if (strncmp(line, "delivery ", 9) == 0) {
+            /* the hidden stream for the delivery's direct puts */
+            snprintf(name, sizeof name, ">%.150s", line + 9);
+        } else {
+            if (strncmp(line, "changelog ", 10) == 0) {
+                query_names_add(&q->changelogs, line + 10);
+            }
+            if (strncmp(line, "pump ", 5) == 0) {
+                error_stream_add_pump(&q->error_stream, line + 5);
+            }
+            q->uses_event_time |= strcmp(line, "event-time") == 0;
+            continue;
+        }
+        if (query_names_find(q->streams, name, &n)) {
+            return err_fail(
+                err, "the query reads '%.100s' and writes to it, so it would read its own results",
+                name);
+        }
+        if (q->n_targets == QUERY_TARGETS_MAX) {
+            return err_fail(err, "the statements have more than %d targets", QUERY_TARGETS_MAX);
+        }
+        q->targets[q->n_targets++] = query_names_add(&q->names, name);
+    }
+    q->errors =
+        q->query->errors[0] != '\0' ? (int)query_names_add(&q->names, q->query->errors) : -1;
+    const Sluice__QueryOutput *o = q->error_stream.output = error_stream_find_output(q->query);
+    if (o != NULL) {
+        char name[NAME_BYTES];
+        snprintf(name, sizeof name, o->stream[0] != '\0' ? "%.150s" : ">%.150s",
+                 o->stream[0] != '\0' ? o->stream : o->delivery);
+        q->error_stream.target = query_names_add(&q->names, name);
+    }
+    query_names_find(q->names, "", &n);
+    if (n > QUERY_TRANSFORM_TARGETS_MAX) {
+        return err_fail(err, "the query writes to more than %d streams and deliveries",
+                        QUERY_TRANSFORM_TARGETS_MAX - 2);
+    }
+    return true;
+}
+
+/* ---- targets that an update replaces ---- */
+
+static void copy_name(const char *names, unsigned number, char name[NAME_BYTES])
+{
+    for (; number > 0; number--) {
+        names += strcspn(names, ",") + 1;
+    }
+    snprintf(name, NAME_BYTES, "%.*s", (int)strcspn(names, ","), names);
+}
+
+/* Pairs a target that the update removes with one that it adds. */
+static void pair_targets(struct query_update *u, unsigned previous, unsigned next)
+{
+    char name[NAME_BYTES];
+    unsigned number;
+    copy_name(u->next->names, next, name);
+    if (u->replacements[previous] < 0 && !query_names_find(u->run->names, name, &number) &&
+        number < QUERY_TRANSFORM_TARGETS_MAX) {
+        u->replacements[previous] = (int)query_names_add(&u->run->names, name);
+    }
+}
+
+void query_choose_replacements(struct query_update *u)
+{
+    const struct query_run *q = u->run, *next = u->next;
+    query_names_find(q->names, "", &u->n_targets);
+    for (unsigned i = 0; i < u->n_targets; i++) {
+        char name[NAME_BYTES];
+        unsigned number;
+        copy_name(q->names, i, name);
+        /* The outputs for a target that stays wait until it can be written. */
+        u->replacements[i] = query_names_find(next->names, name, &number) ? (int)i : -1;
+    }
+    for (unsigned i = 0; i < q->n_targets && q->n_targets == next->n_targets; i++) {
+        pair_targets(u, q->targets[i], next->targets[i]);
+    }
+    if (q->errors >= 0 && next->errors >= 0) {
+        pair_targets(u, (unsigned)q->errors, (unsigned)next->errors);
+    }
+    if (q->error_stream.output != NULL && next->error_stream.output != NULL) {
+        pair_targets(u, q->error_stream.target, next->error_stream.target);
+    }
+}

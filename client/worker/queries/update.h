@@ -1,0 +1,88 @@
+/* update.h: changes a query's settings without losing or repeating a result. README.md describes
+ * the protocol.
+ *
+ *   update.c        begins an update, and completes it when all shards are ready
+ *   update_shard.c  a shard's part
+ *   update_store.c  the requests to the cluster
+ *
+ * The functions block. Those with `err` fill it if they return false or NULL. */
+#ifndef SLUICE_WORKER_QUERY_UPDATE_H
+#define SLUICE_WORKER_QUERY_UPDATE_H
+
+#include "client/worker/queries/query.h"
+
+enum { QUERY_UPDATE_POLL_MS = 100 };
+
+/* Belongs to a run that finishes the work of the previous settings. */
+struct query_update {
+    struct query_run *run;
+    struct query_run *next;  /* has the job's settings and their targets, but no engine */
+    Sluice__Query *previous; /* as stored */
+    Sluice__Query settings;  /* of `run`: `previous`, with the new dead-letter stream and memory */
+    unsigned n_targets;      /* of the transformation, without those that only `next` has */
+    /* The target that takes the outputs of each target that is deleted or denied; -1: none. */
+    int replacements[QUERY_TRANSFORM_TARGETS_MAX];
+    struct thread_task coordinator;
+    atomic_bool coordinating;
+    atomic_bool bypassed; /* a worker of an earlier release has already run another plan */
+};
+
+/* ---- update.c ---- */
+
+/* Sets q->revision for a run with the job's settings, whose engine is open. If other settings are
+ * still in effect, sets *previous to them, which the caller frees. */
+bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[ERR_MAX]);
+/* Stores the phase that the update needs, once the engine of u->run is open. */
+bool query_update_begin(struct query_update *u, char err[ERR_MAX]);
+/* Starts the thread that completes the update and restarts the job. It ends when the run stops. */
+void query_update_coordinate(struct query_update *u);
+
+/* ---- update_shard.c ---- */
+
+/* Checks that the run's revision is still in effect, and otherwise restarts the job and returns
+ * false with an empty `err`. */
+bool query_update_check(struct query_shard *h, char err[ERR_MAX]);
+/* Prepares a shard that starts or restarts. This is needed without an update too. */
+bool query_update_open_shard(struct query_shard *h, char err[ERR_MAX]);
+/* Returns true if the shard is a partition that processes all its records for an update. */
+bool query_update_drains(const struct query_shard *h);
+/* Returns true if a partition must not pass this block to the engine. */
+bool query_update_is_obsolete(const struct query_shard *h, const struct sluice_consumer_record *r);
+/* Returns how many records of the batch the previous settings must process. */
+size_t query_update_limit_batch(const struct query_shard *h,
+                                const struct sluice_consumer_records *r);
+/* Records that the engine has failed on a batch. */
+void query_update_note_failure(struct query_shard *h, const struct query_input *in,
+                               const char *reason);
+/* Saves and reports the shard's progress after the batch `r`, which is NULL at the shard's end. */
+bool query_update_report(struct query_shard *h, const struct sluice_consumer_records *r,
+                         char err[ERR_MAX]);
+bool query_update_report_is_due(const struct query_shard *h);
+
+/* ---- update_store.c ---- */
+
+struct stored_revision {
+    struct query_revision revision;
+    uint64_t version; /* of the item; 0: there is none */
+};
+/* Reads the revision and, unless `settings` is NULL, its settings, which the caller frees. */
+bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Query **settings,
+                         char err[ERR_MAX]);
+/* Stores the revision, with the settings unless they are NULL, if its item still has s->version. */
+enum job_item_result query_revision_save(struct job *j, const struct stored_revision *s,
+                                         const Sluice__Query *settings, char err[ERR_MAX]);
+bool query_progress_save(const struct query_shard *h, const struct query_progress *p,
+                         char err[ERR_MAX]);
+/* Returns true if all shards that can be read have reported in the run's generation. Fills
+ * `partitions` with the reports of the partitions. Sets `err` only if a request fails. */
+bool query_progress_collect(const struct query_run *q, struct query_progress *partitions,
+                            char err[ERR_MAX]);
+/* Removes the reports up to the run's generation. Those that remain are ignored later. */
+void query_progress_clear(const struct query_run *q);
+/* Makes the job's application read q->streams, if an update has changed them. */
+bool query_application_set_streams(const struct query_run *q, char err[ERR_MAX]);
+/* Describes the job's application, with the leases after `after`, which may be NULL. */
+Sluice__ApplicationReply *query_application_describe(struct job *j, Sluice__LeaseId *after,
+                                                     char err[ERR_MAX]);
+
+#endif

@@ -1,0 +1,256 @@
+/* update_store.c: reads and writes the items of revision.h. See update.h. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/worker/queries/update.h"
+#include "proto/job_items.h"
+
+enum { PAGE_ITEMS = 500, TIMEOUT_MS = 5000 };
+
+static ProtobufCBinaryData wrap_string(const char *s)
+{
+    return (ProtobufCBinaryData){strlen(s), (uint8_t *)(uintptr_t)s};
+}
+
+/* Sends a request to the job's application. Returns the reply, or NULL. */
+static void *call_application(struct job *j, enum frame_kind kind, const ProtobufCMessage *m,
+                              char err[ERR_MAX])
+{
+    char stream[100];
+    snprintf(stream, sizeof stream, "@%s", job_application(j));
+    const struct sluice_call_options o = {.stream = stream, .timeout_ms = TIMEOUT_MS};
+    struct job_reply reply;
+    int code = job_request(j, kind, m, &o, &reply);
+    if (code != 0) {
+        err_set(err, "a request to the query's application failed: %.300s",
+                reply.reason[0] != '\0' ? reply.reason : sluice_error_text(code));
+    }
+    return reply.message;
+}
+
+Sluice__ApplicationReply *query_application_describe(struct job *j, Sluice__LeaseId *after,
+                                                     char err[ERR_MAX])
+{
+    Sluice__Application m = SLUICE__APPLICATION__INIT;
+    m.after = after;
+    Sluice__ApplicationReply *r = call_application(j, FRAME_APPLICATION, &m.base, err);
+    if (r != NULL && r->application == NULL) {
+        sluice__application_reply__free_unpacked(r, NULL);
+        err_set(err, "the description of the query's application is empty");
+        return NULL;
+    }
+    return r;
+}
+
+bool query_application_set_streams(const struct query_run *q, char err[ERR_MAX])
+{
+    Sluice__ApplicationReply *r = query_application_describe(q->job, NULL, err);
+    if (r == NULL) {
+        return false;
+    }
+    unsigned n, number;
+    query_names_find(q->streams, "", &n);
+    bool same = r->application->n_streams == n, started = r->application->run != 0;
+    for (size_t i = 0; i < n && same; i++) {
+        same = query_names_find(q->streams, r->application->streams[i], &number);
+    }
+    sluice__application_reply__free_unpacked(r, NULL);
+    if (same || !started) {
+        return true;
+    }
+    Sluice__ApplicationStreams m = SLUICE__APPLICATION_STREAMS__INIT;
+    char *names = xstrdup(q->streams), *rest = names;
+    for (m.streams = xcalloc(n + 1, sizeof *m.streams); m.n_streams < n; m.n_streams++) {
+        m.streams[m.n_streams] = strsep(&rest, ",");
+    }
+    ProtobufCMessage *reply = call_application(q->job, FRAME_APPLICATION_STREAMS, &m.base, err);
+    bool ok = reply != NULL;
+    protobuf_c_message_free_unpacked(reply, NULL);
+    free(m.streams);
+    free(names);
+    return ok;
+}
+
+static enum job_item_result write_items(struct job *j, Sluice__Items__Write *writes, size_t n,
+                                        char err[ERR_MAX])
+{
+    Sluice__Items__Write *list[PAGE_ITEMS];
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    for (m.writes = list; m.n_writes < n; m.n_writes++) {
+        list[m.n_writes] = &writes[m.n_writes];
+    }
+    Sluice__ItemsReply *r = call_application(j, FRAME_ITEMS, &m.base, err);
+    if (r == NULL) {
+        return JOB_ITEM_FAILED;
+    }
+    bool conflict = r->conflict;
+    sluice__items_reply__free_unpacked(r, NULL);
+    return conflict ? JOB_ITEM_CONFLICT : JOB_ITEM_SAVED;
+}
+
+/* Returns a reply with one item for each key, or NULL. A missing item has version 0. */
+static Sluice__ItemsReply *read_items(struct job *j, ProtobufCBinaryData *keys, size_t n,
+                                      char err[ERR_MAX])
+{
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    m.get = keys;
+    m.n_get = n;
+    m.fresh = true;
+    Sluice__ItemsReply *r = call_application(j, FRAME_ITEMS, &m.base, err);
+    if (r != NULL && r->n_items != n) {
+        sluice__items_reply__free_unpacked(r, NULL);
+        err_set(err, "the reply with the query's progress is incomplete");
+        return NULL;
+    }
+    return r;
+}
+
+/* ---- the revision ---- */
+
+bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Query **settings,
+                         char err[ERR_MAX])
+{
+    ProtobufCBinaryData keys[] = {wrap_string(QUERY_REVISION_KEY), wrap_string(QUERY_SETTINGS_KEY)};
+    Sluice__ItemsReply *r = read_items(j, keys, settings != NULL ? 2 : 1, err);
+    if (r == NULL) {
+        return false;
+    }
+    *out = (struct stored_revision){.version = r->items[0]->version};
+    bool ok = out->version == 0 ||
+              query_revision_read(r->items[0]->value.data, r->items[0]->value.len, &out->revision);
+    if (ok && out->version != 0 && settings != NULL) {
+        *settings = sluice__query__unpack(NULL, r->items[1]->value.len, r->items[1]->value.data);
+        ok = *settings != NULL;
+    }
+    sluice__items_reply__free_unpacked(r, NULL);
+    return ok || err_fail(err, "its state was written by a newer version: upgrade this worker");
+}
+
+enum job_item_result query_revision_save(struct job *j, const struct stored_revision *s,
+                                         const Sluice__Query *settings, char err[ERR_MAX])
+{
+    Sluice__Items__Write writes[] = {SLUICE__ITEMS__WRITE__INIT, SLUICE__ITEMS__WRITE__INIT};
+    struct out_buffer value = {0};
+    query_revision_write(&s->revision, &value);
+    writes[0].key = wrap_string(QUERY_REVISION_KEY);
+    writes[0].value = (ProtobufCBinaryData){value.len, value.data};
+    writes[0].expected = s->version;
+    if (settings != NULL) {
+        writes[1].key = wrap_string(QUERY_SETTINGS_KEY);
+        writes[1].value.data = xmalloc(sluice__query__get_packed_size(settings) + 1);
+        writes[1].value.len = sluice__query__pack(settings, writes[1].value.data);
+        writes[1].any = true;
+    }
+    enum job_item_result result = write_items(j, writes, settings != NULL ? 2 : 1, err);
+    free(writes[1].value.data);
+    out_free(&value);
+    return result;
+}
+
+/* ---- the progress of shards ---- */
+
+static ProtobufCBinaryData make_progress_key(uint8_t key[JOB_REPORT_KEY_LEN],
+                                             const uint8_t stream_id[16], uint32_t shard)
+{
+    size_t len = job_report_key(key, stream_id, shard);
+    memcpy(key, wrap_string(QUERY_PROGRESS_PREFIX).data, JOB_ITEM_PREFIX_LEN);
+    return (ProtobufCBinaryData){len, key};
+}
+
+bool query_progress_save(const struct query_shard *h, const struct query_progress *p,
+                         char err[ERR_MAX])
+{
+    Sluice__Items__Write write = SLUICE__ITEMS__WRITE__INIT;
+    uint8_t key[JOB_REPORT_KEY_LEN];
+    struct out_buffer value = {0};
+    query_progress_write(p, &value);
+    write.key = make_progress_key(key, h->consumer->stream_id, h->consumer->shard);
+    write.value = (ProtobufCBinaryData){value.len, value.data};
+    write.any = true;
+    bool saved = write_items(h->run->job, &write, 1, err) == JOB_ITEM_SAVED;
+    out_free(&value);
+    return saved;
+}
+
+/* Returns true if each of at most PAGE_ITEMS leases has a report, has ended, or cannot start. */
+static bool collect_page(const struct query_run *q, Sluice__Lease *const *leases, size_t n,
+                         struct query_progress *partitions, char err[ERR_MAX])
+{
+    uint8_t bytes[PAGE_ITEMS][JOB_REPORT_KEY_LEN];
+    ProtobufCBinaryData keys[PAGE_ITEMS];
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__LeaseId *id = leases[i]->id;
+        if (id == NULL || id->stream_id.len != 16) {
+            return err_fail(err, "a lease of the query has no stream id");
+        }
+        keys[i] = make_progress_key(bytes[i], id->stream_id.data, id->shard);
+    }
+    Sluice__ItemsReply *r = read_items(q->job, keys, n, err);
+    if (r == NULL) {
+        return false;
+    }
+    bool ready = true;
+    for (size_t i = 0; i < n && ready; i++) {
+        const Sluice__Lease *l = leases[i];
+        struct query_progress p;
+        if (!query_progress_read(r->items[i]->value.data, r->items[i]->value.len, &p) ||
+            p.generation != q->revision.generation) {
+            ready = (l->checkpoint != NULL && l->checkpoint->ended) ||
+                    (l->waiting[0] != '\0' && l->worker[0] == '\0');
+        } else if (strcmp(l->id->stream, q->hidden) == 0 && l->id->shard < q->partitions) {
+            partitions[l->id->shard] = p;
+        }
+    }
+    sluice__items_reply__free_unpacked(r, NULL);
+    return ready;
+}
+
+bool query_progress_collect(const struct query_run *q, struct query_progress *partitions,
+                            char err[ERR_MAX])
+{
+    Sluice__ApplicationReply *page = query_application_describe(q->job, NULL, err);
+    bool ready = page != NULL && page->application->run != 0;
+    while (page != NULL) {
+        const Sluice__ApplicationInfo *info = page->application;
+        Sluice__ApplicationReply *next = NULL;
+        for (size_t i = 0; i < info->n_leases && ready; i += PAGE_ITEMS) {
+            ready = collect_page(q, info->leases + i, min_u64(info->n_leases - i, PAGE_ITEMS),
+                                 partitions, err);
+        }
+        if (ready && info->more && info->n_leases > 0) {
+            next = query_application_describe(q->job, info->leases[info->n_leases - 1]->id, err);
+            ready = next != NULL;
+        }
+        sluice__application_reply__free_unpacked(page, NULL);
+        page = next;
+    }
+    return ready;
+}
+
+void query_progress_clear(const struct query_run *q)
+{
+    Sluice__Items__Write *writes = xcalloc(PAGE_ITEMS, sizeof *writes);
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    Sluice__ItemsReply *r;
+    char err[ERR_MAX];
+    m.prefix = wrap_string(QUERY_PROGRESS_PREFIX);
+    m.limit = PAGE_ITEMS;
+    for (bool more = true;
+         more && (r = call_application(q->job, FRAME_ITEMS, &m.base, err)) != NULL;) {
+        size_t n = 0;
+        for (size_t i = 0; i < min_u64(r->n_items, PAGE_ITEMS); i++) {
+            const Sluice__Item *item = r->items[i];
+            struct query_progress p;
+            if (query_progress_read(item->value.data, item->value.len, &p) &&
+                p.generation <= q->revision.generation) {
+                sluice__items__write__init(&writes[n]);
+                writes[n].key = item->key;
+                writes[n].expected = item->version;
+                writes[n++].remove = true;
+            }
+        }
+        more = n > 0 && write_items(q->job, writes, n, err) == JOB_ITEM_SAVED && r->more;
+        sluice__items_reply__free_unpacked(r, NULL);
+    }
+    free(writes);
+}
