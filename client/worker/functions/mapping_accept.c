@@ -156,11 +156,11 @@ static bool exclude_record(struct mapping_shard *s, struct key_group *l,
 /* ---- accepting records ---- */
 
 /* Switches to the configured number of key groups if the previous worker used another. That is
- * possible only when all accepted records are done. Returns false if no record may be accepted
- * until then. */
+ * possible only when all accepted records are done and no window is open. Returns false if no
+ * record may be accepted until then. */
 static bool adjust_group_count(struct mapping_shard *s)
 {
-    if (s->n_lanes == s->m->lanes) {
+    if (s->n_lanes == s->m->lanes || s->window.open) {
         return true;
     }
     bool empty = true, failing = false;

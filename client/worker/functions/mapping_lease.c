@@ -318,7 +318,7 @@ int mapping_lease_initialize(struct sluice_consumer_shard *s,
     close_shard_state(h); /* on a restart, discard the shard's previous state */
     h->end_saved = h->end_saving = false;
     h->checkpoint = checkpoint != NULL ? *checkpoint : (struct sluice_consumer_position){0};
-    if (h->run->mapping.tumbling_ms != 0) {
+    if (h->run->mapping.tumbling_ms != 0 || mapping_note_state_id(s->note, s->note_len) != 0) {
         h->wait = LEASE_LOADING;
         mapping_store_fetch(h, mapping_note_state_id(s->note, s->note_len));
         return SLUICE_CONSUMER_LATER;

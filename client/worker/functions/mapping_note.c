@@ -247,7 +247,7 @@ void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *
     for (uint32_t i = 0; i < s->n_lanes; i++) {
         read_group(&s->lanes[i], m->lanes[i], past->checkpoint);
     }
-    if (m->window != NULL && s->m->tumbling_ms != 0) {
+    if (m->window != NULL) {
         if (position_compare(decode_position(m->lanes[0]->next), past->checkpoint) == 0) {
             read_window(s, m->window, past);
         } else {

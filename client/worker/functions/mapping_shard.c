@@ -93,7 +93,7 @@ static void start_call(struct mapping_shard *s, struct key_group *l, size_t n)
                                      .v = l->batch,
                                      .n = n,
                                      .source = &s->source,
-                                     .window = s->m->tumbling_ms != 0
+                                     .window = s->m->tumbling_ms != 0 || s->window.open
                                                    ? mapping_window_for_event(s, l, n == 0)
                                                    : NULL});
 }
@@ -125,7 +125,7 @@ static uint64_t group_step(struct mapping_shard *s, struct key_group *l)
         return UINT64_MAX;
     }
     key_group_prune_ends(l, s->next);
-    bool last = s->m->tumbling_ms != 0 && mapping_window_is_over(s);
+    bool last = mapping_window_is_over(s);
     if (!last && l->n == 0) {
         return UINT64_MAX;
     }

@@ -16,9 +16,12 @@ uint64_t mapping_window_of(const struct mapping_shard *s, const struct sluice_co
     return time_ms - time_ms % s->m->tumbling_ms;
 }
 
+/* If an update has turned windows off, the open one ends with its last record. */
 static uint64_t window_end_ms(const struct mapping_shard *s)
 {
-    return s->window.start_ms + s->m->tumbling_ms;
+    const struct mapping_window *w = &s->window;
+    return s->m->tumbling_ms != 0 ? w->start_ms + s->m->tumbling_ms
+                                  : max_u64(w->start_ms, w->last.time_ms) + 1;
 }
 
 /* Late records with an earlier arrival time are added to the open window. */
@@ -26,7 +29,7 @@ bool mapping_window_is_over(const struct mapping_shard *s)
 {
     const struct mapping_window *w = &s->window;
     const struct group_record *first = STAILQ_FIRST(&s->lanes[0].records);
-    if (!w->open || w->early || w->ending) {
+    if (!w->open || w->early || w->ending || s->m->tumbling_ms == 0) {
         return w->open;
     }
     if (first != NULL) {
@@ -51,7 +54,7 @@ const struct event_window *mapping_window_for_event(struct mapping_shard *s,
     }
     w->final = final;
     w->event_window = (struct event_window){.start_ms = w->start_ms,
-                                            .end_ms = w->start_ms + s->m->tumbling_ms,
+                                            .end_ms = window_end_ms(s),
                                             .state = w->state,
                                             .state_len = w->state_len,
                                             .final = final,
@@ -75,7 +78,8 @@ void mapping_window_store_state(struct mapping_shard *s, const struct key_group 
 
 void mapping_window_close(struct mapping_shard *s)
 {
-    if (s->window.ending) { /* a window that ends early continues with a new state */
+    /* A window that ends early continues with a new state. */
+    if (s->window.ending && s->m->tumbling_ms != 0) {
         s->closed_ms = window_end_ms(s);
     }
     free(s->window.state);

@@ -553,6 +553,30 @@ static void test_a_window_ends_once(void **state)
     fixture_close(g);
 }
 
+static void test_an_open_window_ends_when_windows_are_turned_off(void **state)
+{
+    (void)state;
+    struct mapping_fixture *g = fixture_open((struct mapping){.tumbling_ms = 10000});
+    feed_records(g, "a", 3);
+    run_steps(g);
+    complete_call(g, 0, FUNCTION_RETURNED, "{\"state\":3}");
+    g->ms += 5000;
+    run_steps(g);
+    g->mapping.tumbling_ms = 0;
+    g->mapping.lanes = 2;
+    restart_shard(g);
+    feed_records(g, "a", 1);
+    run_steps(g);
+    assert_true(g->calling[0] && !g->calling[1] && g->calls[0].n == 0);
+    assert_true(g->calls[0].window->final);
+    assert_string_equal(g->calls[0].window->state, "3");
+    complete_call(g, 0, FUNCTION_RETURNED, "");
+    assert_true(g->calls[0].n == 1 && g->calls[0].window == NULL);
+    complete_call(g, 0, FUNCTION_RETURNED, "");
+    assert_done(g);
+    fixture_close(g);
+}
+
 static void test_failed_records_are_stored_before_they_are_passed(void **state)
 {
     (void)state;
@@ -629,6 +653,7 @@ int main(void)
         cmocka_unit_test(test_an_interrupted_call_is_no_attempt),
         cmocka_unit_test(test_filters_see_the_records_in_an_aggregate),
         cmocka_unit_test(test_a_window_ends_once),
+        cmocka_unit_test(test_an_open_window_ends_when_windows_are_turned_off),
         cmocka_unit_test(test_failed_records_are_stored_before_they_are_passed),
         cmocka_unit_test(test_a_stuck_record_is_named_and_can_be_skipped),
     };
