@@ -13,8 +13,6 @@
 enum {
     /* maximum records in a batch; tiny records need more memory than their data */
     RECORDS_MAX = 500000,
-    /* how long a batch is retried with its original settings before the current ones are used */
-    OLD_VERSION_RETRY_MS = 60000,
     TRANSFORM_RECORDS_MAX = 10000
 };
 
@@ -26,7 +24,7 @@ static uint64_t now(const struct delivery_shard *s)
 /* ---- errors and retries ---- */
 
 /* Records that a step has failed, and logs the error if it is new. Returns SHARD_RETRY, or
- * SHARD_RESTART under memory pressure. */
+ * SHARD_RESTART if the batch must be read again. */
 static enum shard_result retry_step(struct delivery_shard *s, const char *what, const char *err)
 {
     if (atomic_load(s->delivery->cancel)) {
@@ -42,13 +40,8 @@ static enum shard_result retry_step(struct delivery_shard *s, const char *what, 
         }
     }
     s->state.retries++;
-    if (s->delivery != s->latest && now(s) - s->began_ms >= OLD_VERSION_RETRY_MS) {
-        log_shard(s,
-                  "the batch started under configuration version %llu will be retried with the "
-                  "current configuration, and may be duplicated",
-                  (unsigned long long)s->intent.version);
-        /* the settings may have been changed because the old ones do not work */
-        s->delivery = s->latest;
+    if (shard_replace_old_settings(s, now(s))) {
+        return SHARD_RESTART;
     }
     if (memory_under_pressure(s->delivery->memory, now(s))) {
         log_shard(s, "low on memory: discarding the buffered records, which will be read again");

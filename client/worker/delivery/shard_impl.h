@@ -72,6 +72,11 @@ void log_shard(const struct delivery_shard *s, const char *format, ...)
 /* Logs a sink's warning, unless it is empty or repeats the previous one, at most once a minute. */
 void shard_log_warning(struct delivery_shard *s, const char *warning);
 
+/* shard_settings.c */
+/* Switches to the current settings if the batch's own have failed for a minute. Returns true if the
+ * shard must then restart. */
+bool shard_replace_old_settings(struct delivery_shard *s, uint64_t now_ms);
+
 /* shard_memory.c */
 /* Reserves memory for one more record and its processed parts, and adds those to `processed`.
  * Returns false if the budget is exhausted. */

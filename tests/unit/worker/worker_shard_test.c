@@ -120,6 +120,36 @@ static void test_settings_that_change_amid_a_batch(void **state)
     }
 }
 
+/* The store refuses records and the backup is down. The repair removes the backup. */
+static void test_failed_records_survive_the_removal_of_their_backup(void **state)
+{
+    (void)state;
+    struct delivery_fixture *g = scene_open();
+    g->n = 400;
+    g->delivery.failures = (struct delivery_target){&g->other, g};
+    g->delivery.failures_separate = g->backup_down = true;
+    g->refuse_every = 1;
+    worker_start(g);
+    assert_int_equal(feed_records(g, 400), SHARD_RETRY);
+    const struct delivery before = g->delivery;
+    g->earlier = &before;
+    g->delivery.version = 2;
+    g->delivery.failures = (struct delivery_target){0};
+    g->delivery.failures_separate = false;
+    worker_dies(g);
+    enum shard_result result = SHARD_RETRY;
+    for (int i = 0; i < 100 && result == SHARD_RETRY; i++) {
+        result = feed_records(g, 400);
+    }
+    assert_int_equal(result, SHARD_RESTART);
+    g->refuse_every = 0;
+    worker_dies(g);
+    run_to_end(g);
+    assert_int_equal(g->counted.records_out, 400);
+    assert_int_equal(g->counted.records_failed, 0);
+    scene_close(g);
+}
+
 static void test_a_store_that_comes_back(void **state)
 {
     (void)state;
@@ -294,6 +324,7 @@ int main(void)
         cmocka_unit_test(test_a_successor_ends_the_batch_that_was_planned),
         cmocka_unit_test(test_a_plan_of_an_older_worker),
         cmocka_unit_test(test_settings_that_change_amid_a_batch),
+        cmocka_unit_test(test_failed_records_survive_the_removal_of_their_backup),
         cmocka_unit_test(test_a_store_that_comes_back),
         cmocka_unit_test(test_every_record_to_the_backup),
         cmocka_unit_test(test_a_shard_that_ends),
