@@ -10,6 +10,7 @@
  *   "j/w/idle"                                         text: a query has logged its idle warning
  *   "j/m/"                                             u64: when a worker began to move archives
  *   "j/v/" | u64 version                               JobInfo: a delivery's earlier settings
+ *   "j/q/", "j/q/s", "j/p/" | stream id | u32 shard    see client/worker/queries/revision.h
  *
  * Reports are input for the status (server/application/job_status.h). A report remains after its
  * worker has died, so no other code may derive a job's state from it. */

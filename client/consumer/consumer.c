@@ -165,6 +165,9 @@ static void describe_next(struct sluice_consumer *c);
 /* Returns the next stream to look up, or NULL once all are known to exist. */
 static const char *next_stream_to_describe(const struct sluice_consumer *c)
 {
+    if (c->above != NULL && c->above->allows_missing) {
+        return NULL;
+    }
     size_t i = c->streams_known, targets = c->above != NULL ? c->above->n_targets : 0;
     return i < c->n_streams             ? c->streams[i]
            : i < c->n_streams + targets ? c->above->targets[i - c->n_streams]

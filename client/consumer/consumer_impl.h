@@ -169,7 +169,8 @@ struct lease {
 struct consumer_hooks {
     char *const *targets; /* streams that must exist in addition to those that are read */
     unsigned n_targets;
-    bool tips; /* fill in sluice_consumer_records.tip_ms in the calls caused by idle_ms */
+    bool allows_missing; /* the consumer starts without looking up its streams and targets */
+    bool tips;           /* fill in sluice_consumer_records.tip_ms in the calls caused by idle_ms */
     void (*leased)(struct lease *l); /* called for a new lease, before any other callback */
     /* Called when process_records has returned SLUICE_CONSUMER_LATER, even if it ran on a pool
      * thread. */

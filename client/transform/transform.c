@@ -83,8 +83,10 @@ static struct sluice_transform *transform_new(const struct sluice_transform_opti
         t->targets[t->n_targets++] = one;
     }
     t->pool = pool;
-    t->above = (struct consumer_hooks){
-        .targets = t->targets, .n_targets = t->n_targets, .tips = more != NULL};
+    t->above = (struct consumer_hooks){.targets = t->targets,
+                                       .n_targets = t->n_targets,
+                                       .allows_missing = t->more.allows_missing,
+                                       .tips = more != NULL};
     transform_set_hooks(&t->above);
     return t;
 }

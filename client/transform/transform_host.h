@@ -10,6 +10,7 @@ struct transform_more {
     /* Bits of an output's position that number the outputs of one record; 0: OUTPUT_BITS. The same
      * for as long as the application exists. */
     unsigned output_bits;
+    bool allows_missing; /* the transformation starts even if a source or target does not exist */
 };
 /* Opens a transformation with process_all on the client's loop. The caller must give *consumer a
  * host with submit_step. Checkpoints may be MANUAL, and the targets may be among the sources.

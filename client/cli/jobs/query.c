@@ -216,7 +216,7 @@ static int update_query(struct cli *c, Sluice__JobInfo *now)
     }
     job.query = planned != NULL ? planned : now->query;
     if (status == CLI_DONE && job.query->engine == 0 && cli_flag(c, "no-close-when-idle")) {
-        status = cli_error("--no-close-when-idle requires --engine 2, which discards open windows");
+        status = cli_error("--no-close-when-idle requires --engine 2, which ends open windows");
     }
     if (status == CLI_DONE) {
         job.kind = KIND;

@@ -72,6 +72,19 @@ static bool uses_event_time(const struct plan *p)
     return found;
 }
 
+/* Returns a bit for each of Query.tables that a statement reads. */
+static uint64_t find_used_tables(const struct plan *p)
+{
+    uint64_t used = 0;
+    for (size_t i = 0; i < p->n_statements; i++) {
+        for (size_t f = 0; f < p->statements[i].n_feeds; f++) {
+            const struct plan_relation *r = &p->relations[p->statements[i].feeds[f].relation];
+            used |= r->kind == PLAN_TABLE && r->of < 64 ? UINT64_C(1) << r->of : 0;
+        }
+    }
+    return used;
+}
+
 static bool open_engine(struct engine_server *s, const struct wire_head *h)
 {
     s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.len, s->body.data) : NULL;
@@ -106,6 +119,7 @@ static bool open_engine(struct engine_server *s, const struct wire_head *h)
     }
     s->head.a = engine_id(s->engine);
     s->head.b = engine_count_steps(s->engine);
+    s->head.c = find_used_tables(p);
     return true;
 }
 

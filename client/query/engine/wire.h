@@ -9,15 +9,16 @@
  * Each message is a struct wire_head, followed by `len` bytes. a to d, n and flags are its fields.
  *
  * WIRE_OPEN     a: partitions, b: memory_max, c: record_max, d: start_ms. The body is the Query.
- *               The reply has the plan's id in a, its steps in b, and the lines "stream NAME" or
+ *               The reply has the plan's id in a, its steps in b, and in c a bit for each table
+ *               that it reads. Its body has the lines "stream NAME" or
  *               "delivery NAME" for each target, in order, and then "changelog NAME" for each
  *               source stream that must be read from its oldest record. A last line "event-time"
  *               means that a statement takes its time from a column. For the Kinesis dialect,
  *               "pump LINE NAME" follows the targets for each pump.
  * WIRE_TASK     The body is a struct wire_task, followed by the stream's name.
  * WIRE_RESTORE  The body is a piece of state.
- * WIRE_RUN      a: tip_ms, b: number of cuts, c: closed_ms, d: give_up_offset, n: number of records,
- *               flags: enum wire_run_flag.
+ * WIRE_RUN      a: tip_ms, b: number of cuts, c: closed_ms, d: give_up_offset, n: number of
+ *               records, flags: enum wire_run_flag.
  *               The body has the cuts (uint64_t), and then each struct wire_record
  *               with key, data and packed extras (proto/record_extras.h).
  *               The reply has n times a struct wire_output with key and data, and a: rows, b: late,

@@ -70,7 +70,7 @@ bool operator_advance(struct operator_state *s, int64_t watermark, const struct 
 /* Removes the rows that wait for the watermark, and passes them to each(), which returns true. */
 void operator_take_buffered(struct operator_state *s,
                             bool (*each)(void *user, const struct operator_row *row), void *user);
-/* Returns the number of rows that a join holds for later matches; 0 for a lookup or another kind. */
+/* Returns how many rows a join holds for later matches; 0 for lookups and other kinds. */
 uint64_t operator_count_join_rows(struct operator_state *s);
 
 /* Returns the bytes of memory that the state uses, including the allocator's overhead. */

@@ -32,7 +32,8 @@ static char *send_open(struct query_engine *e, char err[ERR_MAX])
               query_pipe_await_reply(e, WIRE_OPEN, &head, err);
     free(query);
     e->plan = (uint32_t)head.a;
-    e->steps = (uint32_t)min_u64(head.b, STEPS_MAX);
+    e->shape.steps = (uint32_t)min_u64(head.b, STEPS_MAX);
+    e->shape.tables = head.c;
     char *targets = ok ? query_pipe_text(e, head.len) : NULL;
     if (targets == NULL) { /* the process is still running if it has rejected the SQL */
         query_pipe_end(e);
@@ -79,9 +80,9 @@ char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_
     return targets;
 }
 
-uint32_t query_engine_get_steps(const struct query_engine *e)
+struct query_plan_shape query_engine_get_shape(const struct query_engine *e)
 {
-    return e->steps;
+    return e->shape;
 }
 
 void query_engine_end_if_unused(struct query_engine *e)

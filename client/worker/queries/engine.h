@@ -46,8 +46,12 @@ void query_engine_cancel(struct query_engine *e);
  * caller frees, and sets *plan to the plan's id. Returns NULL and fills `err` if the SQL is invalid
  * or the process cannot be started. The process remains for the first task. */
 char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_MAX]);
-/* Returns engine_count_steps() of the plan, after query_engine_targets(). */
-uint32_t query_engine_get_steps(const struct query_engine *e);
+struct query_plan_shape {
+    uint32_t steps;  /* see engine_count_steps() */
+    uint64_t tables; /* a bit for each reference table that a statement reads */
+};
+/* Describes the plan, after query_engine_targets(). */
+struct query_plan_shape query_engine_get_shape(const struct query_engine *e);
 /* Ends the process if it has no task. Does not wait for a call in flight. */
 void query_engine_end_if_unused(struct query_engine *e);
 

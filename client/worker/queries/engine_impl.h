@@ -26,7 +26,8 @@ struct query_engine {
     struct sql_process process;
     uint64_t life, started_ms;
     unsigned tasks;
-    uint32_t number, plan, steps;
+    uint32_t number, plan;
+    struct query_plan_shape shape;
     uint64_t until_ms; /* deadline of the call in flight */
     uint64_t not_before_ms, pause_ms;
     char ended[ERR_MAX]; /* why the process ended; returned to callers until it restarts */

@@ -23,6 +23,7 @@ enum {
      * noticed */
     IDLE_MS = 1000,
     UPDATE_IDLE_MS = 250,
+    UPDATE_MEMORY_MAX_KIB = 16 << 20,
     RECORDS_MAX = 50000,
     PREFETCH_BYTES = 32 << 20,
     BUFFERED_BYTES = 16 << 20,
@@ -355,7 +356,7 @@ static bool engine_begin(struct query_run *q, char err[ERR_MAX])
                                            .user = q};
     q->engine = query_engine_open(&o);
     char *targets = query_engine_targets(q->engine, &q->plan, text);
-    q->steps = query_engine_get_steps(q->engine);
+    q->shape = query_engine_get_shape(q->engine);
     err_set(err, "%.255s", text);
     bool ok = targets != NULL && query_parse_targets(q, targets, err);
     free(targets);
@@ -410,7 +411,8 @@ static int transform_begin(void *arg)
         .buffered_bytes = BUFFERED_BYTES};
     o.consumer.start =
         start_position(q->created_ms, q->changelogs[0] == '\0' ? q->query->start : NULL);
-    const struct transform_more more = {.output_bits = JOB_QUERY_OUTPUT_BITS};
+    const struct transform_more more = {.output_bits = JOB_QUERY_OUTPUT_BITS,
+                                        .allows_missing = q->update != NULL};
     const struct job_consumer_options hosted = {.blocking = true,
                                                 .explicit_end = true,
                                                 .is_idle = query_shard_is_idle,
@@ -452,8 +454,10 @@ static struct query_run *run_new_previous(struct query_run *next, const Sluice__
     u->previous = previous;
     u->settings = *previous;
     u->settings.dead_letter = job->query->dead_letter;
-    u->settings.memory_mib =
-        (uint32_t)(max_u64(memory_kib(previous), memory_kib(job->query)) >> 10);
+    /* All windows close at once, and the update may repair a query that has outgrown its limit. */
+    uint64_t kib = max_u64(min_u64(options->memory_kib / 2, UPDATE_MEMORY_MAX_KIB),
+                           max_u64(memory_kib(previous), memory_kib(job->query)));
+    u->settings.memory_mib = (uint32_t)(kib >> 10);
     u->run = run_new(next->job, job, &u->settings);
     u->run->update = u;
     return u->run;
@@ -483,6 +487,9 @@ static bool begin_update(struct query_run *q, char err[ERR_MAX])
                         reason);
     }
     query_choose_replacements(q->update);
+    if (q->update->next->changelogs[0] != '\0') { /* this run may be the first to start them */
+        query_names_add(&q->changelogs, q->update->next->changelogs);
+    }
     return adopt_application_streams(q, err) && query_update_begin(q->update, err);
 }
 

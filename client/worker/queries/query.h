@@ -45,7 +45,8 @@ struct query_run {
     /* number of shards and maximum record size of the hidden stream */
     uint32_t partitions, record_max;
     struct hash128 hashes[QUERY_PARTITIONS_MAX]; /* an explicit hash key for each partition */
-    uint32_t plan, steps;
+    uint32_t plan;
+    struct query_plan_shape shape;
     /* Maps each of the engine's targets to the transformation's target number. */
     unsigned targets[QUERY_TARGETS_MAX], n_targets;
     int errors; /* the transformation's target number for the error stream; -1: none */
@@ -61,6 +62,7 @@ struct query_run {
     struct query_tables *tables; /* the query's reference tables; NULL: none */
     struct sluice_transform *transform;
     atomic_bool stopping;
+    atomic_uint_fast64_t failing; /* a bit for each partition that fails on this worker */
     /* The last checkpoint failed, so shards are released without a final one. A deleted query
      * cannot store checkpoints, and stopping would wait for each to time out. The records are read
      * again, and duplicate outputs are dropped. */
@@ -162,6 +164,7 @@ struct query_shard {
     /* watermark: no later record of this shard has an earlier arrival time; 0: unknown */
     uint64_t time_ms;
     uint64_t drop_logged_ms; /* time at which the reason for dropping records was last logged */
+    uint64_t failing_until;  /* a partition: offset of the last record of a batch that failed */
     struct query_saved_state saved;
     struct alignment_source alignment;
     struct query_shard_update update;

@@ -31,7 +31,7 @@ enum {
 
 static const char idle_warning[] =
     "engine 1 closes windows by the clock while the input is idle, so rows after a pause can be "
-    "late. 'sluice query update NAME --engine 2' prevents that, but discards the open windows";
+    "late. 'sluice query update NAME --engine 2' prevents that, but ends the open windows";
 
 /* Partition 0 warns for the whole query. */
 static bool has_idle_warning(const struct query_shard *h)
@@ -298,6 +298,25 @@ bool query_shard_is_idle(const struct sluice_consumer_shard *s)
 
 /* ---- callbacks for the transformation ---- */
 
+/* Records whether a partition has yet to pass a batch that failed. */
+static void set_failing(struct query_shard *h, bool failing)
+{
+    uint64_t bit = h->partition ? UINT64_C(1) << h->consumer->shard : 0;
+    if (failing) {
+        atomic_fetch_or(&h->run->failing, bit);
+    } else {
+        atomic_fetch_and(&h->run->failing, ~bit);
+    }
+}
+
+/* While a partition fails, records stay in their stream, where a repaired query can process them.
+ * After half of their retention they continue into the hidden stream, where nothing expires. */
+static bool source_awaits_repair(const struct query_shard *h)
+{
+    uint64_t now_ms = query_wall_ms(), age_ms = now_ms - min_u64(h->time_ms, now_ms);
+    return atomic_load(&h->run->failing) != 0 && age_ms < h->retention_ms / 2;
+}
+
 uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
@@ -305,7 +324,8 @@ uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s)
         return h->update.stopped && !query_update_report_is_due(h) ? QUERY_UPDATE_POLL_MS : 0;
     }
     bool is_source = !h->partition && h->run->partitions > 0;
-    return is_source && alignment_must_pause(&h->run->alignment, &h->alignment, query_now_ms())
+    return is_source && (source_awaits_repair(h) ||
+                         alignment_must_pause(&h->run->alignment, &h->alignment, query_now_ms()))
                ? PAUSE_MS
                : 0;
 }
@@ -346,6 +366,10 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
         advance_position(h, r->v, r->n);
         h->counts.records_expired = r->n > 0 ? r->expired : 0;
         commit_counts(h);
+    }
+    if (in.n > 0) {
+        h->failing_until = ok ? h->failing_until : in.v[in.n - 1].offset;
+        set_failing(h, !ok || h->last.offset < h->failing_until);
     }
     if (v != r->v) {
         free((void *)(uintptr_t)v);
@@ -438,6 +462,7 @@ int query_shard_lost(struct sluice_consumer_shard *s)
         if (h->partition && s->shard == 0 && h->run->tables != NULL) {
             query_tables_set_owner(h->run->tables, 0);
         }
+        set_failing(h, false);
         shard_close_task(h);
         job_report_shard_released(h->run->job, s->stream_id, s->shard, &h->state);
         free(h);

@@ -14,6 +14,7 @@
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/table_load.h"
+#include "client/worker/queries/update.h"
 #include "proto/base.h"
 #include "proto/jobs/defaults.h"
 #include "proto/util/backoff.h"
@@ -104,7 +105,8 @@ static const Sluice__QueryTable *find_successor(const struct query_tables *t,
     const Sluice__Query *next = t->task->job->query;
     for (size_t i = 0; t->run->update != NULL && i < next->n_tables; i++) {
         const Sluice__QueryTable *other = next->tables[i];
-        if (strcmp(other->name, table->name) == 0 && other->format == table->format) {
+        bool used = (t->run->update->next->shape.tables >> i & 1) != 0;
+        if (used && strcmp(other->name, table->name) == 0 && other->format == table->format) {
             return other;
         }
     }

@@ -63,7 +63,7 @@ static bool fetch_run(struct job *j, uint64_t *run, char err[ERR_MAX])
     if (r == NULL) {
         return false;
     }
-    *run = max_u64(r->application->run, 1); /* the first worker begins run 1 */
+    *run = r->application->run;
     sluice__application_reply__free_unpacked(r, NULL);
     return true;
 }
@@ -82,8 +82,11 @@ static enum job_item_result activate_settings(const struct query_run *q, struct 
 {
     enter_phase(&s->revision, QUERY_RUNNING, q->version);
     s->revision.partitions = q->partitions;
-    return fetch_run(q->job, &s->revision.run, err) ? query_revision_save(q->job, s, q->query, err)
-                                                    : JOB_ITEM_FAILED;
+    if (!fetch_run(q->job, &s->revision.run, err)) {
+        return JOB_ITEM_FAILED;
+    }
+    s->revision.run = max_u64(s->revision.run, 1); /* the first worker begins run 1 */
+    return query_revision_save(q->job, s, q->query, err);
 }
 
 /* ---- beginning ---- */
@@ -214,7 +217,7 @@ static bool drain_partitions(struct query_run *q, struct stored_revision *s,
         }
         saved &= progress[i].saved;
     }
-    if (s->revision.step < q->steps) {
+    if (s->revision.step < q->shape.steps) {
         if (write_finish_blocks(q, ++s->revision.step, err)) {
             query_revision_save(q->job, s, NULL, err);
         }

@@ -127,7 +127,7 @@ bool query_update_report(struct query_shard *h, const struct sluice_consumer_rec
     if (drains ? loads_tables && query_tables_are_pending(q->tables) : !u->stopped) {
         return true;
     }
-    if (h->unsaved && (!drains || u->step >= q->steps) && query_shard_save(h) != 0) {
+    if (h->unsaved && (!drains || u->step >= q->shape.steps) && query_shard_save(h) != 0) {
         return false;
     }
     const struct query_progress p = {
