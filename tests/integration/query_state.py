@@ -3,54 +3,23 @@
 import base64
 import hashlib
 import json
-import os
 import re
-import subprocess
-import sys
 import urllib.request
-from contextlib import contextmanager
 
-from job_permissions_world import Sluice, aws, check, finish, until
+from job_permissions_world import aws, check, until
+from query_world import (
+    create_stream,
+    describe,
+    directory,
+    put,
+    records,
+    rows,
+    run_cases,
+    sluice,
+    worker,
+)
 
-sluice, directory = Sluice(sys.argv[1]), sys.argv[2]
 METRICS = "127.0.0.1:4573"
-KEY = ("--key-regex", "([0-9]+)")
-
-
-@contextmanager
-def worker(*settings, metrics=""):
-    names = ("endpoints", "ca", "cert", "key")
-    flags = [f"--{n}={os.environ['SLUICE_' + n.upper()]}" for n in names]
-    command = [sluice.program + "-worker", "--metrics", metrics, *flags, *settings]
-    with open(f"{directory}/workers.log", "a", encoding="utf-8") as log:
-        process = subprocess.Popen(command, stderr=log)
-    try:
-        yield process
-    finally:
-        process.kill()
-        process.wait()
-
-
-def create_stream(name, columns=None, options=()):
-    sluice("stream", "create", name, *options)
-    if columns:
-        sluice("stream", "columns", name, columns)
-
-
-def put(stream, rows, options=KEY):
-    sluice("put", stream, *options, text="".join(json.dumps(row) + "\n" for row in rows))
-
-
-def records(stream):
-    return [json.loads(line) for line in sluice("get", stream, "--format", "json").splitlines()]
-
-
-def rows(stream):
-    return [json.loads(line) for line in sluice("get", stream).splitlines()]
-
-
-def describe(query):
-    return json.loads(sluice("-o", "json", "query", "describe", query))
 
 
 def metric(name):
@@ -247,9 +216,4 @@ CASES = [
     a_growing_query_moves_to_a_larger_worker,
     shards_of_different_rates_stay_aligned,
 ]
-for case in CASES:
-    if len(sys.argv) == 3 or case.__name__ in sys.argv[3:]:
-        case()
-        for query in sluice("query", "list").splitlines()[1:]:
-            sluice("query", "delete", query.split()[0])
-finish()
+run_cases(CASES)

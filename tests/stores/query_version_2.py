@@ -310,6 +310,15 @@ def a_row_that_fails_in_a_window_is_reported_as_its_record():
     same(([r[:3] for r in q.rejected], q.failed), ([(0, 1, False)], 1))
 
 
+def rows_of_another_plan_are_reported():
+    text = f"INSERT INTO out SELECT count(*) AS n FROM {TUMBLE}"
+    for version in (1, 2):
+        old, new = Query(text, version=version), Query(text + " WHERE id > 0")
+        records = [(b"k", json.dumps({"t": NOW}).encode())] * 5
+        new.deliver(old.run(old.sources["a", 0], records, NOW, 0))
+        same((new.failed, sum(e["rows"] for e in new.errors)), (5, 5))
+
+
 def a_pair_that_fails_does_not_match():
     text = (
         "INSERT INTO out SELECT b.s FROM a JOIN b ON a.id = b.id AND CAST(a.s || b.s AS INT) > 10"
@@ -498,6 +507,7 @@ CASES = [
     rows_without_a_usable_time_are_reported,
     version_1_reports_impossible_times,
     a_row_that_fails_in_a_window_is_reported_as_its_record,
+    rows_of_another_plan_are_reported,
     a_pair_that_fails_does_not_match,
     changes_are_upserts_and_delete_records,
     a_retraction_that_fails_is_not_reported_again,

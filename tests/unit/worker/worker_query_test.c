@@ -1,5 +1,5 @@
 /* Tests the parts of a running query that need no cluster: the alignment of source shards, the
- * memory budget of engines, and the JSON of errors. */
+ * memory budget of engines, the JSON of errors, and the formats of an update. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,11 +10,14 @@
 #include <cmocka.h>
 #include <jansson.h>
 
+#include "client/query/engine/block.h"
 #include "client/worker/queries/alignment.h"
 #include "client/worker/queries/budget.h"
 #include "client/worker/queries/error_record.h"
 #include "client/worker/queries/error_stream.h"
+#include "client/worker/queries/revision.h"
 #include "proto/base.h"
+#include "tests/unit/golden.h"
 
 /* ---- alignment ---- */
 
@@ -207,6 +210,61 @@ static void error_stream_has_the_columns_of_aws(void **state)
     strbuf_free(&s.pumps);
 }
 
+/* ---- updates ---- */
+
+static void assert_golden(const char *name, const struct out_buffer *written)
+{
+    uint8_t bytes[128];
+    assert_int_equal(golden_read(name, bytes, sizeof bytes), written->len);
+    assert_memory_equal(bytes, written->data, written->len);
+}
+
+static void the_formats_of_an_update_are_stable(void **state)
+{
+    (void)state;
+    struct out_buffer out = {0};
+    struct query_revision r = {QUERY_DRAINING, 3, 4, 5, 6, 2, {7, 8}};
+    query_revision_write(&r, &out);
+    for (size_t len = 0; len <= out.len; len++) {
+        assert_int_equal(query_revision_read(out.data, len, &r), len == out.len);
+    }
+    out.len = 0;
+    query_revision_write(&r, &out);
+    assert_golden("query_revision", &out);
+
+    struct query_progress p = {.generation = 3, .offset = 9, .saved = true};
+    out.len = 0;
+    query_progress_write(&p, &out);
+    assert_golden("query_progress", &out);
+    for (size_t len = 0; len <= out.len; len++) {
+        assert_int_equal(query_progress_read(out.data, len, &p), len == out.len);
+    }
+    assert_true(p.generation == 3 && p.offset == 9 && p.saved);
+
+    out.len = 0;
+    block_put_finish(&out, 7, &(struct block_finish){.generation = 3, .step = 2});
+    assert_golden("query_block_finish", &out);
+    assert_int_equal(block_count_records(out.data, out.len), 0);
+    out_free(&out);
+}
+
+static void the_records_of_any_plan_can_be_counted(void **state)
+{
+    (void)state;
+    for (unsigned version = 1; version <= 2; version++) {
+        struct out_buffer rows = {0}, block = {0};
+        block_put_row(&rows, &(struct block_row){.n = 40});
+        block_put_row(&rows, &(struct block_row){.n = -1});
+        block_begin(&block, BLOCK_ROWS, 7);
+        block_put_source(&block, &(struct block_source){0});
+        block_put_feed(&block, version, &(struct block_feed){.rows = rows.data, .len = rows.len});
+        assert_int_equal(block_count_records(block.data, block.len), 41);
+        assert_int_equal(block_count_records(block.data, 3), 1);
+        out_free(&rows);
+        out_free(&block);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +274,8 @@ int main(void)
         cmocka_unit_test(reservations_follow_the_process),
         cmocka_unit_test(an_error_loses_no_byte_silently),
         cmocka_unit_test(error_stream_has_the_columns_of_aws),
+        cmocka_unit_test(the_formats_of_an_update_are_stable),
+        cmocka_unit_test(the_records_of_any_plan_can_be_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,415 @@
+"""The test cases of job_updates.sh. Usage: job_updates.py SLUICE DIRECTORY [CASE...]"""
+
+import http.server
+import itertools
+import json
+import random
+import threading
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+from job_permissions_world import aws, check, until
+from query_world import create_stream, describe, directory, put, rows, run_cases, sluice, worker
+
+HOUR = "INTERVAL 1 HOUR"
+
+
+def create_streams(name):
+    create_stream(name, "id BIGINT, item BIGINT", ("--shards", "2"))
+    create_stream(name + "_out", options=("--shards", "2"))
+    create_stream(name + "_errors")
+
+
+def put_ids(stream, first, end):
+    put(stream, ({"id": i, "item": 1} for i in range(first, end)))
+
+
+def table(price):
+    path = Path(directory, "items.csv")
+    path.write_text(f"item,price\n1,{price}\n", encoding="utf-8")
+    return "--table", f"items={path}"
+
+
+def await_status(name, field, value):
+    assert until(lambda: describe(name)[field] == value), (field, describe(name))
+
+
+def await_version(name):
+    line = f"version {describe(name)['version']} is in effect"
+    done = until(lambda: line in sluice("query", "logs", name))
+    check("the update takes effect", done, sluice("query", "logs", name)[-500:])
+
+
+def check_ids(what, read, n):
+    until(lambda: len(read()) >= n)
+    ids = sorted(row["id"] for row in read())
+    check(what, ids == list(range(n)), f"{len(ids)} results for {len(set(ids))} of {n} records")
+
+
+def check_counts(name, processed, failed):
+    def read():
+        status = describe(name)
+        return status["records_processed"], status["records_failed"]
+
+    exact = until(lambda: read() == (processed, failed))
+    check(f"{processed} are processed and {failed} have failed", exact, read())
+
+
+def open_windows_of_all_steps_close():
+    create_streams("a")
+    put_ids("a", 0, 1000)
+    sql = f"""
+        CREATE STREAM parts AS
+            SELECT id % 7 AS part, count(*) AS n FROM tumble(a, {HOUR}) GROUP BY part;
+        INSERT INTO a_out SELECT 'steps' AS kind, sum(n) AS n FROM tumble(parts, {HOUR});
+        INSERT INTO a_out SELECT 'session' AS kind, count(*) AS n
+            FROM session(a, {HOUR}, item) GROUP BY item, window_start"""
+    sluice("query", "create", "a", sql)
+    with worker() as process:
+        await_status("a", "records_in", 1000)
+        sluice("query", "pause", "a")
+        process.terminate()
+        process.wait()
+    sluice("query", "update", "a", sql + " -- never runs")
+    sluice("query", "update", "a", "INSERT INTO a_out SELECT 'each' AS kind, 1 AS n FROM a")
+    put_ids("a", 1000, 1010)
+    sluice("query", "resume", "a")
+
+    def totals():
+        found = rows("a_out")
+        return [sum(r["n"] for r in found if r["kind"] == k) for k in ("steps", "session", "each")]
+
+    with worker():
+        until(lambda: totals()[2] == 10)
+        check("each record is in the results of one text", totals() == [1000, 1000, 10], totals())
+        check_counts("a", 1010, 0)
+
+
+def all_kinds_of_waiting_rows_have_results():
+    create_stream("o", "id BIGINT, ts TIMESTAMPTZ", ("--shards", "2"))
+    put("o", ({"id": i, "ts": "2020-01-01T00:00:00Z"} for i in range(100)))
+    window = f"o, {HOUR}, time := ts"
+    selects = [
+        f"id, count(*) AS n FROM tumble({window}) GROUP BY id",
+        f"id, count(*) OVER (ORDER BY ts RANGE {HOUR} PRECEDING) AS n FROM slide({window})",
+        f"a.id FROM slide({window}) a JOIN slide({window}) b ON a.id = b.id",
+        f"id FROM tumble({window}) WHERE id IN (SELECT id FROM latest(o))",
+    ]
+    variants = {"o1": ("--engine", "1"), "o2": (), "o3": ("--close-when-idle",)}
+    for name, options in variants.items():
+        create_stream(name)
+        sql = ";".join(f"INSERT INTO {name} SELECT {select}" for select in selects)
+        sluice("query", "create", name, sql, *options)
+    with worker():
+        for name in variants:
+            await_status(name, "records_in", 100)
+            sluice("query", "update", name, f"INSERT INTO {name} SELECT id FROM o")
+        for name in variants:
+            await_version(name)
+            ids = sorted(row["id"] for row in rows(name))
+            check(f"{name} has all results", ids == sorted([*range(100)] * len(selects)), len(ids))
+
+
+def a_deleted_target_is_replaced():
+    create_streams("b")
+    create_stream("b_old")
+    put_ids("b", 0, 1)
+    select = "SELECT id, price FROM b JOIN items USING (item)"
+    sluice("query", "create", "b", "INSERT INTO b_old " + select, *table(5))
+    with worker():
+        assert until(lambda: rows("b_old"))
+        await_status("b", "records_out", 1)
+        sluice("stream", "delete", "b_old", "--force")
+        put_ids("b", 0, 1000)
+        await_status("b", "state", "stuck")
+        sluice("query", "update", "b", "INSERT INTO b_out " + select)
+        check_ids("the new target gets the rows in flight", lambda: rows("b_out"), 1000)
+        check_counts("b", 1001, 0)
+
+
+def rows_without_a_target_fail():
+    create_streams("c")
+    create_stream("c_old")
+    put_ids("c", 0, 100)
+    select = f"SELECT id, count(*) AS n FROM session(c, {HOUR}, id) GROUP BY id"
+    both = f"INSERT INTO c_old {select}; INSERT INTO c_out {select}"
+    sluice("query", "create", "c", both, "--errors", "c_errors")
+    with worker():
+        await_status("c", "records_in", 100)
+        sluice("stream", "delete", "c_old", "--force")
+        sluice("query", "update", "c", "INSERT INTO c_out " + select)
+        check_ids("the remaining target gets its rows", lambda: rows("c_out"), 100)
+        check_ids("the others are errors", lambda: read_errors("c"), 100)
+        check_counts("c", 0, 100)
+
+
+def read_errors(name):
+    return [json.loads(e["data"]) if "data" in e else e["row"] for e in rows(name + "_errors")]
+
+
+def a_table_is_repaired_or_removed():
+    sluice(
+        "connection",
+        "create",
+        "down",
+        "--kind",
+        "s3",
+        "--address",
+        "http://127.0.0.1:9",
+        "--user",
+        "nobody",
+        secret="unused",
+    )
+    broken = "items(item BIGINT, price BIGINT)=s3://bucket/items.csv"
+    for name in ("d", "e"):
+        create_streams(name)
+        put_ids(name, 0, 100)
+        sql = f"INSERT INTO {name}_out SELECT id, price FROM {name} JOIN items USING (item)"
+        options = ("--table", broken, "--connection", "items=down", "--errors", name + "_errors")
+        sluice("query", "create", name, sql, *options)
+    with worker():
+        await_status("d", "records_in", 100)
+        await_status("e", "records_in", 100)
+        sql = "INSERT INTO d_out SELECT id, 2 * price AS price FROM d JOIN items USING (item)"
+        sluice("query", "update", "d", sql, *table(5))
+        sluice("query", "update", "e", "INSERT INTO e_out SELECT id FROM e")
+        check_ids("waiting rows get the repaired table", lambda: rows("d_out"), 100)
+        check_ids("without the table they are errors", lambda: read_errors("e"), 100)
+        check_counts("e", 0, 100)
+
+
+def a_failing_statement_is_repaired():
+    create_streams("f")
+    put_ids("f", 0, 100)
+    sql = f"""INSERT INTO f_out SELECT sum((item * {9 * 10**37})::DECIMAL(38,0)) AS s
+        FROM f GROUP BY item"""
+    sluice("query", "create", "f", sql, "--errors", "f_errors")
+    with worker():
+        await_status("f", "state", "stuck")
+        await_status("f", "records_in", 100)
+        put_ids("f", 100, 200)
+        sluice("query", "update", "f", "INSERT INTO f_out SELECT id FROM f")
+        check_ids(
+            "each record has a result or an error", lambda: rows("f_out") + read_errors("f"), 200
+        )
+        check_counts("f", 100, 100)
+        check("the log has the reason", "cannot finish" in sluice("query", "logs", "f"))
+
+
+def a_query_without_memory_is_repaired():
+    create_streams("g")
+    put_ids("g", 0, 5000)
+    sql = f"""CREATE STREAM wide AS SELECT id, repeat('x', 10000) || id AS pad FROM g;
+        INSERT INTO g_out SELECT id, length(max(pad)) AS n
+            FROM session(wide, {HOUR}, id) GROUP BY id"""
+    sluice("query", "create", "g", sql, "--memory", "80")
+    with worker():
+        await_status("g", "state", "stuck")
+        sluice("query", "update", "g", "INSERT INTO g_out SELECT id FROM g")
+        check_ids("the state that was too large has its results", lambda: rows("g_out"), 5000)
+        check_counts("g", 5000, 0)
+
+
+def a_join_reports_its_rows_and_loses_a_source():
+    create_streams("h")
+    create_stream("h_right", "id BIGINT")
+    create_stream("h_new", "id BIGINT")
+    put_ids("h", 0, 100)
+    put_ids("h_right", 0, 10)
+    put_ids("h_new", 10, 20)
+    sql = "INSERT INTO h_out SELECT id FROM h JOIN h_right USING (id)"
+    sluice("query", "create", "h", sql, "--errors", "h_errors")
+    with worker():
+        await_status("h", "records_in", 110)
+        sluice("stream", "delete", "h_right", "--force")
+        sluice("query", "update", "h", "INSERT INTO h_out SELECT id FROM h_new")
+        check_ids("the query reads its new source", lambda: rows("h_out"), 20)
+        check("stored rows are reported", sum(e["rows"] for e in rows("h_errors")) == 110)
+
+
+@contextmanager
+def load(stream):
+    """Puts records until the block ends. Yields a list whose item is their number."""
+    count, stop = [0], threading.Event()
+
+    def run():
+        while not stop.wait(0.05):
+            put_ids(stream, count[0], count[0] + 200)
+            count[0] += 200
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield count
+    finally:
+        stop.set()
+        thread.join()
+
+
+def edits_amid_kills():
+    """The texts differ in their steps, and route a record's result to different shards."""
+    create_streams("i")
+    create_stream("j_out", options=("--shards", "4"))
+    staged = itertools.cycle(
+        [
+            "INSERT INTO i_out SELECT id, price FROM i JOIN items USING (item)",
+            f"""CREATE STREAM s AS SELECT id FROM tumble(i, INTERVAL 1 SECOND) GROUP BY id;
+            INSERT INTO i_out SELECT id FROM tumble(s, {HOUR}) GROUP BY id""",
+            "INSERT INTO i_out SELECT id, lag(id) OVER (PARTITION BY id % 5) AS last FROM i",
+            "INSERT INTO i_out SELECT id FROM i",
+        ]
+    )
+    plain = (
+        f"INSERT INTO j_out SELECT id, (id + {n})::VARCHAR AS partition_key FROM i"
+        for n in itertools.count()
+    )
+    sluice("query", "create", "i", next(staged), *table(0))
+    sluice("query", "create", "j", next(plain))
+    with worker():
+        with load("i") as count:
+            for n in range(6):
+                with worker():
+                    time.sleep(4)
+                    for _ in range(1 + n % 2):
+                        sluice("query", "update", "i", next(staged), *table(n))
+                        sluice("query", "update", "j", next(plain))
+                        time.sleep(random.uniform(0, 2))
+                time.sleep(8 * (n % 3 != 0))  # lets the leases of the killed worker expire
+                if n == 2:
+                    sluice("shard", "split", "i", "0")
+        sluice("query", "update", "i", "INSERT INTO i_out SELECT id, 0 AS last FROM i")
+        check_ids("a query with steps has each result once", lambda: rows("i_out"), count[0])
+        check_ids("so has one without", lambda: rows("j_out"), count[0])
+        check_counts("i", count[0], 0)
+        check_counts("j", count[0], 0)
+
+
+def an_edit_follows_a_crash():
+    """The worker dies with results past its checkpoint, which the new text would write again."""
+    create_streams("k")
+    sluice("query", "create", "k", "INSERT INTO k_out SELECT id FROM k")
+    with load("k") as count, worker():
+        assert until(lambda: len(rows("k_out")) > 2000)
+    sluice("query", "update", "k", "INSERT INTO k_errors SELECT id FROM k")
+    with worker():
+        check_counts("k", count[0], 0)
+        check_ids(
+            "no result is in both targets", lambda: rows("k_out") + rows("k_errors"), count[0]
+        )
+
+
+def a_new_table_keeps_the_state_and_a_reset_fails_nothing():
+    create_streams("l")
+    put_ids("l", 0, 100)
+    sql = """INSERT INTO l_out SELECT item, count(price) AS n
+        FROM l JOIN items USING (item) GROUP BY item"""
+    sluice("query", "create", "l", sql, *table(1))
+    with worker():
+        await_status("l", "records_in", 100)
+        sluice("query", "update", "l", *table(2), "--errors", "l_errors")
+        await_version("l")
+        put_ids("l", 100, 200)
+        check("the total continues", until(lambda: {"item": 1, "n": 200} in rows("l_out")))
+        sluice("query", "pause", "l")
+        sluice("query", "resume", "l", "--start", "oldest")
+        assert until(lambda: rows("l_out").count({"item": 1, "n": 200}) == 2)
+        check("a reset reports no errors", rows("l_errors") == [])
+
+
+class Function(http.server.BaseHTTPRequestHandler):
+    """Counts a window's records in a state that is too large for a checkpoint's note."""
+
+    def do_POST(self):
+        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        n = event.get("state", {}).get("n", 0) + len(event["Records"])
+        if event.get("isFinalInvokeForWindow", True):
+            self.server.totals.append(n)
+        body = json.dumps({"state": {"n": n, "padding": "x" * 10000}}).encode()
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+def a_mapping_closes_its_window():
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function)
+    server.totals = []
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    create_streams("m")
+    url = f"http://127.0.0.1:{server.server_port}"
+    sluice("connection", "create", "m", "--kind", "http", "--address", url)
+    sluice("function", "create", "m", "--http", "m")
+    sluice(
+        "mapping",
+        "create",
+        "m",
+        "--from",
+        "m",
+        "--function",
+        "m",
+        "--tumbling",
+        "15m",
+        "--start",
+        "oldest",
+    )
+    uuid = aws("lambda").list_event_source_mappings()["EventSourceMappings"][0]["UUID"]
+    with worker():
+        for n, seconds in ((100, 600), (200, 0)):
+            put_ids("m", n - 100, n)
+            assert until(lambda n=n: f"{n} read" in sluice("mapping", "describe", "m"))
+            aws("lambda").update_event_source_mapping(UUID=uuid, TumblingWindowInSeconds=seconds)
+        check(
+            "the state reaches a final call",
+            until(lambda: sum(server.totals) == 200),
+            server.totals,
+        )
+
+
+def a_delivery_keeps_its_buffer():
+    files = Path(directory, "files")
+    files.mkdir()
+    create_streams("n")
+    sluice("connection", "create", "n", "--kind", "files", "--address", "n", "--default")
+    sluice("delivery", "create", "n", "--to", "files:first/", "--format", "lines", "--every", "15m")
+    sluice("query", "create", "n", "INSERT INTO delivery.n SELECT id FROM n")
+    changes = [
+        ("update", "--to", "files:second/", "--every", "1s"),
+        ("pause",),
+        ("update", "--to", "files:third/", "--split", "json", "--every", "15m"),
+        ("resume",),
+        ("update", "--split", "none", "--every", "1s"),
+    ]
+
+    def read():
+        objects = [p for p in files.rglob("[!.]*") if p.is_file()]
+        return [json.loads(line) for p in objects for line in p.read_text().split()]
+
+    with worker("--file-directory", str(files)):
+        with load("n") as count:
+            for verb, *options in changes:
+                time.sleep(2)
+                sluice("delivery", verb, "n", *options)
+        check_ids("each record is in one object", read, count[0])
+
+
+run_cases(
+    [
+        open_windows_of_all_steps_close,
+        all_kinds_of_waiting_rows_have_results,
+        a_deleted_target_is_replaced,
+        rows_without_a_target_fail,
+        a_table_is_repaired_or_removed,
+        a_failing_statement_is_repaired,
+        a_query_without_memory_is_repaired,
+        a_join_reports_its_rows_and_loses_a_source,
+        edits_amid_kills,
+        an_edit_follows_a_crash,
+        a_new_table_keeps_the_state_and_a_reset_fails_nothing,
+        a_mapping_closes_its_window,
+        a_delivery_keeps_its_buffer,
+    ]
+)

@@ -1,0 +1,57 @@
+"""Workers, streams and queries for tests that take the arguments SLUICE DIRECTORY [CASE...]."""
+
+import json
+import os
+import subprocess
+import sys
+from contextlib import contextmanager
+
+from job_permissions_world import Sluice, finish
+
+sluice, directory = Sluice(sys.argv[1]), sys.argv[2]
+KEY = ("--key-regex", "([0-9]+)")
+
+
+@contextmanager
+def worker(*settings, metrics=""):
+    names = ("endpoints", "ca", "cert", "key")
+    flags = [f"--{n}={os.environ['SLUICE_' + n.upper()]}" for n in names]
+    command = [sluice.program + "-worker", "--metrics", metrics, *flags, *settings]
+    with open(f"{directory}/workers.log", "a", encoding="utf-8") as log:
+        process = subprocess.Popen(command, stderr=log)
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.wait()
+
+
+def create_stream(name, columns=None, options=()):
+    sluice("stream", "create", name, *options)
+    if columns:
+        sluice("stream", "columns", name, columns)
+
+
+def put(stream, rows, options=KEY):
+    sluice("put", stream, *options, text="".join(json.dumps(row) + "\n" for row in rows))
+
+
+def records(stream):
+    return [json.loads(line) for line in sluice("get", stream, "--format", "json").splitlines()]
+
+
+def rows(stream):
+    return [json.loads(line) for line in sluice("get", stream).splitlines()]
+
+
+def describe(query):
+    return json.loads(sluice("-o", "json", "query", "describe", query))
+
+
+def run_cases(cases):
+    for case in cases:
+        if len(sys.argv) == 3 or case.__name__ in sys.argv[3:]:
+            case()
+            for query in sluice("query", "list").splitlines()[1:]:
+                sluice("query", "delete", query.split()[0])
+    finish()
