@@ -45,8 +45,8 @@ async function confirmStateLoss(stored: Query, next: Query): Promise<boolean> {
     body: h(
       "p",
       {},
-      "This change can discard open windows, groups and joins. To rebuild them from the source " +
-        "streams afterward, pause the query and restart it from the oldest record.",
+      "This change ends open windows, and can discard groups and joins. To rebuild them from " +
+        "the source streams afterward, pause the query and restart it from the oldest record.",
     ),
     action: "Save and discard",
   });
