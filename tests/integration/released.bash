@@ -1,11 +1,12 @@
 # released.bash: shared code of the upgrade tests. Source it before anything else:
 #   . "$(dirname "$0")/released.bash"
 # It sources common.bash, and skips the test if the released version cannot be built.
+# Set $release first to the full hash of a later release than the first.
 #
 # $released is that version's tree, $old its directory of executables, and $old_cluster its
 # deploy/cluster. `fill` stores one object of every kind through the CLI and API of the version in
 # $sluice. `look` takes a snapshot of everything readable, and `same_as` compares two snapshots.
-released=$("$(dirname "${BASH_SOURCE[0]}")/released") || exit
+released=$("$(dirname "${BASH_SOURCE[0]}")/released" "${release:-}") || exit
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 old=$released/build
 old_cluster=$released/deploy/cluster

@@ -17,17 +17,8 @@ import re
 import subprocess
 import sys
 
-HEADERS = (
-    "client/sluice.h",
-    "proto/batch.h",
-    "proto/error.h",
-    "proto/frame.h",
-    "proto/seqno.h",
-    "sluice.pb-c.h",
-    "storage/env.h",
-    "storage/env_tls.h",
-    "storage/env_uv.h",
-)
+old, new = (pathlib.Path(name).resolve() for name in sys.argv[1:])
+HEADERS = sorted(str(path.relative_to(old)) for path in old.rglob("*.h"))
 UNBOUND = ("env_points.h",)  # crash points for fault injection; not public API
 SENT = ("proto/", "sluice.pb-c.h")
 
@@ -93,7 +84,6 @@ def fields(body):
             )
 
 
-old, new = (pathlib.Path(name).resolve() for name in sys.argv[1:])
 again, numbered = [], []
 for header, text in declarations(old):
     aggregate = re.match(r"(?:typedef\s+)?(struct|union)\s+(\w+)\s*\{(.*)\}", text, re.DOTALL)

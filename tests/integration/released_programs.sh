@@ -1,7 +1,12 @@
 #!/bin/bash
 # Tests backward compatibility with the released version. All settings, commands, metrics, fields
 # and C declarations still exist. The released CLI tests pass with the old CLI against new nodes,
-# and with the new CLI against old nodes. A C program compiles, links and runs unchanged.
+# and with the new CLI against old nodes. A C program compiles, links and runs unchanged. A later
+# release's Python, SQL and job tests pass with today's programs.
+#
+# Usage: released_programs.sh [COMMIT]
+#   COMMIT  full hash of a release (default: the first)
+release=${1:-}
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/released.bash"
 
@@ -19,7 +24,7 @@ unexcused() { grep -vE "$(IFS='|'; echo "${corrected[*]}")"; }
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_DEFAULT_REGION=us-east-1
 commands() { # PROGRAMS: each command with its options
     local command all=(help --all)
-    [ "$1" = "$new" ] || all=(--help)
+    "$1/sluice" "${all[@]}" >/dev/null 2>&1 || all=(--help)
     "$1/sluice" "${all[@]}" | sed -n '/^Commands/,/^$/s/^  \([a-z0-9]*\( [a-z0-9][a-z0-9-]*\)\{0,2\}\)  .*/\1/p' | while read -r command; do
         # shellcheck disable=SC2086 # words
         "$1/sluice" help $command </dev/null | sed -n "s/^  \(--[a-z0-9-]*\).*/command $command \1/p"
@@ -57,7 +62,7 @@ names "$new" "$repo" | sort -u >"$work/new.names"
 for kind in setting:60 command:200 field:400 metric:100 series:200; do
     check "names of the kind ${kind%:*} were found" [ "$(grep -c "^${kind%:*} " "$work/old.names")" -ge "${kind#*:}" ]
 done
-nothing() { [ -z "$(tee /dev/stderr)" ]; }
+nothing() { ! grep . >&2; }
 check "all of them are there, as they were" nothing < <(comm -23 "$work/old.names" "$work/new.names" | unexcused)
 said() { "$new/sluiced" --config <(sed -E 's/^#([a-z-]+ =)/\1/' "$released/deploy/sluice.conf") --replicas 0 2>&1; }
 # only the flag is rejected
@@ -81,15 +86,16 @@ check "it says the same with either library" diff "$work/client.1" "$work/client
 # Each starts its own nodes. Messages may have been reworded; exit statuses, data and lists must
 # match.
 mkdir -p "$work/spec/tests"
-cp -r "$released/tests/"{script,compat,integration} "$work/spec/tests/"
+cp -r "$released/tests/"{script,compat,integration,golden} "$work/spec/tests/"
 ln -s "$released"/{client,deploy,jepsen,proto,raft,server,storage,CMakeLists.txt} "$work/spec/"
 # a second reader now waits for its turn instead of exiting
 sed -i '/^status "refused" 1 /d' "$work/spec/tests/script/cli_tail.sh"
 sed -i '/^same "within two seconds" /d' "$work/spec/tests/script/cli_tail.sh"
 echo 'told() { ok; }' >>"$work/spec/tests/script/checks.bash"
-# the old timeouts assumed an idle machine
-sed -i "s/ \\* 1000))\$/ * 1000 * $patience))/" "$work/spec/tests/integration/common.bash"
-sed -i "s/^program \\([0-9]*\\)/program \$((\\1 * $patience))/" "$work/spec/tests/compat/smoke.sh"
+if [ -z "$release" ]; then # its timeouts assumed an idle machine
+    sed -i "s/ \\* 1000))\$/ * 1000 * $patience))/" "$work/spec/tests/integration/common.bash"
+    sed -i "s/^program \\([0-9]*\\)/program \$((\\1 * $patience))/" "$work/spec/tests/compat/smoke.sh"
+fi
 runs=() names=()
 run() { # NAME SLUICE SLUICED SCRIPT
     names+=("$1")
@@ -105,14 +111,33 @@ for mix in old-new new-old; do
     done
 done
 run "the Kinesis API, new node" old new compat/smoke
-for i in "${!runs[@]}"; do
-    status=0
-    wait "${runs[i]}" || status=$?
-    log=$work/${names[i]}.log
-    if [ "$status" = 0 ] || { grep -q '^FAIL' "$log" && [ -z "$(grep -E '^FAIL(ED)?: ' "$log" | grep -vE '^FAIL: [0-9]+ of' | unexcused)" ]; }; then
-        pass "${names[i]}"
-    else
-        failed "${names[i]}: status $status"
-        tail -n 10 "$log" | cut -c1-500
-    fi
-done
+await_runs() {
+    local i status log
+    for i in "${!runs[@]}"; do
+        status=0
+        wait "${runs[i]}" || status=$?
+        log=$work/${names[i]}.log
+        if [ "$status" = 0 ] || { grep -q '^FAIL' "$log" && [ -z "$(grep -E '^FAIL(ED)?: ' "$log" | grep -vE '^FAIL: [0-9]+ of' | unexcused)" ]; }; then
+            pass "${names[i]}"
+        else
+            failed "${names[i]}: status $status"
+            { grep -m 20 '^FAIL' "$log" || true; tail -n 10 "$log"; } | cut -c1-500
+        fi
+    done
+    runs=() names=()
+}
+await_runs
+
+# ---- the released version's Python, SQL and job tests --------------------------------------------
+# Only the tests are old. They build today's wheel, and start today's programs.
+if [ -d "$released/client/worker" ]; then
+    cp -r "$released/tests/stores" "$work/spec/tests/"
+    ln -sfn "$repo"/{client,deploy,proto,storage,CMakeLists.txt,build-python,build-duckdb} "$work/spec/"
+    ln -s "$new" "$work/new-new"
+    sed -i -e '/^check "\(types\|style\|format\)"/d' -e "s|\$repo/client/python|$repo/client/python|" \
+        "$work/spec/tests/compat/python.sh"
+    for script in compat/python stores/sql integration/queries script/cli_delivery integration/mappings; do
+        run "the release's ${script#*/} test" new new "$script"
+        await_runs
+    done
+fi
