@@ -92,6 +92,30 @@ bool front_action_allows(const struct rights *r, const struct front_request *q)
            access_allows(r->access, &question, NULL, NULL) == 0;
 }
 
+static int deny_table_actions(const struct rights *r, const struct caller *caller,
+                              const char *account, const char *stream, const char *const *verbs,
+                              size_t n_verbs, struct rights_asked *asked, char err[ERR_MAX])
+{
+    const struct access_question q = {.caller = caller,
+                                      .action = asked->action,
+                                      .resource = asked->resource,
+                                      .account = account,
+                                      .now_ms = r->now_ms};
+    if (!internal_stream_is_of(stream, INTERNAL_OF_APPLICATION)) {
+        return 0;
+    }
+    int code = 0;
+    for (size_t i = 0; i < ARRAY_LEN(suffixes) && code == 0; i++) {
+        snprintf(asked->resource, sizeof asked->resource, "arn:%s:dynamodb:%.64s:%s:table/%s%s",
+                 aws_partition(r->region), r->region, account, stream + 1, suffixes[i]);
+        for (size_t k = 0; k < n_verbs && code == 0; k++) {
+            snprintf(asked->action, sizeof asked->action, "dynamodb:%s", verbs[k]);
+            code = access_denies(r->access, &q, err);
+        }
+    }
+    return code;
+}
+
 int front_tables_deny(const struct rights *r, const struct caller *caller,
                       const struct map_stream *s, bool writes, struct rights_asked *asked,
                       char err[ERR_MAX])
@@ -99,22 +123,19 @@ int front_tables_deny(const struct rights *r, const struct caller *caller,
     enum { READS = 3 };
     static const char *const verbs[] = {"GetItem", "Query",      "Scan",
                                         "PutItem", "UpdateItem", "DeleteItem"};
-    const struct access_question q = {.caller = caller,
-                                      .action = asked->action,
-                                      .resource = asked->resource,
-                                      .account = s->account,
-                                      .now_ms = r->now_ms};
-    if (!internal_stream_is_of(s->name, INTERNAL_OF_APPLICATION)) {
-        return 0;
-    }
-    int code = 0;
-    for (size_t i = 0; i < ARRAY_LEN(suffixes) && code == 0; i++) {
-        snprintf(asked->resource, sizeof asked->resource, "arn:%s:dynamodb:%.64s:%s:table/%s%s",
-                 aws_partition(r->region), r->region, s->account, s->name + 1, suffixes[i]);
-        for (size_t k = 0; k < (writes ? ARRAY_LEN(verbs) : READS) && code == 0; k++) {
-            snprintf(asked->action, sizeof asked->action, "dynamodb:%s", verbs[k]);
-            code = access_denies(r->access, &q, err);
-        }
+    return deny_table_actions(r, caller, s->account, s->name, verbs,
+                              writes ? ARRAY_LEN(verbs) : READS, asked, err);
+}
+
+int front_tables_deny_deletion(const struct rights *r, const struct caller *caller,
+                               const char *account, const char *stream, struct rights_asked *asked,
+                               char err[ERR_MAX])
+{
+    static const char *const verb = "DeleteTable";
+    struct rights_asked table = *asked;
+    int code = deny_table_actions(r, caller, account, stream, &verb, 1, &table, err);
+    if (code != 0) {
+        *asked = table;
     }
     return code;
 }

@@ -39,6 +39,11 @@ bool front_action_allows(const struct rights *r, const struct front_request *q);
 int front_tables_deny(const struct rights *r, const struct caller *caller,
                       const struct map_stream *s, bool writes, struct rights_asked *asked,
                       char err[ERR_MAX]);
+/* Returns DENIED if the caller is explicitly denied the deletion of a table that the application's
+ * stream can hold. */
+int front_tables_deny_deletion(const struct rights *r, const struct caller *caller,
+                               const char *account, const char *stream, struct rights_asked *asked,
+                               char err[ERR_MAX]);
 
 /* Returns the length of the application's name at the start of a table's name of `len` bytes. */
 size_t front_table_application(const char *table, size_t len);

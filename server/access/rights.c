@@ -12,6 +12,7 @@
 #include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/front_actions.h"
 #include "server/access/iam_rights.h"
 #include "server/access/job_role.h"
 #include "server/access/job_state_rights.h"
@@ -323,7 +324,10 @@ static int choose_on_owner(const struct rights *r, const struct caller *caller,
     case INTERNAL_OF_APPLICATION:
         c = c == actions_describing() ? actions_looking() : c;
         if (c->any[0].on == ACTION_ON_APPLICATION) {
-            return choose_action(r, caller, c, &m, lasting, asked, err);
+            int code = choose_action(r, caller, c, &m, lasting, asked, err);
+            return code == 0 && strcmp(c->any[0].name, "sluice:DeleteApplication") == 0
+                       ? front_tables_deny_deletion(r, caller, m.account, m.stream, asked, err)
+                       : code;
         }
         break;
     case INTERNAL_OF_JOB: {

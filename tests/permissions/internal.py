@@ -155,12 +155,25 @@ def run_parts(checker):
     )
 
 
+def run_table_deletion(checker):
+    """A Deny on deleting a lease table covers the application that holds it."""
+    t = checker.world.scratch.derive("table")
+    request = "stream_delete", {"account": ACCOUNT, "name": f"@{t.table}"}
+    for suffix in "", "-CoordinatorState", "-WorkerMetricStats":
+        checker.world.grant([*ALLOW_ALL, deny("dynamodb:DeleteTable", t.arn("table") + suffix)])
+        for front in "native", "console":
+            send(checker, "wildcard", f"a table{suffix}", (front, *request), {DENIED})
+    checker.world.grant([*ALLOW_ALL, deny("dynamodb:DeleteTable", t.arn("table") + "-other")])
+    send(checker, "control", "a table", ("native", *request), {OK})
+
+
 def run(checker):
     t = checker.world.victim
     streams = internal_streams(t)
     for owner, names in streams.items():
         run_owner(checker, owner, names)
     run_parts(checker)
+    run_table_deletion(checker)
     for name in [f"@kafka:{n}" for n in range(16)] + ["@future:x", ">future:x"]:
         request = "console", "items", {"stream": name, "limit": 100}
         send(checker, "everything", name, request, {DENIED}, "everything")
