@@ -109,6 +109,28 @@ def run_connection_kind(checker):
     send(checker, "connection_change displaced", request, "IN_USE", "everything")
 
 
+def run_default_connection(checker):
+    """A user who is denied a stream cannot set the default that its delivery relies on."""
+    world, t = checker.world, checker.world.scratch.derive("stream")
+    world.create_connection(t.new, "WEBHOOK", "/", "secret")
+    delivery = {"to": "WEBHOOK", "webhook": {}}
+    t.change_job("CREATE", "DELIVERY", t.new, stream=t.stream, delivery=delivery, paused=True)
+    name = f"{t.new}-default"
+
+    def set_default(what, by_default, expected):
+        request = connection(t, what, name)
+        request["connection"] |= {"kind": "WEBHOOK", "secret": "new", "by_default": by_default}
+        send(checker, f"connection_change {what} default={by_default}", request, expected)
+
+    world.grant([*ALLOW_ALL, deny("kinesis:GetRecords", t.arn("stream"))])
+    set_default("CREATE", True, DENIED)
+    set_default("CREATE", False, OK)
+    set_default("UPDATE", True, DENIED)
+    world.grant([*ALLOW_ALL, deny("kinesis:GetRecords", t.arn("listed_stream"))])
+    set_default("UPDATE", True, OK)
+    set_default("UPDATE", False, OK)
+
+
 def run_recreated_owner(checker):
     """A deleted user's job does not get the permissions of a new user with that name."""
     world, t = checker.world, checker.world.scratch.derive("function role bound_function")
@@ -134,3 +156,4 @@ def run(checker):
     run_role_removal(checker)
     run_recipients(checker)
     run_connection_kind(checker)
+    run_default_connection(checker)
