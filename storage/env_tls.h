@@ -26,7 +26,10 @@ struct tls;         /* one connection */
 
 /* Whom a certificate is for, by a URI in the subject's alternative names: "sluice:node:3" a node, "sluice:user:ACCOUNT:NAME" a user. A server's names hosts and addresses besides. */
 enum tls_peer_kind { TLS_PEER_NONE, TLS_PEER_NODE, TLS_PEER_USER }; /* NONE: no certificate, or one that names neither, or more than one */
-struct tls_peer { enum tls_peer_kind kind; uint32_t node; char account[13], user[65]; };
+struct tls_peer { enum tls_peer_kind kind; uint32_t node; char account[13], user[65];
+                  uint64_t issued_ms; /* from TLS_ISSUED_COMMENT, or else notBefore */ };
+/* Starts a certificate's comment extension that has the time of issue, in ms since 1970. */
+#define TLS_ISSUED_COMMENT "sluice-issued-ms:"
 
 /* Paths of PEM files; NULL or "": none. */
 struct tls_options {

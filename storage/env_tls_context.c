@@ -192,6 +192,24 @@ static bool parse_name(const char *p, struct tls_peer *out)
     return true;
 }
 
+static uint64_t read_issued_ms(const X509 *x)
+{
+    char text[sizeof TLS_ISSUED_COMMENT + 18] = "";
+    ASN1_IA5STRING *comment = X509_get_ext_d2i(x, NID_netscape_comment, NULL, NULL);
+    size_t n = comment != NULL ? (size_t)ASN1_STRING_length(comment) : 0;
+    size_t skip = strlen(TLS_ISSUED_COMMENT);
+    if (n > skip && n < sizeof text) {
+        memcpy(text, ASN1_STRING_get0_data(comment), n);
+    }
+    ASN1_IA5STRING_free(comment);
+    if (strncmp(text, TLS_ISSUED_COMMENT, skip) == 0 && digits(text + skip, n - skip)) {
+        return strtoull(text + skip, NULL, 10);
+    }
+    struct tm tm = {0};
+    time_t from = ASN1_TIME_to_tm(X509_get0_notBefore(x), &tm) == 1 ? timegm(&tm) : 0;
+    return from > 0 ? (uint64_t)from * 1000 : 0;
+}
+
 static struct tls_peer named(const X509 *x)
 {
     struct tls_peer who = {0};
@@ -215,6 +233,7 @@ static struct tls_peer named(const X509 *x)
         }
     }
     GENERAL_NAMES_free(names);
+    who.issued_ms = who.kind == TLS_PEER_USER ? read_issued_ms(x) : 0;
     return n == 1 && good ? who : (struct tls_peer){0};
 }
 

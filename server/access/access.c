@@ -9,9 +9,11 @@
 #include "proto/error.h"
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
+#include "proto/util/calendar.h"
 #include "server/access/managed_policy.h"
 #include "server/keys/keyring.h"
 #include "server/keys/secret.h"
+#include "storage/env_tls.h"
 
 /* ---- objects ---- */
 
@@ -26,7 +28,7 @@ static struct access_unit *unit_make(const struct access_object *o)
         free(document);
     } else if (o->type == ACCESS_ROLE) {
         role_unit_parse(u, o);
-    } else {
+    } else if (o->type != ACCESS_FREED_NAMES) {
         u->info = sluice__user_info__unpack(unpack_memory(), o->n, o->body);
     }
     return u;
@@ -79,7 +81,8 @@ static void share_aws_policies(struct access *a, const struct access *old)
     if (old != NULL && old->aws_policies != NULL) {
         a->aws_policies = old->aws_policies;
         atomic_fetch_add_explicit(&a->aws_policies->references, 1, memory_order_relaxed);
-    } else if (access_state_position(a->state, ACCESS_ROLE, "", "") < a->state->n) {
+    } else if (access_state_position(a->state, ACCESS_ROLE, "", "") <
+               access_state_position(a->state, ACCESS_FREED_NAMES, "", "")) {
         a->aws_policies = xcalloc(1, sizeof *a->aws_policies);
         atomic_init(&a->aws_policies->references, 1);
         role_unit_parse_aws_policies(a->aws_policies);
@@ -242,8 +245,10 @@ static const Sluice__UserInfo *enabled_user(const struct access *a, const char *
     return u != NULL && u->info != NULL && !u->info->disabled ? u->info : NULL;
 }
 
-static int take_caller(struct caller *caller, const char *account, const char *user, const char *key)
+static int take_caller(struct caller *caller, const char *account, const char *user,
+                       const Sluice__UserInfo *info, const char *key)
 {
+    caller->name_freed_ms = info->name_freed_ms;
     caller->kind = CALLER_USER;
     caller->session = (struct caller_session){0};
     snprintf(caller->account, sizeof caller->account, "%s", account);
@@ -263,12 +268,33 @@ int access_by_key(const struct access *a, const char *id, size_t n, struct calle
     }
     const struct access_object *user = &a->state->objects[k->user];
     *secret = a->secrets + k->secret;
-    return take_caller(caller, user->account, user->name, k->info->id);
+    return take_caller(caller, user->account, user->name, a->units[k->user]->info, k->info->id);
 }
 
 int access_by_name(const struct access *a, const char *account, const char *user, struct caller *caller)
 {
-    return enabled_user(a, account, user) != NULL ? take_caller(caller, account, user, "") : SLUICE_E_UNAUTHENTICATED;
+    const Sluice__UserInfo *u = enabled_user(a, account, user);
+    return u != NULL ? take_caller(caller, account, user, u, "") : SLUICE_E_UNAUTHENTICATED;
+}
+
+int access_by_certificate(const struct access *a, const struct tls_peer *peer,
+                          struct caller *caller, char err[ERR_MAX])
+{
+    const Sluice__UserInfo *u = enabled_user(a, peer->account, peer->user);
+    if (u == NULL) {
+        return err_code(
+            SLUICE_E_UNAUTHENTICATED, err,
+            "the certificate names the user %s of account %s, who does not exist or is disabled",
+            peer->user, peer->account);
+    }
+    if (u->name_freed_ms != 0 && peer->issued_ms <= u->name_freed_ms) {
+        char freed[CALENDAR_TEXT_MAX];
+        return err_code(SLUICE_E_UNAUTHENTICATED, err,
+                        "the certificate may belong to a deleted user named %s: use one that is "
+                        "dated after %s",
+                        peer->user, calendar_format_iso_ms(freed, u->name_freed_ms));
+    }
+    return take_caller(caller, peer->account, peer->user, u, "");
 }
 
 void access_key_named(const struct access *a, const char *id, size_t n, char out[CALLER_KEY_MAX + 1])
@@ -297,5 +323,5 @@ bool access_still(const struct access *a, const struct caller *caller)
     for (size_t i = 0; u != NULL && i < u->n_keys && !key; i++) {
         key = strcmp(u->keys[i]->id, caller->access_key) == 0 && !u->keys[i]->disabled;
     }
-    return u != NULL && key;
+    return u != NULL && key && u->name_freed_ms == caller->name_freed_ms;
 }

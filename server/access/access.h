@@ -20,6 +20,7 @@ struct access;
 struct keyring;
 struct policy;
 struct request_context;
+struct tls_peer;
 
 /* What decisions take from the node's settings. account: the cluster's own. strict_keys: rights to keys are decided as AWS documents it: a key's policy must allow, by naming the user, or his account if a
  * policy of his own allows, too. A key without a policy trusts its account. */
@@ -45,7 +46,10 @@ bool access_administered(const struct access *a, bool certificates);
 /* The secret of an access key that may be used now. 0 and *caller's kind, account, user and access_key are set; UNAUTHENTICATED: there is no such key, or it or its user is disabled;
  * KEY_UNAVAILABLE: this node cannot open secrets now. *secret lives as long as a. */
 int access_by_key(const struct access *a, const char *id, size_t n, struct caller *caller, const char **secret);
-/* A user named by a certificate: 0 and *caller as above, or UNAUTHENTICATED. */
+/* Authenticates a user's certificate. Returns 0 and sets *caller, or UNAUTHENTICATED. */
+int access_by_certificate(const struct access *a, const struct tls_peer *peer,
+                          struct caller *caller, char err[ERR_MAX]);
+/* Finds the current user of a name: 0 and *caller as above, or UNAUTHENTICATED. */
 int access_by_name(const struct access *a, const char *account, const char *user, struct caller *caller);
 /* Is the caller still who he was: user and access key exist and are enabled? Connections ask again with each new access. Always true for others than CALLER_USER. */
 bool access_still(const struct access *a, const struct caller *caller);

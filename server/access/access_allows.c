@@ -80,7 +80,7 @@ static void ask(struct question *x, const struct access *a, const struct access_
         add_role_keys(x, a, c);
     } else {
         say(x, POLICY_KEY_USERNAME, c->user);
-        say(x, POLICY_KEY_USERID, c->user);
+        say(x, POLICY_KEY_USERID, role_format_caller_id(x->user_id, c));
     }
     say(x, POLICY_KEY_PRINCIPAL_ARN, x->principal);
     say(x, POLICY_KEY_PRINCIPAL_ACCOUNT, c->account);
@@ -186,7 +186,8 @@ static const struct access_unit *find_principal(const struct access *a,
         return expired ? NULL : role_unit_find(a, c);
     }
     const struct access_unit *u = access_unit_find(a, ACCESS_USER, c->account, c->user);
-    return u != NULL && u->info != NULL && !u->info->disabled ? u : NULL;
+    bool enabled = u != NULL && u->info != NULL && !u->info->disabled;
+    return enabled && u->info->name_freed_ms == c->name_freed_ms ? u : NULL;
 }
 
 static enum policy_effect evaluate_identity(const struct access *a, const struct access_unit *u,
@@ -360,7 +361,7 @@ int access_resource_denies(const struct access *a, const struct access_question 
 static bool administers(const struct access *a, const char *name, const Sluice__UserInfo *user)
 {
     static const char *const actions[] = {"iam:CreateUser", "iam:UpdateUser", "iam:CreateAccessKey", "iam:CreatePolicy", "iam:AttachUserPolicy", "sluice:ChangeNode"};
-    struct caller c = {.kind = CALLER_USER, .secure = true};
+    struct caller c = {.kind = CALLER_USER, .secure = true, .name_freed_ms = user->name_freed_ms};
     memcpy(c.account, a->account, sizeof c.account);
     snprintf(c.user, sizeof c.user, "%s", name);
     bool all = true, lasting = true;

@@ -23,6 +23,7 @@ Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message 
     m->endpoint = STRING(c->endpoint);
     m->secure = c->secure;
     m->node = c->node;
+    m->name_freed_ms = c->name_freed_ms;
     m->job = STRING(c->job);
     if (c->job[0] != '\0') {
         m->worker = &storage->worker;
@@ -30,6 +31,7 @@ Sluice__Caller *caller_to_message(const struct caller *c, struct caller_message 
         m->worker->account = STRING(c->worker.account);
         m->worker->user = STRING(c->worker.user);
         m->worker->access_key = STRING(c->worker.access_key);
+        m->worker->name_freed_ms = c->worker.name_freed_ms;
     }
     if (caller_is_role(c)) {
         m->session = &storage->session;
@@ -57,6 +59,8 @@ bool caller_from_message(const Sluice__Caller *m, struct caller *c)
 {
     const Sluice__Caller *w = m->worker;
     *c = (struct caller){.kind = (enum caller_kind)m->kind, .secure = m->secure, .node = m->node};
+    c->name_freed_ms = m->name_freed_ms;
+    c->worker.name_freed_ms = w != NULL ? w->name_freed_ms : 0;
     if (!COPY(c->job, m->job) || (m->job[0] != '\0') != (w != NULL)) {
         return false;
     }

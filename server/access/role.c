@@ -80,6 +80,7 @@ void role_become(struct caller *caller, const char *account, const Sluice__RoleI
                  const char *session)
 {
     caller->kind = CALLER_USER;
+    caller->name_freed_ms = 0;
     snprintf(caller->account, sizeof caller->account, "%s", account);
     snprintf(caller->user, sizeof caller->user, CALLER_ROLE_PREFIX "%s", role->name);
     caller->access_key[0] = '\0';
@@ -101,6 +102,19 @@ void role_format_id(char out[ROLE_USER_ID_SIZE], uint64_t id, const char *sessio
 {
     snprintf(out, ROLE_USER_ID_SIZE, "AROA%017" PRIX64 "%s%s", id, session[0] != '\0' ? ":" : "",
              session);
+}
+
+const char *role_format_caller_id(char out[ROLE_USER_ID_SIZE], const struct caller *c)
+{
+    if (caller_is_role(c)) {
+        role_format_id(out, c->session.role_id, c->session.name);
+    } else if (c->name_freed_ms != 0) { /* no name contains '#' */
+        snprintf(out, ROLE_USER_ID_SIZE, "%.*s#%" PRIu64, CALLER_USER_MAX, c->user,
+                 c->name_freed_ms);
+    } else {
+        snprintf(out, ROLE_USER_ID_SIZE, "%s", c->user);
+    }
+    return out;
 }
 
 /* ---- evaluation ---- */

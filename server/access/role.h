@@ -26,5 +26,7 @@ bool role_trusts_service(const struct access *a, const char *account, const char
 void role_format_caller_arn(char out[IAM_ARN_SIZE], const char *partition, const struct caller *c);
 /* Writes AWS's form of a role's id, followed by ":SESSION" unless `session` is empty. */
 void role_format_id(char out[ROLE_USER_ID_SIZE], uint64_t id, const char *session);
+/* Writes the aws:userid of a user, or of a role's session. Returns `out`. */
+const char *role_format_caller_id(char out[ROLE_USER_ID_SIZE], const struct caller *c);
 
 #endif

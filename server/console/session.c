@@ -151,8 +151,9 @@ static bool authenticate_certificate(struct console *c, const struct http_reques
                                      struct caller *out)
 {
     const struct tls_peer *who = r->certificate;
+    char unused[ERR_MAX];
     return who != NULL && who->kind == TLS_PEER_USER && c->lane->access != NULL &&
-           access_by_name(c->lane->access, who->account, who->user, out) == 0;
+           access_by_certificate(c->lane->access, who, out, unused) == 0;
 }
 
 /* Returns 0 and the sender of the request, or an error code. */

@@ -17,6 +17,7 @@
 #include "server/control/controller_iam.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
+#include "server/state/freed_names.h"
 
 static const char no_room[] =
     "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "
@@ -462,6 +463,7 @@ static int make_entry(struct change *x)
     Sluice__UserInfo fresh = SLUICE__USER_INFO__INIT;
     fresh.created_ms = controller_time(x->c);
     if (m->kind == KIND(USER_CREATE)) {
+        fresh.name_freed_ms = freed_names_find(x->c->map->access, e->account, e->name);
         put_user(x, &fresh);
         return before == NULL
                    ? SLUICE_E_OK
@@ -508,7 +510,7 @@ static bool too_much(const struct controller *c, const struct access_entry *e)
     uint64_t bytes = e->n, n = 1;
     for (unsigned i = 0; s != NULL && i < s->n; i++) {
         const struct access_object *o = &s->objects[i];
-        if (strcmp(o->account, own) != 0 && o != before) {
+        if (strcmp(o->account, own) != 0 && o != before && o->type != ACCESS_FREED_NAMES) {
             bytes += o->n;
             n++;
         }

@@ -23,6 +23,7 @@
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
+#include "server/state/freed_names.h"
 
 #define FIRST_USER "admin" /* reconciler_access.c creates this user */
 
@@ -440,11 +441,31 @@ static bool needs_roles(const Sluice__BackupObject *o)
     return bound;
 }
 
+static int restore_freed_names(struct restore *x, ProtobufCBinaryData names)
+{
+    const struct cluster_map *map = x->call->c->map;
+    if (map->level < FEATURE_LEVEL_FREED_NAMES) {
+        x->err = "the names of deleted users need feature level 15: upgrade all nodes first";
+        return SLUICE_E_NOT_SUPPORTED;
+    }
+    struct controller_entry e = {.kind = CONTROLLER_ACCESS};
+    uint8_t *body = freed_names_merge(map->access, names.data, names.len, &e.access);
+    if (body == NULL) {
+        return invalid(x, "cannot decode the names of deleted users in the backup");
+    }
+    call_propose(x->call, &e, object_applied);
+    free(body);
+    return SLUICE_E_OK;
+}
+
 static int restore_object(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupObject *o = x->m->item->object;
     const enum access_type type = (enum access_type)o->type;
+    if (type == ACCESS_FREED_NAMES) {
+        return restore_freed_names(x, o->body);
+    }
     bool named = o->name[0] != '\0' && strlen(o->name) <= ACCESS_NAME_MAX && account_ok(o->account);
     bool known = (type >= ACCESS_USER && type <= ACCESS_JOB) || type == ACCESS_ROLE;
     if (!known || !named || o->body.len == 0 || o->body.len > access_body_max(type, o->name)) {

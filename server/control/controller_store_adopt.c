@@ -11,6 +11,7 @@
 #include "server/keys/secret.h"
 #include "server/lane/lane.h"
 #include "server/state/deleted_principals.h"
+#include "server/state/freed_names.h"
 #include "server/state/restore_image.h"
 #include "server/state/map_compaction.h"
 
@@ -107,6 +108,7 @@ static int keep_caller(const struct call *call, const struct adoption *a,
     Sluice__UserInfo kept = *user;
     kept.keys = xcalloc(user->n_keys + 1, sizeof *kept.keys);
     kept.n_keys = 0;
+    kept.name_freed_ms = freed_names_find(old->access, who->account, RESTORING_USER);
     int code = SLUICE_E_OK;
     for (size_t i = 0; code == SLUICE_E_OK && i < user->n_keys; i++) {
         if (!access_has_key(restored, user->keys[i]->id)) {

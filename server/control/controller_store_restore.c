@@ -137,8 +137,8 @@ static const char *find_own_data(const struct cluster_map *map)
     if (access_state_position(map->access, ACCESS_POLICY, "", "") > 1) {
         return "more than one user";
     }
-    if (map->access != NULL &&
-        access_state_position(map->access, ACCESS_ROLE, "", "") < map->access->n) {
+    if (access_state_position(map->access, ACCESS_ROLE, "", "") <
+        access_state_position(map->access, ACCESS_FREED_NAMES, "", "")) {
         return "roles";
     }
     return map->keys->n_keys > 1 ? "keys" : NULL;

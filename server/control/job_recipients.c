@@ -39,7 +39,8 @@ static bool may_pass_role(const struct recipient_change *x, const struct access_
 
 static bool is_owned_by(const Sluice__JobInfo *job, const struct caller *caller)
 {
-    return job->owner != NULL && strcmp(job->owner->account, caller->account) == 0 &&
+    return job->owner != NULL && job->owner->kind == CALLER_USER &&
+           strcmp(job->owner->account, caller->account) == 0 &&
            strcmp(job->owner->user, caller->user) == 0;
 }
 

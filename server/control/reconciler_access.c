@@ -16,6 +16,7 @@
 #include "server/access/administrator.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
+#include "server/state/freed_names.h"
 
 #define FIRST_USER "admin"
 #define FIRST_POLICY "administrator"
@@ -139,6 +140,7 @@ static void propose_user(struct controller *c, const char *policy)
     key.id = c->first->id;
     key.created_ms = user.created_ms = controller_time(c);
     key.sealed = (ProtobufCBinaryData){.len = n + KEYRING_BLOB, .data = sealed};
+    user.name_freed_ms = freed_names_find(c->map->access, c->settings->account, FIRST_USER);
     user.keys = keys;
     user.policies = policies;
     user.n_keys = user.n_policies = 1;

@@ -72,7 +72,8 @@ static void refuse_caller(struct kafka_connection *c, const char *access_key, co
 
 /* ---- without SASL ---- */
 
-static bool identify_without_sasl(const struct kafka_connection *c, struct caller *caller)
+static bool identify_without_sasl(const struct kafka_connection *c, struct caller *caller,
+                                  char err[ERR_MAX])
 {
     if (c->sasl != NULL) {
         return false;
@@ -83,13 +84,14 @@ static bool identify_without_sasl(const struct kafka_connection *c, struct calle
     }
     const struct tls_peer *peer = tls_conn_peer(&c->conn);
     return peer->kind == TLS_PEER_USER &&
-           access_by_name(c->front->lane->access, peer->account, peer->user, caller) == 0;
+           access_by_certificate(c->front->lane->access, peer, caller, err) == 0;
 }
 
 bool kafka_needs_credentials(const struct kafka_connection *c)
 {
     struct caller unused = {0};
-    return c->caller.kind == CALLER_NOBODY && !identify_without_sasl(c, &unused);
+    char err[ERR_MAX];
+    return c->caller.kind == CALLER_NOBODY && !identify_without_sasl(c, &unused, err);
 }
 
 bool kafka_authenticate(struct kafka_connection *c)
@@ -98,15 +100,10 @@ bool kafka_authenticate(struct kafka_connection *c)
         return true;
     }
     struct caller caller = {0};
-    if (identify_without_sasl(c, &caller)) {
+    char reason[ERR_MAX] = "SASL with an access key, or a user's certificate, is required";
+    if (identify_without_sasl(c, &caller, reason)) {
         accept_caller(c, &caller);
         return true;
-    }
-    const struct tls_peer *peer = tls_conn_peer(&c->conn);
-    char reason[ERR_MAX] = "SASL with an access key, or a user's certificate, is required";
-    if (peer->kind == TLS_PEER_USER && c->sasl == NULL) {
-        err_set(reason, "the certificate's user %s of account %s does not exist or is disabled",
-                peer->user, peer->account);
     }
     refuse_caller(c, "", reason);
     return false;

@@ -185,8 +185,9 @@ bool front_client_is_for(const struct front_client *c, const struct caller *call
     const struct caller *own = &c->delegation.caller;
     return own->kind == caller->kind && own->secure == caller->secure &&
            strcmp(own->access_key, caller->access_key) == 0 &&
-           strcmp(own->user, caller->user) == 0 && strcmp(own->account, caller->account) == 0 &&
-           strcmp(own->source, caller->source) == 0 && strcmp(own->endpoint, caller->endpoint) == 0;
+           own->name_freed_ms == caller->name_freed_ms && strcmp(own->user, caller->user) == 0 &&
+           strcmp(own->account, caller->account) == 0 && strcmp(own->source, caller->source) == 0 &&
+           strcmp(own->endpoint, caller->endpoint) == 0;
 }
 
 void front_client_refresh(struct front_client *c)

@@ -198,14 +198,7 @@ static int by_certificate(struct connection *c, const struct tls_peer *peer, cha
         c->caller.node = peer->node;
         return 0;
     }
-    int code = access_by_name(c->lane->access, peer->account, peer->user, &c->caller);
-    if (code != 0) {
-        err_set(
-            why,
-            "the certificate names the user %s of account %s, who does not exist or is disabled",
-            peer->user, peer->account);
-    }
-    return code;
+    return access_by_certificate(c->lane->access, peer, &c->caller, why);
 }
 
 /* The node's own endpoint calls, which has no certificate as there is no TLS. */

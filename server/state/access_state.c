@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/state/freed_names.h"
 
 struct body { atomic_uint references; uint8_t bytes[]; };
 
@@ -58,6 +59,9 @@ void access_state_unref(const struct access_state *s)
 
 uint32_t access_body_max(enum access_type type, const char *name)
 {
+    if (type == ACCESS_FREED_NAMES) {
+        return FREED_NAMES_BYTES_MAX;
+    }
     /* Functions and layers grow with their versions, from feature level 14. */
     bool grows = strncmp(name, "query:", 6) == 0 || strncmp(name, "function:", 9) == 0 ||
                  strncmp(name, "layer:", 6) == 0;
@@ -99,7 +103,7 @@ const struct access_object *access_state_find(const struct access_state *s, enum
 
 static bool named(enum access_type type, const char *account, const char *name)
 {
-    return type >= ACCESS_USER && type <= ACCESS_ROLE && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
+    return type >= ACCESS_USER && type <= ACCESS_FREED_NAMES && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
 }
 
 void access_entry_encode(const struct access_entry *e, struct out_buffer *out)
@@ -145,7 +149,8 @@ static int judge(const struct access_state *old, const struct access_object *bef
     bool grows = before == NULL || e->n > before->n;
     bool full = (grows && bytes > reserve_limit(ACCESS_BYTES_MAX, e->reserve)) ||
                 (before == NULL && n > reserve_limit(ACCESS_OBJECTS_MAX, e->reserve));
-    return full ? SLUICE_E_LIMIT : SLUICE_E_OK;
+    /* Deleting a user must always succeed, so the freed names may exceed the limits. */
+    return full && e->type != ACCESS_FREED_NAMES ? SLUICE_E_LIMIT : SLUICE_E_OK;
 }
 
 struct access_state *access_state_apply(const struct access_state *old, const struct access_entry *e, uint64_t index, int *code)
@@ -242,7 +247,7 @@ struct access_state *access_state_decode(struct cursor *c, bool jobs)
 {
     uint64_t version = cursor_u64(c);
     uint32_t n = cursor_u32(c);
-    c->bad |= n > reserve_limit(ACCESS_OBJECTS_MAX, RESERVE_ALL) ||
+    c->bad |= n > reserve_limit(ACCESS_OBJECTS_MAX, RESERVE_ALL) + !jobs ||
               (size_t)n * OBJECT_BYTES_MIN > c->left;
     if (c->bad) {
         return NULL;
@@ -252,7 +257,8 @@ struct access_state *access_state_decode(struct cursor *c, bool jobs)
     while (s->n < n && !c->bad) {
         decode_object(s, c);
     }
-    c->bad |= s->bytes > reserve_limit(ACCESS_BYTES_MAX, RESERVE_ALL);
+    c->bad |= s->bytes >
+              reserve_limit(ACCESS_BYTES_MAX, RESERVE_ALL) + (jobs ? 0 : FREED_NAMES_BYTES_MAX);
     for (unsigned i = 0; i < s->n; i++) {
         c->bad |= access_type_of_jobs(s->objects[i].type) != jobs;
     }

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/state/freed_names.h"
 #include "server/state/map_resource.h"
 
 static const uint8_t no_id[16];
@@ -259,6 +260,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     if (e->reserve > reserve_at_level(m->level) ||
         ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
         (e->access.type == ACCESS_ROLE && m->level < FEATURE_LEVEL_AWS_RESOURCES) ||
+        (e->access.type == ACCESS_FREED_NAMES && m->level < FEATURE_LEVEL_FREED_NAMES) ||
         (e->access.type == ACCESS_STORE && m->level < FEATURE_LEVEL_STORE)) {
         r->code = SLUICE_E_NOT_SUPPORTED;
         return;

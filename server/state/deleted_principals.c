@@ -7,6 +7,7 @@
 #include "proto/unpack.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/controller_machine_impl.h"
+#include "server/state/freed_names.h"
 #include "server/state/key_draft.h"
 #include "sluice.pb-c.h"
 
@@ -170,7 +171,8 @@ static uint8_t *retire_in_object(const void *filter, const struct access_object 
         [ACCESS_CONNECTION] = &sluice__connection__descriptor,
         [ACCESS_JOB] = &sluice__job_info__descriptor,
         [ACCESS_ROLE] = &sluice__role_info__descriptor};
-    if (types[o->type] == NULL || !may_name_principal(filter, o->body, o->n)) {
+    if (o->type >= ARRAY_LEN(types) || types[o->type] == NULL ||
+        !may_name_principal(filter, o->body, o->n)) {
         return NULL;
     }
     ProtobufCMessage *m = protobuf_c_message_unpack(types[o->type], unpack_memory(), o->n, o->body);
@@ -211,6 +213,9 @@ static bool is_restore_marker(const struct access_entry *e)
 
 void principals_retire_after_entry(struct controller_machine *m, const struct access_entry *e)
 {
+    if (e->n == 0 && e->type == ACCESS_USER && m->level >= FEATURE_LEVEL_FREED_NAMES) {
+        freed_names_add(&m->access, e, m->time_ms);
+    }
     if (e->n == 0 && (e->type == ACCESS_USER || e->type == ACCESS_ROLE)) {
         retire_everywhere(
             m, (struct principal_filter){.is_deleted = is_deleted_by_entry, .deletion = e});

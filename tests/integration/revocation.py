@@ -147,10 +147,17 @@ def recreate():
     iam.delete_role(RoleName="team")
     iam.create_role(RoleName="team", AssumeRolePolicyDocument=trust("root"))
     check("a new role inherits nothing", put_is_denied(assume("team"), "granted"))
-    check_grants("stays", False)
+    stays = check_grants("stays", False)
     for name in "early", "late":
         sluice("user", "create", name)
         user = check_grants(name, True)
+    ids = [client("sts", key).get_caller_identity()["UserId"] for key in (stays, user)]
+    check("only a recreated user has a new id", ids[0] == "stays" and ids[1] != "late", ids)
+    for name, value in ("old-id", "late"), ("new-id", ids[1]):
+        condition = {"StringEquals": {"aws:userid": value}}
+        create_stream(name, document("Allow", Principal="*", Condition=condition))
+        denied = put_is_denied(client("kinesis", user), name)
+        check(f"a grant to the {name}", denied == (name == "old-id"))
     sluice("policy", "attach", "administrator", "--user", "late")
     check("a Deny stays", put_is_denied(client("kinesis", user), "denied"))
     check("an exemption ends", put_is_denied(client("kinesis", user), "exempt"))

@@ -25,6 +25,8 @@ def parse_item(digits):
         return None
     if info.get("account") == OTHER_ACCOUNT or kind == "key":  # keys: see key_state()
         return None
+    if kind == "freed_names":  # changes when a control deletes a user
+        return None
     info.pop("map_version", None)
     return f"{kind} {name}", item
 

@@ -17,9 +17,13 @@ enum { TRIES = 20, PAUSE_MS = 100 };
 const char *backup_kind(const Sluice__BackupItem *item, const char **name, const char **account)
 {
     static const char *const kinds[] = {
-        [TYPE(USER)] = "user",         [TYPE(POLICY)] = "policy",
-        [TYPE(ENDPOINT)] = "endpoint", [TYPE(CONNECTION)] = "connection",
-        [TYPE(JOB)] = "job",           [TYPE(ROLE)] = "role",
+        [TYPE(USER)] = "user",
+        [TYPE(POLICY)] = "policy",
+        [TYPE(ENDPOINT)] = "endpoint",
+        [TYPE(CONNECTION)] = "connection",
+        [TYPE(JOB)] = "job",
+        [TYPE(ROLE)] = "role",
+        [TYPE(FREED_NAMES)] = "freed names",
     };
     *name = *account = "";
     if (item->key != NULL) {

@@ -123,7 +123,8 @@ static bool is_user_data(const Sluice__BackupItem *item)
     bool first =
         o != NULL &&
         ((o->type == SLUICE__BACKUP_OBJECT__TYPE__USER && strcmp(o->name, FIRST_USER) == 0) ||
-         o->type == SLUICE__BACKUP_OBJECT__TYPE__POLICY);
+         o->type == SLUICE__BACKUP_OBJECT__TYPE__POLICY ||
+         o->type == SLUICE__BACKUP_OBJECT__TYPE__FREED_NAMES);
     return !first && item->account == NULL && !(item->key != NULL && item->key->own);
 }
 

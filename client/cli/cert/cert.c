@@ -31,7 +31,8 @@ static bool take_span(struct cli *c, uint64_t days_otherwise, time_t now, struct
         return false;
     }
     time_t start = text != NULL ? (time_t)(from / 1000) : now;
-    *out = (struct cert_span){text != NULL ? start : start - CERT_CLOCKS_APART_S, start + (time_t)days * DAY_S};
+    *out = (struct cert_span){text != NULL ? start : start - CERT_CLOCKS_APART_S, start + (time_t)days * DAY_S,
+                              env_wall_ms(c->env)};
     return true;
 }
 

@@ -40,7 +40,7 @@ EVP_PKEY *cert_file_key(const struct cert_folder *f, const char *name);
 
 /* ---- making (cert_make.c) ---- */
 
-struct cert_span { time_t from, until; };
+struct cert_span { time_t from, until; uint64_t issued_ms; };
 enum { CERT_CLOCKS_APART_S = 3600 }; /* what is made now begins so much earlier: a node whose clock is behind takes it, too */
 time_t cert_time(const ASN1_TIME *t);
 /* "what: why", with OpenSSL's reason. Returns false. */

@@ -1,6 +1,8 @@
 /* Certificates, authorities and revocation lists, as RFC 5280 wants them: ECDSA on P-256 with SHA-256, random serial numbers of 128 bits. */
 #include "client/cli/cert/cert.h"
 
+#include "storage/env_tls.h"
+
 bool cert_refuse(const char *what)
 {
     unsigned long code = ERR_peek_error();
@@ -102,6 +104,14 @@ void cert_authority_free(struct cert_authority *a)
     *a = (struct cert_authority){0};
 }
 
+/* notBefore is backdated or chosen, so it does not show which user of a name is meant. */
+static bool add_issue_time(X509 *issuer, X509 *x, uint64_t issued_ms)
+{
+    char comment[sizeof TLS_ISSUED_COMMENT + 20];
+    snprintf(comment, sizeof comment, TLS_ISSUED_COMMENT "%llu", (unsigned long long)issued_ms);
+    return extend(issuer, x, NID_netscape_comment, comment);
+}
+
 X509 *cert_make(const struct cert_authority *by, const struct cert_subject *s, EVP_PKEY *key, const struct cert_span *span)
 {
     const ASN1_TIME *end = X509_get0_notAfter(by->certificate);
@@ -119,6 +129,7 @@ X509 *cert_make(const struct cert_authority *by, const struct cert_subject *s, E
         !extend(by->certificate, x, NID_basic_constraints, "critical,CA:FALSE") || !extend(by->certificate, x, NID_key_usage, "critical,digitalSignature") ||
         !extend(by->certificate, x, NID_ext_key_usage, s->server ? "serverAuth,clientAuth" : "clientAuth") || X509_add1_ext_i2d(x, NID_subject_alt_name, s->names, 0, X509V3_ADD_DEFAULT) != 1 ||
         !extend(by->certificate, x, NID_subject_key_identifier, "hash") || !extend(by->certificate, x, NID_authority_key_identifier, "keyid:always") ||
+        (!s->server && !add_issue_time(by->certificate, x, span->issued_ms)) ||
         X509_sign(x, by->key, EVP_sha256()) == 0) {
         cert_refuse("cannot create the certificate");
         X509_free(x);

@@ -11,10 +11,8 @@ static void get_caller_identity(struct call *c, char *body, size_t n)
     const char *partition = aws_partition(call_region(c));
     char arn[IAM_ARN_SIZE], id[ROLE_USER_ID_SIZE];
     role_format_caller_arn(arn, partition, caller);
-    if (caller_is_role(caller)) {
-        role_format_id(id, caller->session.role_id, caller->session.name);
-    } else if (caller->kind == CALLER_USER) {
-        snprintf(id, sizeof id, "%s", caller->user);
+    if (caller->kind == CALLER_USER) {
+        role_format_caller_id(id, caller);
     } else { /* with authentication off, report the account's root user */
         snprintf(arn, sizeof arn, "arn:%s:iam::%s:root", partition, c->account);
         snprintf(id, sizeof id, "%s", c->account);

@@ -2,9 +2,13 @@
  * for JSON's quote. */
 #include "tests/unit/server/server_access_fixture.h"
 
+#include "server/access/role.h"
+#include "server/access/ticket.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/controller_machine_impl.h"
+#include "server/state/freed_names.h"
+#include "storage/env_tls.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
@@ -166,6 +170,139 @@ static void each_tier_adds_an_eighth(void **state)
     controller_machine_free(m);
 }
 
+/* Stores a message. NULL deletes the object. */
+static void apply_object(struct controller_machine *m, enum access_type type, const char *name,
+                         const ProtobufCMessage *message)
+{
+    uint8_t body[100];
+    bool of_jobs = access_type_of_jobs(type);
+    const struct access_object *o =
+        access_state_find(of_jobs ? m->jobs : m->access, type, OWN, name);
+    struct controller_entry e = {.kind = of_jobs ? CONTROLLER_JOB : CONTROLLER_ACCESS,
+                                 .access = {.type = type, .account = OWN, .body = body}};
+    e.access.known = o != NULL ? o->index : 0;
+    e.access.n = message != NULL ? (uint32_t)protobuf_c_message_pack(message, body) : 0;
+    snprintf(e.access.name, sizeof e.access.name, "%s", name);
+    assert_int_equal(apply(m, &e), 0);
+}
+
+static void create_and_delete_user(struct controller_machine *m, const char *name)
+{
+    Sluice__UserInfo user = SLUICE__USER_INFO__INIT;
+    user.created_ms = 1;
+    apply_object(m, ACCESS_USER, name, &user.base);
+    apply_object(m, ACCESS_USER, name, NULL);
+}
+
+static bool is_golden(const struct access_state *s, enum access_type type, const char *name,
+                      const char *file)
+{
+    uint8_t bytes[100];
+    size_t n = golden_read(file, bytes, sizeof bytes);
+    const struct access_object *o = access_state_find(s, type, OWN, name);
+    return o != NULL && o->n == n && memcmp(o->body, bytes, n) == 0;
+}
+
+static void ownership_and_authorship_end_with_their_user(void **state)
+{
+    (void)state;
+    Sluice__Caller ann = SLUICE__CALLER__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Connection connection = SLUICE__CONNECTION__INIT;
+    ann.kind = CALLER_USER;
+    ann.account = (char[]){OWN};
+    ann.user = (char[]){"ann"};
+    job.name = (char[]){"j"};
+    job.owner = connection.author = &ann;
+    for (unsigned level = 14; level <= 15; level++) {
+        struct controller_machine *m = apply_golden_entries(level);
+        apply_object(m, ACCESS_JOB, "delivery:j", &job.base);
+        apply_object(m, ACCESS_CONNECTION, "c", &connection.base);
+        for (unsigned same = 0; same <= 1; same++) {
+            create_and_delete_user(m, same ? "ann" : "an");
+            machine_through_snapshot(&m, 1);
+            bool ended = same && level == 15;
+            assert_int_equal(is_golden(m->jobs, ACCESS_JOB, "delivery:j", "job_deleted_owner"),
+                             ended);
+            assert_int_equal(
+                is_golden(m->jobs, ACCESS_CONNECTION, "c", "connection_deleted_author"), ended);
+        }
+        assert_int_equal(freed_names_find(m->access, OWN, "ann"), level == 15 ? 5001 : 0);
+        controller_machine_free(m);
+    }
+}
+
+static void a_name_stays_freed_past_the_limit(void **state)
+{
+    (void)state;
+    struct controller_machine *m = apply_golden_entries(15);
+    assert_true(is_golden(m->access, ACCESS_FREED_NAMES, "users", "freed_names"));
+    static uint8_t others[FREED_NAMES_BYTES_MAX - 16];
+    for (size_t at = 8; at < sizeof others; at += 16) {
+        put_u64(others + at, at);
+        put_u64(others + at + 8, 6000);
+    }
+    struct controller_entry e = {.kind = CONTROLLER_ACCESS, .now_ms = 7000};
+    assert_null(freed_names_merge(m->access, others, 9, &e.access));
+    for (int repeat = 0; repeat < 2; repeat++) {
+        uint8_t *body = freed_names_merge(m->access, others, sizeof others, &e.access);
+        assert_int_equal(apply(m, &e), 0);
+        free(body);
+    }
+    assert_int_equal(freed_names_find(m->access, OTHER, "ann"), 0);
+    create_and_delete_user(m, "bob");
+    machine_through_snapshot(&m, 4 << 20);
+    assert_int_equal(freed_names_find(m->access, OWN, "bob"), 7000);
+    assert_int_equal(freed_names_find(m->access, OWN, "ann"), 5000);
+    assert_int_equal(freed_names_find(m->access, OTHER, "ann"), 5000);
+    controller_machine_free(m);
+}
+
+static struct caller pass_through_ticket(struct access_world *w, const struct caller *caller)
+{
+    struct ticket ticket;
+    struct caller holder;
+    const char *err;
+    assert_int_equal(ticket_issue(w->ring, w->env, caller, 2, &ticket, &err), 0);
+    assert_int_equal(ticket_open(w->ring, ticket.id, 1, &holder, ticket.secret), 0);
+    return holder;
+}
+
+/* A node can receive the deletion and the creation in one step. */
+static void connections_and_tickets_end_with_their_user(void **state)
+{
+    (void)state;
+    struct access_world w;
+    struct tls_peer peer = {.kind = TLS_PEER_USER, .account = OWN, .user = "ann"};
+    struct caller callers[2] = {0};
+    char err[ERR_MAX], id[ROLE_USER_ID_SIZE];
+    uint8_t body[100];
+    begin(&w);
+    put(&w, ACCESS_USER, OWN, "ann", "\x20\x01", 2);
+    struct access *before = access_make(w.state, w.ring, &own, NULL);
+    assert_int_equal(access_by_certificate(before, &peer, &callers[0], err), 0);
+    put(&w, ACCESS_USER, OWN, "ann", body, golden_read("user_recreated", body, sizeof body));
+    struct access *after = access_make(w.state, w.ring, &own, before);
+    peer.issued_ms = 5000;
+    assert_int_equal(access_by_certificate(after, &peer, &callers[1], err),
+                     SLUICE_E_UNAUTHENTICATED);
+    peer.issued_ms++;
+    assert_int_equal(access_by_certificate(after, &peer, &callers[1], err), 0);
+    for (unsigned is_new = 0; is_new <= 1; is_new++) {
+        const struct caller holder = pass_through_ticket(&w, &callers[is_new]);
+        const struct access_question q = {
+            .caller = &holder, .action = "kinesis:GetRecords", .resource = "*"};
+        assert_int_equal(access_still(after, &callers[is_new]), is_new);
+        assert_int_equal(access_still(after, &holder), is_new);
+        assert_int_equal(access_still(before, &holder), !is_new);
+        assert_int_equal(access_denies(after, &q, err), is_new ? 0 : SLUICE_E_DENIED);
+        assert_string_equal(role_format_caller_id(id, &holder), is_new ? "ann#5000" : "ann");
+    }
+    access_unref(before);
+    access_unref(after);
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +310,9 @@ int main(void)
         cmocka_unit_test(every_spelling_of_a_principal_is_retired),
         cmocka_unit_test(trust_ends_with_the_deletion_or_the_upgrade),
         cmocka_unit_test(each_tier_adds_an_eighth),
+        cmocka_unit_test(ownership_and_authorship_end_with_their_user),
+        cmocka_unit_test(a_name_stays_freed_past_the_limit),
+        cmocka_unit_test(connections_and_tickets_end_with_their_user),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
