@@ -112,16 +112,17 @@ def run_connection_kind(checker):
 def run_default_connection(checker):
     """A user who is denied a stream cannot set the default that its delivery relies on."""
     world, t = checker.world, checker.world.scratch.derive("stream")
-    world.create_connection(t.new, "WEBHOOK", "/", "secret")
+    world.create_connection(t.new, "WEBHOOK", "/", "secret", by_default=True)
     delivery = {"to": "WEBHOOK", "webhook": {}}
     t.change_job("CREATE", "DELIVERY", t.new, stream=t.stream, delivery=delivery, paused=True)
-    name = f"{t.new}-default"
 
-    def set_default(what, by_default, expected):
+    def set_default(what, by_default, expected, name=f"{t.new}-default"):
         request = connection(t, what, name)
         request["connection"] |= {"kind": "WEBHOOK", "secret": "new", "by_default": by_default}
         send(checker, f"connection_change {what} default={by_default}", request, expected)
 
+    world.grant(ALLOW_ALL)
+    set_default("UPDATE", False, OK, t.new)
     world.grant([*ALLOW_ALL, deny("kinesis:GetRecords", t.arn("stream"))])
     set_default("CREATE", True, DENIED)
     set_default("CREATE", False, OK)
