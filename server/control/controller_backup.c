@@ -17,6 +17,7 @@
 enum { PAGE_BYTES = 1 << 20 };
 
 struct backup_page {
+    bool with_freed_names;
     ProtobufCBinaryData *items;
     size_t n, bytes;
 };
@@ -133,6 +134,9 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
 
 static void add_object(struct backup_page *p, const struct access_object *o)
 {
+    if (o->type == ACCESS_FREED_NAMES && !p->with_freed_names) {
+        return;
+    }
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupObject object = SLUICE__BACKUP_OBJECT__INIT;
     object.type = (Sluice__BackupObject__Type)o->type;
@@ -175,12 +179,12 @@ static bool add_item_at(struct backup_page *p, const struct cluster_map *map, ui
     return false;
 }
 
-static void send_page(struct call *call, const struct cluster_map *map, uint32_t from,
+static void send_page(struct call *call, const struct cluster_map *map, const Sluice__Backup *m,
                       ProtobufCBinaryData root)
 {
     Sluice__BackupReply reply = SLUICE__BACKUP_REPLY__INIT;
-    struct backup_page p = {0};
-    uint32_t at = from;
+    struct backup_page p = {.with_freed_names = m->freed_names};
+    uint32_t at = m->from;
     bool more = true;
     while (more && p.bytes < PAGE_BYTES) {
         more = add_item_at(&p, map, at);
@@ -216,7 +220,7 @@ void lead_backup(struct call *call)
     code = code == SLUICE_E_OK ? keys_backup_root(c->o.keys, map->keys->root, m->to.data, box, &err)
                                : code;
     if (code == SLUICE_E_OK) {
-        send_page(call, map, m->from, (ProtobufCBinaryData){m->from == 0 ? sizeof box : 0, box});
+        send_page(call, map, m, (ProtobufCBinaryData){m->from == 0 ? sizeof box : 0, box});
     } else if (code == SLUICE_E_NOT_READY) {
         call_retry(call, code);
     } else {

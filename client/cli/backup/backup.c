@@ -83,6 +83,7 @@ static int fetch_pages(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__Ba
 {
     Sluice__Backup m = SLUICE__BACKUP__INIT;
     m.to = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)to};
+    m.freed_names = true;
     do {
         Sluice__BackupReply *page;
         int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, err, ERR_MAX);
