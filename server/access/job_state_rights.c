@@ -7,6 +7,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/jobs/descriptor.h"
+#include "server/access/iam_rights.h"
 #include "server/access/job_role.h"
 #include "server/access/job_tags.h"
 
@@ -14,12 +15,14 @@ struct job_state_check {
     const struct rights *rights;
     const struct job_state_question *q;
     const struct job_descriptor *descriptor;
+    char application[RIGHTS_ARN_MAX]; /* the ARN of the job's application */
     bool lasting;
+    const char *refused_arn;
     const char *refused; /* the first action that was denied; `err` has the reason */
     char *err;
 };
 
-static bool is_allowed(struct job_state_check *x, const char *action)
+static bool is_allowed_on(struct job_state_check *x, const char *action, const char *arn)
 {
     if (action == NULL) {
         return false;
@@ -28,7 +31,7 @@ static bool is_allowed(struct job_state_check *x, const char *action)
     struct caller caller = *x->q->caller;
     const struct access_question q = {.caller = &caller,
                                       .action = action,
-                                      .resource = x->q->arn,
+                                      .resource = arn,
                                       .account = x->q->account,
                                       .brings = r->brings,
                                       .now_ms = r->now_ms};
@@ -39,8 +42,16 @@ static bool is_allowed(struct job_state_check *x, const char *action)
         x->lasting = x->lasting && lasting;
         return true;
     }
-    x->refused = x->refused != NULL ? x->refused : action;
+    if (x->refused == NULL) {
+        x->refused = action;
+        x->refused_arn = arn;
+    }
     return false;
+}
+
+static bool is_allowed(struct job_state_check *x, const char *action)
+{
+    return is_allowed_on(x, action, x->q->arn);
 }
 
 static bool may_operate(struct job_state_check *x, enum job_operation operation)
@@ -121,26 +132,83 @@ static bool may_use_records(struct job_state_check *x)
     return false;
 }
 
+/* Checks the action that the request needs on any application or stream. Permissions on the job
+ * are needed in addition, and do not replace it. */
+static bool may_send_request(struct job_state_check *x)
+{
+    const struct job_state_question *q = x->q;
+    for (const struct action *a = q->choice->any; a->name != NULL; a++) {
+        bool allowed = false;
+        if (q->kind->has_items) {
+            allowed = a->on != ACTION_ON_CONSUMER && is_allowed_on(x, a->name, x->application);
+        } else if (a->on == ACTION_ON_STREAM &&
+                   job_tags_stream_action(x->rights->map, q->account, x->descriptor, q->job,
+                                          a->name) == NULL) {
+            bool exchanges_rows =
+                x->descriptor == &query_descriptor && strstr(a->name, "Record") != NULL;
+            allowed = is_allowed(x, exchanges_rows ? "sluice:RunJobs" : a->name);
+        }
+        if (allowed) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_pass_role(struct job_state_check *x, const Sluice__JobInfo *job,
+                          const Sluice__RoleInfo *role)
+{
+    struct job_principal p;
+    job_principal_init(&p, x->rights->region, x->q->account, job, x->q->job);
+    if (role == NULL || iam_rights_pass_role(x->rights, x->q->caller, x->q->account, role,
+                                             p.service, p.arn, x->err) == 0) {
+        return true;
+    }
+    x->refused = "iam:PassRole";
+    x->refused_arn = x->q->arn;
+    return false;
+}
+
+/* Checks iam:PassRole as an update does. A mapping follows its function's current role. */
+static bool may_pass_roles(struct job_state_check *x)
+{
+    const struct rights *r = x->rights;
+    const char *account = x->q->account;
+    Sluice__JobInfo *job = read_owner(x);
+    bool allowed = true;
+    if (job != NULL && job_has_role(job)) {
+        Sluice__JobInfo *function =
+            job->mapping != NULL ? job_role_read_function(r->map, account, job) : NULL;
+        const Sluice__JobInfo *holder = function != NULL ? function : job;
+        const char *output =
+            job->owner->bound_output_role != 0 ? strrchr(job->output_role, '/') : NULL;
+        allowed =
+            may_pass_role(x, job, job_role_find(r->access, account, holder)) &&
+            (output == NULL || may_pass_role(x, job, role_find(r->access, account, output + 1)));
+        sluice__job_info__free_unpacked(function, NULL);
+    }
+    sluice__job_info__free_unpacked(job, NULL);
+    x->lasting = false;
+    return allowed;
+}
+
+static bool may_update(struct job_state_check *x)
+{
+    return may_operate(x, x->descriptor == &layer_descriptor ? JOB_OP_PUBLISH : JOB_OP_UPDATE) &&
+           may_pass_roles(x) && !is_denied_source(x);
+}
+
 /* Starting a query includes choosing its position, as in AWS. For other jobs a reset is like an
- * update. Policies for earlier releases forbid a reset on the job's application. */
+ * update. */
 static bool may_reset(struct job_state_check *x)
 {
-    const char *region = x->rights->region;
-    char arn[RIGHTS_ARN_MAX];
-    snprintf(arn, sizeof arn, "arn:%s:sluice:%s:%s:application/%s:%s", aws_partition(region),
-             region, x->q->account, x->descriptor->noun, x->q->job);
-    bool allowed = x->descriptor == &query_descriptor
-                       ? may_operate(x, JOB_OP_RESUME)
-                       : may_operate(x, JOB_OP_UPDATE) && !is_denied_source(x);
-    return allowed && !is_denied(x, "sluice:ResetApplication", arn);
+    return x->descriptor == &query_descriptor ? may_operate(x, JOB_OP_RESUME) : may_update(x);
 }
 
 /* The state holds source records and steers workers that have another user's permissions. */
 static bool may_access_raw_state(struct job_state_check *x)
 {
-    return is_allowed(x, "sluice:RunJobs") &&
-           may_operate(x, x->descriptor == &layer_descriptor ? JOB_OP_PUBLISH : JOB_OP_UPDATE) &&
-           may_operate(x, JOB_OP_DESCRIBE) && !is_denied_source(x);
+    return is_allowed(x, "sluice:RunJobs") && may_update(x) && may_operate(x, JOB_OP_DESCRIBE);
 }
 
 static bool decide_request(struct job_state_check *x)
@@ -150,12 +218,12 @@ static bool decide_request(struct job_state_check *x)
         return true;
     }
     if (c == actions_describing() || c == actions_looking()) {
-        return may_operate(x, JOB_OP_DESCRIBE);
+        return may_operate(x, JOB_OP_DESCRIBE) && (x->q->kind->has_items || may_send_request(x));
     }
     if (c == actions_of_shard(FRAME_APPLICATION_RESET)) {
-        return may_reset(x);
+        return may_reset(x) && may_send_request(x);
     }
-    return x->refused == NULL && may_access_raw_state(x);
+    return x->refused == NULL && may_access_raw_state(x) && may_send_request(x);
 }
 
 int job_state_rights_check(const struct rights *r, const struct job_state_question *q,
@@ -164,6 +232,9 @@ int job_state_rights_check(const struct rights *r, const struct job_state_questi
     struct job_state_check x = {
         .rights = r, .q = q, .descriptor = job_descriptor_find((int)q->kind->job), .lasting = true};
     x.err = err;
+    x.refused_arn = q->arn;
+    snprintf(x.application, sizeof x.application, "arn:%s:sluice:%s:%s:application/%s:%s",
+             aws_partition(r->region), r->region, q->account, x.descriptor->noun, q->job);
     bool allowed = decide_request(&x);
     if (lasting != NULL) {
         *lasting = x.lasting;
@@ -171,7 +242,7 @@ int job_state_rights_check(const struct rights *r, const struct job_state_questi
     if (!allowed) {
         snprintf(asked->action, sizeof asked->action, "%s",
                  x.refused != NULL ? x.refused : q->choice->any[0].name);
-        snprintf(asked->resource, sizeof asked->resource, "%s", q->arn);
+        snprintf(asked->resource, sizeof asked->resource, "%s", x.refused_arn);
     }
     return allowed ? SLUICE_E_OK : SLUICE_E_DENIED;
 }

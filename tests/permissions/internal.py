@@ -2,8 +2,9 @@
 
 import json
 
-from common import ACCOUNT, DENIED, INVALID, NOT_FOUND, OK
+from common import ACCOUNT, DENIED, INVALID, NOT_FOUND, OK, wait_for
 from entry import Entry, allow, deny
+from job_changes import add_mapping
 from table_native import native, put
 from table_native_jobs import action, create, settings
 from tenant import ARN_FORMS, SHARD
@@ -41,9 +42,11 @@ def job_entries(kind):
         return OK if response.outcome == INVALID else response.outcome
 
     reset = f"{action(kind, 'RESUME')} {noun}" if kind == "QUERY" else update + source
+    reset += f";sluice:ResetApplication state.{noun}"
+    edit = f"sluice:RunJobs {noun};sluice:UseApplication state.{noun}"
     return [
         entry("items read", describe, {"prefix": b"j/l/".hex(), "limit": 100}, shows="log"),
-        entry("items write", f"sluice:RunJobs {noun};{update};{describe}{source}", WRITE),
+        entry("items write", f"{edit};{update};{describe}{source}", WRITE),
         entry("application_reset of", reset, START, verdict=reset_verdict),
     ]
 
@@ -120,6 +123,30 @@ def send(checker, column, target, request, expected, user="holder"):
     return checker.cell(entry, column, checker.world.users[user], message, expected)
 
 
+def run_job_permissions(checker):
+    """Permissions on a job replace neither a request's own action nor iam:PassRole."""
+    world, t = checker.world, checker.world.victim
+    world.grant([allow(["firehose:*", "sluice:RunJobs"], "*")])
+    for name in internal_streams(t)["delivery"]:
+        for label, fields in SHARD_REQUESTS:
+            if label not in ("items read", "application"):
+                request = "native", label, t.shard(name) | fields
+                send(checker, "job permissions only", name, request, {DENIED})
+    t = world.scratch.derive("role bound_function")
+    name = f"@mapping:{add_mapping(t, t.bound_function)}"
+    describe = (
+        "native",
+        world.users["everything"],
+        "stream_describe",
+        {"account": ACCOUNT, "name": name},
+    )
+    wait_for("the mapping's application", lambda: world.send(*describe).outcome == OK)
+    for role, expected in (t.arn("role"), {DENIED}), (t.arn("new_role"), {OK, INVALID}):
+        world.grant([*ALLOW_ALL, deny("iam:PassRole", role)])
+        for label, fields in ("application_reset", START), ("items write", WRITE):
+            send(checker, "changer", name, ("native", label, t.shard(name) | fields), expected)
+
+
 def run_owner(checker, owner, names):
     world, t = checker.world, checker.world.victim
     for case, policy in wildcard_policies(t, owner).items():
@@ -182,3 +209,4 @@ def run(checker):
             if send(checker, "everything", name, request, None, "everything").outcome == OK:
                 checker.report(f"{request[0]} {request[1]}", "everything", f"accepts {name}")
     checker.check_state("internal streams", "one of the refused users")
+    run_job_permissions(checker)

@@ -125,6 +125,10 @@ class Tenant:
         if what.startswith("channel."):  # the delivery that implements a channel
             name = getattr(self, what.removeprefix("channel."))
             return f"arn:aws:firehose:{REGION}:{self.account}:deliverystream/channel.{name}"
+        if what.startswith("state."):  # the application of a job
+            noun = what.removeprefix("state.")
+            name = f"{noun}:{getattr(self, noun)}"
+            return f"arn:aws:sluice:{REGION}:{self.account}:application/{name}"
         if kind == "streams":  # all log streams of a log group
             return self.arn("new_log" if what == "new_streams" else "log") + ":*"
         if kind == "consumer":
