@@ -9,6 +9,7 @@
 #include "proto/error.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
+#include "server/access/access_identity.h"
 #include "server/access/request_context.h"
 #include "server/access/role.h"
 
@@ -75,6 +76,7 @@ static void ask(struct question *x, const struct access *a, const struct access_
     if (q->brings != NULL) {
         x->r.more = q->brings->values;
         x->r.n_more = q->brings->n;
+        x->r.tags_pending = q->brings->tags_pending;
     }
     if (caller_is_role(c)) {
         add_role_keys(x, a, c);
@@ -342,6 +344,25 @@ int access_denies(const struct access *a, const struct access_question *q, char 
     free(x.names);
     enum policy_of of = own ? OF_IDENTITY : resource ? OF_RESOURCE : OF_ENDPOINT;
     return own || resource || endpoint ? refuse(a, q, of, true, why) : code;
+}
+
+int access_identity_denies(const struct access *a, const struct access_question *q, bool *lasting,
+                           char err[ERR_MAX])
+{
+    const struct access_unit *user = find_principal(a, q);
+    if (user == NULL || (q->brings != NULL && q->brings->failed)) {
+        return access_allows(a, q, NULL, err);
+    }
+    struct question x;
+    ask(&x, a, q, q->account);
+    int code = SLUICE_E_OK;
+    if (evaluate_identity(a, user, &x.r, lasting) == POLICY_DENIES) {
+        code = refuse(a, q, OF_IDENTITY, true, err);
+    } else if (user->role != NULL) {
+        code = check_role_limits(a, q, user, &x.r, false, lasting, err);
+    }
+    free(x.names);
+    return code;
 }
 
 int access_resource_denies(const struct access *a, const struct access_question *q,

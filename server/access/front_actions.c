@@ -4,6 +4,10 @@
 #include "proto/aws_partition.h"
 #include "proto/internal_stream.h"
 #include "proto/lease_table.h"
+#include "server/access/request_context.h"
+
+/* From this level on, every front authorizes a request again with its table's tags. */
+enum { FEATURE_LEVEL_TABLE_TAGS = 15 };
 
 #define USE(name) (1u << FRONT_USE_##name)
 #define TABLE_CHANGE (USE(TABLE_READ) | USE(TABLE_WRITE))
@@ -83,7 +87,10 @@ bool front_action_allows(const struct rights *r, const struct front_request *q)
         return kind->job == SLUICE__JOB_KIND__QUERY &&
                rights_on_job(r, q->caller, q->action, q->account, (int)kind->job, key, NULL) == 0;
     }
+    const struct request_context context = {.tags_pending =
+                                                r->map->level >= FEATURE_LEVEL_TABLE_TAGS};
     const struct access_question question = {.caller = q->caller,
+                                             .brings = &context,
                                              .action = q->action,
                                              .resource = q->resource,
                                              .account = q->account,

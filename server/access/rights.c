@@ -10,6 +10,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
 #include "proto/unpack.h"
+#include "server/access/access_identity.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/front_actions.h"
@@ -272,7 +273,8 @@ static int check_key_denial(const struct rights *r, struct caller caller, const 
     const struct access_question q = {.caller = &caller, .action = action, .resource = key->arn,
                                       .account = key->account, .carries = key->carries,
                                       .brings = r->brings, .now_ms = r->now_ms};
-    return access_resource_denies(r->access, &q, key->carries, lasting, err);
+    int code = access_resource_denies(r->access, &q, key->carries, lasting, err);
+    return code != 0 ? code : access_identity_denies(r->access, &q, lasting, err);
 }
 
 /* The cluster's own key needs no permission. */
@@ -286,14 +288,19 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
     }
     const struct cluster_key *k = r->map->keys != NULL ? cluster_keys_find(r->map->keys, s->key) : NULL;
     bool strict = access_strict_keys(r->access);
-    if (k == NULL || k->own || (!strict && k->resource.policy == NULL)) {
+    if (k == NULL || k->own) {
         return 0; /* one that is gone opens nothing, whoever asks */
     }
     struct thing stream = {.arn = "*"}, key = {.arn = "*"};
     of_stream(r, s->account, s->name, s, &stream);
     known_key(r, k, k->account, &key);
     char service[96];
-    snprintf(service, sizeof service, "kinesis.%.64s.amazonaws.com", r->region);
+    const char *job;
+    const struct internal_kind *kind = internal_stream_find(s->name, &job);
+    /* Existing policies for strict keys allow a delivery's direct puts through Kinesis. */
+    bool firehose = !strict && kind != NULL && kind->job == SLUICE__JOB_KIND__DELIVERY;
+    snprintf(service, sizeof service, "%s.%.64s.amazonaws.com", firehose ? "firehose" : "kinesis",
+             r->region);
     struct request_context brings;
     request_context_init(&brings);
     request_context_service(&brings, service);

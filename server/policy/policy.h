@@ -61,6 +61,8 @@ struct policy_request {
     unsigned n_more;
     const char *role, *session;      /* names, if the caller is a role; otherwise NULL */
     const char *service;             /* "lambda.amazonaws.com", if a service calls; otherwise NULL */
+    /* Skips each Deny with a condition on tags. The request must be evaluated again with them. */
+    bool tags_pending;
 };
 
 /* What one policy says. *lasting (may be NULL) is set to false if the same caller, coming by the same way (address, TLS, endpoint), may get another answer for this action and resource later: a

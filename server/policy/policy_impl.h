@@ -51,6 +51,8 @@ struct policy { struct arena arena; const struct policy_statement *statements; u
 
 /* Returns the key's number, or POLICY_KEYS if it is not in policy_keys. */
 enum policy_key policy_key_find(const char *key);
+/* Returns true if the key refers to the tags of the resource or of the request. */
+bool policy_key_is_tag(const char *key);
 /* Returns false and fills `err` if the statement relies on a key that no request has. */
 bool policy_check_keys(const struct policy_statement *s, enum policy_use use, char err[ERR_MAX]);
 

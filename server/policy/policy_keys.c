@@ -132,15 +132,10 @@ bool policy_denies_by_name(const struct policy *p, const char *action)
     return false;
 }
 
-/* Tables have tags, but their requests are authorized without them. */
-static bool needs_table_tags(const struct policy_statement *s, const char *key)
+bool policy_key_is_tag(const char *key)
 {
-    bool tables = false;
-    for (unsigned i = 0; !s->actions.negated && i < s->actions.n; i++) {
-        tables = tables || names_service(s->actions.v[i].pattern, "dynamodb:");
-    }
-    return tables && (key_of(key, POLICY_KEY_OF_TAGS) || key_of(key, POLICY_KEY_OF_REQUEST_TAGS) ||
-                      strcasecmp(key, "aws:TagKeys") == 0);
+    return key_of(key, POLICY_KEY_OF_TAGS) || key_of(key, POLICY_KEY_OF_REQUEST_TAGS) ||
+           strcasecmp(key, "aws:TagKeys") == 0;
 }
 
 static bool is_source_key(const char *key)
@@ -167,12 +162,6 @@ bool policy_check_keys(const struct policy_statement *s, enum policy_use use, ch
                 err,
                 "the key %.80s is never set on requests, so this Deny would not work as written",
                 c->key);
-        }
-        if (!s->allow && needs_table_tags(s, c->key)) {
-            return err_fail(err,
-                            "the key %.80s is not set for dynamodb: actions, so this Deny would "
-                            "not work as written: name the tables instead",
-                            c->key);
         }
         if (!known && holds_without(c)) {
             return err_fail(err,

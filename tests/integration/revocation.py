@@ -121,9 +121,11 @@ def grant_and_delete():
             FunctionName="f", StatementId=f"s{i}", Action="lambda:*", Principal=IAM + name
         )
     sluice("user", "delete", "early")
-    # Only earlier versions accept this policy.
-    outdated = document("Deny", "dynamodb:*", Condition={"Null": {"aws:ResourceTag/a": "false"}})
-    sluice.run("policy", "set", "outdated", "-", text=outdated)
+
+
+def store_outdated():
+    """Stores a policy that is valid only while the node's region is in another partition."""
+    sluice("policy", "set", "outdated", "-", text=document("Deny", "*", "arn:aws-cn:kinesis:*:*:*"))
 
 
 def check_grants(name, denied):
@@ -245,12 +247,6 @@ def denials():
         error_of(kms.encrypt, KeyId=key, Plaintext=b"x", EncryptionContext={"a": "b\0c"}),
     )
     by_tag = {"StringEquals": {"aws:ResourceTag/env": "live"}}
-    refusal = error_of(
-        iam.create_policy,
-        PolicyName="t",
-        PolicyDocument=document("Deny", "dynamodb:*", Condition=by_tag),
-    )
-    check("the tags of tables are refused", "dynamodb:" in refusal, refusal)
     policy = json.loads(document("Deny", "*", None, Principal="*", Condition=by_tag))
     policy["Statement"].append({"Effect": "Allow", "Action": "*", "Principal": "*"})
     iam.create_role(
@@ -260,6 +256,94 @@ def denials():
     )
     _, output = sluice.run("function", "create", "g", "--http", "unused", "--role", "live")
     check("a role's tags apply to jobs", "trust policy" in output, output)
+
+
+def restrict(user, denial):
+    """Allows the user everything except what the Deny statement with these members matches."""
+    policy = json.loads(document("Allow"))
+    policy["Statement"].append({"Effect": "Deny", "Resource": "*", **denial})
+    status, output = sluice.run("policy", "set", user, "-", text=json.dumps(policy))
+    check("the Deny is accepted", status == 0, output)
+
+
+def table_definition(name, **tags):
+    return {
+        "TableName": name,
+        "KeySchema": [{"AttributeName": "k", "KeyType": "HASH"}],
+        "AttributeDefinitions": [{"AttributeName": "k", "AttributeType": "S"}],
+        "BillingMode": "PAY_PER_REQUEST",
+        "Tags": [{"Key": key, "Value": value} for key, value in tags.items()],
+    }
+
+
+def table_tags():
+    db = client("dynamodb", sluice.add_user("tables", ("Allow", "*", "*")))
+    live, plain, row = "app", "app-CoordinatorState", {"k": {"S": "a"}}
+    arn = db.create_table(**table_definition(live, env="live"))["TableDescription"]["TableArn"]
+    db.create_table(**table_definition(plain))
+
+    def denied(table):
+        calls = [
+            error_of(db.describe_table, TableName=table),
+            error_of(db.scan, TableName=table),
+            error_of(db.put_item, TableName=table, Item=row),
+            error_of(db.batch_get_item, RequestItems={table: {"Keys": [row]}}),
+        ]
+        return {"AccessDenied" in error or error or False for error in calls}
+
+    for actions in {"Action": "*"}, {"NotAction": "iam:*"}, {"Action": "dynamodb:*"}:
+        for test, closed, other in ("StringEquals", live, plain), ("StringNotEquals", plain, live):
+            restrict("tables", actions | {"Condition": {test: {"aws:ResourceTag/env": "live"}}})
+            seen = [denied(closed), denied(other)]
+            check(f"a table's tags: {actions} {test}", seen == [{True}, {False}], seen)
+            both = [{"Put": {"TableName": name, "Item": row}} for name in (closed, other)]
+            check("a transaction", is_denied(db.transact_write_items, TransactItems=both))
+    check("deleting a table", is_denied(db.delete_table, TableName=plain))
+    for test in "StringEquals", "StringNotEquals":
+        restrict("tables", {"Action": "*", "Condition": {test: {"aws:RequestTag/env": "a"}}})
+        seen = [is_denied(db.create_table, **table_definition(test + v, env=v)) for v in "ab"]
+        check(f"a request's tags: {test}", seen == ["Not" not in test, "Not" in test], seen)
+    by_key = {"ForAnyValue:StringEquals": {"aws:TagKeys": "env"}}
+    restrict("tables", {"Action": "*", "Condition": by_key})
+    seen = [is_denied(db.untag_resource, ResourceArn=arn, TagKeys=[k]) for k in ("env", "x")]
+    check("the keys of tags", seen == [True, False], seen)
+    grant = document("Allow", Condition={"StringEquals": {"aws:ResourceTag/env": "live"}})
+    sluice("policy", "set", "tables", "-", text=grant)
+    check("a tag grants nothing", denied(live) == {True})
+
+
+def key_denials():
+    user = sluice.add_user("keys", ("Allow", "*", "*"))
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    for stream in "customer", "cluster", "default":
+        create_stream(stream)
+    for stream, key_id in ("customer", key), ("cluster", "alias/aws/kinesis"):
+        kinesis.start_stream_encryption(StreamName=stream, EncryptionType="KMS", KeyId=key_id)
+        sluice("put", stream, text="x\n")
+
+    def denied(stream):
+        return [
+            put_is_denied(client("kinesis", user), stream),
+            sluice.run("get", stream, user=user)[0] != 0,
+        ]
+
+    via = {"kms:ViaService": "kinesis.us-east-1.amazonaws.com"}
+    for denial, expected in [
+        ({"Action": "kms:GenerateDataKey", "Resource": key}, [True, False]),
+        ({"Action": "kms:Decrypt", "Resource": key}, [False, True]),
+        ({"Action": "kms:*", "Resource": key + "0"}, [False, False]),
+        ({"Action": "kms:*", "Condition": {"StringEquals": via}}, [True, True]),
+        ({"Action": "kms:*", "Condition": {"StringNotEquals": via}}, [False, False]),
+        ({"NotAction": "kinesis:*"}, [True, True]),
+    ]:
+        restrict("keys", denial)
+        check(f"a user's Deny on a key: {denial}", denied("customer") == expected)
+    check("streams without a customer key", not any(denied("cluster") + denied("default")))
+    iam.create_role(RoleName="keys", AssumeRolePolicyDocument=trust("root"))
+    sluice("role", "attach", "keys", "administrator")
+    iam.put_role_policy(RoleName="keys", PolicyName="p", PolicyDocument=document("Deny", "kms:*"))
+    seen = [put_is_denied(assume("keys"), stream) for stream in ("customer", "cluster")]
+    check("a role's Deny on a key", seen == [True, False], seen)
 
 
 # ---- limits ----

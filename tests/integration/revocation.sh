@@ -14,12 +14,12 @@ mkdir "$work/store"
 echo "$SLUICE_SECRET" >"$work/passphrase"
 store=("file://$work/store/backup" --passphrase-file "$work/passphrase")
 
-switch_node() { # NAME
+switch_node() { # NAME [OPTION...]
     if [ -n "${single_pid:-}" ]; then
         kill "$single_pid"
         await_end "$single_pid" 10
     fi
-    single_start "$work/$1" --limits off --tls off --auth on \
+    single_start "$work/$1" --limits off --tls off --auth on "${@:2}" \
         --administrator "$work/administrator" --store-directory "$work/store" --time-scale 60
     must "node $1 is ready" until_ok 10 single_ready
 }
@@ -32,10 +32,8 @@ must "the first policies" run_parts grant_and_delete
 must "a backup of them" "$sluice" cluster backup "$work/old"
 switch_node first
 must "a continuous backup" "$sluice" store set "${store[@]}"
+check "a Deny on tables and keys" run_parts table_tags key_denials
 check "after a restart" run_parts recreate denials full_job deleted_stream full_state
-if [ $# -gt 0 ]; then
-    check "an outdated policy is reported" grep -q "as written.*policy=outdated" "$work/first/log"
-fi
 must "a backup of the full state" "$sluice" cluster backup "$work/full"
 
 switch_node old-file
@@ -47,3 +45,9 @@ check "after that restore" run_parts restored
 switch_node from-store
 check "the continuous backup is restored" "$sluice" cluster restore "${store[@]}"
 check "after that restore" run_parts restored
+
+sluiced=${1:-$sluiced} switch_node moved --region cn-north-1
+must "a policy for that region" run_parts store_outdated
+switch_node moved
+check "an outdated policy is reported" \
+    until_ok 10 grep -q "as written.*policy=outdated" "$work/moved/log"

@@ -199,11 +199,25 @@ static bool load_items(struct dynamodb_request *w, const Sluice__ItemsReply *rep
     return true;
 }
 
+/* A write that may have been applied was authorized, and must not be reported as denied. */
+static bool authorize_changes(struct dynamodb_request *w)
+{
+    const struct change_set *set = w->state;
+    for (size_t i = 0; i < set->n && !set->maybe_written; i++) {
+        const struct dynamodb_change *x = &set->changes[i];
+        dynamodb_set_action(w, x->operation, x->table->name.table, NULL);
+        if (!dynamodb_authorize(w, x->table->definition)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void on_read(struct dynamodb_request *w, const struct sluice_result *r)
 {
     struct change_set *set = w->state;
     const Sluice__ItemsReply *reply = dynamodb_items_reply(w, r);
-    if (reply == NULL || !load_items(w, reply)) {
+    if (reply == NULL || !load_items(w, reply) || !authorize_changes(w)) {
         return;
     }
     enum outcome before = set->maybe_written ? outcome_of(set) : OUTCOME_NOT_DONE;
@@ -310,6 +324,7 @@ bool change_set_add(struct dynamodb_request *w, const char *operation,
     set->changes = xrealloc(set->changes, (set->n + 1) * sizeof *set->changes);
     struct dynamodb_change *x = &set->changes[set->n++];
     *x = *change;
+    x->operation = operation;
     x->table = table;
     if (!attributes_normalize(x->attributes, err) ||
         !expressions_compile(&x->expressions, x->input, err)) {

@@ -16,6 +16,7 @@ struct changed_table {
 
 struct dynamodb_change {
     enum change_kind kind;
+    const char *operation; /* the name of its permission */
     struct changed_table *table;
     const char *table_as_named; /* its name or ARN in the request */
     json_t *input;              /* the part of the request that describes this change */

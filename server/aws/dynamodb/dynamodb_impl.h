@@ -44,16 +44,20 @@ void dynamodb_fail(struct dynamodb_request *w, const char *exception, const char
 /* Fails with ValidationException. Returns false. */
 bool dynamodb_fail_invalid(struct dynamodb_request *w, const char *message);
 void dynamodb_fail_native(struct dynamodb_request *w, const struct sluice_result *r);
+/* Sets w->action and w->resource. `index` may be NULL. */
+void dynamodb_set_action(struct dynamodb_request *w, const char *operation, const char *table,
+                         const char *index);
 
 /* ---- inputs: these fail the request if they return false ---- */
 
 /* Checks the types and enumerated values of the members of a request, or of a part of one, and
  * removes the members that are null. */
 bool dynamodb_check_members(struct dynamodb_request *w, json_t *input);
-/* Checks that the caller may run `operation` on the table or its index, which may be NULL. */
-bool dynamodb_authorize(struct dynamodb_request *w, const char *operation, const char *table,
-                        const char *index);
-/* Parses a table's name or ARN into w->name, and calls dynamodb_authorize(). */
+/* Authorizes w->action on w->resource with the tags of the request and of the table's definition,
+ * which is NULL if there is no table. */
+bool dynamodb_authorize(struct dynamodb_request *w, const json_t *definition);
+/* Parses a table's name or ARN into w->name, sets the action and authorizes it without tags. The
+ * operation must call dynamodb_authorize() before it returns or changes anything. */
 bool dynamodb_use_table(struct dynamodb_request *w, const char *operation, const char *name,
                         const char *index);
 /* Decodes a table's stored definition into w->definition. A table that is being deleted counts as

@@ -5,6 +5,7 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "server/access/front_actions.h"
+#include "server/access/request_context.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/state/controller_machine.h"
 
@@ -85,19 +86,84 @@ void table_arn(const struct call *c, const char *table, char out[TABLE_ARN_SIZE]
              aws_partition(call_region(c)), call_region(c), c->account, table);
 }
 
-bool dynamodb_authorize(struct dynamodb_request *w, const char *operation, const char *table,
-                        const char *index)
+void dynamodb_set_action(struct dynamodb_request *w, const char *operation, const char *table,
+                         const char *index)
 {
     char arn[TABLE_ARN_SIZE];
     table_arn(w->c, table, arn);
     snprintf(w->action, sizeof w->action, "dynamodb:%s", operation);
     snprintf(w->resource, sizeof w->resource, "%s%s%.200s", arn, index != NULL ? "/index/" : "",
              index != NULL ? index : "");
-    if (call_may(w->c, w->action, w->resource)) {
+}
+
+static bool authorize_action(struct dynamodb_request *w, const struct map_resource *table,
+                             const struct request_context *context)
+{
+    struct call *c = w->c;
+    const struct access *access = c->k->lane->access;
+    const struct access_question q = {.caller = &c->caller,
+                                      .action = w->action,
+                                      .resource = w->resource,
+                                      .account = c->account,
+                                      .carries = table,
+                                      .brings = context,
+                                      .now_ms = env_wall_ms(c->k->env)};
+    char err[ERR_MAX] = "The caller is no longer a user of this cluster.";
+    if (access_still(access, &c->caller) && access_allows(access, &q, NULL, err) == 0) {
         return true;
     }
+    struct call_right denied = {0};
+    snprintf(denied.action, sizeof denied.action, "%s", w->action);
+    snprintf(denied.resource, sizeof denied.resource, "%s", w->resource);
+    snprintf(denied.account, sizeof denied.account, "%.12s", c->account);
     dynamodb_request_free(w);
+    kinesis_denied(c, &denied, err);
     return false;
+}
+
+static struct span json_span(const json_t *v)
+{
+    return (struct span){json_is_string(v) ? json_string_value(v) : "", json_string_length(v)};
+}
+
+/* Ignores members that the operation does not use, so that they cannot satisfy a condition. */
+static void add_request_tags(const struct dynamodb_request *w, struct request_context *context)
+{
+    if (dynamodb_word_in(w->c->op->name, "CreateTable TagResource")) {
+        const json_t *tags = json_object_get(w->input, "Tags");
+        for (size_t i = 0; i < json_array_size(tags); i++) {
+            const json_t *tag = json_array_get(tags, i);
+            request_context_tag(context, json_span(json_object_get(tag, "Key")),
+                                json_span(json_object_get(tag, "Value")));
+        }
+    } else if (strcmp(w->c->op->name, "UntagResource") == 0) {
+        const json_t *keys = json_object_get(w->input, "TagKeys");
+        for (size_t i = 0; i < json_array_size(keys); i++) {
+            request_context_untag(context, json_span(json_array_get(keys, i)));
+        }
+    }
+}
+
+bool dynamodb_authorize(struct dynamodb_request *w, const json_t *definition)
+{
+    struct map_tag tags[TAGS_MAX];
+    struct map_resource table = {.tags = tags};
+    json_t *stored = json_object_get(definition, LEASE_TABLE_TAGS), *value;
+    const char *key;
+    json_object_foreach(stored, key, value)
+    {
+        if (table.n_tags < TAGS_MAX) {
+            tags[table.n_tags++] =
+                (struct map_tag){(char *)(uintptr_t)key, (char *)(uintptr_t)json_span(value).p};
+        }
+    }
+    struct request_context context;
+    request_context_init(&context);
+    add_request_tags(w, &context);
+    request_context_finish(&context);
+    bool allowed = authorize_action(w, &table, &context);
+    request_context_deinit(&context);
+    return allowed;
 }
 
 /* Returns true if the account of an ARN, which ends at `end`, is the caller's. */
@@ -125,5 +191,6 @@ bool dynamodb_use_table(struct dynamodb_request *w, const char *operation, const
     snprintf(w->name.table, sizeof w->name.table, "%s", table);
     snprintf(w->name.stream, sizeof w->name.stream, "%c%.*s", APPLICATION_MARK, (int)application,
              table);
-    return dynamodb_authorize(w, operation, w->name.table, index);
+    dynamodb_set_action(w, operation, w->name.table, index);
+    return authorize_action(w, NULL, &(struct request_context){.tags_pending = true});
 }

@@ -121,7 +121,8 @@ void table_list(struct dynamodb_request *w)
 {
     const json_t *given = json_object_get(w->input, "Limit");
     json_int_t limit = given != NULL ? json_integer_value(given) : LIST_PAGE_MAX;
-    if (!dynamodb_authorize(w, "ListTables", "*", NULL)) {
+    dynamodb_set_action(w, "ListTables", "*", NULL);
+    if (!dynamodb_authorize(w, NULL)) {
         return;
     }
     if (limit < 1 || limit > LIST_PAGE_MAX) {

@@ -252,7 +252,8 @@ static void on_scanned_table_read(struct dynamodb_request *w, const struct sluic
 {
     struct lease_scan *s = w->state;
     const Sluice__ItemsReply *reply = dynamodb_items_reply(w, r);
-    if (reply == NULL || !dynamodb_load_definition(w, reply->items[0], false)) {
+    if (reply == NULL || !dynamodb_load_definition(w, reply->items[0], false) ||
+        !dynamodb_authorize(w, w->definition)) {
         return;
     }
     const json_t *start = json_object_get(w->input, "ExclusiveStartKey");

@@ -83,7 +83,8 @@ static void on_definition_read(struct dynamodb_request *w, const struct sluice_r
     const struct definition_steps *steps = w->state;
     const Sluice__ItemsReply *reply = dynamodb_items_reply(w, r);
     bool deleting_ok = steps->edit == NULL || steps->edit == definition_begin_deletion;
-    if (reply == NULL || !dynamodb_load_definition(w, reply->items[0], deleting_ok)) {
+    if (reply == NULL || !dynamodb_load_definition(w, reply->items[0], deleting_ok) ||
+        !dynamodb_authorize(w, w->definition)) {
         return;
     }
     if (steps->edit == NULL || definition_is_deleting(w->definition)) {
@@ -175,7 +176,7 @@ void table_create(struct dynamodb_request *w)
     w->definition =
         json_pack("{s:I}", "CreationDateTime", (json_int_t)(env_wall_ms(w->c->k->env) / 1000));
     if (dynamodb_use_table(w, "CreateTable", dynamodb_string(w->input, "TableName"), NULL) &&
-        edit_definition(w, definition_create)) {
+        dynamodb_authorize(w, NULL) && edit_definition(w, definition_create)) {
         create_application(w);
     }
 }
