@@ -317,6 +317,37 @@ def a_new_table_keeps_the_state_and_a_reset_fails_nothing():
         check("a reset reports no errors", rows("l_errors") == [])
 
 
+def unreachable_table(name):
+    address = ("--address", "127.0.0.1:9/none", "--user", "nobody")
+    sluice("connection", "create", name, "--kind", "postgres", *address, secret="unused")
+    source = "items(item BIGINT, price BIGINT)=postgres:SELECT 1"
+    return "--table", source, "--connection", f"items={name}"
+
+
+def check_reason(name, text):
+    shown = until(lambda: text in describe(name)["reason"])
+    check(f"the status has '{text}'", shown, describe(name)["reason"])
+
+
+def rows_wait_for_a_table_of_another_format():
+    create_streams("p")
+    put_ids("p", 0, 100)
+    sql = "INSERT INTO p_out SELECT id, price FROM p JOIN items USING (item)"
+    sluice("query", "create", "p", sql, *table(1))
+    path = Path(directory, "items.jsonl")
+    path.write_text('{"item": 1, "price": 2}\n', encoding="utf-8")
+    with worker():
+        await_status("p", "records_out", 100)
+        sluice("query", "update", "p", *unreachable_table("p"))
+        check_reason("p", "cannot load table")
+        put_ids("p", 100, 200)
+        time.sleep(2)  # lets a query that does not wait read them
+        sluice("query", "update", "p", "--table", f"items={path}")
+        check_ids("no record is lost", lambda: rows("p_out"), 200)
+        check("each has its table", all(r["price"] == 1 + r["id"] // 100 for r in rows("p_out")))
+        check_counts("p", 200, 0)
+
+
 class Function(http.server.BaseHTTPRequestHandler):
     """Counts a window's records in a state that is too large for a checkpoint's note."""
 
@@ -409,6 +440,7 @@ run_cases(
         edits_amid_kills,
         an_edit_follows_a_crash,
         a_new_table_keeps_the_state_and_a_reset_fails_nothing,
+        rows_wait_for_a_table_of_another_format,
         a_mapping_closes_its_window,
         a_delivery_keeps_its_buffer,
     ]

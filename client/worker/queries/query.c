@@ -87,14 +87,13 @@ void query_link_release(struct query_run *q, struct query_link *l)
     }
 }
 
-void query_link_broadcast(const struct query_run *q, struct query_link *l,
+void query_link_broadcast(const struct query_run *q, struct query_link *l, const char *key,
                           const struct out_buffer *block)
 {
     for (uint32_t i = 0; i < q->partitions; i++) {
-        query_link_put(l, &(struct query_record){.hash = &q->hashes[i],
-                                                 .key = QUERY_KEY_BLOCK,
-                                                 .data = block->data,
-                                                 .data_len = block->len});
+        query_link_put(
+            l, &(struct query_record){
+                   .hash = &q->hashes[i], .key = key, .data = block->data, .data_len = block->len});
     }
 }
 

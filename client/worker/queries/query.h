@@ -93,7 +93,7 @@ bool query_engine_is_wanted(void);
 struct query_link *query_link_acquire(struct query_run *q);
 void query_link_release(struct query_run *q, struct query_link *l);
 /* Puts a block to every partition. query_link_flush() reports errors. */
-void query_link_broadcast(const struct query_run *q, struct query_link *l,
+void query_link_broadcast(const struct query_run *q, struct query_link *l, const char *key,
                           const struct out_buffer *block);
 struct query_shard_info {
     struct wire_task task; /* only the hash key range and the creation time are set */
@@ -218,7 +218,8 @@ bool query_tables_are_loading(struct query_tables *t);
 /* Returns true if an update must wait for a table: it is being loaded, or it has failed and the new
  * settings need it too. */
 bool query_tables_are_pending(struct query_tables *t);
-/* Copies the current error of the reference tables to `text`, or "" if there is none. */
-void query_tables_get_error(struct query_tables *t, char text[256]);
+/* Copies the current error of the reference tables to `text`, or "" if there is none. Returns
+ * true if an update waits because of it. */
+bool query_tables_get_error(struct query_tables *t, char text[256]);
 
 #endif

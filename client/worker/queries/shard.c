@@ -50,12 +50,14 @@ static void log_idle_warning(const struct query_shard *h)
 }
 
 /* Writes a warning for the shard's status to `text`, or "": a reference table fails, records will
- * expire soon, the stream's time is ahead of the clock, or windows close while the input idles. */
-static void format_warning(const struct query_shard *h, char text[256])
+ * expire soon, the stream's time is ahead of the clock, or windows close while the input idles.
+ * Returns true if the cause blocks an update. */
+static bool format_warning(const struct query_shard *h, char text[256])
 {
+    bool blocks = false;
     text[0] = '\0';
     if (h->partition && h->consumer->shard == 0 && h->run->tables != NULL) {
-        query_tables_get_error(h->run->tables, text);
+        blocks = query_tables_get_error(h->run->tables, text);
     } else if (!h->partition && h->retention_ms != 0 && h->behind_ms > h->retention_ms / 2) {
         uint64_t left = h->retention_ms - min_u64(h->behind_ms, h->retention_ms);
         snprintf(text, 256, "the oldest pending record expires in %llu minutes",
@@ -75,6 +77,7 @@ static void format_warning(const struct query_shard *h, char text[256])
     if (text[0] == '\0' && has_idle_warning(h)) {
         snprintf(text, 256, "%s", idle_warning);
     }
+    return blocks;
 }
 
 /* Advances the shard's watermark to the stream's tip time and the last record's arrival time. */
@@ -87,7 +90,9 @@ static void advance_watermark(struct query_shard *h, const struct sluice_consume
 static void report_state(struct query_shard *h, Sluice__JobState__State state, const char *reason)
 {
     char warning[256];
-    format_warning(h, warning);
+    if (format_warning(h, warning)) {
+        state = SLUICE__JOB_STATE__STATE__STUCK;
+    }
     if (state != h->state.state) {
         h->state.state = state;
         h->state.since_ms = query_wall_ms();

@@ -203,6 +203,11 @@ static const Sluice__Connection *find_connection(const Sluice__JobTaskReply *tas
     return sink_connection(&all, name);
 }
 
+bool table_lacks_connection(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task)
+{
+    return t->data.len == 0 && find_connection(task, t->connection) == NULL;
+}
+
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
                 const struct s3_role *role, const atomic_bool *cancel, uint8_t **data, size_t *len,
                 char err[ERR_MAX])

@@ -22,6 +22,9 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
                 const struct s3_role *role, const atomic_bool *cancel, uint8_t **data, size_t *len,
                 char err[ERR_MAX]);
 
+/* Returns true if the table needs a connection that the job's current settings do not provide. */
+bool table_lacks_connection(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task);
+
 /* If *data begins with gzip's magic number, frees it and replaces it with the decompressed bytes.
  * Returns false and fills `err` on failure. */
 bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX]);

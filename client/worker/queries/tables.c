@@ -3,7 +3,10 @@
  * each partition's records, also when they are read again.
  *
  * If a table cannot be loaded, its previous contents stay in use. The load is retried, and the
- * status of partition 0 shows the error. */
+ * status of partition 0 shows the error.
+ *
+ * An update that keeps the state writes the tables that it changes before it takes effect, so that
+ * they precede all rows of the new settings. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +16,7 @@
 #include "client/query/engine/engine.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
+#include "client/worker/queries/table_definition.h"
 #include "client/worker/queries/table_load.h"
 #include "client/worker/queries/update.h"
 #include "proto/base.h"
@@ -32,6 +36,8 @@ enum {
 
 struct reference_table {
     const Sluice__QueryTable *settings;
+    bool skipped;  /* this run does not load it */
+    bool required; /* the update waits until it is loaded */
     uint64_t due_ms, backoff_ms;
     char error[256];
 };
@@ -55,8 +61,12 @@ static bool write_part(struct query_tables *t, struct query_link *link,
                        const struct block_table_part *p)
 {
     struct out_buffer block = {0};
+    char key[TABLE_KEY_SIZE] = QUERY_KEY_BLOCK;
+    if (job_get_cluster_level(t->run->job) >= TABLE_KEY_FEATURE_LEVEL) {
+        table_format_key(t->v[p->table].settings, key);
+    }
     block_put_table_part(&block, t->run->plan, p);
-    query_link_broadcast(t->run, link, &block);
+    query_link_broadcast(t->run, link, key, &block);
     out_free(&block);
     return !atomic_load(&t->cancel);
 }
@@ -103,10 +113,10 @@ static const Sluice__QueryTable *find_successor(const struct query_tables *t,
                                                 const Sluice__QueryTable *table)
 {
     const Sluice__Query *next = t->task->job->query;
-    for (size_t i = 0; t->run->update != NULL && i < next->n_tables; i++) {
+    for (size_t i = 0; t->run->revision.phase == QUERY_DRAINING && i < next->n_tables; i++) {
         const Sluice__QueryTable *other = next->tables[i];
         bool used = (t->run->update->next->shape.tables >> i & 1) != 0;
-        if (used && strcmp(other->name, table->name) == 0 && other->format == table->format) {
+        if (used && strcmp(other->name, table->name) == 0 && table_can_read(table, other)) {
             return other;
         }
     }
@@ -119,8 +129,13 @@ static bool load_table(struct query_tables *t, const Sluice__QueryTable *table, 
 {
     const struct s3_role *role = job_get_s3_role(t->run->job);
     const Sluice__QueryTable *next = find_successor(t, table);
-    return table_load(table, t->task, role, &t->cancel, data, len, err) ||
-           (next != NULL && table_load(next, t->task, role, &t->cancel, data, len, err));
+    if (t->run->revision.phase == QUERY_DRAINING && table_lacks_connection(table, t->task)) {
+        err_set(err, "the update removes its connection '%.100s' from the query",
+                table->connection);
+    } else if (table_load(table, t->task, role, &t->cancel, data, len, err)) {
+        return true;
+    }
+    return next != NULL && table_load(next, t->task, role, &t->cancel, data, len, err);
 }
 
 static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load)
@@ -146,8 +161,8 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     one->due_ms = query_now_ms() + (ok ? refresh : one->backoff_ms);
     char text[256] = "";
     if (!ok) {
-        snprintf(text, sizeof text, "cannot load table '%.60s', so it is unchanged: %.140s",
-                 one->settings->name, err);
+        snprintf(text, sizeof text, "cannot load table '%.60s', so %s: %.140s", one->settings->name,
+                 one->required ? "the update waits" : "it is unchanged", err);
     }
     pthread_mutex_lock(&t->lock);
     bool error_changed = strcmp(text, one->error) != 0;
@@ -211,7 +226,7 @@ bool query_tables_are_pending(struct query_tables *t)
     pthread_mutex_lock(&t->lock);
     bool pending = t->loading || atomic_load(&t->cancel);
     for (size_t i = 0; i < t->n; i++) {
-        pending |= t->v[i].error[0] != '\0' && find_successor(t, t->v[i].settings) != NULL;
+        pending |= t->v[i].error[0] != '\0' && t->v[i].required;
     }
     pthread_mutex_unlock(&t->lock);
     return pending;
@@ -224,35 +239,48 @@ void query_tables_set_owner(struct query_tables *t, uint64_t epoch)
         t->epoch = epoch;
         t->loads = 0;
         for (size_t i = 0; i < t->n && epoch != 0; i++) {
-            t->v[i].due_ms = t->v[i].backoff_ms = 0;
+            t->v[i].due_ms = t->v[i].skipped ? UINT64_MAX : 0;
+            t->v[i].backoff_ms = 0;
         }
     }
     pthread_mutex_unlock(&t->lock);
     query_tables_poll(t);
 }
 
-void query_tables_get_error(struct query_tables *t, char text[256])
+bool query_tables_get_error(struct query_tables *t, char text[256])
 {
+    bool blocks = false;
     text[0] = '\0';
     pthread_mutex_lock(&t->lock);
-    for (size_t i = 0; i < t->n && text[0] == '\0'; i++) {
-        memcpy(text, t->v[i].error, 256);
+    for (size_t i = 0; i < t->n && !blocks; i++) {
+        blocks = t->v[i].required && t->v[i].error[0] != '\0';
+        if (blocks || text[0] == '\0') {
+            memcpy(text, t->v[i].error, 256);
+        }
     }
     pthread_mutex_unlock(&t->lock);
+    return blocks;
 }
 
 struct query_tables *query_tables_open(struct query_run *q, const Sluice__JobTaskReply *task)
 {
-    if (q->query->n_tables == 0) {
+    bool settles = q->revision.phase == QUERY_SETTLING;
+    const struct query_run *owner = settles ? q->update->next : q;
+    if (owner->query->n_tables == 0) {
         return NULL;
     }
     struct query_tables *t = xcalloc(1, sizeof *t);
     t->run = q;
     t->task = task;
-    t->n = q->query->n_tables;
+    t->n = owner->query->n_tables;
     t->v = xcalloc(t->n, sizeof *t->v);
     for (size_t i = 0; i < t->n; i++) {
-        t->v[i].settings = q->query->tables[i];
+        struct reference_table *one = &t->v[i];
+        bool used = (owner->shape.tables >> i & 1) != 0;
+        one->settings = owner->query->tables[i];
+        one->required = settles ? used && query_update_changes_table(q->update, i)
+                                : find_successor(t, one->settings) != NULL;
+        one->skipped = settles && !one->required;
     }
     pthread_mutex_init(&t->lock, NULL);
     t->loader.run = tables_load_due;

@@ -38,6 +38,16 @@ static bool have_same_outputs(const Sluice__Query *a, const Sluice__Query *b)
     return messages_are_equal(&copy.base, &b->base);
 }
 
+bool query_update_changes_table(const struct query_update *u, size_t number)
+{
+    if (number >= u->previous->n_tables) {
+        return true;
+    }
+    Sluice__QueryTable next = *u->next->query->tables[number];
+    next.refresh_ms = u->previous->tables[number]->refresh_ms;
+    return !messages_are_equal(&next.base, &u->previous->tables[number]->base);
+}
+
 /* Reads the end of a partition from its leader. Sets *unread if it has a record from `from` on. */
 static bool fetch_end(const struct query_run *q, uint32_t partition, uint64_t from, uint64_t *end,
                       bool *unread, char err[ERR_MAX])
@@ -193,7 +203,7 @@ static bool write_finish_blocks(struct query_run *q, uint32_t step, char err[ERR
     }
     block_put_finish(&block, q->plan,
                      &(struct block_finish){.generation = q->revision.generation, .step = step});
-    query_link_broadcast(q, link, &block);
+    query_link_broadcast(q, link, QUERY_KEY_BLOCK, &block);
     bool ok = query_link_flush(link, NULL, NULL, err);
     query_link_release(q, link);
     out_free(&block);

@@ -34,6 +34,8 @@ struct query_update {
 bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[ERR_MAX]);
 /* Stores the phase that the update needs, once the engine of u->run is open. */
 bool query_update_begin(struct query_update *u, char err[ERR_MAX]);
+/* Returns true if this table of the new settings has another source or definition than before. */
+bool query_update_changes_table(const struct query_update *u, size_t number);
 /* Starts the thread that completes the update and restarts the job. It ends when the run stops. */
 void query_update_coordinate(struct query_update *u);
 

@@ -1,5 +1,6 @@
 /* update_shard.c: a shard's part in an update of its query. See update.h. */
 #include "client/query/engine/block.h"
+#include "client/worker/queries/table_definition.h"
 #include "client/worker/queries/update.h"
 
 enum {
@@ -92,12 +93,30 @@ void query_update_note_failure(struct query_shard *h, const struct query_input *
     }
 }
 
+/* Returns true if the part of a table at `c` was written for another definition of the table. */
+static bool is_foreign_table(const Sluice__Query *q, const struct sluice_consumer_record *r,
+                             struct cursor *c)
+{
+    struct block_table_part part;
+    char key[TABLE_KEY_SIZE] = "";
+    if (r->key_len != TABLE_KEY_SIZE - 1 || !block_take_table_part(c, &part)) {
+        return false;
+    }
+    if (part.table < q->n_tables) {
+        table_format_key(q->tables[part.table], key);
+    }
+    return memcmp(key, r->key, r->key_len) != 0;
+}
+
 bool query_update_is_obsolete(const struct query_shard *h, const struct sluice_consumer_record *r)
 {
     const struct query_revision *revision = &h->run->revision;
     struct cursor c = {.p = r->data, .left = r->data_len};
     struct block_finish finish;
     unsigned kind = block_open(&c, h->run->plan);
+    if (kind == BLOCK_TABLE) {
+        return is_foreign_table(h->run->query, r, &c);
+    }
     if (kind == BLOCK_FINISH) {
         return block_take_finish(&c, &finish) && finish.generation != revision->generation;
     }
@@ -123,8 +142,8 @@ bool query_update_report(struct query_shard *h, const struct sluice_consumer_rec
     u->next = r != NULL && r->n > 0 ? r->v[r->n - 1].offset + 1 : u->next;
     bool at_end = r == NULL || (r->n == 0 && r->tip_ms != 0);
     u->stopped |= !drains && (at_end || u->next >= u->written_end);
-    bool loads_tables = h->consumer->shard == 0 && q->tables != NULL;
-    if (drains ? loads_tables && query_tables_are_pending(q->tables) : !u->stopped) {
+    bool loads_tables = h->partition && h->consumer->shard == 0 && q->tables != NULL;
+    if ((loads_tables && query_tables_are_pending(q->tables)) || (!drains && !u->stopped)) {
         return true;
     }
     if (h->unsaved && (!drains || u->step >= q->shape.steps) && query_shard_save(h) != 0) {
