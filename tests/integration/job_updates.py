@@ -348,6 +348,35 @@ def rows_wait_for_a_table_of_another_format():
         check_counts("p", 200, 0)
 
 
+def only_unambiguous_targets_are_replaced():
+    def text(**labels):
+        return ";".join(
+            f"""INSERT INTO {target} /* {target}; */ SELECT id, ';{label}' AS label
+                FROM session(q, {HOUR}, id) GROUP BY id"""
+            for target, label in labels.items()
+        )
+
+    create_streams("q")
+    for n in range(1, 9):
+        create_stream(f"q{n}")
+    put_ids("q", 0, 100)
+    sluice("query", "create", "q", text(q1="a", q2="b", q3="c"))
+    sluice("query", "create", "single", text(q7="a"))
+    with worker():
+        await_status("q", "records_in", 100)
+        await_status("single", "records_in", 100)
+        for name in ("q1", "q2", "q3", "q7"):
+            sluice("stream", "delete", name, "--force")
+        sluice("query", "update", "q", text(q4="b", q5="a", q6="other"))
+        sluice("query", "update", "single", text(q8="other"))
+        await_version("q")
+        for name, expected in (("q4", [";b"]), ("q5", [";a"]), ("q6", [])):
+            labels = [row["label"] for row in rows(name)]
+            check(f"{name} has only its own rows", labels == expected * 100, set(labels))
+        check_counts("q", 0, 100)
+        check_ids("the only new target replaces the only old one", lambda: rows("q8"), 100)
+
+
 class Function(http.server.BaseHTTPRequestHandler):
     """Counts a window's records in a state that is too large for a checkpoint's note."""
 
@@ -441,6 +470,7 @@ run_cases(
         an_edit_follows_a_crash,
         a_new_table_keeps_the_state_and_a_reset_fails_nothing,
         rows_wait_for_a_table_of_another_format,
+        only_unambiguous_targets_are_replaced,
         a_mapping_closes_its_window,
         a_delivery_keeps_its_buffer,
     ]

@@ -1,6 +1,8 @@
 /* targets.c: the streams that a query writes, as targets of its transformation. */
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "client/worker/queries/target_statements.h"
 #include "client/worker/queries/update.h"
 
 enum { NAME_BYTES = 160 };
@@ -101,6 +103,71 @@ static void pair_targets(struct query_update *u, unsigned previous, unsigned nex
     }
 }
 
+/* The targets of one version's results, by their numbers in the transformation. */
+struct target_set {
+    /* of the targets that the other version lacks; NULL for all others */
+    char *statements[QUERY_TRANSFORM_TARGETS_MAX];
+    unsigned n, last;    /* the count of those targets, and one of them */
+    bool changes_shared; /* a target of both versions has different statements */
+};
+
+static struct target_set find_own_targets(const struct query_run *q, const struct query_run *other)
+{
+    struct target_set set = {0};
+    for (unsigned i = 0; i < q->n_targets; i++) {
+        char name[NAME_BYTES];
+        unsigned number;
+        copy_name(q->names, q->targets[i], name);
+        if (query_names_find(other->names, name, &number)) {
+            char *own = query_find_target_statements(q->query, name);
+            char *others = query_find_target_statements(other->query, name);
+            set.changes_shared |= strcmp(own, others) != 0;
+            free(own);
+            free(others);
+        } else if (set.statements[q->targets[i]] == NULL) {
+            set.last = q->targets[i];
+            set.statements[set.last] = query_find_target_statements(q->query, name);
+            set.n++;
+        }
+    }
+    return set;
+}
+
+/* Returns true if exactly one target has these statements, and sets *target to it. */
+static bool find_only_target(const struct target_set *set, const char *statements, unsigned *target)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < QUERY_TRANSFORM_TARGETS_MAX; i++) {
+        if (set->statements[i] != NULL && strcmp(set->statements[i], statements) == 0) {
+            *target = i;
+            n++;
+        }
+    }
+    return n == 1 && statements[0] != '\0';
+}
+
+/* Pairs the targets of results only where no other pairing is plausible. */
+static void pair_result_targets(struct query_update *u)
+{
+    struct target_set removed = find_own_targets(u->run, u->next);
+    struct target_set added = find_own_targets(u->next, u->run);
+    if (removed.n == 1 && added.n == 1 && !removed.changes_shared) {
+        pair_targets(u, removed.last, added.last);
+    }
+    for (unsigned i = 0; i < QUERY_TRANSFORM_TARGETS_MAX; i++) {
+        const char *statements = removed.statements[i];
+        unsigned previous = 0, next = 0;
+        if (statements != NULL && find_only_target(&removed, statements, &previous) &&
+            find_only_target(&added, statements, &next)) {
+            pair_targets(u, previous, next);
+        }
+    }
+    for (unsigned i = 0; i < QUERY_TRANSFORM_TARGETS_MAX; i++) {
+        free(removed.statements[i]);
+        free(added.statements[i]);
+    }
+}
+
 void query_choose_replacements(struct query_update *u)
 {
     const struct query_run *q = u->run, *next = u->next;
@@ -112,9 +179,7 @@ void query_choose_replacements(struct query_update *u)
         /* The outputs for a target that stays wait until it can be written. */
         u->replacements[i] = query_names_find(next->names, name, &number) ? (int)i : -1;
     }
-    for (unsigned i = 0; i < q->n_targets && q->n_targets == next->n_targets; i++) {
-        pair_targets(u, q->targets[i], next->targets[i]);
-    }
+    pair_result_targets(u);
     if (q->errors >= 0 && next->errors >= 0) {
         pair_targets(u, (unsigned)q->errors, (unsigned)next->errors);
     }

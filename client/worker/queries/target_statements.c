@@ -1,0 +1,97 @@
+/* target_statements.c: see target_statements.h. */
+#include "client/worker/queries/target_statements.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/util/cursor.h"
+
+struct token {
+    const char *text;
+    size_t len; /* 0 at the end */
+};
+
+static const char *skip_past(const char *p, const char *end)
+{
+    const char *found = strstr(p, end);
+    return found != NULL ? found + strlen(end) : p + strlen(p);
+}
+
+static const char *skip_space(const char *p)
+{
+    for (;;) {
+        p += strspn(p, " \t\r\n");
+        if (strncmp(p, "--", 2) != 0 && strncmp(p, "/*", 2) != 0) {
+            return p;
+        }
+        p = skip_past(p + 2, *p == '-' ? "\n" : "*/");
+    }
+}
+
+static struct token next_token(struct token previous)
+{
+    const char *start = skip_space(previous.text + previous.len), *p = start;
+    while (isalnum((unsigned char)*p) || *p == '_') {
+        p++;
+    }
+    if (*start == '\'' || *start == '"') {
+        p = skip_past(p + 1, *p == '"' ? "\"" : "'");
+    } else if (strncmp(start, "$$", 2) == 0) {
+        p = skip_past(p + 2, "$$");
+    } else if (p == start && *p != '\0') {
+        p++;
+    }
+    return (struct token){start, (size_t)(p - start)};
+}
+
+static bool token_is(struct token t, const char *word)
+{
+    return t.len == strlen(word) && strncasecmp(t.text, word, t.len) == 0;
+}
+
+/* Moves *t from INTO to the end of the following name. Returns true if that is `target`. */
+static bool read_target(struct token *t, const char *target)
+{
+    bool delivery = false;
+    *t = next_token(*t);
+    if (token_is(next_token(*t), ".")) {
+        delivery = token_is(*t, "delivery");
+        *t = next_token(next_token(*t));
+    }
+    bool quoted = t->len >= 2 && t->text[0] == '"';
+    return delivery == (target[0] == '>') &&
+           token_is(quoted ? (struct token){t->text + 1, t->len - 2} : *t, target + delivery);
+}
+
+static void append_statements(struct out_buffer *out, const char *text, const char *target)
+{
+    for (struct token t = next_token((struct token){text, 0}); t.len > 0; t = next_token(t)) {
+        size_t start = out->len;
+        bool matches = false;
+        for (; t.len > 0 && !token_is(t, ";"); t = next_token(t)) {
+            out_append(out, t.text, t.len);
+            out_u8(out, ' ');
+            matches |= token_is(t, "into") && read_target(&t, target);
+        }
+        out->len = matches ? out->len : start;
+    }
+}
+
+char *query_find_target_statements(const Sluice__Query *q, const char *target)
+{
+    struct out_buffer out = {0};
+    bool delivery = target[0] == '>';
+    for (size_t i = 0; i < q->n_outputs; i++) {
+        const Sluice__QueryOutput *o = q->outputs[i];
+        if (strcmp(delivery ? o->delivery : o->stream, target + delivery) == 0) {
+            out_append(&out, o->name, strlen(o->name));
+            out_u8(&out, '\n');
+        }
+    }
+    if (q->dialect != SLUICE__QUERY__DIALECT__KINESIS) {
+        append_statements(&out, q->text, target);
+    }
+    out_u8(&out, '\0');
+    return (char *)out.data;
+}

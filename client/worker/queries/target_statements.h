@@ -1,0 +1,13 @@
+/* target_statements.h: identifies what a query writes to a target, regardless of the target's name
+ * and position. No I/O. */
+#ifndef SLUICE_WORKER_QUERY_TARGET_STATEMENTS_H
+#define SLUICE_WORKER_QUERY_TARGET_STATEMENTS_H
+
+#include "sluice.pb-c.h"
+
+/* Returns the statements that insert into `target`, a stream or ">DELIVERY", without its name,
+ * comments and layout. For the Kinesis dialect, returns the names of its in-application streams.
+ * The result is "" if none is found. The caller frees it. */
+char *query_find_target_statements(const Sluice__Query *q, const char *target);
+
+#endif
