@@ -5,9 +5,11 @@
  *   "j/s/" | 16 zero bytes  | JOB_REPORT_WHOLE         JobState: the report on the whole job
  *   "j/s/" | 16 zero bytes  | JOB_REPORT_RETIRED       JobState: counts of shards that expired
  *   "j/s/" | MD5 of a worker's name | u32 0            JobState: a function's calls on that worker
+ *   "j/s/" | 16 zero bytes  | u32 generation           JobState: what a query's update skipped
  *   "j/l/" | u64 time in ms | u32 index | worker       JobLine: one line of the job's log
  *   "j/c/", and "j/c/b" for the backup                 text: a delivery's inferred Parquet schema
  *   "j/w/idle"                                         text: a query has logged its idle warning
+ *   "j/w/loss"                                         text: a query's version that discarded rows
  *   "j/m/"                                             u64: when a worker began to move archives
  *   "j/v/" | u64 version                               JobInfo: a delivery's earlier settings
  *   "j/q/", "j/q/s", "j/p/" | stream id | u32 shard    see client/worker/queries/revision.h
@@ -30,6 +32,7 @@
 #define JOB_SCHEMA_KEY "j/c/"
 #define JOB_BACKUP_SCHEMA_KEY "j/c/b"
 #define JOB_IDLE_WARNING_KEY "j/w/idle"
+#define JOB_LOSS_WARNING_KEY "j/w/loss"
 #define JOB_REPORT_WHOLE UINT32_MAX
 #define JOB_REPORT_RETIRED (UINT32_MAX - 1)
 

@@ -377,6 +377,31 @@ def only_unambiguous_targets_are_replaced():
         check_ids("the only new target replaces the only old one", lambda: rows("q8"), 100)
 
 
+def abandoned_records_are_reported():
+    create_streams("r")
+    create_stream("r_new", "id BIGINT")
+    put_ids("r", 0, 100)
+    sql = f"INSERT INTO r_errors SELECT id FROM session(r, {HOUR}, id) GROUP BY id"
+    sluice("query", "create", "reset", sql)
+    sluice("query", "create", "r", "INSERT INTO r_out SELECT id FROM r")
+    with worker() as process:
+        await_status("r", "records_in", 100)
+        await_status("reset", "records_in", 100)
+        sluice("query", "pause", "reset")
+        process.terminate()
+        process.wait()
+    put_ids("r", 100, 130)
+    sluice("query", "update", "r", "INSERT INTO r_out SELECT id FROM r_new")
+    sluice("query", "resume", "reset", "--start", "latest")
+    with worker():
+        await_version("r")
+        check("the backlog is logged", "skipped 30 unread" in sluice("query", "logs", "r"))
+        check("and counted", describe("r")["records_skipped"] == 30, describe("r"))
+        check_counts("r", 100, 0)
+        check_reason("reset", "discarded an unknown number")
+        check("a reset is logged", until(lambda: "abandoned" in sluice("query", "logs", "reset")))
+
+
 class Function(http.server.BaseHTTPRequestHandler):
     """Counts a window's records in a state that is too large for a checkpoint's note."""
 
@@ -471,6 +496,7 @@ run_cases(
         a_new_table_keeps_the_state_and_a_reset_fails_nothing,
         rows_wait_for_a_table_of_another_format,
         only_unambiguous_targets_are_replaced,
+        abandoned_records_are_reported,
         a_mapping_closes_its_window,
         a_delivery_keeps_its_buffer,
     ]

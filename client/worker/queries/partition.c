@@ -219,7 +219,7 @@ bool query_partition_restore(struct query_shard *h, char err[ERR_MAX])
                 h->run->changelogs[0] != '\0'
                     ? ". To fill latest() again, pause the query and resume it with --start"
                     : "");
-        return true;
+        return drained || query_loss_save(h->run, err);
     }
     struct partition_restore s = {.note = &note, .offset = note.first};
     struct query_link *link = query_link_acquire(h->run);

@@ -150,6 +150,7 @@ struct query_shard {
     /* A query without partitions has no state, so an idle shard closes its task, and the engine
      * exits with the last one. `awake`: the shard has reserved the engine. */
     bool awake, reported;
+    bool warns_of_loss; /* see query_loss_save() */
     uint64_t active_ms; /* when it last had records */
     /* the shard's task in the engine; if it is closed, the shard must restart */
     struct query_task task;

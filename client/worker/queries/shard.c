@@ -74,6 +74,11 @@ static bool format_warning(const struct query_shard *h, char text[256])
     if (text[0] == '\0' && h->run->update != NULL) {
         snprintf(text, 256, "updating: the previous version is finishing the records in flight");
     }
+    if (text[0] == '\0' && h->warns_of_loss) {
+        snprintf(text, 256,
+                 "the last change discarded an unknown number of rows in flight, whose records "
+                 "count as processed");
+    }
     if (text[0] == '\0' && has_idle_warning(h)) {
         snprintf(text, 256, "%s", idle_warning);
     }
@@ -510,7 +515,7 @@ static bool start_shard(struct query_shard *h, char err[ERR_MAX])
         return false;
     }
     if (h->partition) {
-        return query_partition_restore(h, err);
+        return query_partition_restore(h, err) && query_loss_load(h, err);
     }
     int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {

@@ -111,7 +111,17 @@ static enum job_item_result activate_after_reset(const struct query_run *q,
             return JOB_ITEM_FAILED;
         }
     }
-    return activate_settings(q, s, err);
+    const Sluice__Position *start = q->query->start;
+    bool rereads = start == NULL || start->kind == SLUICE__POSITION__KIND__TRIM_HORIZON;
+    if (!rereads && q->partitions > 0 && !query_loss_save(q, err)) {
+        return JOB_ITEM_FAILED;
+    }
+    enum job_item_result result = activate_settings(q, s, err);
+    if (result == JOB_ITEM_SAVED) {
+        job_log_loss(q->job, "resumed at a new position: earlier records that were unread or in "
+                             "flight are abandoned, and their number is unknown");
+    }
+    return result;
 }
 
 /* Puts the job's settings into effect if that needs no update, and otherwise sets *pending. */
@@ -252,9 +262,15 @@ static bool advance_update(struct query_update *u, char err[ERR_MAX])
     bool ready = atomic_load(&u->bypassed) ||
                  (query_progress_collect(q, progress, err) &&
                   (s.revision.phase == QUERY_SETTLING || drain_partitions(q, &s, progress, err)));
-    if (!ready || activate_settings(u->next, &s, err) != JOB_ITEM_SAVED) {
+    struct query_backlog backlog;
+    if (!ready || !query_backlog_measure(u->next, &backlog, err)) {
         return false;
     }
+    s.skipped = backlog.records;
+    if (activate_settings(u->next, &s, err) != JOB_ITEM_SAVED) {
+        return false;
+    }
+    query_backlog_log(q->job, &backlog);
     job_log(q->job, "updated: configuration version %llu is in effect",
             (unsigned long long)q->version);
     query_progress_clear(q);

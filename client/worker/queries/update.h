@@ -3,6 +3,7 @@
  *
  *   update.c        begins an update, and completes it when all shards are ready
  *   update_shard.c  a shard's part
+ *   update_loss.c   reports what a change leaves without results
  *   update_store.c  the requests to the cluster
  *
  * The functions block. Those with `err` fill it if they return false or NULL. */
@@ -61,11 +62,27 @@ bool query_update_report(struct query_shard *h, const struct sluice_consumer_rec
                          char err[ERR_MAX]);
 bool query_update_report_is_due(const struct query_shard *h);
 
+/* ---- update_loss.c ---- */
+
+/* Stores that the job's current version has discarded rows that cannot be counted. */
+bool query_loss_save(const struct query_run *q, char err[ERR_MAX]);
+/* Sets h->warns_of_loss if that was stored. */
+bool query_loss_load(struct query_shard *h, char err[ERR_MAX]);
+/* The unread records of the source streams that an update removes. */
+struct query_backlog {
+    uint64_t records;
+    bool incomplete; /* the number is not known for some shards */
+};
+bool query_backlog_measure(const struct query_run *next, struct query_backlog *out,
+                           char err[ERR_MAX]);
+void query_backlog_log(struct job *j, const struct query_backlog *b);
+
 /* ---- update_store.c ---- */
 
 struct stored_revision {
     struct query_revision revision;
     uint64_t version; /* of the item; 0: there is none */
+    uint64_t skipped; /* records that are counted atomically with saving new settings */
 };
 /* Reads the revision and, unless `settings` is NULL, its settings, which the caller frees. */
 bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Query **settings,

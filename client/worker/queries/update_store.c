@@ -126,22 +126,39 @@ bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Que
     return ok || err_fail(err, "its state was written by a newer version: upgrade this worker");
 }
 
+/* Makes `w` an unconditional write of a message. The caller frees its value. */
+static void pack_write(Sluice__Items__Write *w, ProtobufCBinaryData key, const ProtobufCMessage *m)
+{
+    w->key = key;
+    w->value.data = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
+    w->value.len = protobuf_c_message_pack(m, w->value.data);
+    w->any = true;
+}
+
 enum job_item_result query_revision_save(struct job *j, const struct stored_revision *s,
                                          const Sluice__Query *settings, char err[ERR_MAX])
 {
-    Sluice__Items__Write writes[] = {SLUICE__ITEMS__WRITE__INIT, SLUICE__ITEMS__WRITE__INIT};
+    Sluice__Items__Write writes[] = {SLUICE__ITEMS__WRITE__INIT, SLUICE__ITEMS__WRITE__INIT,
+                                     SLUICE__ITEMS__WRITE__INIT};
+    uint8_t report_key[JOB_REPORT_KEY_LEN];
+    size_t n = 1;
     struct out_buffer value = {0};
     query_revision_write(&s->revision, &value);
     writes[0].key = wrap_string(QUERY_REVISION_KEY);
     writes[0].value = (ProtobufCBinaryData){value.len, value.data};
     writes[0].expected = s->version;
     if (settings != NULL) {
-        writes[1].key = wrap_string(QUERY_SETTINGS_KEY);
-        writes[1].value.data = xmalloc(sluice__query__get_packed_size(settings) + 1);
-        writes[1].value.len = sluice__query__pack(settings, writes[1].value.data);
-        writes[1].any = true;
+        pack_write(&writes[n++], wrap_string(QUERY_SETTINGS_KEY), &settings->base);
     }
-    enum job_item_result result = write_items(j, writes, settings != NULL ? 2 : 1, err);
+    if (s->skipped > 0) {
+        Sluice__JobState report = SLUICE__JOB_STATE__INIT;
+        report.records_in = report.records_skipped = s->skipped;
+        size_t len =
+            job_report_key(report_key, job_report_no_stream, (uint32_t)s->revision.generation);
+        pack_write(&writes[n++], (ProtobufCBinaryData){len, report_key}, &report.base);
+    }
+    enum job_item_result result = write_items(j, writes, n, err);
+    free(writes[2].value.data);
     free(writes[1].value.data);
     out_free(&value);
     return result;
