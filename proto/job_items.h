@@ -35,6 +35,8 @@
 #define JOB_LOSS_WARNING_KEY "j/w/loss"
 #define JOB_REPORT_WHOLE UINT32_MAX
 #define JOB_REPORT_RETIRED (UINT32_MAX - 1)
+/* The `waits_for` of a query with source streams that have no leases yet. Its lag is unknown. */
+#define JOB_WAITS_FOR_SOURCES "new source streams are read once the update is complete"
 
 enum { JOB_ITEM_PREFIX_LEN = 4, JOB_REPORT_KEY_LEN = 24, JOB_ITEM_KEY_MAX = 32 };
 

@@ -165,6 +165,9 @@ static void add_lag(struct job_progress *p, const struct application_lease *l)
 static void add_query_state(Sluice__JobStatus *status, const Sluice__JobState *report, bool held)
 {
     status->state_bytes += min_u64(report->state_bytes, INT64_MAX - status->state_bytes);
+    if (held && strcmp(report->waits_for, JOB_WAITS_FOR_SOURCES) == 0) {
+        status->lag_known = false;
+    }
     if (held && status->waits_for[0] == '\0' && report->waits_for[0] != '\0' &&
         strlen(report->waits_for) < JOB_STATUS_REASON_MAX) {
         status->waits_for = xstrdup(report->waits_for);

@@ -402,6 +402,24 @@ def abandoned_records_are_reported():
         check("a reset is logged", until(lambda: "abandoned" in sluice("query", "logs", "reset")))
 
 
+def a_blocked_update_shows_its_cause():
+    create_streams("s")
+    create_stream("s_new", "id BIGINT, item BIGINT")
+    put_ids("s", 0, 100)
+    put_ids("s_new", 100, 200)
+    sql = "INSERT INTO s_out SELECT id, price FROM {} JOIN items USING (item)"
+    sluice("query", "create", "s", sql.format("s"), *unreachable_table("s"))
+    with worker():
+        await_status("s", "records_in", 100)
+        sluice("query", "update", "s", sql.format("s_new"))
+        check_reason("s", "cannot load table 'items', so the update waits")
+        check("the lag is unknown", describe("s")["records_behind"] is None)
+        sluice("query", "update", "s", *table(1))
+        await_version("s")
+        check("no connection is missing", "no connection" not in sluice("query", "logs", "s"))
+        check_counts("s", 100, 100)
+
+
 class Function(http.server.BaseHTTPRequestHandler):
     """Counts a window's records in a state that is too large for a checkpoint's note."""
 
@@ -497,6 +515,7 @@ run_cases(
         rows_wait_for_a_table_of_another_format,
         only_unambiguous_targets_are_replaced,
         abandoned_records_are_reported,
+        a_blocked_update_shows_its_cause,
         a_mapping_closes_its_window,
         a_delivery_keeps_its_buffer,
     ]

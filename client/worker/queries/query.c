@@ -474,6 +474,11 @@ static bool adopt_application_streams(struct query_run *q, char err[ERR_MAX])
     for (size_t i = 0; i < r->application->n_streams; i++) {
         query_names_add(&q->streams, r->application->streams[i]);
     }
+    const Sluice__Query *next = q->update->next->query;
+    for (size_t i = 0; i < next->n_inputs; i++) {
+        unsigned number;
+        q->update->adds_sources |= !query_names_find(q->streams, next->inputs[i]->stream, &number);
+    }
     sluice__application_reply__free_unpacked(r, NULL);
     return true;
 }

@@ -105,7 +105,8 @@ static void report_state(struct query_shard *h, Sluice__JobState__State state, c
     snprintf(h->reason, sizeof h->reason, "%.380s%s%s", reason,
              reason[0] != '\0' && warning[0] != '\0' ? "; " : "", warning);
     h->state.reason = h->reason;
-    h->state.waits_for = h->waits_for;
+    bool adds_sources = h->run->update != NULL && h->run->update->adds_sources;
+    h->state.waits_for = adds_sources ? (char *)JOB_WAITS_FOR_SOURCES : h->waits_for;
     h->state.state_bytes = h->partition ? h->kept : 0;
     h->state.told_ms = query_wall_ms();
     job_report_shard_state(h->run->job, h->consumer->stream_id, h->consumer->shard, &h->state);

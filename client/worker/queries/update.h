@@ -23,6 +23,7 @@ struct query_update {
     unsigned n_targets;      /* of the transformation, without those that only `next` has */
     /* The target that takes the outputs of each target that is deleted or denied; -1: none. */
     int replacements[QUERY_TRANSFORM_TARGETS_MAX];
+    bool adds_sources; /* `next` reads a stream that `run` does not */
     struct thread_task coordinator;
     atomic_bool coordinating;
     atomic_bool bypassed; /* a worker of an earlier release has already run another plan */
