@@ -5,7 +5,7 @@
  *   "j/s/" | 16 zero bytes  | JOB_REPORT_WHOLE         JobState: the report on the whole job
  *   "j/s/" | 16 zero bytes  | JOB_REPORT_RETIRED       JobState: counts of shards that expired
  *   "j/s/" | MD5 of a worker's name | u32 0            JobState: a function's calls on that worker
- *   "j/s/" | 16 zero bytes  | u32 generation           JobState: what a query's update skipped
+ *   "j/s/" | JOB_REPORT_UPDATE_ID | u32 generation     JobState: what a query's update skipped
  *   "j/l/" | u64 time in ms | u32 index | worker       JobLine: one line of the job's log
  *   "j/c/", and "j/c/b" for the backup                 text: a delivery's inferred Parquet schema
  *   "j/w/idle"                                         text: a query has logged its idle warning
@@ -33,6 +33,7 @@
 #define JOB_BACKUP_SCHEMA_KEY "j/c/b"
 #define JOB_IDLE_WARNING_KEY "j/w/idle"
 #define JOB_LOSS_WARNING_KEY "j/w/loss"
+#define JOB_REPORT_UPDATE_ID "skipped-by-query" /* 16 bytes; retired like an expired shard */
 #define JOB_REPORT_WHOLE UINT32_MAX
 #define JOB_REPORT_RETIRED (UINT32_MAX - 1)
 /* The `waits_for` of a query with source streams that have no leases yet. Its lag is unknown. */

@@ -153,8 +153,8 @@ enum job_item_result query_revision_save(struct job *j, const struct stored_revi
     if (s->skipped > 0) {
         Sluice__JobState report = SLUICE__JOB_STATE__INIT;
         report.records_in = report.records_skipped = s->skipped;
-        size_t len =
-            job_report_key(report_key, job_report_no_stream, (uint32_t)s->revision.generation);
+        size_t len = job_report_key(report_key, (const uint8_t *)JOB_REPORT_UPDATE_ID,
+                                    (uint32_t)s->revision.generation);
         pack_write(&writes[n++], (ProtobufCBinaryData){len, report_key}, &report.base);
     }
     enum job_item_result result = write_items(j, writes, n, err);
