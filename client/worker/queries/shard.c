@@ -407,7 +407,7 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     struct query_shard *h = s->state;
     char err[ERR_MAX] = "";
     if (h->run->update == NULL) {
-        return process_batch(s, r);
+        return query_update_check_tables(h, r, err) ? process_batch(s, r) : restart_shard(h, err);
     }
     /* Once the update is complete, the hidden stream gets the blocks of the next plan. */
     if (query_update_drains(h) && (r->n > 0 || h->unsaved) && !query_update_check(h, err)) {

@@ -5,6 +5,7 @@
  * are explicit, so the key has no other effect.
  *
  *   key "block"   data: as the engine produced it
+ *   key "t" + 8   from feature level 15, a block with a part of a table (table_definition.h)
  *   key "state"   version 1 (1 byte), zeros (3), id (16), the piece's number from 0 (4),
  *                 number of pieces known so far (4), the piece
  *

@@ -46,6 +46,10 @@ void query_update_coordinate(struct query_update *u);
 /* Checks that the run's revision is still in effect, and otherwise restarts the job and returns
  * false with an empty `err`. */
 bool query_update_check(struct query_shard *h, char err[ERR_MAX]);
+/* Calls query_update_check() if the batch has a part of a table, which may belong to an update that
+ * this worker has not seen. */
+bool query_update_check_tables(struct query_shard *h, const struct sluice_consumer_records *r,
+                               char err[ERR_MAX]);
 /* Prepares a shard that starts or restarts. This is needed without an update too. */
 bool query_update_open_shard(struct query_shard *h, char err[ERR_MAX]);
 /* Returns true if the shard is a partition that processes all its records for an update. */

@@ -108,6 +108,17 @@ static bool is_foreign_table(const Sluice__Query *q, const struct sluice_consume
     return memcmp(key, r->key, r->key_len) != 0;
 }
 
+bool query_update_check_tables(struct query_shard *h, const struct sluice_consumer_records *r,
+                               char err[ERR_MAX])
+{
+    for (size_t i = 0; h->partition && i < r->n; i++) {
+        if (r->v[i].key_len == TABLE_KEY_SIZE - 1) {
+            return query_update_check(h, err);
+        }
+    }
+    return true;
+}
+
 bool query_update_is_obsolete(const struct query_shard *h, const struct sluice_consumer_record *r)
 {
     const struct query_revision *revision = &h->run->revision;

@@ -16,6 +16,7 @@
 #include "client/worker/queries/error_record.h"
 #include "client/worker/queries/error_stream.h"
 #include "client/worker/queries/revision.h"
+#include "client/worker/queries/table_definition.h"
 #include "proto/base.h"
 #include "tests/unit/golden.h"
 
@@ -248,6 +249,33 @@ static void the_formats_of_an_update_are_stable(void **state)
     out_free(&out);
 }
 
+static void a_table_is_read_only_by_its_definition(void **state)
+{
+    (void)state;
+    Sluice__QueryColumn column = SLUICE__QUERY_COLUMN__INIT, *columns = &column;
+    Sluice__QueryTable t = SLUICE__QUERY_TABLE__INIT;
+    char key[TABLE_KEY_SIZE];
+    t.name = column.name = (char *)"k";
+    column.type = (char *)"BIGINT";
+    t.columns = &columns;
+    t.n_columns = 1;
+    table_format_key(&t, key);
+    assert_golden("query_table_key",
+                  &(struct out_buffer){.data = (uint8_t *)key, .len = strlen(key)});
+
+    Sluice__QueryTable others[] = {t, t, t};
+    others[0].format = SLUICE__QUERY_FORMAT__QUERY_CSV;
+    others[1].row_path = (char *)"$.rows";
+    others[2].n_columns = 0;
+    assert_true(table_can_read(&t, &t));
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        char other_key[TABLE_KEY_SIZE];
+        table_format_key(&others[i], other_key);
+        assert_string_not_equal(key, other_key);
+        assert_false(table_can_read(&t, &others[i]));
+    }
+}
+
 static void the_records_of_any_plan_can_be_counted(void **state)
 {
     (void)state;
@@ -275,6 +303,7 @@ int main(void)
         cmocka_unit_test(an_error_loses_no_byte_silently),
         cmocka_unit_test(error_stream_has_the_columns_of_aws),
         cmocka_unit_test(the_formats_of_an_update_are_stable),
+        cmocka_unit_test(a_table_is_read_only_by_its_definition),
         cmocka_unit_test(the_records_of_any_plan_can_be_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
