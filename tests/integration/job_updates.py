@@ -361,14 +361,17 @@ def only_unambiguous_targets_are_replaced():
         create_stream(f"q{n}")
     put_ids("q", 0, 100)
     sluice("query", "create", "q", text(q1="a", q2="b", q3="c"))
-    sluice("query", "create", "single", text(q7="a"))
+    sluice("query", "create", "single", text(q7="a", q_out="b"))
+    sluice("query", "create", "moved", text(q7="a", q_out="b"))
     with worker():
-        await_status("q", "records_in", 100)
-        await_status("single", "records_in", 100)
+        for name in ("q", "single", "moved"):
+            await_status(name, "records_in", 100)
         for name in ("q1", "q2", "q3", "q7"):
             sluice("stream", "delete", name, "--force")
         sluice("query", "update", "q", text(q4="b", q5="a", q6="other"))
-        sluice("query", "update", "single", text(q8="other"))
+        sluice("query", "update", "single", text(q_out="edited", q8="other"))
+        sluice("query", "update", "moved", text(q_out="a", q6="b"))
+        check_counts("moved", 0, 100)
         await_version("q")
         for name, expected in (("q4", [";b"]), ("q5", [";a"]), ("q6", [])):
             labels = [row["label"] for row in rows(name)]

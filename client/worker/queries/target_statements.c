@@ -7,7 +7,7 @@
 
 #include "proto/util/cursor.h"
 
-struct token {
+struct statement_token {
     const char *text;
     size_t len; /* 0 at the end */
 };
@@ -29,7 +29,7 @@ static const char *skip_space(const char *p)
     }
 }
 
-static struct token next_token(struct token previous)
+static struct statement_token next_token(struct statement_token previous)
 {
     const char *start = skip_space(previous.text + previous.len), *p = start;
     while (isalnum((unsigned char)*p) || *p == '_') {
@@ -42,16 +42,16 @@ static struct token next_token(struct token previous)
     } else if (p == start && *p != '\0') {
         p++;
     }
-    return (struct token){start, (size_t)(p - start)};
+    return (struct statement_token){start, (size_t)(p - start)};
 }
 
-static bool token_is(struct token t, const char *word)
+static bool token_is(struct statement_token t, const char *word)
 {
     return t.len == strlen(word) && strncasecmp(t.text, word, t.len) == 0;
 }
 
 /* Moves *t from INTO to the end of the following name. Returns true if that is `target`. */
-static bool read_target(struct token *t, const char *target)
+static bool read_target(struct statement_token *t, const char *target)
 {
     bool delivery = false;
     *t = next_token(*t);
@@ -61,12 +61,14 @@ static bool read_target(struct token *t, const char *target)
     }
     bool quoted = t->len >= 2 && t->text[0] == '"';
     return delivery == (target[0] == '>') &&
-           token_is(quoted ? (struct token){t->text + 1, t->len - 2} : *t, target + delivery);
+           token_is(quoted ? (struct statement_token){t->text + 1, t->len - 2} : *t,
+                    target + delivery);
 }
 
 static void append_statements(struct out_buffer *out, const char *text, const char *target)
 {
-    for (struct token t = next_token((struct token){text, 0}); t.len > 0; t = next_token(t)) {
+    for (struct statement_token t = next_token((struct statement_token){text, 0}); t.len > 0;
+         t = next_token(t)) {
         size_t start = out->len;
         bool matches = false;
         for (; t.len > 0 && !token_is(t, ";"); t = next_token(t)) {

@@ -107,8 +107,7 @@ static void pair_targets(struct query_update *u, unsigned previous, unsigned nex
 struct target_set {
     /* of the targets that the other version lacks; NULL for all others */
     char *statements[QUERY_TRANSFORM_TARGETS_MAX];
-    unsigned n, last;    /* the count of those targets, and one of them */
-    bool changes_shared; /* a target of both versions has different statements */
+    unsigned n, last; /* the count of those targets, and one of them */
 };
 
 static struct target_set find_own_targets(const struct query_run *q, const struct query_run *other)
@@ -118,13 +117,8 @@ static struct target_set find_own_targets(const struct query_run *q, const struc
         char name[NAME_BYTES];
         unsigned number;
         copy_name(q->names, q->targets[i], name);
-        if (query_names_find(other->names, name, &number)) {
-            char *own = query_find_target_statements(q->query, name);
-            char *others = query_find_target_statements(other->query, name);
-            set.changes_shared |= strcmp(own, others) != 0;
-            free(own);
-            free(others);
-        } else if (set.statements[q->targets[i]] == NULL) {
+        if (!query_names_find(other->names, name, &number) &&
+            set.statements[q->targets[i]] == NULL) {
             set.last = q->targets[i];
             set.statements[set.last] = query_find_target_statements(q->query, name);
             set.n++;
@@ -146,12 +140,28 @@ static bool find_only_target(const struct target_set *set, const char *statement
     return n == 1 && statements[0] != '\0';
 }
 
+/* Returns true if a target of `q`, other than `except`, has these statements. */
+static bool other_target_has(const struct query_run *q, unsigned except, const char *statements)
+{
+    bool found = false;
+    for (unsigned i = 0; i < q->n_targets && !found; i++) {
+        char name[NAME_BYTES];
+        copy_name(q->names, q->targets[i], name);
+        char *own = query_find_target_statements(q->query, name);
+        found = q->targets[i] != except && strcmp(own, statements) == 0;
+        free(own);
+    }
+    return found;
+}
+
 /* Pairs the targets of results only where no other pairing is plausible. */
 static void pair_result_targets(struct query_update *u)
 {
     struct target_set removed = find_own_targets(u->run, u->next);
     struct target_set added = find_own_targets(u->next, u->run);
-    if (removed.n == 1 && added.n == 1 && !removed.changes_shared) {
+    if (removed.n == 1 && added.n == 1 &&
+        !other_target_has(u->run, removed.last, added.statements[added.last]) &&
+        !other_target_has(u->next, added.last, removed.statements[removed.last])) {
         pair_targets(u, removed.last, added.last);
     }
     for (unsigned i = 0; i < QUERY_TRANSFORM_TARGETS_MAX; i++) {
