@@ -267,7 +267,7 @@ void links_send(struct links *l, uint32_t node, struct link_send *s)
     size_t n = link_record_size(&s->message) + s->message.payload_len;
     if (p == NULL || p->state != LINKS_READY) {
         links_end_send(l, s, -ENOTCONN);
-    } else if (n > (p->accepts_large ? LINK_LARGE_RECORD_MAX : LINK_RECORD_MAX) ||
+    } else if ((n > LINK_RECORD_MAX && (!p->accepts_large || n > LINK_LARGE_RECORD_MAX)) ||
                s->message.n_entries > LINK_ENTRIES_MAX) {
         links_end_send(l, s, -EMSGSIZE);
     } else if (n >= LINKS_LARGE_MIN && p->accepts_large) {

@@ -23,13 +23,14 @@ void connection_refuse_replaced(struct connection *c, uint64_t correlation)
 }
 
 /* Gives the payload to the links, on their lane. Returns the code of links_receive(). */
-static int deliver_frame(const struct link_frame *frame)
+static inline int deliver_frame(struct lane *to, const struct links_origin *from, void *payload,
+                                size_t len)
 {
-    if (frame->to->groups == NULL || frame->to->closing) {
-        free(frame->payload);
+    if (to->groups == NULL || to->closing) {
+        free(payload);
         return 0;
     }
-    return links_receive(groups_links(frame->to->groups), &frame->from, frame->payload, frame->len);
+    return links_receive(groups_links(to->groups), from, payload, len);
 }
 
 static void refuse_on_home_lane(struct env_msg *m)
@@ -50,7 +51,7 @@ static void deliver_on_other_lane(struct env_msg *m)
 {
     struct link_frame *frame = container_of(m, struct link_frame, msg);
     struct lane *l = frame->to;
-    int code = deliver_frame(frame);
+    int code = deliver_frame(l, &frame->from, frame->payload, frame->len);
     if (code == SLUICE_E_OLDER_COPY) {
         env_post(frame->home->env, &frame->msg, refuse_on_home_lane);
         return;
@@ -63,26 +64,29 @@ static void deliver_on_other_lane(struct env_msg *m)
 
 void connection_receive_link(struct connection *c, struct frame *f)
 {
-    struct link_frame frame = {.home = c->lane,
-                               .to = c->lane->node->lanes[c->to_lane],
-                               .connection_id = c->id,
-                               .from = {.node = c->peer_node,
-                                        .lane = c->peer_lane,
-                                        .incarnation = c->peer_incarnation,
-                                        .position = f->correlation},
-                               .len = f->payload_len};
-    frame.payload = frame_take_payload(&c->reader, f);
-    if (frame.payload == NULL) {
+    struct lane *to = c->lane->node->lanes[c->to_lane];
+    size_t len = f->payload_len;
+    struct links_origin from = {.node = c->peer_node,
+                                .lane = c->peer_lane,
+                                .incarnation = c->peer_incarnation,
+                                .position = f->correlation};
+    void *payload = frame_take_payload(&c->reader, f);
+    if (payload == NULL) {
         connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "a link frame without payload");
         return;
     }
-    if (frame.to != frame.home) {
-        struct link_frame *copy = xmalloc(sizeof *copy);
-        *copy = frame;
-        env_post(frame.to->env, &copy->msg, deliver_on_other_lane);
+    if (to != c->lane) {
+        struct link_frame *frame = xmalloc(sizeof *frame);
+        *frame = (struct link_frame){.home = c->lane,
+                                     .to = to,
+                                     .connection_id = c->id,
+                                     .from = from,
+                                     .payload = payload,
+                                     .len = len};
+        env_post(to->env, &frame->msg, deliver_on_other_lane);
         return;
     }
-    int code = deliver_frame(&frame);
+    int code = deliver_frame(to, &from, payload, len);
     if (code == SLUICE_E_OLDER_COPY) {
         connection_refuse_replaced(c, 0);
     } else if (code != 0) {
