@@ -11,7 +11,7 @@ static void get_caller_identity(struct call *c, char *body, size_t n)
     const char *partition = aws_partition(call_region(c));
     char arn[IAM_ARN_SIZE], id[ROLE_USER_ID_SIZE];
     role_format_caller_arn(arn, partition, caller);
-    if (caller->kind == CALLER_USER) {
+    if (caller_is_role(caller) || caller->kind == CALLER_USER) {
         role_format_caller_id(id, caller);
     } else { /* with authentication off, report the account's root user */
         snprintf(arn, sizeof arn, "arn:%s:iam::%s:root", partition, c->account);
