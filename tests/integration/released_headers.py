@@ -132,6 +132,9 @@ numbers = [
     for include in (old, new)
 ]
 grows = {"FRAME_CLIENT_LAST"}  # increases with each new client request type
+# The third release extended the struct that precedes these counters, and changed the soname.
+if ("offsetof(struct sluice_transform_stats, written)", "48") in numbers[0]:
+    grows |= {name for name, _ in numbers[0] if "struct sluice_transform_stats" in name}
 changed = sorted(x for x in set(numbers[0]) - set(numbers[1]) if x[0] not in grows)
 for name, number in changed[:20]:
     print(f"{name} is no longer {number}")

@@ -17,6 +17,13 @@ corrected=(
     '^setting in-flight SIZE \(default: 1048576\)$' # this limit throttled individual shards
     '^FAILED: nothing was put: ' # the message names the stream
 )
+if [[ $release == 3964c01* ]]; then # the third release has these differences, too
+    corrected+=(
+        "^FAIL: (a stream that exists|a name that cannot be): .\('(EXISTS|INVALID)', False, False" # reworded
+        '^FAILED: nothing is left: .*its remaining direct puts are written first' # they were discarded
+        '^FAILED: the connection is free: ' # that delivery still uses it
+    )
+fi
 quiet() { "$@" >"$work/said" 2>&1 || { tail -n 5 "$work/said"; return 1; }; }
 unexcused() { grep -vE "$(IFS='|'; echo "${corrected[*]}")"; }
 
@@ -136,6 +143,7 @@ if [ -d "$released/client/worker" ]; then
     ln -s "$new" "$work/new-new"
     sed -i -e '/^check "\(types\|style\|format\)"/d' -e "s|\$repo/client/python|$repo/client/python|" \
         "$work/spec/tests/compat/python.sh"
+    sed -i "s/' 0 too late, 0 failed'/' 0 failed, .* 0 late'/" "$work/spec/tests/integration/queries.sh"
     for script in compat/python stores/sql integration/queries script/cli_delivery integration/mappings; do
         run "the release's ${script#*/} test" new new "$script"
         await_runs
