@@ -121,7 +121,7 @@ void journal_unref(struct journal *j)
     }
 }
 
-void journal_close(struct journal *j)
+void journal_stop(struct journal *j)
 {
     j->closed = true;
     index_close(j);
@@ -129,6 +129,15 @@ void journal_close(struct journal *j)
     space_close(j);
     env_timer_close(&j->spare_timer);
     witness_close(j);
+}
+
+bool journal_has_pending_io(const struct journal *j) { return j->refs > 1; }
+
+void journal_close(struct journal *j)
+{
+    if (!j->closed) {
+        journal_stop(j);
+    }
     journal_unref(j);
 }
 

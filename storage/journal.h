@@ -168,6 +168,9 @@ int journal_read_blocking(struct journal *j, const struct place *p, void **out);
 /* Waits for nothing: appends not yet done are dropped without `done`. Bytes of a flush under way must stay valid until the env's helper threads have
  * ended. */
 void journal_close(struct journal *j);
+/* Starts no more I/O. Afterwards only journal_has_pending_io() and journal_close() may be called. */
+void journal_stop(struct journal *j);
+bool journal_has_pending_io(const struct journal *j);
 
 /* Queues. Never fails (R4: libraft cannot undo an append): when the disk is nearly full the caller must have asked journal_space() before; what finds no room waits for it; on a disk
  * error the process ends. */

@@ -114,6 +114,8 @@ struct lane {
     unsigned transfers;            /* hand-overs going on */
     bool closing, drained;         /* shards and connections are being closed; all are gone */
     struct journal_append barrier;
+    struct journal *stopped_journal; /* while its background I/O finishes */
+    uint64_t close_deadline_ms;
     struct lane_past *past;        /* replicas whose data was here and may not be created anew */
     bool gaps;                     /* the journal has lost whole blocks: replicas may have been here that it does not know */
     uint64_t new_groups;           /* with gaps: groups from this id on were made after this node came back; 0: not known yet */

@@ -13,7 +13,7 @@
 #include "server/store/lane_store.h"
 #include "server/work/work.h"
 
-enum { LAST_TURNS_MS = 5 };
+enum { LAST_TURNS_MS = 5, PENDING_IO_TIMEOUT_MS = 3000 };
 
 static void tell_drained(struct lane *zero, void *arg) { (void)arg; node_lane_drained(lane_node(zero)); }
 static void tell_closed(struct lane *zero, void *arg) { (void)arg; node_lane_closed(lane_node(zero)); }
@@ -84,6 +84,12 @@ void lane_drain(struct lane *l)
 static void turns_over(struct env_timer *t)
 {
     struct lane *l = container_of(t, struct lane, tick);
+    if (journal_has_pending_io(l->stopped_journal) && env_now_ms(l->env) < l->close_deadline_ms) {
+        env_timer_start_ms(&l->tick, LAST_TURNS_MS);
+        return;
+    }
+    journal_close(l->stopped_journal);
+    l->stopped_journal = NULL;
     env_timer_close(&l->tick);
     lane_run(l->node->lanes[0], tell_closed, NULL);
     if (l->number > 0) {
@@ -94,7 +100,8 @@ static void turns_over(struct env_timer *t)
 static void journal_flushed(struct journal_append *a)
 {
     struct lane *l = container_of(a, struct lane, barrier);
-    journal_close(l->journal);
+    journal_stop(l->journal);
+    l->stopped_journal = l->journal;
     l->journal = NULL;
     journal_recovered_free(l->recovered);
     l->recovered = NULL;
@@ -107,6 +114,7 @@ static void journal_flushed(struct journal_append *a)
         turns_over(&l->tick);
         return;
     }
+    l->close_deadline_ms = env_now_ms(l->env) + PENDING_IO_TIMEOUT_MS;
     env_timer_start_ms(&l->tick, LAST_TURNS_MS);
 }
 
