@@ -3,10 +3,10 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 
 # Dependencies, all from Debian 12 or 13:
 #   libraft      consensus (fixed by the project's charter); used by raft/ alone
-#   libuv        event loop, sockets; used by storage/env_uv*.c alone
+#   libuv        event loop, sockets; used by storage/os alone
 #   protobuf-c   control messages of the wire protocol
 #   lz4          batch compression
-#   OpenSSL      random numbers (storage/env_uv.c alone), TLS (storage/env_tls*.c alone); signatures and sealed tokens of the Kinesis endpoint;
+#   OpenSSL      random numbers (storage/os/env_uv.c alone), TLS (storage/tls alone); signatures and sealed tokens of the Kinesis endpoint;
 #                signed requests of `sluice bench put --kinesis`, whose HTTP client is ours: libcurl opens sockets beside struct env
 #   ipsec-mb     AES-GCM with VAES on x86-64, linked statically; used by proto/gcm_vector.c alone
 #   libnghttp2   HTTP/2 frames, HPACK and flow control; used by server/http alone

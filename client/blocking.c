@@ -5,7 +5,7 @@
 #include "client/client_impl.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum { INTERRUPT_POLL_MS = 100 };
 

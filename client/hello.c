@@ -6,7 +6,7 @@
 
 #include "client/client_impl.h"
 #include "proto/hello_proof.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { REFUSED_REST_MS = 300 };
 

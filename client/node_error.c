@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "client/client_impl.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 /* Default message for each cause. NULL if the code that detects the error supplies the message. */
 static const char *const default_messages[TROUBLES] = {

@@ -5,7 +5,7 @@
 
 #include "client/client_impl.h"
 #include "proto/util/err.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { LOOK_MS = 1000 };
 

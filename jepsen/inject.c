@@ -1,6 +1,6 @@
 /* inject.c: the disk's part of libsluice-inject.so; see inject.h.
  *
- * It stands in front of the calls by which storage/env_uv_file.c reaches files. What is let pass goes straight to the kernel, so there is nothing to
+ * It stands in front of the calls by which storage/os/env_uv_file.c reaches files. What is let pass goes straight to the kernel, so there is nothing to
  * look up before the first call. A file's class is noted when it is opened: later calls know only its descriptor. A descriptor that was closed keeps its
  * class until open() gives the number out again; sockets, which may get it meanwhile, are never asked for by these calls.
  */

@@ -17,9 +17,9 @@
 #include <stdint.h>
 
 #include "raft/links.h"
-#include "storage/batch_log.h"
+#include "storage/journal/batch_log.h"
 #include "storage/env.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 struct groups;
 struct group;

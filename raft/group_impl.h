@@ -11,7 +11,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "raft/group.h"
-#include "storage/journal_index.h"
+#include "storage/journal/journal_index.h"
 
 /* The shim reads and writes fields of libraft 0.15.0's structs. */
 _Static_assert(sizeof(struct raft) == 656, "not the struct raft of libraft 0.15.0 on x86-64");

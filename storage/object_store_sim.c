@@ -7,7 +7,7 @@
 
 #include "proto/crc32c.h"
 #include "proto/list.h"
-#include "storage/env_sim_impl.h"
+#include "storage/sim/env_sim_impl.h"
 
 #define NS_PER_MS 1000000ull
 

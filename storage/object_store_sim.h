@@ -10,7 +10,7 @@
 #ifndef SLUICE_OBJECT_STORE_SIM_H
 #define SLUICE_OBJECT_STORE_SIM_H
 
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 #include "storage/object_store.h"
 
 enum { OBJECT_SIM_CLIENTS = 128, OBJECT_SIM_ALL = OBJECT_SIM_CLIENTS };

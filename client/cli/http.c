@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 bool http_url_parse(const char *text, size_t n, struct http_url *out)
 {

@@ -10,7 +10,7 @@
 
 #include "client/consumer/consumer_impl.h"
 #include "storage/env_uv.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum { THREADS_MAX = 1000, STOP_POLL_MS = 200, SIGNAL_AGAIN_MS = 500, SLOW_STOP_MS = 3000 };
 

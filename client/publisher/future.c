@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "client/publisher/publisher_impl.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum { FUTURE_OPEN, FUTURE_WAITED_FOR, FUTURE_DONE };
 

@@ -6,7 +6,7 @@
 
 #include "client/publisher/core_impl.h"
 #include "client/publisher/publisher.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 struct sluice_publisher {
     const uint32_t *alive;  /* points to a word that reads 0 in a forked child */

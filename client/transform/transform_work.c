@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/record_extras.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum {
     SHARE_MIN = 64 << 10, /* bytes that each shard may always buffer */

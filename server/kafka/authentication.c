@@ -6,7 +6,7 @@
 #include "server/kafka/handlers.h"
 #include "server/kafka/scram_cache.h"
 #include "server/kafka/shard_call.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { NONCE_BYTES = 16 };
 

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 
 #include "server/kafka/shard_call.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { LOG_BURST = 10, LOG_PERIOD_MS = 10000 };
 

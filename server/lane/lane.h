@@ -19,7 +19,7 @@
 #include "server/log.h"
 #include "server/state/cluster_map.h"
 #include "storage/env.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 struct node_shared;
 struct shard;

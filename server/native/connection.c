@@ -14,7 +14,7 @@
 #include "server/access/access.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 /* ---- out ---- */
 

@@ -18,7 +18,7 @@
 #include "server/native/connection.h"
 #include "server/state/controller_entry.h"
 #include "sluice.pb-c.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { CLIENT_MESSAGE_MAX = 512 << 10 };
 

@@ -12,7 +12,7 @@
 #define SLUICE_NODE_LANE_LIFECYCLE_H
 
 #include "server/lane/lane.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 struct node;
 

@@ -18,7 +18,7 @@
 #include "server/kafka/groups/stats.h"
 #include "server/kafka/metrics.h"
 #include "server/lane/lane_metrics.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 
 struct node_metrics {
     struct lane_metrics lanes;    /* summed */

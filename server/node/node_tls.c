@@ -9,7 +9,7 @@
 #include "proto/error.h"
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { LOOK_MS = 5000, WARN_DAYS = 14, DAY_S = 86400, DIGEST = 32 };
 

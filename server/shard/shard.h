@@ -18,7 +18,7 @@
 #include "server/shard/shard_items.h"
 #include "server/shard/shard_state.h"
 #include "server/state/cluster_map.h"
-#include "storage/batch_log.h"
+#include "storage/journal/batch_log.h"
 
 enum {
     SHARD_STALE_MS = 5000,               /* a replica without its leader for so long answers STALE (F28) */

@@ -11,7 +11,7 @@
 
 #include "server/lane/fetch_room.h"
 #include "server/shard/tier.h"
-#include "storage/batch_log.h"
+#include "storage/journal/batch_log.h"
 
 struct lane;
 struct shard;

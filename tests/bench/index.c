@@ -10,7 +10,7 @@
 
 #include "proto/base.h"
 #include "storage/env_uv.h"
-#include "storage/journal_index.h"
+#include "storage/journal/journal_index.h"
 
 enum {
     GROUP = 2,

@@ -10,7 +10,7 @@
 #include "proto/base.h"
 #include "server/lane/lane.h"
 #include "server/node/node_impl.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "proto/base.h"
-#include "storage/env_sim.h"
-#include "storage/journal_index.h"
+#include "storage/sim/env_sim.h"
+#include "storage/journal/journal_index.h"
 
 enum { GROUPS = 5, ENTRIES_MAX = 2048, SUBSETS = 8, WAYS = SUBSETS + 2, CHILD_SECONDS_MAX = 20, FAILURES_MAX = 5 };
 #define NEARLY_ALL (600ull << 30) /* of the simulated disk's TiB */

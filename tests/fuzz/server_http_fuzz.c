@@ -3,7 +3,7 @@
 #include "fuzz.h"
 
 #include "server/http/http.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 struct run {
     struct http_server *server;

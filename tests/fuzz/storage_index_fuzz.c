@@ -3,7 +3,7 @@
 #include "fuzz.h"
 
 #include "proto/crc32c.h"
-#include "storage/index_format.h"
+#include "storage/journal/index_format.h"
 
 static struct jf_dirent records[INDEX_RUN_MAX], selected[INDEX_RUN_MAX];
 

@@ -4,7 +4,7 @@
 #include "fuzz.h"
 
 #include "proto/crc32c.h"
-#include "storage/journal_format.h"
+#include "storage/journal/journal_format.h"
 
 static void segment(const uint8_t *p, size_t n)
 {

@@ -4,7 +4,7 @@
 
 #include <zstd.h>
 
-#include "storage/pack_file.h"
+#include "storage/journal/pack/pack_file.h"
 
 enum { SEGMENT_BYTES = 64 << 10, CRC_SIZE = 4, COUNTS = 3, DATA_MAX = 1 << 20 };
 

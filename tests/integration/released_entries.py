@@ -12,7 +12,7 @@ import re
 import struct
 import sys
 
-BLOCKS, BLOCK_HEADER, PLACE = 8192, 96, 72  # storage/journal_format.h
+BLOCKS, BLOCK_HEADER, PLACE = 8192, 96, 72  # storage/journal/journal_format.h
 ENTRY, SNAPSHOT, COMMAND, CONTROLLER_GROUP = 1, 5, 1, 1
 tree, folders = pathlib.Path(sys.argv[1]), sys.argv[2:]
 

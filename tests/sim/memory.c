@@ -223,7 +223,7 @@ void *reallocarray(void *p, size_t n, size_t size)
 
 void *aligned_alloc(size_t align, size_t n)
 {
-    if (align <= UNIT) { /* the simulator's own (storage/env_sim_impl.h): it never fails */
+    if (align <= UNIT) { /* the simulator's own (storage/sim/env_sim_impl.h): it never fails */
         struct block *b = take(n, false);
         return b != NULL ? b + 1 : NULL;
     }

@@ -9,7 +9,7 @@
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "server/node/node_impl.h"
-#include "storage/pack_writer.h"
+#include "storage/journal/pack/pack_writer.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "tests/sim/world.h"
 
 #include "proto/base.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 #include "tests/unit/storage/journal_walk.h"
 
 #include <stdio.h>

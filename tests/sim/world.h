@@ -6,7 +6,7 @@
 #define SLUICE_TESTS_SIM_WORLD_H
 
 #include "server/node/node.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 #include "tests/check/check.h"
 
 enum { WORLD_NODES_MAX = 5 };

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "client/cli/cert/cert.h"
-#include "storage/env_tls_peek.h"
+#include "storage/tls/env_tls_peek.h"
 
 enum { PEEK_S = 5, DAY_S = 86400 };
 

@@ -7,7 +7,7 @@
 #include "client/cli/http.h"
 #include "client/common/exposition.h"
 #include "proto/util/err.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { ASK_MS = 1000 };
 

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "client/common/lines.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum {
     BLOCK = 64 << 10,

@@ -16,7 +16,7 @@
 #include "client/worker/job_credentials.h"
 #include "proto/base.h"
 #include "proto/util/backoff.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum {
     FUNCTION_TUNNELS_MAX = 1024,

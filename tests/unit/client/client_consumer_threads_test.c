@@ -1,7 +1,7 @@
 /* Tests the threaded consumer against a fake cluster: different shards are processed concurrently
  * and each shard serially, checkpoint calls block, and stopping releases all leases. */
 #include "tests/unit/client/client_consumer_fixture.h"
-#include "storage/env_uv_threads.h"
+#include "storage/os/env_uv_threads.h"
 
 enum { SHARDS = 4, BATCHES = 20, PER_BATCH = 50 };
 

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #define MS 1000000u
 #define SEC 1000000000u

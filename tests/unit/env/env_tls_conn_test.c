@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "tests/unit/certificates.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 
 enum { PORT = 7000, ROOM = 50000, WRITES_MAX = 4096 };
 

@@ -9,7 +9,7 @@
 #include <openssl/provider.h>
 #include <openssl/ssl.h>
 
-#include "storage/env_tls_provider.h"
+#include "storage/tls/env_tls_provider.h"
 
 enum { RECORD_MAX = 16 << 10, HANDSHAKE_ROUNDS = 3 };
 

@@ -26,7 +26,7 @@
 #include "raft/group_impl.h"
 #include "raft/group.h"
 #include "sluice.pb-c.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #define CHECK(cond) \
     do { \

@@ -15,7 +15,7 @@
 #include "client/common/audit_folder.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #define CHECK(cond) \
     do { \

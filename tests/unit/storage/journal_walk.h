@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
-#include "storage/env_sim.h"
-#include "storage/pack_file.h"
+#include "storage/sim/env_sim.h"
+#include "storage/journal/pack/pack_file.h"
 
 enum { WALK_SEGMENTS = 256 };
 

@@ -18,9 +18,9 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
-#include "storage/env_sim.h"
-#include "storage/journal.h"
-#include "storage/journal_format.h"
+#include "storage/sim/env_sim.h"
+#include "storage/journal/journal.h"
+#include "storage/journal/journal_format.h"
 
 #define CHECK(cond) \
     do { \

@@ -3,7 +3,7 @@
 #ifndef STORAGE_INDEX_FIXTURE_H
 #define STORAGE_INDEX_FIXTURE_H
 
-#include "storage/journal_index.h"
+#include "storage/journal/journal_index.h"
 #include "tests/unit/storage/storage_fixture.h"
 
 enum { REPLICAS = 3, LOG_MAX = 20000, INDEX_FILES_MAX = 512 };

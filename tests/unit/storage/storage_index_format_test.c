@@ -6,8 +6,8 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "storage/index_format.h"
-#include "storage/journal.h"
+#include "storage/journal/index_format.h"
+#include "storage/journal/journal.h"
 #include "tests/unit/golden.h"
 
 /* group, index, term, a, b, c, jseq, pos, len, crc, kind, type, flags */

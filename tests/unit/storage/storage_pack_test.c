@@ -2,7 +2,7 @@
 #include "tests/unit/storage/storage_fixture.h"
 
 #include "proto/batch_layout.h"
-#include "storage/journal_impl.h"
+#include "storage/journal/journal_impl.h"
 #include "tests/unit/golden.h"
 
 #define FIRST_SEGMENT DIR_NAME "/seg-0000000000000001"

@@ -1,6 +1,6 @@
 /* Reading back: cache, read-ahead, pins, batch log; space and pool; single flipped bits. */
-#include "storage/batch_log.h"
-#include "storage/cache.h"
+#include "storage/journal/batch_log.h"
+#include "storage/journal/cache.h"
 #include "tests/unit/storage/storage_fixture.h"
 
 static void settle(struct world *w)

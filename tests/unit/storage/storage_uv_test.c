@@ -7,7 +7,7 @@
 
 #include "storage/env_uv.h"
 #include "storage/identity.h"
-#include "storage/journal_impl.h"
+#include "storage/journal/journal_impl.h"
 #include "tests/unit/storage/storage_fixture.h"
 
 enum { RECORDS = 2000, RECORD_BYTES = 4000 };

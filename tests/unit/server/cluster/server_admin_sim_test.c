@@ -12,7 +12,7 @@
 #include "proto/frame.h"
 #include "proto/util/err.h"
 #include "server/node/admin.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 struct test { struct env *env, *server; struct admin *admin; bool ready, hold, stopped; void (*held)(void *darg, const struct node_metrics *sum); void *held_arg; char got[200000]; size_t n; bool ended; struct env_conn conn; const char *request; struct env_write w; struct iovec iov; };
 

@@ -24,7 +24,7 @@
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #ifndef CLUSTER_NODES
 #define CLUSTER_NODES 4 /* at most */

@@ -20,7 +20,7 @@
 #include "server/node/node.h"
 #include "server/settings.h"
 #include "sluice.pb-c.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 #define CHECK(cond) \
     do { \

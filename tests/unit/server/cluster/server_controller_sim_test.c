@@ -15,7 +15,7 @@
 #include "proto/error.h"
 #include "server/node/node_impl.h"
 #include "sluice.pb-c.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 enum { NODES = 5 };
 

@@ -1,7 +1,7 @@
 /* Disks that come back empty, old, damaged or with other lanes: what a node must not do with them, and how it comes back. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "storage/journal_format.h"
+#include "storage/journal/journal_format.h"
 
 static const struct map_replica *replica_of(struct world *w, unsigned teller, unsigned node)
 {

@@ -1,7 +1,7 @@
 /* Counts the bytes that single puts leave on a node's disk, as the manual states them. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "storage/journal_impl.h"
+#include "storage/journal/journal_impl.h"
 
 enum { PUTS = 9000, DATA_BYTES = 200, KEY_BYTES = 3, FIXED_BYTES_MAX = 24 << 20 };
 

@@ -16,7 +16,7 @@
 #include "proto/util/cursor.h"
 #include "server/control/formation.h"
 #include "sluice.pb-c.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 enum { NODES = 3 };
 

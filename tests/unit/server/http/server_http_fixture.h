@@ -15,7 +15,7 @@
 
 #include "proto/base.h"
 #include "server/http/http.h"
-#include "storage/env_sim.h"
+#include "storage/sim/env_sim.h"
 
 enum { APP_HELD_MAX = 4096, BIG_BYTES = 10 << 20, MS = 1000000 };
 

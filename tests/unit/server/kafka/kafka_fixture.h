@@ -14,7 +14,7 @@
 
 #include "server/kafka/call.h"
 #include "server/kafka/front.h"
-#include "storage/env_tls_conn.h"
+#include "storage/tls/env_tls_conn.h"
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 enum { KAFKA_TEST_PORT = 9092, KAFKA_TEST_TIMEOUT_MS = 40000 };
