@@ -1,9 +1,9 @@
 # libsluice: the client library (env-agnostic core and the blocking layer), and the programs.
-file(GLOB CLIENT_SOURCES CONFIGURE_DEPENDS *.c consumer/*.c publisher/*.c transform/*.c)
+file(GLOB CLIENT_SOURCES CONFIGURE_DEPENDS lib/*.c consumer/*.c publisher/*.c transform/*.c)
 add_library(sluice_client STATIC ${CLIENT_SOURCES})
 # libcrypto: requests to the Kinesis API are signed.
 target_link_libraries(sluice_client PUBLIC sluice_proto PRIVATE sluice_env_uv sluice_env_tls PkgConfig::CRYPTO m)
-include(library.cmake)
+include(lib/library.cmake)
 if(NOT PROJECT_IS_TOP_LEVEL)
     return()
 endif()

@@ -2,7 +2,7 @@
  * confirmed by a majority; pushed to a registered consumer. Beside them leaders are asked for their ends, which must never lie before what was acknowledged. */
 #include <stdlib.h>
 
-#include "client/unpack.h"
+#include "client/lib/unpack.h"
 #include "jepsen/workload_follow.h"
 #include "proto/base.h"
 

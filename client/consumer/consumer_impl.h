@@ -14,7 +14,7 @@
 
 #include <sys/queue.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "client/consumer/batch_limit.h"
 #include "client/consumer/consumer_host.h"
 

@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "client/aggregate.h"
-#include "client/unpack.h"
+#include "client/lib/aggregate.h"
+#include "client/lib/unpack.h"
 #include "proto/record_extras.h"
 
 /* Frees the records already delivered and their chunks. With `all`, also frees a chunk that is only

@@ -6,8 +6,8 @@
 #ifndef SLUICE_PUBLISHER_CORE_IMPL_H
 #define SLUICE_PUBLISHER_CORE_IMPL_H
 
-#include "client/aggregate.h"
-#include "client/producer_impl.h"
+#include "client/lib/aggregate.h"
+#include "client/lib/producer_impl.h"
 #include "client/publisher/core.h"
 
 struct pack;

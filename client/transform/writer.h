@@ -6,7 +6,7 @@
 #ifndef SLUICE_WRITER_H
 #define SLUICE_WRITER_H
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "client/transform/outputs.h"
 
 struct transform_writer;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/job_client.h"
+#include "client/lib/job_client.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
 #include "storage/env_uv.h"

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/common/extras_json.h"
 #include "proto/base.h"
 #include "proto/error.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "client/delegated.h"
+#include "client/lib/delegated.h"
 #include "server/access/delegation.h"
 #include "server/lane/lane.h"
 #include "server/state/cluster_map.h"

@@ -7,7 +7,7 @@
 #ifndef SLUICE_FRONT_CLIENT_H
 #define SLUICE_FRONT_CLIENT_H
 
-#include "client/attempt.h"
+#include "client/lib/attempt.h"
 #include "client/sluice.h"
 #include "server/access/caller.h"
 

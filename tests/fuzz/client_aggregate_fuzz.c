@@ -2,7 +2,7 @@
  * with a valid checksum. Anything that parses must survive a write and read round trip. */
 #include "fuzz.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "proto/md5.h"
 
 static void assert_same_record(const struct batch_record *a, const struct batch_record *b)

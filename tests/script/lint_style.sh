@@ -39,7 +39,7 @@ echo 'struct entry {' >client/b.c
 expect style server/a.c 'struct entry {' 'also defined in client/b.c'
 
 expect layers client/cli/jobs/a.c '#include "client/common/lines.h"' ''
-expect layers client/consumer/a.c '#include "client/client_impl.h"' ''
+expect layers client/consumer/a.c '#include "client/lib/client_impl.h"' ''
 expect layers client/a.c '#include "client/common/lines.h"' 'must not depend'
 expect layers client/worker/a.c '#include "client/consumer/consumer_impl.h"' 'private'
 expect layers client/query/plan/a.c '#include "client/query/shell/streams.h"' 'must not depend'

@@ -9,7 +9,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/nodes.h"
 #include "client/common/histogram.h"
-#include "client/unpack.h"
+#include "client/lib/unpack.h"
 
 enum { BENCH_CLIENTS_MAX = 256, BENCH_STAMP = 16 /* first bytes of an e2e record: intended time, number */ };
 

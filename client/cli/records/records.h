@@ -5,7 +5,7 @@
 #ifndef SLUICE_RECORDS_H
 #define SLUICE_RECORDS_H
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/cli/cli.h"
 #include "client/common/merge.h"
 

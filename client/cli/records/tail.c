@@ -9,7 +9,7 @@
 
 #include "client/cli/records/records.h"
 #include "client/common/moment.h"
-#include "client/unpack.h"
+#include "client/lib/unpack.h"
 
 struct chunk { STAILQ_ENTRY(chunk) next; uint8_t *data; size_t len, pos; uint64_t offset, shard_created_s, millis_behind; bool all; };
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
 #include "proto/util/err.h"

@@ -5,7 +5,7 @@
  * record is therefore counted only when its group's position passes it. */
 #include <inttypes.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/worker/functions/mapping_impl.h"
 #include "proto/crc32c.h"
 

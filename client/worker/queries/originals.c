@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/query/engine/engine.h"
-#include "client/unpack.h"
+#include "client/lib/unpack.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/partitions.h"
+#include "client/lib/partitions.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_put.h"

@@ -1,7 +1,7 @@
 /* One pass of a compactor. For each partition it collects the keys of the new records, and then
  * appends the records that remain, from the old generation and the source. The manifest comes last
  * and commits the new generation (K14). */
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "server/kafka/compaction/compactor_impl.h"
 #include "server/kafka/compaction/key_index.h"
 

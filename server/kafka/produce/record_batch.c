@@ -3,7 +3,7 @@
  *   record = length | u8 attributes | timestamp delta | offset delta | key | value | headers */
 #include "server/kafka/produce/record_batch.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "proto/batch_extras.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "proto/base.h"
 #include "proto/md5.h"
 

@@ -1,6 +1,6 @@
 /* Tests the consumer library against a fake cluster: at-least-once, in-order delivery across
  * changes of the shard's owner; checkpoints; and workers that fail, are slow or stop. */
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "tests/unit/client/client_consumer_fixture.h"
 
 /* ---- one worker ---- */

@@ -2,8 +2,8 @@
  * while records flow. A record's number determines all of its contents. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "client/partitions.h"
-#include "client/unpack.h"
+#include "client/lib/partitions.h"
+#include "client/lib/unpack.h"
 #include "proto/record_extras.h"
 
 enum { KEYS = 16, RECORDS_MAX = 100000, SHARDS_MAX = 16, HEADER_BYTES = 200, SEEDS = 3 };

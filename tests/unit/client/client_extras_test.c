@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "client/common/extras_json.h"
-#include "client/partitions.h"
+#include "client/lib/partitions.h"
 #include "proto/base.h"
 #include "tests/unit/golden.h"
 

@@ -3,7 +3,7 @@
 #ifndef SLUICE_CLIENT_FAKE_PARTS_H
 #define SLUICE_CLIENT_FAKE_PARTS_H
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum {
     FAKE_NODES = 3,

@@ -3,7 +3,7 @@
  * per-key order, in the shard of its hash key. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/publisher/core.h"
 
 enum { KEYS = 16, EACH = 8, RECORDS_MAX = 100000, SHARDS = 8 };

@@ -3,7 +3,7 @@
  * reshard. */
 #include "tests/unit/client/client_fake.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/publisher/core.h"
 
 enum { KEYS = 16, RECORDS = 6000 };

@@ -1,7 +1,7 @@
 /* Tests the outputs of a transformation against a simulated cluster: with and without keys, of
  * maximum size, very many from one record, and from aggregated records while the worker crashes.
  * Also tests deletion of the target. */
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/transform/transform_impl.h"
 #include "tests/unit/client/client_transform_fixture.h"
 

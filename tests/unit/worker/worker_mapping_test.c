@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "client/worker/functions/mapping_impl.h"
 #include "proto/crc32c.h"
 

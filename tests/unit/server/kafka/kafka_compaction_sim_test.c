@@ -1,7 +1,7 @@
 /* K14: compaction keeps each key's newest value and offset. A model has all records written. */
 #include "tests/unit/server/kafka/kafka_fetch_fixture.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 #include "server/kafka/compaction/compactor_impl.h"
 #include "server/state/key_state.h"
 

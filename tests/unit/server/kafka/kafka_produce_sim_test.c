@@ -1,7 +1,7 @@
 /* What Produce stores and refuses: K2, K9, K10, topic settings and producer ids. */
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 
 static struct test_batch zeros(uint32_t count, size_t bytes)
 {

@@ -1,7 +1,7 @@
 /* Clients that share connections; see job_client.h. */
-#include "client/job_client.h"
+#include "client/lib/job_client.h"
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum { POLL_CONNECTIONS_MAX = 64, POLLS_DEFAULT = 512 };
 

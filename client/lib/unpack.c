@@ -1,5 +1,5 @@
 /* The records of one stored batch, as an array. */
-#include "client/unpack.h"
+#include "client/lib/unpack.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "proto/util/backoff.h"
 #include "storage/env_tls.h"
 

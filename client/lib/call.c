@@ -5,7 +5,7 @@
  * Every error goes through call_answered(): the retry column of proto/error.h decides, within the call's time. */
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum { WAIT_MIN_MS = 5, WAIT_BASE_MS = 20, WAIT_CAP_MS = 250, LEADERLESS_MS = 4000 };
 

@@ -6,7 +6,7 @@
 #ifndef SLUICE_CLIENT_IMPL_H
 #define SLUICE_CLIENT_IMPL_H
 
-#include "client/delegated.h"
+#include "client/lib/delegated.h"
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "proto/list.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum {
     DAMAGE_MAX = 8,    /* damaged answers in a row, over all replicas */

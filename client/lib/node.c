@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum { TICK_MS = 100, PING_AFTER_MS = 400, PING_UNANSWERED_MS = 1000, QUIET_MS = 650, BACKOFF_MIN_MS = 5, BACKOFF_BASE_MS = 25, BACKOFF_CAP_MS = 1000, SILENT_REST_MS = 500, SLOTS_MAX = 1 << 16 };
 enum { SLOWEST_NS_PER_BYTE = 16000 }; /* 62 KB/s: an answer may stand behind what is being pushed, and without credit from us that ends */

@@ -14,11 +14,14 @@
 #ifndef SLUICE_PRODUCER_IMPL_H
 #define SLUICE_PRODUCER_IMPL_H
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum { RECORD_COST = 48 /* bytes that a record costs beside its own */ };
 
-struct done_entry { sluice_put_cb cb; void *user; };
+struct done_entry {
+    sluice_put_cb cb;
+    void *user;
+};
 
 enum batch_state { BATCH_OPEN, BATCH_QUEUED, BATCH_SENT, BATCH_DONE, BATCH_FAILED };
 
@@ -29,12 +32,12 @@ struct out_batch {
     struct blob *blob;
     struct done_entry *entries;
     uint32_t count, entries_cap;
-    size_t cost;            /* bytes it counts towards buffered_bytes_max */
+    size_t cost; /* bytes it counts towards buffered_bytes_max */
     uint64_t created_ns, sequence, flush_gen;
     enum batch_state state;
     bool maybe;
     unsigned attempts, throttled;
-    int code;               /* FAILED */
+    int code; /* FAILED */
     bool duplicate;
     uint64_t first_offset, time_ms, shard_created_s; /* DONE */
 };
@@ -59,42 +62,53 @@ struct queue {
     size_t sent_bytes;
     uint32_t epoch;
     uint64_t next_sequence;
-    uint64_t created_s;            /* of the shard */
-    uint64_t acked_offset;         /* after the last record that the shard acknowledged */
-    bool abandoned;                /* QUEUE_CLOSED by a restore, although the map may list it */
+    uint64_t created_s;    /* of the shard */
+    uint64_t acked_offset; /* after the last record that the shard acknowledged */
+    bool abandoned;        /* QUEUE_CLOSED by a restore, although the map may list it */
     struct target target;
-    struct node *node;             /* where the SENT ones are; kept while there are any */
-    struct node *via;              /* the connection to it that has the SENT ones; kept as long */
-    unsigned at_lane;              /* of node has the shard, counted from 1; 0: not known */
-    bool moving;                   /* a better connection is there: nothing is sent before what is SENT is answered, as order holds on one connection only */
-    uint64_t term;                 /* of the map when node was chosen */
-    unsigned failures;             /* in a row */
-    bool probing;                  /* only the head goes until a node has taken it */
-    uint32_t batch_room;           /* bound of a batch while the window is closed: what the line has shown to take in QUICK_MS */
-    uint32_t batch_records;        /* bound of every batch, which falls when the shard's throughput limit is met */
-    bool resolved_closed;          /* QUEUE_RESOLVE because the shard is closed */
-    bool dirty, in_line;           /* in_line: the open batch waits for its turn at the lane */
+    struct node *node; /* where the SENT ones are; kept while there are any */
+    struct node *via;  /* the connection to it that has the SENT ones; kept as long */
+    unsigned at_lane;  /* of node has the shard, counted from 1; 0: not known */
+    bool
+        moving; /* a better connection is there: nothing is sent before what is SENT is answered, as order holds on one connection only */
+    uint64_t term;     /* of the map when node was chosen */
+    unsigned failures; /* in a row */
+    bool probing;      /* only the head goes until a node has taken it */
+    uint32_t
+        batch_room; /* bound of a batch while the window is closed: what the line has shown to take in QUICK_MS */
+    uint32_t
+        batch_records; /* bound of every batch, which falls when the shard's throughput limit is met */
+    bool resolved_closed; /* QUEUE_RESOLVE because the shard is closed */
+    bool dirty, in_line;  /* in_line: the open batch waits for its turn at the lane */
     LIST_ENTRY(queue) others_dirty;
     TAILQ_ENTRY(queue) others_in_line;
-    unsigned incompressible;       /* batches in a row that LZ4 did not shrink */
+    unsigned incompressible; /* batches in a row that LZ4 did not shrink */
     uint8_t *put_packed;
     size_t put_packed_len;
     struct env_timer timer;
-    uint64_t paced_ns;             /* rate_percent: when all that was sent would be through at exactly that rate */
-    struct pack *pack;             /* of the layer above: what it gathers for this shard */
+    uint64_t
+        paced_ns; /* rate_percent: when all that was sent would be through at exactly that rate */
+    struct pack *pack; /* of the layer above: what it gathers for this shard */
 };
 
 /* What a layer above takes part in (client/publisher/). Callbacks of puts may run within all of them. */
 struct producer_hooks {
     /* A batch ends; its records are told next. */
-    void (*ended)(struct producer_hooks *h, const struct out_batch *b, int code, enum sluice_outcome outcome);
+    void (*ended)(struct producer_hooks *h, const struct out_batch *b, int code,
+                  enum sluice_outcome outcome);
     /* The shard of b is closed, and its i-th record r shall go to another. True: the layer has put it there itself. */
-    bool (*recut)(struct producer_hooks *h, const struct out_batch *b, uint32_t i, const struct batch_record *r);
+    bool (*recut)(struct producer_hooks *h, const struct out_batch *b, uint32_t i,
+                  const struct batch_record *r);
     /* All that was queued for a closed shard has moved: now what was gathered above it shall. */
     void (*closed)(struct producer_hooks *h, struct queue *q);
 };
 
-struct flush_wait { STAILQ_ENTRY(flush_wait) next; uint64_t gen, batches; void (*cb)(void *user); void *user; };
+struct flush_wait {
+    STAILQ_ENTRY(flush_wait) next;
+    uint64_t gen, batches;
+    void (*cb)(void *user);
+    void *user;
+};
 
 struct sluice_producer {
     struct sluice_client *client;
@@ -104,41 +118,44 @@ struct sluice_producer {
     struct stream *stream;
     struct stream_watch watch;
     uint8_t id[16], stream_id[16];
-    bool incarnation_given; /* stream_id was told by the user: no other one is taken */
-    unsigned other_maps;    /* that had another one */
-    bool open;              /* the map is known and queues exist */
+    bool incarnation_given;       /* stream_id was told by the user: no other one is taken */
+    unsigned other_maps;          /* that had another one */
+    bool open;                    /* the map is known and queues exist */
     struct producer_hooks *hooks; /* NULL: none */
-    uint64_t opened_ns;     /* when sluice_producer_open() was called */
-    struct queue **queues;    /* of the open shards, ordered by first hash key, which together cover all */
-    uint64_t *first_high;   /* upper halves of the first hash keys: what a put searches */
+    uint64_t opened_ns;           /* when sluice_producer_open() was called */
+    struct queue *
+        *queues; /* of the open shards, ordered by first hash key, which together cover all */
+    uint64_t *first_high; /* upper halves of the first hash keys: what a put searches */
     struct hash128 *first;
     uint32_t n_queues;
-    uint32_t turn;          /* distribution AUTO: the queue that the present batch goes to */
-    bool turn_over;         /* the next record goes to another one */
-    uint64_t hash_number;   /* what the last record's hash key was made of */
-    uint64_t map_wanted;    /* puts wait for a map of this version (partitions.h); 0: none */
-    uint64_t map_wait_ns;   /* since when a put has waited for a map; 0: none waits */
+    uint32_t turn;        /* distribution AUTO: the queue that the present batch goes to */
+    bool turn_over;       /* the next record goes to another one */
+    uint64_t hash_number; /* what the last record's hash key was made of */
+    uint64_t map_wanted;  /* puts wait for a map of this version (partitions.h); 0: none */
+    uint64_t map_wait_ns; /* since when a put has waited for a map; 0: none waits */
     LIST_HEAD(, queue) dirty;
     struct env_task task;
     struct env_timer tick;
     bool ticking, blocked, closing;
     size_t buffered;
-    uint64_t outstanding;   /* batches not completed, open ones included */
+    uint64_t outstanding; /* batches not completed, open ones included */
     uint64_t flush_gen;
-    STAILQ_HEAD(, flush_wait) flushes; /* in the order in which they end: each waits for all that those before it wait for */
+    STAILQ_HEAD(, flush_wait)
+    flushes; /* in the order in which they end: each waits for all that those before it wait for */
     struct out_batch *spare; /* for reuse, with their entry arrays */
     unsigned n_spare;
-    unsigned rewinds;         /* of the stream, as far as the queues follow them */
-    uint32_t first_epoch;     /* of a new queue */
-    unsigned closed_queues;   /* in QUEUE_CLOSED */
-    unsigned resolving;      /* calls that will come back to this producer: it is freed after them */
+    unsigned rewinds;       /* of the stream, as far as the queues follow them */
+    uint32_t first_epoch;   /* of a new queue */
+    unsigned closed_queues; /* in QUEUE_CLOSED */
+    unsigned resolving;     /* calls that will come back to this producer: it is freed after them */
     int error;
     char error_text[SLUICE_MESSAGE_MAX]; /* of `error`; without one, why the last put was refused */
     struct sluice_producer_stats stats;
 };
 
 /* producer.c */
-void producer_complete(struct queue *q, struct out_batch *b, int code, enum sluice_outcome outcome, const char *message); /* b off the list */
+void producer_complete(struct queue *q, struct out_batch *b, int code, enum sluice_outcome outcome,
+                       const char *message); /* b off the list */
 int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice_record *r,
                  const struct batch_extras *x, const struct hash128 *hash, sluice_put_cb cb,
                  void *user, uint64_t created_ns);
@@ -152,7 +169,8 @@ bool producer_batch_full(const struct queue *q, const struct sluice_record *r,
                          const struct batch_extras *x);
 struct queue *producer_route(const struct sluice_producer *p, const struct hash128 *hash);
 void producer_free_later(struct sluice_producer *p);
-void producer_routes_build(struct sluice_producer *p); /* from the stream's map; queues that go on are kept */
+void producer_routes_build(
+    struct sluice_producer *p); /* from the stream's map; queues that go on are kept */
 
 /* extras.c: returns 0, or the code with which the record is refused, and sets error_text. */
 int producer_check_extras(struct sluice_producer *p, const struct sluice_record *r,
@@ -188,7 +206,8 @@ void queue_pump(struct queue *q);
 void queue_requeue(struct queue *q, bool maybe);
 void queue_unlink(struct queue *q, struct out_batch *b);
 void queue_head_step(struct queue *q);
-void queue_check(struct queue *q, uint64_t now_ns); /* the producer's tick: delivery time-outs, leaders that moved */
+void queue_check(struct queue *q,
+                 uint64_t now_ns); /* the producer's tick: delivery time-outs, leaders that moved */
 void queue_fail_head(struct queue *q, int code, enum sluice_outcome outcome, const char *message);
 
 /* producer_epoch.c */
@@ -200,6 +219,7 @@ void producer_follow_rewind(struct sluice_producer *p);
 void queue_resolve(struct queue *q, bool closed);
 /* Whoever waits for the batches of generation gen waits for b, too, which has records of theirs now. */
 void producer_flush_follow(struct sluice_producer *p, struct out_batch *b, uint64_t gen);
-void producer_reroute(struct sluice_producer *p); /* after a new map, when every closed queue is resolved */
+void producer_reroute(
+    struct sluice_producer *p); /* after a new map, when every closed queue is resolved */
 
 #endif

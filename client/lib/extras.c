@@ -1,7 +1,7 @@
 /* extras.c: records with headers, producer timestamps, null values and Kafka keys. */
 #include <stdio.h>
 
-#include "client/producer_impl.h"
+#include "client/lib/producer_impl.h"
 
 void sluice_record_set_kafka_key(struct sluice_record *r, struct batch_extras *x, const void *key,
                                  size_t key_len, char digest[BATCH_DIGEST_KEY])

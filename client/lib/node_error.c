@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "storage/tls/env_tls_conn.h"
 
 /* Default message for each cause. NULL if the code that detects the error supplies the message. */

@@ -1,7 +1,7 @@
 /* Additional connections to a node. A node has several event loops (lanes), and sending to the lane
  * that owns the shard saves a hand-off. The client cannot choose which lane accepts a
  * connection. */
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum { SEEK_EVERY_MS = 20, SEEK_LATER_MS = 5000, SEEKS_PER_LANE = 6, LANES_SOUGHT_MAX = 64 };
 

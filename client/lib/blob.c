@@ -1,7 +1,7 @@
 /* Blobs: bytes that several writes may share, counted by references (delegated.h). A client runs on one loop, so the count needs no lock. */
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 struct blob *blob_new(void *data, size_t len)
 {

@@ -1,11 +1,11 @@
 /* partitions.c: see partitions.h. */
-#include "client/partitions.h"
+#include "client/lib/partitions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/aggregate.h"
-#include "client/producer_impl.h"
+#include "client/lib/aggregate.h"
+#include "client/lib/producer_impl.h"
 
 enum { PARTITIONS_MAX = 1 << 20, NS_PER_MS = 1000000 };
 

@@ -18,8 +18,8 @@ set(public_object ${CMAKE_CURRENT_BINARY_DIR}/libsluice.o)
 add_custom_command(OUTPUT ${public_object}
     COMMAND ${CMAKE_COMMAND} "-DOBJECTS=${objects}" "-DHEADERS=${header_paths}"
         -DOUTPUT=${public_object} -DLINKER=${CMAKE_LINKER} -DNM=${CMAKE_NM}
-        -DOBJCOPY=${CMAKE_OBJCOPY} -P ${CMAKE_CURRENT_SOURCE_DIR}/hide_symbols.cmake
-    DEPENDS ${parts} hide_symbols.cmake
+        -DOBJCOPY=${CMAKE_OBJCOPY} -P ${CMAKE_CURRENT_LIST_DIR}/hide_symbols.cmake
+    DEPENDS ${parts} lib/hide_symbols.cmake
     COMMENT "Hiding the private symbols of libsluice.a" VERBATIM)
 if(NOT PROJECT_IS_TOP_LEVEL) # objcopy cannot edit the objects of link-time optimization
     foreach(part ${parts})
@@ -50,7 +50,7 @@ install(TARGETS sluice_archive EXPORT sluice ARCHIVE DESTINATION ${CMAKE_INSTALL
 
 # A relative prefix makes the .pc file relocatable.
 file(RELATIVE_PATH SLUICE_PC_PREFIX "/prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig" /prefix)
-configure_file(sluice.pc.in sluice.pc @ONLY)
+configure_file(lib/sluice.pc.in sluice.pc @ONLY)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/sluice.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
     COMPONENT libsluice-dev)
 
@@ -79,17 +79,17 @@ set(SLUICE_INTERFACE ${PROJECT_VERSION_MAJOR}.${interface})
 set(SLUICE_INTERFACE ${SLUICE_INTERFACE} PARENT_SCOPE)
 add_library(sluice_shared SHARED ${objects})
 set_target_properties(sluice_shared PROPERTIES OUTPUT_NAME sluice SOVERSION ${SLUICE_INTERFACE}
-    LINKER_LANGUAGE C LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map)
+    LINKER_LANGUAGE C LINK_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/libsluice.map)
 target_link_libraries(sluice_shared PRIVATE PkgConfig::SLUICE_NEEDS Threads::Threads m)
 target_link_options(sluice_shared
-    PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map -Wl,-Bsymbolic-functions
+    PRIVATE -Wl,--version-script=${CMAKE_CURRENT_LIST_DIR}/libsluice.map -Wl,-Bsymbolic-functions
     -Wl,--as-needed)
 install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libsluice
     NAMELINK_COMPONENT libsluice-dev EXCLUDE_FROM_ALL)
 
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file(sluice-config-version.cmake COMPATIBILITY SameMajorVersion)
-install(FILES sluice-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/sluice-config-version.cmake
+install(FILES lib/sluice-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/sluice-config-version.cmake
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)
 install(EXPORT sluice NAMESPACE sluice:: FILE sluice-targets.cmake
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
-#include "client/partitions.h"
+#include "client/lib/client_impl.h"
+#include "client/lib/partitions.h"
 #include "proto/util/backoff.h"
 
 enum { REFRESH_MIN_MS = 50, REFRESH_TIMEOUT_MS = 3000, OLDER_MAX = 100 };

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 void client_report_rewind(struct sluice_client *c, const char *format, ...)
 {

@@ -8,7 +8,7 @@
  * failure. A head that cannot succeed is completed with its error, and what stands behind it goes on in a new epoch. */
 #include <stdlib.h>
 
-#include "client/producer_impl.h"
+#include "client/lib/producer_impl.h"
 
 enum {
     LOAD_MIN_MS = 10,

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/partitions.h"
-#include "client/producer_impl.h"
+#include "client/lib/partitions.h"
+#include "client/lib/producer_impl.h"
 
 enum {
     BATCH_BYTES_DEFAULT = 64 << 10, BATCH_BYTES_WAITING_MAX = 1 << 20, FLIGHT_BYTES_DEFAULT = 4 << 20, BUFFERED_DEFAULT = 32 << 20,

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
-enum { VOUCHED_MS = 50 }; /* between attempts at a node that others call leader, but that we cannot reach */
+enum {
+    VOUCHED_MS = 50
+}; /* between attempts at a node that others call leader, but that we cannot reach */
 
 static struct node *node_find(struct sluice_client *c, const char *host, uint16_t port)
 {
@@ -65,7 +67,11 @@ static struct node *node_moved(struct sluice_client *c, uint32_t id)
     return NULL;
 }
 
-struct moving { struct sluice_client *client; uint32_t id; struct node *node; };
+struct moving {
+    struct sluice_client *client;
+    uint32_t id;
+    struct node *node;
+};
 
 static void told_one(void *arg, const char *host, uint16_t port)
 {
@@ -95,7 +101,8 @@ struct node *node_by_id(struct sluice_client *c, uint32_t id)
     struct node *best = NULL;
     for (struct node *n = c->owner->nodes; id != 0 && n != NULL; n = n->next) {
         /* A connected one first: the same node may be known by two addresses. Else the latest told. */
-        if (n->id == id && (best == NULL || n->state == NODE_READY || (best->state != NODE_READY && n->state != NODE_BACKOFF))) {
+        if (n->id == id && (best == NULL || n->state == NODE_READY ||
+                            (best->state != NODE_READY && n->state != NODE_BACKOFF))) {
             best = n;
             if (n->state == NODE_READY) {
                 break;
@@ -149,7 +156,8 @@ void nodes_out_of_reach(const struct sluice_client *c, char *out, size_t size)
     for (unsigned cause = 0; cause < TROUBLES; cause++) {
         for (const struct node *n = c->nodes; n != NULL; n = n->next) {
             if (n->failures > 0 && n->trouble.cause == cause && at < size) {
-                at += (size_t)snprintf(out + at, size - at, "%s%s: %s", at > 0 ? "; " : "", n->address, n->trouble.text);
+                at += (size_t)snprintf(out + at, size - at, "%s%s: %s", at > 0 ? "; " : "",
+                                       n->address, n->trouble.text);
             }
         }
     }

@@ -3,7 +3,7 @@
 #ifndef SLUICE_CLIENT_ATTEMPT_H
 #define SLUICE_CLIENT_ATTEMPT_H
 
-#include "client/delegated.h"
+#include "client/lib/delegated.h"
 
 struct client_attempt;
 

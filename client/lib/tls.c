@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "proto/util/err.h"
 #include "storage/tls/env_tls_conn.h"
 

@@ -2,14 +2,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 #include "storage/os/env_uv_threads.h"
 
 enum { INTERRUPT_POLL_MS = 100 };
 
-struct named_producer { LIST_ENTRY(named_producer) others; struct sluice_producer *producer; char name[]; };
+struct named_producer {
+    LIST_ENTRY(named_producer) others;
+    struct sluice_producer *producer;
+    char name[];
+};
 
 struct sluice {
     struct env *env;
@@ -35,9 +39,9 @@ static void keep_options(struct sluice *s, const struct sluice_client_options *f
 {
     struct sluice_client_options *o = &s->options;
     *o = from != NULL ? *from : (struct sluice_client_options){0};
-    const char **fields[] = {&o->endpoints, &o->agent,      &o->account,    &o->ca,  &o->cert,
-                             &o->key,       &o->access_key, &o->secret_key, &o->job,
-                             &o->job_account};
+    const char **fields[] = {&o->endpoints, &o->agent,      &o->account,    &o->ca,
+                             &o->cert,      &o->key,        &o->access_key, &o->secret_key,
+                             &o->job,       &o->job_account};
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
         s->strings_len += *fields[i] != NULL ? strlen(*fields[i]) + 1 : 0;
     }
@@ -245,7 +249,10 @@ const char *sluice_message(const struct sluice *s)
 
 /* ---- requests -------------------------------------------------------------------------------------------------------------- */
 
-struct wanted { struct sluice *s; ProtobufCMessage **reply; };
+struct wanted {
+    struct sluice *s;
+    ProtobufCMessage **reply;
+};
 
 static void request_ended(const struct sluice_result *r, void *user)
 {
@@ -260,8 +267,8 @@ static void request_ended(const struct sluice_result *r, void *user)
     finish(w->s, r->code, r->message);
 }
 
-int sluice_request(struct sluice *s, enum frame_kind kind, const ProtobufCMessage *message, const struct sluice_call_options *o,
-                   ProtobufCMessage **reply)
+int sluice_request(struct sluice *s, enum frame_kind kind, const ProtobufCMessage *message,
+                   const struct sluice_call_options *o, ProtobufCMessage **reply)
 {
     int code = enter(s);
     struct wanted w = {.s = s, .reply = reply};
@@ -293,7 +300,8 @@ static void writable(struct sluice_producer *p, void *user)
 static struct sluice_producer *producer_of(struct sluice *s, const char *stream)
 {
     struct named_producer *p;
-    LIST_FOREACH (p, &s->producers, others) {
+    LIST_FOREACH(p, &s->producers, others)
+    {
         if (strcmp(p->name, stream) == 0) {
             return p->producer;
         }
@@ -313,7 +321,8 @@ static struct sluice_producer *producer_of(struct sluice *s, const char *stream)
 static void producer_forget(struct sluice *s, struct sluice_producer *producer)
 {
     struct named_producer *p;
-    LIST_FOREACH (p, &s->producers, others) {
+    LIST_FOREACH(p, &s->producers, others)
+    {
         if (p->producer == producer) {
             producer_close(p);
             return;
@@ -321,7 +330,10 @@ static void producer_forget(struct sluice *s, struct sluice_producer *producer)
     }
 }
 
-struct put_wait { struct sluice *s; char *sequence; };
+struct put_wait {
+    struct sluice *s;
+    char *sequence;
+};
 
 static void put_ended(const struct sluice_put_result *r, void *user)
 {
@@ -333,7 +345,8 @@ static void put_ended(const struct sluice_put_result *r, void *user)
     finish(w->s, r->code, r->message);
 }
 
-int sluice_put(struct sluice *s, const char *stream, const void *key, size_t key_len, const void *data, size_t data_len, char *sequence)
+int sluice_put(struct sluice *s, const char *stream, const void *key, size_t key_len,
+               const void *data, size_t data_len, char *sequence)
 {
     const struct sluice_record r = {
         .key = key, .key_len = key_len, .data = data, .data_len = data_len};
@@ -375,7 +388,11 @@ int sluice_put_extras(struct sluice *s, const char *stream, const struct sluice_
 
 /* ---- get ------------------------------------------------------------------------------------------------------------------- */
 
-struct get_wait { struct sluice *s; bool (*each)(const struct sluice_records *batch, size_t i, void *user); void *user; };
+struct get_wait {
+    struct sluice *s;
+    bool (*each)(const struct sluice_records *batch, size_t i, void *user);
+    void *user;
+};
 
 static void get_records(struct sluice_reader *r, const struct sluice_records *batch, void *user)
 {
@@ -400,7 +417,8 @@ static void get_ended(struct sluice_reader *r, const struct sluice_read_end *end
     }
 }
 
-int sluice_get(struct sluice *s, const char *stream, uint32_t shard, const struct sluice_position *from,
+int sluice_get(struct sluice *s, const char *stream, uint32_t shard,
+               const struct sluice_position *from,
                bool (*each)(const struct sluice_records *batch, size_t i, void *user), void *user)
 {
     int code = enter(s);
@@ -408,7 +426,11 @@ int sluice_get(struct sluice *s, const char *stream, uint32_t shard, const struc
         return code;
     }
     struct get_wait w = {.s = s, .each = each, .user = user};
-    const struct sluice_reader_options o = {.no_follow = true, .timeout_ms = 30000, .records = get_records, .ended = get_ended, .user = &w};
+    const struct sluice_reader_options o = {.no_follow = true,
+                                            .timeout_ms = 30000,
+                                            .records = get_records,
+                                            .ended = get_ended,
+                                            .user = &w};
     struct sluice_reader *r;
     code = sluice_reader_open(s->client, stream, shard, from, &o, &r);
     if (code != 0) {
@@ -421,11 +443,16 @@ int sluice_get(struct sluice *s, const char *stream, uint32_t shard, const struc
 
 static int shard_by_number(const void *a, const void *b)
 {
-    uint32_t x = (*(Sluice__ShardInfo *const *)a)->shard, y = (*(Sluice__ShardInfo *const *)b)->shard;
+    uint32_t x = (*(Sluice__ShardInfo *const *)a)->shard,
+             y = (*(Sluice__ShardInfo *const *)b)->shard;
     return x < y ? -1 : x > y;
 }
 
-struct each_of { bool (*each)(const struct sluice_records *batch, size_t i, void *user); void *user; bool stopped; };
+struct each_of {
+    bool (*each)(const struct sluice_records *batch, size_t i, void *user);
+    void *user;
+    bool stopped;
+};
 
 static bool each_record(const struct sluice_records *batch, size_t i, void *user)
 {
@@ -435,7 +462,8 @@ static bool each_record(const struct sluice_records *batch, size_t i, void *user
 }
 
 int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_position *from,
-                      bool (*each)(const struct sluice_records *batch, size_t i, void *user), void *user)
+                      bool (*each)(const struct sluice_records *batch, size_t i, void *user),
+                      void *user)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     ProtobufCMessage *answer;
@@ -445,7 +473,8 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
         return code;
     }
     Sluice__StreamInfo *info = ((Sluice__StreamReply *)answer)->stream;
-    bool of_one_shard = from->kind == SLUICE_AT_SEQUENCE || from->kind == SLUICE_AFTER_SEQUENCE || from->kind == SLUICE_AT_OFFSET;
+    bool of_one_shard = from->kind == SLUICE_AT_SEQUENCE || from->kind == SLUICE_AFTER_SEQUENCE ||
+                        from->kind == SLUICE_AT_OFFSET;
     size_t n = info != NULL ? info->n_shards : 0;
     if (of_one_shard && n > 1) {
         snprintf(s->message, sizeof s->message,
@@ -453,7 +482,8 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
         code = SLUICE_E_INVALID;
     }
     if (n > 0) {
-        qsort(info->shards, n, sizeof(Sluice__ShardInfo *), shard_by_number); /* a child's number is above its parents' */
+        qsort(info->shards, n, sizeof(Sluice__ShardInfo *),
+              shard_by_number); /* a child's number is above its parents' */
     }
     struct each_of e = {.each = each, .user = user};
     for (size_t i = 0; i < n && code == 0 && !e.stopped; i++) {

@@ -1,6 +1,6 @@
 /* Aggregates are encoded and decoded without protobuf-c: the message has only three fields, and
  * this lets user records be read in place, without copying. */
-#include "client/aggregate.h"
+#include "client/lib/aggregate.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
  * its records go to the shards that took over, in their old order: so the order per partition key holds. */
 #include <stdlib.h>
 
-#include "client/producer_impl.h"
+#include "client/lib/producer_impl.h"
 
 enum { RESOLVE_TIMEOUT_MS = 5000, AGAIN_MS = 100 };
 
@@ -53,7 +53,11 @@ void queue_new_epoch(struct queue *q)
 /* ---- resolve --------------------------------------------------------------------------------------------------------------- */
 
 /* Which queue asked: it may be gone when the answer comes. */
-struct resolving { struct sluice_producer *p; uint32_t shard, epoch; uint64_t sequence; };
+struct resolving {
+    struct sluice_producer *p;
+    uint32_t shard, epoch;
+    uint64_t sequence;
+};
 
 static struct queue *queue_find(struct sluice_producer *p, uint32_t shard)
 {
@@ -78,7 +82,8 @@ static void resolve_done(const struct sluice_result *r, void *user)
     }
     struct queue *q = p->error == 0 ? queue_find(p, got.shard) : NULL;
     struct out_batch *b = q != NULL ? q->head : NULL;
-    if (b == NULL || q->state != QUEUE_RESOLVE || b->sequence != got.sequence || q->epoch != got.epoch) {
+    if (b == NULL || q->state != QUEUE_RESOLVE || b->sequence != got.sequence ||
+        q->epoch != got.epoch) {
         return;
     }
     const Sluice__ResolveReply *reply = (const Sluice__ResolveReply *)r->reply;
@@ -112,15 +117,18 @@ static void resolve_ask(struct queue *q)
 {
     struct sluice_producer *p = q->p;
     struct resolving *asked = xcalloc(1, sizeof *asked);
-    *asked = (struct resolving){.p = p, .shard = q->shard, .epoch = q->epoch, .sequence = q->head->sequence};
+    *asked = (struct resolving){
+        .p = p, .shard = q->shard, .epoch = q->epoch, .sequence = q->head->sequence};
     Sluice__Resolve m = SLUICE__RESOLVE__INIT;
     m.stream_id = (ProtobufCBinaryData){.len = sizeof p->stream_id, .data = p->stream_id};
     m.shard = q->shard;
     m.producer_id = (ProtobufCBinaryData){.len = sizeof p->id, .data = p->id};
     m.epoch = q->epoch;
     m.sequence = q->head->sequence;
-    const struct sluice_call_options o = {.timeout_ms = RESOLVE_TIMEOUT_MS, .stream = p->stream->name, .shard = q->shard};
-    int code = client_call_for(p->client, p->prefix, FRAME_RESOLVE, &m.base, &o, resolve_done, asked);
+    const struct sluice_call_options o = {
+        .timeout_ms = RESOLVE_TIMEOUT_MS, .stream = p->stream->name, .shard = q->shard};
+    int code =
+        client_call_for(p->client, p->prefix, FRAME_RESOLVE, &m.base, &o, resolve_done, asked);
     sluice_assert(code == 0);
     p->resolving++;
 }
@@ -199,14 +207,16 @@ void producer_flush_follow(struct sluice_producer *p, struct out_batch *b, uint6
         return;
     }
     struct flush_wait *f;
-    STAILQ_FOREACH (f, &p->flushes, next) {
+    STAILQ_FOREACH(f, &p->flushes, next)
+    {
         f->batches += gen < f->gen && f->gen <= b->flush_gen;
     }
     b->flush_gen = gen;
 }
 
 /* Feeds a batch's records to the shards that have their keys now. */
-static void batch_recut(struct sluice_producer *p, struct queue *from, struct out_batch *b, void **scratch, size_t *scratch_size)
+static void batch_recut(struct sluice_producer *p, struct queue *from, struct out_batch *b,
+                        void **scratch, size_t *scratch_size)
 {
     struct batch_reader reader;
     struct batch_record rec;
@@ -228,7 +238,10 @@ static void batch_recut(struct sluice_producer *p, struct queue *from, struct ou
         if (!rec.has_hash) {
             hash_key_of(rec.key, rec.key_len, &hash);
         }
-        const struct sluice_record r = {.key = rec.key, .key_len = rec.key_len, .data = rec.data, .data_len = rec.data_len,
+        const struct sluice_record r = {.key = rec.key,
+                                        .key_len = rec.key_len,
+                                        .data = rec.data,
+                                        .data_len = rec.data_len,
                                         .hash = rec.has_hash ? &hash : NULL};
         struct queue *to = producer_route(p, &hash);
         refused = producer_add(p, to, &r, extras_or_null(&x), &hash, b->entries[i].cb,
@@ -244,7 +257,8 @@ static void batch_recut(struct sluice_producer *p, struct queue *from, struct ou
         memmove(b->entries, b->entries + i, (b->count - i) * sizeof *b->entries);
         b->count -= i;
     }
-    producer_complete(from, b, refused, SLUICE_REJECTED, "the record could not be moved to another shard");
+    producer_complete(from, b, refused, SLUICE_REJECTED,
+                      "the record could not be moved to another shard");
 }
 
 /* The records of merged shards meet by age: an older one behind younger ones would outlive its deadline. */
@@ -252,7 +266,8 @@ static struct queue *queue_with_oldest(struct queue *const *queues, uint32_t n)
 {
     struct queue *oldest = NULL;
     for (uint32_t i = 0; i < n; i++) {
-        if (queues[i]->head != NULL && (oldest == NULL || queues[i]->head->created_ns < oldest->head->created_ns)) {
+        if (queues[i]->head != NULL &&
+            (oldest == NULL || queues[i]->head->created_ns < oldest->head->created_ns)) {
             oldest = queues[i];
         }
     }

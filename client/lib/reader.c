@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
-#include "client/unpack.h"
+#include "client/lib/client_impl.h"
+#include "client/lib/unpack.h"
 
 enum {
     ASKS = 3,

@@ -4,7 +4,7 @@
  * made a moment ago may not be known everywhere yet: so each node is asked twice. */
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 #include "proto/hello_proof.h"
 #include "storage/tls/env_tls_conn.h"
 

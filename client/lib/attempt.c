@@ -1,9 +1,9 @@
 /* See attempt.h. */
-#include "client/attempt.h"
+#include "client/lib/attempt.h"
 
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 struct client_attempt {
     struct request request;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/client_impl.h"
+#include "client/lib/client_impl.h"
 
 enum {
     CREDIT_DEFAULT = 1 << 20, HEARTBEAT_DEFAULT_MS = 5000,

@@ -1,5 +1,5 @@
 /* producer_pace.c: a producer's batch sizing and rate limiting. */
-#include "client/producer_impl.h"
+#include "client/lib/producer_impl.h"
 
 enum {
     /* target round trip of a batch; it must complete before the node is considered unresponsive */

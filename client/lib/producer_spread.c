@@ -2,7 +2,7 @@
  *
  * A record is assigned a hash key in its shard's range once, and keeps it on every retry. It is
  * therefore stored only once, and after a split it goes to the child that covers the key. */
-#include "client/producer_impl.h"
+#include "client/lib/producer_impl.h"
 
 void sluice_producer_next_shard(struct sluice_producer *p)
 {
