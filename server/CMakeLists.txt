@@ -1,8 +1,8 @@
 add_subdirectory(aws)
 
 # A library plus a thin main.c, so that many nodes can live in one process (the simulator).
-file(GLOB SERVER_SOURCES CONFIGURE_DEPENDS *.c access/*.c application/*.c audit/*.c aws/*/*.c console/*.c control/*.c http/*.c kafka/*.c kafka/*/*.c keys/*.c lane/*.c native/*.c node/*.c policy/*.c salvage/*.c shard/*.c state/*.c store/*.c work/*.c)
-list(FILTER SERVER_SOURCES EXCLUDE REGEX "/main\\.c$")
+file(GLOB SERVER_SOURCES CONFIGURE_DEPENDS *.c access/*.c application/*.c audit/*.c aws/*/*.c console/*.c control/*.c http/*.c kafka/*.c kafka/*/*.c keys/*.c lane/*.c native/*.c node/*.c policy/*.c shard/*.c state/*.c tiering/*/*.c work/*.c)
+list(FILTER SERVER_SOURCES EXCLUDE REGEX "/(main|object_store_sim)\\.c$")
 if(SERVER_SOURCES)
     add_library(sluice_server STATIC ${SERVER_SOURCES})
     target_link_libraries(sluice_server PUBLIC sluice_raft sluice_storage sluice_aws sluice_client sluice_filter PRIVATE sluice_common sluice_remote sluice_env_tls PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::P11KIT PkgConfig::CURL PkgConfig::SECCOMP
@@ -13,3 +13,6 @@ if(SERVER_SOURCES)
         install(TARGETS sluiced RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice)
     endif()
 endif()
+
+# The simulated object store belongs to the simulator's library, which no program links.
+target_sources(sluice_env_sim PRIVATE tiering/sim/object_store_sim.c)

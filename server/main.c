@@ -18,7 +18,7 @@
 #include "server/node/manual.h"
 #include "server/node/node.h"
 #include "server/node/sandbox.h"
-#include "server/salvage/salvage.h"
+#include "server/tiering/salvage/salvage.h"
 #include "server/settings.h"
 #include "storage/env_uv.h"
 

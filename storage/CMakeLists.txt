@@ -1,9 +1,8 @@
 # The operating system layer is a library of its own, which clients use too.
 file(GLOB ENV_UV_SOURCES CONFIGURE_DEPENDS os/*.c)
 file(GLOB ENV_TLS_SOURCES CONFIGURE_DEPENDS tls/*.c)
-file(GLOB ENV_SIM_SOURCES CONFIGURE_DEPENDS sim/*.c object_store_sim.c)
+file(GLOB ENV_SIM_SOURCES CONFIGURE_DEPENDS sim/*.c)
 file(GLOB STORAGE_SOURCES CONFIGURE_DEPENDS *.c journal/*.c journal/pack/*.c)
-list(FILTER STORAGE_SOURCES EXCLUDE REGEX "/object_store_sim\\.c$")
 
 add_library(sluice_env_uv STATIC ${ENV_UV_SOURCES})
 target_link_libraries(sluice_env_uv PUBLIC sluice_proto PRIVATE PkgConfig::UV PkgConfig::CRYPTO Threads::Threads)

@@ -1,6 +1,6 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 
 #include <stdio.h>
 #include <stdlib.h>

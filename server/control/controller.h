@@ -20,7 +20,7 @@
 #include "server/state/cluster_map.h"
 #include "server/state/map_scaling.h"
 #include "server/state/usage_report.h"
-#include "server/store/backup_capture.h"
+#include "server/tiering/store/backup_capture.h"
 #include "sluice.pb-c.h"
 
 struct audit;

@@ -2,7 +2,7 @@
 #include "proto/internal_stream.h"
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 #include "server/control/controller_topics.h"
 
 #include <stdlib.h>

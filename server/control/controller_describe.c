@@ -3,7 +3,7 @@
 #include "server/control/controller_iam.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_logs.h"
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 #include "server/control/controller_topics.h"
 #include "proto/unpack.h"
 

@@ -1,6 +1,6 @@
 /* What each control request does on the controller's leader. */
 #include "server/control/controller_impl.h"
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 #include "server/control/controller_topics.h"
 
 #include <stdlib.h>

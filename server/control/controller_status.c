@@ -6,7 +6,7 @@
 
 #include "raft/links.h"
 #include "server/control/controller_impl.h"
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 #include "server/state/usage_ledger.h"
 
 enum { FIRST_REPORT_MS = 2000 };

@@ -90,8 +90,8 @@ struct lane {
     struct kafka_group_pools *kafka_group_pools; /* server/kafka/groups/lane_pools.h, or NULL */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
     const struct presence *presence; /* lane 0: the live workers; points into `work`, or is NULL */
-    struct lane_store *store;       /* server/store/lane_store.h; NULL: the cluster has none */
-    struct lane_tier *tier;         /* uploads and cached objects (server/shard/tier.h), or NULL */
+    struct lane_store *store;       /* server/tiering/store/lane_store.h; NULL: the cluster has none */
+    struct lane_tier *tier;         /* uploads and cached objects (server/tiering/shard/tier.h), or NULL */
     struct lane_compaction *compaction; /* server/kafka/compaction/; NULL until it leads a copy */
     unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */

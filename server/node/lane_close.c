@@ -10,7 +10,7 @@
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
-#include "server/store/lane_store.h"
+#include "server/tiering/store/lane_store.h"
 #include "server/work/work.h"
 
 enum { LAST_TURNS_MS = 5, PENDING_IO_TIMEOUT_MS = 3000 };

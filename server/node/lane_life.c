@@ -20,7 +20,7 @@
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
-#include "server/store/lane_store.h"
+#include "server/tiering/store/lane_store.h"
 #include "server/work/work.h"
 
 struct lane *lane_make(struct node *n, unsigned number)

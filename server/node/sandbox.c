@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
-#include "server/store/store_backends.h"
+#include "server/tiering/store/store_backends.h"
 #include "storage/env.h"
 
 #ifdef SLUICE_SANITIZED

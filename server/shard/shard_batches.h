@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 
 #include "server/lane/fetch_room.h"
-#include "server/shard/tier.h"
+#include "server/tiering/shard/tier.h"
 #include "storage/journal/batch_log.h"
 
 struct lane;

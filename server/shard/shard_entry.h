@@ -35,7 +35,7 @@
 
 #include "proto/batch.h"
 #include "server/shard/fences.h"
-#include "server/shard/manifest.h"
+#include "server/tiering/shard/manifest.h"
 
 enum shard_entry_kind { SHARD_ENTRY_SETTINGS = 2, SHARD_ENTRY_TRIM = 3, SHARD_ENTRY_CLOSE = 4, SHARD_ENTRY_TICK = 5, SHARD_ENTRY_OPEN = 6, SHARD_ENTRY_CLOCK = 7,
                         SHARD_ENTRY_ITEMS = 8, SHARD_ENTRY_FENCE = 9, SHARD_ENTRY_FORGET = 10,

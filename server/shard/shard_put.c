@@ -14,7 +14,7 @@
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
-#include "server/store/lane_store.h"
+#include "server/tiering/store/lane_store.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {

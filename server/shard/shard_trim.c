@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/shard/tier_impl.h"
+#include "server/tiering/shard/tier_impl.h"
 #include "sluice.pb-c.h"
 
 /* ---- requests ---- */

@@ -24,7 +24,7 @@ enum access_type {
     /* in the state of jobs: */
     ACCESS_CONNECTION = 4, /* body: Sluice__Connection, its secret sealed */
     ACCESS_JOB = 5,        /* body: Sluice__JobInfo. Name: "delivery:" and the job's (JOB_NAME_MAX) */
-    ACCESS_STORE = 6,      /* the object store's configuration (server/store/store_config.h) */
+    ACCESS_STORE = 6,      /* the object store's configuration (server/tiering/store/store_config.h) */
     /* with users and policies: */
     ACCESS_ROLE = 7,       /* body: Sluice__RoleInfo */
     ACCESS_FREED_NAMES = 8 /* one object; see freed_names.h */

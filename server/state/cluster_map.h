@@ -45,7 +45,7 @@ struct map_replica {
     uint32_t replaces_node, replaces_generation; /* 0: none */
 };
 
-/* Bytes within a tail, an object of the continuous backup (server/shard/tail.h). */
+/* Bytes within a tail, an object of the continuous backup (server/tiering/shard/tail.h). */
 struct tail_place {
     uint64_t round, nonce; /* they form the tail's name */
     uint32_t position, len;

@@ -72,7 +72,7 @@
  *   STREAM_CREATE_AUTO as STREAM_CREATE_WITH
  *   CONSUMER_REGISTER  ... | u64 created_ms | long policy
  *
- * Feature level 11: JOB entries of type ACCESS_STORE (server/store/store_config.h).
+ * Feature level 11: JOB entries of type ACCESS_STORE (server/tiering/store/store_config.h).
  *
  * Feature level 12: continuous backup.
  *

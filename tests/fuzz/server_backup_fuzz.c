@@ -2,9 +2,9 @@
  * The first two are given decrypted, so that authentication does not end every run. */
 #include "fuzz.h"
 
-#include "server/shard/tail.h"
+#include "server/tiering/shard/tail.h"
 #include "server/state/restore_image.h"
-#include "server/store/backup_state.h"
+#include "server/tiering/store/backup_state.h"
 
 static void read_content(const uint8_t *p, size_t n)
 {

@@ -2,7 +2,7 @@
  * reference is derived from the input, so that the checksum does not end every run. */
 #include "fuzz.h"
 
-#include "server/shard/extent.h"
+#include "server/tiering/shard/extent.h"
 
 static void read_extent(const uint8_t *p, size_t n)
 {

@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 #include "server/node/node_impl.h"
-#include "server/shard/tier_impl.h"
+#include "server/tiering/shard/tier_impl.h"
 
 #define MS 1000000ull
 

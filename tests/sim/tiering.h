@@ -5,7 +5,7 @@
 #ifndef SLUICE_TESTS_SIM_TIERING_H
 #define SLUICE_TESTS_SIM_TIERING_H
 
-#include "storage/object_store_sim.h"
+#include "server/tiering/sim/object_store_sim.h"
 #include "tests/sim/world.h"
 
 #define TIERING_BRIEF_NAME "brief"

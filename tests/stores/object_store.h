@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
-#include "server/store/store_open.h"
+#include "server/tiering/store/store_open.h"
 #include "storage/env_uv.h"
 
 static struct env *env;

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "server/shard/extent.h"
+#include "server/tiering/shard/extent.h"
 #include "server/shard/shard_state.h"
 #include "tests/unit/golden.h"
 

@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "server/shard/tail.h"
+#include "server/tiering/shard/tail.h"
 #include "server/state/restore_image.h"
-#include "server/store/backup_state.h"
+#include "server/tiering/store/backup_state.h"
 #include "tests/unit/golden.h"
 
 static const uint8_t STREAM_ID[16] = {1};

@@ -24,7 +24,7 @@
 
 #include "proto/base.h"
 #include "server/node/sandbox.h"
-#include "server/store/store_open.h"
+#include "server/tiering/store/store_open.h"
 #include "storage/env_uv.h"
 
 static char folder[] = "/tmp/sluice-sandbox-XXXXXX"; /* holds data/, certs/, real/, other/ */

@@ -10,9 +10,9 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine.h"
-#include "server/store/lane_store.h"
-#include "server/store/store_claim.h"
-#include "server/store/store_config.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_claim.h"
+#include "server/tiering/store/store_config.h"
 #include "tests/unit/golden.h"
 
 static int apply_entry(struct controller_machine *m, uint64_t index, struct controller_entry *e)

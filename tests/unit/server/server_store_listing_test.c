@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/store/store_newest.h"
+#include "server/tiering/store/store_newest.h"
 
 static struct fake_store {
     struct object_store base;

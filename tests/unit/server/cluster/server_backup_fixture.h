@@ -5,7 +5,7 @@
 
 #include "server_tier_fixture.h"
 
-#include "server/store/backup_state.h"
+#include "server/tiering/store/backup_state.h"
 
 #define STORE_URL "s3://bucket/prefix"
 

@@ -4,11 +4,11 @@
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #define node_up controller_node_up /* the fixture has a function of this name */
-#include "server/control/controller_store.h"
+#include "server/tiering/control/controller_store.h"
 #undef node_up
-#include "server/store/lane_store.h"
-#include "server/store/store_claim.h"
-#include "storage/object_store_sim.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_claim.h"
+#include "server/tiering/sim/object_store_sim.h"
 
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
 #define STATE(name) SLUICE__STORE_REPLY__STATE__##name

@@ -5,8 +5,8 @@
 
 #include "server_cluster_fixture.h"
 
-#include "server/store/lane_store.h"
-#include "storage/object_store_sim.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/sim/object_store_sim.h"
 
 enum {
     HOUR_MS = 10000,

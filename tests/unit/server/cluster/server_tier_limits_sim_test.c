@@ -2,7 +2,7 @@
  * deleted. */
 #include "server_tier_fixture.h"
 
-#include "server/shard/tier_impl.h"
+#include "server/tiering/shard/tier_impl.h"
 
 static void release_batches(struct world *w, unsigned n)
 {

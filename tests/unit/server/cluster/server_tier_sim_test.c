@@ -1,7 +1,7 @@
 /* Tests the rules for records in the object store (server/shard/README.md). */
 #include "server_tier_fixture.h"
 
-#include "server/shard/tier_impl.h"
+#include "server/tiering/shard/tier_impl.h"
 
 static void check_every_replica(struct world *w)
 {

@@ -8,7 +8,7 @@
 
 #include "proto/util/cursor.h"
 #include "server/shard/shard_state.h"
-#include "server/shard/tail.h"
+#include "server/tiering/shard/tail.h"
 #include "tests/unit/golden.h"
 
 #define DAY_MS 86400000ull

@@ -1,0 +1,215 @@
+/* controller_store.h: the controller's part of the object store (server/tiering/README.md). Nothing
+ * here waits for the store: requests are asynchronous, and are cancelled when the node stops
+ * leading or shuts down (T7). */
+#ifndef SLUICE_CONTROLLER_STORE_H
+#define SLUICE_CONTROLLER_STORE_H
+
+#include "server/control/controller_impl.h"
+#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/store_config.h"
+#include "server/tiering/store/store_upload.h"
+
+/* The leader's checks and renewals of its claim. */
+struct store_claiming {
+    struct object_request *request;
+    uint64_t next_ms;  /* of the next listing */
+    uint64_t renew_ms; /* no new token before this time */
+    bool put_done;     /* the previous request wrote the newest claim */
+    bool confirmed;    /* a listing has shown the newest claim */
+    char error[ERR_MAX];
+};
+
+enum round_phase {
+    ROUND_IDLE,
+    ROUND_LOADING,
+    ROUND_CAPTURING,
+    ROUND_LISTING,
+    ROUND_WRITING,
+    ROUND_WRITTEN,
+    ROUND_COMMITTING,
+    ROUND_PRUNING
+};
+
+/* The leader's rounds of the continuous backup. Only `status` is used on other nodes. */
+struct store_rounds {
+    struct controller *c;
+    Sluice__StoreBackup *status;
+    uint64_t status_index;
+    /* The committed state. `catalog.deleted` lacks the streams deleted since `catalog_map`. */
+    bool loaded, has_state;
+    struct backup_catalog catalog;
+    struct cluster_map *catalog_map;
+    uint64_t pruned_keys_version;
+    uint64_t next_ms;
+    unsigned failures, load_failures;
+    char error[ERR_MAX]; /* of the last round */
+    /* The round in progress. */
+    enum round_phase phase;
+    uint64_t attempt;
+    struct capture_request capture;
+    unsigned replies_pending;
+    struct backup_table captured;
+    struct cluster_map *round_map; /* when the streams were captured; later, that of the state */
+    bool complete;
+    char round_error[ERR_MAX];
+    struct backup_catalog next;
+    char name[OBJECT_NAME_MAX], tails_after[OBJECT_NAME_MAX];
+    struct store_upload upload;
+    struct object_request *request;
+    struct object_request *old_states, *deletion; /* not in flight */
+};
+
+struct store_control {
+    struct store_config config;
+    struct object_store *objects; /* open only on the leader */
+    uint64_t started_ms;
+    uint64_t leading_since_ms; /* identifies the leadership to which the work belongs; 0: none */
+    uint64_t space_ms;         /* of the next check of the nodes' disks */
+    struct store_claiming claim;
+    struct store_setup *setup; /* the SET or TAKE_OVER that is testing the store, or NULL */
+    struct call *waiting;      /* a committed SET or TAKE_OVER that waits for its claim, or NULL */
+    uint64_t waiting_until_ms;
+    struct store_sweep *sweep; /* the cleanup in progress, or NULL */
+    uint64_t sweep_ms;         /* start of the next one */
+    char sweep_error[ERR_MAX];
+    struct store_rounds rounds;
+    struct store_restore *restore;        /* the restore that is reading a backup, or NULL */
+    LIST_HEAD(, store_peer_probe) probes; /* that this node runs for the leader */
+    /* The shards whose records were omitted by the last restore that this node proposed. */
+    struct backup_table omitted;
+    uint8_t omitted_request_id[16];
+};
+
+/* ---- controller_store.c ---- */
+void controller_store_open(struct controller *c);
+void controller_store_tick(struct controller *c);
+/* Ends all work. Call it after calls_close(). */
+void controller_store_close(struct controller *c);
+void controller_store_free(struct controller *c);
+/* Returns the newest configuration, which is valid in this turn, or NULL if there is none. */
+const Sluice__StoreConfig *store_control_config(struct controller *c);
+/* Returns the interval of the claims, 5 scaled minutes. */
+uint64_t store_control_interval_ms(const struct controller *c);
+/* Opens a store with this node's keys and settings, like store_config_open(). */
+struct object_store *store_control_open(struct controller *c, const Sluice__StoreConfig *m,
+                                        char err[ERR_MAX]);
+/* Fills in the entry that replaces the map's object `name` with `body`, a protobuf message.
+ * Returns the encoded body, which the caller frees after proposing the entry. */
+uint8_t *store_control_make_entry(struct controller *c, const char *name, const void *body,
+                                  struct controller_entry *e);
+/* Proposes such an entry for the leader's own work. Returns false if that is not possible now.
+ * Otherwise `done`, unless it is NULL, is called later with `c` as its argument. */
+bool store_control_propose(struct controller *c, const char *name, const void *body,
+                           propose_done done);
+
+/* ---- controller_store_change.c: STORE_CHANGE ---- */
+int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err);
+void lead_store_change(struct call *call);
+/* Returns why a URL and a connection's name are invalid, or NULL. */
+const char *store_check_location(const char *url, const char *connection);
+/* Returns the S3 connection with its secret, if the caller may use it. Otherwise returns NULL,
+ * with the error in `*code` and `err`. */
+Sluice__Connection *store_connection_open(const struct call *call, const char *account,
+                                          const char *name, int *code, char err[ERR_MAX]);
+/* Replaces the address and credentials. The strings stay those of `x`, and the caller frees
+ * `next->sealed`. Returns 0, or a key error. */
+int store_connection_copy(struct controller *c, Sluice__StoreConfig *next,
+                          const Sluice__Connection *x);
+/* Wipes the secret. Accepts NULL. */
+void store_connection_free(Sluice__Connection *x);
+/* Proposes `next` for the call, and replies once it is applied. */
+void store_change_commit(struct call *call, const Sluice__StoreConfig *next);
+/* Replies to the waiting call if its claim is in the store, its time is over, or `force` is set. */
+void store_change_reply_waiting(struct controller *c, bool force);
+
+/* ---- controller_store_setup.c: tests of the store before a SET or TAKE_OVER ---- */
+/* Tests the store of `next`, and then commits it or fails the call. */
+void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool take_over);
+void store_setup_tick(struct controller *c);
+/* Ends the setup, if there is one, so that its call goes to the next leader. */
+void store_setup_cancel(struct controller *c);
+
+/* ---- controller_store_probe.c: STORE_PROBE, on any node ---- */
+void controller_store_handle_probe(struct controller *c, uint64_t correlation, const void *message,
+                                   size_t len, control_reply reply, void *arg);
+/* Ends the probes that have timed out, or all of them if the controller is closing. */
+void store_probes_expire(struct controller *c);
+/* Collects the bytes of the shards that this node leads. `done` is called later, exactly once. */
+void store_collect_status(struct controller *c,
+                          void (*done)(void *arg, const Sluice__StoreProbeReply *status),
+                          void *arg);
+
+/* ---- controller_store_read.c: STORE_DESCRIBE ---- */
+void read_store(struct call *call);
+/* Returns true if the store needs an operator, and writes a line for the cluster's status. */
+bool store_status_note(struct controller *c, char note[ERR_MAX]);
+/* Replies with the configuration and state alone. */
+void store_reply_changed(struct call *call);
+
+/* ---- controller_store_claim.c, controller_store_sweep.c: on the leader ---- */
+void store_claim_tick(struct controller *c);
+void store_claim_cancel(struct controller *c);
+/* Proposes that the cluster stops writing to the store. */
+void store_claim_fence(struct controller *c, const char *reason);
+void store_sweep_tick(struct controller *c);
+void store_sweep_cancel(struct controller *c);
+
+/* ---- controller_store_round.c, controller_store_prune.c: on the leader ---- */
+/* Returns the last committed round, which is valid in this turn. On any node. */
+const Sluice__StoreBackup *store_backup_status(struct controller *c);
+void store_rounds_tick(struct controller *c);
+/* Ends the round and forgets the catalog. */
+void store_rounds_cancel(struct controller *c);
+void store_round_submit(struct controller *c, struct object_request *r, object_done_cb done);
+/* Begins the handling of a result. Returns false if the round has ended. */
+bool store_round_resume(struct controller *c);
+/* `error` is "" after a complete round. */
+void store_round_end(struct controller *c, const char *error);
+void store_round_add_captured(struct controller *c, uint64_t attempt, uint32_t node,
+                              const struct backup_table *captured, const char *error);
+void store_prune_start(struct controller *c);
+
+/* ---- controller_store_capture.c: STORE_CAPTURE ---- */
+/* Returns true if store_round_add_captured() will be called later. */
+bool store_capture_ask(struct controller *c, uint32_t node, const struct capture_request *r,
+                       uint64_t attempt);
+void controller_store_handle_capture(struct controller *c, uint64_t correlation,
+                                     const void *message, size_t len, control_reply reply,
+                                     void *arg);
+
+/* ---- controller_store_catalog.c: on the leader ---- */
+/* Returns true if the round has captured every shard. Otherwise it sets `reason` if that is "". */
+bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX]);
+/* Fills the round's next catalog. */
+void store_catalog_build(struct controller *c);
+/* Returns true if a restore may need the objects of a shard, or of a stream if `shard` is NULL. */
+bool store_catalog_needs(struct controller *c, const uint8_t stream_id[16], const uint32_t *shard);
+/* Iterates over an account's restorable streams, the last deleted first. *position starts at 0. */
+const struct deleted_stream *store_catalog_next_deleted(struct controller *c, const char *account,
+                                                        size_t *position);
+/* Returns the compacted copy of such a stream, or NULL. It was deleted later and is still kept. */
+const struct map_stream *store_catalog_deleted_copy(struct controller *c,
+                                                    const struct map_stream *source);
+
+/* ---- controller_store_restore.c, controller_store_adopt.c: STORE_RESTORE ---- */
+int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err);
+void lead_store_restore(struct call *call);
+void store_restore_tick(struct controller *c);
+void store_restore_cancel(struct controller *c);
+
+/* A decrypted state, and how this cluster reaches and owns its store. */
+struct adoption {
+    struct backup_state_name name;
+    struct controller_machine *machine; /* it becomes the image */
+    struct backup_catalog catalog;
+    const uint8_t *root;
+    const Sluice__StoreConfig *config;
+    const char *secret;
+    bool read_only, resume_jobs;
+};
+/* These propose the restore, or only describe it for a dry run, and reply to the call. */
+void store_adopt_cluster(struct call *call, const struct adoption *a);
+void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms);
+void store_adopt_reply(struct call *call, const struct controller_result *r);
+
+#endif

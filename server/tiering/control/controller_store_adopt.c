@@ -1,0 +1,409 @@
+/* controller_store_adopt.c: adapts a backup to this cluster, proposes it as an ADOPT entry, and
+ * describes the result. */
+#include "server/tiering/control/controller_store.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+#include "server/access/access.h"
+#include "server/keys/keys.h"
+#include "server/keys/secret.h"
+#include "server/lane/lane.h"
+#include "server/state/deleted_principals.h"
+#include "server/state/freed_names.h"
+#include "server/state/restore_image.h"
+#include "server/state/map_compaction.h"
+
+enum { REPLY_ROWS_MAX = 10000 };
+
+#define RESTORING_USER "restore-administrator"
+#define READ_ONLY_REASON "this cluster is a read-only copy, and the store belongs to the original"
+
+static int put_message(struct controller_machine *image, enum access_type type, const char *account,
+                       const char *name, const void *message)
+{
+    size_t n = protobuf_c_message_get_packed_size(message);
+    uint8_t *body = xmalloc(n + 1);
+    protobuf_c_message_pack(message, body);
+    int code = restore_image_put(image, type, account, name, body, n);
+    free(body);
+    return code;
+}
+
+/* ---- keys and users ---- */
+
+static int reencrypt_keys(struct controller *c, const struct adoption *a,
+                          const struct cluster_keys *old)
+{
+    const uint8_t *root = keys_root(c->o.keys, c->map->keys->root);
+    struct key_material *materials = xcalloc(old->n_materials + 1, sizeof *materials),
+                        *m = materials;
+    int code = root != NULL ? SLUICE_E_OK : SLUICE_E_KEY_UNAVAILABLE;
+    for (unsigned i = 0; i < old->n_keys; i++) {
+        const struct cluster_key *key = &old->keys[i];
+        for (unsigned k = 0; code == SLUICE_E_OK && k < key->n_materials; k++, m++) {
+            uint8_t material[CRYPT_KEY], nonce[CRYPT_NONCE];
+            *m = key->materials[k];
+            code = key_material_open(a->root, key->id, m->version, m->sealed, material)
+                       ? SLUICE_E_OK
+                       : SLUICE_E_CORRUPT;
+            env_random(c->o.env, nonce, sizeof nonce);
+            key_material_seal(root, key->id, m->version, nonce, material, m->sealed);
+            explicit_bzero(material, sizeof material);
+        }
+    }
+    if (code == SLUICE_E_OK) {
+        restore_image_set_root(a->machine, c->map->keys, materials);
+    }
+    free(materials);
+    return code;
+}
+
+static int reencrypt_secret(struct controller *c, Sluice__AccessKeyInfo *key,
+                            const struct keyring *to)
+{
+    const struct crypt_bytes sealed = {key->sealed.data, key->sealed.len};
+    uint8_t secret[KEYRING_PLAIN_MAX];
+    int code = keyring_decrypt(keys_keyring(c->o.keys), crypt_text(key->id), sealed, secret, NULL);
+    if (code == SLUICE_E_OK) {
+        code = keyring_encrypt(to, c->o.env, keyring_keys(to)->own->id, crypt_text(key->id),
+                               (struct crypt_bytes){secret, sealed.n - KEYRING_BLOB},
+                               key->sealed.data);
+    }
+    explicit_bzero(secret, sizeof secret);
+    return code;
+}
+
+static int put_restoring_user(struct controller_machine *image, const char *account,
+                              Sluice__UserInfo user)
+{
+    static const char policy[] = "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\","
+                                 "\"Action\":\"*\",\"Resource\":\"*\"}]}";
+    user.policies = (char *[]){(char *)RESTORING_USER};
+    user.n_policies = 1;
+    int code =
+        restore_image_put(image, ACCESS_POLICY, account, RESTORING_USER, policy, strlen(policy));
+    return code != SLUICE_E_OK ? code
+                               : put_message(image, ACCESS_USER, account, RESTORING_USER, &user);
+}
+
+/* The backup's users replace the new cluster's. The caller's access keys stay valid, because the
+ * credentials of the backup's administrators may have been lost with their cluster. */
+static int keep_caller(const struct call *call, const struct adoption *a,
+                       const struct cluster_map *old, struct keyring *ring)
+{
+    struct controller *c = call->c;
+    const struct caller *who = &call->caller;
+    const struct access_object *o =
+        access_state_find(c->map->access, ACCESS_USER, who->account, who->user);
+    Sluice__UserInfo *user = who->kind == CALLER_USER && o != NULL
+                                 ? sluice__user_info__unpack(unpack_memory(), o->n, o->body)
+                                 : NULL;
+    if (user == NULL) {
+        return SLUICE_E_OK;
+    }
+    const struct access_cluster cluster = {c->settings->account, c->settings->region, false};
+    struct access *restored = access_make(old->access, ring, &cluster, NULL);
+    Sluice__UserInfo kept = *user;
+    kept.keys = xcalloc(user->n_keys + 1, sizeof *kept.keys);
+    kept.n_keys = 0;
+    kept.name_freed_ms = freed_names_find(old->access, who->account, RESTORING_USER);
+    int code = SLUICE_E_OK;
+    for (size_t i = 0; code == SLUICE_E_OK && i < user->n_keys; i++) {
+        if (!access_has_key(restored, user->keys[i]->id)) {
+            kept.keys[kept.n_keys++] = user->keys[i];
+            code = reencrypt_secret(c, user->keys[i], ring);
+        }
+    }
+    if (code == SLUICE_E_OK && kept.n_keys > 0) {
+        code = put_restoring_user(a->machine, who->account, kept);
+    }
+    free(kept.keys);
+    access_unref(restored);
+    sluice__user_info__free_unpacked(user, NULL);
+    return code;
+}
+
+/* ---- jobs and the store ---- */
+
+/* Functions run only when they are called, so they need no pause. */
+static int pause_jobs(struct controller_machine *image, const struct access_state *jobs)
+{
+    int code = SLUICE_E_OK;
+    for (unsigned i = access_state_position(jobs, ACCESS_JOB, "", "");
+         code == SLUICE_E_OK && i < access_state_jobs_end(jobs); i++) {
+        const struct access_object *o = &jobs->objects[i];
+        Sluice__JobInfo *job = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
+        if (job != NULL && !job->paused && job->function == NULL) {
+            job->paused = true;
+            job->version++;
+            code = put_message(image, ACCESS_JOB, o->account, o->name, job);
+        }
+        sluice__job_info__free_unpacked(job, NULL);
+    }
+    return code;
+}
+
+static int replace_store(struct controller *c, const struct adoption *a,
+                         const struct cluster_map *old, const struct keyring *ring)
+{
+    struct store_config stored = {0};
+    store_config_update(&stored, old);
+    if (stored.m == NULL) {
+        return SLUICE_E_CORRUPT;
+    }
+    Sluice__StoreConfig next = *a->config;
+    next.local_hours = stored.m->local_hours;
+    next.keep_deleted_hours = stored.m->keep_deleted_hours;
+    next.plain = stored.m->plain;
+    next.excluded = stored.m->excluded;
+    next.backup_key = stored.m->backup_key;
+    next.backup_parameters = stored.m->backup_parameters;
+    next.backup_since_ms = next.claimed_ms = controller_time(c);
+    next.fenced = a->read_only ? (char *)READ_ONLY_REASON : next.fenced;
+    next.sealed = (ProtobufCBinaryData){0};
+    Sluice__StoreBackup status = SLUICE__STORE_BACKUP__INIT;
+    status.round = a->name.round;
+    status.recovery_ms = a->catalog.recovery_ms;
+    int code = a->secret[0] != '\0' ? store_config_seal(ring, c->o.env, a->secret, &next.sealed)
+                                    : SLUICE_E_OK;
+    code = code != SLUICE_E_OK
+               ? code
+               : put_message(a->machine, ACCESS_STORE, STORE_ACCOUNT, STORE_CONFIG_NAME, &next);
+    code = code != SLUICE_E_OK
+               ? code
+               : put_message(a->machine, ACCESS_STORE, STORE_ACCOUNT, STORE_BACKUP_NAME, &status);
+    free(next.sealed.data);
+    store_config_deinit(&stored);
+    return code != SLUICE_E_OK ? code
+                               : restore_image_put(a->machine, ACCESS_STORE, STORE_ACCOUNT,
+                                                   STORE_TOMBSTONES_NAME, NULL, 0);
+}
+
+/* ---- the reply ---- */
+
+static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *rows,
+                       struct map_stream *s, const struct backup_table *omitted)
+{
+    reply->streams++;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        struct map_shard *shard = &s->shards[i];
+        reply->shards += shard->origin.restored;
+        if (shard->origin.restored && reply->n_ends < REPLY_ROWS_MAX) {
+            Sluice__RestoredShard *row = &rows[reply->n_ends];
+            sluice__restored_shard__init(row);
+            row->stream = s->name;
+            row->account = s->account;
+            row->shard = shard->shard;
+            row->end_offset = shard->origin.end;
+            row->captured_ms = shard->origin.captured_ms;
+            const struct backup_entry *e =
+                omitted != NULL ? backup_table_find(omitted, s->id, shard->shard) : NULL;
+            row->omitted_records = e != NULL ? e->end : 0;
+            row->children = shard->children;
+            row->n_children = shard->n_children;
+            reply->ends[reply->n_ends++] = row;
+        }
+    }
+}
+
+static void add_paused_jobs(Sluice__StoreRestoreReply *reply, const struct access_state *jobs)
+{
+    for (unsigned i = access_state_position(jobs, ACCESS_JOB, "", "");
+         i < access_state_jobs_end(jobs) && reply->n_paused_jobs < REPLY_ROWS_MAX; i++) {
+        const struct access_object *o = &jobs->objects[i];
+        Sluice__JobInfo *job = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
+        if (job != NULL && job->paused) {
+            reply->paused_jobs[reply->n_paused_jobs++] = (char *)(uintptr_t)o->name;
+        }
+        sluice__job_info__free_unpacked(job, NULL);
+    }
+}
+
+/* `omitted` is NULL if it is unknown. */
+static void send_description(struct call *call, const struct cluster_map *map, uint64_t recovery_ms,
+                             const struct backup_table *omitted)
+{
+    Sluice__StoreRestore *m =
+        sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
+    Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
+    Sluice__RestoredShard *rows = xcalloc(REPLY_ROWS_MAX, sizeof *rows);
+    reply.ends = xcalloc(REPLY_ROWS_MAX, sizeof *reply.ends);
+    reply.paused_jobs = xcalloc(REPLY_ROWS_MAX, sizeof *reply.paused_jobs);
+    reply.map_version = call->c->map->version;
+    reply.omitted_unknown = omitted == NULL;
+    for (size_t i = 0; omitted != NULL && i < omitted->n; i++) {
+        reply.omitted_records += omitted->v[i].end;
+    }
+    bool whole = m->stream[0] == '\0';
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        struct map_stream *s = &map->streams[i];
+        if (whole ? !map_stream_hidden(s)
+                  : strcmp(s->name, m->stream) == 0 && strcmp(s->account, m->account) == 0) {
+            add_shards(&reply, rows, s, omitted);
+        }
+    }
+    if (whole) {
+        reply.recovery_ms = recovery_ms;
+        add_paused_jobs(&reply, map->jobs);
+    }
+    call_answer(call, FRAME_STORE_RESTORE_REPLY, &reply);
+    free(reply.paused_jobs);
+    free(reply.ends);
+    free(rows);
+    sluice__store_restore__free_unpacked(m, NULL);
+}
+
+void store_adopt_reply(struct call *call, const struct controller_result *r)
+{
+    struct controller *c = call->c;
+    if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, NULL);
+        return;
+    }
+    Sluice__StoreRestore *m =
+        sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
+    bool counted = memcmp(m->request_id.data, c->store->omitted_request_id, 16) == 0;
+    sluice__store_restore__free_unpacked(m, NULL);
+    send_description(call, c->map, store_backup_status(c)->recovery_ms,
+                     counted ? &c->store->omitted : NULL);
+}
+
+/* ---- proposing ---- */
+
+static int prepare_shards(struct controller *c, struct controller_machine *image,
+                          struct restore_options plan)
+{
+    struct placement_node nodes[NODES_MAX];
+    plan.n_usable = controller_placement(c, nodes, false);
+    plan.nodes = nodes;
+    plan.n_nodes = c->map->n_nodes;
+    plan.now_ms = controller_time(c);
+    if (plan.n_usable == 0) {
+        return SLUICE_E_NOT_READY;
+    }
+    plan.level = c->map->level;
+    if (controller_machine_level(image) > plan.level) {
+        return SLUICE_E_NOT_SUPPORTED; /* a node is older than the cluster of the backup */
+    }
+    return restore_image_prepare(image, &plan) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
+}
+
+/* Runs before the proposal, because the next leader cannot find these numbers in the log. */
+static void report_omitted(struct controller *c, const struct controller_machine *image,
+                           const struct backup_table *omitted, const uint8_t request_id[16])
+{
+    struct cluster_map *map = omitted->n > 0 ? controller_machine_map(image) : NULL;
+    backup_table_deinit(&c->store->omitted);
+    memcpy(c->store->omitted_request_id, request_id, 16);
+    for (size_t i = 0; i < omitted->n; i++) {
+        const struct backup_entry *e = &omitted->v[i];
+        const struct map_stream *s = cluster_map_stream_by_id(map, e->stream_id);
+        log_error(c->o.log, "the restore omits records: the backup lacks the end of a parent shard",
+                  "stream=%s account=%s shard=%" PRIu32 " records=%" PRIu64, s->name, s->account,
+                  e->shard, e->end);
+        c->o.node->lanes[0]->metrics.restore_omitted_records_total += e->end;
+        backup_table_add(&c->store->omitted, e);
+    }
+    cluster_map_unref(map);
+}
+
+static void propose_image(struct call *call, const struct controller_machine *image, uint32_t owner,
+                          uint64_t recovery_ms, const struct backup_table *omitted)
+{
+    Sluice__StoreRestore *m =
+        sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
+    struct out_buffer bytes = {0};
+    controller_machine_backup(image, &bytes);
+    struct controller_entry e = {.kind = CONTROLLER_ADOPT,
+                                 .owner = owner,
+                                 .known = call->c->map->keys->version,
+                                 .image = bytes.data,
+                                 .image_len = (uint32_t)bytes.len};
+    memcpy(e.request_id, m->request_id.data, sizeof e.request_id);
+    if (bytes.len > ADOPT_IMAGE_MAX) {
+        call_error(call, SLUICE_E_TOO_LARGE, "the backup's metadata exceeds 512 MiB");
+    } else if (bytes.len > ADOPT_SMALL_IMAGE_MAX &&
+               call->c->map->level < FEATURE_LEVEL_LARGE_IMAGES) {
+        call_error(call, SLUICE_E_TOO_LARGE,
+                   "the backup's metadata exceeds 15 MiB: upgrade all nodes first");
+    } else if (m->dry_run) {
+        struct cluster_map *map = controller_machine_map(image);
+        send_description(call, map, recovery_ms, omitted);
+        cluster_map_unref(map);
+    } else {
+        report_omitted(call->c, image, omitted, e.request_id);
+        call_propose(call, &e, store_adopt_reply);
+    }
+    out_free(&bytes);
+    sluice__store_restore__free_unpacked(m, NULL);
+}
+
+static int adapt_cluster(const struct call *call, const struct adoption *a)
+{
+    struct controller *c = call->c;
+    struct cluster_map *old = controller_machine_map(a->machine);
+    if (old == NULL || old->keys == NULL || old->keys->own == NULL) {
+        cluster_map_unref(old);
+        return SLUICE_E_CORRUPT;
+    }
+    struct keyring *ring = keyring_make(old->keys, a->root);
+    int code = reencrypt_keys(c, a, old->keys);
+    code = code != SLUICE_E_OK ? code : keep_caller(call, a, old, ring);
+    code = code != SLUICE_E_OK || a->resume_jobs ? code : pause_jobs(a->machine, old->jobs);
+    code = code != SLUICE_E_OK ? code : replace_store(c, a, old, ring);
+    keyring_unref(ring);
+    cluster_map_unref(old);
+    return code;
+}
+
+void store_adopt_cluster(struct call *call, const struct adoption *a)
+{
+    struct backup_table omitted = {0};
+    const struct restore_options plan = {.table = &a->catalog.table,
+                                         .omitted = &omitted,
+                                         .allow_gaps = a->catalog.salvaged,
+                                         .attempts = a->config->owner - a->name.owner,
+                                         .whole = true};
+    controller_fresh_map(call->c);
+    int code = adapt_cluster(call, a);
+    code = code != SLUICE_E_OK ? code : prepare_shards(call->c, a->machine, plan);
+    if (code != SLUICE_E_OK) {
+        char err[ERR_MAX];
+        err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
+        call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
+    } else {
+        propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted);
+    }
+    backup_table_deinit(&omitted);
+}
+
+void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms)
+{
+    if (map_stream_copy(call->c->map, deleted) != NULL) {
+        call_wait(call); /* the compacted copy is about to follow it into the catalog */
+        return;
+    }
+    struct backup_table omitted = {0};
+    const struct restore_options plan = {
+        .table = &call->c->store->rounds.catalog.table, .omitted = &omitted, .attempts = 1};
+    struct map_stream *s = machine_stream_copy(deleted);
+    s->status = STREAM_CREATING; /* the copy may be from the moment of its deletion */
+    principals_retire_since(s, deleted_ms, call->c->map);
+    struct controller_machine *image = restore_image_of_stream(s);
+    const struct map_stream *compacted = store_catalog_deleted_copy(call->c, deleted);
+    if (compacted != NULL) {
+        s = machine_stream_copy(compacted);
+        s->status = STREAM_CREATING;
+        restore_image_add_stream(image, s);
+    }
+    int code = prepare_shards(call->c, image, plan);
+    if (code != SLUICE_E_OK) {
+        call_error(call, code, NULL);
+    } else {
+        propose_image(call, image, 0, 0, &omitted);
+    }
+    backup_table_deinit(&omitted);
+    controller_machine_free(image);
+}

@@ -1,0 +1,125 @@
+/* controller_store_capture.c: both ends of STORE_CAPTURE, by which the leader has a node write its
+ * tails. */
+#include "server/tiering/control/controller_store.h"
+
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+
+enum { CAPTURE_TIMEOUT_MS = 2 * OBJECT_TIMEOUT_MS };
+
+struct capture_call {
+    struct controller *c;
+    /* On the leader. */
+    uint64_t attempt;
+    uint32_t node;
+    /* On another node. */
+    uint64_t correlation;
+    control_reply reply;
+    void *arg;
+};
+
+/* ---- the leader ---- */
+
+static void on_own_result(void *arg, struct backup_table *captured, const char *error)
+{
+    struct capture_call *call = arg;
+    store_round_add_captured(call->c, call->attempt, call->node, captured, error);
+    backup_table_deinit(captured);
+    controller_async_done(call->c);
+    free(call);
+}
+
+static void on_peer_result(void *arg, int code, uint8_t kind, const void *message, size_t len)
+{
+    struct capture_call *call = arg;
+    struct backup_table captured = {0};
+    Sluice__StoreCaptureReply *m =
+        code == SLUICE_E_OK && kind == FRAME_STORE_CAPTURE_REPLY
+            ? sluice__store_capture_reply__unpack(unpack_memory(), len, message)
+            : NULL;
+    bool ok = m != NULL && backup_table_decode(&captured, m->entries.data, m->entries.len);
+    store_round_add_captured(
+        call->c, call->attempt, call->node, &captured,
+        ok ? m->error : sluice_error_text(code != SLUICE_E_OK ? code : SLUICE_E_PROTOCOL));
+    sluice__store_capture_reply__free_unpacked(m, NULL);
+    backup_table_deinit(&captured);
+    free(call);
+}
+
+bool store_capture_ask(struct controller *c, uint32_t node, const struct capture_request *r,
+                       uint64_t attempt)
+{
+    struct capture_call *call = xmalloc(sizeof *call);
+    *call = (struct capture_call){.c = c, .attempt = attempt, .node = node};
+    if (node == c->self) {
+        c->async++;
+        c->o.capture(c->o.arg, r, on_own_result, call);
+        return true;
+    }
+    Sluice__StoreCapture m = SLUICE__STORE_CAPTURE__INIT;
+    m.owner = r->owner;
+    m.round = r->round;
+    m.complete_round = r->complete_round;
+    m.began_ms = r->began_ms;
+    m.items = r->items;
+    if (controller_ask(c, node, FRAME_STORE_CAPTURE, &m, CAPTURE_TIMEOUT_MS, on_peer_result,
+                       call) != SLUICE_E_OK) {
+        free(call);
+        return false;
+    }
+    return true;
+}
+
+/* ---- other nodes ---- */
+
+static void send_reply(const struct capture_call *call, const struct backup_table *captured,
+                       const char *error)
+{
+    struct out_buffer entries = {0};
+    Sluice__StoreCaptureReply m = SLUICE__STORE_CAPTURE_REPLY__INIT;
+    if (captured->n * BACKUP_ENTRY_SIZE > FRAME_MESSAGE_MAX - 2 * ERR_MAX) {
+        error = "the node leads too many shards";
+    } else {
+        backup_table_encode(captured, &entries);
+    }
+    m.entries = (ProtobufCBinaryData){.len = entries.len, .data = entries.data};
+    m.error = (char *)(uintptr_t)error;
+    size_t len;
+    void *frame = frame_encode(FRAME_STORE_CAPTURE_REPLY, call->correlation, &m, 0, &len);
+    sluice_assert(frame != NULL);
+    call->reply(call->arg, frame, len);
+    out_free(&entries);
+}
+
+static void on_captured_for_peer(void *arg, struct backup_table *captured, const char *error)
+{
+    struct capture_call *call = arg;
+    send_reply(call, captured, error);
+    backup_table_deinit(captured);
+    controller_async_done(call->c);
+    free(call);
+}
+
+void controller_store_handle_capture(struct controller *c, uint64_t correlation,
+                                     const void *message, size_t len, control_reply reply,
+                                     void *arg)
+{
+    struct capture_call *call = xmalloc(sizeof *call);
+    *call = (struct capture_call){.c = c, .correlation = correlation, .reply = reply, .arg = arg};
+    Sluice__StoreCapture *m = sluice__store_capture__unpack(unpack_memory(), len, message);
+    if (m == NULL || c->closing) {
+        send_reply(call, &(struct backup_table){0},
+                   sluice_error_text(m == NULL ? SLUICE_E_PROTOCOL : SLUICE_E_SHUTTING_DOWN));
+        free(call);
+    } else {
+        const struct capture_request r = {.owner = m->owner,
+                                          .round = m->round,
+                                          .complete_round = m->complete_round,
+                                          .began_ms = m->began_ms,
+                                          .items = m->items};
+        c->async++;
+        c->o.capture(c->o.arg, &r, on_captured_for_peer, call);
+    }
+    sluice__store_capture__free_unpacked(m, NULL);
+}

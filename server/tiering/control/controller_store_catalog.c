@@ -1,0 +1,173 @@
+/* controller_store_catalog.c: decides which sections a state object locates. */
+#include "server/tiering/control/controller_store.h"
+#include "server/state/deleted_principals.h"
+#include "server/state/map_compaction.h"
+
+static bool is_backed_up(const struct controller *c, const struct map_stream *s)
+{
+    return s->status != STREAM_DELETING &&
+           !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s));
+}
+
+bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
+{
+    const struct store_rounds *x = &c->store->rounds;
+    const struct cluster_map *current = controller_fresh_map(c);
+    for (unsigned i = 0; i < x->round_map->n_streams; i++) {
+        const struct map_stream *s = &x->round_map->streams[i];
+        bool needed = is_backed_up(c, s) && s->created_ms <= x->capture.began_ms;
+        for (unsigned k = 0; needed && k < s->n_shards; k++) {
+            const struct map_shard *shard = &s->shards[k];
+            const struct backup_entry *e = backup_table_find(&x->captured, s->id, shard->shard);
+            if (shard->coming || (e != NULL && e->group == shard->group) ||
+                cluster_map_shard_by_group(current, shard->group) == NULL) {
+                continue;
+            }
+            if (reason[0] == '\0') {
+                err_set(reason, "shard %u of %s has no leader, a new one, or is being restored",
+                        shard->shard, s->name);
+            }
+            return false;
+        }
+    }
+    reason[0] = '\0';
+    return true;
+}
+
+/* ---- deleted streams ---- */
+
+static bool is_kept(struct controller *c, const struct deleted_stream *d)
+{
+    uint64_t keep_ms = settings_retention_ms(c->settings, c->store->config.m->keep_deleted_hours);
+    return controller_time(c) < d->deleted_ms + keep_ms &&
+           cluster_map_stream_by_id(c->map, d->stream->id) == NULL;
+}
+
+static void forget_deleted(struct backup_catalog *catalog, const uint8_t id[16])
+{
+    for (size_t i = 0; i < catalog->n_deleted; i++) {
+        struct deleted_stream *d = &catalog->deleted[i];
+        if (memcmp(d->stream->id, id, 16) == 0) {
+            machine_stream_free(d->stream);
+            memmove(d, d + 1, (--catalog->n_deleted - i) * sizeof *d);
+            return;
+        }
+    }
+}
+
+/* Adds the streams that have left the map since the last call. */
+static void note_deleted(struct controller *c)
+{
+    struct store_rounds *x = &c->store->rounds;
+    struct cluster_map *before = x->catalog_map, *map = controller_fresh_map(c);
+    for (unsigned i = 0; before != NULL && before != map && i < before->n_streams; i++) {
+        const struct map_stream *s = &before->streams[i];
+        if ((!map_stream_hidden(s) || stream_name_of_copy(s->name)) &&
+            cluster_map_stream_by_id(map, s->id) == NULL &&
+            backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
+            forget_deleted(&x->catalog, s->id);
+            struct map_stream *copy = machine_stream_copy(s);
+            principals_retire_between(copy, before, map);
+            backup_catalog_add_deleted(&x->catalog, copy, controller_time(c));
+            machine_stream_free(copy);
+        }
+    }
+    x->catalog_map = cluster_map_ref(map);
+    cluster_map_unref(before);
+}
+
+const struct deleted_stream *store_catalog_next_deleted(struct controller *c, const char *account,
+                                                        size_t *position)
+{
+    const struct backup_catalog *catalog = &c->store->rounds.catalog;
+    if (*position == 0) {
+        note_deleted(c);
+    }
+    while (*position < catalog->n_deleted) {
+        const struct deleted_stream *d = &catalog->deleted[catalog->n_deleted - ++*position];
+        if (strcmp(d->stream->account, account) == 0 && !map_stream_hidden(d->stream) &&
+            is_kept(c, d)) {
+            return d;
+        }
+    }
+    return NULL;
+}
+
+const struct map_stream *store_catalog_deleted_copy(struct controller *c,
+                                                    const struct map_stream *source)
+{
+    const struct backup_catalog *catalog = &c->store->rounds.catalog;
+    char name[COPY_NAME_SIZE];
+    copy_stream_name(source->id, name);
+    for (size_t i = catalog->n_deleted; i-- > 0;) {
+        if (strcmp(catalog->deleted[i].stream->name, name) == 0) {
+            return catalog->deleted[i].stream;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the next catalog ---- */
+
+static void carry_over(struct controller *c, struct backup_catalog *next)
+{
+    const struct backup_catalog *old = &c->store->rounds.catalog;
+    for (size_t i = 0; i < old->table.n; i++) {
+        const struct backup_entry *e = &old->table.v[i];
+        const struct map_stream *s = cluster_map_stream_by_id(c->map, e->stream_id);
+        if (s != NULL &&
+            !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s)) &&
+            cluster_map_shard(s, e->shard) != NULL) {
+            backup_table_add(&next->table, e);
+        }
+    }
+    for (size_t i = 0; i < old->n_deleted; i++) {
+        const struct map_stream *s = old->deleted[i].stream;
+        if (!is_kept(c, &old->deleted[i])) {
+            continue;
+        }
+        backup_catalog_add_deleted(next, s, old->deleted[i].deleted_ms);
+        for (unsigned k = 0; k < s->n_shards; k++) {
+            const struct backup_entry *e =
+                backup_table_find(&old->table, s->id, s->shards[k].shard);
+            if (e != NULL) {
+                backup_table_add(&next->table, e);
+            }
+        }
+    }
+}
+
+/* Checkpoints must not be ahead of any stream that their application writes to, and a query's rows
+ * must match its checkpoints (T9). Both therefore advance only in complete rounds. */
+static bool needs_complete_round(const struct map_stream *s)
+{
+    return map_stream_has_items(s) || map_stream_has_query_rows(s);
+}
+
+void store_catalog_build(struct controller *c)
+{
+    struct store_rounds *x = &c->store->rounds;
+    note_deleted(c);
+    carry_over(c, &x->next);
+    for (size_t i = 0; i < x->captured.n; i++) {
+        const struct backup_entry *e = &x->captured.v[i];
+        const struct map_shard *m = cluster_map_shard_by_group(c->map, e->group);
+        if (m != NULL && is_backed_up(c, m->stream) &&
+            (x->complete || !needs_complete_round(m->stream))) {
+            backup_table_add(&x->next.table, e);
+        }
+    }
+    backup_table_sort(&x->next.table);
+    x->next.recovery_ms = x->complete ? x->capture.began_ms : x->catalog.recovery_ms;
+}
+
+bool store_catalog_needs(struct controller *c, const uint8_t stream_id[16], const uint32_t *shard)
+{
+    const struct store_rounds *x = &c->store->rounds;
+    if (!store_config_backs_up(c->store->config.m)) {
+        return false;
+    }
+    const struct backup_table *t = &x->catalog.table;
+    return !x->has_state || (shard != NULL ? backup_table_find(t, stream_id, *shard)
+                                           : backup_table_find_stream(t, stream_id)) != NULL;
+}

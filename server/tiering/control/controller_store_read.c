@@ -1,0 +1,302 @@
+/* controller_store_read.c: STORE_DESCRIBE. The byte counts come from the shards' leaders at the
+ * time of the request, so they add nothing to the nodes' periodic reports. */
+#include "server/tiering/control/controller_store.h"
+
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+
+/* Below the second for which another node waits for a read that it has forwarded. */
+enum { STATUS_TIMEOUT_MS = 700 };
+
+struct store_node_status {
+    struct store_description *description;
+    Sluice__StoreNode info;
+    char error[ERR_MAX];
+};
+
+struct store_description {
+    struct call *call;
+    struct cluster_map *map;
+    Sluice__StoreStream *streams; /* in the order of the map's */
+    struct store_node_status nodes[NODES_MAX];
+    unsigned n_nodes, pending;
+};
+
+static uint32_t count_tombstones(const struct cluster_map *map)
+{
+    const struct access_object *o = store_find_object(map, STORE_TOMBSTONES_NAME);
+    Sluice__StoreTombstones *m =
+        o != NULL ? sluice__store_tombstones__unpack(unpack_memory(), o->n, o->body) : NULL;
+    uint32_t n = m != NULL ? (uint32_t)m->n_tombstones : 0;
+    sluice__store_tombstones__free_unpacked(m, NULL);
+    return n;
+}
+
+static uint32_t count_restoring(const struct controller *c)
+{
+    uint32_t n = 0;
+    for (unsigned i = 0; i < c->map->n_streams; i++) {
+        const struct map_stream *s = &c->map->streams[i];
+        for (unsigned k = 0; k < s->n_shards; k++) {
+            const struct actual_group *a = actual_group(c, s->shards[k].group);
+            n += s->shards[k].origin.restored && (a == NULL || !a->opened);
+        }
+    }
+    return n;
+}
+
+static char *get_last_error(struct store_control *s)
+{
+    return s->claim.error[0] != '\0' ? s->claim.error : s->sweep_error;
+}
+
+bool store_status_note(struct controller *c, char note[ERR_MAX])
+{
+    const Sluice__StoreConfig *m = store_control_config(c);
+    if (m != NULL && m->fenced[0] != '\0') {
+        err_set(note,
+                "this cluster is fenced from its object store, so it uploads and backs up "
+                "nothing: %s",
+                m->fenced);
+        return true;
+    }
+    if (get_last_error(c->store)[0] != '\0') {
+        err_set(note, "the last check of the object store failed: see 'sluice store describe'");
+        return true;
+    }
+    bool first_round =
+        m != NULL && controller_ready(c) && store_backup_status(c)->owner != m->owner;
+    uint32_t restoring = first_round ? count_restoring(c) : 0;
+    if (restoring > 0) {
+        err_set(note,
+                "the backup starts when all shards are restored (%u left): see 'sluice store "
+                "describe'",
+                restoring);
+    }
+    return restoring > 0;
+}
+
+static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
+{
+    const Sluice__StoreBackup *status = store_backup_status(c);
+    sluice__store_backup_info__init(info);
+    info->recovery_ms = status->recovery_ms;
+    info->error = c->store->rounds.error;
+    info->keys_pending = status->round > 0 && c->map->keys->version > status->keys_version;
+    info->restoring_shards = count_restoring(c);
+}
+
+/* The reply's strings point into the configuration. */
+static void fill_state(struct controller *c, Sluice__StoreReply *reply,
+                       Sluice__StoreBackupInfo *backup)
+{
+    const Sluice__StoreConfig *m = store_control_config(c);
+    struct store_control *s = c->store;
+    sluice__store_reply__init(reply);
+    reply->map_version = c->map->version;
+    if (m == NULL) {
+        return;
+    }
+    reply->state = m->fenced[0] != '\0' ? SLUICE__STORE_REPLY__STATE__FENCED
+                   : m->paused          ? SLUICE__STORE_REPLY__STATE__PAUSED
+                                        : SLUICE__STORE_REPLY__STATE__ACTIVE;
+    reply->url = m->url;
+    reply->connection = m->connection;
+    reply->address = m->address;
+    reply->region = m->region;
+    reply->local_hours = m->local_hours;
+    reply->keep_deleted_hours = m->keep_deleted_hours;
+    reply->plain = m->plain;
+    reply->owner = m->owner;
+    reply->fenced = m->fenced;
+    reply->error = get_last_error(s);
+    reply->claimed_ms = m->claimed_ms;
+    reply->tombstones = count_tombstones(c->map);
+    if (store_config_backs_up(m)) {
+        fill_backup(c, backup);
+        reply->backup = backup;
+    }
+}
+
+void store_reply_changed(struct call *call)
+{
+    Sluice__StoreReply reply;
+    Sluice__StoreBackupInfo backup;
+    fill_state(call->c, &reply, &backup);
+    call_answer(call, FRAME_STORE_CHANGE_REPLY, &reply);
+}
+
+static bool is_listed(const struct call *call, const Sluice__StoreDescribe *m,
+                      const struct map_stream *s)
+{
+    const struct rights r = call_rights(call);
+    return !map_stream_hidden(s) && strcmp(s->account, m->account) == 0 &&
+           (m->stream[0] == '\0' || strcmp(s->name, m->stream) == 0) &&
+           (rights_on_stream(&r, &call->caller, "kinesis:DescribeStreamSummary", s, NULL) ||
+            rights_on_stream(&r, &call->caller, "kinesis:DescribeStream", s, NULL));
+}
+
+struct deleted_row {
+    Sluice__DeletedStream m;
+    char id[33];
+};
+
+static Sluice__DeletedStream *describe_deleted(const struct controller *c,
+                                               const struct deleted_stream *d)
+{
+    const struct map_stream *s = d->stream;
+    struct deleted_row *row = xcalloc(1, sizeof *row);
+    sluice__deleted_stream__init(&row->m);
+    hex_write(row->id, s->id, sizeof s->id);
+    row->m.id = row->id;
+    row->m.name = (char *)(uintptr_t)s->name;
+    row->m.deleted_ms = d->deleted_ms;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        const struct backup_entry *e =
+            backup_table_find(&c->store->rounds.catalog.table, s->id, s->shards[i].shard);
+        row->m.records += e != NULL ? e->end : 0;
+    }
+    return &row->m;
+}
+
+static void list_deleted(const struct call *call, const Sluice__StoreDescribe *m,
+                         Sluice__StoreBackupInfo *info)
+{
+    info->deleted_streams = xcalloc(BACKUP_DELETED_MAX, sizeof *info->deleted_streams);
+    size_t position = 0;
+    const struct deleted_stream *d;
+    while ((d = store_catalog_next_deleted(call->c, m->account, &position)) != NULL) {
+        if (is_listed(call, m, d->stream)) {
+            info->deleted_streams[info->n_deleted_streams++] = describe_deleted(call->c, d);
+        }
+    }
+}
+
+static void send_description(struct store_description *d)
+{
+    struct call *call = d->call;
+    Sluice__StoreDescribe *m =
+        sluice__store_describe__unpack(unpack_memory(), call->len, call->message);
+    Sluice__StoreReply reply;
+    Sluice__StoreNode *nodes[NODES_MAX];
+    Sluice__StoreBackupInfo backup = SLUICE__STORE_BACKUP_INFO__INIT;
+    fill_state(call->c, &reply, &backup);
+    if (reply.backup != NULL && controller_ready(call->c)) {
+        list_deleted(call, m, &backup);
+    }
+    const Sluice__StoreConfig *config = call->c->store->config.m;
+    reply.nodes = nodes;
+    for (; reply.n_nodes < d->n_nodes; reply.n_nodes++) {
+        Sluice__StoreNode *n = &d->nodes[reply.n_nodes].info;
+        n->short_of_space = store_config_is_short_of_space(config, n->id);
+        nodes[reply.n_nodes] = n;
+    }
+    reply.streams = xcalloc(d->map->n_streams + 1, sizeof *reply.streams);
+    for (unsigned i = 0; i < d->map->n_streams; i++) {
+        struct map_stream *s = &d->map->streams[i];
+        Sluice__StoreStream *stream = &d->streams[i];
+        reply.local_bytes += stream->local_bytes;
+        reply.stored_bytes += stream->stored_bytes;
+        if (is_listed(call, m, s)) {
+            stream->name = s->name;
+            stream->id = (ProtobufCBinaryData){.len = 16, .data = s->id};
+            stream->excluded = store_config_excludes(config, s->id);
+            reply.streams[reply.n_streams++] = stream;
+        }
+    }
+    call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
+    free(reply.streams);
+    for (size_t i = 0; i < backup.n_deleted_streams; i++) {
+        free(backup.deleted_streams[i]);
+    }
+    free(backup.deleted_streams);
+    sluice__store_describe__free_unpacked(m, NULL);
+}
+
+/* `status` is NULL if the node did not reply. */
+static void add_status(void *arg, const Sluice__StoreProbeReply *status)
+{
+    struct store_node_status *node = arg;
+    struct store_description *d = node->description;
+    err_set(node->error, "%s",
+            status != NULL ? status->error
+                           : "no reply, so the shards that it leads are not counted");
+    for (size_t i = 0; status != NULL && i < status->n_streams; i++) {
+        const Sluice__StoreStream *from = status->streams[i];
+        const struct map_stream *s =
+            from->id.len == 16 ? cluster_map_stream_by_id(d->map, from->id.data) : NULL;
+        if (s != NULL) {
+            d->streams[s - d->map->streams].local_bytes += from->local_bytes;
+            d->streams[s - d->map->streams].stored_bytes += from->stored_bytes;
+        }
+    }
+    if (--d->pending > 0) {
+        return;
+    }
+    d->call->pending--;
+    if (d->call->answered) {
+        call_retry(d->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
+    } else {
+        send_description(d);
+    }
+    cluster_map_unref(d->map);
+    free(d->streams);
+    free(d);
+}
+
+static void on_peer_status(void *arg, int code, uint8_t kind, const void *message, size_t len)
+{
+    Sluice__StoreProbeReply *status =
+        code == SLUICE_E_OK && kind == FRAME_STORE_PROBE_REPLY
+            ? sluice__store_probe_reply__unpack(unpack_memory(), len, message)
+            : NULL;
+    add_status(arg, status);
+    sluice__store_probe_reply__free_unpacked(status, NULL);
+}
+
+static void query_node(struct store_description *d, uint32_t id)
+{
+    struct controller *c = d->call->c;
+    struct store_node_status *node = &d->nodes[d->n_nodes++];
+    const Sluice__StoreProbe m = SLUICE__STORE_PROBE__INIT;
+    node->description = d;
+    sluice__store_node__init(&node->info);
+    node->info.id = id;
+    node->info.error = node->error;
+    d->pending++;
+    if (id == c->self) {
+        store_collect_status(c, add_status, node);
+    } else if (controller_ask(c, id, FRAME_STORE_PROBE, &m, STATUS_TIMEOUT_MS, on_peer_status,
+                              node) != SLUICE_E_OK) {
+        add_status(node, NULL);
+    }
+}
+
+void read_store(struct call *call)
+{
+    struct controller *c = call->c;
+    if (store_control_config(c) == NULL) {
+        Sluice__StoreReply reply;
+        Sluice__StoreBackupInfo backup;
+        fill_state(c, &reply, &backup);
+        call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
+        return;
+    }
+    struct store_description *d = xcalloc(1, sizeof *d);
+    d->call = call;
+    d->map = cluster_map_ref(c->map);
+    d->streams = xcalloc(d->map->n_streams + 1, sizeof *d->streams);
+    for (unsigned i = 0; i < d->map->n_streams; i++) {
+        sluice__store_stream__init(&d->streams[i]);
+    }
+    call->pending++;
+    call->state = CALL_ORDERED;
+    query_node(d, c->self); /* first, because it completes later and so keeps `d` alive */
+    for (unsigned i = 0; i < d->map->n_nodes; i++) {
+        if (d->map->nodes[i].id != c->self && d->map->nodes[i].state != NODE_REMOVED &&
+            d->n_nodes < NODES_MAX) {
+            query_node(d, d->map->nodes[i].id);
+        }
+    }
+}

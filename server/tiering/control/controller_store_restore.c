@@ -1,0 +1,463 @@
+/* controller_store_restore.c: STORE_RESTORE on the controller's leader.
+ *
+ * For a whole cluster it reads the newest state, claims the store once the state has decrypted,
+ * and reads the newest state again: the former owner deletes nothing that this one needs (T11). */
+#include "server/tiering/control/controller_store.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+#include "server/keys/keys.h"
+#include "server/keys/secret.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_claim.h"
+#include "server/tiering/store/store_newest.h"
+
+enum { REPLY_MARGIN_MS = 500, READ_ATTEMPTS = 3 };
+
+struct store_restore {
+    struct controller *c;
+    struct call *call;
+    Sluice__StoreRestore *m;
+    Sluice__Connection *connection; /* with its secret; NULL: none */
+    Sluice__StoreConfig config;     /* its strings are those of `m` and `connection` */
+    uint64_t token;
+    uint8_t *root; /* locked memory; NULL: the caller only asks for the state's header */
+    struct object_store *objects;
+    struct object_request *request;
+    struct store_newest newest;
+    struct store_upload claim;
+    bool claimed;
+    unsigned reads;
+};
+
+int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err)
+{
+    call->level = FEATURE_LEVEL_BACKUP;
+    if (m->stream[0] != '\0') {
+        *err = !stream_name_ok(m->stream)
+                   ? "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -"
+               : m->read_only || m->resume_jobs || m->root.len > 0 || m->connection[0] != '\0'
+                   ? "a single stream is restored with the cluster's own store and keys"
+                   : NULL;
+    } else {
+        *err = m->read_only && m->resume_jobs
+                   ? "jobs would write to the original's destinations, so they stay paused"
+                   : store_check_location(m->url, m->connection);
+    }
+    return *err != NULL ? SLUICE_E_INVALID : SLUICE_E_OK;
+}
+
+/* ---- ending ---- */
+
+/* Returns the call if it still needs its reply. */
+static struct call *release_call(struct store_restore *x)
+{
+    x->c->store->restore = NULL;
+    x->call->pending--;
+    if (x->call->answered) {
+        call_retry(x->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
+        return NULL;
+    }
+    return x->call;
+}
+
+static void free_restore(struct store_restore *x)
+{
+    object_request_cancel(x->request);
+    store_upload_cancel(&x->claim);
+    object_store_close(x->objects);
+    store_connection_free(x->connection);
+    free(x->config.sealed.data);
+    secret_free(x->root);
+    sluice__store_restore__free_unpacked(x->m, NULL);
+    free(x);
+}
+
+static void refuse(struct store_restore *x, int code, const char *problem, const char *reason)
+{
+    char err[ERR_MAX];
+    err_set(err, "%s%s%s", problem, reason[0] != '\0' ? ": " : "", reason);
+    struct call *call = release_call(x);
+    if (call != NULL) {
+        call_error(call, code, err);
+    }
+    free_restore(x);
+}
+
+/* The code is not CORRUPT, because clients would retry that on the other nodes. */
+static void refuse_state(struct store_restore *x, const char *name, const char *reason)
+{
+    char problem[ERR_MAX];
+    err_set(problem, "cannot use the backup's state, %s", name);
+    refuse(x, SLUICE_E_REFUSED, problem, reason);
+}
+
+void store_restore_cancel(struct controller *c)
+{
+    struct store_restore *x = c->store->restore;
+    if (x != NULL) {
+        struct call *call = release_call(x);
+        if (call != NULL) {
+            call_retry(call, SLUICE_E_NOT_LEADER);
+        }
+        free_restore(x);
+    }
+}
+
+void store_restore_tick(struct controller *c)
+{
+    struct store_restore *x = c->store->restore;
+    if (x != NULL && controller_now(c) + REPLY_MARGIN_MS >= x->call->deadline_ms) {
+        refuse(x, SLUICE_E_REFUSED, "the store did not respond in time", "");
+    }
+}
+
+/* ---- the whole cluster ---- */
+
+static void list_states(struct store_restore *x);
+
+static void submit_request(struct store_restore *x, struct object_request *r, object_done_cb done)
+{
+    x->request = r;
+    object_store_submit(x->objects, r, done, x);
+}
+
+/* Returns what the cluster has that a restore would replace, or NULL. */
+static const char *find_own_data(const struct cluster_map *map)
+{
+    if (map->n_streams > 0 ||
+        access_state_jobs_end(map->jobs) > access_state_position(map->jobs, ACCESS_JOB, "", "")) {
+        return "streams, applications or jobs";
+    }
+    if (store_find_object(map, STORE_CONFIG_NAME) != NULL) {
+        return "an object store";
+    }
+    if (access_state_position(map->access, ACCESS_POLICY, "", "") > 1) {
+        return "more than one user";
+    }
+    if (access_state_position(map->access, ACCESS_ROLE, "", "") <
+        access_state_position(map->access, ACCESS_FREED_NAMES, "", "")) {
+        return "roles";
+    }
+    return map->keys->n_keys > 1 ? "keys" : NULL;
+}
+
+/* Once a cluster is in use, STORE_CHANGE reads no foreign object with the nodes' own access. A dry
+ * run must not either, so it needs the cluster's own store or the key of a connection. */
+static bool may_inspect(struct store_restore *x)
+{
+    const Sluice__StoreConfig *own = store_control_config(x->c);
+    return x->config.user[0] != '\0' || (own != NULL && store_urls_equal(own->url, x->config.url) &&
+                                         store_urls_equal(own->address, x->config.address));
+}
+
+static bool refuse_unless_empty(struct store_restore *x)
+{
+    const char *data =
+        x->m->dry_run && may_inspect(x) ? NULL : find_own_data(controller_fresh_map(x->c));
+    if (data != NULL) {
+        refuse(x, SLUICE_E_IN_USE,
+               x->m->dry_run ? "a dry run of another cluster's backup needs a connection with an "
+                               "access key, or a new cluster; this one has"
+                             : "a backup can only be restored into a new cluster; this one has",
+               data);
+    }
+    return data != NULL;
+}
+
+static void on_claimed(struct store_upload *u, const char *name, const char *error)
+{
+    struct store_restore *x = container_of(u, struct store_restore, claim);
+    (void)name;
+    if (error[0] != '\0') {
+        refuse(x, SLUICE_E_REFUSED, "cannot claim the store", error);
+    } else {
+        x->claimed = true;
+        list_states(x);
+    }
+}
+
+static void on_owners_listed(struct object_request *r)
+{
+    struct store_restore *x = r->user;
+    struct object_request *next = store_newest_continue(&x->newest, r);
+    x->request = NULL;
+    if (next != NULL) {
+        submit_request(x, next, on_owners_listed);
+    } else if (r->status != 0 || x->newest.owner == UINT32_MAX) {
+        refuse(x, SLUICE_E_REFUSED, "cannot list the store's claims", r->error);
+    } else {
+        char name[OBJECT_NAME_MAX];
+        size_t len;
+        x->config.owner = (uint32_t)max_u64(x->config.owner, x->newest.owner + 1);
+        store_claim_name(&x->config, name);
+        uint8_t *text = store_claim_text(x->c->map->cluster_id, &len);
+        x->claim = (struct store_upload){.store = &x->objects, .done = on_claimed};
+        store_upload_start(&x->claim, name, text, len);
+    }
+    object_request_free(r);
+}
+
+static void send_header(struct store_restore *x, const struct object_request *r)
+{
+    struct backup_state_header header;
+    const char *err = backup_state_read_header(r->data, r->len, &header);
+    if (err != NULL) {
+        refuse_state(x, r->name, err);
+        return;
+    }
+    Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
+    reply.parameters =
+        (ProtobufCBinaryData){BACKUP_KEY_PARAMETERS, (uint8_t *)(uintptr_t)header.parameters};
+    reply.box = (ProtobufCBinaryData){KEY_SHARE, (uint8_t *)(uintptr_t)header.box};
+    struct call *call = release_call(x);
+    if (call != NULL) {
+        call_answer(call, FRAME_STORE_RESTORE_REPLY, &reply);
+    }
+    free_restore(x);
+}
+
+static void adopt(struct store_restore *x, const struct adoption *a)
+{
+    char err[ERR_MAX] = "";
+    int code = call_still_allowed(x->call, err);
+    if (code != SLUICE_E_OK) {
+        refuse(x, code, err, "");
+    } else if (x->config.owner <= a->name.owner) {
+        refuse(x, SLUICE_E_IN_USE, "another restore has claimed the store meanwhile", "");
+    } else if (!refuse_unless_empty(x)) {
+        struct call *call = release_call(x);
+        if (call != NULL) {
+            store_adopt_cluster(call, a);
+        }
+        free_restore(x);
+    }
+}
+
+/* With the wrong `account` setting, the restored cluster would have no administrator. */
+static bool refuse_other_account(struct store_restore *x, const struct controller_machine *backup)
+{
+    struct cluster_map *map = controller_machine_map(backup);
+    const char *own = x->c->settings->account, *account = NULL;
+    bool found = false;
+    unsigned users = access_state_position(map->access, ACCESS_POLICY, "", "");
+    for (unsigned i = 0; !found && i < users + map->n_streams; i++) {
+        account = i < users ? map->access->objects[i].account : map->streams[i - users].account;
+        found = strcmp(account, own) == 0;
+    }
+    bool refused = !found && account != NULL;
+    if (refused) {
+        char err[ERR_MAX];
+        err_set(err,
+                "the backup has users or streams of account %s, and none of this cluster's "
+                "account %s",
+                account, own);
+        refuse(x, SLUICE_E_INVALID, err, "start a new cluster with the original `account` setting");
+    }
+    cluster_map_unref(map);
+    return refused;
+}
+
+static void use_state(struct store_restore *x, const struct object_request *r)
+{
+    struct adoption a = {.root = x->root,
+                         .config = &x->config,
+                         .secret = x->connection != NULL ? x->connection->secret : "",
+                         .read_only = x->m->read_only,
+                         .resume_jobs = x->m->resume_jobs};
+    const char *err = backup_state_decode(r, x->root, NULL, &a.machine, &a.catalog);
+    if (err != NULL) {
+        refuse_state(x, r->name, err);
+        return;
+    }
+    backup_state_name_parse(r->name, &a.name);
+    if (!x->claimed) {
+        x->config.owner = a.name.owner + 1;
+    }
+    bool refused = refuse_other_account(x, a.machine);
+    if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
+        adopt(x, &a);
+    } else if (!refused) {
+        submit_request(x, store_newest_start(&x->newest, STORE_OWNERS), on_owners_listed);
+    }
+    controller_machine_free(a.machine);
+    backup_catalog_deinit(&a.catalog);
+}
+
+static void on_state_read(struct object_request *r)
+{
+    struct store_restore *x = r->user;
+    x->request = NULL;
+    if (r->status == -ENOENT && ++x->reads < READ_ATTEMPTS) {
+        list_states(x); /* a running cluster has just replaced it */
+    } else if (r->status != 0) {
+        refuse(x, SLUICE_E_REFUSED, "cannot read the backup", r->error);
+    } else if (x->root == NULL) {
+        send_header(x, r);
+    } else {
+        use_state(x, r);
+    }
+    object_request_free(r);
+}
+
+static void on_states_listed(struct object_request *r)
+{
+    struct store_restore *x = r->user;
+    struct object_request *next = store_newest_continue(&x->newest, r);
+    x->request = NULL;
+    if (next != NULL) {
+        submit_request(x, next, on_states_listed);
+    } else if (r->status != 0) {
+        refuse(x, SLUICE_E_REFUSED, "cannot use a store at this URL", r->error);
+    } else if (x->newest.name[0] == '\0') {
+        refuse(x, SLUICE_E_NOT_FOUND, "there is no continuous backup at this URL",
+               "a store has one only if it was set with a passphrase");
+    } else {
+        struct object_request *get = object_request_new(OBJECT_GET, x->newest.name);
+        get->len = OBJECT_BYTES_MAX;
+        submit_request(x, get, on_state_read);
+    }
+    object_request_free(r);
+}
+
+static void list_states(struct store_restore *x)
+{
+    submit_request(x, store_newest_start(&x->newest, STORE_STATES), on_states_listed);
+}
+
+static int open_store(struct store_restore *x, char err[ERR_MAX])
+{
+    struct controller *c = x->c;
+    int code = SLUICE_E_OK;
+    store_trim_url(x->m->url);
+    x->config.url = x->m->url;
+    x->token = env_random_u64(c->o.env);
+    x->config.tokens = &x->token;
+    x->config.n_tokens = x->config.serial = 1;
+    if (x->m->connection[0] != '\0') {
+        x->connection = store_connection_open(x->call, x->m->account, x->m->connection, &code, err);
+    }
+    if (x->connection != NULL) {
+        code = store_connection_copy(c, &x->config, x->connection);
+    }
+    if (code == SLUICE_E_OK && x->m->root.len > 0) {
+        const char *why = "";
+        x->root = secret_alloc(CRYPT_KEY);
+        code = keys_restored_root(c->o.keys, (struct crypt_bytes){x->m->root.data, x->m->root.len},
+                                  x->root, &why);
+        err_set(err, "%s", why);
+    }
+    x->objects = code == SLUICE_E_OK ? store_control_open(c, &x->config, err) : NULL;
+    return code == SLUICE_E_OK && x->objects == NULL ? SLUICE_E_INVALID : code;
+}
+
+/* Takes over `m`. */
+static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
+{
+    struct store_restore *x = xmalloc(sizeof *x);
+    *x = (struct store_restore){
+        .c = call->c, .call = call, .m = m, .config = SLUICE__STORE_CONFIG__INIT};
+    call->pending++;
+    call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
+    call->c->store->restore = x;
+    char err[ERR_MAX] = "";
+    int code = open_store(x, err);
+    if (code != SLUICE_E_OK) {
+        refuse(x, code, err[0] != '\0' ? err : sluice_error_text(code), "");
+    } else if (!refuse_unless_empty(x)) {
+        list_states(x);
+    }
+}
+
+/* ---- one stream ---- */
+
+static int check_own_store(struct controller *c, Sluice__StoreRestore *m, char err[ERR_MAX])
+{
+    const Sluice__StoreConfig *config = store_control_config(c);
+    if (config == NULL || !store_config_backs_up(config)) {
+        return err_code(SLUICE_E_NOT_FOUND, err, "this cluster has no continuous backup");
+    }
+    if (!store_urls_equal(m->url, config->url)) {
+        return err_code(SLUICE_E_INVALID, err,
+                        "a single stream can only be restored from this cluster's store, %s",
+                        config->url);
+    }
+    if (config->fenced[0] != '\0') {
+        return err_code(SLUICE_E_REFUSED, err, "this cluster does not own the store");
+    }
+    if (cluster_map_stream(c->map, m->account, m->stream) != NULL) {
+        return err_code(SLUICE_E_EXISTS, err,
+                        "stream %s exists: only a deleted stream can be restored", m->stream);
+    }
+    return SLUICE_E_OK;
+}
+
+static void restore_stream(struct call *call, Sluice__StoreRestore *m)
+{
+    struct controller *c = call->c;
+    char err[ERR_MAX];
+    int code = check_own_store(c, m, err);
+    if (code != SLUICE_E_OK) {
+        call_error(call, code, err);
+        return;
+    }
+    const struct store_rounds *x = &c->store->rounds;
+    if (!x->loaded || (x->phase >= ROUND_WRITING && x->phase <= ROUND_COMMITTING)) {
+        call_wait(call); /* the next catalog may lack the stream */
+        return;
+    }
+    size_t position = 0;
+    unsigned matches = 0;
+    const struct deleted_stream *found = NULL;
+    const struct deleted_stream *d;
+    while ((d = store_catalog_next_deleted(c, m->account, &position)) != NULL) {
+        char id[33] = "";
+        hex_write(id, d->stream->id, sizeof d->stream->id);
+        if (strcmp(d->stream->name, m->stream) == 0 &&
+            (m->stream_id[0] == '\0' || strcmp(id, m->stream_id) == 0)) {
+            found = d;
+            matches++;
+        }
+    }
+    if (matches == 1) {
+        store_adopt_stream(call, found->stream, found->deleted_ms);
+    } else if (matches > 1) {
+        err_set(err,
+                "%u deleted streams have the name %s: add --stream-id with an id from 'sluice "
+                "store describe'",
+                matches, m->stream);
+        call_error(call, SLUICE_E_INVALID, err);
+    } else {
+        err_set(err, "the backup has no deleted stream %s%s: 'sluice store describe' lists them",
+                m->stream, m->stream_id[0] != '\0' ? " with that id" : "");
+        call_error(call, SLUICE_E_NOT_FOUND, err);
+    }
+}
+
+void lead_store_restore(struct call *call)
+{
+    struct controller *c = call->c;
+    const char *why = NULL;
+    int code = controller_keys_missing(c, &why);
+    if (code == SLUICE_E_NOT_READY || c->store->restore != NULL || c->store->setup != NULL ||
+        controller_proposing(c, CONTROLLER_ADOPT)) {
+        call_wait(call);
+        return;
+    }
+    Sluice__StoreRestore *m =
+        sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
+    struct controller_result known = {0};
+    if (code != SLUICE_E_OK) {
+        call_error(call, code, why);
+    } else if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
+        store_adopt_reply(call, &known);
+    } else if (m->stream[0] != '\0') {
+        restore_stream(call, m);
+    } else {
+        restore_cluster(call, m);
+        return;
+    }
+    sluice__store_restore__free_unpacked(m, NULL);
+}

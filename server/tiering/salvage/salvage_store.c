@@ -1,0 +1,212 @@
+/* salvage_store.c: opens and claims the object store, and writes to it. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/keys/secret.h"
+#include "server/tiering/salvage/salvage_impl.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_claim.h"
+#include "server/tiering/store/store_newest.h"
+#include "server/tiering/store/store_open.h"
+#include "server/tiering/store/store_upload.h"
+
+enum { PUT_ATTEMPTS = 3, CLAIM_BYTES_MAX = 256 };
+
+/* ---- blocking requests ---- */
+
+static void on_response(struct object_request *r)
+{
+    env_stop(((struct salvage *)r->user)->env);
+}
+
+static bool run_request(struct salvage *x, struct object_request *r)
+{
+    object_store_submit(x->objects, r, on_response, x);
+    x->options->run(x->env);
+    return r->status == 0 || err_fail(x->error, "cannot %s %s: %s",
+                                      r->op == OBJECT_LIST ? "list" : "read", r->name, r->error);
+}
+
+/* Returns the completed request, which the caller frees. */
+static struct object_request *get_object(struct salvage *x, const char *name, size_t len)
+{
+    struct object_request *r = object_request_new(OBJECT_GET, name);
+    r->len = len;
+    run_request(x, r);
+    return r;
+}
+
+static bool find_newest(struct salvage *x, const char *prefix, struct store_newest *newest)
+{
+    bool ok = true;
+    for (struct object_request *r = store_newest_start(newest, prefix), *next; r != NULL;
+         r = next) {
+        ok = run_request(x, r);
+        next = store_newest_continue(newest, r);
+        object_request_free(r);
+    }
+    return ok;
+}
+
+bool salvage_check_object(struct salvage *x, const char *name, bool *exists)
+{
+    struct object_request *r = get_object(x, name, 1);
+    *exists = r->status == 0;
+    bool ok = *exists || r->status == -ENOENT;
+    object_request_free(r);
+    return ok;
+}
+
+struct salvage_upload {
+    struct store_upload upload;
+    struct salvage *salvage;
+    bool ok;
+};
+
+static void on_uploaded(struct store_upload *u, const char *name, const char *error)
+{
+    struct salvage_upload *own = container_of(u, struct salvage_upload, upload);
+    own->ok = error[0] == '\0' || err_fail(own->salvage->error, "cannot write %s: %s", name, error);
+    env_stop(own->salvage->env);
+}
+
+bool salvage_put(struct salvage *x, const char *name, uint8_t *data, size_t len)
+{
+    struct salvage_upload u = {.upload = {.store = &x->objects, .done = on_uploaded}, .salvage = x};
+    for (unsigned i = 0; i < PUT_ATTEMPTS && !u.ok; i++) {
+        store_upload_start(&u.upload, name, memcpy(xmalloc(len), data, len), len);
+        x->options->run(x->env);
+    }
+    free(data);
+    return u.ok;
+}
+
+bool salvage_put_tail(struct salvage *x)
+{
+    char name[OBJECT_NAME_MAX];
+    struct out_buffer tail = x->tail;
+    tail_name_format(&(struct tail_place){.round = x->round, .nonce = x->tail_nonce}, name);
+    x->tail = (struct out_buffer){0};
+    x->tail_nonce = env_random_u64(x->env);
+    return tail.data == NULL || salvage_put(x, name, tail.data, tail.len);
+}
+
+/* ---- opening ---- */
+
+static bool open_objects(struct salvage *x, const Sluice__StoreConfig *own)
+{
+    const struct salvage_options *o = x->options;
+    if (own != NULL && o->address == NULL) {
+        Sluice__StoreConfig config = *own;
+        config.url = (char *)(uintptr_t)o->url;
+        if (x->ca != NULL) {
+            config.ca = x->ca;
+            config.no_verify = false;
+        }
+        x->objects = store_config_open(&config, x->ring, x->env, x->settings, x->error);
+    } else {
+        const struct store_options options = {.url = o->url, .address = o->address, .ca = x->ca};
+        x->objects = store_open(x->env, x->settings, &options, x->error);
+    }
+    return x->objects != NULL;
+}
+
+/* The marker makes a directory a store. The cluster's own lacks it only if it is not mounted. */
+static bool write_marker(struct salvage *x)
+{
+    return salvage_put(x, OBJECT_STORE_MARKER, (uint8_t *)xstrdup(STORE_MARKER_TEXT),
+                       strlen(STORE_MARKER_TEXT));
+}
+
+static bool check_claim(struct salvage *x, const char *name)
+{
+    size_t len;
+    uint8_t *text = store_claim_text(x->identity.cluster_id, &len);
+    struct object_request *r = get_object(x, name, CLAIM_BYTES_MAX);
+    bool ok = r->status == 0 &&
+              ((r->len == len && memcmp(r->data, text, len) == 0) ||
+               err_fail(x->error, "another cluster owns this store, or has been "
+                                  "restored from it: salvage this node to an unused prefix"));
+    object_request_free(r);
+    free(text);
+    return ok;
+}
+
+/* Sets the number as which the salvage writes. */
+static bool check_owners(struct salvage *x)
+{
+    struct store_newest newest;
+    if (!find_newest(x, STORE_OWNERS, &newest)) {
+        return false;
+    }
+    x->owner = newest.owner + 1;
+    if (newest.name[0] != '\0') {
+        return check_claim(x, newest.name);
+    }
+    return x->elsewhere || err_fail(x->error, "the cluster's store has no claims: if its objects "
+                                              "are lost, salvage to an unused prefix");
+}
+
+static bool use_state(struct salvage *x, const struct object_request *r)
+{
+    struct backup_state_header header;
+    struct backup_state_name name = {0};
+    struct controller_machine *machine = NULL;
+    uint8_t *root = secret_alloc(CRYPT_KEY);
+    backup_catalog_deinit(&x->catalog);
+    const char *err = backup_state_read_header(r->data, r->len, &header);
+    err = err != NULL ? err
+                      : backup_key_open_root(header.parameters, x->passphrase, header.box, root);
+    err = err != NULL ? err : backup_state_decode(r, root, NULL, &machine, &x->catalog);
+    backup_state_name_parse(r->name, &name);
+    x->round = name.round + 1;
+    if (err == NULL && controller_machine_index(machine) > controller_machine_index(x->machine)) {
+        memcpy(x->root, root, CRYPT_KEY);
+        salvage_use_machine(x, machine);
+    } else {
+        controller_machine_free(machine);
+    }
+    secret_free(root);
+    return err == NULL || err_fail(x->error, "cannot open the store's backup %s: %s", r->name, err);
+}
+
+static bool load_newest_state(struct salvage *x)
+{
+    struct store_newest newest;
+    bool ok = find_newest(x, STORE_STATES, &newest);
+    if (ok && newest.name[0] != '\0') {
+        struct object_request *r = get_object(x, newest.name, OBJECT_BYTES_MAX);
+        ok = r->status == 0 && use_state(x, r);
+        object_request_free(r);
+    }
+    return ok;
+}
+
+static bool claim_store(struct salvage *x)
+{
+    char name[OBJECT_NAME_MAX];
+    uint64_t token = env_random_u64(x->env);
+    Sluice__StoreConfig claim = SLUICE__STORE_CONFIG__INIT;
+    claim.owner = x->owner;
+    claim.serial = claim.n_tokens = 1;
+    claim.tokens = &token;
+    store_claim_name(&claim, name);
+    size_t len;
+    uint8_t *text = store_claim_text(x->identity.cluster_id, &len);
+    return salvage_put(x, name, text, len);
+}
+
+bool salvage_open_store(struct salvage *x)
+{
+    struct store_config own = {0};
+    store_config_update(&own, x->map);
+    x->round = 1;
+    x->tail_nonce = env_random_u64(x->env);
+    x->elsewhere = own.m == NULL || !store_urls_equal(own.m->url, x->options->url);
+    /* The first reading tests the passphrase, and the second follows the claim (T11). */
+    bool ok = open_objects(x, own.m) && (!x->elsewhere || write_marker(x)) && check_owners(x) &&
+              load_newest_state(x) && claim_store(x) && load_newest_state(x);
+    store_config_deinit(&own);
+    return ok;
+}

@@ -1,0 +1,130 @@
+/* tail.c: see tail.h. */
+#include "server/tiering/shard/tail.h"
+
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+
+enum { SECTION_VERSION = 1 };
+
+#define SECTION_CONTEXT "sluice:backup-section"
+
+void tail_chain_add(struct tail_chain *c, const struct tail_piece *p)
+{
+    c->pieces = xrealloc(c->pieces, (c->n + 1) * sizeof *c->pieces);
+    c->pieces[c->n++] = *p;
+}
+
+void tail_chain_deinit(struct tail_chain *c)
+{
+    free(c->pieces);
+    *c = (struct tail_chain){0};
+}
+
+uint8_t *tail_snapshot_encode(const struct shard_state *s, uint32_t *len)
+{
+    struct shard_state view = *s;
+    view.dedupe = dedupe_open(1, 0);
+    *dedupe_fences(view.dedupe) = *dedupe_fences(s->dedupe);
+    uint8_t *snapshot = shard_snapshot_encode(&view, len);
+    *dedupe_fences(view.dedupe) = (struct fences){0};
+    dedupe_close(view.dedupe);
+    return snapshot;
+}
+
+/* Binds a section to its shard and tail. */
+static struct out_buffer make_context(const struct backup_entry *e)
+{
+    struct out_buffer context = {0};
+    out_text(&context, SECTION_CONTEXT);
+    out_bytes(&context, e->stream_id, sizeof e->stream_id);
+    out_u32(&context, e->shard);
+    out_u64(&context, e->section.round);
+    out_u64(&context, e->section.nonce);
+    return context;
+}
+
+int tail_section_append(struct out_buffer *tail, struct backup_entry *e,
+                        const struct tail_chain *chain, struct crypt_bytes snapshot,
+                        const struct keyring *ring, struct env *env)
+{
+    const struct cluster_keys *keys = ring != NULL ? keyring_keys(ring) : NULL;
+    if (keys == NULL || keys->own == NULL) {
+        return SLUICE_E_KEY_UNAVAILABLE;
+    }
+    struct out_buffer plain = {0}, context = make_context(e);
+    out_u16(&plain, SECTION_VERSION);
+    out_u16(&plain, (uint16_t)chain->n);
+    for (uint32_t i = 0; i < chain->n; i++) {
+        tail_place_encode(&chain->pieces[i].place, &plain);
+        object_ref_encode(&chain->pieces[i].ref, out_room(&plain, OBJECT_REF_SIZE));
+    }
+    out_append(&plain, snapshot.p, snapshot.n);
+    e->section.position = (uint32_t)tail->len;
+    e->section.len = (uint32_t)(plain.len + KEYRING_BLOB);
+    e->oldest_round = chain->n > 0 ? chain->pieces[0].place.round : e->section.round;
+    int code = keyring_encrypt_long(
+        ring, env, keys->own->id, (struct crypt_bytes){context.data, context.len},
+        (struct crypt_bytes){plain.data, plain.len}, out_room(tail, e->section.len));
+    if (code != SLUICE_E_OK) {
+        tail->len = e->section.position;
+    }
+    out_free(&plain);
+    out_free(&context);
+    return code;
+}
+
+static bool covers_unstored(const struct tail_chain *chain, const struct shard_state *state)
+{
+    uint64_t end = state->manifest.stored;
+    for (uint32_t i = 0; i < chain->n; i++) {
+        const struct object_ref *ref = &chain->pieces[i].ref;
+        if ((i == 0 ? ref->from > end : ref->from != end) || ref->to <= end ||
+            ref->bytes > UINT32_MAX || ref->bytes + ref->meta_len != chain->pieces[i].place.len) {
+            return false;
+        }
+        end = ref->to;
+    }
+    return end == state->next;
+}
+
+bool tail_section_decode(const uint8_t *data, size_t len, struct shard_state *state,
+                         struct tail_chain *chain)
+{
+    struct cursor c = {.p = data, .left = len};
+    c.bad = cursor_u16(&c) != SECTION_VERSION;
+    uint32_t n = cursor_u16(&c);
+    c.bad |= n > TAIL_PIECES_MAX;
+    while (chain->n < n && !c.bad) {
+        struct tail_piece piece;
+        tail_place_decode(&piece.place, &c);
+        const uint8_t *ref = cursor_take(&c, OBJECT_REF_SIZE);
+        c.bad = ref == NULL || !object_ref_decode(&piece.ref, ref);
+        if (!c.bad) {
+            tail_chain_add(chain, &piece);
+        }
+    }
+    return !c.bad && shard_snapshot_decode(state, c.p, c.left) && state->opened &&
+           covers_unstored(chain, state);
+}
+
+int tail_section_open(struct crypt_bytes data, const struct backup_entry *e,
+                      const struct keyring *ring, struct shard_state *state,
+                      struct tail_chain *chain)
+{
+    if (ring == NULL || data.n <= KEYRING_BLOB) {
+        return ring == NULL ? SLUICE_E_KEY_UNAVAILABLE : SLUICE_E_CORRUPT;
+    }
+    struct out_buffer context = make_context(e);
+    uint8_t *plain = xmalloc(data.n);
+    int code =
+        keyring_decrypt_long(ring, (struct crypt_bytes){context.data, context.len}, data, plain);
+    if (code == SLUICE_E_OK && !(tail_section_decode(plain, data.n - KEYRING_BLOB, state, chain) &&
+                                 state->next == e->end)) {
+        code = SLUICE_E_CORRUPT;
+    }
+    free(plain);
+    out_free(&context);
+    return code;
+}

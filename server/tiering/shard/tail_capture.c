@@ -1,0 +1,432 @@
+/* tail_capture.c: a lane's part in a round of the continuous backup (server/tiering/README.md).
+ *
+ * It confirms that it still leads its shards, and then appends one shard after another to a tail:
+ * the batches that the store lacks, and a section. A full tail is uploaded before the work goes on.
+ * Shards are pinned only while their journal is read, so a hanging store cannot delay their end. */
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "server/keys/seal.h"
+#include "server/tiering/shard/tier_impl.h"
+#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/store_upload.h"
+
+enum {
+    READ_BYTES = 1 << 20,
+    STEPS_PER_TURN = 4,
+    BACKLOG_EXTENTS = 6, /* a shard with more unstored data waits for its uploads */
+    BACKLOG_MIN_BYTES = 4 << 20
+};
+
+struct captured_shard {
+    struct tail_capture *capture;
+    uint64_t group, term;
+    struct group_fresh fresh;
+    bool confirmed, done;
+    struct backup_entry entry;
+    struct tail_chain chain;
+};
+
+struct tail_capture {
+    struct lane *lane;
+    struct capture_request request;
+    capture_done done;
+    void *arg;
+    struct captured_shard *shards;
+    size_t n, current;
+    size_t pending; /* confirmations and journal reads in flight */
+    bool aborted;
+    char error[ERR_MAX];
+    struct env_timer turn;
+    /* The tail that is being assembled. */
+    struct out_buffer tail;
+    uint64_t nonce;
+    struct store_upload upload;
+    /* The current shard. `snapshot` is NULL until it has begun. */
+    uint8_t *snapshot;
+    uint32_t snapshot_len;
+    struct shard *reading; /* pinned */
+    struct batch_read read;
+    struct extent_builder builder;
+};
+
+/* ---- ending ---- */
+
+static struct shard *find_leader(const struct captured_shard *c)
+{
+    struct shard *s = shard_find(c->capture->lane, c->group);
+    return s != NULL && s->phase == SHARD_RUNNING && s->leading && s->term == c->term ? s : NULL;
+}
+
+static void free_when_idle(struct tail_capture *x)
+{
+    if (x->pending > 0) {
+        return;
+    }
+    for (size_t i = 0; i < x->n; i++) {
+        tail_chain_deinit(&x->shards[i].chain);
+    }
+    free(x->shards);
+    free(x->snapshot);
+    out_free(&x->builder.out);
+    out_free(&x->tail);
+    free(x);
+}
+
+/* With `stored`, all tails are in the store, so later sections may refer to them. */
+static void finish(struct tail_capture *x, bool stored)
+{
+    struct backup_table table = {0};
+    for (size_t i = 0; stored && i < x->n; i++) {
+        struct captured_shard *c = &x->shards[i];
+        struct shard *s = c->done ? shard_find(x->lane, c->group) : NULL;
+        if (c->done) {
+            backup_table_add(&table, &c->entry);
+        }
+        if (s != NULL) {
+            struct shard_backup *b = &shard_tier(s)->backup;
+            tail_chain_deinit(&b->chain);
+            b->owner = x->request.owner;
+            b->entry = c->entry;
+            b->chain = c->chain;
+            c->chain = (struct tail_chain){0};
+        }
+    }
+    for (size_t i = 0; i < x->n; i++) {
+        struct shard *s = find_leader(&x->shards[i]);
+        if (s != NULL) { /* the checkpoints of the next round are past these rows */
+            shard_tier(s)->backup.trim_limit = s->direct_done;
+        }
+    }
+    x->aborted = true;
+    x->lane->tier->capture = NULL;
+    env_timer_close(&x->turn);
+    store_upload_cancel(&x->upload);
+    x->done(x->arg, &table, x->error);
+    free_when_idle(x);
+}
+
+void tail_capture_abort(struct lane *l)
+{
+    if (l->tier != NULL && l->tier->capture != NULL) {
+        err_set(l->tier->capture->error, "the node is stopping");
+        finish(l->tier->capture, false);
+    }
+}
+
+static void end_shard(struct tail_capture *x)
+{
+    free(x->snapshot);
+    x->snapshot = NULL;
+    out_free(&x->builder.out);
+    x->builder.n = 0;
+    x->current++;
+}
+
+static void skip_shard(struct tail_capture *x, const char *reason)
+{
+    const struct map_shard *m =
+        cluster_map_shard_by_group(x->lane->map, x->shards[x->current].group);
+    if (m != NULL) {
+        err_set(x->error, "shard %u of %s: %s", m->shard, m->stream->name, reason);
+    }
+    end_shard(x);
+}
+
+/* ---- tails ---- */
+
+static void on_uploaded(struct store_upload *u, const char *name, const char *error)
+{
+    struct tail_capture *x = container_of(u, struct tail_capture, upload);
+    if (error[0] != '\0') {
+        x->lane->metrics.store_upload_failures_total++;
+        err_set(x->error, "cannot write %s: %s", name, error);
+        finish(x, false);
+        return;
+    }
+    x->lane->metrics.backup_tail_bytes_total += u->len;
+    env_timer_start_ns(&x->turn, 0);
+}
+
+static struct tail_place place_at_end(const struct tail_capture *x)
+{
+    return (struct tail_place){
+        .round = x->request.round, .nonce = x->nonce, .position = (uint32_t)x->tail.len};
+}
+
+static void upload_tail(struct tail_capture *x)
+{
+    if (!x->lane->store->writable) {
+        err_set(x->error, "the store is not writable");
+        finish(x, false);
+        return;
+    }
+    char name[OBJECT_NAME_MAX];
+    struct tail_place place = place_at_end(x);
+    tail_name_format(&place, name);
+    store_upload_start(&x->upload, name, x->tail.data, x->tail.len);
+    x->tail = (struct out_buffer){0};
+    x->nonce = env_random_u64(x->lane->env);
+}
+
+/* ---- one shard ---- */
+
+static void end_piece(struct tail_capture *x)
+{
+    struct tail_piece piece = {.place = place_at_end(x)};
+    extent_builder_finish(&x->builder, 0, &piece.ref);
+    piece.place.len = (uint32_t)x->builder.out.len;
+    out_append(&x->tail, x->builder.out.data, x->builder.out.len);
+    out_free(&x->builder.out);
+    x->builder.n = 0;
+    tail_chain_add(&x->shards[x->current].chain, &piece);
+}
+
+static void add_batches(struct tail_capture *x)
+{
+    struct batch_read *r = &x->read;
+    bool ok = r->status == 0;
+    for (unsigned i = 0; ok && i < r->n; i++) {
+        ok = extent_builder_add(&x->builder, r->reads[i].data, r->reads[i].place.len);
+    }
+    batch_read_end(r);
+    r->offset = r->next_offset;
+    if (!ok) {
+        skip_shard(x, "its records were just trimmed, or are damaged on this replica");
+    } else if (r->offset >= r->limit ||
+               x->builder.out.len >= x->lane->node->settings.store_extent) {
+        end_piece(x);
+    }
+}
+
+static void on_read(struct batch_read *r)
+{
+    struct tail_capture *x = container_of(r, struct tail_capture, read);
+    struct shard *s = x->reading;
+    x->pending--;
+    if (x->aborted) {
+        batch_read_end(r);
+        free_when_idle(x);
+    } else {
+        add_batches(x);
+        env_timer_start_ns(&x->turn, 0);
+    }
+    shard_unpin(s);
+}
+
+/* Returns false if the read completes later. */
+static bool read_batches(struct tail_capture *x, struct shard *s)
+{
+    uint64_t target = x->lane->node->settings.store_extent;
+    if (x->builder.n == 0) {
+        struct extent_shard shard = tier_shard_of(s);
+        extent_builder_init(&x->builder, &shard, target);
+    }
+    x->read.max_bytes = (uint32_t)min_u64(READ_BYTES, target - x->builder.out.len);
+    x->read.done = on_read;
+    if (batch_read_begin(s->batches, &x->read) != 0) {
+        add_batches(x);
+        return true;
+    }
+    x->pending++;
+    x->reading = s;
+    shard_pin(s);
+    return false;
+}
+
+static void add_section(struct tail_capture *x, struct captured_shard *c)
+{
+    c->entry.section = place_at_end(x);
+    int code = c->chain.n > TAIL_PIECES_MAX
+                   ? SLUICE_E_TOO_LARGE
+                   : tail_section_append(&x->tail, &c->entry, &c->chain,
+                                         (struct crypt_bytes){x->snapshot, x->snapshot_len},
+                                         sealer_keys(x->lane->sealer), x->lane->env);
+    if (code != SLUICE_E_OK) {
+        skip_shard(x, sluice_error_text(code));
+        return;
+    }
+    c->done = true;
+    end_shard(x);
+}
+
+/* Returns true if the shard's previous section and its pieces will remain in the store. */
+static bool may_continue(const struct shard_backup *b, const struct capture_request *r)
+{
+    return b->owner == r->owner && b->entry.section.len > 0 && b->entry.section.round <= r->round &&
+           r->round < b->entry.oldest_round + BACKUP_CHAIN_ROUNDS &&
+           b->chain.n < TAIL_PIECES_MAX / 2;
+}
+
+/* Copies the pieces that continue the manifest. Returns the offset after them. */
+static uint64_t continue_chain(struct tail_chain *to, const struct tail_chain *from,
+                               uint64_t stored)
+{
+    uint64_t end = stored;
+    for (uint32_t i = 0; i < from->n && from->pieces[i].ref.from <= end; i++) {
+        if (from->pieces[i].ref.to > end) {
+            tail_chain_add(to, &from->pieces[i]);
+            end = from->pieces[i].ref.to;
+        }
+    }
+    return end;
+}
+
+static void begin_shard(struct tail_capture *x, struct captured_shard *c, struct shard *s)
+{
+    static const struct tail_chain none;
+    const struct shard_backup *b = &shard_tier(s)->backup;
+    bool continues = may_continue(b, &x->request);
+    c->entry.closed = s->state.closed;
+    c->entry.end = s->state.next;
+    c->entry.index = group_commit_index(s->group);
+    x->read.offset =
+        continue_chain(&c->chain, continues ? &b->chain : &none, s->state.manifest.stored);
+    x->read.limit = s->state.next;
+    bool unchanged = continues && b->entry.index == c->entry.index;
+    if (unchanged || !s->state.opened) {
+        c->entry.section = unchanged ? b->entry.section : (struct tail_place){0};
+        c->entry.oldest_round = unchanged ? b->entry.oldest_round : 0;
+        c->done = true;
+        end_shard(x);
+    } else if (tier_bytes_from(s, x->read.offset) >
+               max_u64(BACKLOG_EXTENTS * x->lane->node->settings.store_extent, BACKLOG_MIN_BYTES)) {
+        skip_shard(x, "its uploads are behind");
+    } else if ((x->snapshot = tail_snapshot_encode(&s->state, &x->snapshot_len)) == NULL) {
+        skip_shard(x, sluice_error_text(SLUICE_E_MEMORY));
+    }
+}
+
+/* Does one bounded step. Returns false if the capture has to wait, or has ended. */
+static bool step(struct tail_capture *x)
+{
+    bool last = x->current == x->n;
+    if (x->tail.len >= x->lane->node->settings.store_extent || (last && x->tail.len > 0)) {
+        upload_tail(x);
+        return false;
+    }
+    if (last) {
+        finish(x, true);
+        return false;
+    }
+    struct captured_shard *c = &x->shards[x->current];
+    struct shard *s = c->confirmed ? find_leader(c) : NULL;
+    if (s == NULL) {
+        end_shard(x);
+    } else if (x->snapshot == NULL) {
+        begin_shard(x, c, s);
+    } else if (x->read.offset < x->read.limit) {
+        return read_batches(x, s);
+    } else {
+        add_section(x, c);
+    }
+    return true;
+}
+
+static void on_turn(struct env_timer *t)
+{
+    struct tail_capture *x = container_of(t, struct tail_capture, turn);
+    for (unsigned i = 0; i < STEPS_PER_TURN; i++) {
+        if (!step(x)) {
+            return;
+        }
+    }
+    env_timer_start_ns(&x->turn, 0);
+}
+
+/* ---- starting ---- */
+
+static void on_confirmed(struct group_fresh *f, int status)
+{
+    struct captured_shard *c = container_of(f, struct captured_shard, fresh);
+    struct tail_capture *x = c->capture;
+    c->confirmed = status == 0;
+    x->pending--;
+    if (x->aborted) {
+        free_when_idle(x);
+    } else if (x->pending == 0) {
+        env_timer_start_ns(&x->turn, 0);
+    }
+}
+
+/* An object may be deleted once a complete round has begun after its trim (T5). */
+static void advance_deletion_limit(struct shard *s, const struct capture_request *r)
+{
+    struct shard_backup *b = &shard_tier(s)->backup;
+    bool covered = b->noted_round != 0 && r->complete_round > b->noted_round;
+    if (covered) {
+        b->first = b->noted_first;
+    }
+    if (covered || b->noted_round == 0) {
+        b->noted_round = r->round;
+        b->noted_first = s->state.first;
+    }
+}
+
+static void add_shard(struct tail_capture *x, struct shard *s)
+{
+    const struct map_shard *m = cluster_map_shard_by_group(x->lane->map, s->group_id);
+    if (m == NULL || !s->ready || s->phase != SHARD_RUNNING || shard_is_restoring(s) ||
+        map_stream_has_items(m->stream) != x->request.items) {
+        return;
+    }
+    advance_deletion_limit(s, &x->request);
+    if ((!x->request.items && !lane_store_includes(x->lane, m->stream->id)) ||
+        (map_stream_has_query_rows(m->stream) && !tier_hold_trims(s))) {
+        return;
+    }
+    struct captured_shard *c = &x->shards[x->n++];
+    *c = (struct captured_shard){.capture = x,
+                                 .group = s->group_id,
+                                 .term = s->term,
+                                 .entry = {.shard = m->shard,
+                                           .captured_ms = x->request.began_ms,
+                                           .group = s->group_id,
+                                           .term = s->term}};
+    memcpy(c->entry.stream_id, m->stream->id, sizeof c->entry.stream_id);
+    x->pending++;
+    group_fresh_read(s->group, &c->fresh, on_confirmed);
+}
+
+static const char *check_lane(const struct lane *l, const struct capture_request *r)
+{
+    if (!l->serving || l->stopping) {
+        return "the node is starting or stopping";
+    }
+    if (l->store != NULL && l->store->objects == NULL) {
+        return l->store->error;
+    }
+    if (l->store == NULL || !l->store->backs_up || !l->store->writable ||
+        l->store->owner != r->owner) {
+        return "the node does not have the store's current configuration yet";
+    }
+    return l->tier != NULL && l->tier->capture != NULL ? "an earlier round is still running" : NULL;
+}
+
+void tail_capture_start(struct lane *l, const struct capture_request *r, capture_done done,
+                        void *arg)
+{
+    const char *err = check_lane(l, r);
+    struct tail_capture *x = xcalloc(1, sizeof *x);
+    if (err != NULL || env_timer_init(l->env, &x->turn, on_turn) != 0) {
+        free(x);
+        done(arg, &(struct backup_table){0}, err != NULL ? err : "out of memory");
+        return;
+    }
+    lane_tier(l)->capture = x;
+    x->lane = l;
+    x->request = *r;
+    x->done = done;
+    x->arg = arg;
+    x->nonce = env_random_u64(l->env);
+    x->upload = (struct store_upload){.store = &l->store->objects, .done = on_uploaded};
+    x->shards = xcalloc(l->n_shards + 1, sizeof *x->shards);
+    struct shard *s;
+    LIST_FOREACH(s, &l->shards, others)
+    {
+        add_shard(x, s);
+    }
+    if (x->pending == 0) {
+        env_timer_start_ns(&x->turn, 0);
+    }
+}

@@ -1,0 +1,92 @@
+/* store_claim.c: see store_claim.h. */
+#include "server/tiering/store/store_claim.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proto/base.h"
+#include "server/tiering/store/lane_store.h"
+
+bool store_parse_hex(const char **p, unsigned digits, uint64_t *out)
+{
+    *out = 0;
+    for (unsigned i = 0; i < digits; i++, (*p)++) {
+        char c = **p;
+        if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) {
+            return false;
+        }
+        *out = *out << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+    }
+    return true;
+}
+
+void store_sequence_prefix(const char *prefix, uint32_t owner, uint64_t sequence,
+                           char out[OBJECT_NAME_MAX])
+{
+    snprintf(out, OBJECT_NAME_MAX, "%s%08" PRIx32 "-%016" PRIx64, prefix, owner, sequence);
+}
+
+void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX])
+{
+    sluice_assert(m->n_tokens > 0);
+    snprintf(out, OBJECT_NAME_MAX, STORE_OWNERS "%08" PRIx32 "-%016" PRIx64 "-%016" PRIx64,
+             m->owner, m->serial, m->tokens[m->n_tokens - 1]);
+}
+
+uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len)
+{
+    enum { TEXT_MAX = 64 };
+    char cluster[33], *text = xmalloc(TEXT_MAX);
+    *hex_write(cluster, cluster_id, 16) = '\0';
+    *len = (size_t)snprintf(text, TEXT_MAX, "cluster %s\n", cluster);
+    return (uint8_t *)text;
+}
+
+bool store_claim_parse(const char *name, struct store_claim *out)
+{
+    if (strncmp(name, STORE_OWNERS, strlen(STORE_OWNERS)) != 0) {
+        return false;
+    }
+    const char *p = name + strlen(STORE_OWNERS);
+    uint64_t owner;
+    bool valid = store_parse_hex(&p, 8, &owner) && *p++ == '-' &&
+                 store_parse_hex(&p, 16, &out->serial) && *p++ == '-' &&
+                 store_parse_hex(&p, 16, &out->token) && *p == '\0';
+    out->owner = (uint32_t)owner;
+    return valid;
+}
+
+static void evaluate_claim(const Sluice__StoreConfig *m, const struct store_claim *claim,
+                           struct store_owners *out)
+{
+    bool comparable = claim->owner == m->owner && claim->serial <= m->serial;
+    uint64_t age = comparable ? m->serial - claim->serial : 0;
+    if (claim->owner < m->owner || (comparable && age >= m->n_tokens)) {
+        return; /* a former owner's claim, or a put that completed very late */
+    }
+    if (comparable && m->tokens[m->n_tokens - 1 - age] == claim->token) {
+        out->has_own = true;
+        out->has_newest |= age == 0;
+    } else {
+        out->has_rival = true;
+        out->rival = *claim;
+    }
+}
+
+void store_owners_evaluate(const Sluice__StoreConfig *m, const struct object_request *listing,
+                           struct store_owners *out)
+{
+    *out = (struct store_owners){0};
+    if (listing->status != 0) {
+        return;
+    }
+    out->complete = !listing->truncated;
+    for (size_t i = 0; i < listing->n_entries; i++) {
+        struct store_claim claim;
+        if (store_claim_parse(listing->entries[i].name, &claim)) {
+            out->claims++;
+            out->highest = claim.owner > out->highest ? claim.owner : out->highest;
+            evaluate_claim(m, &claim, out);
+        }
+    }
+}

@@ -1,0 +1,304 @@
+/* store_s3.c: the object store in an S3 bucket. See store_backends.h. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/remote/aws_credentials.h"
+#include "client/remote/s3.h"
+#include "proto/base.h"
+#include "proto/error.h"
+#include "proto/util/strbuf.h"
+#include "server/tiering/store/store_backends.h"
+
+enum {
+    BUCKET_MAX = 63,
+    REGION_MAX = 64,
+    PREFIX_MAX = 512,
+    CRC_BYTES_MIN = 1 << 20, /* objects of this size are read back and compared (T1) */
+    KEY_SIZE = PREFIX_MAX + OBJECT_NAME_MAX + 1
+};
+
+#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
+
+struct s3_store {
+    struct store_backend base;
+    struct s3 *s3;
+    struct aws_credentials *credentials; /* NULL if the store has a key of its own */
+    char bucket[BUCKET_MAX + 1];
+    char prefix[PREFIX_MAX + 2]; /* empty, or ends with a slash */
+};
+
+/* Returns the key of an object, in `key`. */
+static char *format_key(const struct s3_store *s, const char *name, char key[KEY_SIZE])
+{
+    snprintf(key, KEY_SIZE, "%s%s", s->prefix, name);
+    return key;
+}
+
+/* ---- requests ---- */
+
+static int put_object(struct s3_store *s, struct object_request *r, struct s3_error *err)
+{
+    char key[KEY_SIZE];
+    const struct s3_object o = {.bucket = s->bucket,
+                                .key = format_key(s, r->name, key),
+                                .data = r->data,
+                                .len = r->len,
+                                .cancel = &r->cancelled,
+                                .if_absent = true,
+                                .prefer_crc = r->len >= CRC_BYTES_MIN};
+    return s3_put(s->s3, &o, err);
+}
+
+static void compare_piece(void *user, size_t position, const void *data, size_t n)
+{
+    struct object_request *r = user;
+    r->identical = r->identical && position + n <= r->expected_len &&
+                   memcmp(r->expected + position, data, n) == 0;
+}
+
+static void copy_piece(void *user, size_t position, const void *data, size_t n)
+{
+    struct object_request *r = user;
+    if (position + n <= r->len) {
+        memcpy(r->data + position, data, n);
+    }
+}
+
+static int get_object(struct s3_store *s, struct object_request *r, struct s3_error *err)
+{
+    char key[KEY_SIZE];
+    bool compares = r->expected != NULL;
+    const struct remote_sink sink = {compares ? compare_piece : copy_piece, r};
+    const struct s3_range range = {.bucket = s->bucket,
+                                   .key = format_key(s, r->name, key),
+                                   .offset = r->offset,
+                                   .len = max_u64(r->len, 1), /* HTTP has no empty range */
+                                   .cancel = &r->cancelled,
+                                   .sink = compares || r->data != NULL ? &sink : NULL};
+    struct s3_part part;
+    r->identical = compares;
+    int code = s3_get_range(s->s3, &range, &part, err);
+    if (code != 0) {
+        return code;
+    }
+    r->len = min_u64(r->len, part.len);
+    if (range.sink != NULL) {
+        free(part.data);
+    } else {
+        r->data = part.data;
+    }
+    if (compares) {
+        r->identical = r->identical && r->len == r->expected_len;
+    } else {
+        r->data = xrealloc(r->data, r->len + 1); /* releases the spare capacity */
+        r->data[r->len] = '\0';
+    }
+    return 0;
+}
+
+struct s3_store_listing {
+    struct object_request *request;
+    size_t prefix_len;
+    size_t n_keys;       /* of the current page, including those that are omitted */
+    struct strbuf after; /* the last key so far */
+};
+
+static bool add_entry(void *user, const char *key, uint64_t bytes)
+{
+    struct s3_store_listing *l = user;
+    l->n_keys++;
+    strbuf_truncate(&l->after, 0);
+    strbuf_puts(&l->after, key);
+    if (store_name_is_valid(key + l->prefix_len)) {
+        struct object_entry *entry = &l->request->entries[l->request->n_entries++];
+        snprintf(entry->name, sizeof entry->name, "%s", key + l->prefix_len);
+        entry->bytes = bytes;
+    }
+    return true;
+}
+
+static int list_objects(struct s3_store *s, struct object_request *r, struct s3_error *err)
+{
+    char prefix[KEY_SIZE];
+    struct s3_store_listing state = {.request = r, .prefix_len = strlen(s->prefix)};
+    struct s3_listing l = {.bucket = s->bucket,
+                           .prefix = format_key(s, r->name, prefix),
+                           .each = add_entry,
+                           .user = &state,
+                           .cancel = &r->cancelled};
+    if (r->after[0] != '\0' && strcmp(r->after, r->name) >= 0) {
+        if (strncmp(r->after, r->name, strlen(r->name)) != 0) {
+            return 0; /* every name with the prefix sorts before `after` */
+        }
+        strbuf_printf(&state.after, "%s%s", s->prefix, r->after);
+    }
+    r->entries = xcalloc(r->len + 1, sizeof *r->entries);
+    int code = 0;
+    /* Omitted keys count toward a page's limit, so a full page may not be enough. */
+    while (code == 0 && r->n_entries < r->len && state.n_keys == l.max) {
+        l.after = state.after.data; /* read before the first key arrives */
+        l.max = r->len - r->n_entries;
+        state.n_keys = 0;
+        code = s3_list_after(s->s3, &l, err);
+    }
+    strbuf_free(&state.after);
+    return code;
+}
+
+static int delete_objects(struct s3_store *s, struct object_request *r, struct s3_error *err)
+{
+    char *storage = xcalloc(r->n_entries + 1, KEY_SIZE);
+    const char **keys = xcalloc(r->n_entries + 1, sizeof *keys);
+    for (size_t i = 0; i < r->n_entries; i++) {
+        keys[i] = format_key(s, r->entries[i].name, storage + i * KEY_SIZE);
+    }
+    int code = s3_delete_many(s->s3, s->bucket, keys, r->n_entries, &r->cancelled, err);
+    free(keys);
+    free(storage);
+    return code;
+}
+
+/* Only the store's own error code proves that an object is absent. A bare 404 may come from a
+ * proxy, or mean that the bucket is missing. */
+static int choose_status(enum object_op op, int code, const struct s3_error *err)
+{
+    if (op == OBJECT_GET && code == SLUICE_E_NOT_FOUND && strcmp(err->code, "NoSuchKey") == 0) {
+        return -ENOENT;
+    }
+    if (code == SLUICE_E_DENIED || strcmp(err->code, "ExpiredToken") == 0 ||
+        strcmp(err->code, "InvalidToken") == 0 || strcmp(err->code, "InvalidAccessKeyId") == 0) {
+        return -EACCES;
+    }
+    return code == SLUICE_E_EXISTS ? -EEXIST : -EIO;
+}
+
+static void execute_request(struct store_backend *b, struct store_call *call,
+                            struct object_request *r)
+{
+    static const struct {
+        const char *verb;
+        int (*run)(struct s3_store *s, struct object_request *r, struct s3_error *err);
+    } operations[] = {[OBJECT_PUT] = {"write", put_object},
+                      [OBJECT_GET] = {"read", get_object},
+                      [OBJECT_LIST] = {"list", list_objects},
+                      [OBJECT_DELETE] = {"delete from", delete_objects}};
+    struct s3_store *s = container_of(b, struct s3_store, base);
+    struct s3_error err = {.code = ""};
+    (void)call;
+    int code = operations[r->op].run(s, r, &err);
+    if (code == 0) {
+        return;
+    }
+    r->status = choose_status(r->op, code, &err);
+    err_set(r->error, "cannot %s s3://%s/%s%s: %s (%s)", operations[r->op].verb, s->bucket,
+            s->prefix, r->name, err.message, err.code);
+    for (char *p = r->error; *p != '\0'; p++) {
+        *p = *p >= ' ' && *p < 0x7f ? *p : '?'; /* the store's message may contain any bytes */
+    }
+}
+
+/* ---- opening ---- */
+
+static void close_backend(struct store_backend *b)
+{
+    struct s3_store *s = container_of(b, struct s3_store, base);
+    s3_close(s->s3);
+    aws_credentials_close(s->credentials);
+    free(s);
+}
+
+/* The sandbox must permit the chain's files before the node knows whether it has a store. Without
+ * the option, every node could therefore read the keys in its user's home directory. */
+static struct aws_credentials *open_credentials(void)
+{
+    return aws_credentials_open(environ, AWS_HOME_NEEDS_PROFILE);
+}
+
+void store_s3_visit_files(void (*visit)(void *user, const char *path), void *user)
+{
+    struct aws_credentials *c = open_credentials();
+    aws_credentials_visit_files(c, visit, user);
+    aws_credentials_close(c);
+}
+
+static bool is_set(const char *option)
+{
+    return option != NULL && option[0] != '\0';
+}
+
+static bool parse_location(struct s3_store *s, const char *location, char err[ERR_MAX])
+{
+    size_t n = strspn(location, HOST_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._");
+    if (n < 3 || n > BUCKET_MAX || (location[n] != '\0' && location[n] != '/')) {
+        return err_fail(err, "the bucket name must have 3 to %d characters from a-z A-Z 0-9 . _ -",
+                        BUCKET_MAX);
+    }
+    memcpy(s->bucket, location, n);
+    const char *prefix = location + n + (location[n] == '/');
+    size_t len = strlen(prefix);
+    if (len > PREFIX_MAX) {
+        return err_fail(err, "the prefix exceeds %d bytes", PREFIX_MAX);
+    }
+    snprintf(s->prefix, sizeof s->prefix, "%s%s", prefix,
+             len > 0 && prefix[len - 1] != '/' ? "/" : "");
+    /* Some stores normalize such paths, so that two different prefixes could overlap. */
+    for (const char *p = s->prefix; *p != '\0'; p += n + 1) {
+        n = strcspn(p, "/");
+        if (n <= 2 && strspn(p, ".") == n) {
+            return err_fail(err, "the prefix must not have an empty, '.' or '..' component");
+        }
+    }
+    return true;
+}
+
+/* Amazon's certificates cover a bucket in the host name only if it has no dot. */
+static bool format_amazon_address(const char *bucket, const char *region, struct strbuf *out,
+                                  char err[ERR_MAX])
+{
+    region = is_set(region) ? region : "us-east-1";
+    if (strlen(region) > REGION_MAX || region[strspn(region, HOST_CHARACTERS)] != '\0') {
+        return err_fail(err, "the region must have at most %d characters from a-z 0-9 -",
+                        REGION_MAX);
+    }
+    strbuf_printf(out, "https://%ss3.%s.amazonaws.com%s",
+                  bucket[strspn(bucket, HOST_CHARACTERS)] == '\0' ? "{bucket}." : "", region,
+                  strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    return true;
+}
+
+static bool open_client(struct s3_store *s, const struct store_options *o, char err[ERR_MAX])
+{
+    char amazon[REGION_MAX + 64];
+    struct strbuf address = strbuf_fixed(amazon, sizeof amazon);
+    if (!is_set(o->address) && !format_amazon_address(s->bucket, o->region, &address, err)) {
+        return false;
+    }
+    if (!is_set(o->user) && is_set(o->secret)) {
+        return err_fail(err, "the object store has a secret key, but no access key");
+    }
+    const struct remote_options remote = {.address = is_set(o->address) ? o->address : amazon,
+                                          .user = o->user,
+                                          .secret = o->secret,
+                                          .region = o->region,
+                                          .ca = o->ca,
+                                          .no_verify = o->no_verify,
+                                          .timeout_ms = OBJECT_TIMEOUT_MS};
+    const char *problem = "";
+    s->credentials = is_set(o->user) ? NULL : open_credentials();
+    return s3_open_with(&remote, s->credentials, &s->s3, &problem) == 0 ||
+           err_fail(err, "%s", problem);
+}
+
+struct store_backend *store_s3_open(const char *location, const struct store_options *o,
+                                    char err[ERR_MAX])
+{
+    struct s3_store *s = xcalloc(1, sizeof *s);
+    s->base = (struct store_backend){execute_request, close_backend, .interruptible = true,
+                                     .fills_buffers = true};
+    if (!parse_location(s, location, err) || !open_client(s, o, err)) {
+        close_backend(&s->base);
+        return NULL;
+    }
+    return &s->base;
+}
