@@ -20,7 +20,7 @@
 #include "proto/error.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
-#include "server/control/job_lookup.h"
+#include "server/control/jobs/job_lookup.h"
 #include "server/state/key_state.h"
 
 enum { DELIVERY_BUFFER_MS = 300000 }; /* if the delivery sets none */

@@ -11,7 +11,7 @@
 #include "proto/job.h"
 #include "server/application/application.h"
 #include "server/application/job_gather.h"
-#include "server/control/job_lookup.h"
+#include "server/control/jobs/job_lookup.h"
 #include "server/lane/lane.h"
 
 enum { FRESH_LAG_JOBS_MAX = 100 }; /* a longer list shows the lag of the last tick */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "proto/util/err.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 
 uint64_t controller_now(const struct controller *c) { return env_now_ms(c->o.env); }
 

@@ -7,7 +7,7 @@
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
 #include "server/tiering/control/controller_store.h"
-#include "server/control/controller_topics.h"
+#include "server/control/streams/controller_topics.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 

@@ -3,15 +3,15 @@
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
 #include "server/tiering/control/controller_store.h"
-#include "server/control/controller_topics.h"
+#include "server/control/streams/controller_topics.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "proto/utf8.h"
-#include "server/control/controller_iam.h"
-#include "server/control/controller_logs.h"
+#include "server/control/iam/controller_iam.h"
+#include "server/control/streams/controller_logs.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"

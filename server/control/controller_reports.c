@@ -12,7 +12,7 @@
 #include "proto/crc32c.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "server/keys/keys.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };

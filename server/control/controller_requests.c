@@ -1,16 +1,16 @@
 /* What each control request does on the controller's leader. */
 #include "server/control/controller_impl.h"
 #include "server/tiering/control/controller_store.h"
-#include "server/control/controller_topics.h"
+#include "server/control/streams/controller_topics.h"
 
 #include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "server/control/controller_iam.h"
-#include "server/control/controller_logs.h"
-#include "server/control/formation.h"
-#include "server/control/replacement.h"
+#include "server/control/iam/controller_iam.h"
+#include "server/control/streams/controller_logs.h"
+#include "server/control/formation/formation.h"
+#include "server/control/formation/replacement.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "proto/util/err.h"
-#include "server/control/controller_logs.h"
-#include "server/control/replacement.h"
+#include "server/control/streams/controller_logs.h"
+#include "server/control/formation/replacement.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,

@@ -62,7 +62,7 @@ int keys_new_material(struct keys *k, const uint8_t key[16], uint32_t version, c
 int keys_import_public(struct keys *k, uint8_t out[CRYPT_PUBLIC], const char **why);
 #define KEYS_IMPORT "import"
 
-/* ---- backups (control/controller_backup.c) */
+/* ---- backups (control/backup/controller_backup.c) */
 
 #define KEYS_BACKUP "backup"
 #define KEYS_RESTORE "restore"

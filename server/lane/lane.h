@@ -59,7 +59,7 @@ struct lane {
     struct access *access;         /* who may do what (server/access/access.h); NULL: not known yet */
     struct routes routes;          /* which lane has which group; the same on every lane, kept up by messages */
     struct leader_hints *leaders;  /* server/lane/leader_hints.h; NULL: none */
-    uint64_t write_notice_ms[32];  /* rate limits of server/control/write_notice.h */
+    uint64_t write_notice_ms[32];  /* rate limits of server/control/streams/write_notice.h */
     LIST_HEAD(, shard) shards;     /* the newest first */
     LIST_HEAD(, shard) by_group[1024]; /* hash by group id */
     unsigned n_shards;

@@ -12,7 +12,7 @@
 #include "server/access/access.h"
 #include "server/access/ticket.h"
 #include "server/audit/audit.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
 #include "server/keys/seal.h"
 #include "server/native/connection.h"

@@ -8,7 +8,7 @@
 #include "server/console/console.h"
 #include "server/console/sign_in_limit.h"
 #include "server/control/controller.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"

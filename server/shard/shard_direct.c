@@ -13,7 +13,7 @@
 #include "proto/job.h"
 #include "proto/jobs/archives.h"
 #include "proto/log_group.h"
-#include "server/control/job_lookup.h"
+#include "server/control/jobs/job_lookup.h"
 #include "server/shard/shard.h"
 #include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"

@@ -231,7 +231,7 @@ const struct map_stream *cluster_map_stream(const struct cluster_map *m, const c
  * of its kind before its own: "@delivery:logs".
  * Records that are put to a delivery directly are in a stream on demand whose name is DIRECT_MARK and the delivery's: ">logs".
  *
- * The controller's leader makes and deletes those of jobs (control/reconciler_jobs.c). */
+ * The controller's leader makes and deletes those of jobs (control/jobs/reconciler_jobs.c). */
 #define APPLICATION_MARK '@'
 #define DIRECT_MARK '>'
 static inline bool stream_name_hidden(const char *name) { return name[0] == APPLICATION_MARK || name[0] == DIRECT_MARK; }

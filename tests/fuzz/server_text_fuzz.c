@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "server/settings.h"
 
 static void config_file(const uint8_t *p, size_t n)

@@ -6,7 +6,7 @@
 #include "proto/base.h"
 #include "server/aws/firehose/firehose_impl.h"
 #include "server/aws/firehose/firehose_write.h"
-#include "server/control/own_connection_name.h"
+#include "server/control/jobs/own_connection_name.h"
 #include "server/keys/seal.h"
 #include "server/state/access_state.h"
 

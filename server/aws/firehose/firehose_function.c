@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/jobs/releases.h"
-#include "server/control/job_lookup.h"
+#include "server/control/jobs/job_lookup.h"
 
 static bool has_qualifiers(const struct call *c, const char *name)
 {

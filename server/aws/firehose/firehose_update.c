@@ -8,7 +8,7 @@
 #include "proto/base.h"
 #include "proto/jobs/message_merge.h"
 #include "server/aws/firehose/firehose_impl.h"
-#include "server/control/own_connection_name.h"
+#include "server/control/jobs/own_connection_name.h"
 
 /* Returns true if the settings differ in something that a description shows. */
 static bool settings_differ(const Sluice__Delivery *a, const Sluice__Delivery *b)

@@ -3,7 +3,7 @@
 #include "server/kafka/produce/writer.h"
 
 #include "proto/md5.h"
-#include "server/control/write_notice.h"
+#include "server/control/streams/write_notice.h"
 #include "server/kafka/produce/budget.h"
 #include "server/kafka/produce/producers.h"
 #include "server/kafka/produce/target.h"

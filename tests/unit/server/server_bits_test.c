@@ -4,7 +4,7 @@
 #include "tests/unit/storage/storage_fixture.h"
 
 #include "proto/util/cursor.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "storage/identity.h"
 
 enum { CHUNK_BITS = 4096, FILES_MAX = 8, JOBS = 2 };

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
-#include "server/control/stream_events.h"
+#include "server/control/streams/stream_events.h"
 
 static struct {
     unsigned lines;

@@ -14,7 +14,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/cursor.h"
-#include "server/control/formation.h"
+#include "server/control/formation/formation.h"
 #include "sluice.pb-c.h"
 #include "storage/sim/env_sim.h"
 

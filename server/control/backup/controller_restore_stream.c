@@ -1,0 +1,255 @@
+/* controller_restore_stream.c: restores a stream of a backup, on the controller's leader.
+ *
+ * One entry creates the stream with its key, policy and tags. One entry for each consumer creates
+ * it with its policy, its tags and its old ARN. The columns come last. Every prefix of these
+ * entries is safe, and a repeated request proposes only those that are missing.
+ *
+ * The stream stores its origin in place of the id of the request that created it. The origin
+ * distinguishes it from an unrelated stream of the same name. It is derived from the backup's
+ * root, so a user cannot forge it as the request id of an ordinary STREAM_CREATE. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/log_group.h"
+#include "server/control/backup/controller_restore.h"
+#include "server/control/streams/controller_topics.h"
+
+enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
+
+static int refuse_stream(struct restore *x, int code, const char *reason)
+{
+    x->err = reason;
+    return code;
+}
+
+/* ---- validation: all of it precedes the first entry ---- */
+
+static int check_protection(struct restore *x, Sluice__Tag *const *tags, size_t n_tags,
+                            const char *policy)
+{
+    if (strlen(policy) > POLICY_BYTES) {
+        return refuse_stream(x, SLUICE_E_INVALID, "a policy is longer than 20 KiB");
+    }
+    int code = check_tags(tags, n_tags, &x->err);
+    return code == SLUICE_E_OK ? restore_check_policy(x, policy) : code;
+}
+
+static bool stream_is_valid(const Sluice__StreamInfo *s)
+{
+    bool named =
+        (stream_name_ok(s->name) || application_name_ok(s->name) || log_group_name_of(s) != NULL) &&
+        account_ok(s->account) && s->id.len == 16;
+    bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX && s->replicas >= 1 &&
+                 s->replicas <= STREAM_REPLICAS_MAX && s->warm_mibps <= STREAM_SHARDS_MAX &&
+                 s->record_max <= RECORD_MAX_MOST;
+    bool keyed = s->key_id.len == (s->key[0] != '\0' ? 16 : 0) && strlen(s->key) <= KEY_NAME_BYTES;
+    return named && sized && keyed && (s->on_demand ? !s->by_partition : !s->spread) &&
+           (s->metrics & ~(uint32_t)METRICS_ALL) == 0;
+}
+
+static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
+{
+    const Sluice__StreamInfo *s = b->stream;
+    if (s == NULL || !stream_is_valid(s) || b->n_consumers > CONSUMERS_MAX) {
+        return refuse_stream(x, SLUICE_E_INVALID, "the stream's settings are not valid");
+    }
+    if (s->columns != NULL &&
+        !query_columns_ok(s->columns->columns, s->columns->n_columns, x->text)) {
+        return refuse_stream(x, SLUICE_E_INVALID, x->text);
+    }
+    if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                             "the stream has Kafka topic settings: upgrade all nodes first");
+    }
+    if (s->topic != NULL && topic_settings_check(s->topic, 0, &x->err) != SLUICE_E_OK) {
+        return SLUICE_E_INVALID;
+    }
+    int code = check_protection(x, s->tags, s->n_tags, b->policy);
+    for (size_t i = 0; i < b->n_consumers && code == SLUICE_E_OK; i++) {
+        const Sluice__ConsumerInfo *info = b->consumers[i]->consumer;
+        code = info != NULL && stream_name_ok(info->name) && info->created_ms != 0
+                   ? check_protection(x, info->tags, info->n_tags, b->consumers[i]->policy)
+                   : refuse_stream(x, SLUICE_E_INVALID, "a consumer has no name or creation time");
+    }
+    return code;
+}
+
+/* ---- entries ---- */
+
+static void stream_entry_applied(struct call *call, const struct controller_result *r)
+{
+    /* The next step finds out whether a name was taken by another attempt of this restore. */
+    if (r->code == SLUICE_E_OK || r->code == SLUICE_E_EXISTS || r->code == SLUICE_E_IN_USE) {
+        lead_restore(call);
+    } else if (r->code == SLUICE_E_TOO_LARGE) {
+        call_error(call, r->code, "the cluster has too many streams or shards: delete some");
+    } else {
+        call_error(call, r->code, NULL);
+    }
+}
+
+bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
+{
+    struct placement_node nodes[NODES_MAX];
+    unsigned usable = controller_placement(c, nodes, true);
+    if (usable < replicas) {
+        usable = controller_placement(c, nodes, false);
+    }
+    if (usable == 0) {
+        return false;
+    }
+    e->replicas = (uint32_t)min_u64(replicas, usable);
+    e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
+    for (uint32_t i = 0; i < e->shards; i++) {
+        placement_choose(nodes, c->map->n_nodes, e->replicas, (uint32_t)c->map->next_group + i,
+                         &e->placement[i * e->replicas]);
+    }
+    return true;
+}
+
+/* Chooses the key by its id, because its alias may have been moved or deleted since. */
+static void set_stream_key(const struct cluster_keys *keys, const Sluice__StreamInfo *s,
+                           const uint8_t old_own_key[16], struct controller_entry *e)
+{
+    if (s->key[0] == '\0') {
+        return;
+    }
+    bool own = memcmp(s->key_id.data, old_own_key, sizeof e->key) == 0;
+    memcpy(e->key, own ? keys->own->id : s->key_id.data, sizeof e->key);
+    bool stale_name =
+        own && cluster_keys_named(keys, s->account, s->key, strlen(s->key)) != keys->own;
+    e->key_name = stale_name ? (char *)(uintptr_t)KEY_OWN_ALIAS : s->key;
+}
+
+static int propose_stream(struct restore *x, const uint8_t origin[16],
+                          const uint8_t old_own_key[16])
+{
+    struct controller *c = x->call->c;
+    const Sluice__BackupStream *b = x->m->item->stream;
+    const Sluice__StreamInfo *s = b->stream;
+    struct controller_entry e = {
+        .kind = s->spread ? CONTROLLER_STREAM_CREATE_AUTO : CONTROLLER_STREAM_CREATE_WITH,
+        .restored = true,
+        .shards = s->shard_count,
+        .retention_hours = s->retention_hours,
+        .record_max = s->record_max != 0 ? s->record_max : (uint32_t)c->settings->record_max,
+        .on_demand = s->on_demand,
+        .limits_off = s->limits_off,
+        .warm_mibps = s->warm_mibps,
+        .metrics_on = s->metrics,
+        .policy = b->policy,
+    };
+    if (!controller_place_shards(c, s->replicas, &e)) {
+        return refuse_stream(x, SLUICE_E_INVALID, "every node is draining: add or undrain one");
+    }
+    env_random(c->o.env, e.stream_id, sizeof e.stream_id);
+    memcpy(e.origin, origin, sizeof e.origin);
+    snprintf(e.account, sizeof e.account, "%s", s->account);
+    snprintf(e.name, sizeof e.name, "%s", s->name);
+    set_stream_key(c->map->keys, s, old_own_key, &e);
+    entry_take_tags(&e, s->tags, s->n_tags);
+    if (s->topic != NULL) {
+        e.kind = CONTROLLER_TOPIC_CREATE;
+        e.distribution = s->spread ? DISTRIBUTION_AUTO : DISTRIBUTION_BY_KEYS;
+        e.distribution = s->by_partition ? DISTRIBUTION_KAFKA : e.distribution;
+        e.retention_hours = DEFAULT_RETENTION_HOURS; /* the topic's retention takes precedence */
+        e.topic = topic_change_from_message(s->topic);
+    }
+    call_propose(x->call, &e, stream_entry_applied);
+    topic_change_deinit(&e.topic);
+    free(e.tags);
+    free(e.placement);
+    return SLUICE_E_OK;
+}
+
+static void propose_consumer(struct call *call, const struct map_stream *s,
+                             const Sluice__BackupConsumer *b)
+{
+    struct controller_entry e = {
+        .kind = CONTROLLER_CONSUMER_REGISTER,
+        .restored = true,
+        .time_ms = b->consumer->created_ms,
+        .policy = b->policy,
+    };
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    snprintf(e.name, sizeof e.name, "%s", b->consumer->name);
+    entry_take_tags(&e, b->consumer->tags, b->consumer->n_tags);
+    call_propose(call, &e, stream_entry_applied);
+    free(e.tags);
+}
+
+static void propose_columns(struct call *call, const struct map_stream *s,
+                            const Sluice__StreamColumns *columns)
+{
+    uint8_t *packed = xmalloc(sluice__stream_columns__get_packed_size(columns));
+    struct controller_entry e = {.kind = CONTROLLER_STREAM_COLUMNS, .columns = packed};
+    e.n_columns = (uint32_t)sluice__stream_columns__pack(columns, packed);
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    call_propose(call, &e, stream_entry_applied);
+    free(packed);
+}
+
+/* Takes the next step for a stream that this backup has created. */
+static int complete_stream(struct restore *x, const struct map_stream *s)
+{
+    const Sluice__BackupStream *b = x->m->item->stream;
+    const struct map_consumer *unrelated = NULL;
+    for (size_t i = 0; i < b->n_consumers; i++) {
+        const Sluice__ConsumerInfo *want = b->consumers[i]->consumer;
+        const struct map_consumer *have = cluster_map_consumer(s, want->name, strlen(want->name));
+        if (have == NULL) {
+            propose_consumer(x->call, s, b->consumers[i]);
+            return SLUICE_E_OK;
+        }
+        unrelated = have->created_ms != want->created_ms ? have : unrelated;
+    }
+    const Sluice__StreamColumns *columns = b->stream->columns;
+    if (s->columns == NULL && columns != NULL && columns->n_columns > 0) {
+        propose_columns(x->call, s, columns);
+    } else if (unrelated != NULL) {
+        snprintf(
+            x->text, sizeof x->text,
+            "the stream has a different consumer named %s, which was not changed: remove it first",
+            unrelated->name);
+        return refuse_stream(x, SLUICE_E_EXISTS, x->text);
+    } else if (s->status == STREAM_CREATING &&
+               controller_now(x->call->c) - x->call->began_ms < ACTIVE_WAIT_MS) {
+        /* only for convenience: the stream is complete and becomes active by itself */
+        call_wait(x->call);
+    } else {
+        restore_reply(x->call, false);
+    }
+    return SLUICE_E_OK;
+}
+
+int restore_stream(struct restore *x, const uint8_t old_own_key[16])
+{
+    int code = check_backup_stream(x, x->m->item->stream);
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
+    const Sluice__StreamInfo *want = x->m->item->stream->stream;
+    const struct map_stream *s = cluster_map_stream(x->call->c->map, want->account, want->name);
+    uint8_t origin[CRYPT_KEY];
+    crypt_derive(x->root, "restored stream", (struct crypt_bytes){want->id.data, want->id.len},
+                 origin);
+    if (s == NULL) {
+        return propose_stream(x, origin, old_own_key);
+    }
+    if (s->status == STREAM_DELETING) {
+        return refuse_stream(
+            x, SLUICE_E_IN_USE,
+            "a stream with this name is being deleted: retry when the deletion has finished");
+    }
+    if (map_stream_has_items(s)) { /* a backup has only the name of an application */
+        restore_reply(x->call, true);
+        return SLUICE_E_OK;
+    }
+    if (memcmp(s->request_id, origin, sizeof s->request_id) != 0) {
+        return refuse_stream(
+            x, SLUICE_E_EXISTS,
+            "a different stream with this name exists and was not changed: delete it first");
+    }
+    return complete_stream(x, s);
+}

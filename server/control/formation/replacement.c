@@ -1,0 +1,93 @@
+/* See replacement.h. */
+#include "server/control/formation/replacement.h"
+
+#include <inttypes.h>
+
+#include "proto/util/err.h"
+
+enum { NOTE_MS = 3000 }; /* a waiting node repeats its request several times a second */
+
+static bool is_running(const struct controller *c, const Sluice__Form *m)
+{
+    uint64_t running = links_live_incarnation(groups_links(c->o.groups), m->node);
+    return m->node == c->self || (running != 0 && running != m->incarnation);
+}
+
+/* Returns true if the shard could never elect a leader without the node's replica. */
+static bool shard_needs_node(const struct map_shard *s, uint32_t node)
+{
+    unsigned own = 0, others = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        if (!s->replicas[i].joining) {
+            own += s->replicas[i].node == node;
+            others += s->replicas[i].node != node;
+        }
+    }
+    return own > 0 && others <= s->stream->replicas / 2;
+}
+
+/* Counts the shards that need the node, and points *example to the stream of one of them. */
+static unsigned count_dependent_shards(const struct cluster_map *map, uint32_t node,
+                                       const struct map_stream **example)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        const struct map_stream *s = &map->streams[i];
+        for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
+            if (shard_needs_node(&s->shards[k], node)) {
+                *example = s;
+                count++;
+            }
+        }
+    }
+    return count;
+}
+
+/* Returns true and fills `err` if the operator has yet to confirm a loss. The confirmation names
+ * the node's next incarnation, so a forgotten setting confirms no later loss. */
+static bool needs_confirmation(const struct cluster_map *map, const struct map_node *n,
+                               uint64_t confirmed, char err[ERR_MAX])
+{
+    const struct map_stream *example = NULL;
+    unsigned shards = count_dependent_shards(map, n->id, &example);
+    if (shards == 0 || confirmed == n->incarnation + 1) {
+        return false;
+    }
+    char title[STREAM_TITLE_MAX];
+    err_set(err,
+            "without the previous disk of node %" PRIu32 ", %u shards (%.60s) would have no "
+            "majority and stop for good. Start that disk, or let other repairs finish. If it is "
+            "lost, restart the new node with --accept-loss node%" PRIu32 ":%" PRIu64,
+            n->id, shards, stream_title(example->name, title), n->id, n->incarnation + 1);
+    return true;
+}
+
+int replacement_check(struct controller *c, const Sluice__Form *m, char err[ERR_MAX])
+{
+    const struct map_node *n = cluster_map_node(c->map, m->node);
+    /* A joining node has no replicas, a request with the current incarnation changes nothing, and
+     * older programs cannot confirm a loss. */
+    if (!m->blank || n == NULL || n->state == NODE_JOINING || n->state == NODE_REMOVED ||
+        n->incarnation == m->incarnation || c->map->level < FEATURE_LEVEL_FENCING) {
+        return SLUICE_E_OK;
+    }
+    if (is_running(c, m)) {
+        err_set(err,
+                "another process is running as node %" PRIu32 ", and a second one with an empty "
+                "disk waits to replace it as soon as it is down: stop one of the two",
+                n->id);
+    } else if (!needs_confirmation(c->map, n, m->accept_loss, err)) {
+        c->replacement.until_ms = 0;
+        return SLUICE_E_OK;
+    }
+    c->replacement.until_ms = controller_now(c) + NOTE_MS;
+    snprintf(c->replacement.note, sizeof c->replacement.note, "%.*s", NOTE_LEN - 1, err);
+    return SLUICE_E_IN_USE;
+}
+
+void replacement_note(struct controller *c)
+{
+    if (controller_now(c) < c->replacement.until_ms) {
+        reconciler_note(c, "%s", c->replacement.note);
+    }
+}

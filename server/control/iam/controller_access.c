@@ -1,0 +1,587 @@
+/* Requests about users, access keys and policies: what they do on the leader, and answers from this node's own map.
+ *
+ * All rules are here: the log has but objects that take another's place (access/access_state.h). So one change after another is judged by what is there, and made: the next waits until the one
+ * before is applied. */
+#include "proto/aws_partition.h"
+#include "server/control/controller_impl.h"
+#include "proto/unpack.h"
+#include "proto/util/err.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/access/access.h"
+#include "server/access/administrator.h"
+#include "server/access/aws_policies.h"
+#include "server/control/iam/controller_iam.h"
+#include "server/keys/keys.h"
+#include "server/policy/policy.h"
+#include "server/state/freed_names.h"
+
+static const char no_room[] =
+    "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "
+    "accounts other than its own can use three quarters of that";
+enum { USER_KEYS_MAX = 2, ATTACHED_MAX = 20, LIST_BYTES = 2 << 20 };
+
+#define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+/* ---- objects ---- */
+
+static Sluice__UserInfo *user_read(const struct access_object *o)
+{
+    Sluice__UserInfo *u = o != NULL ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    return u;
+}
+
+static void user_free(Sluice__UserInfo *u)
+{
+    if (u != NULL) {
+        sluice__user_info__free_unpacked(u, NULL);
+    }
+}
+
+/* As others may see it: with its name, without the sealed secrets. */
+static Sluice__UserInfo *user_shown(const struct access_object *o)
+{
+    Sluice__UserInfo *u = user_read(o);
+    for (size_t i = 0; u != NULL && i < u->n_keys; i++) {
+        free(u->keys[i]->sealed.data);
+        u->keys[i]->sealed = (ProtobufCBinaryData){0};
+    }
+    if (u != NULL) {
+        u->name = xstrdup(o->name); /* a body has neither: they are the object's */
+        u->account = xstrdup(o->account);
+    }
+    return u;
+}
+
+static int find_text(char *const *list, size_t n, const char *text)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(list[i], text) == 0) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
+/* Names of the users, or endpoints, that a policy is attached to; at most `max` of them. They are the state's; the caller frees the list. */
+static size_t attached(const struct access_state *s, enum access_type type, const char *account, const char *policy, size_t max, char ***list)
+{
+    size_t n = 0;
+    *list = NULL;
+    for (unsigned i = access_state_position(s, type, account, ""); s != NULL && i < s->n && n < max; i++) {
+        const struct access_object *o = &s->objects[i];
+        if (o->type != type || strcmp(o->account, account) != 0) {
+            break;
+        }
+        Sluice__UserInfo *u = memmem(o->body, o->n, policy, strlen(policy)) != NULL ? user_read(o) : NULL; /* mostly it is not, and reading costs more than looking */
+        if (u != NULL && find_text(u->policies, u->n_policies, policy) >= 0) {
+            *list = xrealloc(*list, (n + 1) * sizeof **list);
+            (*list)[n++] = TEXT(o->name);
+        }
+        user_free(u);
+    }
+    return n;
+}
+
+/* ---- reading ---- */
+
+bool access_known(const struct call *call)
+{
+    Sluice__AccessList *m = sluice__access_list__unpack(unpack_memory(), call->len, call->message);
+    const struct access_state *s = call->c->map != NULL ? call->c->map->access : NULL;
+    bool known = (m->user[0] == '\0' || access_state_find(s, ACCESS_USER, m->account, m->user) != NULL)
+                 && (m->policy[0] == '\0' || access_state_find(s, ACCESS_POLICY, m->account, m->policy) != NULL);
+    sluice__access_list__free_unpacked(m, NULL);
+    return known;
+}
+
+static void answer_policy(struct call *call, const struct access_object *o)
+{
+    const struct access_state *s = call->c->map->access;
+    Sluice__AccessListReply reply = SLUICE__ACCESS_LIST_REPLY__INIT;
+    Sluice__PolicyInfo info = SLUICE__POLICY_INFO__INIT, *list[] = {&info};
+    info.name = TEXT(o->name);
+    info.account = TEXT(o->account);
+    info.document = managed_policy_copy_document(o->body, o->n);
+    info.n_users = attached(s, ACCESS_USER, o->account, o->name, SIZE_MAX, &info.users);
+    info.n_endpoints = attached(s, ACCESS_ENDPOINT, o->account, o->name, SIZE_MAX, &info.endpoints);
+    reply.policies = list;
+    reply.n_policies = 1;
+    reply.map_version = call->c->map->version;
+    call_answer(call, FRAME_ACCESS_LIST_REPLY, &reply);
+    free(info.document);
+    free(info.users);
+    free(info.endpoints);
+}
+
+/* All of an account from `after` on ("TYPE/NAME" of the last one told), as far as they fit into an answer. */
+static void answer_all(struct call *call, const char *account, const char *after)
+{
+    const struct access_state *s = call->c->map->access;
+    unsigned n = access_state_position(s, ACCESS_ROLE, "", ""), i = 0;
+    Sluice__UserInfo **users = xcalloc(n + 1, sizeof *users);
+    Sluice__PolicyInfo *policies = xcalloc(n + 1, sizeof *policies), **policy_list = xcalloc(n + 1, sizeof *policy_list);
+    Sluice__AccessListReply reply = SLUICE__ACCESS_LIST_REPLY__INIT;
+    char next[ACCESS_NAME_MAX + 3] = "";
+    size_t bytes = 0, n_users = 0;
+    for (; i < n && bytes < LIST_BYTES; i++) {
+        const struct access_object *o = &s->objects[i];
+        char at[ACCESS_NAME_MAX + 3];
+        snprintf(at, sizeof at, "%d/%s", (int)o->type, o->name);
+        if (strcmp(o->account, account) != 0 || strcmp(at, after) <= 0) {
+            continue;
+        }
+        memcpy(next, at, sizeof next);
+        if (o->type == ACCESS_POLICY) {
+            Sluice__PolicyInfo *p = &policies[reply.n_policies];
+            sluice__policy_info__init(p);
+            p->name = TEXT(o->name);
+            p->account = TEXT(o->account);
+            policy_list[reply.n_policies++] = p;
+            bytes += sizeof *o;
+        } else if ((users[n_users] = user_shown(o)) != NULL) {
+            n_users++;
+            reply.n_users += o->type == ACCESS_USER;
+            bytes += sizeof *o + o->n;
+        }
+    }
+    reply.users = users; /* endpoints come after all users */
+    reply.endpoints = users + reply.n_users;
+    reply.n_endpoints = n_users - reply.n_users;
+    reply.policies = policy_list;
+    reply.next = i < n ? next : reply.next;
+    reply.map_version = call->c->map->version;
+    call_answer(call, FRAME_ACCESS_LIST_REPLY, &reply);
+    for (size_t k = 0; k < n_users; k++) {
+        user_free(users[k]);
+    }
+    free(users);
+    free(policies);
+    free(policy_list);
+}
+
+void read_access(struct call *call)
+{
+    Sluice__AccessList *m = sluice__access_list__unpack(unpack_memory(), call->len, call->message);
+    bool policy = m->policy[0] != '\0';
+    const char *name = policy ? m->policy : m->user;
+    const struct access_object *o = access_state_find(call->c->map->access, policy ? ACCESS_POLICY : ACCESS_USER, m->account, name);
+    if (name[0] == '\0') {
+        answer_all(call, m->account, m->after);
+    } else if (o == NULL) {
+        char why[ERR_MAX];
+        err_set(why, "there is no %s %.128s", policy ? "policy" : "user", name);
+        call_error(call, SLUICE_E_NOT_FOUND, why);
+    } else if (policy) {
+        answer_policy(call, o);
+    } else {
+        Sluice__AccessListReply reply = SLUICE__ACCESS_LIST_REPLY__INIT;
+        Sluice__UserInfo *u = user_shown(o);
+        reply.users = &u;
+        reply.n_users = u != NULL;
+        reply.map_version = call->c->map->version;
+        call_answer(call, FRAME_ACCESS_LIST_REPLY, &reply);
+        user_free(u);
+    }
+    sluice__access_list__free_unpacked(m, NULL);
+}
+
+/* ---- changes ---- */
+
+struct change {
+    struct controller *c;
+    const Sluice__AccessChange *m;
+    struct controller_entry e;
+    uint8_t *body;
+    bool same;      /* it is so already: nothing is to be written */
+    char why[ERR_MAX];
+};
+
+/* The secret of an access key that the log has, into out (SECRET_MAX + 1). 0 or a code. */
+static int open_secret(struct controller *c, const Sluice__AccessKeyInfo *k, char *out)
+{
+    struct keyring *ring = keys_keyring(c->o.keys);
+    if (ring == NULL || k->sealed.len <= KEYRING_BLOB || k->sealed.len > SECRET_MAX + KEYRING_BLOB) {
+        return ring == NULL ? SLUICE_E_KEY_UNAVAILABLE : SLUICE_E_CORRUPT;
+    }
+    out[k->sealed.len - KEYRING_BLOB] = '\0';
+    return keyring_decrypt(ring, (struct crypt_bytes){k->id, strlen(k->id)}, (struct crypt_bytes){k->sealed.data, k->sealed.len}, out, NULL);
+}
+
+/* A request that made an access key remembers 16 letters of its id, so that asked again it tells the same. */
+static const Sluice__AccessKeyInfo *made_key(const Sluice__UserInfo *u, const uint8_t made[16])
+{
+    for (size_t i = 0; u != NULL && i < u->n_keys; i++) {
+        if (strlen(u->keys[i]->id) == ACCESS_KEY_MADE && memcmp(u->keys[i]->id + 4, made, 16) == 0) {
+            return u->keys[i];
+        }
+    }
+    return NULL;
+}
+
+static void answer_key(struct call *call, const struct access_object *o, const uint8_t made[16])
+{
+    Sluice__UserInfo *u = user_read(o);
+    const Sluice__AccessKeyInfo *k = made_key(u, made);
+    char secret[SECRET_MAX + 1];
+    int code = k != NULL ? open_secret(call->c, k, secret) : SLUICE_E_NOT_FOUND;
+    if (code != SLUICE_E_OK) {
+        call_error(call, code,
+                   k == NULL ? "the access key was created, but has since been deleted" : NULL);
+    } else {
+        Sluice__AccessReply reply = SLUICE__ACCESS_REPLY__INIT;
+        Sluice__AccessKeyInfo key = *k;
+        key.sealed = (ProtobufCBinaryData){0};
+        key.secret = secret;
+        reply.key = &key;
+        reply.user = user_shown(o);
+        reply.map_version = call->c->map->version;
+        call_answer(call, FRAME_ACCESS_CHANGE_REPLY, &reply);
+        user_free(reply.user);
+    }
+    explicit_bzero(secret, sizeof secret);
+    user_free(u);
+}
+
+static void access_applied(struct call *call, const struct controller_result *r)
+{
+    Sluice__AccessChange *m = sluice__access_change__unpack(unpack_memory(), call->len, call->message);
+    bool of_policy = m->kind == KIND(POLICY_SET) || m->kind == KIND(POLICY_DELETE), endpoint = m->endpoint[0] != '\0';
+    const char *name = endpoint ? m->endpoint : m->user;
+    const struct access_object *o = of_policy ? NULL : access_state_find(call->c->map->access, endpoint ? ACCESS_ENDPOINT : ACCESS_USER, m->account, name);
+    if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? no_room : NULL);
+    } else if (m->kind == KIND(KEY_CREATE)) {
+        answer_key(call, o, r->stream_id);
+    } else {
+        Sluice__AccessReply reply = SLUICE__ACCESS_REPLY__INIT;
+        Sluice__UserInfo gone = SLUICE__USER_INFO__INIT, *there = user_shown(o);
+        Sluice__PolicyInfo policy = SLUICE__POLICY_INFO__INIT;
+        gone.name = TEXT(name);
+        policy.name = m->policy;
+        policy.account = gone.account = m->account;
+        reply.user = of_policy ? NULL : there != NULL ? there : &gone;
+        reply.policy = of_policy ? &policy : NULL;
+        reply.map_version = call->c->map->version;
+        call_answer(call, FRAME_ACCESS_CHANGE_REPLY, &reply);
+        user_free(there);
+    }
+    sluice__access_change__free_unpacked(m, NULL);
+}
+
+/* Puts the object into the entry; u NULL: it goes. */
+static void put_user(struct change *x, const Sluice__UserInfo *u)
+{
+    size_t n = u != NULL ? sluice__user_info__get_packed_size(u) : 0;
+    sluice_assert(u == NULL || n > 0); /* an empty body would take him away: he has the time of his creation at least */
+    x->body = xmalloc(n + 1);
+    if (u != NULL) {
+        sluice__user_info__pack(u, x->body);
+    }
+    x->e.access.body = x->body;
+    x->e.access.n = (uint32_t)n;
+}
+
+static int change_key(struct change *x, const Sluice__UserInfo *u)
+{
+    const Sluice__AccessChange *m = x->m;
+    Sluice__UserInfo next = *u;
+    Sluice__AccessKeyInfo *keys[USER_KEYS_MAX + 1], changed;
+    size_t at = 0;
+    while (at < u->n_keys && strcmp(u->keys[at]->id, m->access_key) != 0) {
+        at++;
+    }
+    if (at == u->n_keys || u->n_keys > USER_KEYS_MAX) {
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "user %s has no access key %.128s", m->user,
+                        m->access_key);
+    }
+    memcpy(keys, u->keys, u->n_keys * sizeof *keys);
+    next.keys = keys;
+    if (m->kind == KIND(KEY_DELETE)) {
+        memmove(&keys[at], &keys[at + 1], (--next.n_keys - at) * sizeof *keys);
+    } else {
+        changed = *keys[at];
+        changed.disabled = m->kind == KIND(KEY_DISABLE);
+        x->same = changed.disabled == keys[at]->disabled;
+        keys[at] = &changed;
+    }
+    put_user(x, &next);
+    return SLUICE_E_OK;
+}
+
+static int create_key(struct change *x, const Sluice__UserInfo *u)
+{
+    struct controller *c = x->c;
+    if (u->n_keys >= USER_KEYS_MAX) {
+        return err_code(SLUICE_E_LIMIT, x->why,
+                        "user %s already has %d access keys: delete one first", x->m->user,
+                        USER_KEYS_MAX);
+    }
+    char id[ACCESS_KEY_MADE + 1], secret[SECRET_MADE + 1];
+    uint8_t sealed[SECRET_MADE + KEYRING_BLOB];
+    access_key_make(c->o.env, id, secret);
+    struct keyring *ring = keys_keyring(c->o.keys);
+    int code = ring == NULL ? SLUICE_E_KEY_UNAVAILABLE
+                            : keyring_encrypt(ring, c->o.env, c->map->keys->own->id, (struct crypt_bytes){id, ACCESS_KEY_MADE}, (struct crypt_bytes){secret, SECRET_MADE}, sealed);
+    explicit_bzero(secret, sizeof secret);
+    if (code != SLUICE_E_OK) {
+        return err_code(code, x->why,
+                        "cannot encrypt secrets: the vault of the controller's leader is not open");
+    }
+    Sluice__UserInfo next = *u;
+    Sluice__AccessKeyInfo key = SLUICE__ACCESS_KEY_INFO__INIT, *keys[USER_KEYS_MAX];
+    key.id = id;
+    key.created_ms = controller_time(c);
+    key.sealed = (ProtobufCBinaryData){.len = sizeof sealed, .data = sealed};
+    if (u->n_keys > 0) {
+        memcpy(keys, u->keys, u->n_keys * sizeof *keys);
+    }
+    keys[next.n_keys++] = &key;
+    next.keys = keys;
+    memcpy(x->e.stream_id, id + 4, 16);
+    put_user(x, &next);
+    return SLUICE_E_OK;
+}
+
+static int attach(struct change *x, const Sluice__UserInfo *u)
+{
+    const Sluice__AccessChange *m = x->m;
+    const char *name = m->endpoint[0] != '\0' ? m->endpoint : m->user;
+    Sluice__UserInfo next = *u;
+    int at = find_text(u->policies, u->n_policies, m->policy);
+    if (m->kind == KIND(DETACH) && at < 0) {
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "policy %s is not attached to %s", m->policy,
+                        name);
+    }
+    if (m->kind == KIND(ATTACH) && access_state_find(x->c->map->access, ACCESS_POLICY, m->account, m->policy) == NULL) {
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s%s", m->policy,
+                        aws_policy_find(m->policy) != NULL
+                            ? " in this account; AWS managed policies apply only to roles"
+                            : "");
+    }
+    if (m->kind == KIND(ATTACH) && at < 0 &&
+        u->n_policies >= reserve_limit(ATTACHED_MAX, x->e.access.reserve)) {
+        return err_code(SLUICE_E_LIMIT, x->why, "%s already has %zu policies", name, u->n_policies);
+    }
+    char **policies = xcalloc(u->n_policies + 1, sizeof *policies);
+    if (u->n_policies > 0) {
+        memcpy(policies, u->policies, u->n_policies * sizeof *policies);
+    }
+    next.policies = policies;
+    if (m->kind == KIND(DETACH)) {
+        memmove(&policies[at], &policies[at + 1], (--next.n_policies - (size_t)at) * sizeof *policies);
+    } else if (at < 0) {
+        policies[next.n_policies++] = TEXT(m->policy);
+    } else {
+        x->same = true;
+    }
+    put_user(x, m->endpoint[0] != '\0' && next.n_policies == 0 ? NULL : &next);
+    free(policies);
+    return SLUICE_E_OK;
+}
+
+static int change_user(struct change *x, const Sluice__UserInfo *u)
+{
+    Sluice__UserInfo next = *u;
+    switch (x->m->kind) {
+    case KIND(USER_DELETE):
+        if (u->n_keys > 0 || u->n_policies > 0) {
+            return err_code(SLUICE_E_IN_USE, x->why, "user %s still has %s: remove them first",
+                            x->m->user, u->n_keys > 0 ? "access keys" : "policies");
+        }
+        put_user(x, NULL);
+        return SLUICE_E_OK;
+    case KIND(USER_ENABLE):
+    case KIND(USER_DISABLE):
+        next.disabled = x->m->kind == KIND(USER_DISABLE);
+        x->same = next.disabled == u->disabled;
+        put_user(x, &next);
+        return SLUICE_E_OK;
+    case KIND(KEY_CREATE):
+        return create_key(x, u);
+    case KIND(ATTACH):
+    case KIND(DETACH):
+        return attach(x, u);
+    default:
+        return change_key(x, u);
+    }
+}
+
+static int add_policy_version(struct change *x, const struct access_object *before)
+{
+    char *current = managed_policy_copy_document(before->body, before->n);
+    x->same = strcmp(current, x->m->document) == 0;
+    free(current);
+    ProtobufCBinaryData body = iam_replace_document(before, x->m->document, controller_time(x->c));
+    x->e.access.body = x->body = body.data;
+    x->e.access.n = (uint32_t)body.len;
+    return body.data != NULL ? SLUICE_E_OK : SLUICE_E_CORRUPT;
+}
+
+static int change_policy(struct change *x, const struct access_object *before)
+{
+    const Sluice__AccessChange *m = x->m;
+    if (m->kind == KIND(POLICY_SET)) {
+        char err[256];
+        struct policy *p = policy_parse_new(m->document, strlen(m->document), POLICY_OF_IDENTITY, aws_partition(x->c->settings->region), err);
+        if (p == NULL) {
+            return err_code(SLUICE_E_INVALID, x->why, "policy %s: %s", m->policy, err);
+        }
+        policy_free(p);
+        if (before != NULL && managed_policy_has_versions(before->body, before->n)) {
+            return add_policy_version(x, before);
+        }
+        x->e.access.body = (const uint8_t *)m->document;
+        x->e.access.n = (uint32_t)strlen(m->document);
+        x->same = before != NULL && before->n == x->e.access.n && memcmp(before->body, m->document, before->n) == 0;
+        return SLUICE_E_OK;
+    }
+    if (before == NULL) {
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
+    }
+    return iam_check_policy_unused(x->c->map->access, m->account, m->policy, x->why);
+}
+
+/* What the request comes to, as an entry. */
+static int make_entry(struct change *x)
+{
+    const Sluice__AccessChange *m = x->m;
+    struct access_entry *e = &x->e.access;
+    bool of_policy = m->kind == KIND(POLICY_SET) || m->kind == KIND(POLICY_DELETE), endpoint = m->endpoint[0] != '\0';
+    e->type = of_policy ? ACCESS_POLICY : endpoint ? ACCESS_ENDPOINT : ACCESS_USER;
+    snprintf(e->account, sizeof e->account, "%s", m->account);
+    snprintf(e->name, sizeof e->name, "%s", of_policy ? m->policy : endpoint ? m->endpoint : m->user);
+    const struct access_object *before = access_state_find(x->c->map->access, e->type, e->account, e->name);
+    e->known = before != NULL ? before->index : 0;
+    if (of_policy) {
+        return change_policy(x, before);
+    }
+    Sluice__UserInfo fresh = SLUICE__USER_INFO__INIT;
+    fresh.created_ms = controller_time(x->c);
+    if (m->kind == KIND(USER_CREATE)) {
+        fresh.name_freed_ms = freed_names_find(x->c->map->access, e->account, e->name);
+        put_user(x, &fresh);
+        return before == NULL
+                   ? SLUICE_E_OK
+                   : err_code(SLUICE_E_EXISTS, x->why, "user %s already exists", m->user);
+    }
+    if (before == NULL && !(endpoint && m->kind == KIND(ATTACH))) {
+        return err_code(SLUICE_E_NOT_FOUND, x->why,
+                        endpoint ? "private endpoint %s has no policies" : "there is no user %s",
+                        e->name);
+    }
+    Sluice__UserInfo *u = user_read(before);
+    int code = before != NULL && u == NULL ? SLUICE_E_CORRUPT : change_user(x, u != NULL ? u : &fresh);
+    user_free(u);
+    return code;
+}
+
+/* Would nobody be left who may administer the cluster? Where nobody has to prove who he is that does no harm. */
+static bool locks_out(struct controller *c, const struct access_entry *e)
+{
+    int code;
+    struct access_state *next = settings_auth(c->settings) ? access_state_apply(c->map->access, e, c->map->version + 1, &code) : NULL;
+    if (next == NULL) {
+        return false;
+    }
+    bool certificates = c->settings->tls_clients_ca[0] != '\0';
+    const struct access_cluster cluster = {c->settings->account, c->settings->region, c->settings->strict_keys};
+    struct access *now = access_make(c->map->access, NULL, &cluster, c->o.access(c->o.arg)), *then = access_make(next, NULL, &cluster, now);
+    bool out = !access_administered(then, certificates) && access_administered(now, certificates);
+    access_unref(now);
+    access_unref(then);
+    access_state_unref(next);
+    return out;
+}
+
+/* Other accounts than the cluster's own leave its operators some room. Taking rights away is always possible. */
+static bool too_much(const struct controller *c, const struct access_entry *e)
+{
+    const struct access_state *s = c->map->access;
+    const char *own = c->settings->account;
+    const struct access_object *before = access_state_find(s, e->type, e->account, e->name);
+    if (strcmp(e->account, own) == 0 || (before != NULL && e->n <= before->n)) {
+        return false;
+    }
+    uint64_t bytes = e->n, n = 1;
+    for (unsigned i = 0; s != NULL && i < s->n; i++) {
+        const struct access_object *o = &s->objects[i];
+        if (strcmp(o->account, own) != 0 && o != before && o->type != ACCESS_FREED_NAMES) {
+            bytes += o->n;
+            n++;
+        }
+    }
+    return bytes > reserve_limit(ACCESS_BYTES_MAX / 4 * 3, e->reserve) ||
+           (before == NULL && n > reserve_limit(ACCESS_OBJECTS_MAX / 4 * 3, e->reserve));
+}
+
+static const char no_administrator[] =
+    "this would leave the cluster without an administrator: first give another user a policy that "
+    "allows everything";
+
+int access_check_entry(struct controller *c, const struct access_entry *e, char err[ERR_MAX])
+{
+    enum { ADMINISTRATOR_BYTES = 4 << 10 }; /* of each object, kept for a Deny */
+    const struct access_object *o = access_state_find(c->map->access, e->type, e->account, e->name);
+    uint32_t max = access_body_max(e->type, e->name);
+    max -= e->reserve < RESERVE_ADMINISTRATOR ? ADMINISTRATOR_BYTES : 0;
+    if (e->n > max && (o == NULL || e->n > o->n)) {
+        return err_code(SLUICE_E_LIMIT, err, "%s would exceed %u KiB", e->name, max >> 10);
+    }
+    if (too_much(c, e)) {
+        return err_code(SLUICE_E_LIMIT, err, "%s", no_room);
+    }
+    return e->type == ACCESS_POLICY && locks_out(c, e)
+               ? err_code(SLUICE_E_IN_USE, err, "%s", no_administrator)
+               : SLUICE_E_OK;
+}
+
+static bool disables(Sluice__AccessChange__Kind kind)
+{
+    return kind == KIND(USER_DISABLE) || kind == KIND(KEY_DISABLE);
+}
+
+static bool takes_away(Sluice__AccessChange__Kind kind)
+{
+    return kind == KIND(USER_DELETE) || kind == KIND(USER_DISABLE) || kind == KIND(KEY_DELETE) || kind == KIND(KEY_DISABLE) || kind == KIND(POLICY_SET) || kind == KIND(ATTACH) || kind == KIND(DETACH);
+}
+
+void lead_access(struct call *call)
+{
+    struct controller *c = call->c;
+    if (controller_proposing(c, CONTROLLER_ACCESS) || call_has_earlier(call)) {
+        call_wait(call);
+        return;
+    }
+    controller_fresh_map(c);
+    Sluice__AccessChange *m = sluice__access_change__unpack(unpack_memory(), call->len, call->message);
+    struct change x = {.c = c, .m = m, .e = {.kind = CONTROLLER_ACCESS}};
+    struct controller_result known = {0};
+    const char *closed = NULL;
+    int code = SLUICE_E_OK;
+    x.e.access.reserve = call->reserve;
+    memcpy(x.e.request_id, m->request_id.data, 16);
+    if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
+        access_applied(call, &known);
+    } else if ((code = controller_keys_missing(c, &closed)) == SLUICE_E_NOT_READY) {
+        call_retry(call, code);
+    } else if (code != SLUICE_E_OK) {
+        call_error(call, code, closed);
+    } else if ((code = make_entry(&x)) != SLUICE_E_OK) {
+        call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
+    } else if (x.same) {
+        access_applied(call, &known);
+    } else if (!disables(m->kind) && too_much(c, &x.e.access)) {
+        call_error(call, SLUICE_E_LIMIT, no_room);
+    } else if (takes_away(m->kind) && locks_out(c, &x.e.access)) {
+        call_error(call, SLUICE_E_IN_USE, no_administrator);
+    } else {
+        call_propose(call, &x.e, access_applied);
+    }
+    free(x.body);
+    sluice__access_change__free_unpacked(m, NULL);
+}

@@ -1,0 +1,124 @@
+/* iam_sessions.c: AssumeRole; see controller_iam.h.
+ *
+ * A session itself is not stored. Its policy is stored with the role, because a caller travels
+ * with every request and must stay small. Sessions with equal policies share one entry. */
+#include "server/access/session_token.h"
+#include "server/control/iam/controller_iam.h"
+#include "server/keys/keys.h"
+
+enum {
+    SESSION_POLICIES_BYTES_MAX = 64 << 10,
+    CLOCK_MARGIN_MS = 5 * 60000, /* a policy outlives its sessions by at least this */
+    REUSE_MS = 15 * 60000        /* for this long, an equal session needs no write */
+};
+
+static uint32_t get_duration_s(const Sluice__IamRequest *m)
+{
+    return m->duration_s != 0 ? m->duration_s : IAM_SESSION_DEFAULT_S;
+}
+
+static bool is_same_policy(const Sluice__SessionPolicy *a, const Sluice__SessionPolicy *b)
+{
+    bool same = strcmp(a->document, b->document) == 0 && a->n_arns == b->n_arns;
+    for (size_t i = 0; same && i < a->n_arns; i++) {
+        same = strcmp(a->arns[i], b->arns[i]) == 0;
+    }
+    return same;
+}
+
+/* Drops the role's expired session policies. Returns the size of the others. */
+static size_t drop_expired_policies(Sluice__RoleInfo *role, uint64_t now_ms)
+{
+    size_t kept = 0, bytes = 0;
+    for (size_t i = 0; i < role->n_session_policies; i++) {
+        if (role->session_policies[i]->expires_ms > now_ms) {
+            bytes += sluice__session_policy__get_packed_size(role->session_policies[i]);
+            role->session_policies[kept++] = role->session_policies[i];
+        }
+    }
+    role->n_session_policies = kept;
+    return bytes;
+}
+
+static int store_session_policy(struct iam_context *x, Sluice__SessionPolicy *policy)
+{
+    Sluice__RoleInfo *role = x->role;
+    size_t at = 0;
+    while (at < role->n_session_policies && !is_same_policy(role->session_policies[at], policy)) {
+        at++;
+    }
+    if (at == role->n_session_policies) {
+        policy->id = iam_make_id(x);
+        role->session_policies =
+            iam_insert(x, role->session_policies, &role->n_session_policies, at, policy);
+    }
+    policy = role->session_policies[at];
+    x->created = policy->id;
+    uint64_t now_ms = env_wall_ms(x->call->c->o.env);
+    uint64_t needed_ms = now_ms + get_duration_s(x->m) * UINT64_C(1000) + CLOCK_MARGIN_MS;
+    if (policy->expires_ms < needed_ms) {
+        policy->expires_ms = needed_ms + REUSE_MS;
+    }
+    if (drop_expired_policies(role, now_ms) > SESSION_POLICIES_BYTES_MAX) {
+        return err_code(SLUICE_E_LIMIT, x->err,
+                        "the sessions of role %s are limited to %d KiB of distinct policies: wait "
+                        "until some expire",
+                        role->name, SESSION_POLICIES_BYTES_MAX >> 10);
+    }
+    return SLUICE_E_OK;
+}
+
+int iam_prepare_session(struct iam_context *x)
+{
+    const Sluice__IamRequest *m = x->m;
+    const struct caller *caller = &x->call->caller;
+    if (caller->job[0] != '\0') {
+        return err_code(SLUICE_E_DENIED, x->err, "a worker cannot assume a role for a job");
+    }
+    uint32_t limit_s = caller_is_role(caller) ? IAM_SESSION_DEFAULT_S : x->role->max_session_s;
+    if (get_duration_s(m) > limit_s) {
+        return err_code(SLUICE_E_INVALID, x->err,
+                        "the duration exceeds the limit of %u seconds for %s", limit_s,
+                        caller_is_role(caller) ? "a role that assumes a role" : "this role");
+    }
+    if (m->document[0] == '\0' && m->n_policy_arns == 0) {
+        return SLUICE_E_OK;
+    }
+    Sluice__SessionPolicy *policy = iam_alloc(x, 1, sizeof *policy);
+    sluice__session_policy__init(policy);
+    policy->document = m->document;
+    policy->n_arns = m->n_policy_arns;
+    policy->arns = iam_alloc(x, policy->n_arns, sizeof *policy->arns);
+    int code = SLUICE_E_OK;
+    for (size_t i = 0; i < policy->n_arns && code == SLUICE_E_OK; i++) {
+        code = iam_resolve_policy(x, m->policy_arns[i], &policy->arns[i]);
+    }
+    return code == SLUICE_E_OK ? store_session_policy(x, policy) : code;
+}
+
+int iam_reply_with_session(struct iam_context *x)
+{
+    struct controller *c = x->call->c;
+    struct caller caller = {0};
+    role_become(&caller, x->target.account, x->role, x->m->session);
+    caller.session.policy_id = x->created;
+    caller.session.issued_ms = env_wall_ms(c->o.env);
+    caller.session.expires_ms = (caller.session.issued_ms / 1000 + get_duration_s(x->m)) * 1000;
+    struct session_credentials credentials;
+    int code = session_token_issue(keys_keyring(c->o.keys), c->o.env, x->partition, &caller,
+                                   x->state->version, &credentials);
+    if (code == SLUICE_E_OK) {
+        /* The audit log links the session's later requests to this caller. */
+        snprintf(x->call->asked.detail, sizeof x->call->asked.detail, "session %s, access key %s",
+                 caller.session.name, credentials.access_key);
+        Sluice__IamReply reply = SLUICE__IAM_REPLY__INIT;
+        reply.credentials = &credentials.message;
+        reply.map_version = c->map->version;
+        call_answer(x->call, FRAME_IAM_CHANGE_REPLY, &reply);
+    } else {
+        err_set(x->err,
+                "cannot issue credentials: the vault of the controller's leader is not open");
+    }
+    explicit_bzero(&credentials, sizeof credentials);
+    return code;
+}

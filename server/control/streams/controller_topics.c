@@ -1,0 +1,176 @@
+/* controller_topics.c: requests about topic settings and partitions; see controller_topics.h. */
+#include "server/control/streams/controller_topics.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/control/streams/write_notice.h"
+#include "server/state/map_partitions.h"
+
+enum { CONFIG_NAME_MAX = 128 };
+
+/* ---- settings ---- */
+
+static bool config_name_is_valid(const char *name)
+{
+    size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789._-");
+    return len > 0 && len <= CONFIG_NAME_MAX && name[len] == '\0';
+}
+
+static bool config_value_is_valid(const char *value)
+{
+    size_t len = 0;
+    while (value[len] >= ' ' && value[len] <= '~') {
+        len++;
+    }
+    return len <= TAG_VALUE_BYTES && value[len] == '\0';
+}
+
+static bool configs_are_valid(const Sluice__TopicSettings *t)
+{
+    bool valid = true;
+    for (size_t i = 0; i < t->n_configs && valid; i++) {
+        valid =
+            config_name_is_valid(t->configs[i]->key) && config_value_is_valid(t->configs[i]->value);
+    }
+    for (size_t i = 0; i < t->n_unset && valid; i++) {
+        valid = config_name_is_valid(t->unset[i]);
+    }
+    return valid;
+}
+
+int topic_settings_check(const Sluice__TopicSettings *t, uint32_t hours, const char **err)
+{
+    if (t->retention_ms != 0 && hours != 0) {
+        *err = "specify the retention either in hours or in milliseconds";
+    } else if (t->retention_ms < -1 ||
+               (t->retention_ms > 0 && t->retention_ms < RETENTION_MIN_MS)) {
+        *err = "the retention must be at least one minute, or -1 for forever";
+    } else if (t->retention_bytes < -1) {
+        *err = "the retention size must be positive, or -1 for no limit";
+    } else if ((unsigned)t->cleanup > SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE) {
+        *err = "unknown cleanup policy";
+    } else if (t->n_configs > TAGS_MAX || t->n_unset > TAGS_MAX) {
+        *err = "at most 50 topic settings are allowed";
+    } else if (!configs_are_valid(t)) {
+        *err = "a topic setting needs a name of 1 to 128 characters from a-z 0-9 . _ - and a value "
+               "of at most 1024 printable ASCII characters";
+    } else {
+        return SLUICE_E_OK;
+    }
+    return SLUICE_E_INVALID;
+}
+
+struct topic_change topic_change_from_message(const Sluice__TopicSettings *t)
+{
+    if (t == NULL) {
+        return (struct topic_change){0};
+    }
+    struct topic_change change = {
+        .retention_ms = t->retention_ms < 0
+                            ? RETENTION_FOREVER_MS
+                            : min_u64((uint64_t)t->retention_ms, RETENTION_FOREVER_MS),
+        .retention_bytes =
+            t->retention_bytes < 0 ? RETENTION_BYTES_UNLIMITED : (uint64_t)t->retention_bytes,
+        .cleanup = (uint8_t)t->cleanup,
+        .replace = t->replace,
+        .set = entry_tags(t->configs, t->n_configs),
+        .n_set = (unsigned)t->n_configs,
+        .unset = xcalloc(t->n_unset + 1, sizeof(struct map_tag)),
+        .n_unset = (unsigned)t->n_unset};
+    for (size_t i = 0; i < t->n_unset; i++) {
+        change.unset[i] = (struct map_tag){t->unset[i], (char *)""};
+    }
+    return change;
+}
+
+void topic_settings_describe(Sluice__TopicSettings *out, struct tag_infos *configs,
+                             const struct map_stream *s)
+{
+    const struct stream_settings *x = &s->settings;
+    sluice__topic_settings__init(out);
+    out->retention_ms = x->retention_ms < RETENTION_FOREVER_MS ? (int64_t)x->retention_ms : -1;
+    out->retention_bytes = x->retention_bytes != 0 ? (int64_t)x->retention_bytes : -1;
+    out->cleanup = (Sluice__TopicSettings__Cleanup)(x->cleanup + 1);
+    tags_fill(configs, &s->configs, &out->n_configs, &out->configs);
+}
+
+const struct map_stream *controller_find_stream(struct controller *c, const char *account,
+                                                const char *name, ProtobufCBinaryData id)
+{
+    const struct map_stream *s = cluster_map_stream(controller_fresh_map(c), account, name);
+    if (s == NULL || id.len == 0) {
+        return s;
+    }
+    return id.len == sizeof s->id && memcmp(id.data, s->id, id.len) == 0 ? s : NULL;
+}
+
+/* ---- partitions ---- */
+
+bool partitions_are_ready(const struct map_stream *s)
+{
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        if (s->partitions[i].wanted) {
+            return false;
+        }
+    }
+    return s->n_reshards == 0;
+}
+
+static void on_partitions_added(struct call *call, const struct controller_result *r)
+{
+    if (r->code == SLUICE_E_INVALID) {
+        call_error(call, r->code,
+                   "the number of partitions can only rise, to at most 10000; with distribution "
+                   "kafka, so can the number of shards");
+    } else if (r->code == SLUICE_E_TOO_LARGE) {
+        call_error(call, r->code, "the cluster would have too many shards");
+    } else if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, NULL);
+    } else {
+        memcpy(call->stream_id, r->stream_id, sizeof call->stream_id);
+        call->state = CALL_WAIT_SHARDS;
+        calls_map_changed(call->c);
+    }
+}
+
+static void on_write_recorded(struct call *call, const struct controller_result *r)
+{
+    if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, NULL);
+        return;
+    }
+    Sluice__StreamReply reply = SLUICE__STREAM_REPLY__INIT;
+    reply.map_version = call->c->map->version;
+    call_answer(call, FRAME_STREAM_RESHARD_REPLY, &reply);
+}
+
+bool reshard_is_of_partitions(const Sluice__StreamReshard *m, const struct map_stream *s)
+{
+    return m->kind > SLUICE__STREAM_RESHARD__KIND__COUNT ||
+           (m->kind == SLUICE__STREAM_RESHARD__KIND__COUNT && s->by_partition);
+}
+
+void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const struct map_stream *s)
+{
+    uint64_t pause_ms = settings_retention_ms(call->c->settings, SCALING_PAUSE_HOURS);
+    uint64_t needed_ms = s->on_demand ? controller_time(call->c) + pause_ms : 0;
+    struct controller_entry e = {.kind = CONTROLLER_PARTITION, .target = m->target};
+    e.time_ms = s->on_demand ? needed_ms + pause_ms / SCALING_PAUSE_MARGIN_PARTS : 0;
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    if (m->kind != SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
+        e.partition_op = PARTITION_OP_ADD;
+        memcpy(e.request_id, m->request_id.data, sizeof e.request_id);
+        call_propose(call, &e, on_partitions_added);
+        return;
+    }
+    const struct map_partition *p = map_partition(s, m->target);
+    if (p == NULL) {
+        call_error(call, SLUICE_E_NOT_FOUND, "no such partition");
+    } else if ((map_partition_is_idle(p) && !p->wanted) || s->scaling_paused_until_ms < needed_ms) {
+        e.partition_op = PARTITION_OP_WRITE;
+        call_propose(call, &e, on_write_recorded);
+    } else { /* another node has sent the same notice */
+        on_write_recorded(call, &(struct controller_result){0});
+    }
+}

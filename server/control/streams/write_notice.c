@@ -1,0 +1,54 @@
+/* write_notice.c: see write_notice.h. */
+#include "server/control/streams/write_notice.h"
+
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "server/control/controller.h"
+#include "server/control/lane_control.h"
+#include "server/lane/lane.h"
+#include "server/state/map_partitions.h"
+
+enum { NOTICE_INTERVAL_MS = 1000 };
+
+static void send_notice(struct lane *l, const struct caller *caller, const struct map_stream *s,
+                        uint32_t partition)
+{
+    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.kind = SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE;
+    m.name = (char *)s->name;
+    m.account = (char *)s->account;
+    m.stream_id = (ProtobufCBinaryData){.len = sizeof s->id, .data = (uint8_t *)s->id};
+    m.target = partition;
+    uint8_t *packed = xmalloc(sluice__stream_reshard__get_packed_size(&m));
+    size_t len = sluice__stream_reshard__pack(&m, packed);
+    const struct rights rights = lane_rights(l);
+    char arn[RIGHTS_ARN_MAX];
+    rights_stream_arn(&rights, s, arn);
+    const struct control_as as = {.caller = caller, .action = "kafka:Produce", .resource = arn};
+    lane_control(l, FRAME_STREAM_RESHARD, packed, len, &as, NULL, NULL);
+    free(packed);
+}
+
+static bool needs_pause(const struct lane *l, const struct map_stream *s)
+{
+    return s->on_demand &&
+           s->scaling_paused_until_ms <
+               env_wall_ms(l->env) + settings_retention_ms(&l->node->settings, SCALING_PAUSE_HOURS);
+}
+
+void write_notice_send(struct lane *l, const struct caller *caller, const struct map_stream *s,
+                       uint32_t partition)
+{
+    const struct map_partition *p = &s->partitions[partition];
+    bool needs_shard = map_partition_is_idle(p) && !p->wanted;
+    if (!needs_shard && !needs_pause(l, s)) {
+        return;
+    }
+    size_t slot = (s->id[0] + (needs_shard ? partition : 0)) % ARRAY_LEN(l->write_notice_ms);
+    uint64_t now = env_now_ms(l->env);
+    if (now >= l->write_notice_ms[slot]) {
+        l->write_notice_ms[slot] = now + NOTICE_INTERVAL_MS;
+        send_notice(l, caller, s, partition);
+    }
+}
