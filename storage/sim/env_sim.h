@@ -9,7 +9,7 @@
 #ifndef SLUICE_ENV_SIM_H
 #define SLUICE_ENV_SIM_H
 
-#include "env.h"
+#include "storage/env.h"
 
 struct sim;
 struct sim_host;
