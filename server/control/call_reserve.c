@@ -4,8 +4,9 @@
 
 #include "proto/unpack.h"
 #include "server/access/iam_rights.h"
+#include "server/access/managed_policy.h"
 #include "server/access/role.h"
-#include "server/control/iam/controller_iam.h"
+#include "server/control/iam/iam.h"
 #include "server/keys/environment.h"
 #include "server/policy/policy.h"
 

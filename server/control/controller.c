@@ -1,13 +1,16 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
-#include "server/tiering/control/controller_store.h"
+#include "server/control/formation/formation.h"
+#include "server/control/iam/iam.h"
+#include "server/control/keys/keys.h"
+#include "server/control/metrics/metrics.h"
+#include "server/tiering/control/store_control.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/util/err.h"
-#include "server/control/formation/formation.h"
 
 uint64_t controller_now(const struct controller *c) { return env_now_ms(c->o.env); }
 

@@ -2,16 +2,18 @@
 #include "proto/internal_stream.h"
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
-#include "server/tiering/control/controller_store.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/iam/iam.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/placement/placement.h"
+#include "server/control/streams/streams.h"
+#include "server/tiering/control/store_control.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "proto/iam.h"
 #include "proto/utf8.h"
-#include "server/control/iam/controller_iam.h"
-#include "server/control/streams/controller_logs.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"

@@ -1,10 +1,13 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
 #include "proto/internal_stream.h"
-#include "server/control/iam/controller_iam.h"
 #include "server/control/controller_impl.h"
-#include "server/control/streams/controller_logs.h"
-#include "server/tiering/control/controller_store.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/iam/iam.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/keys/keys.h"
+#include "server/control/metrics/metrics.h"
+#include "server/control/placement/placement.h"
+#include "server/control/streams/streams.h"
+#include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
 
 #include <stdlib.h>

@@ -1,7 +1,5 @@
-/* controller_impl.h: the inside of struct controller, for its files: controller.c (group, machine, proposals, maps), controller_calls.c (requests and forwarding),
- * controller_checks.c, controller_rights.c (who may), controller_audit.c, controller_requests.c, controller_meta.c, controller_keys.c and controller_reshard.c (what each request does on the leader), controller_access.c
- * (users and policies), controller_features.c (the cluster's feature level), controller_describe.c (answers), controller_status.c (what is alive), controller_reports.c (who runs what), reconciler.c,
- * reconciler_shard.c, reconciler_reshard.c, reconciler_balance.c, reconciler_keys.c and reconciler_access.c. */
+/* controller_impl.h: the controller's state, and what its core (this directory) provides to its parts
+ * (the subdirectories and server/tiering/control). Each part declares its functions in its own header. */
 #ifndef SLUICE_CONTROLLER_IMPL_H
 #define SLUICE_CONTROLLER_IMPL_H
 
@@ -13,16 +11,12 @@
 #include "server/access/rights.h"
 #include "server/lane/clocks.h"
 #include "server/control/controller.h"
-#include "server/control/jobs/job_lookup.h"
 #include "server/control/peer_client.h"
-#include "server/control/streams/stream_events.h"
 #include "server/id_table.h"
 #include "server/log.h"
 #include "server/state/access_state.h"
-#include "server/state/balance_plan.h"
 #include "server/state/controller_machine.h"
 #include "server/state/placement.h"
-#include "server/state/scaling_plan.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -252,7 +246,7 @@ struct controller {
     struct usage_telling usage;
     struct chronicle_telling chronicle;
     struct reconciler rec;
-    struct store_control *store;     /* controller_store.h */
+    struct store_control *store;     /* store_control_impl.h */
     bool closing;
     unsigned closing_left;
     unsigned async;                  /* orders and changes of the own group that will call back: closing waits for them */
@@ -342,105 +336,11 @@ bool call_conflicts(const struct call *call); /* CONFLICT means: made from what 
 /* Proposes; `applied` goes on with what came of it, unless the call is retried or over. */
 /* Returns false if nothing was proposed; the call is then retried or has failed. */
 bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r));
-/* controller_meta.c: consumers, tags, policies, accounts */
-void lead_meta(struct call *call);
-void read_meta(struct call *call);
-bool meta_known(const struct call *call); /* this node's map has what a read asks about */
-struct tag_infos { Sluice__Tag *infos, **list; };
-void tags_fill(struct tag_infos *x, const struct map_resource *r, size_t *n, Sluice__Tag ***list); /* points into the map; tags_free() */
-void tags_free(struct tag_infos *x);
-struct map_tag *entry_tags(Sluice__Tag *const *tags, size_t n); /* malloc'ed, the texts are the message's */
-void entry_take_tags(struct controller_entry *e, Sluice__Tag *const *tags, size_t n);
-/* controller_keys.c */
-void lead_keys(struct call *call);
-void read_keys(struct call *call);
-bool keys_known(const struct call *call);
-void lead_encryption(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
-/* 0: the cluster has its own key; NOT_READY: it is being made; KEY_UNAVAILABLE: it cannot be made, and why. */
-int controller_keys_missing(struct controller *c, const char **why);
-/* controller_access.c */
-void lead_access(struct call *call);
-void read_access(struct call *call);
-bool access_known(const struct call *call);
-/* controller_jobs.c */
-void lead_job(struct call *call);
-int check_job(struct call *call, const Sluice__JobChange *m, const char **why);
-/* controller_jobs_read.c */
-void read_jobs(struct call *call); /* JOB_LIST, JOB_TASK, CONNECTION_LIST */
-bool jobs_known(const struct call *call);
-bool jobs_one(const struct call *call); /* JOB_LIST asks for one by its name */
-void job_full_name(Sluice__JobKind kind, const char *name, char out[JOB_FULL_NAME_MAX + 1]);
-/* Makes it an answer: what is sealed comes out in the open (secrets), or not at all. 0, or why it cannot be opened. */
-int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job, bool secrets);
-/* Like job_show(), but removes the settings and tags unless the caller may describe the job. */
-void job_show_permitted(const struct call *call, const struct access_object *o,
-                        Sluice__JobInfo *job, bool secrets);
-/* The first job of the account that `is`, and is not being deleted. NULL: there is none. */
-const struct access_object *job_first(const struct cluster_map *map, const char *account,
-                                      bool (*is)(const void *what, const struct access_object *o,
-                                                 Sluice__JobInfo *job),
-                                      const void *what);
-/* The function that the job calls is there, and the caller may call it: 0, or NOT_FOUND or DENIED with the reason. */
-int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job,
-                 char why[ERR_MAX]);
-/* controller_columns.c: of streams: declared by STREAM_UPDATE. */
-int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **why);
-void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
-Sluice__StreamColumns *stream_columns_read(const struct map_stream *s); /* to be freed; NULL: none were declared */
-/* controller_jobs_needs.c: connections, streams, functions and the like are there, and the caller may use them: 0, or a code and the reason. */
-/* pending: a connection that is stored together with the job; may be NULL. */
-int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
-                const struct access_object *pending, char why[ERR_MAX]);
-/* controller_connections.c */
-void lead_connection(struct call *call);
-void read_connections(struct call *call);
-bool connection_known(const struct call *call);
-int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **why);
-/* The connection of that name, or the default of the kind if it is "". NULL: there is none. */
-const struct access_object *connection_find(const struct cluster_map *map, const char *account, const char *name, Sluice__Connection__Kind kind);
-/* Like connection_find(), but a job that was created when there was only one connection of the kind
- * keeps it when others are added. */
-struct job_need;
-const struct access_object *connection_find_for_job(const struct cluster_map *map,
-                                                    const char *account, const Sluice__JobInfo *job,
-                                                    const struct job_need *need);
-/* What its secret is bound to. */
-enum { CONNECTION_CONTEXT_MAX = 12 + 1 + ACCESS_NAME_MAX + 1 };
-struct crypt_bytes connection_context(const char *account, const char *name, char out[CONNECTION_CONTEXT_MAX]);
-/* As others may see it; with its secret opened if `ring` is not NULL: 0 or a code then. sluice__connection__free_unpacked(); the secret is to be wiped first. */
-Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
-                                     int *code);
-/* Returns true if the job uses the connection, by its name or as the default. */
-bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
-                           Sluice__JobInfo *job);
-/* Returns the first job other than `except` that uses the connection, or NULL. */
-const struct access_object *connection_first_user(const struct cluster_map *map,
-                                                  const struct access_object *connection,
-                                                  const struct access_object *except);
-/* Fills in the entry that stores `wanted`, and *body, which the caller frees. With `update`, the
- * stored secret and CA certificates are kept if the address is the same. Otherwise nothing of a
- * stored connection is kept. Returns 0, or an error with a reason in `err`. */
-int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
-                             bool update, struct controller_entry *e, uint8_t **body,
-                             char err[ERR_MAX]);
-/* reconciler_jobs.c */
-void reconcile_jobs(struct controller *c, const struct cluster_map *map);
-/* Names and places the stream that `e` creates, with at most e->replicas, and proposes it. */
-void reconciler_create_hidden(struct controller *c, const char *account, const char *name,
-                              struct controller_entry *e);
-void reconciler_delete_hidden(struct controller *c, const struct map_stream *s);
-/* reconciler_compaction.c */
-void reconcile_compaction(struct controller *c, const struct cluster_map *map);
-/* The hidden streams of a job: "@delivery:logs", and ">logs" if it has records (job_has_records()). */
-enum { JOB_STREAMS = 2 };
-unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1]);
-
-/* controller_reshard.c */
-void lead_reshard(struct call *call);
-/* Completes a RESHARD_BEGIN: where the children go. False: too few usable nodes. e->placement is malloc'ed in any case. */
-bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e, struct placement_node *nodes, unsigned n_nodes);
 /* The nodes as placement sees them. up_only: only those that report. Returns how many are usable. */
 unsigned controller_placement(struct controller *c, struct placement_node *out, bool up_only);
+/* Fills in e->replicas and e->placement, which the caller frees. Returns false if no node takes
+ * replicas. Nodes that are down count only if too few are up. */
+bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e);
 
 /* controller_describe.c */
 void call_describe(struct call *call, const struct map_stream *s, uint8_t kind);
@@ -454,21 +354,6 @@ struct node_infos {
 };
 void controller_fill_stream(Sluice__StreamInfo *info, const struct cluster_map *map, const struct map_stream *s); /* without shards and tags; points into the map */
 void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x); /* points into the map */
-
-/* controller_load.c */
-void call_load(struct call *call);
-
-/* controller_usage.c */
-void controller_usage_tick(struct controller *c);
-void controller_usage_take(struct controller *c, uint64_t correlation, const void *message, size_t len, control_reply reply, void *arg); /* a USAGE_REPORT, on the leader */
-/* controller_history.c */
-void controller_history_tick(struct controller *c);
-void controller_history_close(struct controller *c);
-void controller_history_handle_report(struct controller *c, uint64_t correlation, const void *message, size_t len, control_reply reply, void *arg); /* a CHRONICLE_REPORT, on the leader */
-/* controller_history_read.c */
-void call_metrics(struct call *call);
-/* controller_usage_read.c */
-void call_usage(struct call *call);
 
 /* controller_status.c */
 void call_status(struct call *call);
@@ -503,53 +388,5 @@ bool reconciler_order(struct controller *c, struct actual_group *a, int kind, ui
 int controller_order(struct controller *c, uint32_t leader_node, uint64_t group, int kind, uint64_t raft_id, void (*done)(void *arg, int code), void *arg);
 /* Gives the controller's leadership to that voter. False: not now. */
 bool controller_hand_over(struct controller *c, uint64_t raft_id);
-/* reconciler_fitness.c */
-void fitness_judge(struct controller *c);                      /* looks at what the nodes reported */
-bool unfit_to_lead(const struct controller *c, uint32_t node); /* its keys are closed, or its disk is slow or full, or was a moment ago */
-void fitness_move_controller(struct controller *c, const struct cluster_map *map, const struct group_peer *peers, unsigned n_peers);
-/* reconciler_drain.c */
-bool node_takes_replicas(const struct controller *c, const struct map_node *n);
-/* Returns how many replicas a draining node still has. why: what the drain waits for, and what helps; "": nothing. On the leader. */
-unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
-                    char why[ERR_MAX]);
-/* reconciler_reshard.c: one step for each split or merge of the stream, and for what has expired. */
-void reconcile_reshards(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes);
-/* reconciler_scaling.c: splits and merges of a stream on demand, by its load. */
-void reconcile_scaling(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes);
-/* The setting scaling-border: shards are split in the middle of their range, not where their load halves. */
-bool scaling_at_middle(const struct controller *c);
-/* What is known of an open shard now. */
-void scaling_look_at(const struct controller *c, const struct map_shard *s, struct scaling_shard *out);
-/* What the plan goes by, and the plan. False: the stream is not on demand. in->shards is malloc'ed. */
-bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in, struct scaling_plan *plan);
-/* The controller's reports: heat in messages. */
-void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys, Sluice__HotKey **list); /* points into h */
-void heat_take(const Sluice__ShardHeat *m, struct replica_heat *h);
-/* reconciler_keys.c */
-void controller_keys_step(struct controller *c);
-void reconcile_stream_key(struct controller *c, const struct cluster_map *map, const struct map_stream *s); /* its key has changed: is that known everywhere? */
-/* reconciler_access.c */
-void controller_access_step(struct controller *c);
-void policy_review_step(struct controller *c);
-void controller_access_close(struct controller *c);
-/* reconciler_balance.c: now and then moves a leadership or a replica to a node that has less to do. unwell: shards that lack a leader or replicas. */
-void reconcile_balance(struct controller *c, const struct cluster_map *map, unsigned unwell);
-void balance_ask(struct controller *c); /* begins at once, also if the setting rebalance is false, and goes on until all is even */
-struct balance_view {
-    const struct cluster_map *map; /* borrowed */
-    struct balance_node nodes[NODES_MAX];
-    struct balance_shard *shards;  /* malloc'ed */
-    struct balance_input in;       /* points into the view */
-    struct balance_state state;
-};
-void balance_look(struct controller *c, const struct cluster_map *map, unsigned unwell, struct balance_view *v);
-/* controller_backup.c, controller_restore.c */
-void lead_backup(struct call *call);
-void lead_restore(struct call *call);
-/* controller_rebalance.c: REBALANCE, on the leader. */
-void call_rebalance(struct call *call);
-bool rebalance_looks(const void *message, size_t len); /* it changes nothing */
-/* reconciler_shard.c */
-void reconcile_shard(struct controller *c, const struct map_shard *s, struct placement_node *nodes, unsigned n_nodes);
 
 #endif

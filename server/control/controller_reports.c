@@ -4,6 +4,9 @@
  * what changed since the last report that arrived, unless it is complete. Sent at most each 200 ms when something changed, else each second as a sign of life.
  * A new leader knows nothing and asks for complete reports. */
 #include "server/control/controller_impl.h"
+#include "server/control/formation/formation.h"
+#include "server/control/streams/stream_events.h"
+#include "server/control/streams/streams.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +15,6 @@
 #include "proto/crc32c.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/control/formation/formation.h"
 #include "server/keys/keys.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };

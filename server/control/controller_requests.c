@@ -1,16 +1,19 @@
 /* What each control request does on the controller's leader. */
+#include "server/control/backup/backup.h"
 #include "server/control/controller_impl.h"
-#include "server/tiering/control/controller_store.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/formation/formation.h"
+#include "server/control/formation/replacement.h"
+#include "server/control/iam/iam.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/keys/keys.h"
+#include "server/control/placement/placement.h"
+#include "server/control/streams/streams.h"
+#include "server/tiering/control/store_control.h"
 
 #include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "server/control/iam/controller_iam.h"
-#include "server/control/streams/controller_logs.h"
-#include "server/control/formation/formation.h"
-#include "server/control/formation/replacement.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -74,6 +77,25 @@ unsigned controller_placement(struct controller *c, struct placement_node *out, 
         }
     }
     return usable;
+}
+
+bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
+{
+    struct placement_node nodes[NODES_MAX];
+    unsigned usable = controller_placement(c, nodes, true);
+    if (usable < replicas) {
+        usable = controller_placement(c, nodes, false);
+    }
+    if (usable == 0) {
+        return false;
+    }
+    e->replicas = (uint32_t)min_u64(replicas, usable);
+    e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
+    for (uint32_t i = 0; i < e->shards; i++) {
+        placement_choose(nodes, c->map->n_nodes, e->replicas, (uint32_t)c->map->next_group + i,
+                         &e->placement[i * e->replicas]);
+    }
+    return true;
 }
 
 static void create_applied(struct call *call, const struct controller_result *r)

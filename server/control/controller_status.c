@@ -6,7 +6,8 @@
 
 #include "raft/links.h"
 #include "server/control/controller_impl.h"
-#include "server/tiering/control/controller_store.h"
+#include "server/control/placement/placement.h"
+#include "server/tiering/control/store_control.h"
 #include "server/state/usage_ledger.h"
 
 enum { FIRST_REPORT_MS = 2000 };

@@ -6,6 +6,12 @@
  * settings.controller_nodes and live nodes allow (odd), everybody else a standby. Streams: CREATING -> ACTIVE when every shard is led; DELETING -> gone.
  * Shards: reconciler_shard.c. Splits and merges: reconciler_reshard.c. Who has more to do than others: reconciler_balance.c. Keys: reconciler_keys.c. */
 #include "server/control/controller_impl.h"
+#include "server/control/formation/replacement.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/keys/keys.h"
+#include "server/control/placement/placement.h"
+#include "server/control/streams/stream_events.h"
+#include "server/control/streams/streams.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,8 +19,6 @@
 #include <string.h>
 
 #include "proto/util/err.h"
-#include "server/control/streams/controller_logs.h"
-#include "server/control/formation/replacement.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/tiering/shard/tier_impl.h"
+#include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
 /* ---- requests ---- */
@@ -113,32 +113,6 @@ void shard_trim(struct shard *s, struct request *r)
 
 /* ---- retention by size ---- */
 
-/* Subtracts the extents below `end` from *missing, newest first, and returns the first offset of
- * the one that brings it to 0. An extent that `end` cuts is not counted, nor is a page that has yet
- * to be loaded, so that too little is deleted rather than too much. */
-/* NOLINTNEXTLINE(misc-no-recursion): a page's level is below its parent's */
-static uint64_t keep_stored_bytes(struct shard *s, const struct object_ref *refs, uint32_t n,
-                                  uint64_t end, uint64_t *missing)
-{
-    for (uint32_t i = n; i-- > 0 && end > s->state.first; end = min_u64(end, refs[i].from)) {
-        const struct object_ref *ref = &refs[i];
-        uint64_t from = ref->from;
-        struct tier_object *page;
-        if (ref->to <= end && (ref->level == 0 || ref->bytes < *missing)) {
-            *missing -= min_u64(*missing, ref->bytes);
-        } else if (ref->level > 0 && from < end &&
-                   tier_cache_meta(s, ref, 0, NULL, &page) == TIER_READY) {
-            struct object_ref inner[MANIFEST_PAGE_REFS]; /* another load may evict the page */
-            memcpy(inner, page->refs, page->n * sizeof inner[0]);
-            from = keep_stored_bytes(s, inner, page->n, end, missing);
-        }
-        if (*missing == 0) {
-            return from;
-        }
-    }
-    return 0;
-}
-
 uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m)
 {
     const struct stream_settings *settings = &m->stream->settings;
@@ -157,7 +131,5 @@ uint64_t shard_oversize_to(struct shard *s, const struct map_shard *m)
         }
         return q.offset;
     }
-    const struct shard_manifest *manifest = &s->state.manifest;
-    uint64_t missing = limit - local;
-    return keep_stored_bytes(s, manifest->refs, manifest->n, manifest->released, &missing);
+    return tier_keep_bytes(s, limit - local);
 }

@@ -9,8 +9,9 @@
 
 #include "proto/log_group.h"
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/backup/backup.h"
+#include "server/control/keys/keys.h"
+#include "server/control/streams/streams.h"
 #include "server/keys/keys.h"
 
 /* soft limit: the last item, such as a stream with 50 consumers, may exceed it */

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "proto/log_group.h"
-#include "server/control/backup/controller_restore.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/backup/backup_impl.h"
+#include "server/control/streams/streams.h"
 
 enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
 
@@ -87,25 +87,6 @@ static void stream_entry_applied(struct call *call, const struct controller_resu
     } else {
         call_error(call, r->code, NULL);
     }
-}
-
-bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
-{
-    struct placement_node nodes[NODES_MAX];
-    unsigned usable = controller_placement(c, nodes, true);
-    if (usable < replicas) {
-        usable = controller_placement(c, nodes, false);
-    }
-    if (usable == 0) {
-        return false;
-    }
-    e->replicas = (uint32_t)min_u64(replicas, usable);
-    e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
-    for (uint32_t i = 0; i < e->shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, e->replicas, (uint32_t)c->map->next_group + i,
-                         &e->placement[i * e->replicas]);
-    }
-    return true;
 }
 
 /* Chooses the key by its id, because its alias may have been moved or deleted since. */

@@ -3,7 +3,8 @@
  * All rules are here: the log has but objects that take another's place (access/access_state.h). So one change after another is judged by what is there, and made: the next waits until the one
  * before is applied. */
 #include "proto/aws_partition.h"
-#include "server/control/controller_impl.h"
+#include "server/control/iam/iam_impl.h"
+#include "server/control/keys/keys.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -14,7 +15,6 @@
 #include "server/access/access.h"
 #include "server/access/administrator.h"
 #include "server/access/aws_policies.h"
-#include "server/control/iam/controller_iam.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 #include "server/state/freed_names.h"

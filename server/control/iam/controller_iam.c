@@ -1,5 +1,6 @@
-/* See controller_iam.h. */
-#include "server/control/iam/controller_iam.h"
+/* See iam_impl.h. */
+#include "server/control/iam/iam_impl.h"
+#include "server/control/keys/keys.h"
 
 #include <stdlib.h>
 

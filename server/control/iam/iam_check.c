@@ -1,8 +1,8 @@
-/* iam_check.c: validates an IamRequest on the node that received it; see controller_iam.h. */
+/* iam_check.c: validates an IamRequest on the node that received it; see iam_impl.h. */
 #include "proto/aws_partition.h"
 #include "proto/utf8.h"
 #include "server/access/iam_rights.h"
-#include "server/control/iam/controller_iam.h"
+#include "server/control/iam/iam_impl.h"
 
 enum {
     DESCRIPTION_MAX = 4000, /* bytes */

@@ -1,6 +1,6 @@
-/* iam_policies.c: changes of managed policies, and who uses them; see controller_iam.h. */
+/* iam_policies.c: changes of managed policies, and who uses them; see iam_impl.h. */
 #include "proto/unpack.h"
-#include "server/control/iam/controller_iam.h"
+#include "server/control/iam/iam_impl.h"
 
 /* ---- uses ---- */
 

@@ -1,11 +1,11 @@
-/* iam_read.c: the replies to IamRequests; see controller_iam.h.
+/* iam_read.c: the replies to IamRequests; see iam_impl.h.
  *
  * Each operation has its own permission, so a reply has only what AWS returns for it. */
 #include <jansson.h>
 
 #include "proto/crc32c.h"
 #include "server/access/aws_policies.h"
-#include "server/control/iam/controller_iam.h"
+#include "server/control/iam/iam_impl.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_BYTES = 2 << 20, KEY_SIZE = IAM_POLICY_NAME_MAX + 8 };
 

@@ -1,5 +1,5 @@
-/* iam_roles.c: changes of roles; see controller_iam.h. */
-#include "server/control/iam/controller_iam.h"
+/* iam_roles.c: changes of roles; see iam_impl.h. */
+#include "server/control/iam/iam_impl.h"
 
 enum { ROLES_MAX = 5000, ATTACHED_MAX = 20, INLINE_MAX = 100, INLINE_BYTES_MAX = 64 << 10 };
 

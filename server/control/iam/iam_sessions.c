@@ -1,9 +1,9 @@
-/* iam_sessions.c: AssumeRole; see controller_iam.h.
+/* iam_sessions.c: AssumeRole; see iam_impl.h.
  *
  * A session itself is not stored. Its policy is stored with the role, because a caller travels
  * with every request and must stay small. Sessions with equal policies share one entry. */
 #include "server/access/session_token.h"
-#include "server/control/iam/controller_iam.h"
+#include "server/control/iam/iam_impl.h"
 #include "server/keys/keys.h"
 
 enum {

@@ -6,7 +6,7 @@
 #include "proto/aws_partition.h"
 #include "proto/unpack.h"
 #include "server/access/managed_policy.h"
-#include "server/control/controller_impl.h"
+#include "server/control/iam/iam.h"
 #include "server/policy/policy.h"
 
 enum { INTERVAL_MS = 3600 * 1000, TICK_BYTES = 32 << 10 };

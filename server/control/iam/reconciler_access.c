@@ -6,7 +6,8 @@
  * Each is one entry, made from what the log says, so any leader may die at any step. The credentials are in a file before the log has them. Another leader may have been quicker with its own:
  * then this node deletes its file again. Later the last user who may administer cannot be taken away (controller_access.c). */
 #include "proto/aws_partition.h"
-#include "server/control/controller_impl.h"
+#include "server/control/iam/iam.h"
+#include "server/control/keys/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,10 @@
  * A secret is sealed with the cluster's own key, bound to the connection's name, before it enters
  * the log. It is decrypted only for a worker that acts for a job which uses the connection
  * (controller_jobs.c). */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/job_recipients.h"
+#include "server/control/jobs/jobs_impl.h"
+#include "server/control/jobs/own_connection.h"
+#include "server/control/keys/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +18,6 @@
 #include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/control/jobs/job_recipients.h"
-#include "server/control/jobs/own_connection.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 

@@ -4,7 +4,8 @@
 
 #include "proto/job_meters.h"
 #include "proto/unpack.h"
-#include "server/control/streams/controller_logs.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/streams/streams.h"
 #include "server/lane/lane.h"
 
 enum {

@@ -3,7 +3,12 @@
  * A job is one object in the job state (state/access_state.h). A change validates the current
  * object and proposes a replacement; if another change commits first, it is recomputed.
  * reconciler_jobs.c creates and deletes the jobs' hidden streams to match the objects. */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/job_binding.h"
+#include "server/control/jobs/job_recipients.h"
+#include "server/control/jobs/job_releases.h"
+#include "server/control/jobs/jobs_impl.h"
+#include "server/control/jobs/own_connection.h"
+#include "server/control/keys/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,10 +22,6 @@
 #include "proto/seqno.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/control/jobs/job_binding.h"
-#include "server/control/jobs/job_recipients.h"
-#include "server/control/jobs/job_releases.h"
-#include "server/control/jobs/own_connection.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"

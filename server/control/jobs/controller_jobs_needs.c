@@ -7,6 +7,7 @@
 #include "server/access/job_role.h"
 #include "server/access/job_state_rights.h"
 #include "server/control/jobs/job_connections.h"
+#include "server/control/jobs/jobs_impl.h"
 
 struct job_validation {
     const struct call *call;

@@ -1,5 +1,8 @@
 /* controller_jobs_read.c: lists and describes jobs, and gives workers their tasks. */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/job_binding.h"
+#include "server/control/jobs/job_connections.h"
+#include "server/control/jobs/job_releases.h"
+#include "server/control/jobs/jobs_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +12,6 @@
 #include "proto/jobs/releases.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
-#include "server/control/jobs/job_binding.h"
-#include "server/control/jobs/job_connections.h"
-#include "server/control/jobs/job_releases.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"

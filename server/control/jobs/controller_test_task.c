@@ -1,11 +1,11 @@
 /* controller_test_task.c: collects what a worker needs to test a connection or a delivery. */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/job_connections.h"
+#include "server/control/jobs/jobs.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/util/err.h"
-#include "server/control/jobs/job_connections.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 

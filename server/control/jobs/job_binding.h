@@ -5,7 +5,7 @@
 
 #include "server/access/job_role.h"
 #include "server/access/session_token.h"
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs_impl.h"
 
 /* Storage for the parts of a job that job_binding_apply() sets. */
 struct job_binding {

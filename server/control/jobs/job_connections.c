@@ -1,9 +1,10 @@
 /* See job_connections.h. */
+#include "server/control/jobs/job_binding.h"
 #include "server/control/jobs/job_connections.h"
+#include "server/control/jobs/jobs_impl.h"
 
 #include "proto/jobs/destination.h"
 #include "proto/util/err.h"
-#include "server/control/jobs/job_binding.h"
 #include "server/state/access_state.h"
 
 #define USE "sluice:UseConnection"

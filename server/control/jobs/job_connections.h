@@ -7,7 +7,7 @@
 #define SLUICE_JOB_CONNECTIONS_H
 
 #include "proto/util/err.h"
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs_impl.h"
 
 /* v[i] is the connection for entry i of job_needs(). */
 struct job_connections {

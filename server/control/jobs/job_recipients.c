@@ -1,5 +1,6 @@
 /* See job_recipients.h. */
 #include "server/control/jobs/job_recipients.h"
+#include "server/control/jobs/jobs_impl.h"
 
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"

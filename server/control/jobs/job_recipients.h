@@ -6,7 +6,7 @@
 #ifndef SLUICE_CONTROL_JOB_RECIPIENTS_H
 #define SLUICE_CONTROL_JOB_RECIPIENTS_H
 
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs_impl.h"
 
 /* `function` is the function as it will be stored. */
 int job_recipients_check_function(const struct call *call, const char *account,

@@ -1,5 +1,6 @@
 /* job_releases.c: see job_releases.h. */
 #include "server/control/jobs/job_releases.h"
+#include "server/control/jobs/jobs_impl.h"
 
 #include <inttypes.h>
 #include <stdio.h>

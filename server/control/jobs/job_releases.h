@@ -5,7 +5,7 @@
 #ifndef SLUICE_CONTROL_JOB_RELEASES_H
 #define SLUICE_CONTROL_JOB_RELEASES_H
 
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs_impl.h"
 
 /* Applies a change from PUBLISH to MOVE_CODE, or the publishing part of CODE, to an unpacked
  * job. */

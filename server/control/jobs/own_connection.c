@@ -1,4 +1,5 @@
 /* See own_connection.h. */
+#include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
 
 #include "proto/crc32c.h"

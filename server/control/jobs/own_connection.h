@@ -10,7 +10,7 @@
 #define SLUICE_OWN_CONNECTION_H
 
 #include "proto/util/err.h"
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection_name.h"
 
 /* A prepared change of a delivery's own connection. Must be zeroed before use. */

@@ -7,15 +7,16 @@
  *
  * Each step is one entry that follows from the replicated state, so the leader may fail at any
  * point. */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/job_releases.h"
+#include "server/control/jobs/jobs_impl.h"
+#include "server/control/jobs/own_connection.h"
+#include "server/control/keys/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/unpack.h"
-#include "server/control/jobs/job_releases.h"
-#include "server/control/jobs/own_connection.h"
 #include "server/state/access_state.h"
 
 enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };

@@ -1,5 +1,6 @@
 /* Requests about keys: what they do on the leader, answers from this node's own map, and which key seals a stream. */
-#include "server/control/controller_impl.h"
+#include "server/control/keys/keys.h"
+#include "server/control/streams/streams.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 

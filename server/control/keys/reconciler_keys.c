@@ -7,7 +7,7 @@
  *   the day of a key has come               it is destroyed; or its imported material is dropped; or it gets its next material. By the clocks of a majority (clocks.h): nobody can undo it
  *
  * Secrets are made and sealed on this node (keys/keys.h), so its vault must be open. If it is not, another node that can open the root is asked to lead. */
-#include "server/control/controller_impl.h"
+#include "server/control/keys/keys.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
+#include "server/control/metrics/metrics.h"
 #include "server/lane/meters.h"
 
 enum {

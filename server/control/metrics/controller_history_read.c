@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
+#include "server/control/metrics/metrics.h"
 
 enum {
     QUERIES_MAX = 500,

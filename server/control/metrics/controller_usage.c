@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
+#include "server/control/metrics/metrics.h"
 #include "server/state/usage_ledger.h"
 
 enum { REPORT_INTERVAL_MS = 60000, REPORT_INTERVAL_MIN_MS = 500, REPORT_TIMEOUT_MS = 2000 };

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
+#include "server/control/placement/placement_impl.h"
 
 enum {
     REPLY_MOVES_MAX = 50, /* maximum number of moves in a reply */

@@ -11,7 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/control/controller_impl.h"
+#include "server/control/placement/placement_impl.h"
+#include "server/control/streams/stream_events.h"
 
 enum {
     /* time between rounds; the setting test_balance_ms overrides this and the next two */

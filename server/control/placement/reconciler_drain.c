@@ -1,7 +1,7 @@
 /* Why a drain has not finished. If there are several causes, the first one in this order is
  * reported: too few other nodes for the replicas; a target node is down; its disk is full; a shard
  * has no leader; a copy is still in progress. */
-#include "server/control/controller_impl.h"
+#include "server/control/placement/placement.h"
 
 #include "proto/util/err.h"
 

@@ -7,7 +7,7 @@
  * quicker disks, and for DISK_GRACE_MS after it was last seen slow none comes back. If all disks are slow nothing is moved: it would not help.
  * A leader whose disk is full refuses all records, which is worse than any slowness: its leaderships go too, unless the others' disks are full as well. Beside
  * full disks none is slow: better slowly than not at all. */
-#include "server/control/controller_impl.h"
+#include "server/control/placement/placement_impl.h"
 #include "server/log.h"
 
 enum { DISK_SLOW_MS = 50, DISK_SLOW_TIMES = 4, DISK_GRACE_MS = 30000, CAUGHT_UP_ENTRIES = 256 };

@@ -6,7 +6,7 @@
  *      away from a node that is unfit at once (reconciler_fitness.c)
  * A node deletes a replica that the map does not have. So the map keeps each that may have acknowledged records, also on a dead node, until as many others vote as the
  * stream has replicas (rule F44): a second disk may be lost meanwhile, and a dead node may come back. */
-#include "server/control/controller_impl.h"
+#include "server/control/placement/placement_impl.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* controller_columns.c: the declared columns of a stream, which SQL queries use. */
-#include "server/control/controller_impl.h"
+#include "server/control/streams/streams.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/control/controller_impl.h"
+#include "server/control/streams/streams.h"
 
 void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys,
                      Sluice__HotKey **list)

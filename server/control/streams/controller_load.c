@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "proto/unpack.h"
-#include "server/control/controller_impl.h"
+#include "server/control/streams/stream_events.h"
+#include "server/control/streams/streams_impl.h"
 
 /* A StreamLoadReply together with the storage that it points to. */
 struct stream_load_reply {

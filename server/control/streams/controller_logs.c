@@ -2,14 +2,15 @@
  *
  * Each change is one ordinary entry about the stream of events. The reconciler adds and removes the
  * index. A group is created only after an earlier group's index has been removed. */
-#include "server/control/streams/controller_logs.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/keys/keys.h"
+#include "server/control/streams/streams.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/unpack.h"
 #include "server/access/log_rights.h"
-#include "server/control/backup/controller_restore.h"
 #include "server/state/key_state.h"
 #include "server/state/map_log_group.h"
 

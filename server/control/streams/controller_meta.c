@@ -1,5 +1,6 @@
 /* Consumers, tags, policies, accounts: what requests about them do on the leader, and answers from this node's own map. */
-#include "server/control/controller_impl.h"
+#include "server/control/keys/keys.h"
+#include "server/control/streams/streams.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 

@@ -1,6 +1,5 @@
 /* Requests to split, to merge, and for another number of shards: what is wrong with them is said here, before anything is proposed; the machine checks again. */
-#include "server/control/controller_impl.h"
-#include "server/control/streams/controller_topics.h"
+#include "server/control/streams/streams_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>

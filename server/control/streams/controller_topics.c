@@ -1,5 +1,5 @@
-/* controller_topics.c: requests about topic settings and partitions; see controller_topics.h. */
-#include "server/control/streams/controller_topics.h"
+/* controller_topics.c: requests about topic settings and partitions; see streams.h. */
+#include "server/control/streams/streams.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,8 @@
 /* Creates the compacted copy of each compacted stream, keeps its key equal to the stream's, and
  * deletes it after the stream. A copy outlives a change of the cleanup policy, because it still
  * holds records. server/kafka/compaction/ writes it. */
-#include "server/control/controller_impl.h"
+#include "server/control/jobs/jobs.h"
+#include "server/control/streams/streams.h"
 #include "server/state/key_state.h"
 #include "server/state/map_compaction.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/control/streams/controller_topics.h"
+#include "server/control/streams/streams_impl.h"
 #include "server/state/map_partitions.h"
 #include "server/state/partition_chains.h"
 

@@ -5,13 +5,12 @@
  *   decided     a parent says that it is closed -> ENDED; a child says that it is open -> OPENED. Never back (rule F29), however long it takes
  *   target      what can begin on the way to the wanted number of shards -> BEGIN
  *   closed      the shard says that nothing is left that its retention keeps -> GONE */
-#include "server/control/controller_impl.h"
+#include "server/control/streams/streams_impl.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "raft/links.h"
-#include "server/control/streams/controller_topics.h"
 #include "server/state/reshard_plan.h"
 
 enum { PATIENCE_MS = 10000, DEAD_MS = 5000, IMPATIENCE_MS = 1000, BEGINS_MAX = 16 };

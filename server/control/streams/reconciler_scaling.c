@@ -9,7 +9,8 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/control/controller_impl.h"
+#include "server/control/streams/stream_events.h"
+#include "server/control/streams/streams_impl.h"
 
 enum {
     DAY_MS = 86400000,

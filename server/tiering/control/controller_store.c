@@ -1,6 +1,6 @@
 /* controller_store.c: follows the object store's configuration, runs the leader's periodic work,
  * and marks the nodes that are short of disk space. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>

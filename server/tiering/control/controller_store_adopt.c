@@ -1,6 +1,6 @@
 /* controller_store_adopt.c: adapts a backup to this cluster, proposes it as an ADOPT entry, and
  * describes the result. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* controller_store_capture.c: both ends of STORE_CAPTURE, by which the leader has a node write its
  * tails. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* controller_store_catalog.c: decides which sections a state object locates. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 #include "server/state/deleted_principals.h"
 #include "server/state/map_compaction.h"
 

@@ -1,6 +1,7 @@
 /* controller_store_change.c: STORE_CHANGE on the controller's leader. Changes are made one at a
  * time, and each replaces the whole configuration. */
-#include "server/tiering/control/controller_store.h"
+#include "server/control/jobs/jobs.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * Every step begins with a listing of the claims, so a new leader needs no state. Depending on the
  * listing, the leader fences the cluster, writes the newest claim, deletes its older claims, or
  * commits a new token. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* controller_store_probe.c: STORE_PROBE from another node. This node tests a store that is about to
  * be set, or reports the local and stored bytes of the shards that it leads. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
 

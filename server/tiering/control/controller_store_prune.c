@@ -1,6 +1,6 @@
 /* controller_store_prune.c: after a round is committed, deletes the older states (T10) and the
  * tails that no restore needs (T6). */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
 

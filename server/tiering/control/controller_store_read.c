@@ -1,6 +1,6 @@
 /* controller_store_read.c: STORE_DESCRIBE. The byte counts come from the shards' leaders at the
  * time of the request, so they add nothing to the nodes' periodic reports. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,8 @@
  *
  * For a whole cluster it reads the newest state, claims the store once the state has decrypted,
  * and reads the newest state again: the former owner deletes nothing that this one needs (T11). */
-#include "server/tiering/control/controller_store.h"
+#include "server/control/keys/keys.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
 #include <stdlib.h>

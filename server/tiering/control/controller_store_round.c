@@ -2,7 +2,7 @@
  *
  * A round captures the applications, then the streams, and then writes a state object that locates
  * what was captured. Committing the state's name ends it. See server/tiering/README.md. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
  * SET: write the marker and check that the prefix is unused (first time only), check the claims,
  * probe the store here, let every other live node probe it, read what one of them wrote, and delete
  * the probes' objects. TAKE_OVER only lists the claims, to find the next owner number. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
 #include <inttypes.h>

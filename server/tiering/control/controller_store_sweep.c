@@ -4,7 +4,7 @@
  * A sweep runs once an hour. It deletes the objects of the tombstones that are due, scans extents/
  * for streams and shards that the map lacks, and commits the new list of tombstones. Only a later
  * sweep acts on a new tombstone, so a deposed leader's stale map deletes nothing. */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -87,6 +87,9 @@ enum tier_status tier_find_time(struct shard *s, uint64_t time_ms, struct tier_w
 /* Returns an offset below which all records are older than `time_ms`. Among released records it is
  * the start of an extent, and can be lower until a later call finds the manifest's pages cached. */
 uint64_t tier_older_than(struct shard *s, uint64_t time_ms);
+/* Returns the highest offset that is known to have at least `bytes` of released records after it,
+ * or 0. It can be lower until a later call finds the manifest's pages cached. */
+uint64_t tier_keep_bytes(struct shard *s, uint64_t bytes);
 /* Returns true if a follower lacks the record before `offset` although its state has not released
  * it. After a restart its journal can be trimmed beyond the entries that it has applied, and it
  * cannot know yet whether those records have expired or are in the store (T3). */

@@ -4,7 +4,7 @@
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #define node_up controller_node_up /* the fixture has a function of this name */
-#include "server/tiering/control/controller_store.h"
+#include "server/tiering/control/store_control_impl.h"
 #undef node_up
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"

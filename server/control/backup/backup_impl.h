@@ -1,10 +1,10 @@
-/* controller_restore.h: declarations shared by controller_restore.c and
+/* backup_impl.h: declarations shared by controller_restore.c and
  * controller_restore_stream.c. */
-#ifndef SLUICE_CONTROLLER_RESTORE_H
-#define SLUICE_CONTROLLER_RESTORE_H
+#ifndef SLUICE_CONTROL_BACKUP_IMPL_H
+#define SLUICE_CONTROL_BACKUP_IMPL_H
 
 #include "proto/util/err.h"
-#include "server/control/controller_impl.h"
+#include "server/control/backup/backup.h"
 
 /* One step of a RESTORE request on the controller's leader. */
 struct restore {
@@ -24,9 +24,5 @@ int restore_check_policy(struct restore *x, const char *policy);
  * old_own_key: id of the own key of the backup's cluster. Returns 0, or a code and sets x->why;
  * the caller then replies. */
 int restore_stream(struct restore *x, const uint8_t old_own_key[16]);
-
-/* Fills in e->replicas and e->placement, which the caller frees. Returns false if no node takes
- * replicas. Nodes that are down count only if too few are up. */
-bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e);
 
 #endif

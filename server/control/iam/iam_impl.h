@@ -1,4 +1,4 @@
-/* controller_iam.h: requests about roles and managed policies (IamRequest).
+/* iam_impl.h: requests about roles and managed policies (IamRequest).
  *
  *   controller_iam.c   the course of a request, and shared helpers
  *   iam_check.c        validation that needs no state
@@ -9,16 +9,12 @@
  *
  * Every change replaces one object of the access state. Only a confirmed leader replies to reads,
  * because Terraform forgets a resource that is reported as missing. */
-#ifndef SLUICE_CONTROL_CONTROLLER_IAM_H
-#define SLUICE_CONTROL_CONTROLLER_IAM_H
+#ifndef SLUICE_CONTROL_IAM_IMPL_H
+#define SLUICE_CONTROL_IAM_IMPL_H
 
 #include "server/access/managed_policy.h"
 #include "server/aws/arena.h"
-#include "server/control/controller_impl.h"
-
-int iam_check_request(struct call *call, const Sluice__IamRequest *m, const char **err);
-void iam_lead_change(struct call *call);
-void iam_serve_read(struct call *call);
+#include "server/control/iam/iam.h"
 
 /* Returns 0, or IN_USE if a user, private endpoint or role has the policy. */
 int iam_check_policy_unused(const struct access_state *s, const char *account, const char *policy,
@@ -59,8 +55,6 @@ void *iam_insert(struct iam_context *x, const void *array, size_t *n, size_t at,
 void iam_remove(void *array, size_t *n, size_t at);
 /* Adds a key to a sorted list, or replaces its value. */
 void iam_set_pair(struct iam_context *x, Sluice__Tag ***pairs, size_t *n, char *key, char *value);
-/* Returns the position of a key, or n. */
-size_t iam_find_pair(Sluice__Tag *const *pairs, size_t n, const char *key);
 /* Returns a random id that is not 0. */
 uint64_t iam_make_id(struct iam_context *x);
 

@@ -1,10 +1,8 @@
-/* controller_store.h: the controller's part of the object store (server/tiering/README.md). Nothing
- * here waits for the store: requests are asynchronous, and are cancelled when the node stops
- * leading or shuts down (T7). */
-#ifndef SLUICE_CONTROLLER_STORE_H
-#define SLUICE_CONTROLLER_STORE_H
+/* Declarations that the files of this directory share. */
+#ifndef SLUICE_STORE_CONTROL_IMPL_H
+#define SLUICE_STORE_CONTROL_IMPL_H
 
-#include "server/control/controller_impl.h"
+#include "server/tiering/control/store_control.h"
 #include "server/tiering/store/backup_state.h"
 #include "server/tiering/store/store_config.h"
 #include "server/tiering/store/store_upload.h"
@@ -81,11 +79,6 @@ struct store_control {
 };
 
 /* ---- controller_store.c ---- */
-void controller_store_open(struct controller *c);
-void controller_store_tick(struct controller *c);
-/* Ends all work. Call it after calls_close(). */
-void controller_store_close(struct controller *c);
-void controller_store_free(struct controller *c);
 /* Returns the newest configuration, which is valid in this turn, or NULL if there is none. */
 const Sluice__StoreConfig *store_control_config(struct controller *c);
 /* Returns the interval of the claims, 5 scaled minutes. */
@@ -103,8 +96,6 @@ bool store_control_propose(struct controller *c, const char *name, const void *b
                            propose_done done);
 
 /* ---- controller_store_change.c: STORE_CHANGE ---- */
-int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err);
-void lead_store_change(struct call *call);
 /* Returns why a URL and a connection's name are invalid, or NULL. */
 const char *store_check_location(const char *url, const char *connection);
 /* Returns the S3 connection with its secret, if the caller may use it. Otherwise returns NULL,
@@ -130,8 +121,6 @@ void store_setup_tick(struct controller *c);
 void store_setup_cancel(struct controller *c);
 
 /* ---- controller_store_probe.c: STORE_PROBE, on any node ---- */
-void controller_store_handle_probe(struct controller *c, uint64_t correlation, const void *message,
-                                   size_t len, control_reply reply, void *arg);
 /* Ends the probes that have timed out, or all of them if the controller is closing. */
 void store_probes_expire(struct controller *c);
 /* Collects the bytes of the shards that this node leads. `done` is called later, exactly once. */
@@ -140,9 +129,6 @@ void store_collect_status(struct controller *c,
                           void *arg);
 
 /* ---- controller_store_read.c: STORE_DESCRIBE ---- */
-void read_store(struct call *call);
-/* Returns true if the store needs an operator, and writes a line for the cluster's status. */
-bool store_status_note(struct controller *c, char note[ERR_MAX]);
 /* Replies with the configuration and state alone. */
 void store_reply_changed(struct call *call);
 
@@ -173,9 +159,6 @@ void store_prune_start(struct controller *c);
 /* Returns true if store_round_add_captured() will be called later. */
 bool store_capture_ask(struct controller *c, uint32_t node, const struct capture_request *r,
                        uint64_t attempt);
-void controller_store_handle_capture(struct controller *c, uint64_t correlation,
-                                     const void *message, size_t len, control_reply reply,
-                                     void *arg);
 
 /* ---- controller_store_catalog.c: on the leader ---- */
 /* Returns true if the round has captured every shard. Otherwise it sets `reason` if that is "". */
@@ -192,8 +175,6 @@ const struct map_stream *store_catalog_deleted_copy(struct controller *c,
                                                     const struct map_stream *source);
 
 /* ---- controller_store_restore.c, controller_store_adopt.c: STORE_RESTORE ---- */
-int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err);
-void lead_store_restore(struct call *call);
 void store_restore_tick(struct controller *c);
 void store_restore_cancel(struct controller *c);
 

@@ -1,0 +1,33 @@
+/* Identity and access management: users, access keys, policies and roles. */
+#ifndef SLUICE_CONTROL_IAM_H
+#define SLUICE_CONTROL_IAM_H
+
+#include "server/control/controller_impl.h"
+
+/* ---- users, access keys and their policies ---- */
+
+/* Handles a change, on the leader. */
+void lead_access(struct call *call);
+/* Replies from this node's map. */
+void read_access(struct call *call);
+/* Returns true if this node's map has the object that a read names. */
+bool access_known(const struct call *call);
+
+/* ---- roles and managed policies (IamRequest) ---- */
+
+/* Validates a request without any state. Returns 0, or an error code and *err. */
+int iam_check_request(struct call *call, const Sluice__IamRequest *m, const char **err);
+void iam_lead_change(struct call *call);
+void iam_serve_read(struct call *call);
+/* Returns the position of a key, or n. */
+size_t iam_find_pair(Sluice__Tag *const *pairs, size_t n, const char *key);
+
+/* ---- the leader's periodic work ---- */
+
+/* Creates the first administrator if the cluster needs one. */
+void controller_access_step(struct controller *c);
+void controller_access_close(struct controller *c);
+/* Logs the stored policies that this version would refuse. */
+void policy_review_step(struct controller *c);
+
+#endif

@@ -1,0 +1,23 @@
+/* The usage ledger and the metric history: each node's reports, and requests that read them. */
+#ifndef SLUICE_CONTROL_METRICS_H
+#define SLUICE_CONTROL_METRICS_H
+
+#include "server/control/controller_impl.h"
+
+/* These send this node's next report when it is due. */
+void controller_usage_tick(struct controller *c);
+void controller_history_tick(struct controller *c);
+void controller_history_close(struct controller *c);
+
+/* These handle a USAGE_REPORT and a report for the metric history, on the leader. */
+void controller_usage_take(struct controller *c, uint64_t correlation, const void *message,
+                           size_t len, control_reply reply, void *arg);
+void controller_history_handle_report(struct controller *c, uint64_t correlation,
+                                      const void *message, size_t len, control_reply reply,
+                                      void *arg);
+
+/* These serve USAGE and METRICS from this node's state. */
+void call_usage(struct call *call);
+void call_metrics(struct call *call);
+
+#endif

@@ -1,0 +1,84 @@
+/* Streams: their metadata, splits and merges, scaling, Kafka partitions and log groups.
+ *
+ * A check_*() function validates a request on the node that received it, and returns 0, or an error code and *err. A lead_*() function handles a change on the leader. A read_*() function replies from this node's map. */
+#ifndef SLUICE_CONTROL_STREAMS_H
+#define SLUICE_CONTROL_STREAMS_H
+
+#include "server/control/controller_impl.h"
+
+/* ---- consumers, tags, policies and accounts ---- */
+
+void lead_meta(struct call *call);
+void read_meta(struct call *call);
+/* Returns true if this node's map has the object that a read names. */
+bool meta_known(const struct call *call);
+
+struct tag_infos {
+    Sluice__Tag *infos, **list;
+};
+/* Lists a resource's tags for a reply. They point into the map and `x`; call tags_free(). */
+void tags_fill(struct tag_infos *x, const struct map_resource *r, size_t *n, Sluice__Tag ***list);
+void tags_free(struct tag_infos *x);
+/* Returns an array that the caller frees. Its strings point into the message. */
+struct map_tag *entry_tags(Sluice__Tag *const *tags, size_t n);
+void entry_take_tags(struct controller_entry *e, Sluice__Tag *const *tags, size_t n);
+
+/* ---- declared columns ---- */
+
+int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **err);
+void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
+/* Returns a message that the caller frees, or NULL if the stream declares no columns. */
+Sluice__StreamColumns *stream_columns_read(const struct map_stream *s);
+
+/* ---- splits, merges and load ---- */
+
+void lead_reshard(struct call *call);
+/* Takes one step for each split or merge of the stream, and removes its expired shards. */
+void reconcile_reshards(struct controller *c, const struct map_stream *s,
+                        struct placement_node *nodes, unsigned n_nodes);
+/* Splits and merges the shards of an on-demand stream by their load. */
+void reconcile_scaling(struct controller *c, const struct map_stream *s,
+                       struct placement_node *nodes, unsigned n_nodes);
+/* Serves STREAM_LOAD. */
+void call_load(struct call *call);
+/* Converts a shard's write load to a message, which points into `h`, and back. */
+void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys,
+                     Sluice__HotKey **list);
+void heat_take(const Sluice__ShardHeat *m, struct replica_heat *h);
+
+/* ---- Kafka topics ---- */
+
+/* Validates a request's topic settings with its retention_hours. Returns 0, or an error code and
+ * *err. */
+int topic_settings_check(const Sluice__TopicSettings *t, uint32_t hours, const char **err);
+/* Converts validated settings, which may be NULL. The result points into the message, and needs
+ * topic_change_deinit(). */
+struct topic_change topic_change_from_message(const Sluice__TopicSettings *t);
+/* Describes a stream's settings. They point into the map and `configs`; call tags_free(). */
+void topic_settings_describe(Sluice__TopicSettings *out, struct tag_infos *configs,
+                             const struct map_stream *s);
+
+/* Returns the stream that a request names, or NULL. An id that is not empty must match, too. */
+const struct map_stream *controller_find_stream(struct controller *c, const char *account,
+                                                const char *name, ProtobufCBinaryData id);
+
+/* Returns true if lead_partitions() handles this request for the stream. */
+bool reshard_is_of_partitions(const Sluice__StreamReshard *m, const struct map_stream *s);
+void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const struct map_stream *s);
+/* Returns true if no partition waits for a shard, and no split is in progress. */
+bool partitions_are_ready(const struct map_stream *s);
+/* Splits shards for the idle partitions that are wanted. */
+void reconcile_partitions(struct controller *c, const struct map_stream *s,
+                          struct placement_node *nodes, unsigned n_nodes);
+/* Creates and deletes the compacted copies of streams. */
+void reconcile_compaction(struct controller *c, const struct cluster_map *map);
+
+/* ---- log groups ---- */
+
+int check_log_group_change(struct call *call, const Sluice__LogGroupChange *m, const char **err);
+void lead_log_group_change(struct call *call);
+void read_log_groups(struct call *call);
+/* Creates the index of each log group, and deletes it after the group. */
+void reconcile_log_groups(struct controller *c, const struct cluster_map *map);
+
+#endif

@@ -1,0 +1,31 @@
+/* The controller's part of the object store (server/tiering/README.md). Nothing here waits for the store: requests are asynchronous, and are cancelled when the node stops leading or shuts down (T7). */
+#ifndef SLUICE_TIERING_CONTROL_STORE_CONTROL_H
+#define SLUICE_TIERING_CONTROL_STORE_CONTROL_H
+
+#include "server/control/controller_impl.h"
+
+void controller_store_open(struct controller *c);
+void controller_store_tick(struct controller *c);
+/* Ends all work. Call it after calls_close(). */
+void controller_store_close(struct controller *c);
+void controller_store_free(struct controller *c);
+
+/* These validate a request on the node that received it. They return 0, or an error code and *err. */
+int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err);
+int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err);
+/* These handle STORE_CHANGE and STORE_RESTORE, on the leader. */
+void lead_store_change(struct call *call);
+void lead_store_restore(struct call *call);
+/* Serves STORE_DESCRIBE. */
+void read_store(struct call *call);
+/* Returns true if the store needs an operator, and writes a line for the cluster's status. */
+bool store_status_note(struct controller *c, char note[ERR_MAX]);
+
+/* These serve the leader's STORE_PROBE and STORE_CAPTURE, on any node. */
+void controller_store_handle_probe(struct controller *c, uint64_t correlation, const void *message,
+                                   size_t len, control_reply reply, void *arg);
+void controller_store_handle_capture(struct controller *c, uint64_t correlation,
+                                     const void *message, size_t len, control_reply reply,
+                                     void *arg);
+
+#endif
