@@ -1,6 +1,6 @@
 /* AES-GCM with the VAES instructions, from Intel's ipsec-mb library. README.md gives the reasons.
  *
- * Encryption at rest (crypt.c) and TLS (storage/tls/env_tls_provider.c) use it if gcm_vector_enabled(),
+ * Encryption at rest (crypt.c) and TLS (storage/tls) use it if gcm_vector_enabled(),
  * and OpenSSL otherwise. Nonces have CRYPT_NONCE bytes and tags have CRYPT_TAG bytes. */
 #ifndef SLUICE_GCM_VECTOR_H
 #define SLUICE_GCM_VECTOR_H

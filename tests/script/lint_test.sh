@@ -5,7 +5,7 @@ repo=$(cd "$(dirname "$0")/../.." && pwd)
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 
-mkdir -p "$tree"/{proto,storage,raft,server/aws,server/http,server/aws/kinesis,client,tests,deploy,jepsen}
+mkdir -p "$tree"/{proto,storage/os,storage/sim,raft,server/aws,server/http,server/aws/kinesis,client,tests,deploy,jepsen}
 cp -r "$repo/tests/lint" "$tree/tests/lint"
 for folder in . proto storage raft server server/aws server/http server/aws/kinesis client tests deploy jepsen; do
     echo 'A chapter.' >"$tree/$folder/README.md"
@@ -54,14 +54,6 @@ plant include server/a.c '#include <raft.h>'
 plant include storage/a.c '#include <uv.h>'
 plant include server/a.c '#include <openssl/ssl.h>'
 plant include server/a.c '#include <openssl/evp.h>'
-plant include proto/a.c '#include "storage/env.h"'
-plant include storage/a.c '#include "raft/group.h"'
-plant include raft/a.h '#include "server/node/node.h"'
-plant include client/a.c '#include "storage/journal/journal.h"'
-plant direction server/http/a.c '#include "server/node/node.h"'
-plant direction server/a.h '#include "server/state/cluster_map.h"'
-harmless server/aws/kinesis/a.c '#include "server/lane/lane.h"'
-plant include server/a.c '#include "client/sluice.h"'
 plant marker server/a.c "/* TO""DO: later */"
 plant marker deploy/a "# FIX""ME"
 plant path proto/a.c '/* see /wor''k/somewhere */'

@@ -10,7 +10,8 @@
 
 enum { WITNESS_SLOT_SPACING = 4096, BLOCKS_MAX = 12 };
 
-/* Returns the durable journal position recorded in the witness file (storage/journal/journal_witness.c). */
+/* Returns the durable journal position recorded in the witness file
+ * (storage/journal/journal_witness.c). */
 static uint64_t witnessed_position(struct sim_host *h, const char *dir)
 {
     char path[64];

@@ -1,4 +1,4 @@
-/* Checks that the store at STORE_URL, which must be empty, behaves as server/tiering/store/object_store.h
+/* Checks that the store at STORE_URL, which must be empty, behaves as object_store.h
  * specifies. Each test has its own prefix below that URL. */
 #include "object_store.h"
 

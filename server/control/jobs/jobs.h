@@ -5,7 +5,8 @@
 #include "server/control/controller_impl.h"
 #include "server/control/jobs/job_lookup.h"
 
-/* These validate a request on the node that received it. They return 0, or an error code and *err. */
+/* These validate a request on the node that received it. They return 0, or an error code and
+ * *err. */
 int check_job(struct call *call, const Sluice__JobChange *m, const char **err);
 int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **err);
 /* These handle a change, on the leader. */
@@ -27,7 +28,8 @@ enum { CONNECTION_CONTEXT_MAX = 12 + 1 + ACCESS_NAME_MAX + 1 };
 /* Returns the encryption context of a connection's secret, which points into `out`. */
 struct crypt_bytes connection_context(const char *account, const char *name,
                                       char out[CONNECTION_CONTEXT_MAX]);
-/* Decodes a connection without its secret. If `ring` is not NULL, it also decrypts the secret and sets *code. The caller wipes the secret and calls sluice__connection__free_unpacked(). */
+/* Decodes a connection without its secret. If `ring` is not NULL, it also decrypts the secret and
+ * sets *code. The caller wipes the secret and calls sluice__connection__free_unpacked(). */
 Sluice__Connection *connection_shown(const struct access_object *o, const struct keyring *ring,
                                      int *code);
 

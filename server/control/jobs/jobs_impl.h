@@ -12,7 +12,8 @@ void job_full_name(Sluice__JobKind kind, const char *name, char out[JOB_FULL_NAM
 /* Lists the hidden streams of a job, and returns their number. `records` is job_has_records(). */
 enum { JOB_STREAMS = 2 };
 unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1]);
-/* Prepares a job for a reply: decrypts its secrets, or removes them unless `secrets` is set. Returns 0, or the error of the decryption. */
+/* Prepares a job for a reply: decrypts its secrets, or removes them unless `secrets` is set.
+ * Returns 0, or the error of the decryption. */
 int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job,
              bool secrets);
 /* Like job_show(), but removes the settings and tags unless the caller may describe the job. */
@@ -23,10 +24,13 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
                                       bool (*is)(const void *what, const struct access_object *o,
                                                  Sluice__JobInfo *job),
                                       const void *what);
-/* Checks that the function which a job invokes exists, and that the caller may invoke it. Returns 0, or NOT_FOUND or DENIED and fills `err`. */
+/* Checks that the function which a job invokes exists, and that the caller may invoke it. Returns
+ * 0, or NOT_FOUND or DENIED and fills `err`. */
 int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job,
                  char err[ERR_MAX]);
-/* Checks that the job's connections, streams and functions exist, and that the caller may use them. `pending` is a connection that is stored with the job, or NULL. Returns 0, or an error code and fills `err`. */
+/* Checks that the job's connections, streams and functions exist, and that the caller may use them.
+ * `pending` is a connection that is stored with the job, or NULL. Returns 0, or an error code and
+ * fills `err`. */
 int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
                 const struct access_object *pending, char err[ERR_MAX]);
 

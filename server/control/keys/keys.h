@@ -13,7 +13,8 @@ void read_keys(struct call *call);
 /* Returns true if this node's map has the key that a read names. */
 bool keys_known(const struct call *call);
 
-/* Returns 0 if the cluster has its own key, NOT_READY while that is being created, or KEY_UNAVAILABLE and *err if it cannot be created. */
+/* Returns 0 if the cluster has its own key, NOT_READY while that is being created, or
+ * KEY_UNAVAILABLE and *err if it cannot be created. */
 int controller_keys_missing(struct controller *c, const char **err);
 /* Proposes the next entry that the key state needs, if any. */
 void controller_keys_step(struct controller *c);

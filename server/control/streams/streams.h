@@ -1,6 +1,8 @@
 /* Streams: their metadata, splits and merges, scaling, Kafka partitions and log groups.
  *
- * A check_*() function validates a request on the node that received it, and returns 0, or an error code and *err. A lead_*() function handles a change on the leader. A read_*() function replies from this node's map. */
+ * A check_*() function validates a request on the node that received it, and returns 0, or an error
+ * code and *err. A lead_*() function handles a change on the leader. A read_*() function replies
+ * from this node's map. */
 #ifndef SLUICE_CONTROL_STREAMS_H
 #define SLUICE_CONTROL_STREAMS_H
 

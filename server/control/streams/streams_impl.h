@@ -5,7 +5,8 @@
 #include "server/control/streams/streams.h"
 #include "server/state/scaling_plan.h"
 
-/* Chooses the nodes of the children of a RESHARD_BEGIN. Returns false if too few nodes are usable. The caller frees e->placement in either case. */
+/* Chooses the nodes of the children of a RESHARD_BEGIN. Returns false if too few nodes are usable.
+ * The caller frees e->placement in either case. */
 bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e,
                    struct placement_node *nodes, unsigned n_nodes);
 
@@ -14,7 +15,8 @@ bool scaling_at_middle(const struct controller *c);
 /* Fills in the reported load of an open shard. */
 void scaling_look_at(const struct controller *c, const struct map_shard *s,
                      struct scaling_shard *out);
-/* Computes the scaling plan and its input. Returns false unless the stream is on demand. The caller frees in->shards. */
+/* Computes the scaling plan and its input. Returns false unless the stream is on demand. The caller
+ * frees in->shards. */
 bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
                   struct scaling_plan *plan);
 

@@ -1,4 +1,6 @@
-/* The controller's part of the object store (server/tiering/README.md). Nothing here waits for the store: requests are asynchronous, and are cancelled when the node stops leading or shuts down (T7). */
+/* The controller's part of the object store (server/tiering/README.md). Nothing here waits for the
+ * store: requests are asynchronous, and are cancelled when the node stops leading or shuts down
+ * (T7). */
 #ifndef SLUICE_TIERING_CONTROL_STORE_CONTROL_H
 #define SLUICE_TIERING_CONTROL_STORE_CONTROL_H
 
@@ -10,7 +12,8 @@ void controller_store_tick(struct controller *c);
 void controller_store_close(struct controller *c);
 void controller_store_free(struct controller *c);
 
-/* These validate a request on the node that received it. They return 0, or an error code and *err. */
+/* These validate a request on the node that received it. They return 0, or an error code and
+ * *err. */
 int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err);
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err);
 /* These handle STORE_CHANGE and STORE_RESTORE, on the leader. */

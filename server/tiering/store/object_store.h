@@ -5,7 +5,7 @@
  * a store that hangs delays nothing else. Every request, or page of a listing, ends within
  * OBJECT_TIMEOUT_MS and is not retried. Requests are independent and may complete in any order.
  *
- * The backends are server/tiering/store/store_s3.c and store_directory.c, and the simulator's. Names are
+ * The backends are store_s3.c and store_directory.c, and the simulator's. Names are
  * relative to the store's prefix, and consist of lower-case letters, digits, '.', '-' and '/'. */
 #ifndef SLUICE_OBJECT_STORE_H
 #define SLUICE_OBJECT_STORE_H
