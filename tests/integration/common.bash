@@ -17,43 +17,13 @@ export LC_ALL=C
 sluice=$build/sluice
 sluiced=$build/sluiced
 . "$repo/tests/script/limit.bash"
+. "$repo/tests/lib/checks.bash"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/sluice-integration.XXXXXX")
-checks=0 failures=0 first_failure=
 started_pids=()     # processes that the script started itself
 started_clusters=() # folders of deploy/cluster
 
 say() { printf '%s\n' "$*"; }
-
-pass() {
-    checks=$((checks + 1))
-    printf 'ok %s\n' "$*"
-}
-
-failed() {
-    checks=$((checks + 1))
-    failures=$((failures + 1))
-    first_failure=${first_failure:-$*}
-    printf 'FAIL: %s\n' "$*"
-}
-
-# check WHAT COMMAND...: the command must succeed.
-check() {
-    local what=$1
-    shift
-    if "$@"; then
-        pass "$what"
-    else
-        failed "$what"
-    fi
-}
-
-# must WHAT COMMAND...: the same, and without it the rest makes no sense.
-must() {
-    local before=$failures
-    check "$@"
-    [ "$failures" -eq "$before" ] || exit 1
-}
 
 # exits STATUS COMMAND...: the command ends with that status. What it prints is in $work/out and $work/err.
 exits() {
@@ -109,24 +79,6 @@ else
     [ -x "$sluiced" ] && [ -x "$sluice" ] || { say "FAIL: $build has no sluiced and sluice: build them first"; exit 1; }
 fi
 cluster=$tree/deploy/cluster
-
-now_ms() {
-    local t=${EPOCHREALTIME/[^0-9]/}
-    printf '%s' "$((t / 1000))"
-}
-
-# Limits of waits are those of a quiet machine. A busy one needs longer, and who waits for a state loses nothing: only a failure comes later.
-patience=5
-
-# until_ok SECONDS COMMAND...: tries again until it succeeds.
-until_ok() {
-    local deadline=$(($(now_ms) + $1 * 1000 * patience))
-    shift
-    until "$@"; do
-        [ "$(now_ms)" -lt "$deadline" ] || return 1
-        sleep 0.1
-    done
-}
 
 # A base so that base..base+9 are free now; below what the system hands out to clients.
 ports_base=$((12000 + (RANDOM % 380) * 10))

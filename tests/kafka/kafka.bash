@@ -6,7 +6,7 @@
 
 kafka_tests=$repo/tests/kafka
 dir=$work/cluster
-export KAFKA_SERVER=${KAFKA_SERVER:-sluice} PYTHONPATH=$compat:$kafka_tests
+export KAFKA_SERVER=${KAFKA_SERVER:-sluice} PYTHONPATH=$compat:$kafka_tests:$PYTHONPATH
 export COMPAT_SLUICE=$sluice COMPAT_CLUSTER=$cluster COMPAT_DIR=$dir COMPAT_WORK=$work
 
 on_sluice() { [ "$KAFKA_SERVER" = sluice ]; }

@@ -9,6 +9,6 @@ must "the KCL is there" [ -d "$COMPAT_KCL/3.5.1/classes" ]
 dir=$work/cluster
 must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set tls=off
 export COMPAT_KCL COMPAT_SLUICE=$sluice COMPAT_CLUSTER=$cluster COMPAT_DIR=$dir COMPAT_WORK=$work
-export PYTHONPATH=$compat
+export PYTHONPATH=$compat:$PYTHONPATH
 program 900 "$python" "$repo/tests/registry/kcl.py" "$@"
 nodes_well "$dir"

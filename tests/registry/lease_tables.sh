@@ -14,7 +14,7 @@ if ! cmp -s "$here/package.json" "$modules/.installed"; then
 fi
 dir=$work/cluster
 must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 --set limits=off --set tls=off
-export NODE_PATH=$modules/node_modules PYTHONPATH=$compat AWS_EC2_METADATA_DISABLED=true
+export NODE_PATH=$modules/node_modules PYTHONPATH=$compat:$PYTHONPATH AWS_EC2_METADATA_DISABLED=true
 export COMPAT_NODE=$node COMPAT_CLUSTER=$cluster COMPAT_DIR=$dir
 program 120 "$python" "$here/expressions.py"
 program 120 "$python" "$here/lifion.py"

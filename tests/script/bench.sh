@@ -7,7 +7,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 export LC_ALL=C
 # is WHAT EXPRESSION: true of the JSON that the last command printed
 is() {
-    if [ -s "$work/out" ] && jq -e "$2" "$work/out" >/dev/null; then passed=$((passed + 1)); else fail "$1: not $2: $(head -c 1000 "$work/out")"; fi
+    if [ -s "$work/out" ] && jq -e "$2" "$work/out" >/dev/null; then ok; else fail "$1: not $2: $(head -c 1000 "$work/out")"; fi
 }
 # runs STATUS COMMAND...
 runs() {
@@ -15,7 +15,7 @@ runs() {
     shift
     timeout 60 "$@" >"$work/out" 2>"$work/err" </dev/null
     got=$?
-    if [ "$got" -eq "$expected" ]; then passed=$((passed + 1)); else fail "exit status $got of '${*:2}': $(tail -n 3 "$work/err")"; fi
+    if [ "$got" -eq "$expected" ]; then ok; else fail "exit status $got of '${*:2}': $(tail -n 3 "$work/err")"; fi
 }
 
 node_start --limits off --lanes 1
@@ -53,7 +53,7 @@ pushing=$!
 sleep 1
 kill -INT "$(pgrep -P $pushing)"
 wait $pushing
-[ $? -eq 130 ] && passed=$((passed + 1)) || fail "push: an interrupt does not end it with 130"
+[ $? -eq 130 ] && ok || fail "push: an interrupt does not end it with 130"
 is "what it counted until then" '.errors == 1 and .test == "push"'
 runs 0 "$sluice" -o json consumer list a
 is "its consumers are removed, also then" '. == []'

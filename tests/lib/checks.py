@@ -1,0 +1,75 @@
+"""Checks and waits for all Python tests."""
+
+import atexit
+import inspect
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import NoReturn, TypeVar
+
+T = TypeVar("T")
+TIMEOUT_FACTOR = 5  # timeouts are given for an idle machine
+VERBOSE = bool(os.environ.get("CHECKS_VERBOSE"))
+passed: list[str] = []
+failures: list[str] = []
+_lock = threading.Lock()
+
+
+def check(what: str, condition: object, seen: object = "") -> bool:
+    """Records a check and returns its result. A failure prints `seen`, and the test continues."""
+    if isinstance(what, bool) or inspect.isroutine(condition) or inspect.isgenerator(condition):
+        raise TypeError(f"check() takes a description and a value, not {what!r}, {condition!r}")
+    ok = bool(condition)
+    (passed if ok else failures).append(what)
+    if VERBOSE or not ok:
+        detail = str(seen)[:2000]
+        with _lock:
+            print("ok" if ok else "FAIL:", f"{what}: {detail}" if detail else what, flush=True)
+    return ok
+
+
+def equal(what: str, actual: object, expected: object) -> bool:
+    return check(what, actual == expected, f"{actual!r:.900} instead of {expected!r:.900}")
+
+
+def count() -> int:
+    return len(passed) + len(failures)
+
+
+def finish(title: str) -> NoReturn:
+    """Prints the totals and exits. The status is 1 if a check has failed, or if there was none."""
+    print(f"{title}: {count()} checks, {len(failures)} failed", flush=True)
+    if failures:
+        atexit.unregister(_fail_at_exit)
+    sys.exit(1 if failures or not passed else 0)
+
+
+@atexit.register
+def _fail_at_exit() -> None:
+    """Makes a program fail that has a failed check and ends without finish()."""
+    if failures:
+        sys.stdout.flush()
+        os._exit(1)
+
+
+def until(seconds: float, condition: Callable[[], T], pause_s: float = 0.05) -> T:
+    """Polls for a true value and returns it. After the timeout, returns the last (false) value."""
+    deadline = time.monotonic() + seconds * TIMEOUT_FACTOR
+    while not (value := condition()) and time.monotonic() <= deadline:
+        time.sleep(pause_s)
+    return value
+
+
+def wait_for(
+    what: str | Callable[[], str], seconds: float, condition: Callable[[], T], pause_s: float = 0.05
+) -> T:
+    """Like until(), but raises AssertionError after the timeout.
+
+    `what` may be a function, which is then called to describe the final state.
+    """
+    value = until(seconds, condition, pause_s)
+    if not value:
+        raise AssertionError(f"timed out: {what() if callable(what) else what}")
+    return value
