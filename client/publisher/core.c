@@ -295,10 +295,10 @@ static void core_task(struct env_task *t)
         holds += s->waiting.bytes + (s->producer != NULL ? s->producer->buffered : 0);
         due = due || s->waiting.first != NULL || !LIST_EMPTY(&s->packs);
     }
-    complete_flushes(c);
     if (c->options.holds != NULL) {
         c->options.holds(c->options.arg, holds + c->packed_bytes);
     }
+    complete_flushes(c); /* after the report, so that a put that follows a flush finds space */
     if (due && !c->ticking) {
         c->ticking = true;
         env_timer_start_ms(&c->tick, TICK_MS);

@@ -88,6 +88,8 @@ static void put_many(struct publisher_fixture *p, unsigned n)
 static void flushed(void *user)
 {
     struct publisher_fixture *p = user;
+    /* Another thread may put as soon as a flush completes, so the space must be free by then. */
+    assert_true(p->ended < p->put || p->holds == 0);
     p->flushed = true;
     env_stop(p->fake->env);
 }
