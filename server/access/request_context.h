@@ -3,7 +3,7 @@
 #ifndef SLUICE_ACCESS_REQUEST_CONTEXT_H
 #define SLUICE_ACCESS_REQUEST_CONTEXT_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_match.h"
 

@@ -6,7 +6,7 @@
 #ifndef SLUICE_AWS_DECODE_H
 #define SLUICE_AWS_DECODE_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/aws_source.h"
 #include "server/aws/aws_value.h"
 

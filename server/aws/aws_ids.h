@@ -2,7 +2,7 @@
 #ifndef SLUICE_AWS_IDS_H
 #define SLUICE_AWS_IDS_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/aws_error.h"
 
 enum {

@@ -189,8 +189,6 @@ void aws_sha256(uint8_t out[AWS_SHA256], const void *p, size_t n)
     sluice_assert(EVP_Digest(p, n, out, &size, EVP_sha256(), NULL) == 1 && size == AWS_SHA256);
 }
 
-bool aws_equal(const void *a, const void *b, size_t n) { return CRYPTO_memcmp(a, b, n) == 0; }
-
 static struct crypt_bytes bytes_of(struct aws_text t) { return (struct crypt_bytes){t.p, t.n}; }
 
 void aws_signing_key(struct aws_text secret, struct aws_text date, struct aws_text region, struct aws_text service, uint8_t key[AWS_SHA256])
@@ -344,7 +342,7 @@ enum aws_error aws_signature_verify(const struct aws_request *r, const struct aw
     }
     char expected[2 * AWS_SHA256 + 1];
     bool ok = aws_signature_compute(r, s, arena, (struct aws_text){timestamp, 16}, o->key, payload, expected);
-    if (!ok || s->signature.n != 2 * AWS_SHA256 || !aws_equal(expected, s->signature.p, 2 * AWS_SHA256)) {
+    if (!ok || s->signature.n != 2 * AWS_SHA256 || CRYPTO_memcmp(expected, s->signature.p, 2 * AWS_SHA256) != 0) {
         *message = "The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method. Consult the "
                    "service documentation for details.";
         return AWS_E_InvalidSignatureException;

@@ -8,7 +8,7 @@
 #ifndef SLUICE_AWS_SIGNATURE_H
 #define SLUICE_AWS_SIGNATURE_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/aws_request.h"
 
 enum {
@@ -61,7 +61,5 @@ void aws_signature_chunk(const struct aws_signature *s, struct aws_text timestam
                          const uint8_t chunk_sha256[AWS_SHA256], char out[2 * AWS_SHA256 + 1]);
 
 void aws_sha256(uint8_t out[AWS_SHA256], const void *p, size_t n);
-/* Equal bytes, in a time that does not tell where they differ. */
-bool aws_equal(const void *a, const void *b, size_t n);
 
 #endif

@@ -1,5 +1,6 @@
 /* Authenticates console requests: by a session cookie, which a user obtains with an access key and
  * which is valid only on this node; by HTTP Basic; or by a client certificate. */
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +9,6 @@
 #include "proto/error.h"
 #include "proto/util/err.h"
 #include "server/access/rights.h"
-#include "server/aws/aws_signature.h"
 #include "server/console/console_impl.h"
 #include "server/console/credentials.h"
 #include "server/console/sign_in_limit.h"
@@ -85,7 +85,7 @@ static struct console_session *find_session(struct console *c, const struct http
     {
         if (now - s->used_ms > IDLE_MS || !access_still(c->lane->access, &s->caller)) {
             end_session(c, s);
-        } else if (sent && aws_equal(s->token, token, 2 * TOKEN_BYTES)) {
+        } else if (sent && CRYPTO_memcmp(s->token, token, 2 * TOKEN_BYTES) == 0) {
             found = s;
         }
     }

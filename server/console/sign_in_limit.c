@@ -2,13 +2,13 @@
 #include "server/console/sign_in_limit.h"
 
 #include <arpa/inet.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/access/administrator.h"
-#include "server/aws/aws_signature.h"
 
 /* One party usually has a whole /64 of IPv6 addresses. IPv4-mapped addresses stay distinct. */
 static void pair_set_network(struct sign_in_pair *pair, const char *source)
@@ -48,8 +48,8 @@ int sign_in_limit_verify(struct sign_in_limit *limit, const struct sign_in_attem
                          uint64_t now_ms)
 {
     size_t n = attempt->expected != NULL ? strlen(attempt->expected) : 0;
-    bool correct =
-        n > 0 && n == attempt->secret_n && aws_equal(attempt->expected, attempt->secret, n);
+    bool correct = n > 0 && n == attempt->secret_n &&
+                   CRYPTO_memcmp(attempt->expected, attempt->secret, n) == 0;
     bool guessable = n > 0 && n < SECRET_MADE;
     if (correct && !guessable) {
         return 0;

@@ -16,8 +16,8 @@
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/error.h"
+#include "proto/util/calendar.h"
 #include "server/aws/aws_signature.h"
-#include "server/aws/aws_time.h"
 #include "server/keys/secret.h"
 #include "server/keys/vault_impl.h"
 

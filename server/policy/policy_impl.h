@@ -2,8 +2,8 @@
 #ifndef SLUICE_ACCESS_POLICY_IMPL_H
 #define SLUICE_ACCESS_POLICY_IMPL_H
 
+#include "proto/util/arena.h"
 #include "proto/util/err.h"
-#include "server/aws/arena.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_match.h"
 

@@ -3,7 +3,7 @@
 #define SLUICE_KMS_CONTEXT_H
 
 #include "proto/crypt.h"
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/aws_value.h"
 
 enum { KMS_CONTEXT_BYTES = 8192 }; /* keys and values together */

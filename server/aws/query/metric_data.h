@@ -6,7 +6,7 @@
 #ifndef SLUICE_METRIC_DATA_H
 #define SLUICE_METRIC_DATA_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/query/query_input.h"
 
 enum {

@@ -2,7 +2,7 @@
 #ifndef SLUICE_METRIC_QUERY_H
 #define SLUICE_METRIC_QUERY_H
 
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 #include "server/aws/query/query_input.h"
 
 enum {

@@ -12,8 +12,8 @@
 #ifndef SLUICE_CONTROL_IAM_IMPL_H
 #define SLUICE_CONTROL_IAM_IMPL_H
 
+#include "proto/util/arena.h"
 #include "server/access/managed_policy.h"
-#include "server/aws/arena.h"
 #include "server/control/iam/iam.h"
 
 /* Returns 0, or IN_USE if a user, private endpoint or role has the policy. */

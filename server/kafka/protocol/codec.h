@@ -2,8 +2,8 @@
 #ifndef SLUICE_KAFKA_CODEC_H
 #define SLUICE_KAFKA_CODEC_H
 
+#include "proto/util/arena.h"
 #include "proto/util/cursor.h"
-#include "server/aws/arena.h"
 #include "server/kafka/protocol/errors.h"
 #include "server/kafka/protocol/messages.h"
 

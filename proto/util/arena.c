@@ -1,5 +1,5 @@
 /* arena.c: memory of one request. */
-#include "server/aws/arena.h"
+#include "proto/util/arena.h"
 
 #include <stdlib.h>
 #include <string.h>
