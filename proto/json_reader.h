@@ -1,4 +1,5 @@
-/* json_reader.h: a strict pull parser for JSON (RFC 8259) that works in place.
+/* json_reader.h: a strict pull parser for JSON (RFC 8259) that works in place, on top of the
+ * tokenizer in proto/util/json_scan.h.
  *
  * Strings are unescaped in the input buffer, which is overwritten; nothing is allocated. Malformed
  * input is rejected. After an error (JSON_IS_BAD, -1 or false) the reader must not be used again.

@@ -6,16 +6,14 @@
 #include "client/common/encoding.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/json_scan.h"
 
 /* Replaces the comments in the NUL-terminated JSON at p with spaces, keeping newlines. */
 static void blank_comments(char *p)
 {
-    while (*p != '\0') {
+    for (const char *text_end = p + strlen(p); p < text_end;) {
         if (*p == '"') {
-            for (p++; *p != '\0' && *p != '"'; p++) {
-                p += *p == '\\' && p[1] != '\0';
-            }
-            p += *p != '\0';
+            p += json_skip_value(p, text_end) - p;
         } else if (p[0] == '/' && p[1] == '/') {
             for (; *p != '\0' && *p != '\n'; p++) {
                 *p = ' ';
@@ -84,68 +82,23 @@ void json_file_free(struct json_file *f)
 
 /* ---- line numbers; the input is known to be valid JSON ---- */
 
-static const char *skip_space(const char *p)
-{
-    return p + strspn(p, " \t\r\n");
-}
-
-static const char *skip_string(const char *p)
-{
-    for (p++; *p != '"'; p++) {
-        p += *p == '\\';
-    }
-    return p + 1;
-}
-
-/* Returns the position after the JSON value at p. */
-static const char *skip_value(const char *p)
-{
-    size_t depth = 0;
-    do {
-        if (*p == '"') {
-            p = skip_string(p);
-        } else if (*p == '{' || *p == '[') {
-            depth++;
-            p++;
-        } else if (*p == '}' || *p == ']') {
-            depth--;
-            p++;
-        } else if (depth == 0) {
-            return p + strcspn(p, ",}] \t\r\n");
-        } else {
-            p += strcspn(p, "\"{}[]");
-        }
-    } while (depth > 0);
-    return p;
-}
-
 /* Finds the member that `path` names in the object or array at p, and sets *value to the start of
  * its value. Of duplicate keys the last wins, as in jansson. Returns the start of the key or array
  * element, or NULL if there is none. */
 static const char *find_member(const char *p, const struct json_file_path *path, const char **value)
 {
     const char *found = NULL;
-    bool object = *p == '{';
-    size_t i = 0, len = path->key != NULL ? strlen(path->key) : 0;
-    if ((*p != '{' && *p != '[') || object != (path->key != NULL)) {
+    if (*p != (path->key != NULL ? '{' : '[')) {
         return NULL;
     }
-    for (p = skip_space(p + 1); *p != '}' && *p != ']'; i++) {
-        const char *begin = p;
-        if (object) {
-            p = skip_string(p);
-            bool same = (size_t)(p - begin) == len + 2 && memcmp(begin + 1, path->key, len) == 0;
-            p = skip_space(skip_space(p) + 1);
-            if (same) {
-                found = begin;
-                *value = p;
-            }
-        } else if (i == path->index) {
-            *value = p;
-            return begin;
+    struct json_entries e = json_entries_begin(p, p + strlen(p));
+    for (size_t i = 0; json_entries_next(&e); i++) {
+        if (e.is_object ? e.name.n == strlen(path->key) && !memcmp(e.name.p, path->key, e.name.n)
+                        : i == path->index) {
+            found = e.is_object ? e.name.p - 1 : e.p;
+            *value = e.p;
         }
-        p = skip_space(skip_value(p));
-        p = *p == ',' ? skip_space(p + 1) : p;
+        e.p = json_skip_value(e.p, e.end);
     }
     return found;
 }
@@ -156,9 +109,9 @@ static const char *locate_value(const struct json_file *f, const struct json_fil
                                 const char **line_at)
 {
     if (path == NULL) {
-        return *line_at = skip_space(f->text);
+        return *line_at = json_skip_space(f->text, f->text + strlen(f->text));
     }
-    const char *around = locate_value(f, path->parent, line_at), *value;
+    const char *around = locate_value(f, path->parent, line_at), *value = NULL;
     const char *begin = find_member(around, path, &value);
     if (begin == NULL) { /* not found, because the key contains escapes */
         return around;

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/util/json_scan.h"
+
 enum { DEPTH_MAX = 16 };
 enum token { T_ERROR, T_OBJECT, T_LIST, T_END, T_KEY, T_TEXT, T_OTHER, T_DONE };
 
@@ -33,33 +35,27 @@ static enum token push(struct reader *r, bool object, uint64_t left)
 
 static bool json_text(struct reader *r)
 {
-    const uint8_t *from = ++r->p;
-    for (; r->p < r->end && *r->p != '"'; r->p++) {
-        r->p += *r->p == '\\';
-    }
-    if (r->p >= r->end) {
+    bool escaped;
+    r->text = (const char *)r->p + 1;
+    const char *after = json_string_end(r->text, (const char *)r->end, &escaped);
+    if (after == NULL) {
         return false;
     }
-    r->text = (const char *)from;
-    r->text_n = (size_t)(r->p++ - from);
+    r->text_n = (size_t)(after - r->text) - 1;
+    r->p = (const uint8_t *)after;
     return true;
 }
 
 static void json_blanks(struct reader *r)
 {
-    while (r->p < r->end && (*r->p == ' ' || *r->p == '\n' || *r->p == '\r' || *r->p == '\t')) {
-        r->p++;
-    }
+    r->p = (const uint8_t *)json_skip_space((const char *)r->p, (const char *)r->end);
 }
-
-/* Of a number, true, false or null. */
-static bool json_word(uint8_t c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == 'E' || c == '+' || c == '-' || c == '.'; }
 
 /* Commas are taken for blanks: who writes wrong JSON is found out by what is missing in it. */
 static enum token json_next(struct reader *r)
 {
     struct level *l = &r->levels[r->depth];
-    const uint8_t *from;
+    const char *after;
     json_blanks(r);
     while (r->depth > 0 && r->p < r->end && *r->p == ',') {
         r->p++;
@@ -97,10 +93,9 @@ static enum token json_next(struct reader *r)
             return T_ERROR;
         }
         l->value = false;
-        for (from = r->p; r->p < r->end && json_word(*r->p);) {
-            r->p++;
-        }
-        return r->p > from ? T_OTHER : T_ERROR;
+        after = json_scalar_end((const char *)r->p, (const char *)r->end);
+        r->p = after != NULL ? (const uint8_t *)after : r->end;
+        return after != NULL ? T_OTHER : T_ERROR;
     }
 }
 

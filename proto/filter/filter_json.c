@@ -9,55 +9,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/json_scan.h"
 #include "proto/util/strbuf.h"
-
-enum { ESCAPE_LEN = 6 }; /* of \uXXXX */
-
-/* Returns the UTF-16 unit of the \uXXXX escape at p, or -1 if there is none. */
-static long read_unit(const char *p, const char *end)
-{
-    if (end - p < ESCAPE_LEN || p[0] != '\\' || p[1] != 'u') {
-        return -1;
-    }
-    const char digits[] = {p[2], p[3], p[4], p[5], '\0'};
-    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? strtol(digits, NULL, 16) : -1;
-}
-
-static bool is_high_surrogate(long unit)
-{
-    return unit >= 0xd800 && unit < 0xdc00;
-}
-
-static bool is_low_surrogate(long unit)
-{
-    return unit >= 0xdc00 && unit < 0xe000;
-}
 
 /* Copies the string whose opening quote is at p. Returns the position after it. */
 static const char *copy_string(const char *p, const char *end, struct strbuf *out)
 {
-    const char *close = p + 1;
-    while (close < end && *close != '"') {
-        close += *close == '\\' && close + 1 < end ? 2 : 1;
-    }
-    const char *after = close < end ? close + 1 : end, *next = after;
-    while (next < end && isspace((unsigned char)*next)) {
-        next++;
-    }
+    bool escaped;
+    const char *after = json_string_end(p + 1, end, &escaped);
+    after = after != NULL ? after : end;
+    const char *next = json_skip_space(after, end);
     bool is_name = next < end && *next == ':';
-    while (p < after) {
-        long unit = read_unit(p, after);
-        size_t n = *p == '\\' && p + 1 < after ? 2 : 1;
-        if (is_high_surrogate(unit) && is_low_surrogate(read_unit(p + ESCAPE_LEN, after))) {
-            n = (size_t)2 * ESCAPE_LEN;
-        } else if (is_high_surrogate(unit) || is_low_surrogate(unit) || (unit == 0 && is_name)) {
-            strbuf_puts(out, "\\ufffd");
-            p += ESCAPE_LEN;
-            continue;
+    for (const char *escape; (escape = memchr(p, '\\', (size_t)(after - p))) != NULL; p = next) {
+        uint32_t code;
+        if ((next = json_read_escape(escape, after, &code)) == NULL) {
+            break;
         }
-        strbuf_add(out, p, n);
-        p += n;
+        bool replace = json_is_surrogate(code) || (code == 0 && is_name);
+        strbuf_add(out, p, (size_t)((replace ? escape : next) - p));
+        strbuf_puts(out, replace ? "\\ufffd" : "");
     }
+    strbuf_add(out, p, (size_t)(after - p));
     return after;
 }
 
@@ -86,10 +58,10 @@ static const char *copy_number(const char *p, const char *end, struct strbuf *ou
 
 json_t *filter_json_parse(const char *text, size_t len, size_t flags, json_error_t *error)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
-    if (len >= 3 && memcmp(text, byte_order_mark, 3) == 0) {
-        text += 3;
-        len -= 3;
+    if (len > 0) {
+        const char *start = json_skip_byte_order_mark(text, text + len);
+        len -= (size_t)(start - text);
+        text = start;
     }
     json_t *value = json_loadb(text, len, flags, error);
     if (value != NULL || len == 0) {

@@ -1,4 +1,4 @@
-/* filter_json.h: parses patterns and records for filter.c. */
+/* filter_json.h: parses JSON from other programs, such as records, into a jansson tree. */
 #ifndef SLUICE_FILTER_JSON_H
 #define SLUICE_FILTER_JSON_H
 

@@ -1,4 +1,4 @@
-/* json_escape.h: writes JSON strings. proto/json_reader.h reads them. */
+/* json_escape.h: writes JSON strings. json_scan.h reads them. */
 #ifndef SLUICE_UTIL_JSON_ESCAPE_H
 #define SLUICE_UTIL_JSON_ESCAPE_H
 

@@ -1,9 +1,10 @@
-/* See policy_retire.h. The text is scanned, not parsed, to preserve its layout and to need no
- * memory. It may be malformed. */
+/* See policy_retire.h. The text is scanned, not parsed, to preserve its layout. It may be
+ * malformed. */
 #include "server/policy/policy_retire.h"
 
-#include <stdlib.h>
 #include <string.h>
+
+#include "proto/util/json_scan.h"
 
 enum { PREFIX_LEN = sizeof POLICY_RETIRED_PREFIX - 1, ACCOUNT_LEN = 12, STRING_SIZE = 1024 };
 
@@ -39,116 +40,73 @@ bool policy_retire_arn(char *arn, principal_is_deleted *is_deleted, const void *
 
 /* ---- JSON ---- */
 
-/* Decodes one character of a string and advances *p. Escapes that no name has become '?'. */
-static char read_character(char **p)
+/* Decodes a string without its quotes. The result is "" if it is invalid or too long. */
+static char *read_string(const char *contents, const char *end, char out[STRING_SIZE])
 {
-    char c = *(*p)++;
-    if (c != '\\' || **p == '\0') {
-        return c;
-    }
-    c = *(*p)++;
-    if (c != 'u' || strnlen(*p, 4) < 4) {
-        return c == '/' ? '/' : '?';
-    }
-    char digits[5] = "";
-    memcpy(digits, *p, 4);
-    *p += 4;
-    unsigned long code = strtoul(digits, NULL, 16);
-    return (char)(code > 0 && code < 0x80 ? code : '?');
-}
-
-/* Decodes the start of the string whose opening quote is at p. Returns the position after it. */
-static char *read_string(char *p, char out[STRING_SIZE])
-{
-    size_t n = 0;
-    for (p++; *p != '\0' && *p != '"';) {
-        out[n] = read_character(&p);
-        n += n < STRING_SIZE - 1;
-    }
-    out[n] = '\0';
-    return p + (*p != '\0');
-}
-
-static char *skip_separators(char *p)
-{
-    return p + strspn(p, " \t\r\n,:");
-}
-
-/* Returns the position after a string, object or array, or after one other character. */
-static char *skip_value(char *p)
-{
-    char unused[STRING_SIZE];
-    for (int depth = 0; *p != '\0';) {
-        depth += (*p == '{' || *p == '[') - (*p == '}' || *p == ']');
-        p = *p == '"' ? read_string(p, unused) : p + 1;
-        if (depth <= 0) {
-            break;
-        }
-    }
-    return p;
+    size_t n;
+    bool ok = json_read_string(contents, end, NULL, &n) != NULL && n < STRING_SIZE &&
+              json_read_string(contents, end, out, &n) != NULL;
+    out[ok ? n : 0] = '\0';
+    return out;
 }
 
 /* Returns the value of an object's member, or NULL. `object` may be NULL. */
-static char *find_member(char *object, const char *name)
+static const char *find_member(const char *object, const char *end, const char *name)
 {
     if (object == NULL || *object != '{') {
         return NULL;
     }
-    for (char *p = skip_separators(object + 1); *p == '"'; p = skip_separators(skip_value(p))) {
+    for (struct json_entries e = json_entries_begin(object, end); json_entries_next(&e);) {
         char key[STRING_SIZE];
-        p = skip_separators(read_string(p, key));
-        if (strcmp(key, name) == 0) {
-            return p;
+        if (strcmp(read_string(e.name.p, end, key), name) == 0) {
+            return e.p;
         }
+        e.p = json_skip_value(e.p, end);
     }
     return NULL;
 }
 
 /* Returns the item after `item`, or the first for NULL. A single value counts as a list of one. */
-static char *next_item(char *list, char *item)
+static const char *next_item(const char *list, const char *end, const char *item)
 {
     if (list == NULL || *list != '[') {
         return item == NULL ? list : NULL;
     }
-    item = skip_separators(item == NULL ? list + 1 : skip_value(item));
-    return *item != '\0' && *item != ']' ? item : NULL;
+    struct json_entries e = {.p = item == NULL ? list + 1 : json_skip_value(item, end),
+                             .end = end,
+                             .begun = item != NULL};
+    return json_entries_next(&e) ? e.p : NULL;
 }
 
 /* ---- policies ---- */
 
-/* Replaces the prefix of the string at `quote`. Returns the new position of the quote, which moves
- * if the prefix had escapes. */
+/* Replaces the prefix of the ARN at `quote`. Returns the new position of the quote, which moves if
+ * the prefix had escapes. */
 static char *replace_prefix(char *quote)
 {
     char *end = quote + 1;
     for (int i = 0; i < PREFIX_LEN; i++) {
-        read_character(&end);
+        end += *end == '\\' ? strlen("\\u0061") : 1;
     }
     memset(quote, ' ', (size_t)(end - quote));
     return memcpy(end - PREFIX_LEN - 1, "\"" POLICY_RETIRED_PREFIX, PREFIX_LEN + 1);
 }
 
-static bool string_equals(char *value, const char *expected)
-{
-    char string[STRING_SIZE] = "";
-    if (value != NULL && *value == '"') {
-        read_string(value, string);
-    }
-    return strcmp(string, expected) == 0;
-}
-
 bool policy_retire_principals(char *json, principal_is_deleted *is_deleted, const void *arg)
 {
     bool changed = false;
-    char *statements = find_member(skip_separators(json), "Statement");
-    for (char *s = NULL; (s = next_item(statements, s)) != NULL;) {
-        bool allow = string_equals(find_member(s, "Effect"), "Allow");
-        char *principals = find_member(find_member(s, allow ? "Principal" : "NotPrincipal"), "AWS");
-        for (char *p = NULL; (p = next_item(principals, p)) != NULL && *p == '"';) {
-            char arn[STRING_SIZE];
-            read_string(p, arn);
-            if (policy_retire_arn(arn, is_deleted, arg)) {
-                p = replace_prefix(p);
+    char string[STRING_SIZE];
+    const char *end = json + strlen(json);
+    const char *statements = find_member(json_skip_space(json, end), end, "Statement");
+    for (const char *s = NULL; (s = next_item(statements, end, s)) != NULL;) {
+        const char *effect = find_member(s, end, "Effect");
+        bool allow = effect != NULL && *effect == '"' &&
+                     strcmp(read_string(effect + 1, end, string), "Allow") == 0;
+        const char *principals =
+            find_member(find_member(s, end, allow ? "Principal" : "NotPrincipal"), end, "AWS");
+        for (const char *p = NULL; (p = next_item(principals, end, p)) != NULL && *p == '"';) {
+            if (policy_retire_arn(read_string(p + 1, end, string), is_deleted, arg)) {
+                p = replace_prefix(json + (p - json));
                 changed = true;
             }
         }

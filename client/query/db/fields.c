@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/query/db/numbers.h"
+#include "proto/util/numbers.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 

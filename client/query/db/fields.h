@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "client/query/db/json_scan.h"
+#include "proto/util/json_scan.h"
 
 enum field_type {
     FIELD_UNKNOWN, /* only nulls so far; read as a string */

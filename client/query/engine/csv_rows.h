@@ -2,7 +2,7 @@
 #ifndef SLUICE_QUERY_CSV_ROWS_H
 #define SLUICE_QUERY_CSV_ROWS_H
 
-#include "client/query/db/json_scan.h"
+#include "proto/util/json_scan.h"
 #include "proto/util/csv.h"
 
 enum csv_row_end {

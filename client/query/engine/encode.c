@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/query/db/json_scan.h"
-#include "client/query/db/numbers.h"
+#include "proto/util/json_scan.h"
+#include "proto/util/numbers.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"

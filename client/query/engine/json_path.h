@@ -3,7 +3,7 @@
 #ifndef SLUICE_QUERY_JSON_PATH_H
 #define SLUICE_QUERY_JSON_PATH_H
 
-#include "client/query/db/json_scan.h"
+#include "proto/util/json_scan.h"
 
 enum json_step_kind { JSON_STEP_MEMBER, JSON_STEP_ELEMENT, JSON_STEP_ALL };
 struct json_step {

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "client/query/db/fields.h"
-#include "client/query/db/numbers.h"
+#include "proto/util/numbers.h"
 #include "proto/util/calendar.h"
 
 enum { DAY_S = 86400, DATE_LENGTH = 10, TIME_TEXT_MAX = 64, SHORT_DIGITS = 18 };

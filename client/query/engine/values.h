@@ -7,7 +7,7 @@
 #define SLUICE_QUERY_VALUES_H
 
 #include "client/query/db/cells.h"
-#include "client/query/db/json_scan.h"
+#include "proto/util/json_scan.h"
 
 enum { VALUE_BYTES = 16 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/query/db/numbers.h"
+#include "proto/util/numbers.h"
 #include "client/query/engine/prepared.h"
 #include "client/query/engine/table_file.h"
 #include "proto/base.h"

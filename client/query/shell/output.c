@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/query/db/json_scan.h"
+#include "proto/util/json_scan.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 #include "proto/util/csv.h"

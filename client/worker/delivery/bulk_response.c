@@ -2,30 +2,16 @@
 #include "client/worker/delivery/bulk_response.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/filter/filter_json.h"
 
 /* Parses a response. Errors quote a part of the document, which may have a NUL or end in half of a
- * surrogate pair. Jansson refuses the latter, so a second attempt replaces all surrogates. */
+ * surrogate pair. */
 static json_t *parse_json(const void *p, size_t len)
 {
-    json_t *root = json_loadb(p, len, JSON_ALLOW_NUL, NULL);
-    if (root != NULL || len == 0) {
-        return root;
-    }
-    char *copy = memcpy(xmalloc(len), p, len);
-    for (size_t i = 0; i + 5 < len; i += copy[i] == '\\' ? 2 : 1) {
-        if (copy[i] == '\\' && copy[i + 1] == 'u' && (copy[i + 2] | 0x20) == 'd' &&
-            copy[i + 3] >= '8') {
-            copy[i + 2] = copy[i + 3] = copy[i + 4] = 'f'; /* U+FFFD */
-            copy[i + 5] = 'd';
-        }
-    }
-    root = json_loadb(copy, len, JSON_ALLOW_NUL, NULL);
-    free(copy);
-    return root;
+    return filter_json_parse(p, len, JSON_ALLOW_NUL, NULL);
 }
 
 static const char *string_member(json_t *object, const char *name)

@@ -1,13 +1,12 @@
 /* document.c: see document.h. */
 #include "client/worker/delivery/document.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/json_reader.h"
+#include "proto/util/json_scan.h"
 
 /* Jansson only validates. Reading integers as doubles lets it accept those beyond 64 bits. */
 enum { VALIDATE_FLAGS = JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL };
@@ -24,47 +23,10 @@ static bool is_separator(char c)
     return is_space(c) || c == ',' || c == ':';
 }
 
-/* Returns the position after the string that starts at `p`. */
-static const char *skip_string(const char *p, const char *end)
-{
-    while ((p = memchr(p + 1, '"', (size_t)(end - p - 1))) != NULL) {
-        const char *backslashes = p;
-        while (backslashes[-1] == '\\') { /* the opening quote ends this loop */
-            backslashes--;
-        }
-        if ((p - backslashes) % 2 == 0) {
-            return p + 1;
-        }
-    }
-    return end;
-}
-
-/* Returns the position after the value that starts at `p`, which is before `end`. */
-static const char *skip_value(const char *p, const char *end)
-{
-    if (*p == '"') {
-        return skip_string(p, end);
-    }
-    if (*p != '{' && *p != '[') {
-        do {
-            p++;
-        } while (p < end && !is_separator(*p));
-        return p;
-    }
-    size_t depth = 0;
-    do {
-        depth += *p == '{' || *p == '[';
-        depth -= *p == '}' || *p == ']';
-        p = *p == '"' ? skip_string(p, end) : p + 1;
-    } while (p < end && depth > 0);
-    return p;
-}
-
 struct document_iterator document_iterate(const void *data, size_t len)
 {
     const char *p = len > 0 ? data : "";
-    size_t mark = len >= 3 && memcmp(p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    return (struct document_iterator){p + mark, p + len};
+    return (struct document_iterator){json_skip_byte_order_mark(p, p + len), p + len};
 }
 
 struct document_iterator document_enter(struct json_slice container)
@@ -83,7 +45,7 @@ bool document_next(struct document_iterator *it, struct json_slice *value)
         return false;
     }
     value->text = it->at;
-    it->at = skip_value(it->at, it->end);
+    it->at = json_skip_value(it->at, it->end);
     value->len = (size_t)(it->at - value->text);
     return true;
 }
@@ -92,7 +54,7 @@ struct json_slice document_take(struct document_iterator *it, size_t left)
 {
     const char *start = memchr(it->at, '{', (size_t)(it->end - it->at));
     sluice_assert(start != NULL);
-    it->at = left > 1 ? skip_value(start, it->end) : it->end;
+    it->at = left > 1 ? json_skip_value(start, it->end) : it->end;
     while (is_space(it->at[-1])) {
         it->at--;
     }
@@ -107,44 +69,34 @@ bool document_next_member(struct document_iterator *it, struct json_slice *name,
 
 /* ---- validating ---- */
 
-/* Reads a value. Returns false if it is invalid, or nested more than `depth` levels deep. */
-static bool read_valid_value(struct json_reader *reader, unsigned depth)
+/* Validates document n of a record, at p. Returns the position after it, or NULL and fills `err`.
+ * Jansson, which is several times slower, describes errors and decides on deep documents. */
+static const char *check_document(const char *p, const char *end, size_t n, char err[ERR_MAX])
 {
-    struct json_level level;
-    const char *text;
-    size_t len;
-    enum json_token token = json_reader_next(reader, &level);
-    if (token == JSON_IS_TEXT) {
-        return json_reader_text(reader, &text, &len);
+    struct json_check check = {.depth_max = 32, .for_jansson = true};
+    bool is_object = p < end && *p == '{';
+    const char *after = is_object ? json_check_value(&check, p, end) : NULL;
+    if (after != NULL) {
+        return after;
     }
-    if (token != JSON_IS_LIST && token != JSON_IS_MAP) {
-        return token != JSON_IS_BAD && (token != JSON_IS_FLOAT || isfinite(reader->number));
+    char subject[64] = "the record";
+    if (n > 0) {
+        snprintf(subject, sizeof subject, "document %zu of the record", n + 1);
     }
-    int more;
-    while ((more = json_reader_more(reader, &level)) == 1) {
-        if (depth == 0 ||
-            (level.map &&
-             (!json_reader_key(reader, &text, &len) || memchr(text, 0, len) != NULL)) ||
-            !read_valid_value(reader, depth - 1)) {
-            return false;
-        }
+    if (!is_object) {
+        err_set(err, "%s is not a JSON object", subject);
+        return NULL;
     }
-    return more == 0;
-}
-
-/* Recognizes the usual record, one valid object, several times faster than Jansson. */
-static bool is_single_document(const struct sink_record *r)
-{
-    enum { DEPTH_MAX = 32 };
-    const char *data = (const char *)r->data;
-    if (r->len == 0 || data[0] != '{') {
-        return false;
+    size_t len = (size_t)(json_skip_value(p, end) - p);
+    /* Jansson overlooks a NUL byte that follows a number or a literal. */
+    json_error_t error = {.text = "it contains a NUL byte"};
+    json_t *root = memchr(p, '\0', len) == NULL ? json_loadb(p, len, VALIDATE_FLAGS, &error) : NULL;
+    if (root == NULL) {
+        err_set(err, "%s is not valid JSON: %s", subject, error.text);
+        return NULL;
     }
-    char *copy = memcpy(xmalloc(r->len), data, r->len); /* the reader overwrites its input */
-    struct json_reader reader = {.at = copy, .end = copy + r->len};
-    bool ok = read_valid_value(&reader, DEPTH_MAX) && json_reader_ended(&reader);
-    free(copy);
-    return ok;
+    json_decref(root);
+    return p + len;
 }
 
 size_t document_count(const struct sink_record *r, char err[ERR_MAX])
@@ -153,39 +105,15 @@ size_t document_count(const struct sink_record *r, char err[ERR_MAX])
         err_set(err, "the record is empty; this destination cannot apply delete records");
         return 0;
     }
-    if (is_single_document(r)) {
-        return 1;
-    }
     struct document_iterator it = document_iterate(r->data, r->len);
-    for (size_t n = 0;; n++) {
-        while (it.at < it.end && is_space(*it.at)) {
-            it.at++;
-        }
+    for (size_t n = 0; it.at != NULL; n++) {
+        it.at = json_skip_space(it.at, it.end);
         if (it.at == it.end && n > 0) {
             return n;
         }
-        char subject[64] = "the record";
-        if (n > 0) {
-            snprintf(subject, sizeof subject, "document %zu of the record", n + 1);
-        }
-        if (it.at == it.end || *it.at != '{') {
-            err_set(err, "%s is not a JSON object", subject);
-            return 0;
-        }
-        const char *end = skip_value(it.at, it.end);
-        size_t len = (size_t)(end - it.at);
-        /* Jansson overlooks a NUL byte that follows a number or a literal. */
-        json_error_t error = {.text = "it contains a NUL byte"};
-        json_t *root = memchr(it.at, '\0', len) == NULL
-                           ? json_loadb(it.at, len, VALIDATE_FLAGS, &error)
-                           : NULL;
-        if (root == NULL) {
-            err_set(err, "%s is not valid JSON: %s", subject, error.text);
-            return 0;
-        }
-        json_decref(root);
-        it.at = end;
+        it.at = check_document(it.at, it.end, n, err);
     }
+    return 0;
 }
 
 bool document_has_duplicate_keys(struct json_slice value)
@@ -206,11 +134,10 @@ bool document_has_duplicate_keys(struct json_slice value)
 void document_decode_string(struct json_slice string, struct strbuf *out)
 {
     strbuf_truncate(out, 0);
-    strbuf_add(out, string.text + 1, string.len - 1);
-    struct json_reader reader = {.at = out->data, .end = out->data + out->len};
-    const char *text;
     size_t len;
-    strbuf_truncate(out, json_reader_text(&reader, &text, &len) ? len : 0);
+    char *decoded = strbuf_reserve(out, string.len);
+    bool ok = json_read_string(string.text + 1, string.text + string.len, decoded, &len) != NULL;
+    strbuf_commit(out, ok ? len : 0);
 }
 
 static bool name_equals(struct json_slice name, const char *wanted, size_t len)

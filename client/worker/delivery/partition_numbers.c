@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/json_scan.h"
 #include "proto/util/strbuf.h"
 
 struct long_number {
@@ -23,15 +24,6 @@ bool partition_number_is_huge(double number)
     return number >= limit || number <= -limit;
 }
 
-/* Returns the position after the string whose opening quote is at p. */
-static const char *skip_string(const char *p)
-{
-    for (p++; *p != '\0' && *p != '"'; p++) {
-        p += p[0] == '\\' && p[1] != '\0';
-    }
-    return p + (*p == '"');
-}
-
 static size_t count_significant_digits(const char *p)
 {
     size_t digits = 0, significant = 0;
@@ -44,11 +36,11 @@ static size_t count_significant_digits(const char *p)
 
 /* Finds the next long number from p on, which is not inside a string. Returns false if there is
  * none. jq also accepts numbers such as +1, .5 and -Infinity. */
-static bool find_long_number(const char *p, struct long_number *n)
+static bool find_long_number(const char *p, const char *end, struct long_number *n)
 {
     while ((p = strpbrk(p, "\"-.0123456789")) != NULL) {
         if (*p == '"') {
-            p = skip_string(p);
+            p = json_skip_value(p, end);
             continue;
         }
         *n = (struct long_number){p, strspn(p, "0123456789+-.eE"), .value = strtod(p, NULL)};
@@ -81,8 +73,8 @@ static double round_the_other_way(const struct long_number *n)
 jv partition_numbers_parse(const char *text, enum number_form form)
 {
     struct strbuf out = {0};
-    const char *at = text;
-    for (struct long_number n; find_long_number(at, &n); at = n.text + n.len) {
+    const char *at = text, *end = text + strlen(text);
+    for (struct long_number n; find_long_number(at, end, &n); at = n.text + n.len) {
         bool has_plus = n.text > at && n.text[-1] == '+';
         strbuf_add(&out, at, (size_t)(n.text - at) - has_plus);
         if (form == NUMBER_EXACT_STRING) {
@@ -104,7 +96,8 @@ jv partition_numbers_parse(const char *text, enum number_form form)
 
 bool partition_numbers_altered_in(const char *text, const char *value)
 {
-    for (struct long_number n; find_long_number(text, &n); text = n.text + n.len) {
+    const char *end = text + strlen(text);
+    for (struct long_number n; find_long_number(text, end, &n); text = n.text + n.len) {
         /* a short form, such as 0.1 for 0.10000000000000001, could match by chance */
         bool distinctive = partition_number_is_huge(n.value) || strlen(n.printed) > DBL_DIG;
         if (n.altered && distinctive && strstr(value, n.printed) != NULL) {

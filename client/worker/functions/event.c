@@ -14,6 +14,7 @@
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
 #include "proto/util/json_escape.h"
+#include "proto/util/json_scan.h"
 #include "proto/util/strbuf.h"
 
 #define ARN_STREAM "arn:%s:kinesis:%s:%s:stream/%s"
@@ -201,52 +202,19 @@ static void read_failures(const struct event_batch *q, const json_t *response,
     }
 }
 
-/* Returns the end of the JSON value that begins at p. The text must be valid JSON. */
-static const char *skip_value(const char *p)
-{
-    unsigned depth = 0;
-    bool text = false;
-    for (;; p++) {
-        if (text && *p == '\\') {
-            p++;
-        } else if (text) {
-            text = *p != '"';
-        } else if (*p == '"') {
-            text = true;
-        } else if (*p == '{' || *p == '[') {
-            depth++;
-        } else if (depth == 0 && strchr(",:}] \t\r\n", *p) != NULL) {
-            return p;
-        } else if (*p == '}' || *p == ']') {
-            depth--;
-        }
-    }
-}
-
-static const char *skip_space(const char *p)
-{
-    return p + strspn(p, " \t\r\n");
-}
-
 /* Copies the response's "state" member verbatim, so that its numbers are not rounded. */
-static void read_state(const char *object, struct event_result *out)
+static void read_state(const char *object, const char *end, struct event_result *out)
 {
-    static const char name[] = "\"state\"";
-    const char *p = skip_space(object);
-    while (*p == '{' || *p == ',') {
-        const char *key = skip_space(p + 1), *after = skip_value(key);
-        if (after == key) { /* an empty object */
-            return;
-        }
-        const char *value = skip_space(skip_space(after) + 1), *end = skip_value(value);
-        if ((size_t)(after - key) == sizeof name - 1 && memcmp(key, name, sizeof name - 1) == 0) {
+    static const char name[] = "state";
+    struct json_entries e = json_entries_begin(json_skip_space(object, end), end);
+    while (json_entries_next(&e)) {
+        const char *value = e.p;
+        e.p = json_skip_value(value, end);
+        if (e.name.n == strlen(name) && memcmp(e.name.p, name, e.name.n) == 0) {
             free(out->state);
-            out->state_len = (size_t)(end - value);
-            out->state = xmalloc(out->state_len + 1);
-            memcpy(out->state, value, out->state_len);
-            out->state[out->state_len] = '\0';
+            out->state_len = (size_t)(e.p - value);
+            out->state = memcpy(xcalloc(out->state_len + 1, 1), value, out->state_len);
         }
-        p = skip_space(end);
     }
 }
 
@@ -273,7 +241,7 @@ void event_result_parse(const struct event_batch *q, const char *payload, size_t
     }
     if (q->window && out->failed > 0) {
         if (json_is_object(response)) {
-            read_state(payload, out);
+            read_state(payload, payload + len, out);
         }
         if (out->state == NULL) {
             all_failed(out, "its response has no state, which is required with tumbling windows");

@@ -4,7 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/base64.h"
-#include "proto/json_reader.h"
+#include "proto/util/json_scan.h"
 #include "server/aws/lambda/lambda_impl.h"
 #include "server/work/work.h"
 
@@ -55,41 +55,14 @@ static void on_invoke_result(void *arg, struct work_result *r)
     call_reply_bytes(c, 200, "application/json", payload, r->len);
 }
 
-enum { DEPTH_MAX = 1000 };
-
-/* Returns true if p is well-formed JSON. Parsing overwrites the buffer. Input nested deeper than
- * DEPTH_MAX is accepted and left to the function. */
-static bool is_json(char *p, size_t n)
-{
-    struct json_reader j = {.at = p, .end = p + n};
-    struct json_level levels[DEPTH_MAX];
-    unsigned depth = 0;
-    const char *text;
-    size_t len;
-    do {
-        enum json_token t = json_reader_next(&j, &levels[depth]);
-        if (t == JSON_IS_BAD || (t == JSON_IS_TEXT && !json_reader_text(&j, &text, &len))) {
-            return false;
-        }
-        depth += t == JSON_IS_LIST || t == JSON_IS_MAP;
-        int more = 0;
-        while (depth > 0 && (more = json_reader_more(&j, &levels[depth - 1])) == 0) {
-            depth--;
-        }
-        if (more < 0 || (depth > 0 && levels[depth - 1].map && !json_reader_key(&j, &text, &len))) {
-            return false;
-        }
-    } while (depth > 0 && depth < DEPTH_MAX);
-    return depth > 0 || json_reader_ended(&j);
-}
-
-/* Fails the call and returns false if the event is not well-formed JSON. */
+/* Fails the call and returns false if the event is not well-formed JSON. An event with 1,000 or
+ * more levels of nesting is accepted and left to the function. */
 static bool event_ok(struct call *c, struct aws_text event)
 {
-    char *copy = xmalloc(event.n + 1);
-    memcpy(copy, event.p, event.n);
-    bool ok = is_json(copy, event.n);
-    free(copy);
+    struct json_check check = {.depth_max = 999};
+    const char *end = event.p + event.n;
+    const char *after = json_check_value(&check, json_skip_space(event.p, end), end);
+    bool ok = check.too_deep || (after != NULL && json_skip_space(after, end) == end);
     if (!ok) {
         call_fail_text(c, AWS_E_InvalidRequestContentException,
                        "Could not parse request body into json: the payload is not well-formed.");

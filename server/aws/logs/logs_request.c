@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
+#include "proto/util/json_scan.h"
 #include "server/access/log_rights.h"
 #include "server/access/request_context.h"
 
@@ -239,11 +240,9 @@ static void on_map_refreshed(struct call *c, const struct sluice_result *r)
 static bool body_is_simple(const char *body, size_t n)
 {
     size_t structures = 0;
-    bool quoted = false;
-    for (size_t i = 0; i < n; i++) {
-        structures += !quoted && (body[i] == '{' || body[i] == '[' || body[i] == ',');
-        quoted ^= body[i] == '"';
-        i += body[i] == '\\';
+    for (const char *p = body, *end = body + n; p < end;) {
+        structures += *p == '{' || *p == '[' || *p == ',';
+        p = *p == '"' ? json_skip_value(p, end) : p + 1;
     }
     return structures <= STRUCTURES_MAX;
 }

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "client/query/db/fields.h"
-#include "client/query/db/numbers.h"
+#include "proto/util/numbers.h"
 #include "client/query/engine/encode.h"
 #include "client/query/shell/session.h"
 #include "proto/base.h"

@@ -72,6 +72,8 @@ static void every_spelling_of_a_principal_is_retired(void **state)
          ALLOW("'deleted:sts::" OWN ":assumed-role/r/s'")},
         {DENY("'Sid':'\\'}','NotPrincipal':{'AWS':'arn:aws" ANN "'}"),
          DENY("'Sid':'\\'}','NotPrincipal':{'AWS':'deleted" ANN "'}")},
+        {"{'Id':12,'Statement':{'Effect':'Allow','Principal':{'AWS':'arn:aws" ANN "'}}}",
+         "{'Id':12,'Statement':{'Effect':'Allow','Principal':{'AWS':'deleted" ANN "'}}}"},
         {DENY("'Principal':{'AWS':'arn:aws" ANN "'}"), NULL},
         {ALLOW("['arn:aws" ANN "a','arn:aws:iam::" OTHER ":user/ann']"), NULL},
         {ALLOW("'arn:aws:iam::" OWN ":role/ann'"), NULL}};

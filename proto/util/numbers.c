@@ -1,6 +1,6 @@
 /* numbers.c: see numbers.h. Common magnitudes are converted with 128-bit integer arithmetic, which
  * is exact and several times faster than strtod() and printf(). Those handle the rest. */
-#include "client/query/db/numbers.h"
+#include "proto/util/numbers.h"
 
 #include <float.h>
 #include <math.h>

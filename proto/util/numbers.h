@@ -1,6 +1,6 @@
 /* numbers.h: exact conversions between decimal notation and numbers. No I/O. */
-#ifndef SLUICE_QUERY_NUMBERS_H
-#define SLUICE_QUERY_NUMBERS_H
+#ifndef SLUICE_UTIL_NUMBERS_H
+#define SLUICE_UTIL_NUMBERS_H
 
 #include <stdbool.h>
 #include <stddef.h>
