@@ -41,7 +41,7 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
-def make_record(value: int) -> dict:
+def make_record(value: int) -> dict[str, object]:
     """Returns the arguments of produce(). The data has the layout of workload_value.c."""
     key = 1 + value % 997
     number, rest = struct.pack('<Q', value), struct.pack('<IIB', 21, key, 0)
@@ -70,7 +70,7 @@ def report_outcome(value: int, start: int, error: KafkaError | None, m: Message)
     print(json.dumps({**line, 'partition': m.partition(), 'offset': m.offset()}))
 
 
-def produce(settings: dict, topic: str, number: int) -> None:
+def produce(settings: dict[str, object], topic: str, number: int) -> None:
     producer = Producer(
         {
             **settings,
@@ -94,8 +94,9 @@ def produce(settings: dict, topic: str, number: int) -> None:
 class Reader:
     """Reads every partition from its start, including those that splits add."""
 
-    def __init__(self, settings: dict, topic: str) -> None:
-        self.topic, self.next = topic, []
+    def __init__(self, settings: dict[str, object], topic: str) -> None:
+        self.topic = topic
+        self.next: list[int] = []
         self.consumer = Consumer(
             {
                 **settings,
@@ -147,7 +148,7 @@ class Reader:
 def main() -> None:
     bootstrap, topic, role, number = sys.argv[1:]
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-    settings = {
+    settings: dict[str, object] = {
         'bootstrap.servers': bootstrap,
         'topic.metadata.refresh.interval.ms': 1000 * METADATA_S,
         'metadata.max.age.ms': 1000 * DRAIN_S,

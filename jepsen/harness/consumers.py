@@ -63,7 +63,8 @@ class Consumers(Workers):
             self._leave(worker, signal.SIGKILL if number % 2 else signal.SIGTERM)
         self.cluster.sluice('shard', 'transfer', f'@{self.cluster.stream}', 0)
         self._join(self.count)
-        since, counts = time.monotonic_ns(), []
+        since = time.monotonic_ns()
+        counts: list[int] = []
         while (
             not (counts and counts[-1] - counts[0] <= 1)
             and time.monotonic_ns() < since + 2 * EVEN_S * 10**9

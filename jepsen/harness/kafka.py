@@ -9,6 +9,7 @@ import json
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from .cluster import KAFKA, Cluster
 
@@ -20,8 +21,10 @@ STOP_S = 90
 RETENTION = '365d'  # no shard may expire, even if the clocks jump
 PROBLEMS_SHOWN = 10
 
+Line = dict[str, Any]  # of a history, or of a client's output
 
-def read_lines(path: Path) -> Iterator[dict]:
+
+def read_lines(path: Path) -> Iterator[Line]:
     with path.open(encoding='utf-8') as f:
         yield from (json.loads(line) for line in f if line.endswith('\n'))
 
@@ -35,7 +38,7 @@ class Partitions:
         shards = {line['shard']: line['partition'] for line in lines if line['op'] == 'shard'}
         self.chains = collections.defaultdict(list)  # partition: [(shard, base)]
         self.values = {}  # (partition, offset): value
-        ends = collections.Counter()
+        ends: collections.Counter[int] = collections.Counter()
         for shard, partition in sorted(shards.items()):
             final = finals.get(shard, {'trim': 0, 'recs': []})
             self.chains[partition].append((shard, ends[partition]))
@@ -46,21 +49,21 @@ class Partitions:
                 )
                 ends[partition] += 1
 
-    def locate(self, partition: int, offset: int) -> dict:
+    def locate(self, partition: int, offset: int) -> Line:
         """Returns the shard and its own offset, as fields of a put."""
         shard, base = max(link for link in self.chains[partition] if link[1] <= offset)
         return {'shard': shard, 'offset': offset - base}
 
 
-def check_order(lines: list[dict]) -> Iterator[str]:
-    last = {}
+def check_order(lines: list[Line]) -> Iterator[str]:
+    last: dict[int, int] = {}
     for line in lines:
         if line['offset'] <= last.get(line['partition'], -1):
             yield f'{line} follows offset {last[line["partition"]]}'
         last[line['partition']] = line['offset']
 
 
-def check_producer(puts: list[dict]) -> Iterator[str]:
+def check_producer(puts: list[Line]) -> Iterator[str]:
     """It retries without a deadline, so every record must be acknowledged with its offset."""
     if not puts:
         yield 'it has sent nothing'
@@ -68,11 +71,11 @@ def check_producer(puts: list[dict]) -> Iterator[str]:
     yield from check_order(sorted(filter(is_acknowledged, puts), key=lambda put: put['val']))
 
 
-def is_acknowledged(put: dict) -> bool:
+def is_acknowledged(put: Line) -> bool:
     return not put['error'] and put['offset'] is not None
 
 
-def check_consumer(reads: list[dict], partitions: Partitions) -> Iterator[str]:
+def check_consumer(reads: list[Line], partitions: Partitions) -> Iterator[str]:
     yield from check_order(reads)
     seen = {(read['partition'], read['offset']): read['val'] for read in reads}
     for place, value in partitions.values.items():
@@ -87,21 +90,22 @@ class KafkaClients:
         self.cluster = cluster
         cluster.sluice('stream', 'update', cluster.stream, '--retention', RETENTION)
         self._problems: list[str] = []
-        self._puts: list[dict] = []
+        self._puts: list[Line] = []
         self._processes = {number: self._start(number) for number in PRODUCERS + CONSUMERS}
 
     def _file(self, number: int, suffix: str) -> Path:
         return Path(self.cluster.folder, f'kafka-{number}.{suffix}')
 
-    def _start(self, number: int) -> subprocess.Popen:
+    def _start(self, number: int) -> subprocess.Popen[bytes]:
         bootstrap = ','.join(f'{node.address}:{KAFKA}' for node in self.cluster.nodes)
         role = 'produce' if number in PRODUCERS else 'consume'
-        words = [REPOSITORY / 'jepsen/kafka_clients.py', bootstrap, self.cluster.stream, role]
+        program = REPOSITORY / 'jepsen/kafka_clients.py'
+        words = [str(PYTHON), str(program), bootstrap, self.cluster.stream, role, str(number)]
         with (
             self._file(number, 'jsonl').open('w') as out,
             self._file(number, 'log').open('w') as log,
         ):
-            return subprocess.Popen([PYTHON, *words, str(number)], stdout=out, stderr=log)
+            return subprocess.Popen(words, stdout=out, stderr=log)
 
     def _stop(self, numbers: tuple[int, ...]) -> None:
         for number in numbers:
@@ -137,7 +141,7 @@ class KafkaClients:
             self._problems += (f'Kafka client {number}: {problem}' for problem in problems)
         return '\n'.join(self._problems[:PROBLEMS_SHOWN])
 
-    def _translate(self, number: int, line: dict, partitions: Partitions) -> dict:
+    def _translate(self, number: int, line: Line, partitions: Partitions) -> Line:
         put = {
             'op': 'put',
             'p': number,

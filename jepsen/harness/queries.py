@@ -12,6 +12,7 @@ import threading
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from typing import Any
 
 from .cluster import HarnessError
 from .faults_clock import tell
@@ -56,7 +57,8 @@ class Queries(Jobs):
         for name, text in STATEMENTS.items():
             self.cluster.sluice('query', 'create', name, text)
         self._numbers, self._end = random.Random(f'numbers {self.cluster.seed}'), threading.Event()
-        self._put_log = open(os.path.join(self.cluster.folder, 'numbers.log'), 'wb')
+        log = os.path.join(self.cluster.folder, 'numbers.log')
+        self._put_log = open(log, 'wb')  # noqa: SIM115 (the producer writes to it until it ends)
         words = [
             '--endpoint',
             self.cluster.endpoints,
@@ -73,6 +75,8 @@ class Queries(Jobs):
             stdout=subprocess.DEVNULL,
             stderr=self._put_log,
         )
+        assert self._producer.stdin
+        self._input = self._producer.stdin
         self._expected: dict[str, Counter[tuple[object, ...]]] = {}
         self._putting = [
             threading.Thread(target=f, daemon=True) for f in (self._put, self._reshard)
@@ -84,8 +88,7 @@ class Queries(Jobs):
         return {**super().environment(), 'SLUICE_DUCKDB': LIBRARY}
 
     def _write_record(self, n: int, key: str, at_s: float) -> None:
-        assert self._producer.stdin
-        self._producer.stdin.write(
+        self._input.write(
             b'{"n": %d, "k": "%s", "made": "%s"}\n'
             % (
                 n,
@@ -105,7 +108,7 @@ class Queries(Jobs):
                     f'k{self._numbers.randrange(KEYS)}',
                     time.time() - self._numbers.uniform(0, AGE_S),
                 )
-            self._producer.stdin.flush()  # type: ignore[union-attr]
+            self._input.flush()
 
     def _reshard(self) -> None:
         """Changes the shard count at random. A refused change is only logged."""
@@ -129,7 +132,7 @@ class Queries(Jobs):
         closing_s = time.time() + DELAY_S + 2 * WINDOW_S
         for i in range(300):
             self._write_record(0, f'last {i}', closing_s)
-        self._producer.stdin.close()  # type: ignore[union-attr]
+        self._input.close()
         return (
             ''
             if self._producer.wait(60) == 0
@@ -142,18 +145,20 @@ class Queries(Jobs):
         A shard's time is monotonic. After all clocks were ahead, it stalls until they catch up, and
         windows do not close until then.
         """
-        if all(node.inject for node in self.cluster.nodes):
-            for node in self.cluster.nodes:
-                node.inject.clock.advance(AHEAD_S)
+        injectors = [node.inject for node in self.cluster.nodes if node.inject]
+        if len(injectors) == len(self.cluster.nodes):
+            for injector in injectors:
+                injector.clock.advance(AHEAD_S)
             tell(self.cluster)
 
-    def _rows(self, stream: str) -> list[dict[str, object]]:
+    def _rows(self, stream: str) -> list[dict[str, Any]]:
         return [
             json.loads(line) for line in self.cluster.sluice('get', stream, timeout=60).splitlines()
         ]
 
     def _expect(self) -> None:
-        counts, thirds = defaultdict(lambda: [0, 0]), Counter()
+        counts: dict[tuple[int, str], list[int]] = defaultdict(lambda: [0, 0])
+        thirds: Counter[tuple[object, ...]] = Counter()
         for row in self._rows('numbers'):
             n, at = row['n'], str(row['made'])
             if n != 0:
@@ -164,8 +169,8 @@ class Queries(Jobs):
                     * 1000
                 )
                 counts[since, row['k']][0] += 1
-                counts[since, row['k']][1] += n  # type: ignore[operator]
-            if n % 3 == 0:  # type: ignore[operator]
+                counts[since, row['k']][1] += n
+            if n % 3 == 0:
                 thirds[n, row['k']] += 1
         self._expected = {
             'counts': Counter((*of, *sums) for of, sums in counts.items()),

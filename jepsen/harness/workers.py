@@ -30,7 +30,8 @@ class Workers:
         self.cluster, self._rng = cluster, random.Random(f'workers {seed}')
         self._started = 0
         self._running: list[subprocess.Popen[bytes]] = []
-        self._log = open(os.path.join(cluster.folder, 'workers.log'), 'ab')
+        log = os.path.join(cluster.folder, 'workers.log')
+        self._log = open(log, 'ab')  # noqa: SIM115 (the workers write to it for the whole run)
         self._stop_faults = threading.Event()
         self._error = ''
         self.prepare()

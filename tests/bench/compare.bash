@@ -1,5 +1,4 @@
 # compare.bash: alternating rounds of Sluice and its peers, and their summary. Sourced, never run.
-# shellcheck disable=SC2154 # the benchmark sets records and rounds
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 fail() {

@@ -125,8 +125,9 @@ int main(int argc, char **argv)
     }
     double seconds = (double)(now_us() - began) / 1e6;
     qsort(took, calls, sizeof *took, by_size);
+    size_t p50 = calls / 2, p99 = calls * 99 / 100;
     printf("%.0f %.0f %.2f %.2f\n", (double)calls / seconds, (double)(calls * records) / seconds,
-           (double)took[calls / 2] / 1000, (double)took[calls * 99 / 100] / 1000);
+           (double)took[p50] / 1000, (double)took[p99] / 1000);
     if (own) {
         runner_close(r);
     }

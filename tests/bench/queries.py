@@ -16,7 +16,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "stores"))
-from query_engine import HIDDEN, OPEN_TASK, OUTPUT, RECORD, RUN, TASK, TOP, Engine, message  # noqa: E402
+from query_engine import HIDDEN, OPEN_TASK, OUTPUT, RECORD, RUN, TASK, TOP, Engine, message
 
 SQL = "INSERT INTO counts SELECT window_start, customer, count(*) AS n FROM tumble(orders, INTERVAL 10 SECOND) GROUP BY window_start, customer;"
 COLUMNS = (("id", "BIGINT"), ("customer", "VARCHAR"), ("text", "VARCHAR"), ("total", "DOUBLE"))

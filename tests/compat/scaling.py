@@ -83,7 +83,7 @@ class Load(threading.Thread):
                 number += self.count
                 due = max(due + 0.1, time.monotonic() - 1)
                 time.sleep(max(0, due - time.monotonic()))
-        except Exception as e:  # any exception counts as a failed put
+        except Exception as e:  # noqa: BLE001 (any exception counts as a failed put)
             self.failed = repr(e)
 
     def end(self):

@@ -17,7 +17,7 @@ from wire import endpoints, trusted
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/permissions"))
-import source  # noqa: E402
+import source  # noqa: E402 (needs the path above)
 
 # The page's headings, with the services' names in the source tree and in botocore.
 SERVICES = {

@@ -367,6 +367,7 @@ await step("a function is created from a directory, with hidden variables", asyn
   const blob = randomBytes(1200 << 10); // three parts
   mkdirSync(`${work}/code/lib`, { recursive: true });
   writeFileSync(`${work}/code/lib/blob`, blob);
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: the shell expands it
   const reply = "$(sha256sum <lib/blob | cut -c-64) ${#TOKEN}";
   writeFileSync(`${work}/code/bootstrap`, bootstrap(reply), { mode: 0o755 });
   await go(page, "#/functions");
@@ -394,6 +395,7 @@ await step("a function is created from a directory, with hidden variables", asyn
 });
 
 await step("a function gets a zip archive, and keeps its variables", async () => {
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: the shell expands it
   writeFileSync(`${work}/code/bootstrap`, bootstrap("refused ${#TOKEN}", "error"));
   run("/usr/bin/python3", ["-m", "zipfile", "-c", `${work}/new.zip`, `${work}/code/bootstrap`]);
   await click("Edit");

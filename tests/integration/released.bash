@@ -136,7 +136,7 @@ missing() { python3 "$repo/tests/integration/released_entries.py" "$released" "$
 sorted() { printf '%s\n' "$@" | sort; }
 # shellcheck disable=SC2086 # lists of words
 has_those_of_single() { ! missing "$@" | comm -12 - <(sorted $of_single) | grep . >&2; }
-# shellcheck disable=SC2086
+# shellcheck disable=SC2086 # lists of words
 has_all_others() { diff <(missing "$@" | comm -23 - <(sorted $of_single)) <(sorted $of_nobody); }
 
 # ---- snapshots of everything readable ------------------------------------------------------------

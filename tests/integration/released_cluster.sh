@@ -21,7 +21,6 @@ must "it comes back with a blank disk" "$old_cluster" start 3 --dir "$dir"
 must "the second one is removed" quiet "$old_cluster" remove 2 --dir "$dir"
 grep '=' "$work/said" >"$dir.endpoints"
 set -a
-# shellcheck disable=SC1091
 . "$dir.endpoints"
 set +a
 

@@ -41,7 +41,6 @@ awk -v dir="$work/blocks" '
 
 # prints_expected BLOCK: ignores trailing whitespace and empty lines, which psql adds.
 prints_expected() {
-    # shellcheck disable=SC1090
     (. "$1.sh") >"$1.out" 2>&1 || return 1
     sed -e 's/ *$//' -e '/^$/d' "$1.out" | cmp -s - "$1.text"
 }
@@ -59,7 +58,6 @@ for block in "$work"/blocks/*.sh; do
     fi
     say "running $title"
     # A failing command ends the test, because of `set -e`. Its output is in $block.out.
-    # shellcheck disable=SC1090
     . "$block.sh" >"$block.out" 2>&1
     mapfile -t -O "${#started_pids[@]}" started_pids < <(jobs -p)
     check "$title reports no error" bash -c '! grep -E "^(ERROR|sluice: )" "$1"' sh "$block.out"

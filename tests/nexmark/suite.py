@@ -19,7 +19,7 @@ from events import COLUMNS, LABELS, Event
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "stores"))
-from query_results import WrongResult, apply_changes  # noqa: E402
+from query_results import WrongResult, apply_changes  # noqa: E402 (needs the path above)
 
 Row = dict[str, Any]
 HEADING = re.compile(r"^-- (q\d+w?|views)( \(updating\))?:.*\n", re.MULTILINE)

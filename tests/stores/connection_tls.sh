@@ -95,7 +95,7 @@ if unshare --mount true 2>/dev/null; then
         deliver "$kind" otherca 127.0.0.1 --ca "$work/other.pem"
     done
     sslmode=verify-ca deliver postgres chain localhost
-    # shellcheck disable=SC2016
+    # shellcheck disable=SC2016 # the inner shell expands them
     worker_start unshare --mount sh -c \
         'mount --bind "$0" /etc/ssl/certs/ca-certificates.crt && exec "$@"' "$work/ca.pem"
     for kind in "${kinds[@]}"; do

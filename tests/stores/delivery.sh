@@ -62,7 +62,7 @@ started_pids+=($!)
 must "a function runs" curl -s --retry 30 --retry-delay 1 --retry-connrefused -o /dev/null "http://127.0.0.1:$port"
 must "it has a connection" exits 0 "$sluice" connection create upper --kind http --address "http://127.0.0.1:$port/"
 must "a stream is made" exits 0 "$sluice" stream create events
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016 # the quotes hold templates, not variables
 must "a delivery sorts and transforms" exits 0 "$sluice" delivery create sorted --from events --to 's3://out/by/!{partitionKeyFromQuery:region}/!{partitionKeyFromLambda:size}/' \
     --partition 'region=.REGION' --error-prefix 'failed/!{firehose:error-output-type}/' --transform upper --format lines --every 1s
 {

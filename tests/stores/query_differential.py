@@ -285,7 +285,7 @@ def undisturbed(
 def close(a: object, b: object) -> bool:
     if a is None or b is None:
         return a is b
-    return math.isclose(float(a), float(b), rel_tol=1e-9, abs_tol=1e-6)  # type: ignore[arg-type]
+    return math.isclose(float(a), float(b), rel_tol=1e-9, abs_tol=1e-6)
 
 
 def same(kinds: list[str], answers: list[list[object]], wanted: list[list[object]]) -> bool:

@@ -83,7 +83,7 @@ class Row:
             if value is None and rng.random() < 0.5:
                 continue
             if name == "t":
-                at = EPOCH + datetime.timedelta(microseconds=value)  # type: ignore[arg-type]
+                at = EPOCH + datetime.timedelta(microseconds=value)
                 value = (
                     at.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
                     if rng.random() < 0.7

@@ -1,6 +1,6 @@
 # recovery.bash: loses clusters under load and restores them with the commands of
 # deploy/manual/recovery.md. Sourced after stores.bash.
-# shellcheck shell=bash disable=SC2154 # stores.bash sets the variables
+# shellcheck shell=bash
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || exit 1
 export SLUICE_DUCKDB PATH=$build:$PATH
@@ -174,7 +174,6 @@ restore_drill_and_stream() {
     "$cluster" down --dir "$dir" >/dev/null
     dir=$original
     set -a
-    # shellcheck disable=SC1090 # cluster_up has written it
     . "$dir.endpoints"
     set +a
     check "the original still owns the store" store_is active

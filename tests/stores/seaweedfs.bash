@@ -1,5 +1,5 @@
 # seaweedfs.bash: runs SeaweedFS. Sourced; needs $work, started_pids and until_ok.
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash
 
 # seaweedfs_start DIRECTORY: starts SeaweedFS from the directory that tests/stores/seaweedfs prints,
 # with the bucket "bucket". Sets STORE_S3, STORE_KEY and STORE_SECRET. Its ports are fixed, so the

@@ -57,7 +57,6 @@ as() { # NAME COMMAND...
     (
         unset SLUICE_CERT SLUICE_KEY
         set -a
-        # shellcheck disable=SC1090
         . "$work/$name"
         "$@"
     )

@@ -1,6 +1,6 @@
 # tiering.bash: a stream that outgrows three real nodes is read back whole. Sourced after
 # stores.bash. An hour lasts one second.
-# shellcheck shell=bash disable=SC2154 # stores.bash sets the variables
+# shellcheck shell=bash
 
 dir=$work/cluster
 

@@ -1,6 +1,5 @@
 # ceiling.bash: the limits of tests/bench/ceiling for TLS and encryption at rest, as a row of the
 # comparison. Sourced by tests/bench/peers.
-# shellcheck disable=SC2154 # the variables are those of tests/bench/peers
 
 ceiling_up() { :; }
 

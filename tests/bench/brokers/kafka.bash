@@ -1,6 +1,5 @@
 # kafka.bash: three Apache Kafka nodes, each both broker and controller. The row kafka-synced uses
 # separate topics on the same nodes. Sourced by tests/bench/peers.
-# shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 kafka_version=4.4.0
 kafka_depth=32768 # several producers, with batches of up to 1 MB

@@ -1,6 +1,5 @@
 # nats.bash: three NATS JetStream nodes. The row nats-synced uses separate nodes. Sourced by
 # tests/bench/peers.
-# shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 # Debian's server is too old for sync_interval, so a newer one is built if Go is installed.
 nats_version=v2.15.3

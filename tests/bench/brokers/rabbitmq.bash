@@ -1,5 +1,4 @@
 # rabbitmq.bash: three RabbitMQ nodes with three replicas per stream. Sourced by tests/bench/peers.
-# shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 rabbitmq_up() { # ROW
     local at=$dir/$1 epmd n amqp=() stream=()

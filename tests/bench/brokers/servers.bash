@@ -1,5 +1,4 @@
 # servers.bash: starts the servers of other systems. The script that sources it ends ${pids[@]}.
-# shellcheck disable=SC2154 # common.bash sets the variables
 
 run() { # LOG COMMAND...: starts a server; its process id is in $!
     local log=$1

@@ -1,6 +1,5 @@
 # sluice.bash: clusters with default settings, in plaintext, tiered, and for Kafka's client. The last
 # encrypts at rest but, like Apache Kafka here, has no TLS. Sourced by tests/bench/peers.
-# shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 sluice_up() { # ROW
     # Without core-dumps=on, only root can read how many bytes the processes wrote.
@@ -32,7 +31,6 @@ sluice_down() { "$repo/deploy/cluster" down --dir "$dir/$1" >/dev/null 2>&1; }
 
 sluice_client() ( # ROW COMMAND...: runs the command in the cluster's client environment
     set -a
-    # shellcheck disable=SC1090
     . "$work/$1.env"
     shift
     exec "$sluice" "$@"

@@ -132,6 +132,7 @@ static void test_explanations_name_the_column(void **state)
 
 static bool results_equal(const struct row_result *a, const struct row_result *b)
 {
+    // NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): the bits must be equal, also of a NaN
     return memcmp(&a->number, &b->number, sizeof a->number) == 0 &&
            (a->text == NULL) == (b->text == NULL) &&
            (a->text == NULL || strcmp(a->text, b->text) == 0);
@@ -228,7 +229,8 @@ static void test_hotspots_are_found(void **state)
         assert_string_equal(a[0].text, "{\"hotspots\":[]}");
     }
     for (unsigned i = 0; i < 10; i++) { /* a dense grid of 2 by 5 points */
-        row_state_next(s, (double[]){1000 + i % 2, -5.0 - i / 2}, a);
+        unsigned row = i / 2;
+        row_state_next(s, (double[]){1000 + i % 2, -5.0 - row}, a);
     }
     assert_string_equal(a[0].text,
                         "{\"hotspots\":[{\"minValues\":[1000,-9],\"maxValues\":[1001,-5],"

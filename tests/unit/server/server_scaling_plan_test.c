@@ -209,11 +209,11 @@ static void doubling_load_gets_shards(void **state)
     (void)state;
     struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
-    for (double rate = 1; rate <= 40; rate *= 2) {
+    for (unsigned rate = 1; rate <= 40; rate *= 2) {
         load_evenly(w, rate);
         advance_time(w, 20000, 1000);
         assert_true(hottest(w) < 1000);
-        assert_true(w->n >= 2 * (unsigned)rate);
+        assert_true(w->n >= 2 * rate);
     }
     assert_int_equal(w->merges, 0);
     free(w);

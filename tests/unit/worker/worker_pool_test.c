@@ -314,7 +314,7 @@ static void test_other_users_are_refused(void **state)
         char response[16];
         runtime_allow(r, getuid() + 1 - (uid_t)mine);
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-        connect(fd, (struct sockaddr *)&to, sizeof to);
+        assert_true(connect(fd, (struct sockaddr *)&to, sizeof to) == 0 || errno == EINPROGRESS);
         while (write(fd, ask_next, sizeof ask_next - 1) < 0 && errno == EAGAIN) {
         }
         ssize_t n = -1;

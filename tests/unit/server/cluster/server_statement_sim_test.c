@@ -311,7 +311,7 @@ STORY(a_ticket_is_good_for_nothing_else)
     char err[ERR_MAX];
     struct client *c = connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0 && put(c, NULL, 0, 1).code == SLUICE_E_DENIED);
-    for (uint8_t kind = FRAME_HELLO + 2; kind <= FRAME_CLIENT_LAST; kind += 2) {
+    for (int kind = FRAME_HELLO + 2; kind <= FRAME_CLIENT_LAST; kind += 2) {
         if (request_of_clients(kind) && !ticket_allows(kind)) {
             CHECK(request_with_error(c, kind, &(Sluice__Empty)SLUICE__EMPTY__INIT, err) ==
                       SLUICE_E_DENIED &&
