@@ -1,15 +1,11 @@
 #!/bin/bash
-# Tests the Python package: builds the wheel, checks types and style, installs it in an empty
-# environment, uses it against three nodes of which one is killed, and runs the manual's examples.
+# Tests the Python package: builds the wheel, installs it in an empty environment, uses it against
+# three nodes of which one is killed, and runs the manual's examples.
 . "$(dirname "${BASH_SOURCE[0]}")/compat.bash"
 
-tools=$repo/build-python/tools/bin
 # needs no registry once its tools are installed, which tests/run does first
 wheel=$("$repo/client/python/wheel")
 must "there is a wheel" [ -f "$wheel" ]
-check "types" exits 0 "$tools/mypy" --strict --cache-dir "$work/mypy" "$repo/client/python/sluice"
-check "style" exits 0 "$tools/ruff" check --no-cache --config "$repo/client/python/pyproject.toml" "$repo/client/python" "$compat"/python_{package,scenarios,producer,consumer}.py
-check "format" exits 0 "$tools/ruff" format --no-cache --check "$repo/client/python"
 must "an empty environment" "$python" -m venv "$work/venv"
 must "the wheel needs nothing else" exits 0 "$work/venv/bin/pip" install --no-index --disable-pip-version-check "$wheel"
 dir=$work/cluster

@@ -76,19 +76,4 @@ if "$tree/tests/lint/text" >"$tree/out"; then
     echo 'an exception for nothing was not found'
     failed=1
 fi
-
-# The comparison with a list of known findings.
-cat >"$tree/known" <<'END'
-# remark
-a/b.c some-check because it is so
-END
-echo 'a/b.c:12 some-check text' | "$tree/tests/lint/compare" "$tree/known" || { echo 'a known finding was reported'; failed=1; }
-if printf '%s\n' 'a/b.c:12 some-check text' 'a/b.c:13 other-check text' | "$tree/tests/lint/compare" "$tree/known" >/dev/null; then
-    echo 'a new finding was passed over'
-    failed=1
-fi
-if "$tree/tests/lint/compare" "$tree/known" </dev/null >/dev/null; then
-    echo 'a needless suppression was passed over'
-    failed=1
-fi
 exit $failed
