@@ -1,5 +1,5 @@
 file(GLOB RAFT_SOURCES CONFIGURE_DEPENDS *.c)
 if(RAFT_SOURCES)
     add_library(sluice_raft STATIC ${RAFT_SOURCES})
-    target_link_libraries(sluice_raft PUBLIC sluice_storage PRIVATE PkgConfig::RAFT)
+    target_link_libraries(sluice_raft PUBLIC sluice_storage PRIVATE sluice_env_tls PkgConfig::RAFT)
 endif()

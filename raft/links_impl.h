@@ -18,6 +18,7 @@ enum {
     LINKS_COUNTERS = 256,
     LINKS_BACKOFF_MIN_MS = 20, LINKS_BACKOFF_MAX_MS = 500, LINKS_BACKOFF_REFUSED_MS = 2000,
     LINKS_HELLO_MS = 1000,              /* patience with the look-up of a name, then with connecting, then with the hello */
+    LINKS_HANDSHAKE_MS = 5000,          /* the limit with TLS, once the socket is connected */
     LINKS_MEMORY_MAX = 64 * 64          /* peers' lanes remembered: as many as nodes and lanes there may be */
 };
 

@@ -16,6 +16,7 @@
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
 #include "sluice.pb-c.h"
+#include "storage/tls/env_tls_conn.h"
 
 static void on_pump(struct env_task *t);
 static void start_timer(struct links_peer *p, unsigned ms);
@@ -466,7 +467,10 @@ static void on_retry(struct env_timer *t)
     if (p->state == LINKS_IDLE) {
         links_peer_connect(p);
     } else if (p->state != LINKS_READY) {
-        uint64_t left_ns = env_conn_left_ns(&p->conn->conn, p->began_ns, LINKS_HELLO_MS * 1000000ull);
+        /* An overloaded peer delays TLS handshakes for as long as its clients wait, a second by
+         * default. A link that gave up as early as they do would never get its turn. */
+        uint64_t limit_ms = tls_conn_reached(&p->conn->conn) ? LINKS_HANDSHAKE_MS : LINKS_HELLO_MS;
+        uint64_t left_ns = env_conn_left_ns(&p->conn->conn, p->began_ns, limit_ms * 1000000u);
         if (left_ns > 0) {
             start_timer(p, (unsigned)(left_ns / 1000000u) + 1);
         } else {

@@ -5,17 +5,24 @@
  * At EMFILE the waiting connection would stay ready for ever and polling would turn in circles. A descriptor kept in reserve
  * is given up to accept the connection and close it: the client sees a clear end instead of silence. If even that fails
  * the listener rests for a moment.
+ *
+ * A new connection usually costs a TLS handshake, and callers retry after a second. A loop that is
+ * short of CPU time would finish every handshake too late, those of its peers included. It
+ * therefore accepts few connections per turn, and skips those whose caller has given up.
  */
 #include "storage/os/env_uv_impl.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define BACKLOG 1024
 #define ACCEPTS_PER_TURN 64u
+#define ACCEPTS_PER_SLOW_TURN 4u
+#define SLOW_TURN_NS 50000000u
 #define REST_MS 50u
 #define LOG_EVERY_NS 10000000000u
 #define PORT_TRIES 16u /* to find a port that is free at all addresses */
@@ -33,6 +40,8 @@ struct listener {
     struct env_timer rest;
     int waiting; /* accepted from the system, not yet taken by the owner; -1: none */
     int reserve;
+    unsigned quota;       /* connections to accept in this turn */
+    uint64_t quota_at_ns; /* when the quota was last used up; 0 if connections ran out first */
     unsigned n_doors, open_doors; /* open: not wholly closed by libuv */
     struct door doors[UV_ADDRESSES_MAX];
 };
@@ -97,11 +106,23 @@ static void turn_away(struct door *door)
     }
 }
 
+/* Returns true if the caller began a TLS handshake and then closed its side of the connection. */
+static bool is_abandoned_handshake(int fd)
+{
+    uint8_t start[2]; /* of a TLS record: type 22 is the handshake, and 3 the major version */
+    return poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) == 1 &&
+           recv(fd, start, 2, MSG_PEEK) == 2 && start[0] == 22 && start[1] == 3;
+}
+
 /* Accepts until nothing waits, the owner leaves one waiting, or others should have their turn. */
 static void accept_some(struct door *door)
 {
     struct listener *ls = door->of;
-    for (unsigned i = 0; i < ACCEPTS_PER_TURN; i++) {
+    bool keeps_up = ls->quota_at_ns != 0 && ls->e->env.now_ns - ls->quota_at_ns < SLOW_TURN_NS;
+    ls->quota = keeps_up ? (unsigned)min_u64(2ull * ls->quota, ACCEPTS_PER_TURN)
+                         : ACCEPTS_PER_SLOW_TURN;
+    ls->quota_at_ns = 0;
+    for (unsigned i = 0, accepted = 0; i < ACCEPTS_PER_TURN; i++) {
         int fd = accept4(door->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) {
             switch (errno) {
@@ -119,6 +140,10 @@ static void accept_some(struct door *door)
                 continue;
             }
         }
+        if (is_abandoned_handshake(fd)) {
+            close(fd);
+            continue;
+        }
         struct env_listener *l = ls->l;
         ls->waiting = fd;
         l->cb(l);
@@ -127,6 +152,10 @@ static void accept_some(struct door *door)
         }
         if (ls->waiting >= 0) {
             look_away(ls); /* until it is taken */
+            return;
+        }
+        if (++accepted == ls->quota) {
+            ls->quota_at_ns = ls->e->env.now_ns;
             return;
         }
     }

@@ -577,6 +577,12 @@ const struct tls_peer *tls_conn_peer(const struct env_conn *c)
 
 bool tls_conn_secure(const struct env_conn *c) { return conn_of(c) != NULL; }
 
+bool tls_conn_reached(const struct env_conn *c)
+{
+    const struct tls_conn *t = conn_of(c);
+    return t != NULL && t->up;
+}
+
 bool tls_conn_binding(const struct env_conn *c, uint8_t out[32])
 {
     const struct tls_conn *t = conn_of(c);

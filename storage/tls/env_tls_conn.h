@@ -14,6 +14,9 @@ void tls_conn_accept(struct env_conn *c, struct tls_context *t);
  * `connected` it may still refuse, and `read` then brings -EPROTO. */
 void tls_conn_connect(struct env_conn *c, struct tls_context *t, const char *host, int64_t node);
 
+/* Returns true if the connection uses TLS and its socket is connected, even in the handshake. */
+bool tls_conn_reached(const struct env_conn *c);
+
 /* From `connected` or the first `read` on. Also for connections without TLS: they prove nothing. */
 const struct tls_peer *tls_conn_peer(const struct env_conn *c);
 bool tls_conn_secure(const struct env_conn *c);

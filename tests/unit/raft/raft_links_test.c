@@ -2,6 +2,7 @@
 #include "tests/unit/raft/raft_fixture.h"
 
 #include "raft/links_impl.h"
+#include "storage/tls/env_tls_conn.h"
 
 struct end {
     struct world *w;
@@ -526,6 +527,38 @@ STORY(a_later_incarnation_fences_both_directions)
     CHECK(links_epoch(ends[1].l, 1) == 0 && !links_peer_up(ends[1].l, 1));
 }
 
+static struct tls_context *client_tls;
+static unsigned tls_attempts;
+
+static void use_tls(void *arg, struct env_conn *c, uint32_t node)
+{
+    (void)arg;
+    tls_attempts++;
+    tls_conn_connect(c, client_tls, NULL, node);
+}
+
+static void reconnect_with_tls(void *arg)
+{
+    struct end *e = arg;
+    char err[256];
+    CHECK(tls_context_open(e->env, &client_tls, &(struct tls_options){.system = true}, err) == 0);
+    e->l->o.secure = use_tls;
+    sim_reset_connections(e->w->sim, e->w->nodes[0].host, e->w->nodes[1].host);
+}
+
+STORY(a_slow_handshake_gets_more_time_than_an_unreachable_peer)
+{
+    struct world *w = two_ends(42);
+    sim_process_pause(w->nodes[1].host, true); /* its system still accepts connections */
+    sim_call(ends[0].env, sim_now_ns(w->sim), reconnect_with_tls, &ends[0]);
+    run_ms(w, 4500);
+    CHECK(tls_attempts == 1);
+    sim_cut(w->sim, w->nodes[0].host, w->nodes[1].host, true);
+    run_ms(w, 4500);
+    CHECK(tls_attempts >= 4);
+    tls_context_unref(client_tls);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -536,6 +569,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(other_records_overtake_a_large_one),
         cmocka_unit_test(chunks_from_two_lanes_may_interleave),
         cmocka_unit_test(a_later_incarnation_fences_both_directions),
+        cmocka_unit_test(a_slow_handshake_gets_more_time_than_an_unreachable_peer),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
