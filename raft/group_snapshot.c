@@ -15,6 +15,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
+
 enum { SNAPSHOT_VERSION = 1, SNAPSHOT_HEADER = 56 };
 
 bool group_installing(const struct group *g) { return g->raft.snapshot.put.data != NULL && g->raft.snapshot.pending.term == 0; }
@@ -114,15 +116,10 @@ static bool is_trimmed(const struct group *g, const struct slot *s) { return s->
 static unsigned trailing(struct group *g, uint64_t index)
 {
     uint64_t keep_bytes = memory_is_short(g->gs) ? min_u64(g->gs->o.trailing_bytes / 8, share(g->gs) / 2) : max_u64(g->gs->o.trailing_bytes, g->gs->o.lag_bytes > 0 ? group_lag(g) : 0);
-    uint64_t end = group_log_bytes_to(&g->log, index), low = g->log.first, high = index;
-    while (low < high) { /* the lowest index whose successors up to the snapshot fit */
-        uint64_t mid = low + (high - low) / 2;
-        if (end - group_log_bytes_to(&g->log, mid) <= keep_bytes) {
-            high = mid;
-        } else {
-            low = mid + 1;
-        }
-    }
+    uint64_t end = group_log_bytes_to(&g->log, index), low = g->log.first;
+    /* the lowest index whose successors up to the snapshot fit */
+    low += LOWER_BOUND(i, index > low ? index - low : 0,
+                       end - group_log_bytes_to(&g->log, low + i) > keep_bytes);
     for (const struct slot *s; low < index && (s = group_log_at(&g->log, low)) != NULL && is_trimmed(g, s);) {
         low++; /* a follower that lacks it is better off with the snapshot */
     }

@@ -7,20 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
+
 /* ---- the table: by group id ---- */
 
 static unsigned position(const struct groups *gs, uint64_t id)
 {
-    unsigned low = 0, high = gs->n_groups;
-    while (low < high) {
-        unsigned mid = (low + high) / 2;
-        if (gs->slots[mid].id < id) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, gs->n_groups, gs->slots[i].id < id);
 }
 
 struct group *groups_find(const struct groups *gs, uint64_t id)

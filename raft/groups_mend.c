@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proto/crc32c.h"
+#include "proto/util/lower_bound.h"
 
 struct mend_answer {
     LIST_ENTRY(mend_answer) all;
@@ -25,30 +26,14 @@ struct mend_answer {
 
 const struct recovered_entry *recovered_entry_find(const struct recovered_group *r, uint64_t index)
 {
-    size_t low = 0, high = r->n_entries;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (r->entries[mid].index < index) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
+    size_t low = LOWER_BOUND(i, r->n_entries, r->entries[i].index < index);
     return low < r->n_entries && r->entries[low].index == index ? &r->entries[low] : NULL;
 }
 
 struct recovered_group *groups_recovered(const struct groups *gs, uint64_t id)
 {
     const struct recovered *r = gs->o.recovered;
-    size_t low = 0, high = r != NULL ? r->n_groups : 0;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (r->groups[mid].group < id) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
+    size_t low = LOWER_BOUND(i, r != NULL ? r->n_groups : 0, r->groups[i].group < id);
     return r != NULL && low < r->n_groups && r->groups[low].group == id ? &r->groups[low] : NULL;
 }
 

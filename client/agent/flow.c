@@ -49,21 +49,31 @@ void flow_close(struct flow *f)
     while (!TAILQ_EMPTY(&f->files)) {
         flow_remove(f, TAILQ_FIRST(&f->files));
     }
+    id_table_deinit(&f->by_inode);
     pattern_close(f->splitter.start);
     pattern_close(f->footer);
     resume_finish(f);
 }
 
-static struct content_bucket *inode_bucket(const struct flow *f, dev_t dev, ino_t ino)
+static void index_add(struct flow *f, struct logfile *c)
 {
-    return (struct content_bucket *)&f->table[(ino ^ dev * 31) % FLOW_TABLE];
+    if (c->ino != 0) {
+        id_table_add(&f->by_inode, c->ino, c);
+    }
+}
+
+static void index_remove(struct flow *f, const struct logfile *c)
+{
+    if (c->ino != 0) {
+        id_table_remove(&f->by_inode, c->ino, c);
+    }
 }
 
 void flow_add(struct flow *f, struct logfile *c)
 {
     c->default_encoding = charset_encoding(f->settings->charset);
     TAILQ_INSERT_TAIL(&f->files, c, flow_link);
-    LIST_INSERT_HEAD(inode_bucket(f, c->dev, c->ino), c, bucket_link);
+    index_add(f, c);
     f->n_files++;
 }
 
@@ -73,26 +83,19 @@ void flow_remove(struct flow *f, struct logfile *c)
         f->next_to_read = NULL;
     }
     TAILQ_REMOVE(&f->files, c, flow_link);
-    LIST_REMOVE(c, bucket_link);
+    index_remove(f, c);
     f->n_files--;
     logfile_free(c);
 }
 
 struct logfile *flow_find(const struct flow *f, dev_t dev, ino_t ino)
 {
-    struct logfile *c;
-    LIST_FOREACH(c, inode_bucket(f, dev, ino), bucket_link)
-    {
-        if (c->ino == ino && c->dev == dev) {
-            return c;
-        }
-    }
-    return NULL;
+    return ID_TABLE_FIND(&f->by_inode, ino, struct logfile, c, c->dev == dev);
 }
 
 void flow_move(struct flow *f, struct logfile *c, const char *path, const struct stat *st)
 {
-    LIST_REMOVE(c, bucket_link);
+    index_remove(f, c);
     logfile_close(c);
     c->size = logfile_data_size(c);
     c->padding = (struct logfile_padding){0};
@@ -108,7 +111,7 @@ void flow_move(struct flow *f, struct logfile *c, const char *path, const struct
         c->birth_ns = logfile_is_at(c, c->path) ? birth_ns : 0;
     }
     c->poll_due_ms = 0;
-    LIST_INSERT_HEAD(inode_bucket(f, c->dev, c->ino), c, bucket_link);
+    index_add(f, c);
 }
 
 void flow_detach(struct flow *f, struct logfile *c)

@@ -10,16 +10,15 @@
 #include "client/agent/record_split.h"
 #include "client/agent/send_queue.h"
 #include "client/agent/settings.h"
+#include "proto/util/id_table.h"
 
 enum {
     /* maximum number of log files per flow; finished ones are evicted for new ones */
     FLOW_FILES_MAX = 10000,
-    FLOW_TABLE = 1024,
     SCAN_MS = 1000
 };
 
 TAILQ_HEAD(content_list, logfile);
-LIST_HEAD(content_bucket, logfile);
 
 struct flow_counts {
     uint64_t lines, bytes;        /* lines and bytes read from the files */
@@ -35,7 +34,7 @@ struct flow {
     struct record_splitter splitter;
     struct pattern *footer;
     struct content_list files;
-    struct content_bucket table[FLOW_TABLE]; /* hash table of the log files, by device and inode */
+    struct id_table by_inode; /* the log files that have an inode */
     size_t n_files;
     struct logfile *next_to_read; /* where reading resumes after the send queue was full */
     /* an earlier run scanned these patterns, so unknown files are read from their start */

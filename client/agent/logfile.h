@@ -33,7 +33,6 @@ struct read_position { /* how far a log file has been read */
 
 struct logfile {
     TAILQ_ENTRY(logfile) flow_link; /* link in the flow's list of log files */
-    LIST_ENTRY(logfile) bucket_link;
     char *name; /* path under which the log was first found; rotated names are derived from it */
     char *path; /* path at which the file was last seen */
     char *real_path; /* `path` with symbolic links resolved, as of the last open; may be NULL */

@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/md5.h"
+#include "proto/util/hash_bytes.h"
 
 static const uint8_t magic[4] = {0xf3, 0x89, 0x9a, 0xc2};
 enum { DIGEST = 16, DECIMAL_MAX = 39, VARINT_MAX = 10 };
@@ -283,67 +284,26 @@ static bool reserve_buffer(uint8_t **buffer, size_t *cap, size_t n)
     return true;
 }
 
-/* Reserves space for one more entry of `len` bytes, keeping the hash table at most half full.
- * Returns false if out of memory. */
+/* Reserves space for one more entry of `len` bytes. Returns false if out of memory. */
 static bool table_reserve(struct aggregate_table *t, size_t len)
 {
-    if (!reserve_buffer(&t->text, &t->cap, t->len + 1 + VARINT_MAX + len)) {
-        return false;
-    }
-    if (2 * (t->n + 1) <= t->n_slots) {
-        return true;
-    }
-    uint32_t n = t->n_slots > 0 ? 2 * t->n_slots : 64;
-    struct aggregate_slot *slots = calloc(n, sizeof *slots);
-    if (slots == NULL) {
-        return false;
-    }
-    for (uint32_t i = 0; i < t->n_slots; i++) {
-        if (t->slots[i].len > 0) {
-            uint32_t at = t->slots[i].hash & (n - 1);
-            while (slots[at].len > 0) {
-                at = (at + 1) & (n - 1);
-            }
-            slots[at] = t->slots[i];
-        }
-    }
-    free(t->slots);
-    t->slots = slots;
-    t->n_slots = n;
-    return true;
-}
-
-static uint32_t text_hash(const void *text, size_t len)
-{
-    const uint8_t *p = text;
-    uint64_t h = len;
-    for (; len >= 8; len -= 8, p += 8) {
-        h = (h ^ get_u64(p)) * 0x9e3779b97f4a7c15u;
-        h ^= h >> 32;
-    }
-    for (; len > 0; len--, p++) {
-        h = (h ^ *p) * 0x9e3779b97f4a7c15u;
-    }
-    return (uint32_t)(h >> 32);
+    return reserve_buffer(&t->text, &t->cap, t->len + 1 + VARINT_MAX + len) &&
+           id_table_reserve(&t->by_hash, t->n + 1);
 }
 
 /* Returns the index of a key in the table, adding the key if it is new. table_reserve() must have
  * been called. */
 static uint32_t table_index(struct aggregate_table *t, uint32_t field, const void *text, size_t len)
 {
-    /* limits comparisons: keys crafted to collide are stored twice, which the format allows */
-    enum { TRIES = 64 };
-    uint32_t hash = text_hash(text, len), at = hash & (t->n_slots - 1);
-    for (unsigned i = 0; t->slots[at].len > 0; i++, at = (at + 1) & (t->n_slots - 1)) {
-        const struct aggregate_slot *s = &t->slots[at];
-        if (i < TRIES && s->hash == hash && s->len == len &&
-            memcmp(t->text + s->pos, text, len) == 0) {
-            return s->index;
-        }
+    uint8_t *entry = t->text + t->len;
+    size_t size = (size_t)(bytes_write(entry, field, text, len) - entry);
+    uint64_t hash = hash_bytes(text, len), known = (uintptr_t)id_table_get(&t->by_hash, hash);
+    /* One comparison suffices: keys that collide are stored again, which the format allows. */
+    if (known != 0 && memcmp(t->text + (uint32_t)known - 1, entry, size) == 0) {
+        return (uint32_t)(known >> 32);
     }
-    uint8_t *end = bytes_write(t->text + t->len, field, text, len);
-    t->len = (size_t)(end - t->text);
-    t->slots[at] = (struct aggregate_slot){hash, t->n, (uint32_t)(t->len - len), (uint32_t)len};
+    id_table_put(&t->by_hash, hash, (void *)(uintptr_t)((uint64_t)t->n << 32 | (t->len + 1)));
+    t->len += size;
     return t->n++;
 }
 
@@ -355,18 +315,16 @@ void aggregate_builder_init(struct aggregate_builder *b)
 void aggregate_builder_deinit(struct aggregate_builder *b)
 {
     free(b->keys.text);
-    free(b->keys.slots);
+    id_table_deinit(&b->keys.by_hash);
     free(b->hashes.text);
-    free(b->hashes.slots);
+    id_table_deinit(&b->hashes.by_hash);
     free(b->records);
     aggregate_builder_init(b);
 }
 
 static void table_reset(struct aggregate_table *t)
 {
-    if (t->n > 0) {
-        memset(t->slots, 0, t->n_slots * sizeof *t->slots);
-    }
+    id_table_clear(&t->by_hash);
     t->n = 0;
     t->len = 0;
 }

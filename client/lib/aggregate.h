@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 #include "proto/batch.h"
+#include "proto/util/id_table.h"
 
 /* ---- reading ---- */
 
@@ -56,10 +57,8 @@ void aggregate_reader_deinit(struct aggregate_reader *r);
 struct aggregate_table {
     uint8_t *text; /* table entries in protobuf encoding */
     size_t len, cap;
-    uint32_t n, n_slots;
-    struct aggregate_slot {
-        uint32_t hash, index, pos, len;
-    } * slots; /* hash table over the entries; len 0 marks a free slot */
+    uint32_t n;
+    struct id_table by_hash; /* values are numbers: an entry's index << 32 | its position + 1 */
 };
 struct aggregate_builder {
     uint32_t n;               /* number of user records */

@@ -8,6 +8,7 @@
 #include "client/lib/client_impl.h"
 #include "client/lib/partitions.h"
 #include "proto/util/backoff.h"
+#include "proto/util/lower_bound.h"
 
 enum { REFRESH_MIN_MS = 50, REFRESH_TIMEOUT_MS = 3000, OLDER_MAX = 100 };
 enum { STALE_MAX = 2 }; /* older maps in a row, before the controller's leader is queried */
@@ -83,15 +84,7 @@ void stream_watch_remove(struct stream_watch *w) { LIST_REMOVE(w, others); }
 
 struct shard *stream_shard(const struct stream *s, uint32_t id)
 {
-    size_t low = 0, high = s->n_shards;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (s->shards[mid].id < id) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
+    size_t low = LOWER_BOUND(i, s->n_shards, s->shards[i].id < id);
     return low < s->n_shards && s->shards[low].id == id ? &s->shards[low] : NULL;
 }
 

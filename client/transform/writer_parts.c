@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/transform/writer_impl.h"
+#include "proto/util/lower_bound.h"
 
 static void send_timer(struct env_timer *t)
 {
@@ -13,16 +14,7 @@ static void send_timer(struct env_timer *t)
 /* Returns the index in w->parts at which the shard is, or would be inserted. */
 static size_t lower_bound(const struct transform_writer *w, uint32_t shard)
 {
-    size_t low = 0, high = w->n_parts;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (w->parts[mid]->shard < shard) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, w->n_parts, w->parts[i]->shard < shard);
 }
 
 static struct writer_part *get_part(struct transform_writer *w, const struct shard *s)

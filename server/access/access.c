@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
 #include "proto/util/calendar.h"
+#include "proto/util/hash_bytes.h"
 #include "server/access/managed_policy.h"
 #include "server/keys/keyring.h"
 #include "server/keys/secret.h"
@@ -97,33 +98,10 @@ const struct access_unit *access_unit_find(const struct access *a, enum access_t
 
 /* ---- access keys ---- */
 
-static uint32_t hash(const char *id, size_t n)
-{
-    uint32_t h = 2166136261u; /* FNV-1a */
-    for (size_t i = 0; i < n; i++) {
-        h = (h ^ (uint8_t)id[i]) * 16777619u;
-    }
-    return h;
-}
-
-/* The place in the table: of the key, or the empty one where it belongs. */
-static uint32_t *slot(const struct access *a, const char *id, size_t n)
-{
-    uint32_t at = hash(id, n) & a->mask;
-    while (a->table[at] != 0) {
-        const char *other = a->keys[a->table[at] - 1].info->id;
-        if (strlen(other) == n && memcmp(other, id, n) == 0) {
-            break;
-        }
-        at = (at + 1) & a->mask;
-    }
-    return &a->table[at];
-}
-
 static const struct access_key *find_key(const struct access *a, const char *id, size_t n)
 {
-    uint32_t number = a->n_keys > 0 ? *slot(a, id, n) : 0;
-    return number != 0 ? &a->keys[number - 1] : NULL;
+    return ID_TABLE_FIND(&a->table, hash_bytes(id, n), struct access_key, k,
+                         strlen(k->info->id) == n && memcmp(k->info->id, id, n) == 0);
 }
 
 static size_t secret_length(const Sluice__AccessKeyInfo *k) { return k->sealed.len > KEYRING_BLOB ? k->sealed.len - KEYRING_BLOB : 0; }
@@ -160,11 +138,6 @@ static void take_keys(struct access *a, const struct keyring *keyring, const str
     if (n == 0) {
         return;
     }
-    a->mask = 3;
-    while (a->mask < 2 * n) {
-        a->mask = a->mask * 2 + 1;
-    }
-    a->table = xcalloc((size_t)a->mask + 1, sizeof *a->table);
     a->keys = xcalloc(n, sizeof *a->keys);
     a->secrets = usable(keyring) ? secret_alloc(bytes) : NULL;
     size_t at = 0;
@@ -178,7 +151,8 @@ static void take_keys(struct access *a, const struct keyring *keyring, const str
                 at += secret_length(u->keys[k]) + 1;
             }
             a->n_closed += key->secret == NO_SECRET;
-            *slot(a, key->info->id, strlen(key->info->id)) = ++a->n_keys;
+            id_table_add(&a->table, hash_bytes(key->info->id, strlen(key->info->id)), key);
+            a->n_keys++;
         }
     }
 }
@@ -224,7 +198,7 @@ void access_unref(struct access *a)
     secret_free(a->secrets);
     free(a->units);
     free(a->keys);
-    free(a->table);
+    id_table_deinit(&a->table);
     access_state_unref(a->state);
     free(a);
 }

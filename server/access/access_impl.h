@@ -2,6 +2,7 @@
 #ifndef SLUICE_ACCESS_IMPL_H
 #define SLUICE_ACCESS_IMPL_H
 
+#include "proto/util/id_table.h"
 #include "server/access/access.h"
 #include "server/policy/policy.h"
 #include "server/state/map_resource.h"
@@ -29,7 +30,7 @@ struct access {
     struct access_unit *aws_policies; /* as its parts; NULL while there is no role */
     struct access_key *keys;
     unsigned n_keys, n_closed;        /* n_closed: keys whose secret is not open */
-    uint32_t *table, mask;            /* numbers of keys plus one by the hash of their ids; 0: empty */
+    struct id_table table;            /* the keys, by the hash of their ids */
     char *secrets;                    /* locked memory: texts, one after another */
 };
 

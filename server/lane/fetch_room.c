@@ -45,7 +45,7 @@ static struct fetch_account *account_of(struct fetch_room *room, uint64_t connec
         a = xcalloc(1, sizeof *a);
         a->id = connection;
         TAILQ_INIT(&a->waiting);
-        id_table_put(&room->accounts, connection, a);
+        id_table_add(&room->accounts, connection, a);
     }
     return a;
 }
@@ -73,7 +73,7 @@ static void account_drop(struct fetch_room *room, struct fetch_account *a)
     }
     sluice_assert(a->used == 0 && TAILQ_EMPTY(&a->waiting));
     ring_take(room, a);
-    id_table_take(&room->accounts, a->id);
+    id_table_remove(&room->accounts, a->id, a);
     free(a);
 }
 

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "proto/list.h"
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 
 enum {
     FETCH_ROOM_OVERHEAD = 16 << 10, /* what a prepared answer takes beside its bytes */

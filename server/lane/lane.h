@@ -6,10 +6,10 @@
 
 #include "proto/list.h"
 #include "proto/util/err.h"
+#include "proto/util/id_table.h"
 #include "raft/group.h"
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
-#include "server/id_table.h"
 #include "server/lane/fetch_room.h"
 #include "server/lane/lane_metrics.h"
 #include "server/lane/meters.h"
@@ -61,7 +61,7 @@ struct lane {
     struct leader_hints *leaders;  /* server/lane/leader_hints.h; NULL: none */
     uint64_t write_notice_ms[32];  /* rate limits of server/control/streams/write_notice.h */
     LIST_HEAD(, shard) shards;     /* the newest first */
-    LIST_HEAD(, shard) by_group[1024]; /* hash by group id */
+    struct id_table by_group;      /* group -> struct shard */
     unsigned n_shards;
     LIST_HEAD(, shard) stirred;    /* those that the tick looks at: thousands of idle shards cost it nothing */
     /* connections */

@@ -4,15 +4,11 @@
 #include <stdio.h>
 
 #include "proto/base.h"
+#include "proto/util/hash_bytes.h"
 
 struct meter_entry {
-    struct meter_entry *next; /* next entry with the same hash */
     struct meter_key key;
     struct history_stat v[METER_COUNT];
-};
-struct custom_meter_entry {
-    struct custom_meter_entry *next;
-    struct meter_point point;
 };
 
 static const struct {
@@ -23,16 +19,6 @@ static const struct {
 #undef X
 };
 
-/* Returns an FNV-1a hash that is never 0. */
-static uint64_t hash_of(const void *p, size_t n, uint64_t seed)
-{
-    uint64_t h = 0xcbf29ce484222325u ^ seed;
-    for (size_t i = 0; i < n; i++) {
-        h = (h ^ ((const uint8_t *)p)[i]) * 0x100000001b3u;
-    }
-    return h != 0 ? h : 1;
-}
-
 static bool keys_equal(const struct meter_key *a, const struct meter_key *b)
 {
     return memcmp(a->stream, b->stream, sizeof a->stream) == 0 && a->consumer == b->consumer &&
@@ -41,47 +27,37 @@ static bool keys_equal(const struct meter_key *a, const struct meter_key *b)
 
 struct history_stat *meters_at(struct meters *m, const struct meter_key *key)
 {
-    uint64_t hash = hash_of(key->stream, sizeof key->stream,
-                            key->consumer * 31 + key->shard * 0x9e3779b9u + key->minute);
-    struct meter_entry *first = id_table_get(&m->resources, hash);
-    struct meter_entry *e = first;
-    while (e != NULL && !keys_equal(&e->key, key)) {
-        e = e->next;
-    }
-    if (e == NULL && m->n_resources == METERS_MAX) {
+    uint64_t hash = hash_bytes(key->stream, sizeof key->stream) ^
+                    hash_mix(key->consumer * 31 + key->shard * 0x9e3779b9u + key->minute);
+    struct meter_entry *e =
+        ID_TABLE_FIND(&m->resources, hash, struct meter_entry, x, keys_equal(&x->key, key));
+    if (e == NULL && m->resources.n == METERS_MAX) {
         m->dropped++;
         return m->spill;
     }
     if (e == NULL) {
         e = xcalloc(1, sizeof *e);
         e->key = *key;
-        e->next = first;
-        id_table_put(&m->resources, hash, e);
-        m->n_resources++;
+        id_table_add(&m->resources, hash, e);
     }
     return e->v;
 }
 
 void meters_put(struct meters *m, const char *key, const struct history_row *row)
 {
-    uint64_t hash = hash_of(key, strlen(key), row->at);
-    struct custom_meter_entry *first = id_table_get(&m->custom, hash);
-    struct custom_meter_entry *e = first;
-    while (e != NULL && (e->point.row.at != row->at || strcmp(e->point.key, key) != 0)) {
-        e = e->next;
-    }
-    if (e == NULL && m->n_custom == METERS_MAX) {
+    uint64_t hash = hash_bytes(key, strlen(key)) ^ hash_mix(row->at);
+    struct meter_point *e = ID_TABLE_FIND(&m->custom, hash, struct meter_point, x,
+                                          x->row.at == row->at && strcmp(x->key, key) == 0);
+    if (e == NULL && m->custom.n == METERS_MAX) {
         m->dropped++;
         return;
     }
     if (e == NULL) {
         e = xcalloc(1, sizeof *e);
-        e->point = (struct meter_point){.key = xstrdup(key), .row.at = row->at};
-        e->next = first;
-        id_table_put(&m->custom, hash, e);
-        m->n_custom++;
+        *e = (struct meter_point){.key = xstrdup(key), .row.at = row->at};
+        id_table_add(&m->custom, hash, e);
     }
-    history_stat_merge(&e->point.row.stat, &row->stat);
+    history_stat_merge(&e->row.stat, &row->stat);
 }
 
 /* ---- draining ---- */
@@ -177,31 +153,26 @@ static size_t entry_to_points(const struct meter_entry *e, const struct cluster_
 
 struct meter_point *meters_drain(struct meters *m, const struct cluster_map *map, size_t *n)
 {
-    struct meter_point *all = xcalloc(m->n_custom + 1, sizeof *all);
+    struct meter_point *all = xcalloc(m->custom.n + 1, sizeof *all);
     *n = 0;
     for (size_t i = 0; i < m->custom.cap; i++) {
-        struct custom_meter_entry *e = m->custom.slots[i].value;
-        while (e != NULL) {
-            struct custom_meter_entry *next = e->next;
-            all[(*n)++] = e->point;
+        struct meter_point *e = m->custom.slots[i].value;
+        if (e != NULL) {
+            all[(*n)++] = *e;
             free(e);
-            e = next;
         }
     }
     for (size_t i = 0; i < m->resources.cap; i++) {
         struct meter_entry *e = m->resources.slots[i].value;
-        while (e != NULL) {
-            struct meter_entry *next = e->next;
+        if (e != NULL) {
             all = xrealloc(all, (*n + METER_COUNT) * sizeof *all);
             *n += entry_to_points(e, map, all + *n);
             free(e);
-            e = next;
         }
     }
     m->generation++;
     id_table_deinit(&m->custom);
     id_table_deinit(&m->resources);
-    m->n_custom = m->n_resources = 0;
     return all;
 }
 

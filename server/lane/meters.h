@@ -4,7 +4,7 @@
 #ifndef SLUICE_METERS_H
 #define SLUICE_METERS_H
 
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 #include "server/state/cluster_map.h"
 #include "server/state/metric_history.h"
 
@@ -66,7 +66,6 @@ struct meter_key {
 struct meter_entry;
 struct meters {
     struct id_table resources, custom;
-    size_t n_resources, n_custom;
     uint64_t dropped; /* number of measurements dropped since startup because a table was full */
     /* incremented by meters_drain(), which invalidates pointers from meters_at() */
     uint64_t generation;
@@ -85,7 +84,7 @@ static inline uint32_t meters_minute(uint64_t wall_ms)
 /* Returns true if n more custom data points fit. */
 static inline bool meters_have_capacity(const struct meters *m, size_t n)
 {
-    return m->n_custom + n <= METERS_MAX;
+    return m->custom.n + n <= METERS_MAX;
 }
 /* Adds a custom data point. `key` is a series key of the metric history. */
 void meters_put(struct meters *m, const char *key, const struct history_row *row);

@@ -5,18 +5,17 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/util/id_table.h"
+
 struct route {
     uint64_t group;
     unsigned lane;
     bool named;              /* stream_id and shard are known */
     uint8_t stream_id[16];
     uint32_t shard;
-    struct route *by_group, *by_name; /* chains */
 };
-enum { ROUTE_BUCKETS = 2048 };
 struct routes {
-    struct route *by_group[ROUTE_BUCKETS], *by_name[ROUTE_BUCKETS];
-    unsigned count;
+    struct id_table by_group, by_name;
 };
 
 void routes_deinit(struct routes *r);

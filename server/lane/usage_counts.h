@@ -4,7 +4,7 @@
 #ifndef SLUICE_USAGE_COUNTS_H
 #define SLUICE_USAGE_COUNTS_H
 
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 #include "server/state/cluster_map.h"
 #include "server/state/usage_report.h"
 
@@ -13,7 +13,6 @@ enum { USAGE_RETAINED_REPORTS = 60 };
 /* The counters of one stream or consumer. Code that updates them holds a reference, counted in
  * `users`. */
 struct usage_entry {
-    struct usage_entry *next; /* next entry with the same hash */
     struct usage_count count;
     unsigned users;
     /* number of snapshots taken since the entry lost its users and left the cluster map */
@@ -21,7 +20,6 @@ struct usage_entry {
 };
 struct usage_counts {
     struct id_table entries;
-    size_t n;
 };
 
 /* Returns the entry of a stream and consumer, creating it if necessary, and acquires a reference to

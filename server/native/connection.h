@@ -11,8 +11,8 @@
 #define SLUICE_CONNECTION_H
 
 #include "proto/frame.h"
+#include "proto/util/id_table.h"
 #include "server/access/acting.h"
-#include "server/id_table.h"
 #include "server/lane/lane.h"
 #include "server/shard/request.h"
 

@@ -51,6 +51,7 @@ void lane_free(struct lane *l)
     fetch_room_deinit(&l->fetch_room);
     sluice_assert(l->subscriptions.n == 0);
     id_table_deinit(&l->subscriptions);
+    id_table_deinit(&l->by_group);
     usage_counts_deinit(&l->usage);
     meters_deinit(&l->meters);
     while (l->past != NULL) {

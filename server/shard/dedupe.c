@@ -14,15 +14,13 @@ struct producer {
     uint8_t n;                                   /* numbers in the window: newest at [n - 1] */
     uint64_t last;                               /* sequence of the newest */
     struct dedupe_numbers window[DEDUPE_WINDOW]; /* consecutive sequences last - n + 1 .. last */
-    struct producer *chain;
     struct producer *idler, *busier;             /* list in log order */
 };
 
 struct dedupe {
     uint32_t producers_max, count;
     uint64_t expiry_ms, forgotten;
-    struct producer **buckets;
-    uint32_t n_buckets; /* power of two */
+    struct id_table producers;
     struct producer *idlest, *busiest;
     struct fences fences;
     struct dedupe *kafka; /* NULL until the partition has had a Kafka producer */
@@ -41,8 +39,6 @@ struct dedupe *dedupe_open(uint32_t producers_max, uint64_t expiry_ms)
     struct dedupe *d = xcalloc(1, sizeof *d);
     d->producers_max = producers_max;
     d->expiry_ms = expiry_ms;
-    d->n_buckets = 16;
-    d->buckets = xcalloc(d->n_buckets, sizeof *d->buckets);
     return d;
 }
 
@@ -57,20 +53,17 @@ void dedupe_close(struct dedupe *d)
         p = next;
     }
     dedupe_close(d->kafka);
-    free(d->buckets);
+    id_table_deinit(&d->producers);
     fences_deinit(&d->fences);
     free(d);
 }
 
 struct fences *dedupe_fences(struct dedupe *d) { return &d->fences; }
 
-static struct producer *find(const struct dedupe *d, const uint8_t id[DEDUPE_ID])
+static inline struct producer *find(const struct dedupe *d, const uint8_t id[DEDUPE_ID])
 {
-    struct producer *p = d->buckets[id_hash(id) & (d->n_buckets - 1)];
-    while (p != NULL && memcmp(p->id, id, DEDUPE_ID) != 0) {
-        p = p->chain;
-    }
-    return p;
+    return ID_TABLE_FIND(&d->producers, id_hash(id), struct producer, p,
+                         memcmp(p->id, id, DEDUPE_ID) == 0);
 }
 
 static void list_remove(struct dedupe *d, struct producer *p)
@@ -88,43 +81,28 @@ static void list_append(struct dedupe *d, struct producer *p)
     d->busiest = p;
 }
 
+static void list_move_to_end(struct dedupe *d, struct producer *p)
+{
+    if (p != d->busiest) {
+        list_remove(d, p);
+        list_append(d, p);
+    }
+}
+
 static void forget(struct dedupe *d, struct producer *p)
 {
-    struct producer **link = &d->buckets[id_hash(p->id) & (d->n_buckets - 1)];
-    while (*link != p) {
-        link = &(*link)->chain;
-    }
-    *link = p->chain;
+    id_table_remove(&d->producers, id_hash(p->id), p);
     list_remove(d, p);
     free(p);
     d->count--;
     d->forgotten++;
 }
 
-static void grow(struct dedupe *d)
-{
-    uint32_t n = d->n_buckets * 2;
-    struct producer **buckets = xcalloc(n, sizeof *buckets);
-    for (struct producer *p = d->idlest; p != NULL; p = p->busier) {
-        uint32_t i = id_hash(p->id) & (n - 1);
-        p->chain = buckets[i];
-        buckets[i] = p;
-    }
-    free(d->buckets);
-    d->buckets = buckets;
-    d->n_buckets = n;
-}
-
 static struct producer *add(struct dedupe *d, const uint8_t id[DEDUPE_ID])
 {
-    if (d->count >= d->n_buckets) {
-        grow(d);
-    }
     struct producer *p = xcalloc(1, sizeof *p);
     memcpy(p->id, id, DEDUPE_ID);
-    uint32_t i = id_hash(id) & (d->n_buckets - 1);
-    p->chain = d->buckets[i];
-    d->buckets[i] = p;
+    id_table_add(&d->producers, id_hash(id), p);
     list_append(d, p);
     d->count++;
     return p;
@@ -248,8 +226,7 @@ static void kafka_record(struct dedupe *table, const struct dedupe_key *k,
 {
     struct producer *p = find(table, k->id);
     p = p != NULL ? p : add(table, k->id);
-    list_remove(table, p);
-    list_append(table, p);
+    list_move_to_end(table, p);
     if (p->epoch != k->epoch || p->last != k->sequence) {
         p->n = 0;
     }
@@ -351,8 +328,7 @@ bool dedupe_record(struct dedupe *d, const struct dedupe_key *k, const struct de
         p = add(d, k->id);
     } else {
         consistent = judge(p->epoch, p->last, k) == DEDUPE_NEW;
-        list_remove(d, p);
-        list_append(d, p);
+        list_move_to_end(d, p);
     }
     if (p->epoch != k->epoch || p->n == 0 || k->sequence != p->last + 1) {
         p->n = 0;
@@ -530,21 +506,18 @@ void dedupe_page_apply(struct dedupe *d, const uint8_t *page, size_t n)
 
 /* ---- in flight ---- */
 
-static struct dedupe_pending **newest_slot(const struct dedupe_in_flight *f,
-                                           const uint8_t id[DEDUPE_ID], uint32_t kafka_count)
+static inline struct dedupe_pending *find_newest(const struct dedupe_in_flight *f,
+                                                 const uint8_t id[DEDUPE_ID], uint32_t kafka_count)
 {
-    struct dedupe_pending *const *slot = &f->buckets[id_hash(id) % DEDUPE_BUCKETS];
-    while (*slot != NULL && (memcmp((*slot)->key.id, id, DEDUPE_ID) != 0 ||
-                             ((*slot)->key.kafka_count == 0) != (kafka_count == 0))) {
-        slot = &(*slot)->chain;
-    }
-    return (struct dedupe_pending **)slot;
+    return ID_TABLE_FIND(&f->newest, id_hash(id), struct dedupe_pending, p,
+                         memcmp(p->key.id, id, DEDUPE_ID) == 0 &&
+                             (p->key.kafka_count == 0) == (kafka_count == 0));
 }
 
 enum dedupe_verdict dedupe_in_flight_decide(const struct dedupe_in_flight *f, const struct dedupe *d, const struct dedupe_key *k, uint64_t time_ms,
                                             struct dedupe_numbers *numbers, struct dedupe_pending **found)
 {
-    struct dedupe_pending *newest = *newest_slot(f, k->id, k->kafka_count);
+    struct dedupe_pending *newest = find_newest(f, k->id, k->kafka_count);
     if (newest == NULL) {
         return dedupe_decide(d, k, time_ms, numbers);
     }
@@ -566,33 +539,32 @@ enum dedupe_verdict dedupe_in_flight_decide(const struct dedupe_in_flight *f, co
     return v == DEDUPE_DUPLICATE ? v : DEDUPE_OLD;
 }
 
-static void link_newest(struct dedupe_pending **slot, struct dedupe_pending *p)
+static void link_newest(struct dedupe_in_flight *f, struct dedupe_pending *before,
+                        struct dedupe_pending *p)
 {
     sluice_assert(!p->linked);
-    struct dedupe_pending *before = *slot;
     p->older = before;
     p->newer = NULL;
-    p->chain = before != NULL ? before->chain : NULL;
     if (before != NULL) {
         before->newer = p;
-        before->chain = NULL;
+        id_table_remove(&f->newest, id_hash(p->key.id), before);
     }
-    *slot = p;
+    id_table_add(&f->newest, id_hash(p->key.id), p);
     p->linked = true;
 }
 
 void dedupe_in_flight_add(struct dedupe_in_flight *f, const struct dedupe *d, struct dedupe_pending *p)
 {
-    struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
+    struct dedupe_pending *newest = find_newest(f, p->key.id, p->key.kafka_count);
     const struct fence *fence = fences_find(&d->fences, p->key.id);
-    p->run = *slot != NULL ? (*slot)->run : fence != NULL ? fence->current.run : 0;
+    p->run = newest != NULL ? newest->run : fence != NULL ? fence->current.run : 0;
     p->fence = false;
-    link_newest(slot, p);
+    link_newest(f, newest, p);
 }
 
 bool dedupe_in_flight_fenced(const struct dedupe_in_flight *f, const struct dedupe *d, const uint8_t id[DEDUPE_ID])
 {
-    const struct dedupe_pending *newest = *newest_slot(f, id, 0);
+    const struct dedupe_pending *newest = find_newest(f, id, 0);
     return newest != NULL ? newest->run != 0 : fences_find(&d->fences, id) != NULL;
 }
 
@@ -600,15 +572,15 @@ bool dedupe_in_flight_fence(struct dedupe_in_flight *f, const struct dedupe *d, 
 {
     memset(p, 0, sizeof *p);
     fence_id(&e->source, p->key.id);
-    struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
+    struct dedupe_pending *newest = find_newest(f, p->key.id, p->key.kafka_count);
     const struct fence *fence = fences_find(&d->fences, p->key.id);
     uint64_t run = 0;
     uint32_t epoch = 0;
     uint64_t last = 0;
-    if (*slot != NULL && (*slot)->run != 0) {
-        run = (*slot)->run;
-        epoch = (*slot)->key.epoch;
-        last = (*slot)->key.sequence;
+    if (newest != NULL && newest->run != 0) {
+        run = newest->run;
+        epoch = newest->key.epoch;
+        last = newest->key.sequence;
     } else if (fence != NULL) {
         run = fence->current.run;
         epoch = fence->current.epoch;
@@ -621,7 +593,7 @@ bool dedupe_in_flight_fence(struct dedupe_in_flight *f, const struct dedupe *d, 
     p->key.sequence = e->run == run ? last : 0;
     p->run = e->run;
     p->fence = true;
-    link_newest(slot, p);
+    link_newest(f, newest, p);
     return true;
 }
 
@@ -633,27 +605,24 @@ void dedupe_in_flight_remove(struct dedupe_in_flight *f, struct dedupe_pending *
     if (p->newer != NULL) {
         p->newer->older = p->older;
     } else {
-        struct dedupe_pending **slot = newest_slot(f, p->key.id, p->key.kafka_count);
-        sluice_assert(*slot == p);
+        id_table_remove(&f->newest, id_hash(p->key.id), p);
         if (p->older != NULL) {
-            p->older->chain = p->chain;
-            *slot = p->older;
-        } else {
-            *slot = p->chain;
+            id_table_add(&f->newest, id_hash(p->key.id), p->older);
         }
     }
     if (p->older != NULL) {
         p->older->newer = p->newer;
     }
-    p->older = p->newer = p->chain = NULL;
+    p->older = p->newer = NULL;
     p->linked = false;
 }
 
 void dedupe_in_flight_clear(struct dedupe_in_flight *f)
 {
-    for (unsigned i = 0; i < DEDUPE_BUCKETS; i++) {
-        while (f->buckets[i] != NULL) {
-            dedupe_in_flight_remove(f, f->buckets[i]);
+    for (size_t i = 0; i < f->newest.cap; i++) {
+        while (f->newest.slots[i].value != NULL) {
+            dedupe_in_flight_remove(f, f->newest.slots[i].value);
         }
     }
+    id_table_deinit(&f->newest);
 }

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/id_table.h"
 #include "server/shard/fences.h"
 
 enum { DEDUPE_WINDOW = 8, DEDUPE_ID = 16 };
@@ -92,11 +93,9 @@ struct dedupe_pending {
     bool fence;                      /* own: a FENCE entry; its sequence is the one before it */
     struct dedupe_pending *older;    /* same producer */
     struct dedupe_pending *newer;
-    struct dedupe_pending *chain;    /* of the bucket; only in the newest one of a producer */
     bool linked;
 };
-enum { DEDUPE_BUCKETS = 256 };
-struct dedupe_in_flight { struct dedupe_pending *buckets[DEDUPE_BUCKETS]; };
+struct dedupe_in_flight { struct id_table newest; }; /* each producer's newest dedupe_pending */
 /* The verdict with what is in flight counted as applied. DEDUPE_PENDING sets *found. */
 enum dedupe_verdict dedupe_in_flight_decide(const struct dedupe_in_flight *f, const struct dedupe *d, const struct dedupe_key *k, uint64_t time_ms,
                                             struct dedupe_numbers *numbers, struct dedupe_pending **found);

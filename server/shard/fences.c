@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/lower_bound.h"
 
 enum { PRODUCER_SIZE = FENCE_EPOCH_SIZE + 28 };
 
@@ -59,17 +60,7 @@ void fence_id(const struct fence_source *source, uint8_t id[FENCE_ID])
 /* Returns the index at which the id is in the sorted table, or would be inserted. */
 static uint32_t lower_bound(const struct fences *t, const uint8_t id[FENCE_ID])
 {
-    uint32_t low = 0;
-    uint32_t high = t->n;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (memcmp(t->v[middle]->id, id, FENCE_ID) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, t->n, memcmp(t->v[i]->id, id, FENCE_ID) < 0);
 }
 
 struct fence *fences_search(const struct fences *t, const uint8_t id[FENCE_ID])

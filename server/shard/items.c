@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/lower_bound.h"
 
 enum { WRITE_HEADER = 16, ITEM_HEADER = 14, ITEMS_HEADER = 12, SEALED = 0x8000 };
 
@@ -63,16 +64,8 @@ static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len
 /* Returns the index of the first key that is not less than `key`. */
 static size_t lower_bound(const struct items *it, const void *key, size_t key_len)
 {
-    size_t low = 0, high = it->n;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (compare_keys(it->at[mid]->bytes, it->at[mid]->key_len, key, key_len) < 0) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, it->n,
+                       compare_keys(it->at[i]->bytes, it->at[i]->key_len, key, key_len) < 0);
 }
 
 static struct item_entry *find_entry(const struct items *it, const void *key, size_t key_len,

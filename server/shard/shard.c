@@ -10,13 +10,7 @@
 
 struct shard *shard_find(struct lane *l, uint64_t group)
 {
-    struct shard *s;
-    LIST_FOREACH (s, &l->by_group[group % ARRAY_LEN(l->by_group)], by_group) {
-        if (s->group_id == group) {
-            break;
-        }
-    }
-    return s;
+    return id_table_get(&l->by_group, group);
 }
 
 /* ---- sink ---- */
@@ -252,7 +246,7 @@ static void finish_close(struct shard *s)
         s->above->closed(s->above);
     }
     LIST_REMOVE(s, others);
-    LIST_REMOVE(s, by_group);
+    id_table_remove(&l->by_group, s->group_id, s);
     if (s->stirred) {
         LIST_REMOVE(s, others_stirred);
     }
@@ -263,6 +257,9 @@ static void finish_close(struct shard *s)
     tier_free(s);
     batch_log_close(s->batches);
     shard_state_deinit(&s->state);
+    if (s->in_flight != NULL) {
+        id_table_deinit(&s->in_flight->newest);
+    }
     free(s->in_flight);
     heat_free(s->heat);
     usage_counts_release(&s->usage);
@@ -286,7 +283,7 @@ int shard_open(struct lane *l, const struct shard_open_options *o, struct shard 
     s->batches = batch_log_open(l->journal, o->group);
     shard_limits_init(s);
     LIST_INSERT_HEAD(&l->shards, s, others);
-    LIST_INSERT_HEAD(&l->by_group[o->group % ARRAY_LEN(l->by_group)], s, by_group);
+    id_table_add(&l->by_group, o->group, s);
     l->n_shards++;
     struct group_options go = {
         .group = o->group, .raft_id = o->raft_id, .members = o->members, .n_members = o->n_members, .recovered = o->recovered,

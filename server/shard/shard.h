@@ -53,7 +53,6 @@ struct shard_meters {
 struct shard {
     struct lane *lane;
     LIST_ENTRY(shard) others;     /* of the lane, */
-    LIST_ENTRY(shard) by_group;   /* of its bucket, */
     LIST_ENTRY(shard) others_stirred; /* and of those that the tick looks at */
     bool stirred;
     uint64_t group_id, raft_id;

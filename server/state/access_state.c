@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/freed_names.h"
 
 struct body { atomic_uint references; uint8_t bytes[]; };
@@ -81,16 +82,7 @@ static int compare(const struct access_object *o, enum access_type type, const c
 
 unsigned access_state_position(const struct access_state *s, enum access_type type, const char *account, const char *name)
 {
-    unsigned low = 0, high = s != NULL ? s->n : 0;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (compare(&s->objects[middle], type, account, name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, s != NULL ? s->n : 0, compare(&s->objects[i], type, account, name) < 0);
 }
 
 const struct access_object *access_state_find(const struct access_state *s, enum access_type type, const char *account, const char *name)

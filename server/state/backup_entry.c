@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 
 void tail_place_encode(const struct tail_place *p, struct out_buffer *out)
 {
@@ -77,15 +78,7 @@ void backup_table_sort(struct backup_table *t)
 static const struct backup_entry *find_from(const struct backup_table *t,
                                             const uint8_t stream_id[16], uint32_t shard)
 {
-    size_t low = 0, high = t->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare_shard(&t->v[middle], stream_id, shard) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    size_t low = LOWER_BOUND(i, t->n, compare_shard(&t->v[i], stream_id, shard) < 0);
     return low < t->n && memcmp(t->v[low].stream_id, stream_id, 16) == 0 ? &t->v[low] : NULL;
 }
 

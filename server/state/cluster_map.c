@@ -6,7 +6,8 @@
 
 #include "proto/base.h"
 #include "proto/log_group.h"
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
 #include "server/state/map_resource.h"
@@ -118,45 +119,24 @@ unsigned cluster_map_streams(const struct cluster_map *m)
     return n;
 }
 
+int map_stream_compare(const struct map_stream *s, const char *account, const char *name)
+{
+    int order = strcmp(s->account, account);
+    return order != 0 ? order : strcmp(s->name, name);
+}
+
 const struct map_stream *cluster_map_stream(const struct cluster_map *m, const char *account, const char *name)
 {
-    unsigned low = 0;
-    unsigned high = m->n_streams;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        const struct map_stream *s = &m->streams[middle];
-        int order = strcmp(account, s->account);
-        order = order != 0 ? order : strcmp(name, s->name);
-        if (order == 0) {
-            return s;
-        }
-        if (order < 0) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return NULL;
+    const struct map_stream *v = m->streams;
+    size_t at = LOWER_BOUND(i, m->n_streams, map_stream_compare(&v[i], account, name) < 0);
+    return at < m->n_streams && map_stream_compare(&v[at], account, name) == 0 ? &v[at] : NULL;
 }
 
 const struct map_stream *cluster_map_stream_by_id(const struct cluster_map *m, const uint8_t id[16])
 {
     const struct map_index *x = m->index;
-    unsigned low = 0;
-    unsigned high = m->n_streams;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        int order = memcmp(id, x->ids[middle]->id, 16);
-        if (order == 0) {
-            return x->ids[middle];
-        }
-        if (order < 0) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return NULL;
+    size_t at = LOWER_BOUND(i, m->n_streams, memcmp(x->ids[i]->id, id, 16) < 0);
+    return at < m->n_streams && memcmp(x->ids[at]->id, id, 16) == 0 ? x->ids[at] : NULL;
 }
 
 const struct map_shard *cluster_map_shard_by_group(const struct cluster_map *m, uint64_t group)
@@ -192,16 +172,7 @@ uint32_t cluster_map_node_with(const struct cluster_map *map, const struct map_s
 
 struct map_shard *cluster_map_shard(const struct map_stream *s, uint32_t shard)
 {
-    unsigned low = 0;
-    unsigned high = s->n_shards;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (s->shards[middle].shard < shard) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    unsigned low = LOWER_BOUND(i, s->n_shards, s->shards[i].shard < shard);
     return low < s->n_shards && s->shards[low].shard == shard ? &s->shards[low] : NULL;
 }
 
@@ -227,16 +198,9 @@ const struct map_consumer *cluster_map_consumer_by_id(const struct map_stream *s
 
 const struct map_shard *cluster_map_route(const struct map_stream *s, const struct hash128 *key)
 {
-    unsigned low = 0;
-    unsigned high = s->n_open; /* the last open shard that begins at or before the key */
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (memcmp(s->open[middle]->first.b, key->b, sizeof key->b) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    /* the last open shard that begins at or before the key */
+    unsigned low =
+        LOWER_BOUND(i, s->n_open, memcmp(s->open[i]->first.b, key->b, sizeof key->b) <= 0);
     if (low == 0) {
         return NULL;
     }

@@ -224,6 +224,8 @@ struct cluster_map *cluster_map_new(void);
 void cluster_map_finish(struct cluster_map *m);
 struct cluster_map *cluster_map_ref(struct cluster_map *m);
 void cluster_map_unref(struct cluster_map *m);
+/* Compares a stream's account and name with the given ones, in the order of the map's streams. */
+int map_stream_compare(const struct map_stream *s, const char *account, const char *name);
 const struct map_stream *cluster_map_stream(const struct cluster_map *m, const char *account, const char *name);
 /* Lists, limits and AWS's API leave hidden streams out. There are two kinds:
  *

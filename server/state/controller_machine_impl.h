@@ -2,7 +2,7 @@
 #ifndef SLUICE_CONTROLLER_MACHINE_IMPL_H
 #define SLUICE_CONTROLLER_MACHINE_IMPL_H
 
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 #include "server/state/controller_machine.h"
 #include "server/state/usage_ledger.h"
 

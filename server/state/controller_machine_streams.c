@@ -9,6 +9,7 @@
 #include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/log_group.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
 #include "server/state/map_compaction.h"
@@ -56,12 +57,6 @@ bool account_ok(const char *account)
     return n == 12;
 }
 
-static int compare_names(const struct map_stream *a, const char *account, const char *name)
-{
-    int order = strcmp(a->account, account);
-    return order != 0 ? order : strcmp(a->name, name);
-}
-
 void machine_stream_free(struct map_stream *s)
 {
     free(s->shards);
@@ -81,17 +76,9 @@ void machine_stream_free(struct map_stream *s)
 
 static unsigned position(const struct controller_machine *m, const char *account, const char *name, bool *found)
 {
-    unsigned low = 0;
-    unsigned high = m->n_streams;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (compare_names(m->streams[middle], account, name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    *found = low < m->n_streams && compare_names(m->streams[low], account, name) == 0;
+    unsigned low =
+        LOWER_BOUND(i, m->n_streams, map_stream_compare(m->streams[i], account, name) < 0);
+    *found = low < m->n_streams && map_stream_compare(m->streams[low], account, name) == 0;
     return low;
 }
 

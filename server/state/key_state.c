@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/key_draft.h"
 
 /* ---- making ---- */
@@ -131,16 +132,7 @@ void cluster_keys_unref(const struct cluster_keys *k)
 
 unsigned key_position(const struct cluster_key *keys, unsigned n, const uint8_t id[16], bool *found)
 {
-    unsigned low = 0;
-    unsigned high = n;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (memcmp(keys[middle].id, id, 16) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    unsigned low = LOWER_BOUND(i, n, memcmp(keys[i].id, id, 16) < 0);
     *found = low < n && memcmp(keys[low].id, id, 16) == 0;
     return low;
 }
@@ -153,16 +145,7 @@ static int alias_order(const struct key_alias *a, const char *account, const cha
 
 unsigned key_alias_position(const struct key_alias *aliases, unsigned n, const char *account, const char *name, bool *found)
 {
-    unsigned low = 0;
-    unsigned high = n;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (alias_order(&aliases[middle], account, name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    unsigned low = LOWER_BOUND(i, n, alias_order(&aliases[i], account, name) < 0);
     *found = low < n && alias_order(&aliases[low], account, name) == 0;
     return low;
 }

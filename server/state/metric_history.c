@@ -2,6 +2,7 @@
 #include "server/state/metric_history.h"
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "proto/util/varint.h"
 
 enum {
@@ -37,17 +38,7 @@ void metric_history_deinit(struct metric_history *h)
 
 uint32_t history_lower_bound(const struct metric_history *h, const char *key)
 {
-    uint32_t low = 0;
-    uint32_t high = h->n;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (strcmp(h->v[middle]->key, key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, h->n, strcmp(h->v[i]->key, key) < 0);
 }
 
 static struct history_series *series_get_or_add(struct metric_history *h, const char *key)

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/cluster_map.h"
 #include "server/state/tag_letters.h"
 
@@ -37,16 +38,8 @@ static bool may_stand(int32_t code)
         bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
         return letter || (code > 0 && strchr(" \t\n\r_.:/=+-%@", c) != NULL);
     }
-    unsigned low = 0;
-    unsigned high = ARRAY_LEN(tag_letters); /* the first range that ends at or behind the code */
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (tag_letters[middle][1] < (uint32_t)code) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    /* the first range that ends at or behind the code */
+    unsigned low = LOWER_BOUND(i, ARRAY_LEN(tag_letters), tag_letters[i][1] < (uint32_t)code);
     return low < ARRAY_LEN(tag_letters) && tag_letters[low][0] <= (uint32_t)code;
 }
 

@@ -2,6 +2,7 @@
 #include "server/state/usage_ledger.h"
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "server/state/reshard_plan.h"
 
 enum {
@@ -45,16 +46,7 @@ void usage_ledger_free(struct usage_ledger *l)
 
 uint32_t usage_ledger_search(const struct usage_ledger *l, const struct usage_key *key, bool *found)
 {
-    uint32_t low = 0;
-    uint32_t high = l->n;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (usage_key_compare(&l->subjects[middle]->key, key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    uint32_t low = LOWER_BOUND(i, l->n, usage_key_compare(&l->subjects[i]->key, key) < 0);
     *found = low < l->n && usage_key_compare(&l->subjects[low]->key, key) == 0;
     return low;
 }

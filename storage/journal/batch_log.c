@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/batch_log_impl.h"
 
 struct batch_log *batch_log_open(struct journal *j, uint64_t group)
@@ -269,30 +270,13 @@ bool batch_log_time(const struct batch_log *b, uint64_t offset, uint64_t *earlie
 /* Returns the position of the first chunk that may have a batch at or after the time. */
 static size_t chunk_time_position(const struct batch_log *b, uint64_t time_ms)
 {
-    size_t low = 0, high = b->n;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (b->chunks[mid].last_ms < time_ms) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, b->n, b->chunks[i].last_ms < time_ms);
 }
 
 static size_t view_time_position(const struct chunk_view *view, uint64_t time_ms)
 {
-    size_t low = 0, high = view->v[0].time_ms >= time_ms ? 0 : view->n;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (view->v[mid].time_ms < time_ms) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    size_t n = view->v[0].time_ms >= time_ms ? 0 : view->n;
+    return LOWER_BOUND(i, n, view->v[i].time_ms < time_ms);
 }
 
 bool batch_log_search(const struct batch_log *b, uint64_t time_ms, struct locator *out,

@@ -1,6 +1,7 @@
 /* batch_log_chunks.c: the array of chunks, and the sums and time limits that depend on it. */
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/batch_log_impl.h"
 
 enum { LOCATORS_MAX = INDEX_RUN_MAX /* of a chunk */, LOCATORS_MIN = 4, CHUNKS_MIN = 2 };
@@ -9,19 +10,10 @@ enum { LOCATORS_MAX = INDEX_RUN_MAX /* of a chunk */, LOCATORS_MIN = 4, CHUNKS_M
 
 size_t chunk_position(const struct batch_log *b, uint64_t offset)
 {
-    size_t low = 0, high = b->n;
-    if (high > 0 && b->chunks[high - 1].offset <= offset) {
-        low = high - 1; /* most readers are at the end */
+    if (b->n > 0 && b->chunks[b->n - 1].offset <= offset) { /* most readers are at the end */
+        return b->chunks[b->n - 1].end <= offset ? b->n : b->n - 1;
     }
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (b->chunks[mid].end <= offset) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, b->n, b->chunks[i].end <= offset);
 }
 
 struct batch_chunk *chunk_find(const struct batch_log *b, uint64_t offset)
@@ -32,19 +24,11 @@ struct batch_chunk *chunk_find(const struct batch_log *b, uint64_t offset)
 
 size_t chunk_view_position(const struct chunk_view *view, uint64_t offset)
 {
-    size_t low = 0, high = view->n;
-    if (high > 0 && view->v[high - 1].offset <= offset) {
-        low = high - 1;
+    size_t n = view->n;
+    if (n > 0 && view->v[n - 1].offset <= offset) {
+        return view->v[n - 1].offset + view->v[n - 1].count <= offset ? n : n - 1;
     }
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (view->v[mid].offset + view->v[mid].count <= offset) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, n, view->v[i].offset + view->v[i].count <= offset);
 }
 
 struct locator chunk_view_locator(const struct chunk_view *view, size_t i)

@@ -7,29 +7,26 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
-
-enum { CACHE_BUCKETS_MIN = 256 };
+#include "proto/util/id_table.h"
 
 struct cache {
     uint64_t max, bytes;
-    struct cache_entry **buckets;
-    size_t n_buckets, n_entries;
+    struct id_table table;    /* the entries that are not dropped */
+    size_t n_entries;
     size_t n_idle;            /* entries that nobody has pinned: what may be evicted */
     struct cache_entry *hand;
 };
 
-static size_t bucket_of(const struct cache *c, uint64_t segment, uint32_t pos)
+static uint64_t hash_position(uint64_t segment, uint32_t pos)
 {
     uint64_t h = (segment * 0x9e3779b97f4a7c15ull) ^ ((uint64_t)(pos >> 3) * 0xc2b2ae3d27d4eb4full);
-    return (size_t)((h ^ (h >> 29)) & (c->n_buckets - 1));
+    return h ^ (h >> 29);
 }
 
 struct cache *cache_open(uint64_t bytes_max)
 {
     struct cache *c = xcalloc(1, sizeof *c);
     c->max = bytes_max;
-    c->n_buckets = CACHE_BUCKETS_MIN;
-    c->buckets = xcalloc(c->n_buckets, sizeof *c->buckets);
     return c;
 }
 
@@ -64,20 +61,15 @@ static void pin(struct cache *c, struct cache_entry *e)
     e->pins++;
 }
 
-static struct cache_entry **hash_find(const struct cache *c, uint64_t segment, uint32_t pos)
+static inline struct cache_entry *hash_find(const struct cache *c, uint64_t segment, uint32_t pos)
 {
-    struct cache_entry **at = &c->buckets[bucket_of(c, segment, pos)];
-    while (*at != NULL && ((*at)->segment != segment || (*at)->pos != pos)) {
-        at = &(*at)->hash_next;
-    }
-    return at;
+    return ID_TABLE_FIND(&c->table, hash_position(segment, pos), struct cache_entry, e,
+                         e->segment == segment && e->pos == pos);
 }
 
 static void hash_remove(struct cache *c, struct cache_entry *e)
 {
-    struct cache_entry **at = hash_find(c, e->segment, e->pos);
-    sluice_assert(*at == e);
-    *at = e->hash_next;
+    id_table_remove(&c->table, hash_position(e->segment, e->pos), e);
     e->dropped = true;
 }
 
@@ -118,27 +110,9 @@ static void evict(struct cache *c)
     }
 }
 
-static void grow(struct cache *c)
-{
-    struct cache_entry **old = c->buckets;
-    size_t n_old = c->n_buckets;
-    c->n_buckets *= 2;
-    c->buckets = xcalloc(c->n_buckets, sizeof *c->buckets);
-    for (size_t i = 0; i < n_old; i++) {
-        while (old[i] != NULL) {
-            struct cache_entry *e = old[i];
-            old[i] = e->hash_next;
-            struct cache_entry **to = &c->buckets[bucket_of(c, e->segment, e->pos)];
-            e->hash_next = *to;
-            *to = e;
-        }
-    }
-    free(old);
-}
-
 struct cache_entry *cache_get(struct cache *c, uint64_t segment, uint32_t pos, uint32_t len)
 {
-    struct cache_entry *e = *hash_find(c, segment, pos);
+    struct cache_entry *e = hash_find(c, segment, pos);
     if (e == NULL || e->len != len) {
         return NULL;
     }
@@ -147,11 +121,11 @@ struct cache_entry *cache_get(struct cache *c, uint64_t segment, uint32_t pos, u
     return e;
 }
 
-bool cache_has(const struct cache *c, uint64_t segment, uint32_t pos) { return *hash_find(c, segment, pos) != NULL; }
+bool cache_has(const struct cache *c, uint64_t segment, uint32_t pos) { return hash_find(c, segment, pos) != NULL; }
 
 struct cache_entry *cache_put(struct cache *c, uint64_t segment, uint32_t pos, uint32_t len, struct cache_slab *s, const uint8_t *data)
 {
-    struct cache_entry *e = *hash_find(c, segment, pos);
+    struct cache_entry *e = hash_find(c, segment, pos);
     if (e != NULL) {
         sluice_assert(e->len == len); /* a place is written once per use of a segment */
         pin(c, e);
@@ -161,9 +135,6 @@ struct cache_entry *cache_put(struct cache *c, uint64_t segment, uint32_t pos, u
     if (e == NULL) {
         return NULL;
     }
-    if (c->n_entries >= c->n_buckets) {
-        grow(c);
-    }
     e->segment = segment;
     e->pos = pos;
     e->len = len;
@@ -171,9 +142,7 @@ struct cache_entry *cache_put(struct cache *c, uint64_t segment, uint32_t pos, u
     e->slab = s;
     e->data = data;
     s->refs++;
-    struct cache_entry **at = &c->buckets[bucket_of(c, segment, pos)];
-    e->hash_next = *at;
-    *at = e;
+    id_table_add(&c->table, hash_position(segment, pos), e);
     if (c->hand == NULL) {
         e->clock_next = e->clock_prev = e;
         c->hand = e;
@@ -204,17 +173,12 @@ void cache_unpin(struct cache_entry *e)
 
 void cache_drop_segment(struct cache *c, uint64_t segment)
 {
-    for (size_t i = 0; i < c->n_buckets; i++) {
-        struct cache_entry *e = c->buckets[i];
-        while (e != NULL) {
-            struct cache_entry *next = e->hash_next;
-            if (e->segment == segment) {
-                hash_remove(c, e);
-                if (e->pins == 0) {
-                    entry_free(c, e);
-                }
+    for (size_t i = 0; i < c->table.cap; i++) {
+        for (struct cache_entry *e; (e = c->table.slots[i].value) && e->segment == segment;) {
+            hash_remove(c, e);
+            if (e->pins == 0) {
+                entry_free(c, e);
             }
-            e = next;
         }
     }
 }
@@ -229,15 +193,14 @@ void cache_close(struct cache *c)
     if (c == NULL) {
         return;
     }
-    for (size_t i = 0; i < c->n_buckets; i++) {
-        while (c->buckets[i] != NULL) {
-            struct cache_entry *e = c->buckets[i];
+    for (size_t i = 0; i < c->table.cap; i++) {
+        for (struct cache_entry *e; (e = c->table.slots[i].value) != NULL;) {
             hash_remove(c, e);
             c->n_idle += e->pins > 0;
             e->pins = 0;
             entry_free(c, e);
         }
     }
-    free(c->buckets);
+    id_table_deinit(&c->table);
     free(c);
 }

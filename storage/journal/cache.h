@@ -24,7 +24,6 @@ struct cache_entry {
     bool used, dropped;
     struct cache_slab *slab;
     const uint8_t *data;
-    struct cache_entry *hash_next;
     struct cache_entry *clock_next, *clock_prev;
 };
 

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/journal_index_impl.h"
 #include "storage/journal/journal_recover.h"
 
@@ -129,17 +130,11 @@ static void reader_close(struct run_reader *reader)
 static size_t directory_find(const struct index_source *src, const struct index_run *run,
                              uint64_t jseq)
 {
-    size_t low = 0, high = src->n_dir;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        const struct jf_dirent *d = &src->dir[mid];
-        bool before = d->group != run->group     ? d->group < run->group
-                      : d->kind != run->ref.kind ? d->kind < run->ref.kind
-                                                 : d->jseq < jseq;
-        low = before ? mid + 1 : low;
-        high = before ? high : mid;
-    }
-    return low;
+    const struct jf_dirent *d = src->dir;
+    return LOWER_BOUND(i, src->n_dir,
+                       d[i].group != run->group     ? d[i].group < run->group
+                       : d[i].kind != run->ref.kind ? d[i].kind < run->ref.kind
+                                                    : d[i].jseq < jseq);
 }
 
 /* Fills reader->records with a run of entries. Returns false unless all of them were found. */

@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/journal_index_impl.h"
 
 /* The records of all segments, ordered by jseq, make every group's state again. Copies of a record have the same jseq: the best one counts, at the
@@ -63,15 +64,7 @@ static int compare_replay(const void *a, const void *b)
 
 static struct replay_group *replay_group_get(struct replay_groups *gs, uint64_t group)
 {
-    size_t lo = 0, hi = gs->n;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (gs->items[mid].group < group) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
+    size_t lo = LOWER_BOUND(i, gs->n, gs->items[i].group < group);
     if (lo == gs->n || gs->items[lo].group != group) {
         if (gs->n == gs->cap) {
             gs->cap = gs->cap > 0 ? 2 * gs->cap : 64;
@@ -201,15 +194,7 @@ static void unique_batches(struct replay_group *g, uint64_t snapshot_index)
         if (e->index > snapshot_index || e->b == 0) {
             continue;
         }
-        size_t lo = 0, hi = kept;
-        while (lo < hi) {
-            size_t mid = lo + (hi - lo) / 2;
-            if (g->batches.items[mid].e.a < e->a) {
-                lo = mid + 1;
-            } else {
-                hi = mid;
-            }
-        }
+        size_t lo = LOWER_BOUND(k, kept, g->batches.items[k].e.a < e->a);
         if (lo < kept && g->batches.items[lo].e.a == e->a && !g->batches.items[lo].e.damaged) {
             e->damaged = true;
         }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/journal_index_impl.h"
 
 enum { SPARE_AGAIN_MS = 100, SLACK_DIVISOR = 8 };
@@ -12,16 +13,7 @@ enum { SPARE_AGAIN_MS = 100, SLACK_DIVISOR = 8 };
 
 static size_t segment_at(const struct journal *j, uint64_t number)
 {
-    size_t lo = 0, hi = j->n_segments;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (j->segments[mid]->number < number) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return lo;
+    return LOWER_BOUND(i, j->n_segments, j->segments[i]->number < number);
 }
 
 struct segment *segment_find(const struct journal *j, uint64_t number)
@@ -78,15 +70,7 @@ void segment_dir_add(struct segment *s, const struct jf_dirent *d)
 
 static struct segment_group *segment_group_get(struct segment *s, uint64_t group)
 {
-    size_t lo = 0, hi = s->n_groups;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (s->groups[mid].group < group) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
+    size_t lo = LOWER_BOUND(i, s->n_groups, s->groups[i].group < group);
     if (lo == s->n_groups || s->groups[lo].group != group) {
         if (s->n_groups == s->cap_groups) {
             s->cap_groups = s->cap_groups > 0 ? 2 * s->cap_groups : 8;

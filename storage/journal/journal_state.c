@@ -1,20 +1,12 @@
 /* What the journal keeps in memory per group: the newest state records, and the truncates that still matter. */
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
 #include "storage/journal/journal_impl.h"
 
 static size_t group_at(const struct journal *j, uint64_t group)
 {
-    size_t lo = 0, hi = j->n_groups;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (j->groups[mid].group < group) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return lo;
+    return LOWER_BOUND(i, j->n_groups, j->groups[i].group < group);
 }
 
 static struct journal_group *group_find(const struct journal *j, uint64_t group)
@@ -155,15 +147,7 @@ void truncate_note(struct journal *j, struct segment *s, const struct jf_dirent 
 
 static const struct segment_group *segment_group_find(const struct segment *s, uint64_t group)
 {
-    size_t lo = 0, hi = s->n_groups;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        if (s->groups[mid].group < group) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
+    size_t lo = LOWER_BOUND(i, s->n_groups, s->groups[i].group < group);
     return lo < s->n_groups && s->groups[lo].group == group ? &s->groups[lo] : NULL;
 }
 

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
+
 /* ---- paths --------------------------------------------------------------------------------------------------------- */
 
 int sim_path_normal(char *out, const char *path)
@@ -46,17 +48,7 @@ static bool parent_is(const char *normal, const char *dir)
 
 static size_t lower_bound(const struct sim_store *d, const char *normal)
 {
-    size_t low = 0;
-    size_t high = d->n_names;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (strcmp(d->names[mid]->path, normal) < 0) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, d->n_names, strcmp(d->names[i]->path, normal) < 0);
 }
 
 struct sim_name *sim_store_find(struct sim_store *d, const char *normal)

@@ -9,6 +9,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "proto/util/lower_bound.h"
+
 enum {
     TICK_MS = 2,
     SECOND_MS = 1000,
@@ -42,17 +44,7 @@ static uint32_t key_of(const struct growth_bench *g, uint64_t record)
     x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
     x = (x ^ (x >> 27)) * 0x94d049bb133111ebull;
     double wanted = (double)((x ^ (x >> 31)) >> 11) / 9007199254740992.0;
-    uint64_t low = 0;
-    uint64_t high = g->keys - 1;
-    while (low < high) {
-        uint64_t middle = (low + high) / 2;
-        if (g->key_cdf[middle] > wanted) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return (uint32_t)low;
+    return (uint32_t)LOWER_BOUND(i, g->keys - 1, g->key_cdf[i] <= wanted);
 }
 
 static uint32_t count_hot_keys(const struct growth_bench *g, double records_per_s)

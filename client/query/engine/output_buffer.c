@@ -1,7 +1,8 @@
 /* output_buffer.c: see output_buffer.h. */
 #include "client/query/engine/output_buffer.h"
 
-#include "proto/crc32c.h"
+#include "proto/util/hash_bytes.h"
+#include "proto/util/id_table.h"
 
 void outputs_deinit(struct output_buffer *o)
 {
@@ -31,72 +32,66 @@ struct output *outputs_begin(struct output_buffer *o, int target, size_t record,
 struct change_table {
     struct output *v;
     const uint8_t *bytes;
-    bool by_row; /* the data is compared as well as the key */
-    size_t mask;
-    struct change_slot {
-        uint32_t sample; /* any output with the slot's key */
-        uint32_t last;
-    } * slots;
+    bool by_row;             /* the data is compared as well as the key */
+    struct id_table samples; /* the first output with each key */
+    uint32_t *slots;         /* for each sample, at its index */
 };
 
-static struct change_slot *find_slot(const struct change_table *t, uint32_t index)
+static uint32_t *find_slot(struct change_table *t, struct output *x)
 {
-    const struct output *x = &t->v[index];
     size_t len = x->key_len + (t->by_row ? (size_t)x->data_len : 0);
-    uint32_t hash = crc32c(0, t->bytes + x->key, len) * 0x9e3779b1U;
-    for (size_t at = hash ^ hash >> 16;; at++) {
-        struct change_slot *slot = &t->slots[at & t->mask];
-        if (slot->sample == 0) {
-            slot->sample = index + 1;
-            return slot;
-        }
-        const struct output *y = &t->v[slot->sample - 1];
-        if (x->target == y->target && x->key_len == y->key_len &&
-            (!t->by_row || x->data_len == y->data_len) &&
-            memcmp(t->bytes + x->key, t->bytes + y->key, len) == 0) {
-            return slot;
-        }
+    uint64_t hash = hash_bytes(t->bytes + x->key, len);
+    struct output *sample =
+        ID_TABLE_FIND(&t->samples, hash, struct output, y,
+                      x->target == y->target && x->key_len == y->key_len &&
+                          (!t->by_row || x->data_len == y->data_len) &&
+                          memcmp(t->bytes + x->key, t->bytes + y->key, len) == 0);
+    if (sample == NULL) {
+        sample = x;
+        id_table_add(&t->samples, hash, x);
+        t->slots[x - t->v] = 0;
     }
+    return &t->slots[sample - t->v];
 }
 
 /* Each slot has a stack of the uncanceled changes of one row, which are all of the same kind. The
  * stack is linked through `number`. */
-static void cancel_equal_rows(const struct change_table *t, uint32_t n)
+static void cancel_equal_rows(struct change_table *t, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         struct output *x = &t->v[i];
         if (x->change == OUTPUT_APPEND) {
             continue;
         }
-        struct change_slot *slot = find_slot(t, i);
-        struct output *top = slot->last != 0 ? &t->v[slot->last - 1] : NULL;
+        uint32_t *slot = find_slot(t, x);
+        struct output *top = *slot != 0 ? &t->v[*slot - 1] : NULL;
         if (top != NULL && top->change != x->change) {
             top->change = x->change = OUTPUT_CANCELED;
-            slot->last = top->number;
+            *slot = top->number;
         } else {
-            x->number = slot->last;
-            slot->last = i + 1;
+            x->number = *slot;
+            *slot = i + 1;
         }
     }
 }
 
 /* Each slot refers to an insertion of its key or, while there is none, to its first retraction. */
-static void cancel_replaced_rows(const struct change_table *t, uint32_t n)
+static void cancel_replaced_rows(struct change_table *t, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         struct output *x = &t->v[i];
         if (x->change != OUTPUT_INSERT && x->change != OUTPUT_RETRACT) {
             continue;
         }
-        struct change_slot *slot = find_slot(t, i);
-        if (slot->last != 0 && x->change == OUTPUT_RETRACT) {
+        uint32_t *slot = find_slot(t, x);
+        if (*slot != 0 && x->change == OUTPUT_RETRACT) {
             x->change = OUTPUT_CANCELED;
             continue;
         }
-        if (slot->last != 0 && t->v[slot->last - 1].change == OUTPUT_RETRACT) {
-            t->v[slot->last - 1].change = OUTPUT_CANCELED;
+        if (*slot != 0 && t->v[*slot - 1].change == OUTPUT_RETRACT) {
+            t->v[*slot - 1].change = OUTPUT_CANCELED;
         }
-        slot->last = i + 1;
+        *slot = i + 1;
     }
 }
 
@@ -110,19 +105,15 @@ void outputs_combine_changes(struct output_buffer *o, size_t first)
         return;
     }
     uint32_t n = (uint32_t)(o->n - first);
-    size_t capacity = 16;
-    while (capacity < 2 * (size_t)n) {
-        capacity *= 2;
-    }
     struct change_table t = {.v = o->v + first,
                              .bytes = o->bytes.data,
                              .by_row = true,
-                             .mask = capacity - 1,
-                             .slots = xcalloc(capacity, sizeof *t.slots)};
+                             .slots = xcalloc(n, sizeof *t.slots)};
     cancel_equal_rows(&t, n);
-    memset(t.slots, 0, capacity * sizeof *t.slots);
+    id_table_clear(&t.samples);
     t.by_row = false;
     cancel_replaced_rows(&t, n);
+    id_table_deinit(&t.samples);
     free(t.slots);
     o->n = first;
     for (uint32_t i = 0; i < n; i++) {

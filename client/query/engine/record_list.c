@@ -1,6 +1,8 @@
 /* record_list.c: see record_list.h. */
 #include "client/query/engine/record_list.h"
 
+#include "proto/util/lower_bound.h"
+
 enum { POSITION_BITS = ROW_ORDER_KEY_SHIFT - ROW_ORDER_OFFSET_SHIFT, GROUP_INPUT_SHIFT = 23 };
 
 /* ---- lists ---- */
@@ -80,15 +82,7 @@ void record_set_deinit(struct record_set *s)
 
 static struct record_group *find_group(struct record_set *s, uint32_t id)
 {
-    size_t low = 0;
-    for (size_t high = s->n_groups; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        if (s->groups[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    size_t low = LOWER_BOUND(i, s->n_groups, s->groups[i].id < id);
     if (low == s->n_groups || s->groups[low].id != id) {
         s->groups = xrealloc(s->groups, (s->n_groups + 1) * sizeof *s->groups);
         memmove(&s->groups[low + 1], &s->groups[low], (s->n_groups++ - low) * sizeof *s->groups);
@@ -144,15 +138,7 @@ bool record_set_add(struct record_set *s, row_order order)
     struct record_group *g =
         find_group(s, r.input << GROUP_INPUT_SHIFT | r.shard << 1 | (r.sub != 0));
     uint64_t number = r.sub == 0 ? r.offset : r.offset << 16 | r.sub;
-    size_t at = 0; /* the first range that ends at or after `number` */
-    for (size_t high = g->n; at < high;) {
-        size_t middle = at + (high - at) / 2;
-        if (g->v[middle].last < number) {
-            at = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    size_t at = LOWER_BOUND(i, g->n, g->v[i].last < number);
     if (at < g->n && g->v[at].first <= number) {
         return false;
     }

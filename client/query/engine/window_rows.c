@@ -1,7 +1,8 @@
 /* window_rows.c: see window_rows.h. */
 #include "client/query/engine/window_rows.h"
 
-#include "proto/crc32c.h"
+#include "proto/util/hash_bytes.h"
+#include "proto/util/lower_bound.h"
 
 /* ---- sorting ---- */
 
@@ -74,14 +75,7 @@ struct pane *panes_at(struct panes *p, int64_t time)
     int64_t start = time_floor(time, p->width);
     size_t i = p->n; /* the number of panes that start at or before `start` */
     if (i > 0 && p->v[i - 1].start > start) {
-        for (size_t low = 0; low < i;) {
-            size_t middle = low + (i - low) / 2;
-            if (p->v[middle].start > start) {
-                i = middle;
-            } else {
-                low = middle + 1;
-            }
-        }
+        i = LOWER_BOUND(k, p->n, p->v[k].start <= start);
     }
     if (i > 0 && p->v[i - 1].start == start) {
         return &p->v[i - 1];
@@ -154,22 +148,7 @@ void window_keys_deinit(struct window_keys *k)
         free_key(k, k->heap[i]);
     }
     free(k->heap);
-    free(k->table);
-}
-
-static void grow_table(struct window_keys *k)
-{
-    free(k->table);
-    k->cap = k->cap > 0 ? k->cap * 2 : 64;
-    k->table = xcalloc(k->cap, sizeof(struct window_key *));
-    k->heap = xrealloc(k->heap, k->cap * sizeof(struct window_key *));
-    for (size_t i = 0; i < k->n; i++) {
-        size_t at = k->heap[i]->hash & (k->cap - 1);
-        while (k->table[at] != NULL) {
-            at = (at + 1) & (k->cap - 1);
-        }
-        k->table[at] = k->heap[i];
-    }
+    id_table_deinit(&k->table);
 }
 
 /* Keys with the same due time are ordered by their bytes, so that the order does not depend on the
@@ -209,29 +188,27 @@ static void restore_heap(struct window_keys *k, struct window_key *key)
 
 struct window_key *window_keys_at(struct window_keys *k, const char *key, uint32_t key_len)
 {
-    if (k->n * 2 >= k->cap) {
-        grow_table(k);
+    uint64_t hash = hash_bytes(key, key_len);
+    struct window_key *found =
+        ID_TABLE_FIND(&k->table, hash, struct window_key, x,
+                      x->key_len == key_len && memcmp(x->key, key, key_len) == 0);
+    if (found != NULL) {
+        return found;
     }
-    uint32_t hash = crc32c(0, key, key_len);
-    size_t at = hash & (k->cap - 1);
-    for (; k->table[at] != NULL; at = (at + 1) & (k->cap - 1)) {
-        struct window_key *found = k->table[at];
-        if (found->hash == hash && found->key_len == key_len &&
-            memcmp(found->key, key, key_len) == 0) {
-            return found;
-        }
+    if (k->n == k->cap) {
+        k->cap = k->cap * 2 + 64;
+        k->heap = xrealloc(k->heap, k->cap * sizeof(struct window_key *));
     }
     struct window_key *added = xcalloc(1, sizeof *added);
     *added = (struct window_key){.key = xmalloc(key_len + 1),
                                  .key_len = key_len,
-                                 .hash = hash,
                                  .rows = xcalloc(k->n_feeds, sizeof *added->rows),
                                  .first = INT64_MAX,
                                  .due = INT64_MAX,
                                  .covered = BLOCK_NEVER,
                                  .slot = k->n};
     memcpy(added->key, key, key_len);
-    k->table[at] = added;
+    id_table_add(&k->table, hash, added);
     k->n++;
     restore_heap(k, added);
     return added;
@@ -248,26 +225,9 @@ struct window_key *window_keys_first(const struct window_keys *k)
     return k->n > 0 ? k->heap[0] : NULL;
 }
 
-/* Moves later entries into the hole, so that linear probing still finds them. */
-static void remove_from_table(struct window_keys *k, const struct window_key *key)
-{
-    size_t mask = k->cap - 1, hole = key->hash & mask;
-    while (k->table[hole] != key) {
-        hole = (hole + 1) & mask;
-    }
-    for (size_t i = (hole + 1) & mask; k->table[i] != NULL; i = (i + 1) & mask) {
-        size_t home = k->table[i]->hash & mask;
-        if (((i - home) & mask) >= ((i - hole) & mask)) {
-            k->table[hole] = k->table[i];
-            hole = i;
-        }
-    }
-    k->table[hole] = NULL;
-}
-
 void window_keys_remove(struct window_keys *k, struct window_key *key)
 {
-    remove_from_table(k, key);
+    id_table_remove(&k->table, hash_bytes(key->key, key->key_len), key);
     size_t slot = key->slot;
     struct window_key *last = k->heap[--k->n];
     if (last != key) {

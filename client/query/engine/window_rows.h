@@ -5,6 +5,7 @@
 
 #include "client/query/engine/block.h"
 #include "client/query/operators/row_order.h"
+#include "proto/util/id_table.h"
 
 #define WINDOW_TIME_MAX (INT64_C(1) << 60) /* limit of a row's time, before and after the epoch */
 #define WINDOW_ROW_REMOVED INT64_MAX       /* the time of a row that made its statement fail */
@@ -46,7 +47,7 @@ size_t panes_take(struct panes *p, int64_t until, struct out_buffer *out);
 /* The rows of one key, for windows that each key has separately. */
 struct window_key {
     char *key;
-    uint32_t key_len, hash;
+    uint32_t key_len;
     struct out_buffer *rows; /* one buffer per feed */
     int64_t first;           /* time of the earliest row */
     int64_t due;             /* no window of the key ends earlier */
@@ -55,9 +56,9 @@ struct window_key {
 };
 struct window_keys {
     size_t n_feeds;
-    struct window_key **table; /* hash table with linear probing */
-    size_t n, cap;             /* cap is a power of two, or 0 */
-    struct window_key **heap;  /* ordered by due time, then by key */
+    struct id_table table;
+    size_t n, cap;            /* of the heap */
+    struct window_key **heap; /* ordered by due time, then by key */
 };
 void window_keys_init(struct window_keys *k, size_t n_feeds);
 void window_keys_deinit(struct window_keys *k);

@@ -2,23 +2,13 @@
 #include "client/query/operators/key_table.h"
 
 #include "proto/base.h"
+#include "proto/util/hash_bytes.h"
 
 static const uint64_t ADDRESS_MASK = (1ULL << SLOT_TAG_SHIFT) - 1;
 
 struct key_probe key_probe_make(const uint8_t *bytes, size_t len)
 {
-    uint64_t hash = len;
-    if (len >= 8) {
-        for (size_t i = 0; i + 8 < len; i += 8) {
-            hash = slot_mix(hash ^ get_u64(bytes + i));
-        }
-        hash ^= get_u64(bytes + len - 8);
-    } else {
-        for (size_t i = 0; i < len; i++) {
-            hash = hash << 8 | bytes[i];
-        }
-    }
-    return (struct key_probe){bytes, len, slot_mix(hash)};
+    return (struct key_probe){bytes, len, hash_bytes(bytes, len)};
 }
 
 static struct keyed_entry *get_entry(uint64_t slot)

@@ -33,22 +33,6 @@ struct slot_table {
 /* Returns the hash of a slot. */
 typedef uint64_t slot_hash_fn(const void *user, uint64_t slot);
 
-/* A bijection in which each input bit affects all output bits. */
-static inline uint64_t slot_mix(uint64_t v)
-{
-    v = (v ^ v >> 32) * 0x9e3779b97f4a7c15;
-    v = (v ^ v >> 32) * 0x9e3779b97f4a7c15;
-    return v ^ v >> 32;
-}
-
-/* The inverse of slot_mix(). */
-static inline uint64_t slot_unmix(uint64_t v)
-{
-    v = (v ^ v >> 32) * 0xf1de83e19937733d;
-    v = (v ^ v >> 32) * 0xf1de83e19937733d;
-    return v ^ v >> 32;
-}
-
 /* Returns NULL if the table has no segment yet. */
 static inline struct slot_segment *slot_table_get_segment(const struct slot_table *t, uint64_t hash)
 {

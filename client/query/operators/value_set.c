@@ -3,6 +3,7 @@
 #include "client/query/operators/value_set.h"
 
 #include "client/query/operators/key_table.h"
+#include "proto/util/hash_bytes.h"
 
 static bool is_narrow(const struct cell_type *t)
 {
@@ -104,7 +105,7 @@ void value_set_prefetch(const struct value_set *s, const struct value_set_type *
                         const uint8_t *cell)
 {
     if (is_inline(t) && s->slots.count > 0) {
-        uint64_t slot = slot_mix(get_bits(t->cell, cell));
+        uint64_t slot = hash_mix(get_bits(t->cell, cell));
         const struct slot_segment *g = slot_table_get_segment(&s->slots, slot);
         __builtin_prefetch(&g->slots[slot_segment_get_home(g, slot)]);
     }
@@ -113,7 +114,7 @@ void value_set_prefetch(const struct value_set *s, const struct value_set_type *
 bool value_set_add(struct value_set *s, const struct value_set_type *t, const uint8_t *cell,
                    uint64_t count)
 {
-    return is_inline(t) ? add_inline(s, t->pool, slot_mix(get_bits(t->cell, cell)))
+    return is_inline(t) ? add_inline(s, t->pool, hash_mix(get_bits(t->cell, cell)))
                         : add_key(s, t, cell, count);
 }
 
@@ -149,7 +150,7 @@ void value_set_save(const struct value_set *s, const struct value_set_type *t,
             save_value(w, &bits, t->cell->width);
         }
         for (uint64_t slot; (slot = slot_table_next(&s->slots, &it)) != 0;) {
-            bits = slot_unmix(slot);
+            bits = hash_unmix(slot);
             save_value(w, &bits, t->cell->width);
         }
         return;

@@ -15,6 +15,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/seqno.h"
 #include "proto/util/err.h"
+#include "proto/util/lower_bound.h"
 
 enum {
     /* timeout of a call over HTTP; an account's function has its own setting */
@@ -146,19 +147,13 @@ static struct sink_record *record_find(const struct sink_batch *b, const char *i
     char *end;
     uint32_t sub = (uint32_t)strtoul(dot + 1, &end, 10);
     uint32_t part = *end == '_' ? (uint32_t)strtoul(end + 1, NULL, 10) : 0;
-    for (size_t from = 0, to = b->n; from < to;) {
-        size_t middle = (from + to) / 2;
-        struct sink_record *r = &b->v[middle];
-        if (r->offset == n.offset && r->sub == sub && r->part == part) {
-            return r;
-        }
-        bool before = r->offset != n.offset ? r->offset < n.offset
-                      : r->sub != sub       ? r->sub < sub
-                                            : r->part < part;
-        from = before ? middle + 1 : from;
-        to = before ? to : middle;
-    }
-    return NULL;
+    struct sink_record *v = b->v;
+    size_t at = LOWER_BOUND(i, b->n,
+                            v[i].offset != n.offset ? v[i].offset < n.offset
+                            : v[i].sub != sub       ? v[i].sub < sub
+                                                    : v[i].part < part);
+    bool found = at < b->n && v[at].offset == n.offset && v[at].sub == sub && v[at].part == part;
+    return found ? &v[at] : NULL;
 }
 
 static const char *copy_to_batch(struct sink_batch *b, const char *text)

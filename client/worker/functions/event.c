@@ -15,6 +15,7 @@
 #include "proto/util/calendar.h"
 #include "proto/util/json_escape.h"
 #include "proto/util/json_scan.h"
+#include "proto/util/lower_bound.h"
 #include "proto/util/strbuf.h"
 
 #define ARN_STREAM "arn:%s:kinesis:%s:%s:stream/%s"
@@ -147,15 +148,7 @@ static size_t record_find(const struct event_batch *q, const char *id)
     if (strlen(id) >= SEQNO_TEXT_MAX || !seqno_parse(id, &number)) {
         return q->n;
     }
-    size_t from = 0, to = q->n;
-    while (from < to) {
-        size_t middle = (from + to) / 2;
-        if (q->v[middle]->offset < number.offset) {
-            from = middle + 1;
-        } else {
-            to = middle;
-        }
-    }
+    size_t from = LOWER_BOUND(i, q->n, q->v[i]->offset < number.offset);
     if (from == q->n) {
         return q->n;
     }

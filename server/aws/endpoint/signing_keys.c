@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/hash_bytes.h"
 #include "server/access/caller.h"
 #include "server/keys/secret.h"
 
@@ -24,13 +25,8 @@ void signing_keys_free(struct signing_keys *s) { secret_free(s); }
 /* Around midnight both days are in use. */
 static unsigned place_of(const struct signing_scope *of)
 {
-    uint32_t h = 2166136261u;
-    for (const char *p = of->id; *p != '\0'; p++) {
-        h = (h ^ (uint8_t)*p) * 16777619u;
-    }
-    h = (h ^ (uint8_t)of->date.p[DATE - 1]) * 16777619u;
-    h = (h ^ (uint8_t)of->service[1]) * 16777619u;
-    return (h ^ h >> 16) % PLACES;
+    uint64_t scope = (uint8_t)of->date.p[DATE - 1] << 8 | (uint8_t)of->service[1];
+    return hash_mix(hash_bytes(of->id, strlen(of->id)) ^ scope) % PLACES;
 }
 
 const uint8_t *signing_key(struct signing_keys *s, const struct signing_scope *of)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "server/aws/kinesis/kinesis_impl.h"
 #include "server/aws/kinesis/kinesis_text.h"
 
@@ -198,18 +199,7 @@ static void write_summary(struct call *c, struct aws_writer *w, const struct map
 /* The first stream of the account behind that name. */
 static unsigned first_after(const struct cluster_map *m, const char *account, const char *name)
 {
-    unsigned low = 0, high = m->n_streams;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        int order = strcmp(m->streams[middle].account, account);
-        order = order != 0 ? order : strcmp(m->streams[middle].name, name);
-        if (order <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, m->n_streams, map_stream_compare(&m->streams[i], account, name) <= 0);
 }
 
 /* From that place on; NULL: none is left. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "server/aws/kms/kms_impl.h"
 
 static const char own_alias[] = "alias/aws/kinesis";
@@ -12,18 +13,10 @@ static const char own_alias[] = "alias/aws/kinesis";
 /* The first alias of the account behind that name. */
 static unsigned first_after(const struct cluster_keys *k, const char *account, const char *name)
 {
-    unsigned low = 0, high = k->n_aliases;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        int order = strcmp(k->aliases[middle].account, account);
-        order = order != 0 ? order : strcmp(k->aliases[middle].name, name);
-        if (order <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    const struct key_alias *v = k->aliases;
+    return LOWER_BOUND(i, k->n_aliases,
+                       strcmp(v[i].account, account) != 0 ? strcmp(v[i].account, account) < 0
+                                                          : strcmp(v[i].name, name) <= 0);
 }
 
 /* The next one behind `after`, the own key's in its place. False: there is none. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/hash_bytes.h"
 
 /* ---- labels ---- */
 
@@ -64,15 +65,6 @@ bool metric_labels(char out[METRIC_LABELS_SIZE], const char *account, struct aws
 
 /* ---- the store ---- */
 
-static uint64_t hash_of(const char *text) /* FNV-1a; used only to avoid string comparisons */
-{
-    uint64_t h = 0xcbf29ce484222325u;
-    for (; *text != '\0'; text++) {
-        h = (h ^ (uint8_t)*text) * 0x100000001b3u;
-    }
-    return h;
-}
-
 static struct metric_sum *least_recently_written(struct metric_series *s)
 {
     struct metric_sum *x = &s->v[0];
@@ -85,7 +77,7 @@ static struct metric_sum *least_recently_written(struct metric_series *s)
 bool metric_series_add(struct metric_series *s, const char *labels, const struct metric_datum *d,
                        uint64_t now)
 {
-    uint64_t hash = hash_of(labels);
+    uint64_t hash = hash_bytes(labels, strlen(labels)); /* avoids string comparisons */
     size_t i = 0;
     while (i < s->n && (s->v[i].hash != hash || strcmp(s->v[i].labels, labels) != 0)) {
         i++;

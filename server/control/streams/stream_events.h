@@ -7,7 +7,7 @@
 #ifndef SLUICE_STREAM_EVENTS_H
 #define SLUICE_STREAM_EVENTS_H
 
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 #include "server/log.h"
 #include "server/state/balance_plan.h"
 #include "server/state/cluster_map.h"

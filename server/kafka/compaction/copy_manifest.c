@@ -2,6 +2,7 @@
 #include "server/kafka/compaction/copy_manifest.h"
 
 #include "proto/error.h"
+#include "proto/util/lower_bound.h"
 
 enum { MANIFEST_VERSION = 1, PARTITION_SIZE = 8 * 8 + 4, ENTRY_SIZE = 3 * 8 };
 
@@ -150,16 +151,8 @@ void copy_index_add(struct copy_partition *p, struct copy_index_entry batch, uin
 
 uint64_t copy_index_find_offset(const struct copy_partition *p, uint64_t offset)
 {
-    uint32_t low = 0, high = p->n_index;
-    while (low + 1 < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (p->index[middle].offset <= offset) {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    return p->n_index > 0 ? p->index[low].position : p->position_limit;
+    size_t after = LOWER_BOUND(i, p->n_index, p->index[i].offset <= offset);
+    return p->n_index > 0 ? p->index[after > 0 ? after - 1 : 0].position : p->position_limit;
 }
 
 uint64_t copy_index_find_time(const struct copy_partition *p, int64_t time_ms)

@@ -48,7 +48,7 @@ bool fetch_connection_sees_growth(struct fetch_connection *c, const struct map_s
 {
     uint64_t key = get_u64(s->id) | 1;
     uintptr_t previous = (uintptr_t)id_table_get(&c->partition_counts, key);
-    if (previous == s->n_partitions) {
+    if (previous == s->n_partitions || s->n_partitions == 0) {
         return false;
     }
     if (c->partition_counts.n == STREAMS_TRACKED_MAX) {

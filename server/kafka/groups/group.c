@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "proto/util/lower_bound.h"
+
 enum { ID_PREFIX_MAX = 1024 };
 
 /* ---- lists ---- */
@@ -29,15 +31,7 @@ void kafka_group_list_remove(struct kafka_group_list *list, size_t index)
 void *kafka_group_list_search(const struct kafka_group_list *list, const void *key,
                               int (*compare)(const void *key, const void *element), size_t *index)
 {
-    size_t low = 0, high = list->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare(key, list->at[middle]) > 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    size_t low = LOWER_BOUND(i, list->n, compare(key, list->at[i]) > 0);
     *index = low;
     return low < list->n && compare(key, list->at[low]) == 0 ? list->at[low] : NULL;
 }

@@ -4,7 +4,7 @@
 #define SLUICE_KAFKA_PRODUCERS_H
 
 #include "proto/list.h"
-#include "server/id_table.h"
+#include "proto/util/id_table.h"
 #include "server/kafka/produce/record_batch.h"
 
 enum { KAFKA_PRODUCER_MEMORY_MS = 30000, KAFKA_PRODUCERS_MAX = 1 << 17 };

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/lower_bound.h"
 #include "server/tiering/shard/tier_impl.h"
 
 enum { READS_AHEAD = 3 };
@@ -30,12 +31,8 @@ static uint64_t batch_time(const struct tier_object *o, uint32_t i)
 
 static uint32_t batch_with(const struct tier_object *o, uint64_t offset)
 {
-    uint32_t low = 0, high = o->n_batches;
-    while (high - low > 1) {
-        uint32_t middle = low + (high - low) / 2;
-        *(batch_offset(o, middle) <= offset ? &low : &high) = middle;
-    }
-    return low;
+    uint32_t after = LOWER_BOUND(i, o->n_batches, batch_offset(o, i) <= offset);
+    return after > 0 ? after - 1 : 0;
 }
 
 static uint32_t block_with(const struct tier_object *index, uint64_t offset)

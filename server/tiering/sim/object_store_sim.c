@@ -7,6 +7,7 @@
 
 #include "proto/crc32c.h"
 #include "proto/list.h"
+#include "proto/util/lower_bound.h"
 #include "storage/sim/env_sim_impl.h"
 
 #define NS_PER_MS 1000000ull
@@ -56,16 +57,7 @@ struct sim_store_op {
 
 static size_t find_position(const struct object_sim *s, const char *name)
 {
-    size_t low = 0, high = s->n_objects;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(s->objects[middle]->name, name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, s->n_objects, strcmp(s->objects[i]->name, name) < 0);
 }
 
 static struct sim_object *find_object(const struct object_sim *s, const char *name)

@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/unpack.h"
+#include "proto/util/lower_bound.h"
 #include "server/tiering/store/store_open.h"
 
 /* Differs from the contexts of connections and access keys, which begin with an account. */
@@ -70,15 +71,8 @@ void store_config_deinit(struct store_config *config)
 
 size_t store_config_excluded_position(const Sluice__StoreConfig *m, const uint8_t stream_id[16])
 {
-    size_t low = 0, high = m->excluded.len / 16;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (memcmp(m->excluded.data + middle * 16, stream_id, 16) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
+    size_t low =
+        LOWER_BOUND(i, m->excluded.len / 16, memcmp(m->excluded.data + i * 16, stream_id, 16) < 0);
     return low * 16;
 }
 

@@ -6,6 +6,7 @@
 
 #include "proto/batch_layout.h"
 #include "proto/crc32c.h"
+#include "proto/util/lower_bound.h"
 #include "storage/journal/pack/pack_columns.h"
 
 enum { META_HEADER_SIZE = 20, COMPRESSION_LEVEL = 3, CRC_SIZE = 4 };
@@ -346,16 +347,9 @@ void pack_range_put(const struct pack_range *out, uint64_t pos, const void *byte
 /* Returns the number of records whose record header begins before `pos`. */
 static size_t count_records_before(const struct pack_frame *f, uint64_t pos)
 {
-    size_t low = 0, high = f->n_records;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (get_u32(f->records + middle * RECORD_ROW + ENTRY_POS) < pos + JF_RECORD_HEADER_SIZE) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, f->n_records,
+                       get_u32(f->records + i * RECORD_ROW + ENTRY_POS) <
+                           pos + JF_RECORD_HEADER_SIZE);
 }
 
 /* Returns the first record that ends after `pos`. */
