@@ -5,6 +5,7 @@ repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$repo/build
 unset "${!SLUICE_@}"
 export LC_ALL=C
+. "$repo/tests/lib/checks.bash"
 work=$(mktemp -d "${TMPDIR:-/tmp}/sluice-bench.XXXXXX")
 dir=$work/cluster
 

@@ -21,14 +21,6 @@ cpu_seconds() {
     done | awk -v hz="$(getconf CLK_TCK)" '{ n += $12 + $13 + $14 + $15 } END { print n / hz }'
 }
 
-await() { # WHAT COMMAND...: polls until the command succeeds, for at most five minutes
-    local deadline=$((SECONDS + 300))
-    until "${@:2}"; do
-        ((SECONDS < deadline)) || fail "timed out waiting for $1"
-        sleep 0.1
-    done
-}
-
 # report TEST SYSTEM SECONDS CPU_SECONDS: prints and keeps one result. The times may be expressions.
 report() {
     jq -cn --arg test "$1" --arg system "$2" "{\$test, \$system, round: $round, records: $records,

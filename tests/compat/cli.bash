@@ -2,7 +2,8 @@
 # Debian's AWS CLI against the cluster, a node after the other: what an operator does at a shell. Counts like tests/integration/common.bash; run by clients.sh.
 set -uo pipefail
 
-checks=0 failures=0 turn=0
+. "$(dirname "${BASH_SOURCE[0]}")/../lib/checks.bash"
+turn=0
 IFS=, read -r -a nodes <<<"$KINESIS_ENDPOINTS"
 work=$(mktemp -d "${TMPDIR:-/tmp}/compat-cli.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -18,16 +19,7 @@ k() {
     /usr/bin/aws --endpoint-url "${nodes[$((turn % ${#nodes[@]}))]}" --cli-binary-format raw-in-base64-out $service "$@" >"$work/out" 2>"$work/err" </dev/null
 }
 
-check() { # WHAT COMMAND...
-    local what=$1
-    shift
-    checks=$((checks + 1))
-    if ! "$@"; then
-        failures=$((failures + 1))
-        printf 'FAIL: %s\n' "$what"
-        head -c 600 "$work/err" "$work/out" | sed 's/^/    | /'
-    fi
-}
+shown_on_failure=("$work/err" "$work/out")
 
 fails() { ! k "$@"; }
 shows() { jq -e "$1" "$work/out" >/dev/null; } # of the last answer

@@ -10,24 +10,24 @@ trap 'tail -n 20 ./*.log' ERR
 mkdir "/tmp/my programs" && cd "/tmp/my programs"
 tar -xzf /archive.tar.gz
 PATH=$(echo "$PWD"/sluice-*/bin):$PATH
-await() { for _ in $(seq 600); do "$@" && return; sleep 0.1; done; false; }
+. /checks.bash
 has_lines() { [ "$(sluice get "$1" | wc -l)" = "$2" ]; }
 
 sluiced 2>node.log &
-await sluice stream create logs
+until_ok 15 sluice stream create logs
 ldd sluice-*/bin/sluiced | grep '/my programs/.*/libcrypto.so.3'
 grep -aqE 'OpenSSL (3\.([5-9]|[1-9][0-9])|[4-9])\.' sluice-*/lib/sluice/libcrypto.so.3
 
 seq 100 | sed 's/.*/{"n":&}/' >input.json
 sluice-agent --stream logs "$PWD/input.json" 2>agent.log &
-await has_lines logs 100
+until_ok 15 has_lines logs 100
 sluice sql --format csv 'SELECT sum(n) AS total FROM logs' | tr -d '\r' | grep -x 5050
 
 mkdir files
 sluice-worker --file-directory "$PWD/files" --functions off 2>worker.log &
 sluice stream create large
 sluice query create large --start oldest 'INSERT INTO large SELECT n FROM logs WHERE n > 90'
-await has_lines large 10
+until_ok 15 has_lines large 10
 sluice cert authority certs
 END
 
@@ -59,5 +59,6 @@ must "the archive is built" cmake --build "$build" --target archive
 for suite in bookworm trixie; do
     install -m 644 "$build"/archive/*.tar.gz "$work/$suite/archive.tar.gz"
     install -m 644 "$work/session" "$work/$suite/session"
+    install -m 644 "$repo/tests/lib/checks.bash" "$work/$suite/checks.bash"
     check "$suite: the node, agent, SQL shell and worker run" run_session "$work/$suite"
 done

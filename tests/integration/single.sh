@@ -9,13 +9,7 @@ at=$work/home
 # ---- ready quickly ----
 from=$(now_ms)
 single_start "$at"
-until_ready_ms() { # polls more often than `until_ok`
-    until single_ready; do
-        [ $(($(now_ms) - from)) -lt "$1" ] || return 1
-        sleep 0.01
-    done
-}
-must "a node without arguments becomes ready" until_ready_ms 10000
+until_pause_s=0.01 must "a node without arguments becomes ready" until_ok 2 single_ready
 took=$(($(now_ms) - from))
 say "ready after $took ms (asking costs some of them)"
 check "data is in ./sluice-data" [ -f "$at/sluice-data/identity" ]

@@ -48,12 +48,25 @@ now_ms() {
 }
 
 # until_ok SECONDS COMMAND...: repeats the command until it succeeds. Returns 1 after the timeout.
+# $until_pause_s overrides the pause between attempts.
 until_ok() {
     [[ $# -gt 1 && $1 =~ ^[0-9]+$ ]] || { failed "usage: until_ok SECONDS COMMAND: $*"; exit 1; }
     local deadline=$(($(now_ms) + $1 * 1000 * patience))
     shift
     until "$@"; do
         [ "$(now_ms)" -lt "$deadline" ] || return 1
-        sleep 0.1
+        sleep "${until_pause_s:-0.1}"
     done
+}
+
+_prints() { # EXPECTED COMMAND...
+    _printed=$("${@:2}") || true
+    [ "$_printed" = "$1" ]
+}
+
+# until_prints SECONDS EXPECTED COMMAND...: like `until_ok`, but waits for the command's output.
+until_prints() {
+    until_ok "$1" _prints "${@:2}" && return
+    printf "expected '%s', got '%s'\n" "$2" "$_printed"
+    return 1
 }

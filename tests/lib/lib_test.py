@@ -68,6 +68,10 @@ class Shell(Programs):
         for arguments in ("5", "label true"):
             self.expect(1, "usage", f"until_ok {arguments} || true")
 
+    def test_until_prints(self):
+        self.expect(0, "^$", "until_prints 20 xxx eval 'printf x >>$TMPDIR/f; cat $TMPDIR/f'")
+        self.expect(1, "^expected 'a', got 'a b'\n$", "until_prints 0 a echo a b")
+
     def test_python_finds_the_library(self):
         source = f"unset PYTHONPATH; {self.prelude}; cd /; python3 -c 'import checks, mock_http'"
         self.expect(0, "^$", source)

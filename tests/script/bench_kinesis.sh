@@ -8,8 +8,7 @@ sluice=${SLUICE_BUILD:-$root/build}/sluice
 unset "${!AWS_@}" "${!SLUICE_@}"
 work=$(mktemp -d)
 server=
-failed=0 passed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 stop() { [ -z "$server" ] || { kill "$server" && wait "$server"; } 2>/dev/null; server=; }
 trap 'stop; rm -rf "$work"' EXIT
 
@@ -33,20 +32,20 @@ runs() {
     shift
     timeout 60 "$sluice" bench put --record-size 100 "$@" >"$work/out" 2>"$work/err" </dev/null
     got=$?
-    if [ "$got" -eq "$expected" ]; then passed=$((passed + 1)); else fail "exit status $got of '$*': $(tail -n 3 "$work/err")"; fi
+    if [ "$got" -eq "$expected" ]; then ok; else fail "exit status $got of '$*': $(tail -n 3 "$work/err")"; fi
 }
 is() {
-    if [ -s "$work/out" ] && jq -e "$2" "$work/out" >/dev/null; then passed=$((passed + 1)); else fail "$1: not $2: $(head -c 1000 "$work/out")"; fi
+    if [ -s "$work/out" ] && jq -e "$2" "$work/out" >/dev/null; then ok; else fail "$1: not $2: $(head -c 1000 "$work/out")"; fi
 }
-says() { if grep -q "$1" "$work/err"; then passed=$((passed + 1)); else fail "the reason is not told: no '$1' in: $(cat "$work/err")"; fi; }
+says() { if grep -q "$1" "$work/err"; then ok; else fail "the reason is not told: no '$1' in: $(cat "$work/err")"; fi; }
 # saw N LINE: the server saw so many of them
 saw() {
     local n
     n=$(grep -c "^$2\$" "$work/seen")
-    if [ "$n" -eq "$1" ]; then passed=$((passed + 1)); else fail "the server saw $n times '$2', not $1"; fi
+    if [ "$n" -eq "$1" ]; then ok; else fail "the server saw $n times '$2', not $1"; fi
 }
 # stored N: records by the server's own count, all with keys of their own
-stored() { if [ "$(cat "$work/stored")" = "$1 $1" ]; then passed=$((passed + 1)); else fail "the server stored $(cat "$work/stored") records and keys, not $1"; fi; }
+stored() { if [ "$(cat "$work/stored")" = "$1 $1" ]; then ok; else fail "the server stored $(cat "$work/stored") records and keys, not $1"; fi; }
 
 form='([.records, .bytes, .seconds, .records_per_s, .mb_per_s, .p50_ms, .p99_ms, .p999_ms] | all(type == "number")) and .test == "put"'
 
@@ -131,7 +130,7 @@ runs 0 --kinesis "https://127.0.0.1:$port" --ca "$work/cert" --records 1500 --co
 is "https" "$form and .errors == 0 and .records == 1500"
 stored 1500
 AWS_ACCESS_KEY_ID=AK AWS_SECRET_ACCESS_KEY=hidden SLUICE_CA=$work/cert runs 0 --kinesis "https://127.0.0.1:$port" --ca "$work/cert" --records 10 --stream s --admin "127.0.0.1:$port"
-check_login() { if grep -q '^metrics, login AK:hidden$' "$work/seen"; then passed=$((passed + 1)); else fail 'nobody who asked for metrics told his access key'; fi; }
+check_login() { if grep -q '^metrics, login AK:hidden$' "$work/seen"; then ok; else fail 'nobody who asked for metrics told his access key'; fi; }
 check_login # a slow one of the two may have run out of time
 AWS_CA_BUNDLE=$work/cert runs 0 --kinesis "https://127.0.0.1:$port/" --records 10 --stream s
 runs 1 --kinesis "https://127.0.0.1:$port" --records 10 --stream s
@@ -162,5 +161,5 @@ AWS_ACCESS_KEY_ID=a runs 2 --kinesis http://h
 stop
 runs 1 --kinesis "$url" --records 10
 says 'refused'
-[ $failed -eq 0 ] && echo "bench_kinesis: $passed checks passed"
+[ $failed -eq 0 ] && echo "bench_kinesis: $checks checks passed"
 exit $failed

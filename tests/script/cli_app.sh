@@ -9,16 +9,7 @@ node_start --time-scale 100 # a stalled checkpoint is reported after 0.6 s
 
 app() { "$sluice" -o json app "$@" 2>"$work/err"; }
 # soon LABEL EXPECTED COMMAND...: checks that the command eventually prints EXPECTED
-soon() {
-    local text=$1 wanted=$2 got
-    shift 2
-    for _ in $(seq 200); do
-        got=$("$@")
-        [ "$got" = "$wanted" ] && return 0
-        sleep 0.1
-    done
-    fail "$text: '$got' instead of '$wanted'"
-}
+soon() { check "$1" until_prints 6 "${@:2}"; }
 held() { app describe billing | jq -c '[.shards, .held, (.workers | length)]'; }
 behind() { app describe billing | jq .behind.records; }
 notes() { app describe billing | jq -c .notes; }

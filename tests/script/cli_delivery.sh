@@ -11,13 +11,7 @@ node_start
 connection() { "$sluice" -o json connection "$@" 2>"$work/err"; }
 delivery() { "$sluice" -o json delivery "$@" 2>"$work/err"; }
 state() { delivery describe "$1" | jq -r .state; }
-soon() { # NAME STATE
-    for _ in $(seq 100); do
-        [ "$(state "$1")" = "$2" ] && return 0
-        sleep 0.1
-    done
-    fail "delivery $1 is '$(state "$1")' instead of '$2'"
-}
+soon() { check "delivery $1 is $2" until_prints 3 "$2" state "$1"; } # NAME STATE
 
 store=(--kind s3 --address http://127.0.0.1:1 --user key)
 same "no connection yet" "[]" "$(connection list)"

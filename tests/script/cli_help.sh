@@ -8,8 +8,7 @@ man=$(mktemp)
 trap 'rm -f "$man"' EXIT
 "$sluice" help man <"$root/client/cli/sluice.1" >"$man" # as it is installed
 PATH=$(dirname "$sluice"):$PATH # the completion runs the command
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 
 # Plain text of the man page without roff's escapes.
 plain=$(sed -e 's/\\f[BRIP]//g' -e 's/\\-/-/g' -e 's/\\&//g' "$man")

@@ -30,12 +30,8 @@ start() { # N: starts node N in a directory on the small disk
     node[$1]=$!
 }
 health() { curl -s -m 5 "http://127.0.0.1:4${1}71/health/ready"; }
-# until_ok LABEL COMMAND...: retries the command, with a generous timeout
-until_ok() {
-    local what=$1
-    shift
-    for _ in $(seq 300); do "$@" >/dev/null 2>&1 && { ok; return; }; sleep 0.2; done
-    fail "$what: $(tail -qn 2 "$work"/log-*)"
+eventually() { # LABEL COMMAND...
+    if until_ok 20 "${@:2}" >/dev/null 2>&1; then ok; else fail "$1: $(tail -qn 2 "$work"/log-*)"; fi
 }
 is_ready() { health "$1" | grep -q ^ready; }
 lives() { for n in 1 2 3; do kill -0 "${node[$n]}" 2>/dev/null || { fail "$1: node $n has ended: $(tail -n 2 "$work/log-$n")"; return; }; done; ok; }
@@ -43,13 +39,13 @@ again() { # kills and restarts all nodes
     kill -9 "${node[@]}"
     wait "${node[@]}" 2>/dev/null
     for n in 1 2 3; do start $n; done
-    for n in 1 2 3; do until_ok "$1: node $n is ready" is_ready $n; done
+    for n in 1 2 3; do eventually "$1: node $n is ready" is_ready $n; done
     lives "$1"
 }
 left() { df --output=avail -B1 "$disk" | tail -n 1; }
 
 for n in 1 2 3; do start $n; done
-for n in 1 2 3; do until_ok "node $n is ready" is_ready $n; done
+for n in 1 2 3; do eventually "node $n is ready" is_ready $n; done
 export SLUICE_ENDPOINTS=127.0.0.1:4170,127.0.0.1:4270,127.0.0.1:4370
 status "a stream" 0 "$sluice" stream create orders --shards 2 --limits off
 status "another one" 0 "$sluice" stream create wanted --shards 1 --limits off
@@ -72,7 +68,7 @@ status "it is read, too" 0 "$sluice" get wanted --limit 1
 told "the record" kept
 status "a stream is deleted" 0 "$sluice" stream delete orders
 rm "$disk/other" "$disk/more"
-until_ok "records are taken again" sh -c "echo again | $sluice put wanted --timeout 2"
+eventually "records are taken again" sh -c "echo again | $sluice put wanted --timeout 2"
 
 # No inode is left.
 i=0
@@ -81,7 +77,7 @@ while : >"$disk/files/$i"; do i=$((i + 1)); done 2>/dev/null
 again "no inode is free"
 status "it is read without inodes" 0 "$sluice" get wanted --limit 1
 rm -r "$disk/files"
-until_ok "records are taken when there are inodes" sh -c "echo again | $sluice put wanted --timeout 2"
+eventually "records are taken when there are inodes" sh -c "echo again | $sluice put wanted --timeout 2"
 
 # The leader has no file descriptor left, not even for a connection.
 leader() { "$sluice" --endpoint "$1" -o json shard list wanted 2>/dev/null | grep -o '"leader": *[0-9]*' | grep -o '[0-9]*$'; }
@@ -90,7 +86,7 @@ led=$(leader "$SLUICE_ENDPOINTS")
 prlimit --pid "${node[$led]}" --nofile="$(ls "/proc/${node[$led]}/fd" | wc -l)":
 other=$((led % 3 + 1))
 moved() { local now; now=$(leader "127.0.0.1:4${other}70"); [ -n "$now" ] && [ "$now" != "$led" ]; }
-until_ok "another node leads what node $led can no longer serve" moved
+eventually "another node leads what node $led can no longer serve" moved
 lives "no descriptor is free"
 
 # A single node is stopped right after its first record, and finds the disk full at its next start.
@@ -111,7 +107,7 @@ wait "${node[4]}" 2>/dev/null
 dd if=/dev/zero of="$disk/other" bs=64K >/dev/null 2>&1
 dd if=/dev/zero of="$disk/more" bs=1K >/dev/null 2>&1
 start_single
-until_ok "the single node is ready with no byte free" is_ready 4
+eventually "the single node is ready with no byte free" is_ready 4
 status "it serves reads" 0 "$sluice" get young
 same "its record is read" early "$(cat "$work/out")"
 checked full_disk

@@ -4,9 +4,6 @@
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/script/node.bash"
-check() { # WHAT COMMAND...
-    "${@:2}" || { echo "FAILED: $1"; failed=1; }
-}
 lacks() { ! grep -qE -- "$1" "$2"; }
 
 jumps=-fcf-protection

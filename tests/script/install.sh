@@ -6,8 +6,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 build=${1:-${SLUICE_BUILD:-$root/build}}
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 
 cmake --install "$build" --prefix "$dir/usr" >"$dir/log" 2>&1 || { cat "$dir/log"; exit 1; }
 for file in bin/sluiced bin/sluice share/man/man1/sluice.1 share/man/man8/sluiced.8 share/bash-completion/completions/sluice lib/systemd/system/sluice.service \

@@ -3,6 +3,7 @@
 set -uo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=${SLUICE_BUILD:-$root/build}
+. "$root/tests/lib/checks.bash"
 [ "$(id -u)" = 0 ] || { echo "skipped: mounts need root"; exit 77; }
 [ -e /dev/fuse ] || { echo "skipped: there is no /dev/fuse"; exit 77; }
 [ -e /dev/loop-control ] || { echo "skipped: there are no loop devices"; exit 77; }
@@ -16,12 +17,7 @@ import ctypes, errno, fcntl, os, subprocess, sys, time
 root, build, work = sys.argv[1:]
 sys.path.insert(0, os.path.join(root, 'jepsen'))
 from harness.faultblk import Disk
-failed = 0
-def check(what, ok):
-    global failed
-    if not ok:
-        failed = 1
-        print('FAILED:', what)
+from checks import check, finish
 store = os.path.join(work, 'store')
 with open(store, 'wb') as f:
     f.truncate(32 << 20)
@@ -98,5 +94,5 @@ try:
 finally:
     subprocess.run(['umount', os.path.dirname(disk.file)])
     disk.process.wait(10)
-sys.exit(failed)
+finish('jepsen_faultblk')
 PYTHON

@@ -3,8 +3,7 @@
 set -uo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tests/script/node.bash"
-failed=0
-fail() { echo "FAILED: $*"; tail -n 3 "$work/log"; failed=1; }
+shown_on_failure=("$work/log")
 
 # control STATEMENT: Python, with the control file as `c`.
 control() { PYTHONPATH=$root/jepsen python3 -c "import errno, sys; from harness.inject import *; c = Control('$work/inject'${2:+, '$2'}); $1"; }

@@ -3,8 +3,7 @@
 # those with a row in the dispatch table, and each has one handler.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 
 # service NAME LEAST: the operations of server/aws/NAME
 service() {

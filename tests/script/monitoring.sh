@@ -7,8 +7,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 command -v promtool >/dev/null || { echo "skipped: there is no promtool (Debian's package prometheus)"; exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 
 "$root/deploy/monitoring/dashboard" --check || fail "the dashboard is old"
 promtool check rules --lint-fatal "$root/deploy/monitoring/sluice.rules.yml" || fail "the alert rules"

@@ -12,12 +12,8 @@ trap 'rm -rf "$top"' EXIT
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@localhost GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@localhost
 unset GIT_DIR GIT_WORK_TREE
 work=$top/tree said=$top/said
-failed=0
-check() { # LABEL COMMAND...
-    local what=$1
-    shift
-    "$@" || { echo "FAILED: $what"; sed 's/^/    | /' "$said"; failed=1; }
-}
+. "$root/tests/lib/checks.bash"
+shown_on_failure=("$said")
 commit() { # SUBJECT FILE...
     local subject=$1 file
     shift

@@ -5,9 +5,9 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 build=${SLUICE_BUILD:-$root/build}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-failed=0
+. "$root/tests/script/checks.bash"
 holds() { # WHAT FILTER: true for the document
-    jq -e "$2" "$work/sbom" >/dev/null || { echo "FAILED: $1"; failed=1; }
+    jq -e "$2" "$work/sbom" >/dev/null || fail "$1"
 }
 
 "$root/deploy/sbom" "$build" >"$work/sbom" || exit 1
@@ -22,8 +22,8 @@ holds "relations lead to parts" '([.packages[].SPDXID] + [.SPDXID]) as $ids | al
 for program in sluiced sluice sluice-worker sluice-function sluice-query sluice-agent; do
     LC_ALL=C ldd "$build/$program" | awk '$1 !~ /^linux-vdso/ { n = split($1, part, "/"); print part[n] }' | sort >"$work/loaded"
     jq -r --arg id "SPDXRef-$program" '[.packages[] | {(.SPDXID): .name}] as $n | ($n | add) as $name | .relationships[] | select(.spdxElementId == $id and .relationshipType == "DYNAMIC_LINK").relatedSpdxElement | $name[.]' "$work/sbom" | grep -vx libduckdb.so | sort >"$work/listed"
-    diff "$work/loaded" "$work/listed" || { echo "FAILED: the libraries of $program"; failed=1; }
+    diff "$work/loaded" "$work/listed" || fail "the libraries of $program"
     [ "$(sha256sum <"$build/$program" | cut -d' ' -f1)" = "$(jq -r --arg name "$program" '.packages[] | select(.name == $name).checksums[0].checksumValue' "$work/sbom")" ] ||
-        { echo "FAILED: the checksum of $program"; failed=1; }
+        fail "the checksum of $program"
 done
 exit "$failed"

@@ -4,8 +4,6 @@
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/script/node.bash"
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
 
 # 32 bytes as letters, so that files can be searched too.
 printf 'material-%023d' $((RANDOM * RANDOM)) >"$work/material"

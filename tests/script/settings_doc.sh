@@ -6,8 +6,7 @@ set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 sluiced=${1:-${SLUICE_BUILD:-$root/build}/sluiced}
 conf=$root/deploy/sluice.conf
-failed=0
-fail() { echo "FAILED: $*"; failed=1; }
+. "$root/tests/script/checks.bash"
 
 # Lines "name<TAB>type<TAB>default" of the help; sizes in the largest unit that leaves no rest.
 settings()

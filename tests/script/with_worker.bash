@@ -12,15 +12,7 @@ stop_all() {
 trap stop_all EXIT
 
 # eventually LABEL COMMAND...: passes if the command succeeds within a minute
-eventually() {
-    local label=$1 deadline=$((SECONDS + 60))
-    shift
-    until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt $deadline ] || { fail "$label"; return 1; }
-        sleep 0.1
-    done
-    ok
-}
+eventually() { if until_ok 12 "${@:2}" >/dev/null 2>&1; then ok; else fail "$1"; return 1; fi; }
 
 # background NAME COMMAND...: its output goes to $work/NAME and $work/NAME.err, its pid to $started
 background() {

@@ -8,20 +8,11 @@ server() {
     port=$(free_port)
     /usr/bin/python3 "$stores/$1.py" "$port" "${@:2}" >"$work/$1.log" 2>&1 &
     started_pids+=($!)
-    until (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do sleep 0.1; done
+    until_ok 20 bash -c "exec 3<>/dev/tcp/127.0.0.1/$port" 2>/dev/null
 }
 # soon LABEL EXPECTED COMMAND...: checks that the command eventually prints EXPECTED
-soon() {
-    local what=$1 expected=$2 got
-    shift 2
-    for _ in $(seq 300); do
-        got=$("$@" 2>&1) || true
-        [ "$got" != "$expected" ] || break
-        sleep 0.1
-    done
-    [ "$got" = "$expected" ] || say "expected '$expected', got '$got'"
-    check "$what" [ "$got" = "$expected" ]
-}
+soon() { check "$1" until_prints 20 "$2" with_errors "${@:3}"; }
+with_errors() { "$@" 2>&1; }
 
 must "PostgreSQL runs" postgres_start
 must "S3 runs" s3_start
