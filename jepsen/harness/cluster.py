@@ -19,6 +19,8 @@ import threading
 import time
 import urllib.request
 
+from checks import TIMEOUT_FACTOR, until
+
 NATIVE, KINESIS, ADMIN, KAFKA = 4570, 4567, 4571, 9092  # ports, the same on each node
 CLIENT = '10.77.0.100'
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # ioctl _IOR('X', 125, u32) of ext4 and xfs: the file system stops at once and its log is not written out
@@ -45,11 +47,8 @@ def command(*words, timeout=60):
 
 
 def wait_until(what, condition, timeout_s, pause_s=0.03):
-    deadline = time.monotonic() + timeout_s
-    while not condition():
-        if time.monotonic() > deadline:
-            raise HarnessError(f'{what}: not within {timeout_s} s')
-        time.sleep(pause_s)
+    if not until(timeout_s / TIMEOUT_FACTOR, condition, pause_s):
+        raise HarnessError(f'{what}: not within {timeout_s} s')
 
 
 class End:

@@ -5,13 +5,14 @@ It accepts objects like S3, and requests like an HTTP endpoint of Amazon Data Fi
 
 import base64
 import gzip
-import http.server
 import json
 import random
 import threading
 import time
 import urllib.parse
 from dataclasses import dataclass
+
+import mock_http
 
 from .cluster import CLIENT
 
@@ -51,12 +52,9 @@ class Store:
         self._mode, self._until, self._faults_stopped = 'cut', 0.0, False
         self._objects: dict[tuple[str, str], Object] = {}
         self._first_request: dict[tuple[str, int], str] = {}
-        self._server = http.server.ThreadingHTTPServer(
-            (CLIENT, 0), type('Bound', (Handler,), {'store': self})
-        )
-        self._server.daemon_threads = True
-        self.address = f'http://{CLIENT}:{self._server.server_port}'
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+        handler = type('Bound', (Handler,), {'store': self})
+        self._server = mock_http.Server(handler, address=CLIENT).start()
+        self.address = self._server.url
 
     def stop_faults(self) -> None:
         """Makes the server behave correctly from now on."""
@@ -95,26 +93,21 @@ class Store:
         self._server.server_close()
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(mock_http.Handler):
     """Serves PUT /BUCKET/KEY and POST /NAME. A key with 'failed/' marks failed records."""
 
     store: Store
-    protocol_version = 'HTTP/1.1'
 
     def _serve(self) -> None:
         mode, seconds = self.store.mode()
-        body = self.rfile.read(int(self.headers['Content-Length']))
         response = b'{"message": "not now"}'
         time.sleep(seconds)
         if mode not in ('busy', 'deaf'):
-            response = self._store_body(body)
+            response = self._store_body(self.body)
         if mode in ('cut', 'deaf'):
             self.close_connection = True
             return
-        self.send_response(503 if mode == 'busy' else 200)
-        self.send_header('Content-Length', str(len(response)))
-        self.end_headers()
-        self.wfile.write(response)
+        self.respond(503 if mode == 'busy' else 200, response)
 
     def _store_body(self, body: bytes) -> bytes:
         bucket, _, key = urllib.parse.unquote(self.path).lstrip('/').partition('/')
@@ -137,6 +130,3 @@ class Handler(http.server.BaseHTTPRequestHandler):
         ).encode()
 
     do_PUT = do_POST = _serve
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass

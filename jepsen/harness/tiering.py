@@ -1,5 +1,6 @@
 """W9: the cluster tiers and backs up its records to a store that hangs, fails and lies."""
 
+import os
 import random
 import subprocess
 import sys
@@ -7,6 +8,7 @@ import threading
 import time
 from pathlib import Path
 
+from . import LIB
 from .cluster import CLIENT, Cluster, HarnessError
 
 MOCK = Path(__file__).resolve().parents[2] / 'tests/stores/mock_s3.py'
@@ -25,7 +27,9 @@ class Tiering:
         self._stopped = threading.Event()
         self._set_fault('')
         self._server = subprocess.Popen(
-            [sys.executable, MOCK, str(PORT), self._log, CLIENT], stderr=subprocess.DEVNULL
+            [sys.executable, '-B', MOCK, str(PORT), self._log, CLIENT],
+            stderr=subprocess.DEVNULL,
+            env=os.environ | {'PYTHONPATH': LIB},
         )
         self._connect()
         self._thread = threading.Thread(

@@ -13,17 +13,9 @@ from botocore.auth import SigV4Auth, SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.eventstream import EventStreamBuffer
+from checks import check, count, finish
 
 VECTORS = sys.argv[1]
-failures = []
-checks = 0
-
-
-def check(ok, what):
-    global checks
-    checks += 1
-    if not ok:
-        failures.append(what)
 
 
 def run(argument, data=b''):
@@ -91,13 +83,13 @@ def signatures():
     requests = [('good', signed(rng, i % 3 == 0)) for i in range(300)]
     requests += [changed(rng, signed(rng, i % 3 == 0)) for i in range(300)]
     answers = run('verify', ''.join(text(f) for _, f in requests).encode()).decode().splitlines()
-    check(len(answers) == len(requests), 'an answer to each request')
+    check('an answer to each request', len(answers) == len(requests))
     for (what, fields), answer in zip(requests, answers):
         if what == 'good':
-            check(answer == 'ok', 'signed by botocore: %s: %s' % (answer, fields))
+            check('signed by botocore: %s: %s' % (answer, fields), answer == 'ok')
         else:
             expected = 'Signature expired' if what == 'now' else 'does not match the signature you provided'
-            check(answer.startswith('InvalidSignatureException') and expected in answer, '%s was changed: %s: %s' % (what, answer, fields))
+            check('%s was changed: %s: %s' % (what, answer, fields), answer.startswith('InvalidSignatureException') and expected in answer)
 
 
 # ---- the event stream --------------------------------------------------------------------------------------------------------
@@ -106,16 +98,16 @@ def events():
     buffer = EventStreamBuffer()
     buffer.add_data(run('events'))
     frames = [frame.to_response_dict() for frame in buffer]
-    check(len(frames) == 3, 'three frames, not %d' % len(frames))
+    check('three frames, not %d' % len(frames), len(frames) == 3)
     first, event, error = frames
-    check(first['headers'] == {':message-type': 'event', ':event-type': 'initial-response', ':content-type': 'application/x-amz-json-1.1'}, 'the first frame')
-    check(first['body'] == b'{}' and first['status_code'] == 200, 'the first frame\'s payload')
-    check(event['headers'][':event-type'] == 'SubscribeToShardEvent' and event['status_code'] == 200, 'the event')
+    check('the first frame', first['headers'] == {':message-type': 'event', ':event-type': 'initial-response', ':content-type': 'application/x-amz-json-1.1'})
+    check('the first frame\'s payload', first['body'] == b'{}' and first['status_code'] == 200)
+    check('the event', event['headers'][':event-type'] == 'SubscribeToShardEvent' and event['status_code'] == 200)
     body = json.loads(event['body'])
-    check(body['Records'][0]['Data'] == 'AAEC/w==' and body['Records'][0]['PartitionKey'] == 'k\u00e9"', 'the record')
-    check(body['Records'][0]['ApproximateArrivalTimestamp'] == 1443104876.363 and body['MillisBehindLatest'] == 0, 'its times')
-    check(error['headers'][':message-type'] == 'exception' and error['headers'][':exception-type'] == 'ResourceInUseException', 'the exception')
-    check(error['status_code'] == 400 and json.loads(error['body'])['message'] == 'Another subscription took over.', 'the exception\'s message')
+    check('the record', body['Records'][0]['Data'] == 'AAEC/w==' and body['Records'][0]['PartitionKey'] == 'k\u00e9"')
+    check('its times', body['Records'][0]['ApproximateArrivalTimestamp'] == 1443104876.363 and body['MillisBehindLatest'] == 0)
+    check('the exception', error['headers'][':message-type'] == 'exception' and error['headers'][':exception-type'] == 'ResourceInUseException')
+    check('the exception\'s message', error['status_code'] == 400 and json.loads(error['body'])['message'] == 'Another subscription took over.')
 
 
 # ---- the model -----------------------------------------------------------------------------------------------------------------
@@ -126,7 +118,7 @@ def model():
         operation, path, kind, required = line.split()
         ours[operation, path] = (kind, required)
     kinds = [kind for kind, _ in ours.values()]
-    check(kinds.count('operation') == 46 + 32 + 12 + 37 + 20, '46 operations of Kinesis, 32 of KMS, 12 of Firehose, 37 of Lambda and 20 of Kinesis Data Analytics')
+    check('46 operations of Kinesis, 32 of KMS, 12 of Firehose, 37 of Lambda and 20 of Kinesis Data Analytics', kinds.count('operation') == 46 + 32 + 12 + 37 + 20)
     service_model(ours, 'kinesis', '2013-12-02')
     service_model(ours, 'kms', '2014-11-01')
     service_model(ours, 'firehose', '2015-08-04')
@@ -148,14 +140,14 @@ def service_model(ours, service, version):
         for name, to in shape.get('members', {}).items():
             inner = path + '.' + name
             kind, required = ours.get((operation, inner), (None, None))
-            check(kind == shapes[to['shape']]['type'], '%s %s: %s' % (operation, inner, kind))
-            check(name in shape.get('required', []) or required == 'optional', '%s %s is required' % (operation, inner))
+            check('%s %s: %s' % (operation, inner, kind), kind == shapes[to['shape']]['type'])
+            check('%s %s is required' % (operation, inner), name in shape.get('required', []) or required == 'optional')
             if (operation, inner) not in closed:
                 walk(operation, inner, shapes[to['shape']])
 
     for name, facts in theirs['operations'].items():
         operation = service + '.' + name
-        check((operation, '-') in ours, operation)
+        check(operation, (operation, '-') in ours)
         if ours.get((operation, '-'), ('',))[0] == 'operation':
             walk(operation, '', shapes[facts['input']['shape']])
 
@@ -163,7 +155,5 @@ def service_model(ours, service, version):
 signatures()
 events()
 model()
-for failure in failures[:20]:
-    print('FAILED:', failure)
-print('%d checks, %d failed' % (checks, len(failures)))
-sys.exit(1 if failures or checks < 800 else 0)
+check('at least 800 checks', count() >= 800, count())
+finish('botocore')

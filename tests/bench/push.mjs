@@ -5,7 +5,8 @@
 //   both:    consumers=N, each with a subscription per shard and connections of its own
 // Prints a JSON line of the form of `sluice bench push`.
 import { randomBytes } from 'node:crypto'
-import { arn, cluster, sleep, until } from '../compat/harness.mjs'
+import { arn, cluster } from '../compat/harness.mjs'
+import { sleep, until } from '../lib/checks.mjs'
 
 const RECORD = 1024, LATE_MS = 10000
 const [stream, ...pairs] = process.argv.slice(2)

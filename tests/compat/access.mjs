@@ -1,6 +1,7 @@
 // The AWS SDK for JavaScript, as a user who may do one thing: it signs rightly, and denials come as its errors.
 import { execFileSync } from 'node:child_process'
-import { cluster, check, refused, run, until } from './harness.mjs'
+import { cluster, refused, run } from './harness.mjs'
+import { check, until } from '../lib/checks.mjs'
 
 async function user() {
     const statement = { Effect: 'Allow', Action: 'kinesis:ListStreams', Resource: '*' }

@@ -8,8 +8,9 @@ import sys
 from botocore.credentials import Credentials
 
 import users
+from checks import check, equal, until
 from fixture import arn, create, iterator
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 from wire import JSON, TARGETS, call, connect, endpoints, good, region, signed
 
 DENIED = "AccessDeniedException"

@@ -15,8 +15,9 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from checks import check, equal, until
 from fixture import account, arn as stream_arn, create, drop, read
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 from wire import endpoints, good, region
 
 config = Config(

@@ -6,7 +6,8 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from harness import check, equal, matches, run, until
+from checks import check, equal, until
+from harness import matches, run
 from wire import CBOR, JSON, call, credentials, endpoints, exchange, good, region, signed
 
 # An administrator of another account (access.sh).

@@ -10,8 +10,9 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from checks import check, equal, until
 from fixture import SPACE, account, active, arn, range_of, tile
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 from wire import endpoints, good, region
 
 S0, S1 = "shardId-000000000000", "shardId-000000000001"

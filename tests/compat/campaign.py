@@ -13,8 +13,9 @@ import threading
 import time
 
 from campaign_readers import Caller, Judge, consume
+from checks import check, equal, until
 from fixture import active, consumer, create, drop, open_shards, range_of, shards, tile
-from harness import check, equal, run, until
+from harness import run
 
 STREAM, PRODUCERS, KEYS = "campaign", 8, 50
 parser = argparse.ArgumentParser()

@@ -8,13 +8,15 @@ import subprocess
 import sys
 import time
 
+from checks import check, equal, until
+
 program, folder, port, native, admin = sys.argv[1:6]
 os.environ["KINESIS_ENDPOINTS"] = "http://127.0.0.1:%s" % port
 sys.argv[1:] = []
 
 from campaign_readers import Caller
 from fixture import active, arn, consumer, shards
-from harness import check, equal, run, until
+from harness import run
 from wire import call, good
 
 node = None

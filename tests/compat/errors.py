@@ -7,8 +7,9 @@ import re
 import time
 
 from cbor import Time
+from checks import check, equal
 from fixture import account, active, arn, consumer, create, drop, read, shards, SPACE
-from harness import check, equal, matches, run
+from harness import matches, run
 from wire import CBOR, JSON, call, good
 
 VE, IA, RNF, RIU, LE, SE = ("ValidationException", "InvalidArgumentException", "ResourceNotFoundException", "ResourceInUseException", "LimitExceededException", "SerializationException")

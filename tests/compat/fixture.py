@@ -2,7 +2,7 @@
 import base64
 import os
 
-from harness import until
+from checks import until
 from wire import call, endpoints, good, region
 
 account = os.environ.get("COMPAT_ACCOUNT", "000000000000")

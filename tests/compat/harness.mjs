@@ -1,6 +1,7 @@
-// Counting checks, as harness.py; and clients of the AWS SDK for JavaScript. The SDK is in the folder $COMPAT_MODULES (tests/compat/clients.sh says how it gets there).
+// Comparisons and run(), as harness.py; and clients of the AWS SDK for JavaScript. The SDK is in the folder $COMPAT_MODULES (tests/compat/clients.sh says how it gets there).
 import { createRequire } from 'node:module'
 import { isDeepStrictEqual, inspect } from 'node:util'
+import { check, finish, totals, until } from '../lib/checks.mjs'
 
 const require = createRequire(`${process.env.COMPAT_MODULES}/any.js`)
 export const sdk = require('@aws-sdk/client-kinesis')
@@ -9,19 +10,6 @@ export const endpoints = (process.env.KINESIS_ENDPOINTS ?? 'http://127.0.0.1:456
 const region = process.env.AWS_DEFAULT_REGION ?? 'us-east-1'
 export const account = process.env.COMPAT_ACCOUNT ?? '000000000000'
 export const arn = stream => `arn:aws:kinesis:${region}:${account}:stream/${stream}`
-
-let checks = 0, failures = 0
-
-export function check(what, holds, seen = '') {
-    checks++
-    if (holds) {
-        if (process.env.COMPAT_VERBOSE) console.log('ok', what)
-        return true
-    }
-    failures++
-    console.log(`FAIL: ${what}: ${typeof seen === 'string' ? seen : inspect(seen, { depth: 4 })}`.slice(0, 700))
-    return false
-}
 
 export const equal = (what, got, wanted) => check(what, isDeepStrictEqual(got, wanted), `${inspect(got)} instead of ${inspect(wanted)}`)
 export const matches = (what, text, pattern) => check(what, pattern.test(text), `${inspect(text)} does not match ${pattern}`)
@@ -34,17 +22,6 @@ export async function refused(what, promise, name) {
     } catch (e) {
         check(what, name instanceof RegExp ? name.test(e.name) : e.name === name, `${e.name}: ${e.message}`)
         return e
-    }
-}
-
-export const sleep = ms => new Promise(done => setTimeout(done, ms))
-
-// The first true answer of question(), asked for until ms have passed, five times as many on a busy machine.
-export async function until(ms, question) {
-    for (const deadline = Date.now() + ms * 5; ;) {
-        const answer = await question()
-        if (answer || Date.now() > deadline) return answer
-        await sleep(50)
     }
 }
 
@@ -73,14 +50,13 @@ export async function active(send, StreamName, open) {
 
 export async function run(title, ...parts) {
     for (const part of parts) {
-        const before = checks, started = Date.now()
+        const before = totals.checks, started = Date.now()
         try {
             await part()
         } catch (e) {
             check(`${title}: ${part.name} goes to its end`, false, e.stack)
         }
-        console.log(`${title}: ${part.name}: ${checks - before} checks, ${((Date.now() - started) / 1000).toFixed(1)} s`)
+        console.log(`${title}: ${part.name}: ${totals.checks - before} checks, ${((Date.now() - started) / 1000).toFixed(1)} s`)
     }
-    console.log(`${title}: ${checks} checks, ${failures} failed`)
-    process.exit(failures || !checks ? 1 : 0)
+    finish(title)
 }

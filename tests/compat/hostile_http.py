@@ -11,8 +11,9 @@ import time
 import urllib.parse
 
 import h2
+from checks import check, equal, until
 from fixture import create, drop, iterator
-from harness import check, equal, run, until
+from harness import run
 from wire import call, endpoints, good, signed
 
 target = endpoints[0]

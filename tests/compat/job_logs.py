@@ -10,14 +10,15 @@ import subprocess
 import threading
 import time
 import zipfile
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 import boto3
 import logs_client as client
+import mock_http
 from botocore.config import Config
-from harness import check, equal, matches, run, soon, until
+from checks import check, equal, until
+from harness import matches, run, soon
 from logs_client import ARN, DIRECTORY, ENDPOINTS, await_messages, logs, messages, post, sluice
 
 FIRST = ENDPOINTS[0]  # node 1, which has the worker
@@ -146,24 +147,18 @@ def dropped_lines() -> None:
     soon("the function's own log has the count", count_reported, dropped)
 
 
-class Bucket(BaseHTTPRequestHandler):
+class Bucket(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
     status = 403
 
     def do_PUT(self) -> None:
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(self.status)
-        self.end_headers()
-        if self.status != 200:
-            self.wfile.write(b"<Error><Code>AccessDenied</Code><Message>Keep out</Message></Error>")
-
-    def log_message(self, *_: Any) -> None:
-        pass
+        error = b"<Error><Code>AccessDenied</Code><Message>Keep out</Message></Error>"
+        self.respond(self.status, b"" if self.status == 200 else error, {"Content-Length": None})
 
 
 def delivery() -> None:
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Bucket)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    address = f"http://127.0.0.1:{server.server_port}"
+    server = mock_http.Server(Bucket).start()
+    address = server.url
     sluice(f"connection create store --kind s3 --address {address} --user u --secret-file -", "s")
     logs("CreateLogGroup", "errors")
     grants = dict.fromkeys(["firehose:*", "sluice:UseConnection", "iam:PassRole"], "*")

@@ -10,8 +10,9 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from checks import check, equal, until
 from fixture import account, active, create, drop, read
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 from wire import call, endpoints, good, region
 
 config = Config(retries={"total_max_attempts": 3, "mode": "standard"}, connect_timeout=5, read_timeout=30)

@@ -6,22 +6,22 @@ in turn, and checks the states that scripts wait for.
 
 import base64
 import hashlib
-import http.server
 import io
 import itertools
 import json
 import os
 import subprocess
-import threading
 import zipfile
 from typing import Any, Callable
 
 import boto3
+import mock_http
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from checks import check, equal, until
 from fixture import account, arn as stream_arn, consumer, create, drop
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 from wire import endpoints, region
 
 config = Config(
@@ -646,30 +646,23 @@ def names() -> list[str]:
     ]
 
 
-class Function(http.server.BaseHTTPRequestHandler):
+class Function(mock_http.Handler):
     """An HTTP function that returns its event, or fails if the event requests that."""
 
+    protocol_version = "HTTP/1.0"
+
     def do_POST(self) -> None:
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         fails = event.get("fail") if isinstance(event, dict) else None
         body = json.dumps(
             {"errorMessage": fails, "errorType": "Wrong"} if fails else {"event": event}
         ).encode()
-        self.send_response(200)
-        if fails:
-            self.send_header("X-Amz-Function-Error", "Unhandled")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_: Any) -> None:
-        pass
+        self.respond(200, body, {"X-Amz-Function-Error": "Unhandled" if fails else None})
 
 
 def called() -> None:
     """Invokes a function through each node. A worker next to one node runs it."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    server = mock_http.Server(Function).start()
     environment = {**os.environ, "SLUICE_SECRET": ""}
     for words in (
         [

@@ -9,7 +9,8 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 import users
-from harness import check, equal, run, soon
+from checks import check, equal
+from harness import run, soon
 
 endpoints = os.environ["KINESIS_ENDPOINTS"].split(",")
 INDEX = "LeaseOwnerToLeaseKeyIndex"

@@ -3,8 +3,9 @@ import base64
 import os
 import time
 
+from checks import check, equal
 from fixture import SPACE, active, arn, create, iterator
-from harness import check, equal, matches, run
+from harness import matches, run
 from wire import call, calls, good
 
 S0 = "shardId-000000000000"

@@ -5,7 +5,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import check, equal, run, until
+from checks import check, equal, until
+from harness import run
 from logs_client import ARN, DIRECTORY, attempt, create_user, logs, messages, pages, refused, sluice
 
 NOW = int(time.time() * 1000)

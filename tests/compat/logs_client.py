@@ -13,7 +13,7 @@ from urllib.request import Request, urlopen
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from harness import equal, until
+from checks import equal, until
 
 ENDPOINTS = os.environ["KINESIS_ENDPOINTS"].split(",")
 TLS = ssl.create_default_context(cafile=os.environ["AWS_CA_BUNDLE"])

@@ -1,6 +1,7 @@
 // Every operation that the AWS SDK for JavaScript knows, once: what it answers, and that all that it answers are members the SDK knows. The table is the list of operations: one that a newer
 // SDK brings is missing in it and fails.
-import { account, active, arn, check, cluster, endpoints, equal, matches, refused, run, sdk, until } from './harness.mjs'
+import { account, active, arn, cluster, endpoints, equal, matches, refused, run, sdk } from './harness.mjs'
+import { check, until } from '../lib/checks.mjs'
 
 const S0 = 'shardId-000000000000'
 const send = cluster(2, endpoints.slice(0, 1)) // one node, so that what is changed is seen at once

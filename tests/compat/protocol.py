@@ -7,8 +7,9 @@ import time
 import urllib.parse
 
 import cbor
+from checks import check, equal, until
 from fixture import active, arn, consumer, create, drop, iterator, open_shards
-from harness import check, equal, matches, run, until
+from harness import matches, run
 from wire import CBOR, JSON, Answer, call, connect, endpoint, exchange, frames, good, signed, trusted
 
 S0 = "shardId-000000000000"

@@ -11,7 +11,7 @@ import threading
 import time
 
 import sluice
-from harness import until
+from checks import until
 from python_scenarios import fill, main, numbers, raises, scenario, signal_soon
 
 BACKLOG = 5000  # takes a slow loop longer than a scenario may run

@@ -10,7 +10,8 @@ import threading
 from typing import ClassVar
 
 import sluice
-from harness import PATIENCE, check, equal, run, until
+from checks import TIMEOUT_FACTOR, check, equal, until
+from harness import run
 
 RECORDS = 20000
 
@@ -143,7 +144,7 @@ def iterates():
                 break
         await asyncio.get_running_loop().run_in_executor(None, consumer.close)
 
-    asyncio.run(asyncio.wait_for(rest(), 60 * PATIENCE))
+    asyncio.run(asyncio.wait_for(rest(), 60 * TIMEOUT_FACTOR))
     equal("every record came", len(set(seen)), RECORDS + 1)
     check(
         "and only the last of the first worker again",

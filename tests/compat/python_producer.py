@@ -13,7 +13,7 @@ import sys
 import threading
 
 import sluice
-from harness import until
+from checks import until
 from python_scenarios import (
     dead_endpoint,
     main,

@@ -13,7 +13,8 @@ import sys
 import threading
 
 import sluice
-from harness import PATIENCE, check, equal, run
+from checks import TIMEOUT_FACTOR, check, equal
+from harness import run
 
 _scenarios = {}
 
@@ -78,7 +79,7 @@ def _run_process(name):
     command = [sys.executable, "-Wignore:This process", sys.argv[0], "--scenario", name]
     try:
         done = subprocess.run(
-            command, capture_output=True, text=True, timeout=12 * PATIENCE, check=False
+            command, capture_output=True, text=True, timeout=12 * TIMEOUT_FACTOR, check=False
         )
     except subprocess.TimeoutExpired as e:
         return "a timeout", (e.stderr or b"").decode()

@@ -18,7 +18,8 @@ from botocore.exceptions import ClientError
 
 import cbor
 import users
-from harness import check, equal, run, soon
+from checks import check, equal
+from harness import run, soon
 from wire import credentials, endpoints, exchange, region
 
 RPC = "/service/GraniteServiceVersion20100801/operation/"

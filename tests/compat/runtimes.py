@@ -16,7 +16,8 @@ from typing import Any
 import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from harness import check, equal, matches, run, soon, until
+from checks import check, equal, until
+from harness import matches, run, soon
 
 SLUICE = Path(os.environ["COMPAT_SLUICE"])
 CLUSTER = Path(__file__).resolve().parents[2] / "deploy/cluster"

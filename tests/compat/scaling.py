@@ -19,8 +19,9 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from checks import TIMEOUT_FACTOR, check, equal, until
 from fixture import arn, open_shards, range_of, tile
-from harness import PATIENCE, check, equal, matches, run, until
+from harness import matches, run
 from wire import endpoints, region
 
 FOUR = ["shardId-%012d" % n for n in range(4)]
@@ -238,7 +239,7 @@ def new():
 def grows():
     """A load above 2 MiB/s needs more than four shards, because capacity is twice the load."""
     before = datetime.datetime.now(datetime.timezone.utc)
-    states, deadline = set(), time.monotonic() + 120 * PATIENCE
+    states, deadline = set(), time.monotonic() + 120 * TIMEOUT_FACTOR
     while time.monotonic() < deadline:
         seen = summary("grown")
         states.add(seen["StreamStatus"])
@@ -370,7 +371,7 @@ def warm():
             "WarmThroughput": {"TargetMiBps": 12, "CurrentMiBps": 4},
         },
     )
-    states, deadline = [], time.monotonic() + 120 * PATIENCE
+    states, deadline = [], time.monotonic() + 120 * TIMEOUT_FACTOR
     while time.monotonic() < deadline and (
         not states or states[-1][0] != "ACTIVE" or states[-1][1]["TargetMiBps"] != 12
     ):

@@ -1,7 +1,8 @@
 // The AWS SDK for JavaScript, over HTTP/2 (its default) and over HTTP/1.1: records of all sizes, errors as its classes, and SubscribeToShard with records pushed while they are put,
 // takeover, and the end of a shard.
 import { randomBytes } from 'node:crypto'
-import { active, arn, check, cluster, equal, refused, run, sdk, sleep, until } from './harness.mjs'
+import { active, arn, cluster, equal, refused, run, sdk } from './harness.mjs'
+import { check, sleep, until } from '../lib/checks.mjs'
 
 const S0 = 'shardId-000000000000', half = (2n ** 127n).toString()
 const text = value => new TextEncoder().encode(value)

@@ -12,7 +12,8 @@ from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 import users
-from harness import check, equal, matches, run
+from checks import check, equal
+from harness import matches, run
 from wire import endpoints, trusted
 
 ROOT = Path(__file__).resolve().parents[2]

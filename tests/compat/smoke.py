@@ -6,7 +6,8 @@ import os
 import re
 import urllib.parse
 
-from harness import check, equal, run, until
+from checks import check, equal, until
+from harness import run
 
 url = os.environ["KINESIS_ENDPOINTS"].split(",")[0]
 region = "us-east-1"

@@ -7,7 +7,8 @@ import subprocess
 import time
 import urllib.request
 
-from harness import equal, run, soon
+from checks import equal
+from harness import run, soon
 from table_helpers import cli, client, create, db, fill
 
 TABLES = "expiring-1", "expiring-2", "expiring-3"  # so that each node is likely to lead one

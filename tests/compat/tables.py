@@ -7,7 +7,8 @@ from typing import Any
 
 from boto3.dynamodb.conditions import Attr, Key
 
-from harness import equal, run, until
+from checks import equal, until
+from harness import run
 from table_helpers import cli, client, create, db, error_of, fill, key_schema
 
 

@@ -1,4 +1,4 @@
-// Chromium and the checks that the console's browser tests share.
+// Chromium and the assertions that the console's browser tests share.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 
@@ -9,7 +9,7 @@ const { chromium } = require("playwright-core");
 const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
 const WAIT_MS = 30000;
 
-const browser = await chromium.launch({
+export const browser = await chromium.launch({
   executablePath: env.CONSOLE_CHROMIUM,
   args: [
     "--disable-gpu",
@@ -22,24 +22,8 @@ const browser = await chromium.launch({
   ],
 });
 
-let failures = 0;
-export async function check(what, f) {
-  const from = Date.now();
-  try {
-    await f();
-    console.log(`ok ${what} (${Date.now() - from} ms)`);
-  } catch (e) {
-    failures++;
-    const lines = String(e.message ?? e).split("\n");
-    console.log(`FAIL: ${what}: ${lines.slice(0, 6).join(" | ")}`);
-  }
-}
 export function must(condition, message) {
   if (!condition) throw new Error(message);
-}
-export async function finish() {
-  await browser.close();
-  process.exit(failures > 0 ? 1 : 0);
 }
 
 /** Opens a new page that records events which must never occur. clean() checks for them. */

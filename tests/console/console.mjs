@@ -2,13 +2,13 @@
 // for its expected content.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { finish, step } from "../lib/checks.mjs";
 import {
   accessible,
-  check,
+  browser,
   clean,
   clippedTables,
   env,
-  finish,
   go,
   must,
   nodes,
@@ -52,17 +52,17 @@ const pages = [
 ];
 
 const page = await open(nodes[0], { reducedMotion: "reduce" });
-await check("a wrong secret is refused", async () => {
+await step("a wrong secret is refused", async () => {
   await signIn(page, env.AWS_ACCESS_KEY_ID, "wrong");
   await see(page, "invalid access key or secret");
   await accessible(page);
 });
-await check("an access key signs in", async () => {
+await step("an access key signs in", async () => {
   await signIn(page, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
   await see(page, "Sign out");
 });
 for (const [route, text, dark] of pages) {
-  await check(`${route} shows what there is, ${dark ? "in light and dark, " : ""}and on a phone`, async () => {
+  await step(`${route} shows what there is, ${dark ? "in light and dark, " : ""}and on a phone`, async () => {
     await go(page, route);
     await see(page, text);
     await accessible(page);
@@ -84,7 +84,7 @@ for (const [route, text, dark] of pages) {
   });
 }
 
-await check("the object store is shown for the cluster and for a stream", async () => {
+await step("the object store is shown for the cluster and for a stream", async () => {
   for (const route of ["#/", "#/streams/orders"]) {
     await go(page, route);
     await see(page, route === "#/" ? "streams and shards to delete" : "Shard lineage");
@@ -96,7 +96,7 @@ await check("the object store is shown for the cluster and for a stream", async 
     await page.setViewportSize({ width: 1280, height: 860 });
   }
 });
-await check("a record is put, found, and taken apart", async () => {
+await step("a record is put, found, and taken apart", async () => {
   await go(page, "#/streams/orders?tab=records");
   await page.getByText("Put a record").click();
   await page.fill("[name=put_key]", "käse");
@@ -112,7 +112,7 @@ await check("a record is put, found, and taken apart", async () => {
   await see(page, "7b 22 6e 65 65 64 6c 65");
   clean(page);
 });
-await check("a record's JSON is shown as it was written", async () => {
+await step("a record's JSON is shown as it was written", async () => {
   put("orders", "k", '{"exact": 12345678901234567890, "price": 1.10, "twice": "a\\"{", "twice": [{}, []]}');
   await page.fill("[name=text]", "exact");
   await page.getByRole("button", { name: "Search" }).click();
@@ -123,14 +123,14 @@ await check("a record's JSON is shown as it was written", async () => {
   must(shown === wanted, `it shows ${shown}`);
   clean(page);
 });
-await check("new records appear by themselves", async () => {
+await step("new records appear by themselves", async () => {
   await page.fill("[name=text]", "");
   await page.check("[name=follow]");
   await see(page, "New records appear at the top");
   put("orders", "k", "fresh from the press");
   await see(page, "fresh from the press");
 });
-await check("a shard is split by hand, and who follows the records sees those of its children", async () => {
+await step("a shard is split by hand, and who follows the records sees those of its children", async () => {
   const other = await page.context().newPage();
   await other.goto(`${nodes[0]}/#/streams/clicks?tab=records&follow`);
   await see(other, "New records appear at the top");
@@ -142,7 +142,7 @@ await check("a shard is split by hand, and who follows the records sees those of
   await other.close();
   clean(page);
 });
-await check("records of all shards are in the order of time, back to the first", async () => {
+await step("records of all shards are in the order of time, back to the first", async () => {
   for (let i = 0; i < 3; i++) put("clicks", "busy", Array.from({ length: 60 }, (_, j) => `busy ${i}.${j}`).join("\n"));
   put("clicks", "quiet", "quiet");
   await go(page, "#/streams/clicks?tab=records");
@@ -157,7 +157,7 @@ await check("records of all shards are in the order of time, back to the first",
   must(times.every((t, i) => i === 0 || times[i - 1] >= t), "a newer one is below an older one");
   clean(page);
 });
-await check("a query that has read all says so, and that it is paused", async () => {
+await step("a query that has read all says so, and that it is paused", async () => {
   await go(page, "#/queries/per-region");
   await see(page, "up to date");
   await page.getByRole("button", { name: "Pause" }).click();
@@ -166,7 +166,7 @@ await check("a query that has read all says so, and that it is paused", async ()
   await see(page, "up to date");
   clean(page);
 });
-await check("a function is called", async () => {
+await step("a function is called", async () => {
   await go(page, "#/functions/echo");
   await page.getByText("Test with an event").click();
   await page.fill("[name=event]", '{"said": "<b>hi</b>"}');
@@ -174,7 +174,7 @@ await check("a function is called", async () => {
   await see(page, '{"heard": {"said": "<b>hi</b>"}}');
   clean(page);
 });
-await check("a user is made, gets a policy and a key, and signs in", async () => {
+await step("a user is made, gets a policy and a key, and signs in", async () => {
   await go(page, "#/access");
   await page.getByText("Create user").click();
   await page.fill("[name=user]", "ann");
@@ -191,7 +191,7 @@ await check("a user is made, gets a policy and a key, and signs in", async () =>
   await other.context().close();
   clean(page);
 });
-await check("a node is drained, and kept after all", async () => {
+await step("a node is drained, and kept after all", async () => {
   await go(page, "#/");
   await page.getByRole("button", { name: "Drain node 3" }).click();
   await page.getByRole("button", { name: "Stop draining node 3" }).click();
@@ -199,21 +199,21 @@ await check("a node is drained, and kept after all", async () => {
   await page.getByRole("button", { name: "Drain node 3" }).waitFor();
   clean(page);
 });
-await check("SQL answers", async () => {
+await step("SQL answers", async () => {
   await go(page, "#/sql");
   await page.fill("textarea", "SELECT count(*) AS found FROM orders WHERE region = 'eu'");
   await page.getByRole("button", { name: "Run" }).click();
   await page.locator("td", { hasText: /^3\d\d$|^\d{4,}$/ }).waitFor();
   must((await page.getByText("No worker is available").count()) === 0, "it says that no worker runs SQL");
 });
-await check("a mistake in SQL is told in the statement's own words, and no old result stays", async () => {
+await step("a mistake in SQL is told in the statement's own words, and no old result stays", async () => {
   await page.fill("textarea", "SELECT nope FROM orders");
   await page.getByRole("button", { name: "Run" }).click();
   await see(page, "LINE 1: SELECT nope FROM orders");
   must((await page.locator("section td").count()) === 0, "the old rows are still there");
 });
 
-await check("who may only look is not shown what he may not do", async () => {
+await step("who may only look is not shown what he may not do", async () => {
   const other = await open(nodes[0]);
   await signIn(other, looker.access_key, looker.secret);
   await see(other, "Sign out");
@@ -233,7 +233,7 @@ await check("who may only look is not shown what he may not do", async () => {
   clean(other);
   await other.context().close();
 });
-await check("a session that ended while records are looked at leads to the sign-in form", async () => {
+await step("a session that ended while records are looked at leads to the sign-in form", async () => {
   const other = await open(nodes[0]);
   await signIn(other, looker.access_key, looker.secret);
   await see(other, "Sign out");
@@ -245,7 +245,7 @@ await check("a session that ended while records are looked at leads to the sign-
   clean(other);
   await other.context().close();
 });
-await check("traffic is asked for by the node's clock, whatever the browser's says", async () => {
+await step("traffic is asked for by the node's clock, whatever the browser's says", async () => {
   const other = await page.context().newPage();
   await other.clock.setSystemTime(Date.now() + 5 * 3600000);
   const asked = other.waitForRequest(/\/api\/metrics$/);
@@ -254,7 +254,7 @@ await check("traffic is asked for by the node's clock, whatever the browser's sa
   must(Math.abs(off) < 120000, `it asks for a time ${off} ms from now`);
   await other.close();
 });
-await check("who has rights to one stream opens it by its name", async () => {
+await step("who has rights to one stream opens it by its name", async () => {
   const other = await open(nodes[0]);
   await signIn(other, writer.access_key, writer.secret);
   await see(other, "kinesis:ListStreams");
@@ -274,7 +274,7 @@ await check("who has rights to one stream opens it by its name", async () => {
   clean(other);
   await other.context().close();
 });
-await check("a read-only console changes nothing", async () => {
+await step("a read-only console changes nothing", async () => {
   const other = await open(nodes[2]);
   await signIn(other, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
   await see(other, "read-only");
@@ -287,7 +287,7 @@ await check("a read-only console changes nothing", async () => {
 });
 
 const onNode = (does, n) => execFileSync(env.CONSOLE_CLUSTER, [does, String(n), "--dir", env.CONSOLE_DIR]);
-await check("while most nodes are away the page says that a record may have been stored, and who follows the records goes on when they are back", async () => {
+await step("while most nodes are away the page says that a record may have been stored, and who follows the records goes on when they are back", async () => {
   const other = await page.context().newPage();
   await other.goto(`${nodes[0]}/#/streams/clicks?tab=records&follow`);
   await see(other, "New records appear at the top");
@@ -322,20 +322,21 @@ async function soon(act, text) {
   await see(page, text);
   must(Date.now() - from < 3000 * PATIENCE, `it took ${Date.now() - from} ms`);
 }
-await check("a node dies, and the page says so", async () => {
+await step("a node dies, and the page says so", async () => {
   await go(page, "#/");
   await see(page, "3 of 3");
   await soon(() => kill(2), "node 2 is down");
 });
-await check("the page's own node dies, and the page leads to another", async () => {
+await step("the page's own node dies, and the page leads to another", async () => {
   await soon(() => kill(1), "which serves this page, is not responding");
   const link = await page.getByRole("link", { name: "node 3" }).first().getAttribute("href");
   must(link === `${nodes[2]}/`, `the link is ${link}`);
 });
-await check("the only node that is left tells what that means", async () => {
+await step("the only node that is left tells what that means", async () => {
   const other = await open(nodes[2]);
   await signIn(other, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
   await see(other, /^All \d+ shards have no leader/);
   clean(other);
 });
-await finish();
+await browser.close();
+finish("console");

@@ -1,9 +1,8 @@
 // Assertions and controls for the tests that fill in the console's forms.
 import { execFileSync } from "node:child_process";
 import { isDeepStrictEqual } from "node:util";
-import { accessible, check, clean, env, must } from "./browser.mjs";
-
-const WAIT_MS = 60000;
+import { step as runStep, until } from "../lib/checks.mjs";
+import { accessible, clean, env, must } from "./browser.mjs";
 
 export const same = (actual, expected) =>
   must(
@@ -17,13 +16,17 @@ export const sluice = (words, ...more) => run(env.CONSOLE_SLUICE, [...words.spli
 
 /** Repeats an assertion until it holds. */
 export async function eventually(assertion) {
-  for (const until = Date.now() + WAIT_MS; ; await new Promise((r) => setTimeout(r, 300))) {
+  let error;
+  async function holds() {
     try {
-      return await assertion();
+      await assertion();
+      return true;
     } catch (e) {
-      if (Date.now() > until) throw e;
+      error = e;
+      return false;
     }
   }
+  if (!(await until(12000, holds, 300))) throw error;
 }
 
 /** Returns functions that operate the page as a user does. */
@@ -57,7 +60,7 @@ export function formControls(page) {
   }
   /** A check that also fails if the page has thrown an error or has rendered a user's markup. */
   const step = (what, f) =>
-    check(what, async () => {
+    runStep(what, async () => {
       await f();
       same(await page.locator("main img").count(), 0);
       clean(page);

@@ -3,7 +3,8 @@
 import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { accessible, clean, env, finish, go, must, nodes, open, see, signIn } from "./browser.mjs";
+import { finish } from "../lib/checks.mjs";
+import { accessible, browser, clean, env, go, must, nodes, open, see, signIn } from "./browser.mjs";
 import { eventually, formControls, run, same, sluice } from "./forms.mjs";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
@@ -570,4 +571,5 @@ await step("deleting needs a confirmation, and is refused for what is in use", a
   await see(page, "No connections yet");
 });
 
-await finish();
+await browser.close();
+finish("jobs");

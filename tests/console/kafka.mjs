@@ -1,5 +1,6 @@
 // The pages for kafka.sh. If CONSOLE_SCREENSHOTS names a directory, screenshots are saved there.
-import { accessible, check, clean, env, finish, go, must, nodes, open, see } from "./browser.mjs";
+import { finish, step } from "../lib/checks.mjs";
+import { accessible, browser, clean, env, go, must, nodes, open, see } from "./browser.mjs";
 
 const page = await open(nodes[0]);
 const click = (name, within = page) => within.getByRole("button", { name }).first().click();
@@ -12,7 +13,7 @@ async function inspect(name) {
     await page.screenshot({ path: `${env.CONSOLE_SCREENSHOTS}/${name}.png`, fullPage: true });
 }
 
-await check("headers and tombstones", async () => {
+await step("headers and tombstones", async () => {
   await go(page, "#/streams/orders?tab=records");
   await see(page, "tombstone");
   await page.locator("tr.fresh button").last().click();
@@ -20,7 +21,7 @@ await check("headers and tombstones", async () => {
   await inspect("records");
 });
 
-await check("the topic and its readers", async () => {
+await step("the topic and its readers", async () => {
   await go(page, "#/streams/orders?tab=settings");
   for (const text of ["forever", "Cleanup policy", "murmur2"]) await see(page, text);
   await inspect("settings");
@@ -29,7 +30,7 @@ await check("the topic and its readers", async () => {
   await inspect("stream");
 });
 
-await check("a group's lag, reset and deletion", async () => {
+await step("a group's lag, reset and deletion", async () => {
   await go(page, "#/applications");
   await see(page, "No applications yet");
   await page.getByRole("link", { name: env.HOSTILE }).click();
@@ -44,7 +45,7 @@ await check("a group's lag, reset and deletion", async () => {
   await see(page, "No applications yet");
 });
 
-await check("a replay", async () => {
+await step("a replay", async () => {
   await go(page, "#/dead-letters/dead");
   for (const row of [0, 1]) await page.locator("tbody [type=checkbox]").nth(row).check();
   await click("Replay 2 records…");
@@ -53,7 +54,7 @@ await check("a replay", async () => {
   await see(page, "Replayed 2 of 2");
 });
 
-await check("a put with a header and a timestamp", async () => {
+await step("a put with a header and a timestamp", async () => {
   await go(page, "#/streams/replayed?tab=records");
   await page.getByText("Put a record").click();
   const fields = { key: "form", data: "x", headers: "a=b=c", timestamp: "2023-11-14T22:13:21" };
@@ -63,4 +64,5 @@ await check("a put with a header and a timestamp", async () => {
   await inspect("put");
 });
 
-await finish();
+await browser.close();
+finish("kafka");

@@ -1,32 +1,21 @@
 // Runs web pages in Chromium against the node and the worker that origins.sh has started.
 // Every name under .test resolves to 127.0.0.1.
 import assert from "node:assert/strict";
-import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import net from "node:net";
+import { finish, step } from "../lib/checks.mjs";
+import { serve } from "../lib/mock_http.mjs";
 
 const { chromium } = createRequire(`${process.env.CONSOLE_MODULES}/`)("playwright-core");
 const ports = JSON.parse(process.argv[2]);
 const local = (name) => `http://127.0.0.1:${ports[name]}`;
 
-let failures = 0;
-async function check(what, f) {
-  try {
-    await f();
-    console.log(`ok ${what}`);
-  } catch (e) {
-    failures++;
-    console.log(`FAIL: ${what}: ${e.message.split("\n").slice(0, 8).join(" ").slice(0, 300)}`);
-  }
-}
-
-const blankPage = (_, response) => {
-  response.writeHead(200, { "Content-Type": "text/html", Connection: "close" });
-  response.end("<!doctype html><title>page</title><body>");
-};
+await serve(ports.pages, () => ({
+  status: 200,
+  headers: { "Content-Type": "text/html", Connection: "close" },
+  body: "<!doctype html><title>page</title><body>",
+}));
 const listen = (server, port) => new Promise((done) => server.listen(port, "127.0.0.1", done));
-const pageServer = createServer(blankPage);
-await listen(pageServer, ports.pages);
 
 // The tunnel forwards bytes as `kubectl port-forward` does. It also models DNS rebinding: the same
 // name and port lead first to the page's server, and then to the listener under test.
@@ -97,7 +86,7 @@ const tagBlindly = (page, port, key) => pageFetch(page, local(port) + tags,
 const hasTag = async (key) => key in (await (await fetch(local("aws") + tags)).json()).Tags;
 
 const listed = await open(`http://listed.test:${ports.pages}/`);
-await check("a listed origin reads from every service, and writes", async () => {
+await step("a listed origin reads from every service, and writes", async () => {
   for (const [path, init] of [...reads, [`/${presigned("kinesis")}`, createStream("listed")]]) {
     const { status, text } = await pageFetch(listed, local("aws") + path, init);
     assert.ok(status === 200 || text?.includes("ResourceNotFoundException"), `${path}: ${text}`);
@@ -116,12 +105,12 @@ const untrusted = {
 };
 for (const [who, page] of Object.entries(untrusted)) {
   for (const port of ["aws", "private"]) {
-    await check(`${who} reads nothing from the ${port} port`, async () => {
+    await step(`${who} reads nothing from the ${port} port`, async () => {
       for (const [path, init] of reads) {
         assert.equal((await pageFetch(page, local(port) + path, init)).status, "blocked", path);
       }
     });
-    await check(`${who} changes nothing through the ${port} port`, async () => {
+    await step(`${who} changes nothing through the ${port} port`, async () => {
       await tagBlindly(page, port, `${who} ${port}`);
       assert.ok(!(await hasTag(`${who} ${port}`)), "the tag was set");
     });
@@ -137,7 +126,7 @@ const rebinding = {
 };
 const disguise = { "User-Agent": "curl/8", "Accept-Language": "", Range: "bytes=0-" };
 for (const [port, requests] of Object.entries(rebinding)) {
-  await check(`a rebinding page is refused at the ${port} port`, async () => {
+  await step(`a rebinding page is refused at the ${port} port`, async () => {
     pointTunnelAt("pages");
     const page = await open(`http://rebound.test:${ports.tunnel}/page`);
     pointTunnelAt(port);
@@ -150,13 +139,13 @@ for (const [port, requests] of Object.entries(rebinding)) {
   });
 }
 
-await check("only the listed origin has created a stream", async () => {
+await step("only the listed origin has created a stream", async () => {
   const text = await (await fetch(`${local("admin")}/api/stream_list`, apiCall({}))).text();
   assert.match(text, /"listed"/);
   assert.doesNotMatch(text, /"rebound"/);
 });
 
-await check("Node.js uses a host name that no browser may use", async () => {
+await step("Node.js uses a host name that no browser may use", async () => {
   // The dispatcher keeps fetch()'s own headers and replaces only Host, which fetch() forbids.
   const agent = globalThis[Symbol.for("undici.globalDispatcher.1")];
   const dispatcher = { dispatch: (request, handler) =>
@@ -172,17 +161,17 @@ const consoles = {
   "by a listed name": `http://console.test:${ports.admin}`,
 };
 for (const [how, url] of Object.entries(consoles)) {
-  await check(`the console works ${how}, also from a link`, async () => {
+  await step(`the console works ${how}, also from a link`, async () => {
     const page = await open(`http://foreign.test:${ports.pages}/`);
     await page.evaluate((u) => { location.href = u; }, `${url}/#/streams`);
     await page.locator("#app").getByText("orders").first().waitFor();
   });
 }
-await check("the console under another name shows what to set", async () => {
+await step("the console under another name shows what to set", async () => {
   const url = `http://unlisted.test:${ports.admin}`;
   const text = await (await open(url)).textContent("body");
   assert.ok(text.includes(`add ${url} to the setting allowed-origins`), text);
 });
 
 await browser.close();
-process.exit(failures > 0 ? 1 : 0);
+finish("origins");

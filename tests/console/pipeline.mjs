@@ -3,13 +3,13 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { deepEqual, equal, match } from "node:assert/strict";
+import { finish, step } from "../lib/checks.mjs";
 import {
   accessible,
-  check,
+  browser,
   clean,
   clippedTables,
   env,
-  finish,
   go,
   must,
   nodes,
@@ -64,7 +64,7 @@ const openAsAdmin = (at, route) =>
 const page = await openAsAdmin(nodes[0], "#/pipeline");
 const POSTGRES = "destination:PostgreSQL:warehouse:status_counts";
 
-await check("the graph has every stream, job, application and destination", async () => {
+await step("the graph has every stream, job, application and destination", async () => {
   await described(page, "^application alerting; running.*from stream web-logs");
   deepEqual(await edges(page), [
     "delivery:archive > destination:Files:disk:web-logs/",
@@ -78,7 +78,7 @@ await check("the graph has every stream, job, application and destination", asyn
   ]);
   await checkNoOverlap(page);
 });
-await check("the rates match the traffic", async () => {
+await step("the rates match the traffic", async () => {
   for (const name of [
     "stream web-logs",
     "query count-status",
@@ -96,7 +96,7 @@ await check("the rates match the traffic", async () => {
   await accessible(page, true);
   await page.emulateMedia({ colorScheme: "light" });
 });
-await check("the arrow keys follow the edges, and the focus survives a new vertex", async () => {
+await step("the arrow keys follow the edges, and the focus survives a new vertex", async () => {
   await vertex(page, "query:count-status").focus();
   await page.keyboard.press("ArrowLeft");
   equal(await focusedId(page), "stream:web-logs");
@@ -110,7 +110,7 @@ await check("the arrow keys follow the edges, and the focus survives a new verte
   await page.keyboard.press("Enter");
   await page.getByRole("heading", { name: "to-postgres", exact: true }).waitFor();
 });
-await check("markup in names and in the URL stays text", async () => {
+await step("markup in names and in the URL stays text", async () => {
   for (const view of ["graph", "table"]) {
     await go(page, `#/pipeline?view=${view}&filter=${encodeURIComponent(MARKUP)}`);
     await page
@@ -122,7 +122,7 @@ await check("markup in names and in the URL stays text", async () => {
   }
   clean(page);
 });
-await check("a paused job shows its state and a growing lag, also in its charts", async () => {
+await step("a paused job shows its state and a growing lag, also in its charts", async () => {
   sluice(["delivery", "pause", "archive"]);
   await go(page, "#/pipeline?problems");
   await described(page, String.raw`^delivery archive; paused;.* lag [\d.]+ s, [3-9]\d\d records`);
@@ -136,7 +136,7 @@ await check("a paused job shows its state and a growing lag, also in its charts"
   await see(page, /read: peak [1-9]/);
   equal(await page.locator(".activity canvas").count(), 3);
 });
-await check("late and failed records appear on the overview and in the graph", async () => {
+await step("late and failed records appear on the overview and in the graph", async () => {
   const late = '{"ts": "2020-01-01T00:00:00Z", "status": 200}\n';
   sluice(["put", "web-logs"], `${late.repeat(3)}${'{"ts": "noon"}\n'.repeat(2)}`);
   await go(page, "#/pipeline");
@@ -145,7 +145,7 @@ await check("late and failed records appear on the overview and in the graph", a
   await row(page, "query count-status").waitFor();
   deepEqual(await page.locator(".record-errors .figure b").allInnerTexts(), ["3", "2", "0"]);
 });
-await check("a stream's page lists its writers and readers", async () => {
+await step("a stream's page lists its writers and readers", async () => {
   await go(page, "#/streams/status-per-5s");
   equal(await cell(page, "count-status", "Access").innerText(), "writes records");
   equal(await cell(page, "to-postgres", "Access").innerText(), "reads");
@@ -157,7 +157,7 @@ await check("a stream's page lists its writers and readers", async () => {
   await vertex(page, "stream:web-logs").waitFor();
   equal(await vertex(page, "delivery:to-postgres").count(), 0);
 });
-await check("the stream list shows throughput and size", async () => {
+await step("the stream list shows throughput and size", async () => {
   sluice(["stream", "create", "sized"]);
   sluice(["put", "sized", "--key", "k"], `${"x".repeat(1023)}\n`.repeat(10));
   await go(page, "#/streams");
@@ -171,7 +171,7 @@ await check("the stream list shows throughput and size", async () => {
   await page.fill("[name=filter]", "LATE");
   equal(await page.locator("tbody tr").count(), 1);
 });
-await check("a cycle is drawn, and only real targets of a query count", async () => {
+await step("a cycle is drawn, and only real targets of a query count", async () => {
   for (const name of ["ping", "pong"]) {
     sluice(["stream", "create", name]);
     sluice(["stream", "columns", name, "n BIGINT"]);
@@ -203,7 +203,7 @@ await check("a cycle is drawn, and only real targets of a query count", async ()
     .getByRole("link", { name: "query back" })
     .waitFor();
 });
-await check("the views fit a phone", async () => {
+await step("the views fit a phone", async () => {
   await page.setViewportSize({ width: 375, height: 700 });
   for (const [route, text] of [
     ["#/pipeline?view=graph", "records flowing"],
@@ -223,7 +223,7 @@ await check("the views fit a phone", async () => {
   await page.setViewportSize({ width: 1280, height: 860 });
   clean(page);
 });
-await check("a user with few permissions sends no request that is denied", async () => {
+await step("a user with few permissions sends no request that is denied", async () => {
   const lister = JSON.parse(readFileSync(process.argv[2], "utf8"));
   const other = await openAs(nodes[0], lister.access_key, lister.secret, "#/streams");
   other.on("response", (r) => r.status() === 403 && other.wrong.push(`${r.url()} was denied`));
@@ -272,7 +272,7 @@ async function simulateLargeAccount(other) {
   });
   return requests;
 }
-await check("the second pages of policies and leases are shown", async () => {
+await step("the second pages of policies and leases are shown", async () => {
   const other = await openAsAdmin(nodes[0], "#/audit");
   await other.route(/\/api\/(access_list|application)$/, (route) => {
     const more = !route.request().postDataJSON().after;
@@ -290,7 +290,7 @@ await check("the second pages of policies and leases are shown", async () => {
   }
   await other.context().close();
 });
-await check("hundreds of jobs are limited, can be filtered, and cost few requests", async () => {
+await step("hundreds of jobs are limited, can be filtered, and cost few requests", async () => {
   const other = await openAsAdmin(nodes[0], "#/audit");
   const requests = await simulateLargeAccount(other);
   await go(other, "#/pipeline");
@@ -318,7 +318,7 @@ await check("hundreds of jobs are limited, can be filtered, and cost few request
   await other.context().close();
 });
 
-await check(
+await step(
   "when its node is killed, a page shows no stale state, and another continues",
   async () => {
     await go(page, "#/pipeline");
@@ -334,4 +334,5 @@ await check(
     clean(other);
   },
 );
-await finish();
+await browser.close();
+finish("pipeline");

@@ -1,6 +1,6 @@
 // Takes the manual's screenshots, and stores them in the directory that the argument names.
 import { execFileSync } from "node:child_process";
-import { env, finish, go, nodes, open, see, signIn } from "./browser.mjs";
+import { browser, env, go, nodes, open, see, signIn } from "./browser.mjs";
 import { formControls } from "./forms.mjs";
 
 const page = await open(nodes[0], { deviceScaleFactor: 1.5, reducedMotion: "reduce" });
@@ -48,4 +48,5 @@ await capture("jobs", "#/deliveries?create", "Source stream", 1020, async () => 
   await enter({ upsert: "path" });
   await field("upsert").blur();
 });
-await finish();
+await browser.close();
+process.exit();

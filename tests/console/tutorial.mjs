@@ -4,7 +4,8 @@ import { throws } from "node:assert";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { env, finish, go, must, nodes, open, see } from "./browser.mjs";
+import { finish } from "../lib/checks.mjs";
+import { browser, env, go, must, nodes, open, see } from "./browser.mjs";
 import { eventually, formControls, run, same, sluice } from "./forms.mjs";
 
 const tutorial = readFileSync(new URL("../../deploy/manual/tutorial.md", import.meta.url), "utf8");
@@ -167,4 +168,5 @@ await step("the form accepts and rejects the same columns as the command line", 
   same(declared("form"), []);
 });
 
-await finish();
+await browser.close();
+finish("tutorial");

@@ -11,20 +11,16 @@ IFS=, read -r -a endpoints <<<"$SLUICE_ENDPOINTS"
 
 # The function counts its calls by the number in each request, and can delay its response.
 cat >"$work/service.py" <<'PY'
-import http.server, json, sys, time
-class Service(http.server.BaseHTTPRequestHandler):
+import json, mock_http, sys, time
+class Service(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
     def do_POST(self):
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         with open(sys.argv[2], "a") as calls:
             calls.write(f"{event['n']}\n")
         time.sleep(event.get("seconds", 0))
-        answer = json.dumps({"twice": 2 * event["n"]}).encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(answer)))
-        self.end_headers()
-        self.wfile.write(answer)
-    def log_message(self, *_): pass
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Service).serve_forever()
+        self.respond(200, json.dumps({"twice": 2 * event["n"]}))
+mock_http.Server(Service, sys.argv[1]).serve_forever()
 PY
 free_ports
 touch "$work/calls"

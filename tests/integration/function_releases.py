@@ -10,7 +10,8 @@ import zipfile
 from collections.abc import Callable
 
 import job_permissions_world as world
-from job_permissions_world import ROLE, await_nodes, aws, check, error_of, until
+from checks import check, equal, until
+from job_permissions_world import ROLE, await_nodes, aws, error_of
 
 ARN = "arn:aws:lambda:us-east-1:000000000000"
 OTHER_ACCOUNT = "111122223333"
@@ -29,10 +30,6 @@ def archive(files: dict[str, str]) -> dict[str, bytes]:
             entry.external_attr = 0o100755 << 16
             z.writestr(entry, text)
     return {"ZipFile": out.getvalue()}
-
-
-def equal(what: str, seen: object, wanted: object) -> None:
-    check(what, seen == wanted, seen)
 
 
 def refused(what: str, text: str, call: Callable, **request: object) -> None:
@@ -104,14 +101,14 @@ def layers() -> None:
     await_nodes()
     listed = json.loads(sluice("-o", "json", "function", "layer", "list"))
     equal("deleted versions are not listed", [v["name"] for v in listed], ["base", "private"])
-    dropped = until(lambda: len(stored_job("LAYER", "top")["layer"]["versions"]) == 1)
+    dropped = until(18, lambda: len(stored_job("LAYER", "top")["layer"]["versions"]) == 1)
     check("only the unused one is dropped", dropped)
 
 
 def claimed_hash() -> None:
     """A layer that only declares the hash of another must not get its files from the cache."""
     create("genuine", Layers=[f"{ARN}:layer:base:1"])
-    until(lambda: not error_of(api.invoke, FunctionName="genuine"))
+    until(18, lambda: not error_of(api.invoke, FunctionName="genuine"))
     equal("the worker has the layer", invoke("genuine")["base"], "base")
     publish_layer("claim", {"other.txt": "other"})
     code = stored_job("LAYER", "base")["layer"]["versions"][0]["code"]
@@ -184,11 +181,13 @@ def callers() -> None:
         HttpEndpointDestinationConfiguration=world.http_destination(store.url)
         | {"ProcessingConfiguration": processing},
     )
-    until(lambda: not error_of(firehose.put_record, DeliveryStreamName="d", Record={"Data": b"x"}))
-    until(lambda: store.received)
+    until(
+        18, lambda: not error_of(firehose.put_record, DeliveryStreamName="d", Record={"Data": b"x"})
+    )
+    until(18, lambda: store.received)
     check("a delivery calls its version", store.requests_with("transformed by two"), store.received)
     sluice("delivery", "delete", "d", "--force")
-    mapped = until(lambda: "mapped by f:live one" in sluice("function", "logs", "f"))
+    mapped = until(18, lambda: "mapped by f:live one" in sluice("function", "logs", "f"))
     check("a mapping calls its alias", mapped)
     for words in ("alias", "delete", "f", "live"), ("delete", "f"):
         check("what it calls is protected", "is called by" in sluice.run("function", *words)[1])
@@ -264,10 +263,9 @@ def space_is_freed() -> None:
         return shard["next"] - shard["first"]
 
     for stream, archives in (">function:f", 3), (">layer:base", 2):
-        until(lambda stream=stream, archives=archives: count_records(stream) <= archives, 200)
+        until(40, lambda stream=stream, archives=archives: count_records(stream) <= archives)
         equal(f"{stream} keeps only what is used", count_records(stream), archives)
 
 
 for step in sys.argv[2:]:
     globals()[step]()
-world.finish()

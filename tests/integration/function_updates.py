@@ -5,18 +5,21 @@ function_updates.py PORT DIRECTORY
     exists. /sink accepts a delivery's request, and /refuses always fails.
 """
 
-import http.server
 import json
 import pathlib
 import sys
 import time
 
+import mock_http
+
 DIRECTORY = pathlib.Path(sys.argv[2])
 
 
-class Function(http.server.BaseHTTPRequestHandler):
+class Function(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
+
     def do_POST(self) -> None:
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         name = self.path[1:]
         if name == "sink":
             result = {"requestId": event["requestId"], "timestamp": event["timestamp"]}
@@ -27,15 +30,7 @@ class Function(http.server.BaseHTTPRequestHandler):
                 calls.write(name + "\n")
             while not (DIRECTORY / f"{name}.release").exists():
                 time.sleep(0.1)
-        body = json.dumps(result).encode()
-        self.send_response(500 if name == "refuses" else 200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
+        self.respond(500 if name == "refuses" else 200, result)
 
 
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Function).serve_forever()
+mock_http.Server(Function, sys.argv[1]).serve_forever()

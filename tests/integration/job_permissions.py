@@ -6,6 +6,7 @@ import sys
 import tempfile
 import zipfile
 
+from checks import check, finish, until
 from job_permissions_world import (
     ADMIN,
     CONNECTION,
@@ -16,12 +17,9 @@ from job_permissions_world import (
     Warehouse,
     await_nodes,
     aws,
-    check,
     console,
     error_of,
-    finish,
     http_destination,
-    until,
 )
 
 STAGING_KEY = "wJalrXUtnFEMIstagingsecret"
@@ -43,11 +41,11 @@ def deliver(name, to, *more, user):
 def put(delivery, data):
     firehose = aws("firehose")
     record = {"DeliveryStreamName": delivery, "Record": {"Data": data}}
-    assert until(lambda: error_of(firehose.put_record, **record) == "")
+    assert until(18, lambda: error_of(firehose.put_record, **record) == "")
 
 
 def is_stopped(delivery, reason):
-    return until(lambda: reason in sluice("delivery", "logs", delivery))
+    return until(18, lambda: reason in sluice("delivery", "logs", delivery))
 
 
 def connection_names():
@@ -74,7 +72,7 @@ def choice_of_default():
 
     sluice("delivery", "update", "kept", "--every", "2s")  # the worker fetches the task again
     put("kept", "kept")
-    check("a second connection does not stop a job", until(lambda: store.requests_with("kept")))
+    check("a second connection does not stop a job", until(18, lambda: store.requests_with("kept")))
     check("and receives nothing", own_store.received == [], own_store.received)
     status, output = sluice.run("connection", "delete", "store")
     check("the job still holds the first", status != 0 and "used by" in output, output)
@@ -98,14 +96,17 @@ def use_connection():
     sluice.set_policy("bob", JOBS, ("Allow", USE, CONNECTION + "store"))
     check("with an Allow it works", deliver("only", "s3://lake/only/", user=bob)[0] == 0)
     put("only", "first")
-    check("and delivers", until(lambda: store.requests_with("first")))
+    check("and delivers", until(18, lambda: store.requests_with("first")))
     sluice.set_policy("bob", JOBS)
     check("removing the Allow stops the running job", is_stopped("only", "no identity-based"))
     put("only", "second")
 
     sluice("connection", "update", "store", "--default")
     check("the default needs no Allow", deliver("default", "s3://lake/default/", user=bob)[0] == 0)
-    check("the stopped job resumes and loses nothing", until(lambda: store.requests_with("second")))
+    check(
+        "the stopped job resumes and loses nothing",
+        until(18, lambda: store.requests_with("second")),
+    )
     sluice.set_policy("bob", JOBS, ("Deny", USE, "*"))
     check("a Deny stops a job that uses the default", is_stopped("default", "explicit deny"))
     for stream in "a", "b":
@@ -139,7 +140,7 @@ def staging_secret():
     check("for any table", load("echo", "warehouse")[0] == 0)
     for name in "by_role", "sales", "echo":
         put(name, "{}")
-    until(lambda: own_server.copies("by_role") and warehouse.copies("sales"))
+    until(18, lambda: own_server.copies("by_role") and warehouse.copies("sales"))
     check(
         "COPY has the key", STAGING_KEY in "".join(warehouse.copies("sales")), warehouse.statements
     )
@@ -156,7 +157,7 @@ def staging_secret():
     check("the key never went there", STAGING_KEY not in "".join(own_server.statements))
     sluice.set_policy("carl", JOBS, ("Allow", ["sluice:*Connection", share], "*"))
     put("sales", "{}")
-    check("the permission lets it continue", until(lambda: own_server.copies("sales")))
+    check("the permission lets it continue", until(18, lambda: own_server.copies("sales")))
 
 
 def own_connections():
@@ -191,7 +192,7 @@ def own_connections():
     check("a refused delivery leaves no connection", error and connection_names() == before, error)
     for name in first, second:
         put(name, f"for {name}")
-    until(lambda: store.requests_with(f"for {first}") and store.requests_with(f"for {second}"))
+    until(18, lambda: store.requests_with(f"for {first}") and store.requests_with(f"for {second}"))
     seen = [r[:2] for name in (first, second) for r in store.requests_with(f"for {name}")]
     check(
         "each has its own address and key", seen == [("/ann", "key-of-ann"), ("/dora", None)], seen
@@ -219,14 +220,14 @@ def own_connections():
     check("with it the address changes", update({"AccessKey": "new-key"}) == "")
     check(
         "and records go there",
-        until(lambda: put(first, "moved") or store.requests_with("moved", "/new")),
+        until(18, lambda: put(first, "moved") or store.requests_with("moved", "/new")),
     )
     sluice("delivery", "delete", first)
     dora.delete_delivery_stream(DeliveryStreamName=second)
     own = {"firehose.taken"}
     check(
         "a delivery's connection is deleted with it",
-        until(lambda: {n for n in connection_names() if n.startswith("firehose.")} == own),
+        until(18, lambda: {n for n in connection_names() if n.startswith("firehose.")} == own),
     )
 
 
@@ -347,7 +348,7 @@ def stored_source():
     deliver("steered", "s3://lake/s/", "--from", "defined", "--start", "oldest", user=ADMIN)
     for stream in "defined", "other":
         sluice("put", stream, text=f"from-{stream}\n")
-    check("a delivery reads its source", until(lambda: store.requests_with("from-defined")))
+    check("a delivery reads its source", until(18, lambda: store.requests_with("from-defined")))
     sluice("app", "streams", "delivery:steered", "other")
     check("another source in its state stops it", is_stopped("steered", "not its source"))
     check("before it reads from there", not store.requests_with("from-other"))
@@ -363,4 +364,4 @@ for test in (
     stored_source,
 ):
     test()
-finish()
+finish("job_permissions")

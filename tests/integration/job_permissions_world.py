@@ -1,48 +1,28 @@
 """Users, clients and mock servers for job_permissions.py and released_jobs.py."""
 
 import base64
-import http.server
 import json
 import os
 import socket
 import ssl
 import struct
 import subprocess
-import sys
 import threading
-import time
 import urllib.error
 import urllib.request
 
 import boto3
 import botocore.config
 import botocore.exceptions
+import checks
+import mock_http
 
 ADMIN = (os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"])
 ENDPOINTS = os.environ["KINESIS_ENDPOINTS"].split(",")
 ROLE = "arn:aws:iam::000000000000:role/unused"
 CONNECTION = "arn:aws:sluice:*:*:connection/"
 JOBS = ("Allow", ["kinesis:*", "firehose:*", "lambda:*", "kinesisanalytics:*"], "*")
-failures = []
-
-
-def check(what, ok, seen=""):
-    print(f"ok {what}" if ok else f"FAIL: {what}: {str(seen)[:500]}", flush=True)
-    if not ok:
-        failures.append(what)
-
-
-def finish():
-    sys.exit(1 if failures else 0)
-
-
-def until(condition, seconds=90):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.2)
-    return True
+checks.VERBOSE = True  # shows how far a program came that reaches its time limit
 
 
 class Sluice:
@@ -142,33 +122,28 @@ def http_destination(url, key=None):
     }
 
 
-class Store(http.server.ThreadingHTTPServer):
+class Store(mock_http.Server):
     """Accepts S3 uploads and Firehose's HTTP requests, and keeps (path, access key, data)."""
 
-    class Handler(http.server.BaseHTTPRequestHandler):
+    class Handler(mock_http.Handler):
+        protocol_version = "HTTP/1.0"
+
         def do_PUT(self):
-            body = self.rfile.read(int(self.headers["Content-Length"]))
+            body = self.body
             if self.command == "POST":
                 body = b"".join(base64.b64decode(r["data"]) for r in json.loads(body)["records"])
             key = self.headers.get("X-Amz-Firehose-Access-Key")
             self.server.received.append((self.path, key, body.decode()))
             request = self.headers.get("X-Amz-Firehose-Request-Id")
             reply = json.dumps({"requestId": request, "timestamp": 1}).encode() if request else b""
-            self.send_response(200)
-            self.send_header("Content-Length", str(len(reply)))
-            self.end_headers()
-            self.wfile.write(reply)
+            self.respond(200, reply)
 
         do_POST = do_PUT
 
-        def log_message(self, *_):
-            pass
-
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), self.Handler)
+        super().__init__(self.Handler)
         self.received = []
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        self.start()
 
     def requests_with(self, data, path=""):
         return [r for r in self.received if data in r[2] and r[0].startswith(path)]

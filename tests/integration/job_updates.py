@@ -1,6 +1,5 @@
 """The test cases of job_updates.sh. Usage: job_updates.py SLUICE DIRECTORY [CASE...]"""
 
-import http.server
 import itertools
 import json
 import random
@@ -9,7 +8,9 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
-from job_permissions_world import aws, check, until
+import mock_http
+from checks import check, until
+from job_permissions_world import aws
 from query_world import create_stream, describe, directory, put, rows, run_cases, sluice, worker
 
 HOUR = "INTERVAL 1 HOUR"
@@ -32,17 +33,17 @@ def table(price):
 
 
 def await_status(name, field, value):
-    assert until(lambda: describe(name)[field] == value), (field, describe(name))
+    assert until(18, lambda: describe(name)[field] == value), (field, describe(name))
 
 
 def await_version(name):
     line = f"version {describe(name)['version']} is in effect"
-    done = until(lambda: line in sluice("query", "logs", name))
+    done = until(18, lambda: line in sluice("query", "logs", name))
     check("the update takes effect", done, sluice("query", "logs", name)[-500:])
 
 
 def check_ids(what, read, n):
-    until(lambda: len(read()) >= n)
+    until(18, lambda: len(read()) >= n)
     ids = sorted(row["id"] for row in read())
     check(what, ids == list(range(n)), f"{len(ids)} results for {len(set(ids))} of {n} records")
 
@@ -52,7 +53,7 @@ def check_counts(name, processed, failed):
         status = describe(name)
         return status["records_processed"], status["records_failed"]
 
-    exact = until(lambda: read() == (processed, failed))
+    exact = until(18, lambda: read() == (processed, failed))
     check(f"{processed} are processed and {failed} have failed", exact, read())
 
 
@@ -81,7 +82,7 @@ def open_windows_of_all_steps_close():
         return [sum(r["n"] for r in found if r["kind"] == k) for k in ("steps", "session", "each")]
 
     with worker():
-        until(lambda: totals()[2] == 10)
+        until(18, lambda: totals()[2] == 10)
         check("each record is in the results of one text", totals() == [1000, 1000, 10], totals())
         check_counts("a", 1010, 0)
 
@@ -118,7 +119,7 @@ def a_deleted_target_is_replaced():
     select = "SELECT id, price FROM b JOIN items USING (item)"
     sluice("query", "create", "b", "INSERT INTO b_old " + select, *table(5))
     with worker():
-        assert until(lambda: rows("b_old"))
+        assert until(18, lambda: rows("b_old"))
         await_status("b", "records_out", 1)
         sluice("stream", "delete", "b_old", "--force")
         put_ids("b", 0, 1000)
@@ -290,7 +291,7 @@ def an_edit_follows_a_crash():
     create_streams("k")
     sluice("query", "create", "k", "INSERT INTO k_out SELECT id FROM k")
     with load("k") as count, worker():
-        assert until(lambda: len(rows("k_out")) > 2000)
+        assert until(18, lambda: len(rows("k_out")) > 2000)
     sluice("query", "update", "k", "INSERT INTO k_errors SELECT id FROM k")
     with worker():
         check_counts("k", count[0], 0)
@@ -310,10 +311,10 @@ def a_new_table_keeps_the_state_and_a_reset_fails_nothing():
         sluice("query", "update", "l", *table(2), "--errors", "l_errors")
         await_version("l")
         put_ids("l", 100, 200)
-        check("the total continues", until(lambda: {"item": 1, "n": 200} in rows("l_out")))
+        check("the total continues", until(18, lambda: {"item": 1, "n": 200} in rows("l_out")))
         sluice("query", "pause", "l")
         sluice("query", "resume", "l", "--start", "oldest")
-        assert until(lambda: rows("l_out").count({"item": 1, "n": 200}) == 2)
+        assert until(18, lambda: rows("l_out").count({"item": 1, "n": 200}) == 2)
         check("a reset reports no errors", rows("l_errors") == [])
 
 
@@ -325,7 +326,7 @@ def unreachable_table(name):
 
 
 def check_reason(name, text):
-    shown = until(lambda: text in describe(name)["reason"])
+    shown = until(18, lambda: text in describe(name)["reason"])
     check(f"the status has '{text}'", shown, describe(name)["reason"])
 
 
@@ -402,7 +403,9 @@ def abandoned_records_are_reported():
         check("and counted", describe("r")["records_skipped"] == 30, describe("r"))
         check_counts("r", 100, 0)
         check_reason("reset", "discarded an unknown number")
-        check("a reset is logged", until(lambda: "abandoned" in sluice("query", "logs", "reset")))
+        check(
+            "a reset is logged", until(18, lambda: "abandoned" in sluice("query", "logs", "reset"))
+        )
 
 
 def a_blocked_update_shows_its_cause():
@@ -423,30 +426,26 @@ def a_blocked_update_shows_its_cause():
         check_counts("s", 100, 100)
 
 
-class Function(http.server.BaseHTTPRequestHandler):
+class Function(mock_http.Handler):
     """Counts a window's records in a state that is too large for a checkpoint's note."""
 
+    protocol_version = "HTTP/1.0"
+
     def do_POST(self):
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         n = event.get("state", {}).get("n", 0) + len(event["Records"])
         if event.get("isFinalInvokeForWindow", True):
             self.server.totals.append(n)
         body = json.dumps({"state": {"n": n, "padding": "x" * 10000}}).encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+        self.respond(200, body)
 
 
 def a_mapping_closes_its_window():
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function)
+    server = mock_http.Server(Function)
     server.totals = []
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    server.start()
     create_streams("m")
-    url = f"http://127.0.0.1:{server.server_port}"
+    url = server.url
     sluice("connection", "create", "m", "--kind", "http", "--address", url)
     sluice("function", "create", "m", "--http", "m")
     sluice(
@@ -466,11 +465,11 @@ def a_mapping_closes_its_window():
     with worker():
         for n, seconds in ((100, 600), (200, 0)):
             put_ids("m", n - 100, n)
-            assert until(lambda n=n: f"{n} read" in sluice("mapping", "describe", "m"))
+            assert until(18, lambda n=n: f"{n} read" in sluice("mapping", "describe", "m"))
             aws("lambda").update_event_source_mapping(UUID=uuid, TumblingWindowInSeconds=seconds)
         check(
             "the state reaches a final call",
-            until(lambda: sum(server.totals) == 200),
+            until(18, lambda: sum(server.totals) == 200),
             server.totals,
         )
 

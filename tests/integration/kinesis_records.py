@@ -9,18 +9,11 @@ import time
 
 import boto3
 from botocore.config import Config
+from checks import check, finish
 
 endpoints = os.environ["KINESIS_ENDPOINTS"].split(",")
 config = Config(retries={"total_max_attempts": 1}, connect_timeout=2, read_timeout=25, max_pool_connections=20)
 clients = [boto3.client("kinesis", endpoint_url=e, region_name="us-east-1", config=config) for e in endpoints]
-checks = failures = 0
-
-
-def check(what, condition, seen=""):
-    global checks, failures
-    checks += 1
-    failures += not condition
-    print("%s %s%s" % ("ok" if condition else "FAIL:", what, "" if condition else " (%s)" % (seen,)), flush=True)
 
 
 def anyone(turn, f):
@@ -186,5 +179,4 @@ def exact_cuts():
 exact_cuts()
 roundtrip(sys.argv[1])
 split_while_reading(sys.argv[2])
-print("%d checks, %d failures" % (checks, failures))
-sys.exit(failures > 0)
+finish("kinesis_records")

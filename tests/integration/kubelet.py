@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import base64
 import http.client
-import http.server
 import json
 import os
 import random
@@ -25,7 +24,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import mock_http
 import yaml
+from checks import wait_for
 
 Manifest = dict[str, Any]
 USER = 570
@@ -43,14 +44,6 @@ def run(*command: object, **options: Any) -> str:
     )
 
 
-def until(what: str, seconds: float, test: Callable[[], bool]) -> None:
-    end = time.monotonic() + 5 * seconds  # the timeout is for an idle machine
-    while not test():
-        if time.monotonic() > end:
-            raise AssertionError(f"waited in vain: {what}")
-        time.sleep(0.1)
-
-
 def open_network() -> None:
     """Sets up this process's network namespace, in which it has the address 10.9.0.1."""
     run("ip", "link", "set", "lo", "up")
@@ -63,7 +56,7 @@ def join_network(number: int) -> tuple[subprocess.Popen[bytes], str]:
     """Returns a process that holds a new network namespace, and the namespace's address."""
     holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
     own = os.readlink("/proc/self/ns/net")
-    until("a network", 5, lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != own)
+    wait_for("a network", 5, lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != own)
     address = f"10.9.{number // 200}.{number % 200 + 10}"
     run(
         "ip",
@@ -425,20 +418,17 @@ class Kubernetes:
     def serve_api(self) -> None:
         kube = self
 
-        class Handler(http.server.BaseHTTPRequestHandler):
+        class Handler(mock_http.Handler):
+            protocol_version = "HTTP/1.0"
+
             def do_GET(self) -> None:
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 status, found = kube.answer(
                     self.command,
                     self.path,
                     self.headers["Authorization"].removeprefix("Bearer "),
-                    body,
+                    self.body,
                 )
-                text = json.dumps(found, indent=2).encode()
-                self.send_response(status)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
+                self.respond(status, json.dumps(found, indent=2))
 
             do_POST = do_GET
 
@@ -457,11 +447,8 @@ class Kubernetes:
                 flags=re.DOTALL,
             )
         }
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certs / "node-1.pem", certs / "node-1.key")
-        server = http.server.ThreadingHTTPServer(("10.9.0.1", 443), Handler)
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        wrap = mock_http.tls(certs / "node-1.pem", certs / "node-1.key")
+        mock_http.Server(Handler, 443, "10.9.0.1", wrap).start()
 
     # ---- Helm and the controllers ----------------------------------------------------------------
 

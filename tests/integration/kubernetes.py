@@ -14,7 +14,8 @@ import threading
 import time
 from pathlib import Path
 
-from kubelet import Kubernetes, Pod, run, until
+from checks import wait_for
+from kubelet import Kubernetes, Pod, run
 
 build, chart, helm, work = Path(sys.argv[1]), sys.argv[2], sys.argv[3], Path(sys.argv[4])
 kube = Kubernetes(
@@ -58,7 +59,7 @@ def start(ordinals: range) -> None:
     """Starts the pods in parallel, as podManagementPolicy specifies."""
     for ordinal in ordinals:
         kube.create("StatefulSet", "sluice", ordinal)
-    until("all nodes are ready", 30, lambda: all(node(ordinal).ready for ordinal in ordinals))
+    wait_for("all nodes are ready", 30, lambda: all(node(ordinal).ready for ordinal in ordinals))
 
 
 kube.apply(render(3))
@@ -143,7 +144,7 @@ ok("restarted one by one, from the last to the first")
 kube.apply(render(5))
 start(range(3, 5))
 sluice("stream", "create", "later", "--shards", "10")
-until(
+wait_for(
     "new nodes have replicas",
     20,
     lambda: all(line.split()[-1] != "0" for line in sluice("node", "list").splitlines()[1:]),
@@ -158,11 +159,11 @@ lost = [
 for pod in lost:
     pod.kill()
 before = len(put)
-until("records are put without the zone", 10, lambda: len(put) > before + 500)
+wait_for("records are put without the zone", 10, lambda: len(put) > before + 500)
 ok(f"the zone of {len(lost)} nodes is gone, and records are still put")
 for pod in lost:
     kube.create("StatefulSet", "sluice", int(pod.name[-1]))
-until("the zone is back", 30, lambda: all(kube.pods[pod.name].ready for pod in lost))
+wait_for("the zone is back", 30, lambda: all(kube.pods[pod.name].ready for pod in lost))
 
 
 def shrink() -> None:

@@ -6,7 +6,6 @@ launcher.py runtime             a function's runtime client that returns its uid
 """
 
 import ctypes
-import http.server
 import os
 import socket
 import struct
@@ -15,14 +14,10 @@ import threading
 import urllib.request
 from pathlib import Path
 
+import mock_http
+from checks import check, finish
+
 RUNS, MEMORY, ENDED, REFUSED = 1, 2, 3, 4
-failures = 0
-
-
-def check(what, ok, detail):
-    global failures
-    failures += not ok
-    print(f"ok {what}" if ok else f"FAIL: {what}: {detail}", flush=True)
 
 
 def connect(path, uid):
@@ -225,24 +220,17 @@ def requests(work, uid):
         outputs,
     )
     check("an idle connection is closed", idle.recv(1) == b"", "it got a reply")
-    return 1 if failures else 0
+    finish("launcher")
 
 
 def bucket(work):
-    class Handler(http.server.BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-
+    class Handler(mock_http.Handler):
         def do_PUT(self):
-            (work / "object.new").write_bytes(self.rfile.read(int(self.headers["Content-Length"])))
+            (work / "object.new").write_bytes(self.body)
             (work / "object.new").rename(work / "object.parquet")
-            self.send_response(200)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
+            self.respond(200)
 
-        def log_message(self, *args):
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server = mock_http.Server(Handler)
     (work / "bucket.port").write_text(str(server.server_port))
     server.serve_forever()
 
@@ -257,7 +245,7 @@ def runtime():
 
 
 if sys.argv[1] == "requests":
-    sys.exit(requests(Path(sys.argv[2]), int(sys.argv[3])))
+    requests(Path(sys.argv[2]), int(sys.argv[3]))
 elif sys.argv[1] == "bucket":
     bucket(Path(sys.argv[2]))
 else:

@@ -143,7 +143,7 @@ echo 'code of the function' >"$work/code/file"
 printf '#!/bin/sh\nexec /usr/bin/python3 /var/runtime/launcher.py runtime\n' \
     >"$work/runtimes/test1/bootstrap"
 chmod 755 "$work/runtimes/test1/bootstrap"
-cp "$helper" "$work/runtimes/test1"
+cp "$helper" "$repo"/tests/lib/{checks,mock_http}.py "$work/runtimes/test1"
 must "a function is created" exits 0 "$sluice" function create f --runtime test2 --handler h \
     --folder "$work/code" --timeout 30s
 invoked() {

@@ -5,15 +5,15 @@ Requests to /blocked get no response.
 """
 
 import base64
-import http.server
 import json
 import sys
 import threading
 from typing import Any
 
+import mock_http
 
-class Destination(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+
+class Destination(mock_http.Handler):
     lock = threading.Lock()
 
     def parse_records(self, body: dict[str, Any]) -> list[tuple[str, str]]:
@@ -27,25 +27,13 @@ class Destination(http.server.BaseHTTPRequestHandler):
         return [(job, r["data"]) for r in body["records"]]
 
     def do_POST(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.body)
         if self.path == "/blocked":
             threading.Event().wait()
         with self.lock, open(sys.argv[2], "a", encoding="utf-8") as out:
             for job, data in self.parse_records(body):
                 print(job, json.loads(base64.b64decode(data))["round"], file=out)
-        response = json.dumps({"requestId": body.get("requestId"), "timestamp": 1}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(response)))
-        self.end_headers()
-        self.wfile.write(response)
-
-    def log_message(self, format: str, *args: Any) -> None:
-        pass
+        self.respond(200, {"requestId": body.get("requestId"), "timestamp": 1})
 
 
-class Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 4096
-
-
-Server(("127.0.0.1", int(sys.argv[1])), Destination).serve_forever()
+mock_http.Server(Destination, sys.argv[1]).serve_forever()

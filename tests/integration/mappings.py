@@ -12,33 +12,27 @@ mappings.py windows FILE
 
 import base64
 import collections
-import http.server
 import json
 import sys
 import threading
 
+import mock_http
+
 POISON = {f"k{i} 13" for i in range(10, 14)}
 
 
-class Function(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+class Function(mock_http.Handler):
     lock = threading.Lock()
     known: set[str] = set()
     path_out = ""
 
     def do_POST(self) -> None:
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         with self.lock:
             status, answer = (
                 ("", self.count(event)) if self.path == "/windows" else self.call(event["Records"])
             )
-        body = json.dumps(answer).encode()
-        self.send_response(200)
-        if status != "":
-            self.send_header("X-Amz-Function-Error", status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+        self.respond(200, json.dumps(answer), {"X-Amz-Function-Error": status or None})
 
     def call(self, records: list[dict]) -> tuple[str, dict]:
         first = records[0]["eventID"]
@@ -65,9 +59,6 @@ class Function(http.server.BaseHTTPRequestHandler):
                 out.write(f"{event['shardId']} {event['window']['start']} {counted}\n")
         return {"state": {"n": counted, "long": "x" * 500}}
 
-    def log_message(self, format: str, *args: object) -> None:
-        pass
-
 
 def judge(path: str, lines: int) -> None:
     wanted: dict[str, int] = collections.defaultdict(int)
@@ -93,4 +84,4 @@ elif sys.argv[1] == "judge":
     judge(sys.argv[2], int(sys.argv[3]))
 else:
     Function.path_out = sys.argv[2]
-    http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Function).serve_forever()
+    mock_http.Server(Function, sys.argv[1]).serve_forever()

@@ -84,7 +84,7 @@ def sums(cloudwatch: Any, namespace: str, metric: str, **dimensions: str) -> tup
     return sum(values), sum(p["SampleCount"] for p in points)
 
 
-def check(cloudwatch: Any) -> None:
+def check_metrics(cloudwatch: Any) -> None:
     stream = {"StreamName": "measured"}
     found = {
         name: sums(cloudwatch, "AWS/Kinesis", name, **stream)[0]
@@ -137,7 +137,7 @@ def main() -> None:
         end = time.monotonic() + 30
         while True:
             try:
-                check(client("cloudwatch", endpoint))
+                check_metrics(client("cloudwatch", endpoint))
                 reached += 1
                 break
             except EndpointConnectionError:

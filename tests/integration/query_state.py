@@ -6,7 +6,8 @@ import json
 import re
 import urllib.request
 
-from job_permissions_world import aws, check, until
+from checks import check, until
+from job_permissions_world import aws
 from query_world import (
     create_stream,
     describe,
@@ -60,9 +61,12 @@ def a_state_may_exceed_direct_bytes():
         sluice("query", "update", "b", *change)
         with worker(metrics=METRICS):
             put("b", ({"k": k} for k in range(keys)))
-            done = until(lambda n=n: sum(r["n"] == n for r in rows("b_out")) == keys, 300)
+            done = until(60, lambda n=n: sum(r["n"] == n for r in rows("b_out")) == keys)
             check(f"round {n} of all keys is counted", done, describe("b"))
-            check("describe shows the state", until(lambda: describe("b")["state_bytes"] > 1 << 20))
+            check(
+                "describe shows the state",
+                until(18, lambda: describe("b")["state_bytes"] > 1 << 20),
+            )
             check("so do the metrics", metric("sluice_job_state_bytes")[0] > 1 << 20)
     shards = aws("kinesis").list_shards(StreamName="b_out")["Shards"]
     ranges = {int(s["ShardId"].split("-")[1]): s["HashKeyRange"] for s in shards}
@@ -93,11 +97,11 @@ def a_changelog_is_read_from_its_oldest_record():
 
     with worker():
         put("c", [{"k": 1}, {"k": 2}])
-        check("only new records are joined", until(lambda: joined() == expected), joined())
+        check("only new records are joined", until(18, lambda: joined() == expected), joined())
         sluice("query", "pause", "c")
         sluice("query", "resume", "c", "--start", "latest")
         put("c", [{"k": 1}])
-        check("also after a new start", until(lambda: joined() == [expected[0], *expected]))
+        check("also after a new start", until(18, lambda: joined() == [expected[0], *expected]))
 
 
 def aggregate(parts):
@@ -119,7 +123,7 @@ def failed_records_are_whole():
         for n, tail in enumerate(["1 AS n FROM d", "count(*) AS n FROM d GROUP BY k"]):
             name, places = f"d{n}", ("--errors", "d_errors", "--dead-letter", "d_letters")
             sluice("query", "create", name, *places, select + tail)
-            counted = until(lambda q=name: describe(q)["records_failed"] == 4)
+            counted = until(18, lambda q=name: describe(q)["records_failed"] == 4)
             check(f"{name}: three records and a long key fail", counted, describe(name))
             check("the other row is written", len(records("d_out")) == n + 1)
             errors = rows("d_errors")[4 * n :]
@@ -146,12 +150,12 @@ def delete_records_reach_a_delivery():
     with worker("--file-directory", directory):
         for n in 1, 2:
             put("e", [{"k": 1}])
-            check(f"{n} rows are written", until(lambda n=n: describe("e")["rows_out"] == n))
+            check(f"{n} rows are written", until(18, lambda n=n: describe("e")["rows_out"] == n))
 
         def read():
             return json.loads(sluice("-o", "json", "delivery", "describe", "e"))["records_in"]
 
-        check("the delivery gets the upsert and the delete", until(lambda: read() == 2), read())
+        check("the delivery gets the upsert and the delete", until(18, lambda: read() == 2), read())
 
 
 def thirty_small_queries_fit():
@@ -162,7 +166,7 @@ def thirty_small_queries_fit():
         sql = f"INSERT INTO f_out SELECT k + {n} AS k, count(*) AS n FROM f GROUP BY k"
         sluice("query", "create", f"f{n}", sql)
     with worker(metrics=METRICS):
-        check("thirty queries with state run", until(lambda: len(rows("f_out")) == 30, 300))
+        check("thirty queries with state run", until(60, lambda: len(rows("f_out")) == 30))
         used = metric("sluice_job_engine_memory_bytes")
         (reserved,) = metric("sluice_worker_query_memory_bytes")
         check("each reports its memory", len(used) == 30 and min(used) > 0, used)
@@ -179,11 +183,11 @@ def a_growing_query_moves_to_a_larger_worker():
     sluice("query", "create", "g", sql)
     with worker("--query-memory", "128MiB"):
         put("g", ({"k": k} for k in range(keys)))
-        stopped = until(lambda: "raise query-memory" in sluice("query", "logs", "g"), 300)
+        stopped = until(60, lambda: "raise query-memory" in sluice("query", "logs", "g"))
         check("the query that grows is stopped", stopped, describe("g"))
-        check("the other one runs", until(lambda: rows("g_small")[-1:] == [{"n": keys}]))
+        check("the other one runs", until(18, lambda: rows("g_small")[-1:] == [{"n": keys}]))
         with worker():
-            check("another worker finishes it", until(lambda: len(rows("g_out")) == keys, 600))
+            check("another worker finishes it", until(120, lambda: len(rows("g_out")) == keys))
 
 
 def shards_of_different_rates_stay_aligned():
@@ -202,7 +206,7 @@ def shards_of_different_rates_stay_aligned():
     )
     sluice("query", "create", "h", "--memory", "128", "--partitions", "1", sql)
     with worker():
-        done = until(lambda: len({row["k"] for row in rows("h_out")}) == rounds, 300)
+        done = until(60, lambda: len({row["k"] for row in rows("h_out")}) == rounds)
         check("catching up stays within the memory limit", done, describe("h"))
 
 

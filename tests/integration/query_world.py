@@ -6,7 +6,7 @@ import subprocess
 import sys
 from contextlib import contextmanager
 
-from job_permissions_world import Sluice, finish
+from job_permissions_world import Sluice
 
 sluice, directory = Sluice(sys.argv[1]), sys.argv[2]
 KEY = ("--key-regex", "([0-9]+)")
@@ -54,4 +54,3 @@ def run_cases(cases):
             case()
             for query in sluice("query", "list").splitlines()[1:]:
                 sluice("query", "delete", query.split()[0])
-    finish()

@@ -9,21 +9,21 @@ readers.py kinesis STREAM FILE
 from __future__ import annotations
 
 import base64
-import http.server
 import json
 import os
 import sys
 import threading
 import time
 
+import mock_http
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+
+class Handler(mock_http.Handler):
     lock = threading.Lock()
     folder = ""
 
     def do_POST(self) -> None:
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        event = json.loads(self.body)
         if self.path == "/function":
             data, answer = [r["kinesis"]["data"] for r in event["Records"]], {}
         else:
@@ -33,15 +33,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             )
         with self.lock, open(self.folder + self.path, "ab") as out:
             out.writelines(base64.b64decode(one) + b"\n" for one in data)
-        body = json.dumps(answer).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
+        self.respond(200, answer)
 
 
 def consume(stream: str, path: str) -> None:
@@ -77,6 +69,6 @@ def consume(stream: str, path: str) -> None:
 
 if sys.argv[1] == "serve":
     Handler.folder = sys.argv[3]
-    http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Handler).serve_forever()
+    mock_http.Server(Handler, sys.argv[2]).serve_forever()
 else:
     consume(sys.argv[2], sys.argv[3])

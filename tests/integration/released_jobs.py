@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 
+from checks import check, finish, until
 from job_permissions_world import (
     CONNECTION,
     JOBS,
@@ -16,11 +17,8 @@ from job_permissions_world import (
     Warehouse,
     await_nodes,
     aws,
-    check,
     error_of,
-    finish,
     http_destination,
-    until,
 )
 from released_queries import StoredQueries
 
@@ -86,7 +84,7 @@ def serves_users(node):
         iterator = kinesis.get_shard_iterator(
             **where, ShardIteratorType="AT_SEQUENCE_NUMBER", StartingSequenceNumber=number
         )["ShardIterator"]
-        assert until(lambda i=iterator: kinesis.get_records(ShardIterator=i)["Records"])
+        assert until(18, lambda i=iterator: kinesis.get_records(ShardIterator=i)["Records"])
     return error_of(aws("dynamodb", kcl, node).put_item, TableName="leases", Item={"k": {"S": "v"}})
 
 
@@ -113,7 +111,7 @@ for upgraded in 1, 2, 3:
         error = error_of(aws("dynamodb", kcl).delete_table, TableName="leases")
         check("so is DeleteTable", "feature level 14" in error, error)
 
-check("it works once all are upgraded", until(lambda: update_long(0) == ""))
+check("it works once all are upgraded", until(18, lambda: update_long(0) == ""))
 check("so does creating a table", create_table("leases2", 1) == "")
 items = aws("dynamodb", kcl).scan(TableName="leases")["Items"]
 check("old and new nodes wrote the same item", items == [{"k": {"S": "v"}}], items)
@@ -124,25 +122,27 @@ try:
         aws("firehose").put_record(DeliveryStreamName=name, Record={"Data": f'{{"to":"{name}"}}'})
     check(
         "a job that uses the only connection of a kind needs no Allow",
-        until(lambda: store.requests_with("only", "/lake/only/")),
+        until(18, lambda: store.requests_with("only", "/lake/only/")),
     )
-    check("a load into another user's server continues", until(lambda: warehouse.copies("sales")))
+    check(
+        "a load into another user's server continues", until(18, lambda: warehouse.copies("sales"))
+    )
     check(
         "a load into the owner's server stops",
-        until(lambda: "ShareConnectionSecret" in new("delivery", "logs", "leak")),
+        until(18, lambda: "ShareConnectionSecret" in new("delivery", "logs", "leak")),
     )
     check("before it has sent the key", not own_server.copies("leak"))
     check(
         "a delivery with a long name keeps its address and key",
-        until(lambda: [r[:2] for r in store.requests_with(LONG)] == [("/long", "key")]),
+        until(18, lambda: [r[:2] for r in store.requests_with(LONG)] == [("/long", "key")]),
     )
     new.set_policy("bob", JOBS, ("Deny", USE, CONNECTION + "store"))
     check(
         "an explicit Deny stops a stored job",
-        until(lambda: "explicit deny" in new("delivery", "logs", "only")),
+        until(18, lambda: "explicit deny" in new("delivery", "logs", "only")),
     )
     queries.check_new_worker()
 finally:
     worker.kill()
     worker.wait()
-finish()
+finish("released_jobs")

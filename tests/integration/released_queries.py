@@ -2,7 +2,7 @@
 
 import json
 
-from job_permissions_world import check, until
+from checks import check, until
 
 WINDOWS = (
     "INSERT INTO {} SELECT count(*) AS n, window_start "
@@ -42,7 +42,7 @@ class StoredQueries:
             self.put_tick("09:00:00")
             return self.describe("stored", self.old)["records_late"] > 0
 
-        assert until(rejects_older_ticks)  # so the partition has both rows
+        assert until(18, rejects_older_ticks)  # so the partition has both rows
         self.old("query", "pause", "stored")
         worker.terminate()
         assert worker.wait(timeout=120) == 0
@@ -59,7 +59,7 @@ class StoredQueries:
         copy = "INSERT INTO copied SELECT 1 AS n, t FROM ticks"
         self.new("query", "create", "copied", "--engine", "1", copy)
         worker = self.start_worker(self.old)
-        check("an old worker runs engine 1", until(lambda: self.counts("copied") == [1, 1, 1]))
+        check("an old worker runs engine 1", until(18, lambda: self.counts("copied") == [1, 1, 1]))
         worker.terminate()
         assert worker.wait(timeout=120) == 0
         check("but has not started engine 2", self.new("query", "logs", "modern") == "")
@@ -71,16 +71,16 @@ class StoredQueries:
         self.new("query", "resume", "stored")
         check(
             "a stored query keeps its open window, and closes it while the input is idle",
-            until(lambda: self.counts("stored") == [3]),
+            until(18, lambda: self.counts("stored") == [3]),
             self.counts("stored"),
         )
-        check("it warns about that", until(self.warns))
+        check("it warns about that", until(18, self.warns))
         self.new("query", "update", "stored", "--memory", "256")
         version = self.describe("stored")["version"]
-        assert until(lambda: f"version {version}" in self.new("query", "logs", "stored"))
-        assert until(self.warns)
+        assert until(18, lambda: f"version {version}" in self.new("query", "logs", "stored"))
+        assert until(18, self.warns)
         log = self.new("query", "logs", "stored")
         check("once in its log", log.count("--engine 2") == 1, log)
-        check("the new worker runs engine 2", until(lambda: self.counts("modern") == [3]))
+        check("the new worker runs engine 2", until(18, lambda: self.counts("modern") == [3]))
         self.new("query", "update", "stored", "--engine", "2")
-        check("engine 2 has no warning", until(lambda: not self.describe("stored")["reason"]))
+        check("engine 2 has no warning", until(18, lambda: not self.describe("stored")["reason"]))

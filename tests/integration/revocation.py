@@ -10,7 +10,8 @@ import urllib.error
 import urllib.request
 
 import boto3
-from job_permissions_world import ADMIN, ENDPOINTS, Sluice, aws, check, error_of, finish, until
+from checks import check, until
+from job_permissions_world import ADMIN, ENDPOINTS, Sluice, aws, error_of
 
 IAM = "arn:aws:iam::000000000000:"
 STREAM = "arn:aws:kinesis:us-east-1:000000000000:stream/"
@@ -88,9 +89,10 @@ def assume(role):
 def await_backup():
     now_ms = time.time() * 1000
     assert until(
+        18,
         lambda: (
             json.loads(sluice("store", "describe", "-o", "json"))["backup"]["recovery_ms"] > now_ms
-        )
+        ),
     )
 
 
@@ -216,7 +218,7 @@ def denials():
         iam.put_role_policy(RoleName="r", PolicyName="p", PolicyDocument=policy)
         check(
             f"{operator} {tag} {value}",
-            until(lambda d=denied: put_is_denied(role, "tagged") == d, 3),
+            until(0.6, lambda d=denied: put_is_denied(role, "tagged") == d),
         )
 
     bob = sluice.add_user("bob", ("Allow", "*", "*"))
@@ -429,4 +431,3 @@ def full_state():
 if __name__ == "__main__":
     for part in sys.argv[2:]:
         globals()[part]()
-    finish()

@@ -9,17 +9,8 @@ from typing import Any
 
 import boto3
 from botocore.config import Config
-from job_permissions_world import (
-    ADMIN,
-    ENDPOINTS,
-    Sluice,
-    await_nodes,
-    aws,
-    check,
-    error_of,
-    finish,
-    until,
-)
+from checks import check, equal, until
+from job_permissions_world import ADMIN, ENDPOINTS, Sluice, await_nodes, aws, error_of
 
 Fields = dict[str, Any]
 IAM = "arn:aws:iam::000000000000:"
@@ -80,10 +71,6 @@ def session_client(service: str, session: Fields, node: int = 0) -> Any:
 def refused(what: str, expected: str, call: Callable[..., Any], **arguments: Any) -> None:
     error = error_of(call, **arguments)
     check(f"{what} is refused", expected in error, error)
-
-
-def equal(what: str, seen: Any, expected: Any) -> None:
-    check(what, seen == expected, seen)
 
 
 def put(session: Fields, stream: str = "orders", node: int = 0) -> None:
@@ -316,10 +303,13 @@ def node_loss() -> None:
     node = int(os.environ["ROLES_DEAD"]) % len(ENDPOINTS)
     check(
         "a session outlives its issuer",
-        until(lambda: not error_of(put, session=session, node=node)),
+        until(18, lambda: not error_of(put, session=session, node=node)),
     )
     request = {"RoleArn": IAM + "role/reader", "RoleSessionName": "later"}
-    check("new sessions", until(lambda: not error_of(aws("sts", node=node).assume_role, **request)))
+    check(
+        "new sessions",
+        until(18, lambda: not error_of(aws("sts", node=node).assume_role, **request)),
+    )
 
 
 def restored() -> None:
@@ -344,4 +334,3 @@ def restored() -> None:
 if __name__ == "__main__":
     for part in sys.argv[2:]:
         globals()[part]()
-    finish()

@@ -6,17 +6,8 @@ import sys
 import zipfile
 from typing import Any
 
-from job_permissions_world import (
-    JOBS,
-    ROLE,
-    Store,
-    await_nodes,
-    aws,
-    check,
-    error_of,
-    finish,
-    until,
-)
+from checks import check, equal, until
+from job_permissions_world import JOBS, ROLE, Store, await_nodes, aws, error_of
 from roles import (
     IAM,
     MANAGED,
@@ -25,7 +16,6 @@ from roles import (
     allow,
     assume,
     create_role,
-    equal,
     grant,
     iam,
     put,
@@ -80,7 +70,7 @@ def create_function(name: str, role: str, client: Any = functions) -> str:
 
 
 def invoke(name: str) -> Fields:
-    until(lambda: not error_of(functions.invoke, FunctionName=name, Payload="{}"))
+    until(18, lambda: not error_of(functions.invoke, FunctionName=name, Payload="{}"))
     return dict(json.load(functions.invoke(FunctionName=name, Payload="{}")["Payload"]))
 
 
@@ -89,7 +79,7 @@ def write(stream: str, word: str) -> None:
 
 
 def shows(what: str, expected: str, *command: str) -> None:
-    check(what, until(lambda: expected in sluice.run(*command)[1]), sluice.run(*command)[1])
+    check(what, until(18, lambda: expected in sluice.run(*command)[1]), sluice.run(*command)[1])
 
 
 def delivery() -> None:
@@ -151,7 +141,7 @@ def delivery() -> None:
     shows("the source role reads", "assumed-role/source/lake", "delivery", "describe", "lake")
     equal("nothing is delivered yet", store.received, [])
     grant("source", allow(READ, STREAM + "events"))
-    check("late policies lose no record", until(lambda: store.requests_with("early")))
+    check("late policies lose no record", until(18, lambda: store.requests_with("early")))
 
 
 def function_and_mapping() -> None:
@@ -169,7 +159,7 @@ def function_and_mapping() -> None:
     create_role("late", trusts, allow("kinesis:PutRecord", STREAM + "orders"))
     equal("creating the role binds nothing", invoke("f")["SessionToken"], None)
     functions.update_function_configuration(FunctionName="f", Description="now")
-    check("an update binds it", until(lambda: invoke("f")["SessionToken"]))
+    check("an update binds it", until(18, lambda: invoke("f")["SessionToken"]))
     put(invoke("f"), node=2)
     refused("more than the role", "AccessDenied", put, session=invoke("f"), stream="clicks")
     equal("code published before has no credentials", invoke("f:1")["SessionToken"], None)
@@ -217,7 +207,7 @@ def function_and_mapping() -> None:
         IAM + "role/next",
     )
     sluice("function", "update", "f", "--role", "none")
-    check("the role can be removed", until(lambda: not invoke("f")["SessionToken"]))
+    check("the role can be removed", until(18, lambda: not invoke("f")["SessionToken"]))
     output = sluice.run("function", "update", "f", "--role", "typo")[1]
     check("a plain name must exist", "there is no role typo" in output, output)
 
@@ -277,4 +267,3 @@ def session_as_owner() -> None:
 
 for part in sys.argv[2:]:
     globals()[part]()
-finish()

@@ -8,9 +8,10 @@ from typing import Any
 
 import aiokafka
 import kafka
+from checks import check, equal, until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
-from harness import check, equal, matches, run, until
+from harness import matches, run
 
 SERVERS = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 TOPIC, PARTITIONS, KEYS = "table", 3, 3000

@@ -2,12 +2,12 @@
 
 import os
 import subprocess
-import time
 from collections.abc import Callable
 
+from checks import TIMEOUT_FACTOR, check, equal, until
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
-from harness import check, equal, run
+from harness import run
 
 SERVER = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
 ON_SLUICE = os.environ["KAFKA_SERVER"] == "sluice"
@@ -54,12 +54,15 @@ members: list[Member] = []
 
 
 def poll_until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(what)
+    def is_met() -> bool:
+        if condition():
+            return True
         for member in members:
             member.poll()
+        return False
+
+    if not until(TIMEOUT_S / TIMEOUT_FACTOR, is_met, pause_s=0):
+        raise TimeoutError(what)
     check(what, True)
 
 

@@ -5,14 +5,14 @@ import hashlib
 import json
 import os
 import subprocess
-import threading
 from collections import defaultdict
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, NamedTuple
 
 import boto3
+import mock_http
+from checks import check, equal, until
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
-from harness import check, equal, matches, run, soon, until
+from harness import matches, run, soon
 
 SLUICE = os.environ["COMPAT_SLUICE"]
 KAFKA = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
@@ -60,25 +60,22 @@ kinesis = boto3.client("kinesis", endpoint_url=os.environ["KINESIS_ENDPOINT"])
 received: dict[str, list[Any]] = defaultdict(list)
 
 
-class Endpoint(BaseHTTPRequestHandler):
+class Endpoint(mock_http.Handler):
     """Functions and webhooks. It keeps the bodies by path."""
 
+    protocol_version = "HTTP/1.0"
+
     def do_POST(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.body)
         received[self.path].append(body)
         result = {}
         if self.path == "/reject":
             result["records"] = [r | {"result": "ProcessingFailed"} for r in body["records"]]
-        self.send_response(500 if self.path == "/fail" else 200)
-        self.end_headers()
-        self.wfile.write(json.dumps(result).encode())
-
-    def log_message(self, *_: object) -> None:
-        pass
+        status = 500 if self.path == "/fail" else 200
+        self.respond(status, json.dumps(result), {"Content-Length": None})
 
 
-server = ThreadingHTTPServer(("127.0.0.1", 0), Endpoint)
-threading.Thread(target=server.serve_forever, daemon=True).start()
+server = mock_http.Server(Endpoint).start()
 
 
 def sluice(words: str, *args: str, stdin: str = "", status: int = 0) -> str:

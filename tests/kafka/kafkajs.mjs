@@ -1,6 +1,7 @@
 // Tests the producer, consumer and admin client of KafkaJS.
 import { createRequire } from 'node:module'
-import { equal, run, until } from '../compat/harness.mjs'
+import { equal, run } from '../compat/harness.mjs'
+import { until } from '../lib/checks.mjs'
 
 const require = createRequire(`${process.env.COMPAT_MODULES}/any.js`)
 const { Kafka, CompressionTypes, ConfigResourceTypes, logLevel } = require('kafkajs')

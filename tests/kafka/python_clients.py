@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 import aiokafka
 import confluent_kafka
 import kafka
-from harness import check, equal, run
+from checks import check, equal
+from harness import run
 
 SERVERS = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 TOPIC = "python"

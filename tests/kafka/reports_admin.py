@@ -5,9 +5,10 @@ import hmac
 import os
 from base64 import b64decode, b64encode
 
+from checks import check, equal, until
 from client_kafka import NODES
 from common import addresses
-from harness import check, equal, run, soon, until
+from harness import run, soon
 from reports_client import (
     APPEND,
     DELETE,

@@ -9,8 +9,8 @@ import struct
 import uuid
 from typing import Any, NamedTuple
 
+from checks import until
 from client_kafka import APIS, ERRORS, NODES, Codec, Message, find_values
-from harness import until
 from wire import crc32c, read_varint, write_varint
 
 ON_SLUICE = os.environ["KAFKA_SERVER"] == "sluice"

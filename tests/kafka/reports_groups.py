@@ -3,8 +3,9 @@
 import struct
 from typing import Any
 
+from checks import check, equal, until
 from client_kafka import NODES, Message, find_values
-from harness import check, equal, run, soon, until
+from harness import run, soon
 from reports_client import ON_SLUICE, Client, Topic, error, field, result, unique_name
 
 

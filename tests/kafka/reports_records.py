@@ -3,8 +3,9 @@
 import os
 import time
 
+from checks import check, equal, until
 from confluent_kafka import Producer
-from harness import check, equal, run, soon, until
+from harness import run, soon
 from reports_client import (
     EARLIEST,
     GZIP,

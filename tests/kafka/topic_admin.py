@@ -4,6 +4,7 @@ import os
 from concurrent.futures import Future
 from typing import Any
 
+from checks import check, equal
 from confluent_kafka import KafkaException, Producer, TopicCollection, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
@@ -14,7 +15,7 @@ from confluent_kafka.admin import (
     NewTopic,
     OffsetSpec,
 )
-from harness import check, equal, run, soon
+from harness import run, soon
 
 SERVERS = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
 admin = AdminClient({"bootstrap.servers": SERVERS})

@@ -20,7 +20,7 @@ export function check(what, condition, seen = "") {
   }
   totals.failures++;
   const detail = typeof seen === "string" ? seen : inspect(seen, { depth: 4 });
-  console.log(`FAIL: ${what}: ${detail.slice(0, 2000)}`);
+  console.log(`FAIL: ${what}: ${detail.slice(0, 10000)}`);
   return false;
 }
 

@@ -24,14 +24,15 @@ def check(what: str, condition: object, seen: object = "") -> bool:
     ok = bool(condition)
     (passed if ok else failures).append(what)
     if VERBOSE or not ok:
-        detail = str(seen)[:2000]
+        detail = "" if ok else str(seen)[:10000]
         with _lock:
             print("ok" if ok else "FAIL:", f"{what}: {detail}" if detail else what, flush=True)
     return ok
 
 
 def equal(what: str, actual: object, expected: object) -> bool:
-    return check(what, actual == expected, f"{actual!r:.900} instead of {expected!r:.900}")
+    ok = actual == expected
+    return check(what, ok, "" if ok else f"{actual!r:.4000} instead of {expected!r:.4000}")
 
 
 def count() -> int:
@@ -54,22 +55,36 @@ def _fail_at_exit() -> None:
         os._exit(1)
 
 
-def until(seconds: float, condition: Callable[[], T], pause_s: float = 0.05) -> T:
-    """Polls for a true value and returns it. After the timeout, returns the last (false) value."""
-    deadline = time.monotonic() + seconds * TIMEOUT_FACTOR
-    while not (value := condition()) and time.monotonic() <= deadline:
-        time.sleep(pause_s)
+def until(seconds: float, condition: Callable[[], T], pause_s: float | None = None) -> T:
+    """Polls for a true value and returns it. After the timeout, returns the last (false) value.
+
+    The default pause grows from 50 to 200 ms, because many conditions start a process.
+    """
+    start, timeout_s = time.monotonic(), seconds * TIMEOUT_FACTOR
+    while not (value := condition()) and (waited_s := time.monotonic() - start) <= timeout_s:
+        time.sleep(min(max(waited_s / 25, 0.05), 0.2) if pause_s is None else pause_s)
     return value
 
 
-def wait_for(
-    what: str | Callable[[], str], seconds: float, condition: Callable[[], T], pause_s: float = 0.05
-) -> T:
+def until_equal(seconds: float, get: Callable[[], T], expected: object) -> T:
+    """Polls until get() returns the expected value or the timeout ends. Returns the last value."""
+    last: list[T] = []
+
+    def is_expected() -> bool:
+        last[:] = [get()]
+        return last[0] == expected
+
+    until(seconds, is_expected)
+    return last[0]
+
+
+def wait_for(what: str | Callable[[], str], seconds: float, condition: Callable[[], T]) -> T:
     """Like until(), but raises AssertionError after the timeout.
 
     `what` may be a function, which is then called to describe the final state.
     """
-    value = until(seconds, condition, pause_s)
+    value = until(seconds, condition)
     if not value:
-        raise AssertionError(f"timed out: {what() if callable(what) else what}")
+        detail = what() if callable(what) else what
+        raise AssertionError(f"timed out after {seconds * TIMEOUT_FACTOR:g} s: {detail}")
     return value

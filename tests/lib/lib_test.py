@@ -101,9 +101,11 @@ class Python(Programs):
         for call in ("until(", "wait_for('a', "):
             self.expect(0, "^7$", f"print({call}20, iter([0, None, 7]).__next__))")
         self.expect(0, r"^\[\]$", "print(until(0.1, list))", min_seconds=0.5)
+        self.expect(0, "^0$", "print(until_equal(20, iter([1, 0, 2]).__next__, 0))")
+        self.expect(0, "^1$", "print(until_equal(0.1, lambda: 1, 2))", min_seconds=0.5)
         self.expect(1, "ZeroDivisionError", "until(20, lambda: 1 / 0)")
         for what in ("'a'", "lambda: 'a'"):
-            self.expect(1, "AssertionError: timed out: a", f"wait_for({what}, 0, list)")
+            self.expect(1, "AssertionError: timed out after 0 s: a", f"wait_for({what}, 0, list)")
 
 
 class JavaScript(Programs):
@@ -128,6 +130,17 @@ class JavaScript(Programs):
         source = "const v = [7, 0]; console.log(await until(20000, async () => v.pop()))"
         self.expect(0, "^7$", source)
         self.expect(0, "^null$", "console.log(await until(100, () => null))", min_seconds=0.5)
+
+    def test_mock(self):
+        source = (
+            f"import {{ serve }} from '{LIB}/mock_http.mjs';"
+            + """
+            const server = await serve(0, (request) => ({ status: 201, body: request.url }));
+            const response = await fetch(`http://127.0.0.1:${server.address().port}/a`);
+            console.log(response.status, await response.text());
+            process.exit();"""
+        )
+        self.expect(0, "^201 /a\n", source)
 
 
 class Echo(Handler):

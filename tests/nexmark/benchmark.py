@@ -17,7 +17,8 @@ from pathlib import Path
 from typing import Any
 
 import suite
-from commands import Sluice, wait_until
+from checks import wait_for
+from commands import Sluice
 from events import Event, Generator
 from flink import Flink
 
@@ -184,7 +185,9 @@ def measure(
         sluice.run("query", "delete", query.name)
     for stream in streams:
         sluice.run("stream", "delete", stream, "--force")
-    wait_until(lambda: json.loads(sluice.run("-o", "json", "stream", "list")) == [], "none is left")
+    wait_for(
+        "none is left", 60, lambda: json.loads(sluice.run("-o", "json", "stream", "list")) == []
+    )
     if len(systems) == 2:
         line["ratio"] = round(seconds["flink"] / max(seconds["sluice"], 0.01), 2)
         if not query.updating and query.name != "q12":

@@ -14,7 +14,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import suite  # also makes tests/stores importable
-from commands import Sluice, wait_until
+from checks import wait_for
+from commands import Sluice
 from events import COLUMNS, Event, Generator
 from query_results import WrongResult
 
@@ -57,9 +58,10 @@ class Run:
     def await_readers(self) -> None:
         """Waits until all queries have caught up, so that the next fault hits running queries."""
         for name in self.queries:
-            wait_until(
-                lambda: self.sluice.describe_query(name)["records_behind"] == 0,
+            wait_for(
                 f"{name} has caught up",
+                60,
+                lambda: self.sluice.describe_query(name)["records_behind"] == 0,
             )
 
     def put_with_faults(self, events: list[Event]) -> None:

@@ -5,21 +5,11 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import suite
 from events import COLUMNS
-
-
-def wait_until(condition: Callable[[], object], what: str, seconds: float = 300) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out after {seconds} s waiting until {what}")
-        time.sleep(0.2)
 
 
 class Sluice:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import suite
-from commands import wait_until
+from checks import wait_for
 from events import COLUMNS
 
 # The table options are those of Nexmark's own setup for Flink. The state is on the heap, which is
@@ -113,7 +113,7 @@ class Flink:
                 self._processes.append(
                     subprocess.Popen(words, env=environment, stdout=log, stderr=log)
                 )
-        wait_until(self._is_ready, "Flink has started")
+        wait_for("Flink has started", 60, self._is_ready)
 
     def _is_ready(self) -> bool:
         if any(process.poll() is not None for process in self._processes):
@@ -133,7 +133,7 @@ class Flink:
         session, port = f"/v1/sessions/{self._session}", self._ports[2]
         handle = request(port, f"{session}/statements", {"statement": sql})["operationHandle"]
         fetch = lambda: request(port, f"{session}/operations/{handle}/result/0")
-        wait_until(lambda: fetch()["resultType"] != "NOT_READY", "Flink has run a statement")
+        wait_for("Flink has run a statement", 60, lambda: fetch()["resultType"] != "NOT_READY")
         return fetch()
 
     def submit(self, query: suite.Query, labels: Path, sink_stream: str | None) -> None:
@@ -159,8 +159,8 @@ class Flink:
         options = kinesis_options(sink_stream) if sink_stream else "'connector' = 'blackhole'"
         result = self._execute(f"CREATE TABLE results WITH ({options}) AS {sql}")
         self._job = f"/jobs/{result['results']['data'][0]['fields'][0]}"
-        wait_until(
-            lambda: all(v["status"] == "RUNNING" for v in self._get_vertices()), "the job runs"
+        wait_for(
+            "the job runs", 60, lambda: all(v["status"] == "RUNNING" for v in self._get_vertices())
         )
 
     def _get_vertices(self) -> list[dict[str, Any]]:
@@ -196,4 +196,4 @@ class Flink:
     def cancel(self) -> None:
         request(self._ports[1], f"{self._job}?mode=cancel", method="PATCH")
         request(self._ports[2], f"/v1/sessions/{self._session}", method="DELETE")
-        wait_until(self._is_ready, "the job has released its slots")
+        wait_for("the job has released its slots", 60, self._is_ready)

@@ -1,9 +1,10 @@
 """Defines what all clients share: the cluster's addresses, users, responses and waiting."""
 
 import os
-import time
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
+
+from checks import TIMEOUT_FACTOR, until
 
 ACCOUNT = "000000000000"
 OTHER_ACCOUNT = "222222222222"
@@ -58,15 +59,11 @@ def addresses(variable):
     return {n: (urlsplit(url).hostname, urlsplit(url).port) for n, url in enumerate(urls, 1)}
 
 
-def wait_for(what, condition):
+def await_setup(what, condition):
     """Polls until the condition returns a true value, and returns that value."""
-    deadline, pause = time.monotonic() + TIMEOUT_S, 0.001
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise SetupError(f"timed out waiting for {what}")
-        time.sleep(pause)
-        pause = min(pause * 1.5, 0.1)
-    return value
+    if value := until(TIMEOUT_S / TIMEOUT_FACTOR, condition, pause_s=0.01):
+        return value
+    raise SetupError(f"timed out waiting for {what}")
 
 
 def when_available(what, send):
@@ -78,7 +75,7 @@ def when_available(what, send):
         return responses[-1].outcome not in TRANSIENT
 
     try:
-        wait_for(what, attempt)
+        await_setup(what, attempt)
     except SetupError as error:
         raise SetupError(f"{error}: {responses[-1].summary()}") from None
     responses[-1].raw = b"\n".join(response.raw for response in responses)

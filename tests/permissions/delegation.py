@@ -2,7 +2,7 @@
 
 import client_native
 import wire
-from common import ACCOUNT, DENIED, OK, User, wait_for
+from common import ACCOUNT, DENIED, OK, User, await_setup
 from entry import Entry, allow, exact_policy, parse_needs
 from table_native import subscribe
 from world import ALLOW_ALL
@@ -22,7 +22,7 @@ def obtain_ticket(world, user):
         work = worker.receive("work_take").body
         return work if work.get("access_key") else None
 
-    work = wait_for("a ticket", take)
+    work = await_setup("a ticket", take)
     worker.close()
     sender.close()
     world.markers.register("cluster", "ticket secret", work["secret_key"])
@@ -73,7 +73,7 @@ def run_subscription(checker):
         connections[-1].send("subscribe", request | {"heartbeat_ms": 100})
         return connections[-1].receive("subscribe").outcome == OK
 
-    wait_for("a subscription", open_at_leader)
+    await_setup("a subscription", open_at_leader)
     world.grant([])
     late = world.markers.get("scratch", "record written after the revocation")
     shard = scratch.shard()

@@ -2,7 +2,7 @@
 
 import json
 
-from common import ACCOUNT, DENIED, INVALID, NOT_FOUND, OK, wait_for
+from common import ACCOUNT, DENIED, INVALID, NOT_FOUND, OK, await_setup
 from entry import Entry, allow, deny
 from job_changes import add_mapping
 from table_native import native, put
@@ -140,7 +140,7 @@ def run_job_permissions(checker):
         "stream_describe",
         {"account": ACCOUNT, "name": name},
     )
-    wait_for("the mapping's application", lambda: world.send(*describe).outcome == OK)
+    await_setup("the mapping's application", lambda: world.send(*describe).outcome == OK)
     for role, expected in (t.arn("role"), {DENIED}), (t.arn("new_role"), {OK, INVALID}):
         world.grant([*ALLOW_ALL, deny("iam:PassRole", role)])
         for label, fields in ("application_reset", START), ("items write", WRITE):

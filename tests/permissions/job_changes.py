@@ -1,6 +1,6 @@
 """Checks that no change gives its caller the permissions of another user's job."""
 
-from common import ACCOUNT, DENIED, OK, wait_for
+from common import ACCOUNT, DENIED, OK, await_setup
 from entry import Entry, allow, deny
 from table_native_jobs import change, code, connection, create, settings
 from tenant import ROLE
@@ -36,7 +36,7 @@ def delete_function(t, name):
     def is_deleted():
         return all(job["name"] != name for job in t.native("job_list", kind="FUNCTION")["jobs"])
 
-    wait_for("the function's deletion", is_deleted)
+    await_setup("the function's deletion", is_deleted)
 
 
 def run_role_removal(checker):

@@ -3,7 +3,7 @@
 import time
 
 import snapshot
-from common import wait_for
+from common import await_setup
 from table_native import native, tag
 
 
@@ -66,7 +66,7 @@ def await_renewal(t, _):
         keys = snapshot.key_state(t.world).values()
         return not any(0 < key.get("rotate_ms", 0) < soon for key in keys)
 
-    wait_for("the renewal of the keys", is_renewed)
+    await_setup("the renewal of the keys", is_renewed)
 
 
 KEYS = [

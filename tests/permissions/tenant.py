@@ -9,7 +9,7 @@ import time
 import zipfile
 
 import wire
-from common import ACCOUNT, REGION, SetupError, wait_for
+from common import ACCOUNT, REGION, SetupError, await_setup
 
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/unused"
 AWS_POLICY = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
@@ -213,7 +213,7 @@ class Tenant:
         return self.native("job_change", change=change, job=job)
 
     def await_job(self, kind, name):
-        wait_for(f"{kind} {name}", lambda: self.job(kind, name).get("ready"))
+        await_setup(f"{kind} {name}", lambda: self.job(kind, name).get("ready"))
         return name
 
     def change_key(self, kind, key=None, **fields):
@@ -303,7 +303,7 @@ class Tenant:
         def is_active():
             return self.native("stream_describe", name=name)["stream"].get("status") == "ACTIVE"
 
-        wait_for(f"stream {name}", is_active)
+        await_setup(f"stream {name}", is_active)
         return name
 
     @resource
@@ -347,7 +347,7 @@ class Tenant:
             with contextlib.suppress(SetupError):
                 return self.stream_id(copy)
 
-        wait_for(f"stream {copy}", exists)
+        await_setup(f"stream {copy}", exists)
         self.await_active(copy)
         self.native("stream_update", name=name, topic={"cleanup": "DELETE"})
         return self.await_active(name)
@@ -385,7 +385,7 @@ class Tenant:
             reply.update(self.call("native", "application_sync", **sync, run=reply.get("run", 0)))
             return reply.get("leases")
 
-        lease = wait_for("a lease", has_lease)[0]
+        lease = await_setup("a lease", has_lease)[0]
         note = {"offset": 1, "note": self.marker("checkpoint").encode().hex()}
         one = {"id": self.lease(), "counter": lease["counter"], "checkpoint": note}
         fields = {"worker": "planted", "run": reply["run"], "checkpoints": [one]}

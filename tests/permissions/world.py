@@ -13,7 +13,7 @@ import client_console
 import client_kafka
 import client_native
 import wire
-from common import ACCOUNT, OK, OTHER_ACCOUNT, REGION, SetupError, User, wait_for
+from common import ACCOUNT, OK, OTHER_ACCOUNT, REGION, SetupError, User, await_setup
 from endpoint import Endpoint
 from markers import Markers
 from tenant import Tenant
@@ -99,7 +99,7 @@ class World:
                 response = self.send("console", holder, "/api/may", request, turn)
                 return response.body.get("may") == [True, False]
 
-            wait_for("a policy to reach every node", is_enforced)
+            await_setup("a policy to reach every node", is_enforced)
 
     def create_users(self):
         self.users["anonymous"] = User("anonymous")
@@ -197,7 +197,7 @@ class World:
             def has_worker(turn=turn):
                 return self.must("console", "/api/session", {"method": "GET"}, turn=turn)["sql"]
 
-            wait_for("the worker", has_worker)
+            await_setup("the worker", has_worker)
 
     def stop_worker(self):
         if self.worker:
@@ -219,4 +219,4 @@ class World:
                 elected = status.get("controller_leader") in self.nodes
                 return elected and moved and not status.get("shards_without_leader")
 
-            wait_for("new leaders", has_leaders)
+            await_setup("new leaders", has_leaders)

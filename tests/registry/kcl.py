@@ -14,8 +14,9 @@ import threading
 import urllib.request
 
 import boto3
+from checks import check, equal, until
 from fixture import active, create, open_shards, range_of
-from harness import check, equal, run, until
+from harness import run
 from wire import good
 
 WORK, SLUICE, ENDPOINTS = (

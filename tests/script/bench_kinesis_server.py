@@ -3,13 +3,13 @@
 It listens on a free port of 127.0.0.1, whose number goes into FOLDER/port, and keeps one line per connection and request in FOLDER/seen.
 """
 import base64
-import http.server
 import json
 import os
-import ssl
 import sys
 import threading
 import time
+
+import mock_http
 
 mode, folder = sys.argv[1:3]
 lock = threading.Lock()
@@ -27,12 +27,7 @@ def replace(name, text):
     os.rename(path + ".new", path)
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def log_message(self, *args):
-        pass
-
+class Handler(mock_http.Handler):
     def handle(self):
         seen.write("connection\n")
         try:
@@ -42,15 +37,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def answer(self, status, body, closes=False):
         body = body.encode()
-        self.send_response(status)
-        self.send_header("Content-Type", "application/x-amz-json-1.1")
-        if mode != "no-length":
-            self.send_header("Content-Length", str(len(body)))
-        if closes:
-            self.send_header("Connection", "close")
-            self.close_connection = True
-        self.end_headers()
-        self.wfile.write(body)
+        self.respond(status, body, {
+            "Content-Type": "application/x-amz-json-1.1",
+            "Content-Length": None if mode == "no-length" else len(body),
+            "Connection": "close" if closes else None,
+        })
 
     def error(self, status, name, message="said so"):
         self.answer(status, json.dumps({"__type": name, "message": message}))
@@ -63,7 +54,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         global puts
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.body
         request = json.loads(body)
         operation = self.headers["X-Amz-Target"].split(".")[1]
         name = request["StreamName"]
@@ -119,15 +110,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.answer(200, json.dumps({"FailedRecordCount": failed, "Records": results}), closes=mode == "closes")
 
 
-class Server(http.server.ThreadingHTTPServer):
-    daemon_threads = True
-    request_queue_size = 64
-
-
-server = Server(("127.0.0.1", 0), Handler)
-if len(sys.argv) > 3:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(sys.argv[3], sys.argv[4])
-    server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+server = mock_http.Server(Handler, wrap=mock_http.tls(*sys.argv[3:5]) if len(sys.argv) > 3 else None)
 replace("port", "%d\n" % server.server_address[1])
 server.serve_forever()

@@ -16,8 +16,9 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 from pathlib import Path
+
+from checks import check, failures, finish, wait_for
 
 BUILD, BACKUP_BUILD = Path(sys.argv[1]), Path(sys.argv[2])
 ADMIN = ("SLAKADMINISTRATOR000", "a-secret-of-the-administrator")
@@ -25,20 +26,6 @@ ENV = {k: v for k, v in os.environ.items() if not k.startswith(("SLUICE_", "AWS_
 ENV["SLUICE_SECRET"] = "correct horse battery"
 ARN = "arn:aws:kinesis:us-east-1:000000000000:stream/"
 MATERIAL = "m" * 32
-failures = []
-
-
-def check(ok, what):
-    if not ok and what not in failures:
-        failures.append(what)
-        print("FAILED:", what, flush=True)
-
-
-def wait_for(condition, what):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
 
 
 def policy(effect, action, resource="*", **more):
@@ -89,8 +76,10 @@ class Cluster:
 
     def wait_ready(self):
         for i in self.nodes:
-            wait_for(lambda: "is ready" in (self.dir / f"log{i}").read_text(), f"node {i + 1}")
-        wait_for(lambda: self.run("key", "describe", "alias/aws/kinesis").returncode == 0, "keys")
+            wait_for(f"node {i + 1}", 12, lambda: "is ready" in (self.dir / f"log{i}").read_text())
+        wait_for(
+            "keys", 12, lambda: self.run("key", "describe", "alias/aws/kinesis").returncode == 0
+        )
 
     def restart_leader(self):
         i = self.do("cluster status")["controller_leader"] - 1
@@ -233,9 +222,9 @@ NEEDS = {
 
 def check_protected(state, wanted):
     for thing, have in state.items():
-        check(have == wanted.get(thing), f"{thing} is {have}, not {wanted.get(thing)}")
+        check(f"{thing} is {have}, not {wanted.get(thing)}", have == wanted.get(thing))
         for need in NEEDS.get(thing, []):
-            check(need in state, f"{thing} exists without {need}")
+            check(f"{thing} exists without {need}", need in state)
 
 
 def read_frame(connection):
@@ -288,21 +277,21 @@ def restore_and_kill(c, replies):
 def test_uninterrupted(wanted):
     with Cluster() as c:
         done = c.restore()
-        check(done.returncode == 0, f"the restore fails: {done.stderr}")
+        check(f"the restore fails: {done.stderr}", done.returncode == 0)
         state = read_state(c)
         check_protected(state, wanted)
-        check(state.keys() == wanted.keys(), f"not restored: {wanted.keys() - state.keys()}")
+        check(f"not restored: {wanted.keys() - state.keys()}", state.keys() == wanted.keys())
 
         def takes_records(stream):
             return c.run("put", stream, "-", "--timeout", "10", stdin="x\n").returncode == 0
 
         for stream in ("disabled", "deleted", "dropped"):
-            check(not takes_records(stream), f"stream {stream} takes records without a usable key")
+            check(f"stream {stream} takes records without a usable key", not takes_records(stream))
         other = c.run("key", "import", "alias/dropped", "-", stdin="x" * 32)
-        check(other.returncode != 0, "a restored key accepts material that it never had")
+        check("a restored key accepts material that it never had", other.returncode != 0)
         c.run("key", "import", "alias/dropped", "-", stdin=MATERIAL)
         for stream in ("dropped", "moved", "own"):
-            check(takes_records(stream), f"stream {stream} takes no records")
+            check(f"stream {stream} takes no records", takes_records(stream))
         return state
 
 
@@ -320,11 +309,11 @@ def test_interrupted(wanted, uninterrupted, nodes, stride):
             sizes.add(len(state))
             if status >= 0 or (state.keys() == wanted.keys() and not c.unfinished()):
                 break
-        check(status <= 0, f"{nodes} nodes: the repeated restore fails")
+        check(f"{nodes} nodes: the repeated restore fails", status <= 0)
         if status == 0:
-            wait_for(lambda: not c.unfinished(), "the end of the restore")
-        check(len(sizes) >= 20 // stride, f"{nodes} nodes: only {len(sizes)} states were seen")
-        check(read_state(c) == uninterrupted, f"{nodes} nodes: the end state differs")
+            wait_for("the end of the restore", 12, lambda: not c.unfinished())
+        check(f"{nodes} nodes: only {len(sizes)} states were seen", len(sizes) >= 20 // stride)
+        check(f"{nodes} nodes: the end state differs", read_state(c) == uninterrupted)
         print(f"{nodes} nodes: {turn + 1} runs, {len(sizes)} states", flush=True)
 
 
@@ -334,14 +323,14 @@ def check_held_back(c, expected, unrelated):
     done = c.restore()
     report = json.loads(done.stdout or "{}").get("not_restored", [])
     names = sorted(item["name"] for item in report)
-    check(done.returncode == 1 and names == sorted(expected), f"{names} reported, not {expected}")
-    check(all(item["reason"] in done.stderr for item in report), "a reason is not on stderr")
+    check(f"{names} reported, not {expected}", done.returncode == 1 and names == sorted(expected))
+    check("a reason is not on stderr", all(item["reason"] in done.stderr for item in report))
     after = read_state(c)
     for thing in unrelated:
-        check(after[thing] == before[thing], f"the unrelated {thing} was changed")
+        check(f"the unrelated {thing} was changed", after[thing] == before[thing])
     for kind in ("delivery", "mapping"):
         for name in expected:
-            check((kind, name.removeprefix(kind + ":")) not in after, f"{name} runs")
+            check(f"{name} runs", (kind, name.removeprefix(kind + ":")) not in after)
 
 
 def test_unrelated_names(uninterrupted):
@@ -357,7 +346,7 @@ def test_unrelated_names(uninterrupted):
         check_held_back(
             c, ["deny", "moved", "bob", *of_ann], [("policy", "deny"), ("stream", "moved")]
         )
-        check(("user", "ann") not in read_state(c), "ann was restored with an unrelated policy")
+        check("ann was restored with an unrelated policy", ("user", "ann") not in read_state(c))
         if failures:
             return
         c.do("policy delete deny")
@@ -386,8 +375,8 @@ def test_unrelated_names(uninterrupted):
         c.do(f"function update echo --folder {WORK}/code")
         changed = read_state(c)
         done = c.restore()
-        check(done.returncode == 0, f"the last restore fails: {done.stderr}")
-        check(read_state(c) == {**uninterrupted, **changed}, "a later change was overwritten")
+        check(f"the last restore fails: {done.stderr}", done.returncode == 0)
+        check("a later change was overwritten", read_state(c) == {**uninterrupted, **changed})
 
 
 with tempfile.TemporaryDirectory() as work:
@@ -404,4 +393,4 @@ with tempfile.TemporaryDirectory() as work:
     test_interrupted(original, restored, nodes=1, stride=1)
     test_interrupted(original, restored, nodes=3, stride=3)
     test_unrelated_names(restored)
-sys.exit(1 if failures else 0)
+finish("cli_restore")

@@ -31,7 +31,7 @@ start() { # N: starts node N in a directory on the small disk
 }
 health() { curl -s -m 5 "http://127.0.0.1:4${1}71/health/ready"; }
 eventually() { # LABEL COMMAND...
-    if until_ok 20 "${@:2}" >/dev/null 2>&1; then ok; else fail "$1: $(tail -qn 2 "$work"/log-*)"; fi
+    until_ok 20 "${@:2}" >/dev/null 2>&1 && ok || fail "$1: $(tail -qn 2 "$work"/log-*)"
 }
 is_ready() { health "$1" | grep -q ^ready; }
 lives() { for n in 1 2 3; do kill -0 "${node[$n]}" 2>/dev/null || { fail "$1: node $n has ended: $(tail -n 2 "$work/log-$n")"; return; }; done; ok; }

@@ -11,6 +11,8 @@ import subprocess
 import sys
 from collections import defaultdict
 
+import checks
+
 MS = 1_000_000
 CREATED = 1_700_000_000
 
@@ -142,13 +144,9 @@ def spoil(lines, how, rng):
 
 def main():
     check, folder = sys.argv[1:3]
-    failures = 0
 
     def expect(what, got, wanted, text=''):
-        nonlocal failures
-        if got != wanted:
-            failures += 1
-            print(f'{what}: {got} instead of {wanted}\n{text}')
+        checks.check(what, got == wanted, f'{got} instead of {wanted}\n{text}')
 
     for path in sys.argv[3:]:
         with open(path, encoding='utf-8') as f:
@@ -177,9 +175,8 @@ def main():
             expect(f'faults {what}: exit status', run_check(check, folder, lines, 'announced')[0], 3)
         for wrong in ({'op': 'put', 'p': 1}, {'op': 'final', 'shard': 0, 'node': 1, 'trim': 0, 'recs': [['12', 1]]}, {'p': 1}):
             expect(f'{wrong}: exit status', run_check(check, folder, [wrong], 'wrong')[0], 2)
-    print('all as expected' if failures == 0 else f'{failures} differences')
-    return failures > 0
+    checks.finish('history_lines')
 
 
 if __name__ == '__main__':
-    sys.exit(main())
+    main()

@@ -2,6 +2,7 @@
 # sluice-check against a reader of histories that shares nothing with it (history_lines.py), on histories that are valid, spoiled, idle and malformed; and the page of one.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
+. "$root/tests/lib/checks.bash"
 build=${SLUICE_BUILD:-$root/build}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

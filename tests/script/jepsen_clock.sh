@@ -2,18 +2,19 @@
 # The preloaded library bends the clocks of a process as it is told, and its monotonic clock never goes back.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+. "$root/tests/lib/checks.bash"
 export SLUICE_BUILD=${SLUICE_BUILD:-$root/build}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-PYTHONPATH=$root/jepsen python3 - <<'PYTHON'
+PYTHONPATH=$root/jepsen:$PYTHONPATH python3 - <<'PYTHON'
 import os
 import subprocess
 import sys
 import time
+from checks import check, finish
 from harness.inject import Control
 
-failed = 0
 control = Control('control', '/nowhere')
 clock = control.clock
 # Answers each line with its two clocks; "watch" looks at the monotonic one for half a second and tells how often it went back.
@@ -49,27 +50,20 @@ def ahead():
 
 
 def expect(what, wall, mono, slack=0.1):
-    global failed
     seen = ahead()
-    if abs(seen[0] - wall) > slack or abs(seen[1] - mono) > slack:
-        print(f'FAILED {what}: the wall clock is {seen[0]:.3f} s ahead, not {wall}; the monotonic one {seen[1]:.3f} s, not {mono}')
-        failed = 1
+    check(what, abs(seen[0] - wall) <= slack and abs(seen[1] - mono) <= slack, f'the wall clock is {seen[0]:.3f} s ahead, not {wall}; the monotonic one {seen[1]:.3f} s, not {mono}')
 
 
 ask()  # it has started
 expect('at rest', 0, 0)
 clock.set(wall_s=-3600)
 expect('an hour back', -3600, 0)
-if clock.wall_told < 1 or clock.mono_told != 0:
-    print(f'FAILED: {clock.wall_told} wrong times of the wall clock and {clock.mono_told} of the monotonic one were counted')
-    failed = 1
+check('wrong times', clock.wall_told >= 1 and clock.mono_told == 0, f'{clock.wall_told} wrong times of the wall clock and {clock.mono_told} of the monotonic one were counted')
 clock.set(jump_s=100)
 expect('a jump', 0, 100)
 clock.set(strobe_s=50, every_s=0.05)
 seen = {round(ahead()[0], -1) for _ in range(40) if not time.sleep(0.01)}
-if seen != {0, 50}:
-    print(f'FAILED strobe: the wall clock was ahead by {seen}')
-    failed = 1
+check('strobe', seen == {0, 50}, f'the wall clock was ahead by {seen}')
 clock.set(drift_ppm=500000)
 since = clock.since_ns / 1e9
 time.sleep(0.6)
@@ -84,13 +78,11 @@ for i in range(200):
     clock.set(drift_ppm=(-50000, 50000)[i % 2])
     time.sleep(0.002)
 back = child.stdout.readline().strip()
-if back != '0':
-    print(f'FAILED: the monotonic clock went back {back} times')
-    failed = 1
+check('changing drift', back == '0', f'the monotonic clock went back {back} times')
 clock.advance(90000)
 clock.set()
 expect('a day later', 90000, clock.mono_ns / 1e9)
 child.stdin.close()
 child.wait()
-sys.exit(failed)
+finish('jepsen_clock')
 PYTHON

@@ -11,6 +11,8 @@ import subprocess
 import sys
 import time
 
+from checks import check, finish
+
 root = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(root / 'jepsen'))
 from harness import faults_network  # noqa: E402
@@ -21,13 +23,6 @@ CLONE_NEWNET = 0x40000000
 SO_RCVBUFFORCE = 33
 SO_TIMESTAMPNS = 35
 libc = ctypes.CDLL(None, use_errno=True)
-failed = 0
-
-
-def check(what, fine, seen):
-    global failed
-    failed += not fine
-    print(f'{"ok    " if fine else "FAILED"} {what}: {seen}')
 
 
 def ip(*words):
@@ -248,4 +243,4 @@ rules(cluster)
 damage(cluster)
 cuts(cluster)
 cluster.switch.close()
-sys.exit(failed > 0)
+finish('jepsen_switch')

@@ -2,6 +2,7 @@
 # Every cut and every rule of the fault harness's switch does what it says, measured with sockets between network namespaces. Needs root.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+. "$root/tests/lib/checks.bash"
 export SLUICE_BUILD=${SLUICE_BUILD:-$root/build}
 skip() { echo "$1"; exit 77; }
 [ "$(id -u)" = 0 ] || skip 'needs root, for network namespaces'

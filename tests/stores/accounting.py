@@ -11,7 +11,6 @@ import random
 import socket
 import subprocess
 import sys
-import time
 
 import pyarrow.parquet
 from accounting_checks import (
@@ -24,6 +23,7 @@ from accounting_checks import (
 )
 from accounting_records import Generator, parse
 from accounting_server import Server
+from checks import until
 
 BUILD, WORK, CLUSTER = map(pathlib.Path, sys.argv[1:4])
 HERE = pathlib.Path(__file__).parent
@@ -57,12 +57,6 @@ def start_worker():
     endpoints = os.environ["SLUICE_ENDPOINTS"]
     files = ("--file-directory", WORK / "files") if "files" in NAMES else ()
     return start(BUILD / "sluice-worker", "--endpoints", endpoints, "--metrics", "", *files)
-
-
-def wait_until(condition, seconds):
-    deadline = time.monotonic() + seconds
-    while not condition() and time.monotonic() < deadline:
-        time.sleep(0.5)
 
 
 # ---- the destinations ----
@@ -178,7 +172,7 @@ def wait_for_deliveries(generator):
         total = len(generator.records)
         return all((s["records_in"] or 0) >= total for s in statuses().values())
 
-    wait_until(finished, 60)
+    until(12, finished, pause_s=0.5)
 
 
 def dead_letters():
@@ -231,7 +225,7 @@ def main():
     worker = start_worker()
     server.responding.clear()
     put()
-    wait_until(lambda: server.withheld >= sum("postgres" not in name for name in NAMES), 30)
+    until(6, lambda: server.withheld >= sum("postgres" not in name for name in NAMES), pause_s=0.5)
     worker.kill()
     server.responding.set()
     start_worker()
@@ -241,7 +235,7 @@ def main():
     run(HERE / "../../deploy/cluster", "kill", node, "--dir", CLUSTER)
     put()
     wait_for_deliveries(generator)
-    wait_until(lambda: all(s["records_behind"] == 0 for s in statuses().values()), 20)
+    until(4, lambda: all(s["records_behind"] == 0 for s in statuses().values()), pause_s=0.5)
 
     final, letters = statuses(), dead_letters()
     failures = {}  # one example for each delivery and kind of record

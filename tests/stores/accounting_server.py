@@ -7,18 +7,16 @@ test kills a worker between a write and its checkpoint.
 import base64
 import collections
 import hashlib
-import http.server
 import json
 import threading
 import urllib.parse
 
+import mock_http
 
-class Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
 
+class Server(mock_http.Server):
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        super().__init__(Handler)
         self.objects = {}  # by "/BUCKET/KEY"
         self.requests = {}  # the records of each Firehose request, by its id
         self.bodies = []  # of the webhook
@@ -27,36 +25,18 @@ class Server(http.server.ThreadingHTTPServer):
         self.responding = threading.Event()
         self.responding.set()
         self.withheld = 0
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, request, client_address):
-        pass  # workers are killed during requests
+        self.start()
 
     def objects_in(self, prefix):
         return [data for key, data in list(self.objects.items()) if key.startswith(prefix)]
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def respond(self, status, body=b"", **headers):
+class Handler(mock_http.Handler):
+    def respond(self, status, body=b"", headers=None):
         if self.command in ("PUT", "POST") and not self.server.responding.is_set():
             self.server.withheld += 1
             self.server.responding.wait()
-        if isinstance(body, dict):
-            body, headers = json.dumps(body).encode(), {"Content-Type": "application/json"}
-        self.send_response(status)
-        for name, value in (headers | {"Content-Length": len(body)}).items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    def read_body(self):
-        size = int(self.headers["Content-Length"])
-        body = self.rfile.read(size)
-        if len(body) < size:
-            raise ConnectionError
-        return body
+        super().respond(status, body, headers)
 
     def do_HEAD(self):
         self.respond(200)
@@ -68,15 +48,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.respond(*((404, {}) if data is None else (200, data)))
 
     def do_PUT(self):
-        body = self.server.objects[urllib.parse.unquote(self.path)] = self.read_body()
-        self.respond(200, ETag=f'"{hashlib.md5(body).hexdigest()}"')
+        body = self.server.objects[urllib.parse.unquote(self.path)] = self.body
+        self.respond(200, headers={"ETag": f'"{hashlib.md5(body).hexdigest()}"'})
 
     def do_DELETE(self):
         self.server.objects.pop(urllib.parse.unquote(self.path), None)
         self.respond(204)
 
     def do_POST(self):
-        body = self.read_body()
+        body = self.body
         if self.path == "/webhook":
             self.server.bodies.append(body)
             self.respond(204)
@@ -121,6 +101,3 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return {"status": 409, "error": reason}
         index[names["_id"]] = document
         return {"status": 200 if exists else 201, "result": "updated" if exists else "created"}
-
-    def log_message(self, *args):
-        pass

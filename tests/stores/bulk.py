@@ -9,9 +9,10 @@ A document with "item" gets that as its result, and one with "response" makes th
 """
 
 import base64
-import http.server
 import json
 import sys
+
+import mock_http
 
 documents: dict[str, dict[str, object]] = {}
 seen: dict[str, int] = {}
@@ -37,17 +38,11 @@ def check_index(name: str, action: str) -> dict[str, object] | None:
     return None
 
 
-class Store(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+class Store(mock_http.Handler):
     disable_nagle_algorithm = True
 
     def answer(self, status: int, value: object, end: int | None = None) -> None:
-        body = json.dumps(value).encode()[:end]
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+        self.respond(status, json.dumps(value)[:end], {"Content-Type": "application/json"})
 
     def has_password(self) -> bool:
         expected = "Basic " + base64.b64encode(b"me:open sesame").decode()
@@ -66,7 +61,7 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.answer(200, documents)
 
     def do_PUT(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.body)
         name = self.path.split("/")[1]
         if name == "_index_template":
             data_streams.update(body["index_patterns"])
@@ -117,7 +112,7 @@ class Store(http.server.BaseHTTPRequestHandler):
         return {kind: {"status": 201}}
 
     def do_POST(self) -> None:
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.body
         if self.path.endswith(("/_close", "/_open")):
             closed = json.dumps(self.path.endswith("/_close"))
             settings[self.path.split("/")[1]]["index.verified_before_close"] = closed
@@ -157,8 +152,5 @@ class Store(http.server.BaseHTTPRequestHandler):
                 items.pop()
             self.answer(200, {"items": items}, -2 if "cut" in faults else None)
 
-    def log_message(self, format: str, *args: object) -> None:
-        pass
 
-
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Store).serve_forever()
+mock_http.Server(Store, sys.argv[1]).serve_forever()

@@ -8,7 +8,8 @@ import random
 import struct
 import subprocess
 import sys
-import time
+
+from checks import until_equal
 
 BUILD, WORK = map(pathlib.Path, sys.argv[1:3])
 POSTGRES = os.environ["STORE_POSTGRES"]
@@ -49,13 +50,10 @@ def restart_worker(i):
     processes.callback(workers[i].kill)
 
 
-def wait_for(get, expected):
-    deadline = time.monotonic() + 150
-    while (found := get()) != expected:
-        if time.monotonic() > deadline:
-            print(sluice("delivery", "list"), sluice("query", "list"))
-            raise AssertionError(f"{found} instead of {expected}")
-        time.sleep(0.3)
+def await_value(get, expected):
+    if (found := until_equal(30, get, expected)) != expected:
+        print(sluice("delivery", "list"), sluice("query", "list"))
+        raise AssertionError(f"{found} instead of {expected}")
 
 
 def create_delivery(table, options):
@@ -84,17 +82,17 @@ def test_changes():
             create_delivery("changed", "--from changes --key-column k")
             create_delivery("plain", "--from changes")
         elif step == 3:
-            wait_for(lambda: sql("SELECT count(*) > 0 FROM changed"), ["t"])
+            await_value(lambda: sql("SELECT count(*) > 0 FROM changed"), ["t"])
             restart_worker(0)
         sluice("stream", "update", "changes", "--shards", str([2, 4, 2, 1, 2][step]))
     sluice("put", "changes", "--delete", input=b"k1\n")
     latest["k1"] = None
-    wait_for(lambda: get_counts("changed"), (n_upserts + n_deletes + 1, 0))
+    await_value(lambda: get_counts("changed"), (n_upserts + n_deletes + 1, 0))
     expected = sorted(f"{k}|{n}" for k, n in latest.items() if n is not None)
     assert sorted(sql("SELECT * FROM changed")) == expected
 
     # A delivery that cannot apply the delete records keeps them, with their keys.
-    wait_for(lambda: get_counts("plain"), (n_upserts, n_deletes + 1))
+    await_value(lambda: get_counts("plain"), (n_upserts, n_deletes + 1))
     sluice("dead-letter", "replay", "dead", "--job", "delivery:plain", "--to", "replayed")
     replayed = [json.loads(line) for line in sluice("-o", "json", "get", "replayed").splitlines()]
     assert len(replayed) == n_deletes + 1
@@ -183,14 +181,14 @@ def test_queries():
         target = table if "--from" in options else f"delivery.{table}"
         statement = f"INSERT INTO {target} {query}"
         sluice("query", "create", table, statement, "--start", "oldest", "--partitions", "2")
-    wait_for(find_differences, [])
+    await_value(find_differences, [])
     for step in range(4):
         add_bids(100)
         sluice("stream", "update", ["top", "bids"][step % 2], "--shards", str([4, 4, 2, 2][step]))
         add_bids(100)
         restart_worker(step % 2)
         if step % 2 == 1:
-            wait_for(find_differences, [])
+            await_value(find_differences, [])
     assert all(get_counts(table)[1] == 0 for table in TABLES)
     results = [json.loads(line) for line in sluice("-o", "json", "get", "top").splitlines()]
     assert any(r["data"] == "" for r in results), "the query has deleted nothing"

@@ -12,17 +12,16 @@ started_pids+=($!)
 # A function that appends each event to the file of its path, and transforms nothing.
 port=$(free_port)
 /usr/bin/python3 - "$port" "$work" >"$work/function.log" 2>&1 <<'END' &
-import http.server, json, sys
-class Function(http.server.BaseHTTPRequestHandler):
+import json, mock_http, sys
+class Function(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
     def do_POST(self):
-        event = self.rfile.read(int(self.headers["Content-Length"]))
+        event = self.body
         with open(sys.argv[2] + self.path + ".events", "ab") as events:
             events.write(event + b"\n")
         records = [r | {"result": "Ok"} for r in json.loads(event).get("records", [])]
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(json.dumps({"records": records}).encode())
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Function).serve_forever()
+        self.respond(200, json.dumps({"records": records}), {"Content-Length": None})
+mock_http.Server(Function, sys.argv[1]).serve_forever()
 END
 started_pids+=($!)
 

@@ -15,12 +15,12 @@ port, the server uses TLS.
 
 import base64
 import gzip
-import http.server
 import json
-import ssl
 import sys
 import time
 import uuid
+
+import mock_http
 
 taken: dict[str, list[str]] = {}  # records by requestId
 headers: dict[str, str] = {}
@@ -28,23 +28,15 @@ busy: set[str] = set()
 wrong: list[str] = []
 
 
-class Endpoint(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
+class Endpoint(mock_http.Handler):
     def answer(self, status: int, body: bytes, more: dict[str, str] | None = None) -> None:
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        for name, value in (more or {}).items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
+        self.respond(status, body, {"Content-Type": "application/json", **(more or {})})
 
     def do_GET(self) -> None:
         self.answer(200, json.dumps({"taken": taken, "headers": headers, "wrong": wrong}).encode())
 
     def do_POST(self) -> None:
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.body
         size = len(body)
         if self.headers["Content-Encoding"] == "gzip":
             body = gzip.decompress(body)
@@ -95,13 +87,6 @@ class Endpoint(http.server.BaseHTTPRequestHandler):
             ]
             self.answer(200, answer)
 
-    def log_message(self, format: str, *args: object) -> None:
-        pass
 
-
-server = http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Endpoint)
-if len(sys.argv) > 2:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(sys.argv[2], sys.argv[3])
-    server.socket = context.wrap_socket(server.socket, server_side=True)
-server.serve_forever()
+wrap = mock_http.tls(*sys.argv[2:]) if len(sys.argv) > 2 else None
+mock_http.Server(Endpoint, sys.argv[1], wrap=wrap).serve_forever()

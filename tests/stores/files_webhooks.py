@@ -9,15 +9,16 @@ import collections
 import contextlib
 import gzip
 import hmac
-import http.server
 import json
 import os
 import socket
 import subprocess
 import sys
-import threading
 import time
 from pathlib import Path
+
+import mock_http
+from checks import wait_for
 
 BUILD, WORK = Path(sys.argv[1]), Path(sys.argv[2])
 ROOT = WORK / "files"
@@ -62,19 +63,9 @@ SPECIAL = dict.fromkeys(("single", "lines", "firehose", "outage"), fail_on_bad)
 SPECIAL |= {"limited": limit_rate, "verbose": respond_at_length}
 
 
-class Server(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def respond(self, status, body="", headers=()):
-        self.send_response(status)
-        for header in (*headers, ("Content-Length", len(body))):
-            self.send_header(*header)
-        self.end_headers()
-        if body and self.command != "HEAD":
-            self.wfile.write(body.encode())
-
+class Server(mock_http.Handler):
     def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.body
         body = gzip.decompress(body) if self.headers["Content-Encoding"] == "gzip" else body
         name = self.path.split("/")[1]
         failures = {"busy": [429], "flaky": [401, 404, 302, 500]}.get(name, [])
@@ -85,7 +76,7 @@ class Server(http.server.BaseHTTPRequestHandler):
             return
         requests[name].append(Request(self.headers, body, status, time.monotonic()))
         text = f"Cannot POST {self.path} as {self.headers['Authorization']}"
-        headers = [("Retry-After", "2")] * (status == 429) + [("Location", "/elsewhere")]
+        headers = {"Retry-After": 2 if status == 429 else None, "Location": "/elsewhere"}
         self.respond(status, text * (status != 204), headers)
 
     def do_OPTIONS(self):
@@ -99,13 +90,9 @@ class Server(http.server.BaseHTTPRequestHandler):
 
     do_HEAD = do_GET
 
-    def log_message(self, *_):
-        pass
 
-
-server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Server)
-threading.Thread(target=server.serve_forever, daemon=True).start()
-URL = f"http://127.0.0.1:{server.server_port}"
+server = mock_http.Server(Server).start()
+URL = server.url
 
 
 def sluice(*words, status=0, secret="", data=b""):
@@ -118,12 +105,8 @@ def sluice(*words, status=0, secret="", data=b""):
     return output
 
 
-def until(condition):
-    deadline = time.monotonic() + 120
-    while not (result := condition()):
-        assert time.monotonic() < deadline, (WORK / "worker.log").read_text()[-3000:]
-        time.sleep(0.2)
-    return result
+def worker_log():
+    return (WORK / "worker.log").read_text()[-3000:]
 
 
 def deliver(name, records, *options):
@@ -165,7 +148,7 @@ def files_are_partitioned_and_stay_inside():
     to = ("--to", "files:parts/!{partitionKeyFromQuery:v}/", "--partition", "v=.v")
     deliver("parts", records, *to, "--format", "lines", "--gzip", "--error-prefix", "bad/")
     yield
-    until(lambda: files("bad"))
+    wait_for(worker_log, 24, lambda: files("bad"))
     written = {p.parent.name: gzip.decompress(p.read_bytes()).splitlines() for p in files("parts")}
     assert written == {"a": [records[0], records[4]], "..%2F" * 4 + "outside": [records[1]]}
     lines = [line for p in files("bad") for line in gzip.decompress(p.read_bytes()).splitlines()]
@@ -183,9 +166,9 @@ def a_full_disk_is_retried():
     output = deliver("full", [b"kept"], "--to", "files:small/", "--retry", "1s")
     assert "warning: destination" in output and "No space left" in output, output
     yield
-    until(lambda: "No space left" in sluice("delivery", "describe", "full"))
+    wait_for(worker_log, 24, lambda: "No space left" in sluice("delivery", "describe", "full"))
     (disk / ".filler").unlink()
-    assert [p.read_bytes() for p in until(lambda: files("small"))] == [b"kept"]
+    assert [p.read_bytes() for p in wait_for(worker_log, 24, lambda: files("small"))] == [b"kept"]
 
 
 def records_are_posted_unchanged_and_signed():
@@ -193,7 +176,7 @@ def records_are_posted_unchanged_and_signed():
     secret = "whsec_" + base64.b64encode(key).decode()
     webhook("signed", records, "--gzip", connection=("--auth", "signature"), secret=secret)
     yield
-    until(lambda: len(accepted("signed")) == 3)
+    wait_for(worker_log, 24, lambda: len(accepted("signed")) == 3)
     assert [r.body for r in accepted("signed")] == records
     types = [r.headers["Content-Type"].split(";")[0] for r in accepted("signed")]
     assert types == ["application/json", "application/octet-stream", "text/plain"]
@@ -214,7 +197,7 @@ def bad_records_are_refused_alone():
     options = ("--body", "json-array", "--request-records", "16", "--backup", "files:refused/")
     webhook("array", records, *options, secret="bearer-token")
     yield
-    until(lambda: failed_records("refused") == sorted(bad))
+    wait_for(worker_log, 24, lambda: failed_records("refused") == sorted(bad))
     assert [d["n"] for r in accepted("array") for d in json.loads(r.body)] == list(range(40))
     assert {r.headers["Authorization"] for r in requests["array"]} == {"Bearer bearer-token"}
     reasons = str(error_lines("refused"))
@@ -228,7 +211,7 @@ def retries_keep_their_key_and_wait():
     webhook("busy", records, *options, "--backup", "files:busy/", **auth)
     webhook("flaky", [b"one"], connection=("--user", "me"), secret="pw")
     yield
-    until(lambda: len(accepted("busy")) == 3 and accepted("flaky"))
+    wait_for(worker_log, 24, lambda: len(accepted("busy")) == 3 and accepted("flaky"))
     first, second = requests["busy"][:2]
     assert second.time - first.time >= 2 and first.body == second.body
     assert first.headers["Idempotency-Key"] == second.headers["Idempotency-Key"]
@@ -251,7 +234,7 @@ def one_record_does_not_fail_the_others():
     deliver("firehose", records, *to, "--retry", "1s", "--backup", "files:firehose/")
     yield
     for name in "single", "lines", "firehose":
-        lines = until(lambda name=name: error_lines(name))
+        lines = wait_for(worker_log, 24, lambda name=name: error_lines(name))
         assert failed_records(name) == bad, name
         assert ["500" in line["errorMessage"] for line in lines] == [True, True, False]
         received = b"".join(r.body for r in requests[name] if r.status == 200)
@@ -265,7 +248,7 @@ def one_record_does_not_fail_the_others():
 def an_outage_costs_few_requests():
     webhook("outage", [b"bad"] * 500, "--retry", "1s", "--backup", "files:outage/")
     yield
-    until(lambda: len(error_lines("outage")) == 500)
+    wait_for(worker_log, 24, lambda: len(error_lines("outage")) == 500)
     lines = error_lines("outage")
     assert sum(line["attemptsMade"] for line in lines) == len(requests["outage"]) < 100
     for line in lines:
@@ -276,7 +259,7 @@ def progress_restarts_the_retry_time():
     records = [b"%d" % n for n in range(5)]
     webhook("limited", records, "--retry", "1s", "--backup", "files:limited/")
     yield
-    until(lambda: len(accepted("limited")) == 5 or files("limited"))
+    wait_for(worker_log, 24, lambda: len(accepted("limited")) == 5 or files("limited"))
     assert [r.body for r in accepted("limited")] == records
 
 
@@ -284,7 +267,7 @@ def the_status_decides_whatever_the_body():
     records = [b"large", b"cut", b"refused"]
     webhook("verbose", records, "--retry", "1s", "--backup", "files:verbose/")
     yield
-    assert until(lambda: failed_records("verbose")) == [b"refused"]
+    assert wait_for(worker_log, 24, lambda: failed_records("verbose")) == [b"refused"]
     assert [r.body for r in requests["verbose"]] == records
 
 
@@ -339,7 +322,11 @@ def main():
     with open(WORK / "worker.log", "w") as log:
         worker = subprocess.Popen([*command, "--file-directory", ROOT], stdout=log, stderr=log)
     try:
-        until(lambda: "test passed" in sluice("connection", "test", "disk", status=None))
+        wait_for(
+            worker_log,
+            24,
+            lambda: "test passed" in sluice("connection", "test", "disk", status=None),
+        )
         cases = [
             retries_keep_their_key_and_wait(),
             one_record_does_not_fail_the_others(),

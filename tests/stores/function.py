@@ -4,9 +4,10 @@ Every third call fails as a whole.
 """
 
 import base64
-import http.server
 import json
 import sys
+
+import mock_http
 
 calls = 0
 
@@ -23,20 +24,18 @@ def answer(record: dict[str, str]) -> dict[str, object]:
     }
 
 
-class Function(http.server.BaseHTTPRequestHandler):
+class Function(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
+
     def do_GET(self) -> None:
-        self.send_response(200)
-        self.end_headers()
+        self.respond(200, headers={"Content-Length": None})
 
     def do_POST(self) -> None:
         global calls
         calls += 1
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.body)
         data = json.dumps({"records": [answer(r) for r in body["records"]]}).encode()
-        self.send_response(500 if calls % 3 == 1 else 200)
-        self.send_header("Content-Length", str(len(data)))
-        self.end_headers()
-        self.wfile.write(data)
+        self.respond(500 if calls % 3 == 1 else 200, data)
 
 
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Function).serve_forever()
+mock_http.Server(Function, sys.argv[1]).serve_forever()

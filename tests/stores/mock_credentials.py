@@ -5,11 +5,12 @@ The Nth key of a case has the ID "ASIA-CASE-N", and the secret and token that mo
 """
 
 import collections
-import http.server
 import json
 import sys
 import time
 from urllib.parse import parse_qsl
+
+import mock_http
 
 ROLES = "latest/meta-data/iam/security-credentials/"
 LIFETIMES = {"brief": 3, "outage": 3, "expired": -60}
@@ -28,9 +29,11 @@ def create_key(case: str) -> dict[str, str]:
     }
 
 
-class Services(http.server.BaseHTTPRequestHandler):
+class Services(mock_http.Handler):
+    protocol_version = "HTTP/1.0"
+
     def assume_role(self, case: str) -> tuple[int, str]:
-        form = dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
+        form = dict(parse_qsl(self.body.decode()))
         if form != {
             "Action": "AssumeRoleWithWebIdentity",
             "Version": "2011-06-15",
@@ -77,16 +80,9 @@ class Services(http.server.BaseHTTPRequestHandler):
         return 200, json.dumps(create_key(case))
 
     def serve(self) -> None:
-        status, body = self.route()
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body.encode())
+        self.respond(*self.route())
 
     do_GET = do_PUT = do_POST = serve
 
-    def log_message(self, *_: object) -> None:
-        pass
 
-
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Services).serve_forever()
+mock_http.Server(Services, sys.argv[1]).serve_forever()

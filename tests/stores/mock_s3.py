@@ -11,11 +11,9 @@ and its key, the store requires TLS. It reads that file for each connection.
 import base64
 import hashlib
 import hmac
-import http.server
 import os
 import re
 import socket
-import ssl
 import sys
 import threading
 import time
@@ -23,28 +21,24 @@ from pathlib import Path
 from urllib.parse import parse_qsl, quote, unquote
 from xml.etree import ElementTree
 
+import mock_http
+
 AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
 TLS_HANDSHAKE = b"\x16"
 objects: dict[tuple[str, str], bytes] = {}
 lock = threading.Lock()
 
 
-class Store(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+class Store(mock_http.Handler):
     disable_nagle_algorithm = True
 
-    def respond(
+    def reply(
         self, body: bytes = b"", status: int = 200, headers: dict[str, str] | None = None
     ) -> None:
-        self.send_response(status)
-        for name, value in {"ETag": '"e"', "Content-Length": len(body), **(headers or {})}.items():
-            self.send_header(name, str(value))
-        self.end_headers()
-        if self.command != "HEAD":
-            self.wfile.write(body)
+        self.respond(status, body, {"ETag": '"e"', **(headers or {})})
 
     def fail(self, status: int, code: str) -> None:
-        self.respond(f"<Error><Code>{code}</Code><Message>mock</Message></Error>".encode(), status)
+        self.reply(f"<Error><Code>{code}</Code><Message>mock</Message></Error>".encode(), status)
 
     def authenticate(self, path: str, query: str) -> str | None:
         """Returns the access key ID, or None if the signature or the session token is wrong."""
@@ -79,9 +73,9 @@ class Store(http.server.BaseHTTPRequestHandler):
         elif self.fault == "missing":
             self.fail(404, "NoSuchBucket")
         elif self.fault == "no-store":
-            self.respond(b"<html>Not found</html>", 404)
+            self.reply(b"<html>Not found</html>", 404)
         elif self.fault == "portal":
-            self.respond(b"<html>Please log in</html>")
+            self.reply(b"<html>Please log in</html>")
         elif self.fault == "conflicts":
             self.fail(409, "ConditionalRequestConflict")
         elif self.fault == "revokes" and key_id.endswith("-1"):
@@ -96,7 +90,7 @@ class Store(http.server.BaseHTTPRequestHandler):
             return self.fail(412, "PreconditionFailed")
         if self.fault != "forgets":
             objects[self.bucket, key] = self.body
-        self.respond()
+        self.reply()
 
     def get_object(self, key: str) -> None:
         data = objects.get((self.bucket, key))
@@ -106,7 +100,7 @@ class Store(http.server.BaseHTTPRequestHandler):
             data = data.replace(b"\x01", b"\x02")
         match = re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", ""))
         if match is None or self.fault == "ignores-range":
-            return self.respond(data)
+            return self.reply(data)
         first, end = int(match[1]), min(int(match[2]) + 1, len(data))
         if first >= len(data):
             return self.fail(416, "InvalidRange")
@@ -117,7 +111,7 @@ class Store(http.server.BaseHTTPRequestHandler):
         if self.fault == "cuts":
             headers["Content-Length"] = str(end - first)
             self.close_connection, end = True, end - 1
-        self.respond(data[first:end], 206, headers)
+        self.reply(data[first:end], 206, headers)
 
     def list_objects(self, query: dict[str, str]) -> None:
         start = "" if self.fault == "ignores-start" else query.get("start-after", "")
@@ -131,7 +125,7 @@ class Store(http.server.BaseHTTPRequestHandler):
         if token and token[0] not in "*!":  # S3 returns empty pages while it skips delete markers
             xml += "<IsTruncated>true</IsTruncated>"
             xml += f"<NextContinuationToken>*{token}</NextContinuationToken>"
-            return self.respond(f"{xml}</ListBucketResult>".encode())
+            return self.reply(f"{xml}</ListBucketResult>".encode())
         for key in page[::-1] if self.fault == "reverses" else page:
             size = len(objects[self.bucket, key])
             xml += f"<Contents><Key>{quote(key)}</Key><Size>{size}</Size></Contents>"
@@ -139,7 +133,7 @@ class Store(http.server.BaseHTTPRequestHandler):
             token = "!" if self.fault in ("repeats", "endless") else quote(page[-1])
             xml += "<IsTruncated>true</IsTruncated>"
             xml += f"<NextContinuationToken>{token}</NextContinuationToken>"
-        self.respond(f"{xml}</ListBucketResult>".encode())
+        self.reply(f"{xml}</ListBucketResult>".encode())
 
     def delete_objects(self) -> None:
         if self.fault == "no-bulk":
@@ -152,10 +146,9 @@ class Store(http.server.BaseHTTPRequestHandler):
             error = f"<Error><Key>{keys.pop()}</Key><Code>AccessDenied</Code></Error>"
         for key in keys:
             objects.pop((self.bucket, key), None)
-        self.respond(f"<DeleteResult>{error}</DeleteResult>".encode())
+        self.reply(f"<DeleteResult>{error}</DeleteResult>".encode())
 
     def serve(self) -> None:
-        self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         path, _, query = self.path.partition("?")
         host = self.headers["Host"].partition(":")[0]
         if host.endswith(".localhost"):
@@ -182,18 +175,15 @@ class Store(http.server.BaseHTTPRequestHandler):
                 self.delete_objects()
             elif self.command == "DELETE":
                 objects.pop((self.bucket, key), None)
-                self.respond(status=204)
+                self.reply(status=204)
             elif key:
                 self.get_object(key)
             elif self.bucket:
                 self.list_objects(dict(parse_qsl(query)))
             else:
-                self.respond(b"<ListAllMyBucketsResult></ListAllMyBucketsResult>")
+                self.reply(b"<ListAllMyBucketsResult></ListAllMyBucketsResult>")
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 def read_fault() -> str:
@@ -205,23 +195,16 @@ def sort_query(query: str) -> str:
     return "&".join(f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in pairs)
 
 
-class Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
-
-    def finish_request(self, request, client_address):
-        if "MOCK_S3_TLS" not in os.environ:
-            super().finish_request(request, client_address)
-        elif request.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(os.environ["MOCK_S3_TLS"])
-            with context.wrap_socket(request, server_side=True) as secured:
-                super().finish_request(secured, client_address)
-        else:
-            request.sendall(b"HTTP/1.0 400 Bad Request\r\n\r\nThis is an HTTPS server.\n")
-            request.shutdown(socket.SHUT_WR)
-            while request.recv(65536):
-                pass
+def require_tls(plain: socket.socket) -> socket.socket:
+    if plain.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
+        return mock_http.tls(os.environ["MOCK_S3_TLS"])(plain)
+    plain.sendall(b"HTTP/1.0 400 Bad Request\r\n\r\nThis is an HTTPS server.\n")
+    plain.shutdown(socket.SHUT_WR)
+    while plain.recv(65536):
+        pass
+    raise ConnectionError("the client does not use TLS")
 
 
 address = sys.argv[3] if len(sys.argv) > 3 else "127.0.0.1"
-Server((address, int(sys.argv[1])), Store).serve_forever()
+wrap = require_tls if "MOCK_S3_TLS" in os.environ else None
+mock_http.Server(Store, sys.argv[1], address, wrap).serve_forever()

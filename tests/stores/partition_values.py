@@ -27,7 +27,7 @@ CONTROL = ["a\nb"]  # fails as a query result, but is escaped as a function resu
 FAILING = ["", "x" * 300, "x" * 600, "/" * 200]
 
 
-def check(delivery, log):
+def check_objects(delivery, log):
     written, failed = {}, []
     for request in map(json.loads, open(log)):
         path, lines = request["path"], request["body"].splitlines()
@@ -51,4 +51,4 @@ if sys.argv[1] == "records":
     for v in UNSAFE + CONTROL + FAILING + ORDINARY:
         print(json.dumps({"v": v}))
 else:
-    check(*sys.argv[2:])
+    check_objects(*sys.argv[2:])

@@ -6,8 +6,9 @@ right Content-MD5, as in an older store with Object Lock. The bucket "crc" requi
 
 import base64
 import hashlib
-import http.server
 import sys
+
+import mock_http
 
 DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
 RESULT = "<CompleteMultipartUploadResult><ETag>e-2</ETag></CompleteMultipartUploadResult>"
@@ -27,56 +28,46 @@ LISTINGS = {
 sizes = {}
 
 
-class Store(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def respond(self, body="", status=200, etag=True, length=None):
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body) if length is None else length))
-        if etag:
-            self.send_header("ETag", '"e"')
-        self.end_headers()
-        if self.command != "HEAD":
-            self.wfile.write(body.encode())
+class Store(mock_http.Handler):
+    def reply(self, body="", status=200, etag=True, length=None):
+        headers = {"Content-Length": len(body) if length is None else length}
+        self.respond(status, body, headers | {"ETag": '"e"' if etag else None})
 
     def serve(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = self.body
         bucket = self.path.split("?")[0].split("/")[1]
         checksum = base64.b64encode(hashlib.md5(body).digest()).decode()
         if bucket == "page":
-            self.respond(PAGE, etag=self.command != "GET")
+            self.reply(PAGE, etag=self.command != "GET")
         elif bucket == "anything":
-            self.respond(etag=False)
+            self.reply(etag=False)
         elif bucket == "signed":
             signed = self.headers["X-Amz-Content-Sha256"] == hashlib.sha256(body).hexdigest()
-            self.respond(status=200 if signed else 403)
+            self.reply(status=200 if signed else 403)
         elif bucket == "crc":
             # The check value of CRC-32C, which the test's body "123456789" has.
             expected = base64.b64encode(bytes.fromhex("e3069283")).decode()
-            self.respond(status=200 if self.headers["X-Amz-Checksum-Crc32c"] == expected else 403)
+            self.reply(status=200 if self.headers["X-Amz-Checksum-Crc32c"] == expected else 403)
         elif self.command == "PUT" and self.headers["Content-MD5"] != checksum:
-            self.respond("<Error><Code>InvalidRequest</Code></Error>", 400)
+            self.reply("<Error><Code>InvalidRequest</Code></Error>", 400)
         elif self.command == "PUT":
             sizes[self.path] = len(body)
-            self.respond(COMPLETIONS["error"] * (len(body) == 1), etag=bucket != "untagged")
+            self.reply(COMPLETIONS["error"] * (len(body) == 1), etag=bucket != "untagged")
         elif self.command == "HEAD":
-            self.respond(length=sizes.get(self.path, 0))
+            self.reply(length=sizes.get(self.path, 0))
         elif self.command == "GET":
-            self.respond(LISTINGS[bucket])
+            self.reply(LISTINGS[bucket])
         elif self.command == "DELETE":
-            self.respond(status=204)
+            self.reply(status=204)
         elif "uploads=" in self.path:
-            self.respond(
+            self.reply(
                 "<InitiateMultipartUploadResult><UploadId>u</UploadId>"
                 "</InitiateMultipartUploadResult>"
             )
         else:
-            self.respond(COMPLETIONS[bucket])
+            self.reply(COMPLETIONS[bucket])
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
 
-    def log_message(self, *_):
-        pass
 
-
-http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Store).serve_forever()
+mock_http.Server(Store, sys.argv[1]).serve_forever()

@@ -10,9 +10,13 @@ from pathlib import Path
 
 import boto3
 import sql_windows_cases as cases
+from checks import equal, finish, until_equal
 
 kinesis = boto3.client("kinesis", endpoint_url=os.environ["KINESIS_ENDPOINT"])
-failures = []
+
+
+def await_equal(what, get, expected):
+    equal(what, until_equal(24, get, expected), expected)
 
 
 def run(*arguments):
@@ -25,19 +29,6 @@ def sluice(*arguments):
     done = run(*arguments)
     assert done.returncode == 0, (arguments, done.stderr)
     return done.stdout
-
-
-def expect(what, actual, expected):
-    if actual != expected:
-        failures.append(what)
-        print(f"FAIL: {what}\n  expected {expected}\n  actual   {actual}")
-
-
-def wait_for(what, get, expected):
-    deadline = time.monotonic() + 120
-    while (actual := get()) != expected and time.monotonic() < deadline:
-        time.sleep(0.1)
-    expect(what, actual, expected)
 
 
 def parse_rows(text):
@@ -99,24 +90,24 @@ def check_shell():
     everything = cases.WINDOWS + cases.LOOKUPS + cases.SHELL
     script = "".join(f"{sql};\nSELECT 'end' AS marker;\n" for sql, _ in everything)
     done = run("sql", "--format", "json", script)
-    expect("no errors and no warnings", done.stderr, "")
+    equal("no errors and no warnings", done.stderr, "")
     results = done.stdout.split('{"marker":"end"}\n')[:-1]
-    expect("all statements ran", len(results), len(everything))
+    equal("all statements ran", len(results), len(everything))
     for (sql, expected), result in zip(everything, results, strict=False):
         arrange = list if (sql, expected) in cases.WINDOWS else sorted
-        expect(sql, arrange(parse_rows(result)), arrange(expected.split()))
+        equal(sql, arrange(parse_rows(result)), arrange(expected.split()))
 
 
 def check_refusals():
     for sql, message in cases.REFUSED:
         done = run("sql", sql)
-        expect(f"{sql}: {done.stderr}", (done.returncode, message in done.stderr), (1, True))
+        equal(f"{sql}: {done.stderr}", (done.returncode, message in done.stderr), (1, True))
 
 
 def check_other_outputs(work):
     sql, expected = cases.WINDOWS[7]
     remote = sluice("sql", "--remote", "--format", "json", sql)
-    expect("--remote", parse_rows(remote), expected.split())
+    equal("--remote", parse_rows(remote), expected.split())
     file = work / "windows.parquet"
     sluice("sql", "--to", str(file), f"SELECT k, last(v) FROM {cases.TUMBLE} GROUP BY k")
     script = (
@@ -125,7 +116,7 @@ def check_other_outputs(work):
         "SELECT v FROM others WHERE partition_key = 'a'; "
         "SELECT sum(v) FROM tumble(big, INTERVAL 10 SECOND, time := t)"
     )
-    expect(
+    equal(
         "column names, and a window over a view",
         parse_rows(sluice("sql", "--format", "json", script)),
         ["k", '"last"(v)', "10", "20", "30"],
@@ -144,14 +135,14 @@ def check_follow(work):
 
     with output.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as shell:
         try:
-            wait_for("an empty view", newest, ["partition_key"])
+            await_equal("an empty view", newest, ["partition_key"])
             for key, n in (("a", 1), ("b", 2), ("a", 3)):
                 put("totals", key, json.dumps({"n": n}))
-            wait_for("upserts", newest, ["n,partition_key", "3,a", "2,b"])
+            await_equal("upserts", newest, ["n,partition_key", "3,a", "2,b"])
             sluice("shard", "split", "totals", "0")
             put("totals", "a", b"")
             put("totals", "b", '{"n": 4}')
-            wait_for("a delete after a split", newest, ["n,partition_key", "4,b"])
+            await_equal("a delete after a split", newest, ["n,partition_key", "4,b"])
         finally:
             shell.kill()
 
@@ -168,20 +159,20 @@ def check_continuous():
         name = f"result{number}"
         sluice("stream", "create", name, "--shards", "1")
         done = run("query", "create", name, f"INSERT INTO {name} {sql}", "--partitions", "2")
-        expect(sql, done.stderr, f"created query {name}\n")
+        equal(sql, done.stderr, f"created query {name}\n")
 
         def results(name=name):
             rows = parse_rows(sluice("get", name))
             return sorted(row for row in rows if "777" not in row)
 
         if done.returncode == 0:
-            wait_for(sql, results, sorted(expected.split()))
+            await_equal(sql, results, sorted(expected.split()))
             sluice("query", "delete", name)
     sluice("stream", "create", "sums", "--shards", "1")
     create = "CREATE QUERY sums AS INSERT INTO sums SELECT k, sum(v) AS n FROM others GROUP BY k"
     notice = run("sql", create).stderr
-    expect(f"the key is named: {notice}", "keyed by k" in notice, True)
-    wait_for(
+    equal(f"the key is named: {notice}", "keyed by k" in notice, True)
+    await_equal(
         "latest() of an updating result",
         lambda: run("sql", "--format", "csv", "SELECT k, n FROM latest(sums)").stdout.split(),
         ["k,n", "a,10", "b,30", "c,20", "z,0"],
@@ -199,8 +190,8 @@ def main():
         check_continuous()
     else:
         check_shell()
-    return 1 if failures else 0
+    finish("sql_windows")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -7,12 +7,12 @@ that is empty, "." or "..", or longer than 255 bytes. The bucket "lenient" accep
 """
 
 import base64
-import http.server
 import json
 import re
-import ssl
 import sys
 import urllib.parse
+
+import mock_http
 
 
 def is_bad_key(key):
@@ -26,32 +26,21 @@ def transformed(record):
     return {**record, "result": "Ok", "metadata": {"partitionKeys": keys}}
 
 
-class Store(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def respond(self, status, body):
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body.encode())))
-        self.end_headers()
-        self.wfile.write(body.encode())
-
+class Store(mock_http.Handler):
     def accept(self, body, response):
         with open(sys.argv[2], "a") as log:
             log.write(json.dumps({"path": urllib.parse.unquote(self.path), "body": body}) + "\n")
         self.respond(200, response)
 
-    def read_body(self):
-        return self.rfile.read(int(self.headers["Content-Length"])).decode()
-
     def do_PUT(self):
-        body, key = self.read_body(), urllib.parse.unquote(self.path)
+        body, key = self.body.decode(), urllib.parse.unquote(self.path)
         if is_bad_key(key) and not key.startswith("/lenient/"):
             self.respond(400, "<Error><Code>XMinioInvalidObjectName</Code></Error>")
         else:
             self.accept(body, "")
 
     def do_POST(self):
-        body = self.read_body()
+        body = self.body.decode()
         if "/_bulk" in self.path:
             response = {"items": [{"create": {"status": 201}}] * (body.count("\n") // 2)}
         elif self.path == "/transform":
@@ -60,13 +49,6 @@ class Store(http.server.BaseHTTPRequestHandler):
             response = {"requestId": json.loads(body).get("requestId"), "timestamp": 1}
         self.accept(body if "/_bulk" in self.path else "", json.dumps(response))
 
-    def log_message(self, *args):
-        pass
 
-
-server = http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Store)
-if len(sys.argv) > 3:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(sys.argv[3], sys.argv[4])
-    server.socket = context.wrap_socket(server.socket, server_side=True)
-server.serve_forever()
+wrap = mock_http.tls(*sys.argv[3:]) if len(sys.argv) > 3 else None
+mock_http.Server(Store, sys.argv[1], wrap=wrap).serve_forever()

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Iterator
 
 import templates_server as server
+from checks import wait_for
 from templates_client import (
     ACCOUNT,
     ENDPOINT,
@@ -24,13 +25,13 @@ from templates_client import (
     describe,
     expect_counts,
     get_status,
+    list_deliveries,
     list_objects,
     put,
     read_failures,
     read_objects,
     session,
     sluice,
-    until,
 )
 
 MIB = 1 << 20
@@ -181,12 +182,14 @@ def a_bad_record_blocks_until_it_is_skipped() -> Iterator:
     connect("plain", "splunk", "/splunk/plain?sourcetype=plain", secret=server.TOKEN)
     deliver("plain", "--to splunk --connection plain --split json", b"{}{}", b"text")
     yield
-    until(lambda: "not a JSON object" in sluice("delivery describe plain"))
+    wait_for(list_deliveries, 24, lambda: "not a JSON object" in sluice("delivery describe plain"))
     assert not server.received["plain"]
     sluice("delivery skip plain")
     expect_counts("plain", processed=2, skipped=1)
     assert server.received["plain"] == [b"{}\n{}\n"]
-    until(lambda: "acknowledgement is disabled" in sluice("delivery logs plain"))
+    wait_for(
+        list_deliveries, 24, lambda: "acknowledgement is disabled" in sluice("delivery logs plain")
+    )
 
 
 def opensearch_authenticates(method: str, secret: str) -> Iterator:
@@ -213,7 +216,9 @@ def a_bucket_gets_a_mappings_failures() -> Iterator:
     put("mapped", b"\xff\0")
     yield
     for prefix in f"reports/aws/lambda/{mapping['UUID']}/", "own/dir/aws/lambda/m/":
-        ((key, body),) = until(lambda prefix=prefix: list_objects(prefix)).items()
+        ((key, body),) = wait_for(
+            list_deliveries, 24, lambda prefix=prefix: list_objects(prefix)
+        ).items()
         report = json.loads(body)
         at, request = report["timestamp"], report["requestContext"]["requestId"]
         name = f"{at[:10].replace('-', '/')}/{at[:19].replace(':', '.')}-{request}"
@@ -258,7 +263,11 @@ def channels_deliver() -> Iterator:
     assert re.fullmatch(r"cold/source/x-[^/]+\.txt", key) and data == b"{}text", key
     assert server.storage_classes["cold"] == "GLACIER_IR"
     assert list(read_failures("channels/STRING/")) == [b"\xff"]
-    until(lambda: "not a JSON object" in str(call("logs:FilterLogEvents", **log_group)))
+    wait_for(
+        list_deliveries,
+        24,
+        lambda: "not a JSON object" in str(call("logs:FilterLogEvents", **log_group)),
+    )
     manage_channels(stream, first)
 
 
@@ -281,7 +290,9 @@ def manage_channels(stream: str, created: dict) -> None:
     tags = call("kinesis:ListTagsForResource", ResourceARN=arn)["Tags"]
     assert tags == [{"Key": "b", "Value": "2"}]
     call("kinesis:DeleteChannel", ChannelARN=arn)
-    until(lambda: len(call("kinesis:ListChannels")["ChannelSummaries"]) == 1)
+    wait_for(
+        list_deliveries, 24, lambda: len(call("kinesis:ListChannels")["ChannelSummaries"]) == 1
+    )
     call("kinesis:DescribeChannel", "ResourceNotFoundException", ChannelARN=arn)
 
 
@@ -327,7 +338,7 @@ def a_crash_repeats_no_part() -> None:
     lines = [b"%d\n" % i for i in range(1000)]
     records = [gzip.compress(b"".join(lines[i : i + 100])) for i in range(0, 1000, 100)]
     deliver("slow", "--to s3://slow/ --decompress gzip --split lines --format lines", *records)
-    until(lambda: server.withheld)
+    wait_for(list_deliveries, 24, lambda: server.withheld)
     for action in ("kill", "1"), ("start", "1"), ("kill", "2"):  # node 1 has the worker
         subprocess.run([sys.argv[2], *action, "--dir", sys.argv[3]], check=True)
     server.responding.set()

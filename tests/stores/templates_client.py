@@ -9,11 +9,11 @@ import sys
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 
 import botocore.session
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
+from checks import wait_for
 from templates_server import URL, objects
 
 ACCOUNT = "000000000000"
@@ -36,12 +36,8 @@ def sluice(command: str, *words: str, secret: str = "s", status: int = 0) -> str
     return done.stdout + (done.stderr if status else "")
 
 
-def until(condition: Callable) -> object:
-    deadline = time.monotonic() + 120
-    while not (result := condition()):
-        assert time.monotonic() < deadline, sluice("delivery list")
-        time.sleep(0.3)
-    return result
+def list_deliveries() -> str:
+    return sluice("delivery list")
 
 
 def call(action: str, refused: str = "", **members: object) -> dict:
@@ -100,7 +96,9 @@ def get_status(name: str) -> dict:
 
 
 def expect_counts(name: str, **counts: int) -> None:
-    until(lambda: (get_status(name)["records_in"] or 0) >= sum(counts.values()))
+    wait_for(
+        list_deliveries, 24, lambda: (get_status(name)["records_in"] or 0) >= sum(counts.values())
+    )
     status = get_status(name)
     counts["in"] = sum(counts.values())
     assert {key: status[f"records_{key}"] for key in counts} == counts, status

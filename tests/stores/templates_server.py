@@ -6,14 +6,13 @@ collector and selects a fault.
 
 import base64
 import collections
-import contextlib
 import hashlib
-import http.server
 import json
 import threading
 import uuid
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+import mock_http
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -30,38 +29,20 @@ documents = collections.defaultdict(dict)  # by authentication method and id
 calls = collections.defaultdict(list)  # by function: the events
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def log_message(self, *_: object) -> None:
-        pass
-
-    def handle(self) -> None:
-        with contextlib.suppress(ConnectionError):  # the test kills the worker
-            super().handle()
-
-    def respond(self, status: int, value: dict | None = None, *headers: tuple[str, str]) -> None:
-        body = b"" if value is None else json.dumps(value).encode()
-        self.send_response(status)
-        for header in (*headers, ("Content-Length", len(body))):
-            self.send_header(*header)
-        self.end_headers()
-        self.wfile.write(body)
-
+class Handler(mock_http.Handler):
     def do_GET(self) -> None:
         self.respond(501)
 
     def do_PUT(self) -> None:
         key = unquote(self.path[1:])
-        objects[key] = self.rfile.read(int(self.headers["Content-Length"]))
+        objects[key] = self.body
         storage_classes[key.split("/")[0]] = self.headers["X-Amz-Storage-Class"]
         if key.startswith("slow/"):
             withheld.append(key)
             responding.wait()
-        self.respond(200, None, ("ETag", '"e"'))
+        self.respond(200, headers={"ETag": '"e"'})
 
     def do_POST(self) -> None:
-        self.body = self.rfile.read(int(self.headers["Content-Length"]))
         _, service, *rest = urlsplit(self.path).path.split("/", 3)
         getattr(self, f"serve_{service}")(*rest)
 
@@ -69,7 +50,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         event = json.loads(self.body)
         calls[name].append(event)
         if name == "failing":
-            self.respond(200, {"errorMessage": "no"}, ("X-Amz-Function-Error", "Unhandled"))
+            self.respond(200, {"errorMessage": "no"}, {"X-Amz-Function-Error": "Unhandled"})
             return
         results = []
         for record in reversed(event["records"]):
@@ -96,7 +77,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         else:
             ack = {} if self.path.endswith("?sourcetype=plain") else {"ackId": len(received[name])}
             received[name].append(self.body)
-            self.respond(200, {"code": 0} | ack, ("Set-Cookie", "AWSELB=one; PATH=/"))
+            self.respond(200, {"code": 0} | ack, {"Set-Cookie": "AWSELB=one; PATH=/"})
 
     def acknowledge(self, name: str, ack: int) -> bool:
         """Confirms a request at the second poll that reaches the same indexer."""
@@ -135,7 +116,5 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.respond(200, {"items": [item] * (len(lines) // 2)})
 
 
-server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-server.socket.listen(128)
-threading.Thread(target=server.serve_forever, daemon=True).start()
-URL = f"http://127.0.0.1:{server.server_port}"
+server = mock_http.Server(Handler).start()
+URL = server.url

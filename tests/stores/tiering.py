@@ -26,7 +26,7 @@ def print_lines(part, mib):
     sys.stdout.buffer.writelines(map(line, range(int(part) * count, (int(part) + 1) * count)))
 
 
-def check(parts, mib):
+def check_lines(parts, mib):
     expected = list(range(KEYS))
     for got in sys.stdin.buffer:
         key = int(got[1:3])
@@ -50,4 +50,4 @@ def print_stream(stream):
             iterator = None if at_end else reply.get("NextShardIterator")
 
 
-{"lines": print_lines, "check": check, "kinesis": print_stream}[sys.argv[1]](*sys.argv[2:])
+{"lines": print_lines, "check": check_lines, "kinesis": print_stream}[sys.argv[1]](*sys.argv[2:])

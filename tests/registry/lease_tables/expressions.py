@@ -11,7 +11,8 @@ from typing import Any
 import boto3
 from botocore.exceptions import ClientError
 
-from harness import check, equal, run
+from checks import check, equal
+from harness import run
 from table_helpers import create, key_schema
 
 CASES = 600

@@ -10,7 +10,8 @@ from typing import Any
 
 import boto3
 
-from harness import check, equal, run, soon, until
+from checks import check, equal, until
+from harness import run, soon
 from table_helpers import client, db
 from wire import endpoints
 
