@@ -225,14 +225,15 @@ static bool scan_iso_date(struct date_scanner *s, unsigned options, struct calen
     if (partial && at_end(s)) {
         return true;
     }
-    if (!scan_char(s, '-') || !scan_number(s, 2, 12, &t->month) || t->month == 0) {
+    char separator = options & ISO_SLASHES && !at_end(s) && *s->p == '/' ? '/' : '-';
+    if (!scan_char(s, separator) || !scan_number(s, 2, 12, &t->month) || t->month == 0) {
         return false;
     }
     if (partial && at_end(s)) {
         return true;
     }
     unsigned days = options & ISO_ANY_DAY ? 31 : calendar_month_days(t->year, t->month);
-    return scan_char(s, '-') && scan_number(s, 2, days, &t->day);
+    return scan_char(s, separator) && scan_number(s, 2, days, &t->day);
 }
 
 static bool scan_iso_clock(struct date_scanner *s, unsigned options, struct calendar_time *t)
@@ -248,7 +249,8 @@ static bool scan_iso_clock(struct date_scanner *s, unsigned options, struct cale
     return scan_number(s, 2, options & ISO_LEAP_SECOND ? 60 : 59, &t->second);
 }
 
-static bool scan_iso_fraction(struct date_scanner *s, unsigned options, uint32_t *us)
+static bool scan_iso_fraction(struct date_scanner *s, unsigned options,
+                              struct calendar_instant *out)
 {
     if (!scan_char(s, '.')) {
         return true;
@@ -256,13 +258,11 @@ static bool scan_iso_fraction(struct date_scanner *s, unsigned options, uint32_t
     if (!at_digit(s)) {
         return options & ISO_EMPTY_FRACTION;
     }
-    for (uint32_t weight = 100000; at_digit(s); s->p++, weight /= 10) {
-        if (weight == 0 && *s->p != '0' && options & ISO_EXACT) {
-            return false;
-        }
-        *us += (uint32_t)(*s->p - '0') * weight;
+    for (uint32_t weight = 100000000; at_digit(s); s->p++, weight /= 10) {
+        out->is_truncated |= weight == 0 && *s->p != '0';
+        out->ns += (uint32_t)(*s->p - '0') * weight;
     }
-    return true;
+    return !(options & ISO_EXACT) || (out->ns % 1000 == 0 && !out->is_truncated);
 }
 
 /* Sets *offset_s to the seconds by which the zone is ahead of UTC. */
@@ -285,26 +285,35 @@ static bool scan_iso_zone(struct date_scanner *s, unsigned options, int64_t *off
     return true;
 }
 
-bool calendar_parse_iso(const char *p, size_t n, unsigned options, int64_t *seconds, uint32_t *us)
+bool calendar_parse_instant(const char *p, size_t n, unsigned options, struct calendar_instant *out)
 {
+    *out = (struct calendar_instant){0};
     if (n < 4) {
         return false;
     }
     struct date_scanner s = {p, p + n};
     struct calendar_time t = {0};
     int64_t offset_s = 0;
-    *us = 0;
     if (!scan_iso_date(&s, options, &t)) {
         return false;
     }
     if (!(options & ISO_PARTIAL_DATE && at_end(&s)) &&
-        !(scan_iso_clock(&s, options, &t) && scan_iso_fraction(&s, options, us) &&
+        !(scan_iso_clock(&s, options, &t) && scan_iso_fraction(&s, options, out) &&
           scan_iso_zone(&s, options, &offset_s))) {
         return false;
     }
-    if (!at_end(&s) || !to_seconds(&t, seconds)) {
+    if (!at_end(&s) || !to_seconds(&t, &out->seconds)) {
         return false;
     }
-    *seconds -= offset_s;
+    out->seconds -= offset_s;
     return true;
+}
+
+bool calendar_parse_iso(const char *p, size_t n, unsigned options, int64_t *seconds, uint32_t *us)
+{
+    struct calendar_instant t;
+    bool ok = calendar_parse_instant(p, n, options, &t);
+    *seconds = ok ? t.seconds : *seconds;
+    *us = t.ns / 1000;
+    return ok;
 }

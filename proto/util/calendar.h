@@ -54,10 +54,19 @@ enum {
     ISO_LEAP_SECOND = 1 << 4,      /* also second 60 */
     ISO_EMPTY_FRACTION = 1 << 5,   /* a decimal point without digits */
     ISO_EXACT = 1 << 6,            /* rejects a fraction that is finer than a microsecond */
-    ISO_LOOSE_ZONE = 1 << 7        /* also +hh, +hhmm, and no zone, which means UTC */
+    ISO_LOOSE_ZONE = 1 << 7,       /* also +hh, +hhmm, and no zone, which means UTC */
+    ISO_SLASHES = 1 << 8           /* also YYYY/MM/DD */
 };
 
-/* Sets *seconds, and *us to the fraction in microseconds, rounded down. */
+struct calendar_instant {
+    int64_t seconds;
+    uint32_t ns;
+    bool is_truncated; /* the fraction was finer than a nanosecond */
+};
+/* Parses ISO 8601. The fraction is rounded down. */
+bool calendar_parse_instant(const char *p, size_t n, unsigned options,
+                            struct calendar_instant *out);
+/* Like calendar_parse_instant(), with the fraction in microseconds, rounded down. */
 bool calendar_parse_iso(const char *p, size_t n, unsigned options, int64_t *seconds, uint32_t *us);
 
 #endif

@@ -128,6 +128,20 @@ static double divide_by_power(uint64_t digits, int scale)
     return ldexp((double)quotient, divisor_shift - shift - scale);
 }
 
+static double convert_text(const struct number *x, bool single)
+{
+    char *copy = strndup(x->text, x->n);
+    sluice_assert(copy != NULL);
+    double v = single ? (double)strtof(copy, NULL) : strtod(copy, NULL);
+    free(copy);
+    return v;
+}
+
+float number_to_float(const struct number *x)
+{
+    return (float)convert_text(x, true);
+}
+
 double number_to_double(const struct number *x)
 {
     uint64_t digits = (uint64_t)x->digits;
@@ -139,10 +153,7 @@ double number_to_double(const struct number *x)
     } else if (is_moderate && x->exponent < 0) {
         v = divide_by_power(digits, -x->exponent);
     } else {
-        char *copy = strndup(x->text, x->n);
-        sluice_assert(copy != NULL);
-        v = fabs(strtod(copy, NULL));
-        free(copy);
+        v = fabs(convert_text(x, false));
     }
     return x->negative ? -v : v;
 }
@@ -166,6 +177,25 @@ static uint64_t round_scaled(double v, int scale, bool *reads_back)
     return rounded + up;
 }
 
+bool number_round_trips(const struct number *x, double v)
+{
+    char text[NUMBER_PRINTED_DIGITS_MAX + sizeof ".e+308"];
+    struct number printed;
+    sluice_assert(x->n_digits <= NUMBER_PRINTED_DIGITS_MAX);
+    int n = snprintf(text, sizeof text, "%.*e", x->n_digits > 0 ? x->n_digits - 1 : 0, fabs(v));
+    bool same = number_parse(text, (size_t)n, &printed) && printed.n_digits == x->n_digits &&
+                printed.exponent == x->exponent;
+    const char *p = x->text; /* x->digits may hold only some of the digits */
+    while (same && x->n_digits > 0 && (*p < '1' || *p > '9')) {
+        p++;
+    }
+    for (int i = 0; same && i < x->n_digits; i++) {
+        p += *p == '.';
+        same = *p++ == text[i + (i > 0)];
+    }
+    return same;
+}
+
 bool number_fits_double(const struct number *x, double nearest)
 {
     if (x->n_digits == 0 || (x->n_digits <= DBL_DIG && isnormal(nearest))) {
@@ -178,11 +208,7 @@ bool number_fits_double(const struct number *x, double nearest)
     if (x->exponent < 0 && x->exponent >= -EXACT_POWER_MAX && fabs(nearest) < 0x1p52) {
         return round_scaled(nearest, -x->exponent, &reads_back) == x->digits;
     }
-    char text[32];
-    struct number printed;
-    int n = snprintf(text, sizeof text, "%.*e", x->n_digits - 1, nearest);
-    return number_parse(text, (size_t)n, &printed) && printed.digits == x->digits &&
-           printed.exponent == x->exponent;
+    return number_round_trips(x, nearest);
 }
 
 bool number_find_shortest(double v, uint64_t *digits, unsigned *scale)

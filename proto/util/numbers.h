@@ -9,7 +9,7 @@
 __extension__ typedef __int128 number_i128;
 __extension__ typedef unsigned __int128 number_u128;
 
-enum { NUMBER_DIGITS_MAX = 38 }; /* of a HUGEINT or DECIMAL */
+enum { NUMBER_DIGITS_MAX = 38 /* of a HUGEINT or DECIMAL */, NUMBER_PRINTED_DIGITS_MAX = 80 };
 
 /* A number in decimal notation. Its magnitude is digits * 10^exponent. */
 struct number {
@@ -30,6 +30,11 @@ bool number_parse(const char *text, size_t n, struct number *out);
 bool number_to_scaled(const struct number *x, int scale, int max_digits, number_i128 *out);
 /* Returns the nearest double, or an infinity if x is out of range. */
 double number_to_double(const struct number *x);
+/* Returns the nearest float, or an infinity if x is out of range. */
+float number_to_float(const struct number *x);
+/* Returns true if v, printed with as many digits as x has, is x again. x must have at most
+ * NUMBER_PRINTED_DIGITS_MAX digits. */
+bool number_round_trips(const struct number *x, double v);
 /* Returns true if all digits of x can be recovered from `nearest`, its number_to_double(). */
 bool number_fits_double(const struct number *x, double nearest);
 /* Parses NaN, Inf or Infinity, in any case and with an optional sign. Returns false for any other

@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 0) {
         const char *p = (const char *)data + 1;
-        check_dates(p, size - 1, data[0]);
+        check_dates(p, size - 1, data[0] | (size % 2 ? ISO_SLASHES : 0));
         check_csv(p, size - 1, (char)data[0]);
         check_ini(p, size - 1, INI_NODE);
         check_ini(p, size - 1, INI_WORKER);

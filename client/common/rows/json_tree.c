@@ -118,3 +118,16 @@ void json_tree_free(struct json_tree *t)
     strbuf_free(&t->unescaped);
     *t = (struct json_tree){0};
 }
+
+bool json_node_number(const struct json_node *v, struct number *out)
+{
+    const char *p = v->text, *end = p + v->len;
+    while (p < end && *p == ' ') {
+        p++;
+    }
+    while (p < end && end[-1] == ' ') {
+        end--;
+    }
+    return end - p <= NUMBER_PRINTED_DIGITS_MAX && number_parse(p, (size_t)(end - p), out) &&
+           abs(out->exponent) < 1000000;
+}

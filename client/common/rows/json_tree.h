@@ -4,6 +4,7 @@
 #define SLUICE_ROWS_JSON_TREE_H
 
 #include "proto/json_reader.h"
+#include "proto/util/numbers.h"
 #include "proto/util/strbuf.h"
 
 enum { JSON_TREE_NODES_MAX = 1000000, JSON_TREE_DEPTH_MAX = 500 };
@@ -29,6 +30,10 @@ struct json_tree {
  * Returns NULL, or a static string that says what is wrong with the record. */
 const char *json_tree_parse(struct json_tree *t, const void *data, size_t len);
 void json_tree_free(struct json_tree *t);
+
+/* Parses a number, or a string with one, which may have a plus sign, leading zeros or spaces around
+ * it. Returns false for anything else, and for more than 80 characters or a million zeros. */
+bool json_node_number(const struct json_node *v, struct number *out);
 
 #define JSON_FOR_EACH(child, parent) \
     for (const struct json_node *child = (parent) + 1; child < (parent) + (parent)->size; \

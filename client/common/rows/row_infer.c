@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/common/rows/exact_number.h"
 #include "proto/base.h"
 
 /* Returns true if the value has no scalar in it other than null. */
@@ -71,8 +70,8 @@ static bool try_kind(struct column_type *t, enum column_kind kind, const struct 
 
 static void widen_number(struct column_type *t, const struct json_node *v)
 {
-    struct exact_number x;
-    bool integer = exact_number_parse(v->text, v->len, &x) && x.integer_spelling;
+    struct number x;
+    bool integer = json_node_number(v, &x) && x.is_integer;
     bool is_new = t->kind == COLUMN_UNKNOWN;
     if (integer && ((is_new && try_kind(t, COLUMN_INT53, v)) || try_kind(t, COLUMN_BIGINT, v) ||
                     try_kind(t, COLUMN_DECIMAL, v))) {

@@ -10,13 +10,9 @@
 #define SLUICE_ROWS_ROW_TIME_H
 
 #include "client/common/rows/json_tree.h"
-
-struct row_time {
-    int64_t seconds; /* since the Unix epoch */
-    uint32_t ns;
-};
+#include "proto/util/calendar.h"
 
 /* Returns NULL, or a static string that completes "the value ...". */
-const char *row_time_parse(const struct json_node *v, struct row_time *out);
+const char *row_time_parse(const struct json_node *v, struct calendar_instant *out);
 
 #endif

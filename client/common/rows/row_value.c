@@ -6,9 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/common/rows/exact_number.h"
 #include "client/common/rows/row_time.h"
-#include "proto/util/calendar.h"
 #include "proto/util/json_escape.h"
 
 enum { DAY_S = 86400 };
@@ -38,46 +36,57 @@ static const char *write_boolean(enum column_origin origin, const struct json_no
     return ok ? NULL : "is not true or false";
 }
 
-static const char *write_integer(enum column_kind kind, const struct exact_number *x,
-                                 struct strbuf *out)
+static const char *write_integer(enum column_kind kind, const struct number *x, struct strbuf *out)
 {
-    int64_t value, max = kind == COLUMN_TINYINT    ? INT8_MAX
-                         : kind == COLUMN_SMALLINT ? INT16_MAX
-                         : kind == COLUMN_INT      ? INT32_MAX
-                         : kind == COLUMN_INT53    ? ((int64_t)1 << 53) - 1
-                                                   : INT64_MAX;
+    number_i128 value;
+    int64_t max = kind == COLUMN_TINYINT    ? INT8_MAX
+                  : kind == COLUMN_SMALLINT ? INT16_MAX
+                  : kind == COLUMN_INT      ? INT32_MAX
+                  : kind == COLUMN_INT53    ? ((int64_t)1 << 53) - 1
+                                            : INT64_MAX;
     if (x->exponent < 0) {
         return "is not an integer";
     }
-    if (!exact_number_to_int64(x, 0, &value) || value > max || value < -max - 1) {
+    if (!number_to_scaled(x, 0, NUMBER_DIGITS_MAX, &value) || value > max || value < -max - 1) {
         return out_of_range;
     }
-    strbuf_printf(out, "%" PRId64, value);
+    strbuf_printf(out, "%" PRId64, (int64_t)value);
     return NULL;
 }
 
-static const char *write_decimal(const struct column_type *t, const struct exact_number *x,
+static const char *write_decimal(const struct column_type *t, const struct number *x,
                                  struct strbuf *out)
 {
-    if (exact_number_magnitude(x) > (int)(t->precision - t->scale)) {
+    int point = x->n_digits + x->exponent; /* index of the first digit after the point */
+    if (point > (int)(t->precision - t->scale)) {
         return out_of_range;
     }
     if (-x->exponent > (int)t->scale) {
         return loses_digits;
     }
-    exact_number_format(x, out);
+    char digits[NUMBER_DIGITS_MAX];
+    number_u128 rest = x->digits;
+    for (int i = x->n_digits; i-- > 0; rest /= 10) {
+        digits[i] = (char)('0' + rest % 10);
+    }
+    strbuf_puts(out, x->negative && x->n_digits > 0 ? "-" : "");
+    strbuf_puts(out, point <= 0 ? "0" : "");
+    for (int i = point < 0 ? point : 0; i < x->n_digits || i < point; i++) {
+        strbuf_add(out, ".", i == point);
+        strbuf_add(out, i >= 0 && i < x->n_digits ? &digits[i] : "0", 1);
+    }
     return NULL;
 }
 
-static const char *write_binary(bool single, enum column_origin origin,
-                                const struct exact_number *x, struct strbuf *out)
+static const char *write_binary(bool single, enum column_origin origin, const struct number *x,
+                                struct strbuf *out)
 {
-    double value = exact_number_to_binary(x, single);
+    double value = single ? (double)number_to_float(x) : number_to_double(x);
     if (!isfinite(value) || (value == 0 && x->n_digits > 0)) {
         return out_of_range;
     }
-    bool must_be_exact = origin == COLUMN_INFERRED || x->integer_spelling;
-    if (must_be_exact && !exact_number_round_trips(x, value)) {
+    bool must_be_exact = origin == COLUMN_INFERRED || x->is_integer;
+    if (must_be_exact && !number_round_trips(x, value)) {
         return loses_digits;
     }
     strbuf_printf(out, "%.17g", value);
@@ -89,7 +98,7 @@ static const char *write_number(const struct column_type *t, enum column_origin 
 {
     static const char *const special[] = {"nan", "inf", "-inf", "infinity", "-infinity", NULL};
     bool binary = t->kind == COLUMN_FLOAT || t->kind == COLUMN_DOUBLE;
-    struct exact_number x;
+    struct number x;
     if (origin == COLUMN_INFERRED && v->type == JSON_IS_TEXT) {
         return "is a string";
     }
@@ -97,7 +106,7 @@ static const char *write_number(const struct column_type *t, enum column_origin 
         strbuf_add(out, v->text, v->len);
         return NULL;
     }
-    if (!exact_number_parse(v->text, v->len, &x)) {
+    if (!json_node_number(v, &x)) {
         return v->type == JSON_IS_FLOAT ? "has too many digits" : "is not a number";
     }
     return binary                      ? write_binary(t->kind == COLUMN_FLOAT, origin, &x, out)
@@ -107,7 +116,7 @@ static const char *write_number(const struct column_type *t, enum column_origin 
 
 static const char *write_time(enum column_kind kind, const struct json_node *v, struct strbuf *out)
 {
-    struct row_time time;
+    struct calendar_instant time;
     const char *problem = row_time_parse(v, &time);
     if (problem != NULL) {
         return problem;

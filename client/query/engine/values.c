@@ -91,23 +91,15 @@ static bool parse_boolean(struct text_span text, uint8_t *out)
 
 /* Parses a date or a timestamp. The date may also be written as 2026/01/31, which is as
  * unambiguous as ISO 8601. */
-static bool parse_timestamp(struct text_span text, int64_t *seconds, uint32_t *us)
+static bool parse_timestamp(struct text_span text, struct calendar_instant *out)
 {
-    char copy[TIME_TEXT_MAX];
-    if (text.n < DATE_LENGTH || text.n > sizeof copy) {
-        return false;
-    }
-    if (text.p[4] == '/' && text.p[7] == '/') {
-        memcpy(copy, text.p, text.n);
-        copy[4] = copy[7] = '-';
-        text.p = copy;
-    }
-    unsigned options =
-        ISO_PARTIAL_DATE | ISO_SPACE | ISO_OPTIONAL_SECONDS | ISO_EMPTY_FRACTION | ISO_LOOSE_ZONE;
-    return calendar_parse_iso(text.p, text.n, options, seconds, us);
+    unsigned options = ISO_PARTIAL_DATE | ISO_SPACE | ISO_OPTIONAL_SECONDS | ISO_EMPTY_FRACTION |
+                       ISO_LOOSE_ZONE | ISO_SLASHES;
+    return text.n >= DATE_LENGTH && text.n <= TIME_TEXT_MAX &&
+           calendar_parse_instant(text.p, text.n, options, out);
 }
 
-static bool parse_time_of_day(struct text_span text, int64_t *seconds, uint32_t *us)
+static bool parse_time_of_day(struct text_span text, struct calendar_instant *out)
 {
     char copy[TIME_TEXT_MAX] = "1970-01-01T";
     size_t n = strlen(copy);
@@ -117,41 +109,25 @@ static bool parse_time_of_day(struct text_span text, int64_t *seconds, uint32_t 
     memcpy(copy + n, text.p, text.n);
     n += text.n;
     copy[n++] = 'Z'; /* so that a zone in the text is an error */
-    return parse_timestamp((struct text_span){copy, n}, seconds, us);
-}
-
-/* Returns the digits 7 to 9 of the fraction in a valid timestamp. */
-static int64_t parse_nanoseconds(struct text_span text)
-{
-    const char *end = text.p + text.n;
-    const char *p = memchr(text.p, '.', text.n);
-    int64_t ns = 0;
-    p = p != NULL ? p + 1 : end;
-    for (int i = 0; i < 9; i++) {
-        bool is_digit = p < end && *p >= '0' && *p <= '9';
-        ns = ns * 10 + (is_digit ? *p++ - '0' : 0);
-    }
-    return ns % 1000;
+    return parse_timestamp((struct text_span){copy, n}, out);
 }
 
 static bool parse_time(const struct cell_type *t, struct text_span text, uint8_t *out)
 {
-    int64_t seconds;
-    uint32_t us;
-    if (t->id == DUCKDB_TIME ? !parse_time_of_day(text, &seconds, &us)
-                             : !parse_timestamp(text, &seconds, &us)) {
+    struct calendar_instant at;
+    if (t->id == DUCKDB_TIME ? !parse_time_of_day(text, &at) : !parse_timestamp(text, &at)) {
         return false;
     }
     if (t->id == DUCKDB_DATE) {
-        put_u32(out, (uint32_t)(seconds / DAY_S));
+        put_u32(out, (uint32_t)(at.seconds / DAY_S));
         return text.n == DATE_LENGTH;
     }
-    int64_t v = seconds * 1000000 + us;
+    int64_t v = at.seconds * 1000000 + at.ns / 1000;
     if (t->id == DUCKDB_TIMESTAMP_NS) {
         if (v >= INT64_MAX / 1000 || v <= INT64_MIN / 1000) {
             return false;
         }
-        v = v * 1000 + parse_nanoseconds(text);
+        v = v * 1000 + at.ns % 1000;
     }
     put_u64(out, (uint64_t)v);
     return true;

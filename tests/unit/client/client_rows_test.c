@@ -64,6 +64,10 @@ static void scalars_are_exact_or_refused(void **state)
         {"bigint", "9223372036854775808", "!out of range"},
         {"double", "0.5", "0.5"},
         {"double", "9007199254740993", "!would lose digits"},
+        {"double", "1606938044258990275541962092341162602522202993782792835301376", /* 2^200 */
+         "1.6069380442589903e+60"},
+        {"double", "1606938044258990275541962092341162602522202993782792835301377",
+         "!would lose digits"},
         {"double", "1e999", "!out of range"},
         {"double", "\"NaN\"", "NaN"},
         {"float", "16777217", "!would lose digits"},

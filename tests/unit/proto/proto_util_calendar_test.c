@@ -60,6 +60,7 @@ static void each_iso_option_admits_its_form(void **state)
         {"1970-02", ISO_PARTIAL_DATE, 31 * 86400},
         {"1970-01-02", ISO_PARTIAL_DATE, 86400},
         {"1970-02-29T00:00:00Z", ISO_ANY_DAY, 59 * 86400},
+        {"1970/01/02T00:00:00Z", ISO_SLASHES, 86400},
         {"1970-01-01 00:00:01Z", ISO_SPACE, 1},
         {"1970-01-01T00:01Z", ISO_OPTIONAL_SECONDS, 60},
         {"1970-01-01T00:00:60Z", ISO_LEAP_SECOND, 60},
@@ -81,6 +82,12 @@ static void each_iso_option_admits_its_form(void **state)
     assert_true(calendar_parse_iso(fine, strlen(fine), 0, &seconds, &us));
     assert_int_equal(seconds, 0);
     assert_int_equal(us, 123456);
+    struct calendar_instant t;
+    assert_true(calendar_parse_instant(fine, strlen(fine), 0, &t) && !t.is_truncated);
+    assert_int_equal(t.ns, 123456700);
+    fine = "1970-01-01T00:00:00.1234567891Z";
+    assert_true(calendar_parse_instant(fine, strlen(fine), 0, &t) && t.is_truncated);
+    assert_int_equal(t.ns, 123456789);
 }
 
 int main(void)
