@@ -141,12 +141,13 @@ int sluice_client_open(struct env *env, const struct sluice_client_options *opti
     return 0;
 }
 
-int client_open_front(struct env *env, const struct sluice_client_options *options,
-                      struct sluice_client **out)
+int client_open_in_node(struct env *env, const struct sluice_client_options *options, bool front,
+                        client_attach_fn attach, struct sluice_client **out)
 {
     int code = sluice_client_open(env, options, out);
     if (code == 0) {
-        (*out)->front = true;
+        (*out)->front = front;
+        (*out)->attach = attach;
     }
     return code;
 }

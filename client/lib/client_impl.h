@@ -255,9 +255,10 @@ struct call;
 struct sluice_client {
     struct env *env;
     struct sluice_client_options options; /* strings owned; tls: a reference, also if ca was given; NULL: plain text */
-    bool front;        /* see client_open_front() */
+    bool front;        /* see client_open_in_node() */
+    client_attach_fn attach; /* may be NULL */
     bool jobs;         /* its connections are shared by jobs (job_client.h) */
-    /* The client whose nodes, connections and clock this one uses: itself, unless it is a job's. */
+    /* The client whose nodes, connections and clock this one uses: itself, unless it shares them. */
     struct sluice_client *owner;
     struct blob *prefix; /* names the job in each request; NULL: the connections are its own */
     bool nodes_only;   /* the other sides must have nodes' certificates, whatever their addresses */

@@ -1,5 +1,5 @@
 /* Requests that a node sends on behalf of one of its users. Not installed: only
- * server/lane/front_client.c uses this interface.
+ * server/front/ uses this interface.
  *
  * The *_for() functions work like their counterparts in sluice.h, and send `prefix`, an encoded
  * DelegationPrefix, before each request's message. They take a reference to it. NULL sends none. */
@@ -7,6 +7,8 @@
 #define SLUICE_CLIENT_DELEGATED_H
 
 #include "client/sluice.h"
+
+struct env_conn;
 
 /* Reference-counted buffer. The count is needed because a resent batch may still be queued on a
  * connection that is closing. */
@@ -19,9 +21,14 @@ struct blob *blob_new(void *data, size_t len); /* takes ownership of data */
 struct blob *blob_ref(struct blob *b);         /* returns b, which may be NULL */
 void blob_release(struct blob *b);
 
-/* Opens a client whose connections give up the node's permissions (Hello.front). */
-int client_open_front(struct env *env, const struct sluice_client_options *options,
-                      struct sluice_client **out);
+/* Runs before each env_connect(), with the `user` of the client's options. `node` is 0 if it is not
+ * known yet. Returns true if it has given `conn` a layer, which then takes the place of TLS. */
+typedef bool (*client_attach_fn)(void *user, struct env_conn *conn, uint32_t node, const char *host,
+                                 uint16_t port);
+/* Opens a client inside a node. With `front`, its connections give up the node's permissions
+ * (Hello.front). */
+int client_open_in_node(struct env *env, const struct sluice_client_options *options, bool front,
+                        client_attach_fn attach, struct sluice_client **out);
 
 int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kind kind,
                     const ProtobufCMessage *message, const struct sluice_call_options *o,

@@ -15,6 +15,21 @@ int client_open_shared(struct env *env, const struct sluice_client_options *opti
     return code;
 }
 
+struct sluice_client *client_open_sharing(struct sluice_client *shared, const char *account)
+{
+    struct sluice_client *c = xcalloc(1, sizeof *c);
+    c->env = shared->env;
+    c->owner = shared;
+    c->turn = shared->turn++;
+    c->options.account = xstrdup(account);
+    c->options.in_order = shared->options.in_order;
+    c->options.request_timeout_ms = shared->options.request_timeout_ms;
+    c->options.call_timeout_ms = shared->options.call_timeout_ms;
+    c->options.connect_timeout_ms = shared->options.connect_timeout_ms;
+    c->options.silence_ms = shared->options.silence_ms;
+    return c;
+}
+
 struct sluice_client *client_open_for_job(struct sluice_client *shared, const char *account,
                                           const char *job, uint64_t map_version)
 {
@@ -26,17 +41,8 @@ struct sluice_client *client_open_for_job(struct sluice_client *shared, const ch
     prefix.delegation = &m;
     size_t len;
     uint8_t *packed = message_pack(&prefix.base, &len);
-
-    struct sluice_client *c = xcalloc(1, sizeof *c);
-    c->env = shared->env;
-    c->owner = shared;
+    struct sluice_client *c = client_open_sharing(shared, account);
     c->prefix = blob_new(packed, len);
-    c->turn = shared->turn++;
-    c->options.account = xstrdup(account);
-    c->options.request_timeout_ms = shared->options.request_timeout_ms;
-    c->options.call_timeout_ms = shared->options.call_timeout_ms;
-    c->options.connect_timeout_ms = shared->options.connect_timeout_ms;
-    c->options.silence_ms = shared->options.silence_ms;
     return c;
 }
 

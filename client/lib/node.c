@@ -251,7 +251,10 @@ bool node_connect(struct node *n)
     w->conn.user = w;
     w->opened_ns = w->heard_ns = env_now_ns(c->env);
     n->attempted_ns = w->opened_ns;
-    client_tls_connect(c, &w->conn, n->host);
+    uint32_t id = n->first != NULL ? n->first->id : n->id;
+    if (c->attach == NULL || !c->attach(c->options.user, &w->conn, id, n->host, n->port)) {
+        client_tls_connect(c, &w->conn, n->host);
+    }
     int rc = env_connect(c->env, &w->conn, n->host, n->port);
     if (rc != 0) {
         free(w);

@@ -402,7 +402,7 @@ struct console *console_open(struct lane *zero, bool read_only, struct sign_in_l
     struct console *c = xcalloc(1, sizeof *c);
     c->lane = zero;
     c->read_only = read_only;
-    c->clients = front_pool_open(zero, "sluice-console/" SLUICE_VERSION);
+    c->clients = front_scope_open(zero);
     c->sign_in_limit = limit;
     LIST_INIT(&c->sessions);
     LIST_INIT(&c->shares);
@@ -422,5 +422,5 @@ void console_close(struct console *c, void (*done)(void *arg), void *arg)
     c->done_arg = arg;
     sessions_close(c);
     c->closing = 1;
-    front_pool_close(c->clients, client_closed, c);
+    front_scope_close(c->clients, client_closed, c);
 }

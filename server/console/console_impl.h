@@ -22,8 +22,8 @@
 #include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "server/console/console.h"
+#include "server/front/front.h"
 #include "server/http/http.h"
-#include "server/lane/front_client.h"
 #include "server/lane/lane.h"
 
 enum { CONSOLE_CALLS_MAX = 256 };
@@ -42,7 +42,7 @@ struct console {
     unsigned n_sessions, n_calls, closing;
     LIST_HEAD(, user_share) shares;
     struct sign_in_limit *sign_in_limit;
-    struct front_pool *clients; /* NULL once closed */
+    struct front_scope *clients; /* NULL once closed */
     void (*done)(void *arg);
     void *done_arg;
 };

@@ -38,7 +38,7 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
 
 struct front_client *console_client(struct console_call *k)
 {
-    struct front_pool *pool = k->console->clients;
+    struct front_scope *pool = k->console->clients;
     const struct front_user user = {.caller = &k->caller, .account = console_account(k)};
     int code = k->client != NULL ? 0
                : pool != NULL    ? front_client_open(pool, &user, &k->client)

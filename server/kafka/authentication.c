@@ -2,10 +2,10 @@
  * its certificate. A node's certificate is not accepted (K12).
  *
  * Clients treat SASL_AUTHENTICATION_FAILED as final, so a temporary failure only disconnects. */
+#include "server/front/front.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/scram_cache.h"
-#include "server/kafka/shard_call.h"
 #include "storage/tls/env_tls_conn.h"
 
 enum { NONCE_BYTES = 16 };
@@ -47,7 +47,7 @@ static void accept_caller(struct kafka_connection *c, const struct caller *calle
     caller_comes_from(&c->caller, c->peer);
     memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->node->settings.account,
            sizeof c->account);
-    c->shards = kafka_shard_client_open(c->front->shards, &c->caller, c->account);
+    c->shards = front_client_open_for_lane(l, &c->caller, c->account);
     l->n_kafka_clients++;
     kafka_sasl_free(c);
 }

@@ -81,7 +81,7 @@ struct kafka_slot *kafka_lane_slot(struct kafka_call *call, enum kafka_slot_id i
     return &call->connection->front->slots[id];
 }
 
-struct kafka_shard_client *kafka_call_shards(const struct kafka_call *call)
+struct front_client *kafka_call_shards(const struct kafka_call *call)
 {
     return call->connection->shards;
 }

@@ -20,7 +20,7 @@
 #include "server/lane/lane.h"
 
 struct kafka_connection;
-struct kafka_shard_client;
+struct front_client;
 
 struct kafka_call {
     struct lane *lane; /* its map is not NULL, and has Kafka's feature level */
@@ -85,7 +85,7 @@ struct kafka_slot {
 struct kafka_slot *kafka_connection_slot(struct kafka_call *call, enum kafka_slot_id id);
 struct kafka_slot *kafka_lane_slot(struct kafka_call *call, enum kafka_slot_id id);
 /* Returns the connection's client for requests to shards as the caller (shard_call.h). */
-struct kafka_shard_client *kafka_call_shards(const struct kafka_call *call);
+struct front_client *kafka_call_shards(const struct kafka_call *call);
 
 /* ---- permissions ---- */
 

@@ -3,7 +3,7 @@
 
 #include <stdarg.h>
 
-#include "server/kafka/shard_call.h"
+#include "server/front/front.h"
 #include "storage/tls/env_tls_conn.h"
 
 enum { LOG_BURST = 10, LOG_PERIOD_MS = 10000 };
@@ -119,7 +119,7 @@ static void free_connection(struct kafka_connection *c)
     kafka_slots_release(c->slots);
     kafka_sasl_free(c);
     f->lane->n_kafka_clients -= c->shards != NULL;
-    kafka_shard_client_close(c->shards);
+    front_client_close(c->shards);
     TAILQ_REMOVE(&f->connections, c, link);
     f->metrics.connections--;
     f->lane->n_connections--;

@@ -26,7 +26,6 @@ enum {
 struct kafka_front {
     struct lane *lane;
     struct env_listener listener;
-    struct kafka_shard_pool *shards;            /* NULL once it has closed */
     struct kafka_scram_cache *scram_cache;      /* NULL until it is needed */
     TAILQ_HEAD(, kafka_connection) connections; /* the oldest first */
     TAILQ_HEAD(, kafka_connection) parked;      /* connections that wait for the lane's memory */
@@ -80,8 +79,8 @@ struct kafka_connection {
 
     struct caller caller; /* CALLER_NOBODY until it is authenticated */
     char account[13];
-    struct kafka_sasl *sasl;           /* not NULL during a SASL exchange */
-    struct kafka_shard_client *shards; /* not NULL once it is authenticated */
+    struct kafka_sasl *sasl;     /* not NULL during a SASL exchange */
+    struct front_client *shards; /* not NULL once it is authenticated */
     struct kafka_slot slots[KAFKA_SLOTS];
 
     TAILQ_HEAD(, kafka_exchange) calls; /* in the order of the requests */

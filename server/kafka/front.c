@@ -3,7 +3,6 @@
 
 #include "server/kafka/connection.h"
 #include "server/kafka/scram_cache.h"
-#include "server/kafka/shard_call.h"
 #include "server/native/connection.h"
 
 enum { STOP_GRACE_MS = 2000 };
@@ -70,7 +69,6 @@ int kafka_front_open(struct kafka_front **out, struct lane *l, const char *host,
         return code;
     }
     f->lane = l;
-    f->shards = kafka_shard_pool_open(l);
     TAILQ_INIT(&f->connections);
     TAILQ_INIT(&f->parked);
     *out = f;
@@ -220,15 +218,13 @@ static void free_when_unused(struct env_task *task)
     if (!TAILQ_EMPTY(&f->connections)) {
         return;
     }
-    kafka_slots_release(f->slots); /* they may hold calls that the pool waits for */
-    if (f->shards == NULL) {
-        struct lane *l = f->lane;
-        void (*closed)(struct lane *) = f->closed;
-        sluice_assert(f->held == 0 && f->receiving == 0);
-        kafka_scram_cache_free(f->scram_cache);
-        free(f);
-        closed(l);
-    }
+    struct lane *l = f->lane;
+    void (*closed)(struct lane *) = f->closed;
+    kafka_slots_release(f->slots);
+    sluice_assert(f->held == 0 && f->receiving == 0);
+    kafka_scram_cache_free(f->scram_cache);
+    free(f);
+    closed(l);
 }
 
 void kafka_front_close_step(struct kafka_front *f)
@@ -236,13 +232,6 @@ void kafka_front_close_step(struct kafka_front *f)
     if (f->closed != NULL) {
         env_defer(f->lane->env, &f->close_task, free_when_unused);
     }
-}
-
-static void on_pool_closed(void *arg)
-{
-    struct kafka_front *f = arg;
-    f->shards = NULL;
-    kafka_front_close_step(f);
 }
 
 void kafka_front_close(struct kafka_front *f, void (*done)(struct lane *l))
@@ -254,6 +243,5 @@ void kafka_front_close(struct kafka_front *f, void (*done)(struct lane *l))
     {
         kafka_connection_close(c);
     }
-    kafka_shard_pool_close(f->shards, on_pool_closed, f);
     kafka_front_close_step(f);
 }

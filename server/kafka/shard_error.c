@@ -1,7 +1,8 @@
-/* Translates a shard's error codes to Kafka's; see shard_call.h. */
+/* See shard_error.h. */
+#include "server/kafka/shard_error.h"
+
 #include "proto/error.h"
 #include "server/kafka/protocol/errors.h"
-#include "server/kafka/shard_call.h"
 
 int16_t kafka_shard_error(int code, bool unknown)
 {

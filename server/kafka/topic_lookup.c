@@ -3,7 +3,7 @@
 
 #include "server/kafka/call.h"
 #include "server/kafka/map_confirm.h"
-#include "server/kafka/shard_call.h"
+#include "server/kafka/shard_error.h"
 #include "server/state/controller_machine.h"
 #include "sluice.pb-c.h"
 

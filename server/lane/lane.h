@@ -87,7 +87,8 @@ struct lane {
     struct kinesis *kinesis;        /* while its port is served; NULL: none */
     struct kafka_front *kafka;      /* server/kafka/front.h; NULL: the port is not served */
     unsigned n_kafka_clients;       /* authenticated; n_connections includes all of Kafka's */
-    struct kafka_group_pools *kafka_group_pools; /* server/kafka/groups/lane_pools.h, or NULL */
+    struct front_pool *front_pool;   /* the connections of all fronts (server/front/), or NULL */
+    struct front_scope *front_scope; /* the fronts' clients that end with the lane, or NULL */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
     const struct presence *presence; /* lane 0: the live workers; points into `work`, or is NULL */
     struct lane_store *store;       /* server/tiering/store/lane_store.h; NULL: the cluster has none */

@@ -19,8 +19,6 @@ struct env;
 struct lane;
 struct tls_context;
 
-#define NODE_OWN_KEY "sluice:this-node"
-
 struct node_shared {
     struct env *env; /* the environment of lane 0 */
     struct settings settings;
@@ -36,9 +34,6 @@ struct node_shared {
     /* the address for Kafka clients; an empty host means that of the native port in the map */
     char kafka_host[KAFKA_HOST_MAX];
     uint16_t kafka_port; /* 0: the node does not serve them */
-    /* secret of the access key NODE_OWN_KEY, which the node's fronts use if auth is on without TLS;
-     * otherwise "". Generated at each start and never disclosed */
-    char own_secret[65];
     /* TLS context of the native port and of connections to other nodes; NULL for plaintext */
     struct tls_context *tls;
     /* TLS context of all lanes' Kinesis endpoints; NULL for plaintext */

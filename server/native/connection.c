@@ -358,7 +358,7 @@ void connection_close(struct connection *c)
     }
     struct lane *l = c->lane;
     if (c->state == CONNECTION_CLIENT) {
-        l->metrics.connections--;
+        l->metrics.connections -= !c->local;
         forget_reads(c);
     } else if (c->state == CONNECTION_PEER_LINK || c->state == CONNECTION_PEER_CONTROL) {
         l->metrics.peer_connections--;
@@ -500,13 +500,36 @@ static void on_drained(struct env_conn *conn)
 
 static const struct env_conn_ops connection_ops = { .buffer = on_buffer, .read = on_read, .drained = on_drained, .closed = on_closed };
 
-void connection_accept(struct lane *l)
+static struct connection *connection_new(struct lane *l)
 {
     struct connection *c = xcalloc(1, sizeof *c);
     c->lane = l;
     c->id = ++l->connections_made * LANES_MAX + l->number;
     c->conn.ops = &connection_ops;
     c->conn.user = c;
+    frame_reader_init(&c->reader, CONNECTION_HELLO_MESSAGE_MAX, 0);
+    c->state = CONNECTION_HELLO;
+    c->drained = true;
+    c->last_ms = env_now_ms(l->env);
+    return c;
+}
+
+struct env_conn *connection_open_local(struct lane *l, const struct env_layer *layer, void *data)
+{
+    struct connection *c = connection_new(l);
+    c->local = true;
+    c->conn.env = l->env;
+    c->conn.layer = layer;
+    c->conn.layer_data = data;
+    LIST_INSERT_HEAD(&l->connections, c, others);
+    l->n_connections++;
+    connection_progress(c);
+    return &c->conn;
+}
+
+void connection_accept(struct lane *l)
+{
+    struct connection *c = connection_new(l);
     if (l->node->tls != NULL) {
         tls_conn_accept(&c->conn, l->node->tls);
     }
@@ -514,10 +537,6 @@ void connection_accept(struct lane *l)
         free(c);
         return;
     }
-    frame_reader_init(&c->reader, CONNECTION_HELLO_MESSAGE_MAX, 0);
-    c->state = CONNECTION_HELLO;
-    c->drained = true;
-    c->last_ms = env_now_ms(l->env);
     LIST_INSERT_HEAD(&l->connections, c, others);
     l->n_connections++;
     l->metrics.connections_total++;

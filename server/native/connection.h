@@ -64,6 +64,7 @@ struct connection {
     unsigned messages_out;        /* hellos being checked on another lane, ERROR frames being sent */
     bool formed;                  /* a peer that named our cluster */
     struct caller caller;         /* known from the HELLO on; does not change after it */
+    bool local;                   /* it comes from this process, which needs no authentication */
     bool front;                   /* a node's front: each request names its own caller */
     bool strip_extras;            /* the client has not sent Hello.extras */
     bool jobs;                    /* shared by a worker's jobs: each request names its job */
@@ -78,6 +79,8 @@ struct connection {
 };
 
 void connection_accept(struct lane *l);
+/* Opens a connection of the node itself over `layer`. It is not counted as a client's. */
+struct env_conn *connection_open_local(struct lane *l, const struct env_layer *layer, void *data);
 /* Once a second: hello and idle limits, and who was removed from the cluster. */
 void connections_tick(struct lane *l);
 /* Memory of requests of the lane's connections: counts, and pauses or resumes reading at the bound. */

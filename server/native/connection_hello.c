@@ -47,7 +47,7 @@ static void send_reply(struct connection *c, uint64_t correlation)
     reply.frame_max = BATCH_BYTES_MAX;
     reply.record_max = (uint32_t)n->settings.record_max;
     reply.incarnation = n->identity.incarnation;
-    reply.lanes = n->n_serving;
+    reply.lanes = c->local ? 1 : n->n_serving; /* a local client cannot reach another lane */
     reply.lane = c->lane->number;
     reply.in_flight_max = (uint32_t)n->settings.requests_max;
     reply.features = FEATURE_LEVEL;
@@ -201,9 +201,6 @@ static int by_certificate(struct connection *c, const struct tls_peer *peer, cha
     return access_by_certificate(c->lane->access, peer, &c->caller, why);
 }
 
-/* The node's own endpoint calls, which has no certificate as there is no TLS. */
-static bool is_own_key(const struct node_shared *n, const Sluice__Hello *m) { return n->own_secret[0] != '\0' && strcmp(m->access_key, NODE_OWN_KEY) == 0; }
-
 static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller *caller,
                      char secret[TICKET_SECRET_MAX + 1], char why[ERR_MAX])
 {
@@ -221,9 +218,8 @@ static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller
 
 static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 {
-    const struct node_shared *n = c->lane->node;
-    const char *secret = n->own_secret;
-    struct caller caller = {.kind = CALLER_NODE, .node = n->identity.node_id};
+    const char *secret = NULL;
+    struct caller caller = {0};
     char of_ticket[TICKET_SECRET_MAX + 1];
     int code = 0;
     if (ticket_has_prefix(m->access_key)) {
@@ -232,7 +228,7 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
             return code;
         }
         secret = of_ticket;
-    } else if (!is_own_key(n, m)) {
+    } else {
         code = access_by_key(c->lane->access, m->access_key, strlen(m->access_key), &caller, &secret);
     }
     char named[CALLER_KEY_MAX + 1];
@@ -276,9 +272,12 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[ERR_M
     if (!settings_auth(&l->node->settings)) {
         c->caller.kind = CALLER_ANYONE;
         code = 0;
+    } else if (c->local) {
+        c->caller = (struct caller){.kind = CALLER_NODE, .node = l->node->identity.node_id};
+        code = 0;
     } else if (peer->kind == TLS_PEER_NODE) {
         code = by_certificate(c, peer, why);
-    } else if (!access_has_users(l->access) && !is_own_key(l->node, m)) {
+    } else if (!access_has_users(l->access)) {
         code = SLUICE_E_NOT_READY;
         err_set(why, "the node has not loaded the cluster's users yet");
     } else if (peer->kind == TLS_PEER_USER) {
@@ -320,7 +319,8 @@ static int act(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     char why[ERR_MAX];
-    if (c->lane->metrics.connections + c->lane->n_kafka_clients >= c->lane->n_connections_max) {
+    if (!c->local &&
+        c->lane->metrics.connections + c->lane->n_kafka_clients >= c->lane->n_connections_max) {
         connection_refuse(c, SLUICE_E_BUSY, correlation, "too many connections");
         return;
     }
@@ -347,7 +347,7 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
         return;
     }
     c->state = CONNECTION_CLIENT;
-    c->lane->metrics.connections++;
+    c->lane->metrics.connections += !c->local;
     c->reader.message_max = c->front ? FRAME_MESSAGE_MAX : CLIENT_MESSAGE_MAX;
     c->reader.payload_max = BATCH_BYTES_MAX;
     c->reader.payload_room = BATCH_SEAL_BYTES; /* a put is sealed where it lies */

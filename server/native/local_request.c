@@ -8,7 +8,7 @@ void local_sender_init(struct local_sender *s, struct lane *l, const struct call
 {
     *s = (struct local_sender){.lane = l,
                                .id = ++l->connections_made * LANES_MAX + l->number,
-                               .caller = *caller,
+                               .caller = caller,
                                .replied = replied};
 }
 
@@ -26,7 +26,7 @@ struct request *local_request_new(struct local_sender *s, void *user)
     r->conn_id = s->id;
     r->correlation = ++s->requests_sent;
     r->from_front = true;
-    r->caller = &s->caller;
+    r->caller = s->caller;
     r->arrived_ns = env_now_ns(s->lane->env);
     return r;
 }

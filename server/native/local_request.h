@@ -10,7 +10,7 @@ struct local_sender {
     struct lane *lane;
     uint64_t id; /* from the same series as connection ids */
     uint64_t requests_sent;
-    struct caller caller;
+    const struct caller *caller; /* must outlive the sender */
     struct rights_memo *rights;
     /* Receives a request with its reply, possibly inside local_request_send() or a shard's code.
      * `head` is NULL if the request was dropped. The sender ends it with request_free(). */

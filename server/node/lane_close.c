@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "server/front/front.h"
 #include "server/kafka/front.h"
 #include "server/kafka/compaction/compactor.h"
-#include "server/kafka/groups/lane_pools.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -38,10 +38,7 @@ void lane_stop(struct lane *l)
 void lane_close_step(struct lane *l)
 {
     if (!l->closing || l->drained || l->n_shards > 0 || l->n_connections > 0 || l->kinesis != NULL ||
-        l->kafka != NULL || l->kafka_group_pools != NULL) {
-        return;
-    }
-    if (l->compaction != NULL) {
+        l->kafka != NULL || l->front_scope != NULL) {
         return;
     }
     l->drained = true;
@@ -68,7 +65,7 @@ static void drain_here(struct lane *l, void *arg)
     compaction_close(l);
     connections_close_all(l);
     lane_kafka_close(l);
-    kafka_group_pools_close(l);
+    front_close_lane(l);
     struct shard *s, *next;
     LIST_FOREACH_SAFE (s, &l->shards, others, next) {
         shard_close(s, s->remove, lane_close_step);

@@ -215,11 +215,6 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
         return rc;
     }
     compare_region(n);
-    if (settings_auth(settings) && !settings_tls(settings)) {
-        uint8_t random[32];
-        env_random(env, random, sizeof random);
-        *hex_write(n->shared.own_secret, random, sizeof random) = '\0';
-    }
     count_lanes(n);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         n->shared.lanes[i] = lane_make(n, i);

@@ -15,9 +15,9 @@
 #include "server/aws/aws_token.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "server/aws/endpoint/rate_limits.h"
+#include "server/front/front.h"
 #include "server/private_endpoints.h"
 #include "server/aws/endpoint/signing_keys.h"
-#include "server/lane/front_client.h"
 #include "server/http/origin_guard.h"
 #include "server/lane/lane.h"
 #include "server/state/cluster_map.h"
@@ -45,7 +45,7 @@ struct kinesis {
     struct env *env;
     struct kinesis_port ports[1 + PRIVATE_ENDPOINTS_MAX];
     unsigned n_ports, n_open;
-    struct front_pool *clients;          /* connections to the cluster; NULL once closed */
+    struct front_scope *clients;          /* connections to the cluster; NULL once closed */
     struct kinesis_producers *producers; /* kinesis_producers.c: a producer per stream that is written to; NULL: none yet */
     struct signing_keys *signing;        /* signing_keys.h; NULL: auth = off, any credentials are taken */
     struct kinesis_rates *rates;         /* rate_limits.c: control-plane rates; lane 0 has the buckets of the node */

@@ -266,7 +266,7 @@ struct front_client *call_client_open(struct call *c, const struct caller *calle
                   "This node already serves records for %d accounts. Use another node.",
                   FRONT_ACCOUNTS_MAX);
     } else if (code != 0) {
-        call_fail(c, AWS_E_InternalFailure, "The node cannot connect to itself: %s.",
+        call_fail(c, AWS_E_InternalFailure, "The node cannot connect to the cluster: %s.",
                   sluice_error_text(code));
     }
     return client;

@@ -193,7 +193,7 @@ int kinesis_open(struct kinesis **out, struct lane *l, const char *host, uint16_
         return rc;
     }
     k->signing = settings_auth(&l->node->settings) ? signing_keys_make() : NULL;
-    k->clients = front_pool_open(k->lane, "sluice-kinesis/" SLUICE_VERSION);
+    k->clients = front_scope_open(k->lane);
     if (l->number == 0) {
         k->rates = rates_make();
     }
@@ -229,7 +229,7 @@ static void http_closed(void *arg)
     if (--k->n_open == 0) {
         kinesis_subscribers_close(k);
         kinesis_producers_close(k);
-        front_pool_close(k->clients, clients_closed, k);
+        front_scope_close(k->clients, clients_closed, k);
     }
 }
 

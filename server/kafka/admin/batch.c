@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
+#include "server/front/front.h"
 #include "server/kafka/fetch/partition_offsets.h"
-#include "server/kafka/shard_call.h"
 
 enum { ITEMS_IN_FLIGHT_MAX = 16, START_TIMEOUT_MS = 30000 };
 
@@ -89,7 +89,7 @@ static void cancel_shard_requests(struct kafka_call *call)
     struct admin_batch *batch = call->state;
     for (struct admin_item *item = batch->items; item < batch->items + batch->n; item++) {
         if (item->shard_call != NULL || item->query != NULL) {
-            kafka_shard_call_free(item->shard_call);
+            front_shard_call_free(item->shard_call);
             kafka_offsets_cancel(item->query);
             admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, NULL);
         }

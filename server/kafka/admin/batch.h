@@ -16,7 +16,7 @@ struct admin_item {
     void *state; /* the handler's */
     /* The item's pending request to a shard, if any. If the connection closes, the batch frees it
      * and finishes the item. */
-    struct kafka_shard_call *shard_call;
+    struct front_shard_call *shard_call;
     struct kafka_offsets_query *query;
 
     int16_t error;       /* an item that has an error before the batch runs is skipped */

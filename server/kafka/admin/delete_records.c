@@ -1,10 +1,11 @@
 /* DeleteRecords. The offset is checked against the partition's confirmed end before anything is
  * deleted. Any compacted copy is then trimmed, and the shards oldest first, so a failure never
  * leaves a gap. */
+#include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/fetch/partition_offsets.h"
 #include "server/kafka/handlers.h"
-#include "server/kafka/shard_call.h"
+#include "server/kafka/shard_error.h"
 #include "server/state/map_compaction.h"
 #include "server/state/map_partitions.h"
 #include "sluice.pb-c.h"
@@ -42,7 +43,7 @@ static void on_new_start(const struct kafka_offsets *offsets, void *user)
 
 static void trim_next_shard(struct admin_item *item);
 
-static void on_shard_trimmed(const struct kafka_shard_result *r, void *user)
+static void on_shard_trimmed(const struct front_shard_result *r, void *user)
 {
     struct admin_item *item = user;
     item->shard_call = NULL;
@@ -53,7 +54,7 @@ static void on_shard_trimmed(const struct kafka_shard_result *r, void *user)
     } else {
         admin_item_finish(item, kafka_shard_error(r->code, r->unknown), NULL);
     }
-    kafka_shard_call_free(r->call);
+    front_shard_call_free(r->call);
 }
 
 /* Returns the oldest shard that still has records to delete, or NULL. */
@@ -84,9 +85,9 @@ static void trim_next_shard(struct admin_item *item)
     m.offset = min_u64((uint64_t)deletion->target - shard->base,
                        shard->ended ? shard->ended_offset : UINT64_MAX);
     deletion->trimmed_to = (int64_t)(shard->base + m.offset);
-    const struct kafka_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
     item->shard_call =
-        kafka_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
+        front_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
 }
 
 /* A topic that was compacted earlier has its oldest records in a copy. */
@@ -105,9 +106,9 @@ static void trim_compacted_copy(struct admin_item *item)
     m.partition = (uint32_t)item->topic.last_partition;
     m.shard = m.partition % copy->n_shards;
     m.offset = (uint64_t)deletion->target;
-    const struct kafka_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
     item->shard_call =
-        kafka_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
+        front_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
 }
 
 static void on_partition_end(const struct kafka_offsets *offsets, void *user)

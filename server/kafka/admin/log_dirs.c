@@ -1,7 +1,7 @@
 /* DescribeLogDirs: the bytes that this node stores of each partition that the caller may read. */
+#include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/handlers.h"
-#include "server/kafka/shard_call.h"
 #include "server/state/map_partitions.h"
 #include "sluice.pb-c.h"
 
@@ -104,7 +104,7 @@ static struct measured_replica *replica_of(const struct admin_item *item)
     return (struct measured_replica *)batch->state + item->index;
 }
 
-static void on_replica_measured(const struct kafka_shard_result *r, void *user)
+static void on_replica_measured(const struct front_shard_result *r, void *user)
 {
     struct admin_item *item = user;
     const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
@@ -113,7 +113,7 @@ static void on_replica_measured(const struct kafka_shard_result *r, void *user)
     }
     item->shard_call = NULL;
     admin_item_finish(item, r->code == 0 ? KAFKA_E_NONE : KAFKA_E_REPLICA_NOT_AVAILABLE, NULL);
-    kafka_shard_call_free(r->call);
+    front_shard_call_free(r->call);
 }
 
 static void measure_replica(struct admin_item *item)
@@ -122,12 +122,12 @@ static void measure_replica(struct admin_item *item)
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof replica->stream_id, replica->stream_id};
     m.shard = replica->shard;
-    const struct kafka_shard_request request = {.kind = FRAME_POSITION,
+    const struct front_shard_request request = {.kind = FRAME_POSITION,
                                                 .message = &m.base,
-                                                .route = KAFKA_ROUTE_NODE,
+                                                .route = FRONT_ROUTE_NODE,
                                                 .node = item->call->lane->node->identity.node_id};
     item->shard_call =
-        kafka_shard_call(kafka_call_shards(item->call), &request, on_replica_measured, item);
+        front_shard_call(kafka_call_shards(item->call), &request, on_replica_measured, item);
 }
 
 /* Kafka marks a replica that is not available with a lag of -1. */

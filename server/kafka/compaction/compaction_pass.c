@@ -67,7 +67,7 @@ static void adopt_generation(struct compactor *c)
     compactor_next(c, compaction_review);
 }
 
-static void on_batch_written(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_batch_written(struct partition_link *link, const struct front_shard_result *r)
 {
     struct compactor *c = compactor_of(link);
     if (r->code != 0) {
@@ -89,9 +89,9 @@ static void write_batch(struct compactor *c, const struct compactor_view *v, com
     m.stream_id = shard_stream_id(v->copy);
     m.shard = c->shard;
     m.from = c->position;
-    struct kafka_shard_request request = {.kind = FRAME_PUT,
+    struct front_shard_request request = {.kind = FRAME_PUT,
                                           .message = &m.base,
-                                          .route = KAFKA_ROUTE_NODE,
+                                          .route = FRONT_ROUTE_NODE,
                                           .node = c->lane->node->identity.node_id};
     const struct batch_identity identity = {.stream_id = m.stream_id.data, .shard = c->shard};
     void *batch = NULL;

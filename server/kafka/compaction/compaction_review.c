@@ -26,7 +26,7 @@ static void on_source_confirmed(int code, void *user)
 
 static void confirm_source(struct compactor *c, const struct compactor_view *v, compactor_step next)
 {
-    const struct kafka_map_question q = {kafka_shard_client_caller(c->read.link.client),
+    const struct kafka_map_question q = {front_client_caller(c->read.link.client),
                                          v->source->account, NULL, v->source->id};
     c->after_confirm = next;
     c->confirm = kafka_map_confirm(c->lane, &q, on_source_confirmed, c);
@@ -84,7 +84,7 @@ static void plan_next_partition(struct compactor *c)
     compactor_next(c, plan_partition);
 }
 
-static void on_cutoff_found(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_cutoff_found(struct partition_link *link, const struct front_shard_result *r)
 {
     struct compactor *c = compactor_of(link);
     if (r->code != 0) {
@@ -187,7 +187,7 @@ static void start_planning(struct compactor *c, const struct compactor_view *v)
 
 /* ---- trimming ---- */
 
-static void on_source_trimmed(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_source_trimmed(struct partition_link *link, const struct front_shard_result *r)
 {
     struct compactor *c = compactor_of(link);
     if (r->code != 0) {
@@ -217,7 +217,7 @@ static void trim_source(struct compactor *c, const struct compactor_view *v)
     m.stream_id = shard_stream_id(shard);
     m.shard = c->next_shard = shard->shard;
     m.offset = min_u64(end - shard->base, shard->ended ? shard->ended_offset : UINT64_MAX);
-    const struct kafka_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
     partition_link_send(&c->read.link, &request, on_source_trimmed);
 }
 

@@ -39,7 +39,7 @@ static void free_compactor(struct compactor *c)
     partition_read_cancel(&c->read);
     kafka_offsets_cancel(c->range);
     kafka_map_confirm_cancel(c->confirm);
-    kafka_shard_client_close(c->read.link.client);
+    front_client_close(c->read.link.client);
     env_timer_close(&c->timer);
     copy_manifest_deinit(&c->manifest);
     id_table_take(&c->lane->compaction->by_group, c->group);
@@ -147,7 +147,7 @@ static int follow_control_record(struct compactor *c, const struct stored_record
     return code;
 }
 
-static void on_control_record(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_control_record(struct partition_link *link, const struct front_shard_result *r)
 {
     struct compactor *c = compactor_of(link);
     struct stored_records records = {.pieces = r->body,
@@ -178,7 +178,7 @@ static void read_control_record(struct compactor *c, const struct compactor_view
     m.shard = c->shard;
     m.offset = c->manifest_end - 1;
     m.max_records = 1;
-    const struct kafka_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
     partition_link_send(&c->read.link, &request, on_control_record);
 }
 
@@ -203,8 +203,7 @@ static struct compactor *start_compactor(struct lane *l, const struct compactor_
         return NULL;
     }
     const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
-    struct kafka_shard_client *client =
-        kafka_shard_client_open(l->compaction->pool, &node, v->source->account);
+    struct front_client *client = front_client_open_for_lane(l, &node, v->source->account);
     c->lane = l;
     c->group = v->shard->group_id;
     c->term = v->shard->term;
@@ -227,7 +226,6 @@ struct compactor *compactor_for(struct shard *s)
     }
     if (l->compaction == NULL) {
         l->compaction = xcalloc(1, sizeof *l->compaction);
-        l->compaction->pool = kafka_shard_pool_open_for_node(l);
     }
     struct compactor *c = id_table_get(&l->compaction->by_group, s->group_id);
     if (c != NULL && c->term == s->term) {
@@ -272,15 +270,6 @@ void compaction_tick(struct lane *l)
     }
 }
 
-static void on_pool_closed(void *arg)
-{
-    struct lane *l = arg;
-    id_table_deinit(&l->compaction->by_group);
-    free(l->compaction);
-    l->compaction = NULL;
-    lane_close_step(l);
-}
-
 void compaction_close(struct lane *l)
 {
     if (l->compaction == NULL) {
@@ -290,5 +279,7 @@ void compaction_close(struct lane *l)
         next = LIST_NEXT(c, others);
         free_compactor(c);
     }
-    kafka_shard_pool_close(l->compaction->pool, on_pool_closed, l);
+    id_table_deinit(&l->compaction->by_group);
+    free(l->compaction);
+    l->compaction = NULL;
 }

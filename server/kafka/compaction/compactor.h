@@ -7,7 +7,7 @@ struct lane;
 
 /* Starts and stops compactors, and updates their gauges. Call it every second. */
 void compaction_tick(struct lane *l);
-/* Stops all compactors. Once l->compaction is NULL, lane_close_step() runs. */
+/* Stops all compactors. */
 void compaction_close(struct lane *l);
 
 #endif

@@ -70,7 +70,6 @@ struct compactor {
 };
 
 struct lane_compaction {
-    struct kafka_shard_pool *pool;
     LIST_HEAD(, compactor) compactors;
     struct id_table by_group;
     bool has_pass; /* one at a time, to limit memory */

@@ -49,7 +49,7 @@ static void raise_watermark(struct fetch_partition *p, int64_t end)
     p->out->high_watermark = end > p->out->high_watermark ? end : p->out->high_watermark;
 }
 
-static void on_watermark(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_watermark(struct partition_link *link, const struct front_shard_result *r)
 {
     struct fetch_partition *p = container_of(link, struct fetch_partition, read.link);
     if (r->code == 0) {

@@ -1,7 +1,7 @@
 /* See partition_link.h. */
 #include "server/kafka/fetch/partition_link.h"
 
-struct partition_link partition_link_make(struct lane *l, struct kafka_shard_client *client,
+struct partition_link partition_link_make(struct lane *l, struct front_client *client,
                                           const uint8_t stream_id[16], uint32_t partition)
 {
     struct partition_link link = {.lane = l, .client = client, .partition = partition};
@@ -11,7 +11,7 @@ struct partition_link partition_link_make(struct lane *l, struct kafka_shard_cli
 
 void partition_link_cancel(struct partition_link *link)
 {
-    kafka_shard_call_free(link->call);
+    front_shard_call_free(link->call);
     link->call = NULL;
 }
 
@@ -46,20 +46,20 @@ const struct map_shard *partition_link_shard_from(const struct partition_link *l
     return NULL;
 }
 
-static void on_link_result(const struct kafka_shard_result *result, void *user)
+static void on_link_result(const struct front_shard_result *result, void *user)
 {
     struct partition_link *link = user;
     link->call = NULL;
     link->cb(link, result);
-    kafka_shard_call_free(result->call);
+    front_shard_call_free(result->call);
 }
 
-void partition_link_send(struct partition_link *link, const struct kafka_shard_request *request,
+void partition_link_send(struct partition_link *link, const struct front_shard_request *request,
                          partition_link_cb cb)
 {
     sluice_assert(link->call == NULL);
     link->cb = cb;
-    link->call = kafka_shard_call(link->client, request, on_link_result, link);
+    link->call = front_shard_call(link->client, request, on_link_result, link);
 }
 
 void partition_link_position(struct partition_link *link, const struct map_shard *shard,
@@ -70,7 +70,7 @@ void partition_link_position(struct partition_link *link, const struct map_shard
     m.shard = shard->shard;
     m.kind = kind;
     m.time_ms = time_ms;
-    const struct kafka_shard_request request = {.kind = FRAME_POSITION, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_POSITION, .message = &m.base};
     partition_link_send(link, &request, cb);
 }
 
@@ -83,6 +83,6 @@ void partition_link_locate(struct partition_link *link, const struct map_shard *
     m.partition = link->partition;
     m.offset = offset;
     m.time_ms = time_ms;
-    const struct kafka_shard_request request = {.kind = FRAME_COMPACTION, .message = &m.base};
+    const struct front_shard_request request = {.kind = FRAME_COMPACTION, .message = &m.base};
     partition_link_send(link, &request, cb);
 }

@@ -3,7 +3,7 @@
 #define SLUICE_KAFKA_PARTITION_LINK_H
 
 #include "proto/error.h"
-#include "server/kafka/shard_call.h"
+#include "server/front/front.h"
 #include "server/lane/lane.h"
 #include "server/state/map_compaction.h"
 #include "server/state/map_partitions.h"
@@ -12,19 +12,19 @@
 struct partition_link;
 
 /* The result is freed when the callback returns. The callback may reuse or free the link. */
-typedef void (*partition_link_cb)(struct partition_link *link, const struct kafka_shard_result *r);
+typedef void (*partition_link_cb)(struct partition_link *link, const struct front_shard_result *r);
 
 /* Its owner embeds it, and finds itself with container_of(). */
 struct partition_link {
     struct lane *lane;
-    struct kafka_shard_client *client;
+    struct front_client *client;
     uint8_t stream_id[16];
     uint32_t partition;
-    struct kafka_shard_call *call; /* in flight, or NULL */
+    struct front_shard_call *call; /* in flight, or NULL */
     partition_link_cb cb;
 };
 
-struct partition_link partition_link_make(struct lane *l, struct kafka_shard_client *client,
+struct partition_link partition_link_make(struct lane *l, struct front_client *client,
                                           const uint8_t stream_id[16], uint32_t partition);
 /* Cancels the callback of the request in flight, if there is one. */
 void partition_link_cancel(struct partition_link *link);
@@ -37,7 +37,7 @@ const struct map_shard *partition_link_copy(const struct partition_link *link);
 const struct map_shard *partition_link_shard_from(const struct partition_link *link,
                                                   uint32_t number);
 
-void partition_link_send(struct partition_link *link, const struct kafka_shard_request *request,
+void partition_link_send(struct partition_link *link, const struct front_shard_request *request,
                          partition_link_cb cb);
 /* Sends a Position request to the shard's leader. */
 void partition_link_position(struct partition_link *link, const struct map_shard *shard,

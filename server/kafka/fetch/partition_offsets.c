@@ -43,7 +43,7 @@ static void finish_query(struct kafka_offsets_query *q, int code)
 /* Confirms the map for the stream with this name, or with NULL for the partition's stream. */
 static void confirm_map(struct kafka_offsets_query *q, const char *name, kafka_map_confirm_cb cb)
 {
-    const struct kafka_map_question question = {kafka_shard_client_caller(q->link.client),
+    const struct kafka_map_question question = {front_client_caller(q->link.client),
                                                 partition_link_stream(&q->link)->account, name,
                                                 q->link.stream_id};
     q->confirm = kafka_map_confirm(q->link.lane, &question, cb, q);
@@ -51,7 +51,7 @@ static void confirm_map(struct kafka_offsets_query *q, const char *name, kafka_m
 
 /* ---- the end ---- */
 
-static void on_shard_end(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_shard_end(struct partition_link *link, const struct front_shard_result *r)
 {
     struct kafka_offsets_query *q = query_of(link);
     const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
@@ -96,7 +96,7 @@ static void find_end(struct kafka_offsets_query *q)
 
 /* ---- the start ---- */
 
-static void on_copy_range(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_copy_range(struct partition_link *link, const struct front_shard_result *r)
 {
     struct kafka_offsets_query *q = query_of(link);
     const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
@@ -141,7 +141,7 @@ static void find_start_in_copy(struct kafka_offsets_query *q)
     }
 }
 
-static void on_shard_start(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_shard_start(struct partition_link *link, const struct front_shard_result *r)
 {
     struct kafka_offsets_query *q = query_of(link);
     const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
@@ -197,7 +197,7 @@ static void start_query(struct lane *l, void *arg)
     }
 }
 
-struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct kafka_shard_client *client,
+struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct front_client *client,
                                                 const struct kafka_offsets_request *request,
                                                 kafka_offsets_cb cb, void *user)
 {

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 struct kafka_offsets_query;
-struct kafka_shard_client;
+struct front_client;
 struct lane;
 
 enum kafka_offsets_kind {
@@ -34,7 +34,7 @@ typedef void (*kafka_offsets_cb)(const struct kafka_offsets *result, void *user)
 /* Starts a query with the permissions of the client, which must stay open until the query ends.
  * Returns the query, never NULL. `cb` runs once, never inside this function, and the query is
  * freed by then. */
-struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct kafka_shard_client *client,
+struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct front_client *client,
                                                 const struct kafka_offsets_request *request,
                                                 kafka_offsets_cb cb, void *user);
 /* Frees a query whose callback has not run yet. NULL is allowed. */

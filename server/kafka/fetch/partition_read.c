@@ -24,7 +24,7 @@ static void fail_read(struct partition_read *read, int code)
 }
 
 static struct partition_records make_result(const struct partition_read *read,
-                                            const struct kafka_shard_result *r, bool in_copy)
+                                            const struct front_shard_result *r, bool in_copy)
 {
     struct lane *l = read->link.lane;
     return (struct partition_records){.bytes = r->body_len,
@@ -52,11 +52,11 @@ static void send_fetch(struct partition_read *read, const struct map_shard *shar
     m.max_bytes = (uint32_t)max_u64(read->max_bytes, 1);
     m.max_records = max_records;
     m.wait_ms = max_records == 0 ? read->wait_ms : 0;
-    const struct kafka_shard_request request = {.kind = FRAME_FETCH,
+    const struct front_shard_request request = {.kind = FRAME_FETCH,
                                                 .message = &m.base,
-                                                .route = read->from_leader ? KAFKA_ROUTE_LEADER
-                                                                           : KAFKA_ROUTE_NEAREST,
-                                                .timeout_ms = KAFKA_SHARD_TIMEOUT_MS + m.wait_ms,
+                                                .route = read->from_leader ? FRONT_ROUTE_LEADER
+                                                                           : FRONT_ROUTE_NEAREST,
+                                                .timeout_ms = FRONT_SHARD_TIMEOUT_MS + m.wait_ms,
                                                 .long_poll = m.wait_ms > 0};
     partition_link_send(&read->link, &request, cb);
 }
@@ -122,7 +122,7 @@ static void check_range(struct partition_read *read, enum kafka_offsets_kind kin
     read->range = kafka_offsets_query(link->lane, link->client, &request, on_range, read);
 }
 
-static void on_copy_fetched(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_copy_fetched(struct partition_link *link, const struct front_shard_result *r)
 {
     struct partition_read *read = read_of(link);
     int code = r->code == 0 && r->body_len == 0 ? SLUICE_E_AHEAD : r->code;
@@ -161,7 +161,7 @@ static void fetch_from_copy(struct partition_read *read)
     }
 }
 
-static void on_copy_located(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_copy_located(struct partition_link *link, const struct front_shard_result *r)
 {
     struct partition_read *read = read_of(link);
     const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
@@ -194,7 +194,7 @@ static void resolve_gap(struct partition_read *read, uint64_t gap_end)
     }
 }
 
-static void on_horizon(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_horizon(struct partition_link *link, const struct front_shard_result *r)
 {
     struct partition_read *read = read_of(link);
     if (r->code != 0) {
@@ -207,7 +207,7 @@ static void on_horizon(struct partition_link *link, const struct kafka_shard_res
 /* ---- shards ---- */
 
 static void deliver_from_shard(struct partition_read *read, const struct map_shard *shard,
-                               const struct kafka_shard_result *r)
+                               const struct front_shard_result *r)
 {
     const Sluice__FetchReply *reply = (const Sluice__FetchReply *)r->reply;
     struct partition_records result = make_result(read, r, false);
@@ -224,7 +224,7 @@ static void deliver_from_shard(struct partition_read *read, const struct map_sha
     read->cb(read, &result);
 }
 
-static void on_shard_fetched(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_shard_fetched(struct partition_link *link, const struct front_shard_result *r)
 {
     struct partition_read *read = read_of(link);
     const struct map_stream *s = partition_link_stream(link);

@@ -83,7 +83,7 @@ static void hand_over(struct read_ahead *a)
     remove_read(&a->connection->ahead);
 }
 
-static void on_shard_start(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_shard_start(struct partition_link *link, const struct front_shard_result *r)
 {
     struct read_ahead *a = container_of(link, struct read_ahead, read.link);
     const Sluice__PositionReply *start = (const Sluice__PositionReply *)r->reply;

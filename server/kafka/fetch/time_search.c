@@ -68,7 +68,7 @@ static void use_shard_result(struct time_search *t)
     }
 }
 
-static void on_copy_searched(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_copy_searched(struct partition_link *link, const struct front_shard_result *r)
 {
     struct time_search *t = search_of(link);
     const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
@@ -81,7 +81,7 @@ static void on_copy_searched(struct partition_link *link, const struct kafka_sha
     }
 }
 
-static void on_shard_searched(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_shard_searched(struct partition_link *link, const struct front_shard_result *r)
 {
     struct time_search *t = search_of(link);
     const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
@@ -123,7 +123,7 @@ static void search_shards(struct time_search *t)
     }
 }
 
-static void on_highest(struct partition_link *link, const struct kafka_shard_result *r)
+static void on_highest(struct partition_link *link, const struct front_shard_result *r)
 {
     struct time_search *t = search_of(link);
     if (r->code != 0) {

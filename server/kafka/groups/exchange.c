@@ -81,7 +81,7 @@ static int read_reply(struct kafka_group_exchange *x, const Sluice__KafkaCoordin
     return kafka_decode(x->api->response, x->version, body, reply->body.len, x->arena, x->response);
 }
 
-static void on_reply(const struct kafka_shard_result *result, void *user)
+static void on_reply(const struct front_shard_result *result, void *user)
 {
     struct kafka_group_exchange *x = user;
     int code = result->code;
@@ -115,13 +115,13 @@ static void send_request(struct kafka_group_exchange *x, const struct map_stream
         m.body = (ProtobufCBinaryData){body.len, body.data};
     }
     bool waits = m.api_key == KAFKA_API_JOIN_GROUP || m.api_key == KAFKA_API_SYNC_GROUP;
-    const struct kafka_shard_request request = {.kind = FRAME_KAFKA_COORDINATE,
+    const struct front_shard_request request = {.kind = FRAME_KAFKA_COORDINATE,
                                                 .message = &m.base,
                                                 .timeout_ms =
                                                     waits ? REBALANCE_TIMEOUT_MS : REPLY_TIMEOUT_MS,
                                                 .long_poll = waits};
-    kafka_shard_call_free(x->call);
-    x->call = kafka_shard_call(x->client, &request, on_reply, x);
+    front_shard_call_free(x->call);
+    x->call = front_shard_call(x->client, &request, on_reply, x);
     out_free(&body);
 }
 
@@ -163,7 +163,7 @@ void kafka_group_exchange_close(struct kafka_group_exchange *x)
     if (x->creation != NULL) {
         lane_control_forget(x->creation);
     }
-    kafka_shard_call_free(x->call);
+    front_shard_call_free(x->call);
     env_timer_close(&x->timer);
     x->creation = NULL;
     x->call = NULL;

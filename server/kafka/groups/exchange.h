@@ -5,14 +5,14 @@
 #ifndef SLUICE_KAFKA_GROUPS_EXCHANGE_H
 #define SLUICE_KAFKA_GROUPS_EXCHANGE_H
 
+#include "server/front/front.h"
 #include "server/kafka/groups/authorize.h"
-#include "server/kafka/shard_call.h"
 #include "sluice.pb-c.h"
 
 /* The owner zeroes it and sets the first fields. What they point to must outlive the exchange. */
 struct kafka_group_exchange {
     struct kafka_group_caller caller;
-    struct kafka_shard_client *client;
+    struct front_client *client;
     unsigned slot;
 
     /* Either a native query, or a Kafka request whose response is decoded into the arena. */
@@ -32,7 +32,7 @@ struct kafka_group_exchange {
     Sluice__KafkaGroupsReply *groups;
     const char *error; /* may be NULL */
 
-    struct kafka_shard_call *call;
+    struct front_shard_call *call;
     struct lane_control *creation;
     struct env_timer timer;
     uint64_t deadline_ms;

@@ -2,7 +2,7 @@
  * sends them as itself, because the results also serve the metrics. summary.c filters them. */
 #include "server/kafka/groups/lag.h"
 
-#include "server/kafka/groups/lane_pools.h"
+#include "server/front/front.h"
 #include "server/kafka/groups/summary.h"
 #include "server/lane/lane.h"
 #include "server/state/map_partitions.h"
@@ -12,21 +12,21 @@ enum { PROBES_MAX = 16, PROBE_TIMEOUT_MS = 1000, RECENT_MS = 1000 };
 struct kafka_lag_probe {
     struct kafka_lag_run *run;
     struct kafka_group_row *row;
-    struct kafka_shard_call *call; /* NULL: the probe is free */
+    struct front_shard_call *call; /* NULL: the probe is free */
     uint64_t base;                 /* of the shard */
     uint64_t next;                 /* the Kafka offset after the shard; 0 if it has not ended */
 };
 
 struct kafka_lag_run {
     struct kafka_lag_options options;
-    struct kafka_shard_client *client;
+    struct front_client *client;
     char *group; /* the one being measured; NULL before the first */
     struct kafka_group_row *rows;
     size_t n_rows, next_row;
     struct kafka_lag_probe probes[PROBES_MAX];
 };
 
-static void on_position(const struct kafka_shard_result *result, void *user);
+static void on_position(const struct front_shard_result *result, void *user);
 
 static bool is_overdue(const struct kafka_lag_run *run)
 {
@@ -55,12 +55,12 @@ static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
     m.kind = SLUICE__POSITION__KIND__AT_OFFSET;
     probe->base = shard->base;
     probe->next = shard->ended ? shard->base + shard->ended_offset : 0;
-    const struct kafka_shard_request request = {
+    const struct front_shard_request request = {
         .kind = FRAME_POSITION,
         .message = &m.base,
-        .route = run->options.group[0] != '\0' ? KAFKA_ROUTE_LEADER : KAFKA_ROUTE_NEAREST,
+        .route = run->options.group[0] != '\0' ? FRONT_ROUTE_LEADER : FRONT_ROUTE_NEAREST,
         .timeout_ms = PROBE_TIMEOUT_MS};
-    probe->call = kafka_shard_call(run->client, &request, on_position, probe);
+    probe->call = front_shard_call(run->client, &request, on_position, probe);
 }
 
 /* Returns true if a probe is in flight. */
@@ -116,7 +116,7 @@ static bool continue_run(struct kafka_lag_run *run)
     return true;
 }
 
-static void on_position(const struct kafka_shard_result *result, void *user)
+static void on_position(const struct front_shard_result *result, void *user)
 {
     struct kafka_lag_probe *probe = user;
     struct kafka_lag_run *run = probe->run;
@@ -132,7 +132,7 @@ static void on_position(const struct kafka_shard_result *result, void *user)
             send_probe(probe, probe->next);
         }
     }
-    kafka_shard_call_free(result->call);
+    front_shard_call_free(result->call);
     if (!continue_run(run)) {
         const struct kafka_lag_options options = run->options;
         kafka_lag_cancel(run);
@@ -145,7 +145,7 @@ struct kafka_lag_run *kafka_lag_start(const struct kafka_lag_options *options)
     const struct caller node = {.kind = CALLER_NODE, .node = options->lane->node->identity.node_id};
     struct kafka_lag_run *run = xcalloc(1, sizeof *run);
     run->options = *options;
-    run->client = kafka_group_client_open(options->lane, &node, options->table->account);
+    run->client = front_client_open_for_lane(options->lane, &node, options->table->account);
     if (!continue_run(run)) {
         kafka_lag_cancel(run);
         return NULL;
@@ -159,9 +159,9 @@ void kafka_lag_cancel(struct kafka_lag_run *run)
         return;
     }
     for (size_t i = 0; i < PROBES_MAX; i++) {
-        kafka_shard_call_free(run->probes[i].call);
+        front_shard_call_free(run->probes[i].call);
     }
-    kafka_shard_client_close(run->client);
+    front_client_close(run->client);
     free(run->rows);
     free(run->group);
     free(run);

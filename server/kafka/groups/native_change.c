@@ -2,10 +2,10 @@
  * offsets and sends OffsetCommit without a generation, and a deletion sends DeleteGroups. */
 #include "proto/unpack.h"
 #include "proto/utf8.h"
+#include "server/front/front.h"
 #include "server/kafka/fetch/partition_offsets.h"
 #include "server/kafka/fetch/time_search.h"
 #include "server/kafka/groups/exchange.h"
-#include "server/kafka/groups/lane_pools.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/summary.h"
 #include "server/shard/request.h"
@@ -40,7 +40,7 @@ static void free_change(struct kafka_group_change *c)
     time_search_cancel(&c->search);
     env_timer_close(&c->search_timeout);
     kafka_group_exchange_close(&c->exchange);
-    kafka_shard_client_close(c->exchange.client);
+    front_client_close(c->exchange.client);
     sluice__kafka_group_change__free_unpacked(c->message, NULL);
     arena_deinit(&c->arena);
     free(c);
@@ -205,7 +205,7 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
         const struct partition_link link = partition_link_make(
             l, c->exchange.client, c->stream_ids[c->topic], (uint32_t)c->partition);
         c->end = result->end;
-        env_timer_start_ms(&c->search_timeout, KAFKA_SHARD_TIMEOUT_MS);
+        env_timer_start_ms(&c->search_timeout, FRONT_SHARD_TIMEOUT_MS);
         time_search_start(&c->search, &link, (int64_t)min_u64(start->time_ms, INT64_MAX),
                           on_time_found);
     }
@@ -312,7 +312,7 @@ static void start_change(struct kafka_group_change *c)
     struct lane *l = c->request->home;
     c->exchange = (struct kafka_group_exchange){
         .caller = {l, c->request->caller, m->account},
-        .client = kafka_group_client_open(l, c->request->caller, m->account),
+        .client = front_client_open_for_lane(l, c->request->caller, m->account),
         .slot = kafka_group_slot(m->group),
         .arena = &c->arena};
     if (m->stream[0] != '\0') {

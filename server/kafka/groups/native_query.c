@@ -1,8 +1,8 @@
 /* The native request KAFKA_GROUPS, which any node serves by querying the coordinators. */
 #include "proto/unpack.h"
+#include "server/front/front.h"
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/group.h"
-#include "server/kafka/groups/lane_pools.h"
 #include "server/kafka/groups/requests.h"
 #include "server/shard/request.h"
 
@@ -11,7 +11,7 @@ enum { RETRY_AFTER_MS = 100 };
 struct kafka_groups_query {
     struct request *request;
     Sluice__KafkaGroups *message;
-    struct kafka_shard_client *client;
+    struct front_client *client;
     struct kafka_group_exchange exchanges[KAFKA_GROUP_STREAMS];
     unsigned n_pending;
 };
@@ -21,7 +21,7 @@ static void free_query(struct kafka_groups_query *q)
     for (size_t i = 0; i < KAFKA_GROUP_STREAMS; i++) {
         kafka_group_exchange_close(&q->exchanges[i]);
     }
-    kafka_shard_client_close(q->client);
+    front_client_close(q->client);
     sluice__kafka_groups__free_unpacked(q->message, NULL);
     free(q);
 }
@@ -99,7 +99,7 @@ static void query_coordinators(struct kafka_groups_query *q)
     const char *group = q->message->group;
     const struct kafka_group_caller caller = {q->request->home, q->request->caller,
                                               q->message->account};
-    q->client = kafka_group_client_open(caller.lane, caller.caller, caller.account);
+    q->client = front_client_open_for_lane(caller.lane, caller.caller, caller.account);
     for (unsigned slot = 0; slot < KAFKA_GROUP_STREAMS; slot++) {
         if ((group[0] != '\0' && kafka_group_slot(group) != slot) ||
             kafka_group_stream(caller.lane->map, caller.account, slot) == NULL) {

@@ -4,10 +4,11 @@
 
 #include "proto/md5.h"
 #include "server/control/streams/write_notice.h"
+#include "server/front/front.h"
 #include "server/kafka/produce/budget.h"
 #include "server/kafka/produce/producers.h"
 #include "server/kafka/produce/target.h"
-#include "server/kafka/shard_call.h"
+#include "server/kafka/shard_error.h"
 #include "server/shard/shard.h"
 #include "server/state/map_partitions.h"
 #include "sluice.pb-c.h"
@@ -80,7 +81,7 @@ static void refuse_for_now(struct kafka_write *write, const char *message)
         (struct kafka_refusal){.error = KAFKA_E_NOT_LEADER_OR_FOLLOWER, .message = message};
 }
 
-static void record_failure(struct kafka_write *write, const struct kafka_shard_result *r)
+static void record_failure(struct kafka_write *write, const struct front_shard_result *r)
 {
     struct kafka_attempt *a = &write->attempt;
     int16_t error = kafka_shard_error(r->code, r->unknown);
@@ -98,7 +99,7 @@ static void record_failure(struct kafka_write *write, const struct kafka_shard_r
     write->writer->draining = true;
 }
 
-static void put_replied(const struct kafka_shard_result *r, void *user)
+static void put_replied(const struct front_shard_result *r, void *user)
 {
     struct kafka_write *write = user;
     struct kafka_writer *w = write->writer;
@@ -116,7 +117,7 @@ static void put_replied(const struct kafka_shard_result *r, void *user)
     } else {
         record_failure(write, r);
     }
-    kafka_shard_call_free(r->call);
+    front_shard_call_free(r->call);
     writer_step(w);
 }
 
@@ -157,18 +158,18 @@ static void send_put(struct kafka_write *write, const struct map_shard *shard)
     put.pipelined = w->in_flight > 0 && write->batch.producer_id < 0;
     uint64_t end_ms = write->arrived_ms + write->timeout_ms;
     uint64_t left_ms = end_ms - min_u64(end_ms, now_ms(write));
-    const struct kafka_shard_request request = {
+    const struct front_shard_request request = {
         .kind = FRAME_PUT,
         .message = &put.base,
         .payload = stored,
         .payload_len = a->bytes,
-        .route = KAFKA_ROUTE_NODE,
+        .route = FRONT_ROUTE_NODE,
         .node = a->node,
         .timeout_ms = (uint32_t)max_u64(left_ms, REPLY_TIMEOUT_MIN_MS)};
     a->in_flight = true;
     w->in_flight++;
     w->in_flight_bytes += a->bytes;
-    kafka_shard_call(kafka_call_shards(write->call), &request, put_replied, write);
+    front_shard_call(kafka_call_shards(write->call), &request, put_replied, write);
 }
 
 /* Finds the partition's open shard and its leader. Returns NULL if there is no such shard now. */
@@ -186,7 +187,7 @@ static const struct map_shard *locate_shard(struct kafka_write *write)
         write->attempt.group = shard->group;
         write->attempt.base = shard->base;
         write->attempt.start_offset = map_partition_start(p);
-        write->attempt.node = kafka_shard_leader(kafka_call_shards(call), s->id, shard->shard);
+        write->attempt.node = front_shard_leader(kafka_call_shards(call), s->id, shard->shard);
     }
     return shard;
 }

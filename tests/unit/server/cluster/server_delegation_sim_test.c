@@ -1,6 +1,7 @@
 /* Tests delegated requests: the serving node authorizes the named user, whatever the front end has
  * checked. The test acts as a front end that checks nothing. */
 #include "server/access/delegation.h"
+#include "server/front/pipe.h"
 #include "server/node/node_impl.h"
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
@@ -23,11 +24,17 @@ static struct client *connect_front(struct world *w, const struct user *as, int 
 
 static struct client *node_front(struct world *w)
 {
-    struct user node = {.id = NODE_OWN_KEY};
-    snprintf(node.secret, sizeof node.secret, "%s", w->nodes[0].node->shared.own_secret);
-    int code;
-    struct client *c = connect_front(w, &node, &code);
-    CHECK(code == 0);
+    struct lane *l = w->nodes[0].node->shared.lanes[0];
+    struct client *c = xcalloc(1, sizeof *c);
+    c->w = w;
+    c->conn = (struct env_conn){.ops = &client_ops, .user = c};
+    frame_reader_init(&c->reader, FRAME_MESSAGE_MAX, FRAME_PAYLOAD_MAX);
+    front_pipe_attach(&c->conn, l);
+    CHECK(env_connect(l->env, &c->conn, "", 0) == 0);
+    Sluice__Hello h = SLUICE__HELLO__INIT;
+    h.version_min = h.version_max = FRAME_VERSION;
+    h.front = true;
+    CHECK(decode(client_await(c, client_send(c, FRAME_HELLO, &h, NULL, 0), 1000)).code == 0);
     return c;
 }
 

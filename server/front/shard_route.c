@@ -1,5 +1,5 @@
 /* See shard_route.h. */
-#include "server/kafka/shard_route.h"
+#include "server/front/shard_route.h"
 
 #include "server/lane/leader_hints.h"
 #include "server/shard/shard.h"
@@ -14,7 +14,7 @@ static const struct map_shard *find_in_map(const struct lane *l, const uint8_t s
     return s != NULL ? cluster_map_shard(s, shard) : NULL;
 }
 
-uint32_t kafka_router_leader(const struct kafka_router *r, const uint8_t stream_id[16],
+uint32_t front_router_leader(const struct front_router *r, const uint8_t stream_id[16],
                              uint32_t shard)
 {
     struct lane *l = r->lane;
@@ -26,24 +26,24 @@ uint32_t kafka_router_leader(const struct kafka_router *r, const uint8_t stream_
     if (replica != NULL && replica->group != NULL && group_leader(replica->group) != 0) {
         return raft_id_node(group_leader(replica->group));
     }
-    const struct kafka_leader_hint *hint = &r->hints[s->group % KAFKA_LEADER_HINTS];
+    const struct front_leader_hint *hint = &r->hints[s->group % FRONT_LEADER_HINTS];
     if (hint->group == s->group && env_now_ms(l->env) < hint->expires_ms) {
         return hint->node;
     }
     return lane_shard_leader(l, s);
 }
 
-void kafka_router_set_leader(struct kafka_router *r, const uint8_t stream_id[16], uint32_t shard,
+void front_router_set_leader(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,
                              uint32_t node)
 {
     const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
     if (s != NULL) {
-        r->hints[s->group % KAFKA_LEADER_HINTS] =
-            (struct kafka_leader_hint){s->group, env_now_ms(r->lane->env) + HINT_LIFETIME_MS, node};
+        r->hints[s->group % FRONT_LEADER_HINTS] =
+            (struct front_leader_hint){s->group, env_now_ms(r->lane->env) + HINT_LIFETIME_MS, node};
     }
 }
 
-void kafka_router_avoid(struct kafka_router *r, const uint8_t stream_id[16], uint32_t shard,
+void front_router_avoid(struct front_router *r, const uint8_t stream_id[16], uint32_t shard,
                         uint32_t node)
 {
     const struct map_shard *s = find_in_map(r->lane, stream_id, shard);
@@ -56,5 +56,5 @@ void kafka_router_avoid(struct kafka_router *r, const uint8_t stream_id[16], uin
             next = (i + 1) % s->n_replicas;
         }
     }
-    kafka_router_set_leader(r, stream_id, shard, s->replicas[next].node);
+    front_router_set_leader(r, stream_id, shard, s->replicas[next].node);
 }

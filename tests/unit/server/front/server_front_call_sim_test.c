@@ -1,17 +1,17 @@
-/* The front's requests to shards: routing, cancellation, timeouts and unknown outcomes. */
+/* The fronts' requests to shards: routing, cancellation, timeouts and unknown outcomes. */
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
-#include "server/kafka/shard_call.h"
+#include "server/front/front.h"
 
-static struct kafka_shard_result last; /* only its numbers stay valid */
+static struct front_shard_result last; /* only its numbers stay valid */
 static unsigned results;
 
-static void on_result(const struct kafka_shard_result *r, void *user)
+static void on_result(const struct front_shard_result *r, void *user)
 {
     (void)user;
     last = *r;
     results++;
-    kafka_shard_call_free(r->call);
+    front_shard_call_free(r->call);
 }
 
 static void on_closed(void *closed)
@@ -25,24 +25,25 @@ static void with_two_lanes(struct settings *s, unsigned node)
     s->lanes = 2;
 }
 
-static struct kafka_shard_client *open_client(struct kafka_shard_pool *pool)
+static const struct caller anyone = {.kind = CALLER_ANYONE};
+
+static struct front_client *open_client(struct lane *l)
 {
-    return kafka_shard_client_open(pool, &(struct caller){.kind = CALLER_ANYONE}, "000000000000");
+    return front_client_open_for_lane(l, &anyone, "000000000000");
 }
 
-static struct kafka_shard_call *poll_node(struct world *w, struct kafka_shard_client *c,
-                                          unsigned node)
+static struct front_shard_call *poll_node(struct world *w, struct front_client *c, unsigned node)
 {
     Sluice__Fetch m = SLUICE__FETCH__INIT;
     m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
     m.wait_ms = 20000;
-    const struct kafka_shard_request request = {.kind = FRAME_FETCH,
+    const struct front_shard_request request = {.kind = FRAME_FETCH,
                                                 .message = &m.base,
-                                                .route = KAFKA_ROUTE_NODE,
+                                                .route = FRONT_ROUTE_NODE,
                                                 .node = node + 1,
                                                 .timeout_ms = 200,
                                                 .long_poll = true};
-    return kafka_shard_call(c, &request, on_result, NULL);
+    return front_shard_call(c, &request, on_result, NULL);
 }
 
 STORY(a_cancelled_fetch_leaves_its_shard)
@@ -51,15 +52,17 @@ STORY(a_cancelled_fetch_leaves_its_shard)
     open_topic(w, 1);
     const uint64_t *waiting = &shard_on(w, 0)->lane->metrics.fetch_waiting;
     for (unsigned lane = 0; lane < 2; lane++) {
-        struct kafka_shard_pool *pool = kafka_shard_pool_open(w->nodes[0].node->shared.lanes[lane]);
-        struct kafka_shard_client *c = open_client(pool);
-        struct kafka_shard_call *cancelled = poll_node(w, c, 0);
+        struct front_scope *scope = front_scope_open(w->nodes[0].node->shared.lanes[lane]);
+        const struct front_user user = {.caller = &anyone, .account = "000000000000"};
+        struct front_client *c;
+        CHECK(front_client_open(scope, &user, &c) == 0);
+        struct front_shard_call *cancelled = poll_node(w, c, 0);
         poll_node(w, c, 0);
         bool closed = false;
-        kafka_shard_client_close(c);
-        kafka_shard_pool_close(pool, on_closed, &closed);
+        front_client_close(c);
+        front_scope_close(scope, on_closed, &closed);
         run_ms(w, 10);
-        kafka_shard_call_free(cancelled);
+        front_shard_call_free(cancelled);
         run_ms(w, 10);
         CHECK(*waiting == 1 && results == lane && !closed);
         run_ms(w, 200);
@@ -70,8 +73,7 @@ STORY(a_cancelled_fetch_leaves_its_shard)
 STORY(only_a_sent_request_has_an_unknown_outcome)
 {
     open_topic(w, 3);
-    struct kafka_shard_client *c =
-        open_client(kafka_shard_pool_open(w->nodes[0].node->shared.lanes[0]));
+    struct front_client *c = open_client(w->nodes[0].node->shared.lanes[0]);
     poll_node(w, c, 1);
     run_ms(w, 50);
     node_down(w, 1, SIM_CRASH_KILL);
@@ -100,9 +102,9 @@ STORY(a_large_message_reaches_the_leader)
     m.base.n_unknown_fields = 1;
     m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
     m.kind = SLUICE__POSITION__KIND__LATEST;
-    const struct kafka_shard_request request = {
-        .kind = FRAME_POSITION, .message = &m.base, .route = KAFKA_ROUTE_NEAREST};
-    kafka_shard_call(open_client(kafka_shard_pool_open(l)), &request, on_result, NULL);
+    const struct front_shard_request request = {
+        .kind = FRAME_POSITION, .message = &m.base, .route = FRONT_ROUTE_NEAREST};
+    front_shard_call(open_client(l), &request, on_result, NULL);
     run_ms(w, 500);
     CHECK(results == 1 && last.code == 0 && last.node == leading + 1);
 }

@@ -1,39 +1,14 @@
-/* See shard_call.h. A call is referenced by its owner, by a local request that has not returned,
- * and by its queued task. It is freed when none of them is left. */
-#include "server/kafka/shard_call.h"
-
+/* One request to a shard, without retries (front.h). A call is referenced by its owner, by a local
+ * request that has not returned, and by its queued task. It is freed when none of them is left. */
+#include "client/lib/attempt.h"
 #include "proto/unpack.h"
-#include "server/kafka/shard_route.h"
-#include "server/lane/front_client.h"
-#include "server/lane/lane.h"
-#include "server/native/local_request.h"
-
-#define AGENT "sluice-kafka/" SLUICE_VERSION
+#include "server/front/front_impl.h"
 
 enum { REDIRECTS_MAX = 3 };
 
-struct kafka_shard_pool {
-    struct lane *lane;
-    struct front_pool *connections;
-    bool for_node;
-    unsigned refs; /* its clients, plus one until it is closed */
-    struct env_task close_task;
-    void (*done)(void *arg);
-    void *done_arg;
-    struct kafka_router router;
-};
-
-struct kafka_shard_client {
-    struct kafka_shard_pool *pool;
-    struct local_sender sender;
-    struct front_client *remote; /* opened by the first request for another node */
-    char account[16];
-    unsigned refs; /* its calls, plus one until it is closed */
-};
-
-struct kafka_shard_call {
-    struct kafka_shard_client *client;
-    kafka_shard_cb cb; /* NULL once the owner has freed the call */
+struct front_shard_call {
+    struct front_client *client;
+    front_shard_cb cb; /* NULL once the owner has freed the call */
     void *user;
     struct frame frame; /* the request; its payload is NULL once it was sent */
     uint8_t stream_id[16];
@@ -46,7 +21,7 @@ struct kafka_shard_call {
     struct client_attempt *remote;
     struct env_timer timeout;
     struct env_task task;
-    struct kafka_shard_result result;
+    struct front_shard_result result;
     char *error; /* this and the next two own what the result points to */
     ProtobufCMessage *reply;
     struct iovec remote_body;
@@ -54,110 +29,44 @@ struct kafka_shard_call {
 };
 
 static void deliver_result(struct env_task *t);
-static void local_replied(struct request *r);
 
-/* ---- pools and clients ---- */
-
-static struct kafka_shard_pool *pool_open(struct lane *l, bool for_node)
+static struct lane *lane_of_call(const struct front_shard_call *call)
 {
-    struct kafka_shard_pool *p = xcalloc(1, sizeof *p);
-    p->lane = p->router.lane = l;
-    p->for_node = for_node;
-    p->connections = for_node ? front_pool_open_for_node(l, AGENT) : front_pool_open(l, AGENT);
-    p->refs = 1;
-    return p;
+    return call->client->scope->lane;
 }
 
-struct kafka_shard_pool *kafka_shard_pool_open(struct lane *l)
-{
-    return pool_open(l, false);
-}
-
-struct kafka_shard_pool *kafka_shard_pool_open_for_node(struct lane *l)
-{
-    return pool_open(l, true);
-}
-
-static void pool_free(struct env_task *t)
-{
-    struct kafka_shard_pool *p = container_of(t, struct kafka_shard_pool, close_task);
-    front_pool_close(p->connections, p->done, p->done_arg);
-    free(p);
-}
-
-static void pool_unref(struct kafka_shard_pool *p)
-{
-    if (--p->refs == 0) {
-        env_defer(p->lane->env, &p->close_task, pool_free);
-    }
-}
-
-void kafka_shard_pool_close(struct kafka_shard_pool *p, void (*done)(void *arg), void *arg)
-{
-    p->done = done;
-    p->done_arg = arg;
-    pool_unref(p);
-}
-
-struct kafka_shard_client *kafka_shard_client_open(struct kafka_shard_pool *p,
-                                                   const struct caller *caller, const char *account)
-{
-    struct kafka_shard_client *c = xcalloc(1, sizeof *c);
-    c->pool = p;
-    c->refs = 1;
-    local_sender_init(&c->sender, p->lane, caller, local_replied);
-    snprintf(c->account, sizeof c->account, "%s", account);
-    p->refs++;
-    return c;
-}
-
-void kafka_shard_client_close(struct kafka_shard_client *c)
-{
-    if (c != NULL && --c->refs == 0) {
-        front_client_close(c->remote);
-        local_sender_deinit(&c->sender);
-        pool_unref(c->pool);
-        free(c);
-    }
-}
-
-const struct caller *kafka_shard_client_caller(const struct kafka_shard_client *c)
-{
-    return &c->sender.caller;
-}
-
-uint32_t kafka_shard_leader(const struct kafka_shard_client *c, const uint8_t stream_id[16],
+uint32_t front_shard_leader(const struct front_client *c, const uint8_t stream_id[16],
                             uint32_t shard)
 {
-    return kafka_router_leader(&c->pool->router, stream_id, shard);
+    return front_router_leader(&c->scope->lane->front_pool->router, stream_id, shard);
 }
 
 /* ---- results ---- */
 
-static void schedule_delivery(struct kafka_shard_call *call)
+static void schedule_delivery(struct front_shard_call *call)
 {
     call->finished = true;
-    env_defer(call->client->pool->lane->env, &call->task, deliver_result);
+    env_defer(lane_of_call(call)->env, &call->task, deliver_result);
 }
 
-static void set_error(struct kafka_shard_call *call, int code, bool unknown, const char *error)
+static void set_error(struct front_shard_call *call, int code, bool unknown, const char *error)
 {
     free(call->error);
     call->error = xstrdup(error != NULL ? error : sluice_error_text(code));
-    call->result = (struct kafka_shard_result){.call = call,
+    call->result = (struct front_shard_result){.call = call,
                                                .node = call->result.node,
                                                .code = code,
                                                .unknown = unknown,
                                                .error = call->error};
 }
 
-static void fail_call(struct kafka_shard_call *call, int code, bool unknown, const char *error)
+static void fail_call(struct front_shard_call *call, int code, bool unknown, const char *error)
 {
     set_error(call, code, unknown, error);
     schedule_delivery(call);
 }
 
-static void set_reply(struct kafka_shard_call *call, const uint8_t *message, size_t len)
+static void set_reply(struct front_shard_call *call, const uint8_t *message, size_t len)
 {
     const ProtobufCMessageDescriptor *type = request_info(call->frame.kind)->reply;
     call->result.reply = call->reply =
@@ -169,7 +78,7 @@ static void set_reply(struct kafka_shard_call *call, const uint8_t *message, siz
 
 /* ---- this node ---- */
 
-static void read_local_reply(struct kafka_shard_call *call, const struct request *r)
+static void read_local_reply(struct front_shard_call *call, const struct request *r)
 {
     if (r->head == NULL) {
         set_error(call, SLUICE_E_INTERNAL, true, "the shard's reply was dropped or is too large");
@@ -194,7 +103,7 @@ static void read_local_reply(struct kafka_shard_call *call, const struct request
     sluice__error__free_unpacked(e, NULL);
 }
 
-static void release_local(struct kafka_shard_call *call)
+static void release_local(struct front_shard_call *call)
 {
     struct request *r = call->local;
     if (r != NULL) {
@@ -203,7 +112,7 @@ static void release_local(struct kafka_shard_call *call)
     }
 }
 
-static void free_if_unreferenced(struct kafka_shard_call *call)
+static void free_if_unreferenced(struct front_shard_call *call)
 {
     if (call->cb != NULL || call->at_shard || call->task.queued) {
         return;
@@ -213,13 +122,13 @@ static void free_if_unreferenced(struct kafka_shard_call *call)
     free(call->remote_body.iov_base);
     free(call->frame.payload);
     free(call->error);
-    kafka_shard_client_close(call->client);
+    front_client_close(call->client);
     free(call);
 }
 
-static void local_replied(struct request *r)
+void front_shard_replied(struct request *r)
 {
-    struct kafka_shard_call *call = r->sender_user;
+    struct front_shard_call *call = r->sender_user;
     call->at_shard = false;
     if (call->finished) { /* it timed out or was cancelled */
         release_local(call);
@@ -234,7 +143,7 @@ static void local_replied(struct request *r)
     schedule_delivery(call);
 }
 
-static void send_local(struct kafka_shard_call *call)
+static void send_local(struct front_shard_call *call)
 {
     call->local = local_request_new(&call->client->sender, call);
     call->at_shard = true;
@@ -246,7 +155,7 @@ static void send_local(struct kafka_shard_call *call)
 
 static void remote_replied(const struct client_attempt_result *r, void *user)
 {
-    struct kafka_shard_call *call = user;
+    struct front_shard_call *call = user;
     call->remote = NULL;
     if (r->code != 0) {
         set_error(call, r->code, r->unknown, r->error);
@@ -262,36 +171,23 @@ static void remote_replied(const struct client_attempt_result *r, void *user)
     schedule_delivery(call);
 }
 
-static int prepare_remote(struct kafka_shard_client *c)
+static void send_remote(struct front_shard_call *call, uint32_t node)
 {
-    if (c->remote != NULL) {
-        front_client_refresh(c->remote);
-        return 0;
-    }
-    if (c->sender.caller.kind == CALLER_NODE && !c->pool->for_node) {
-        return SLUICE_E_NOT_LEADER;
-    }
-    const struct front_user user = {.caller = &c->sender.caller, .account = c->account};
-    return front_client_open(c->pool->connections, &user, &c->remote);
-}
-
-static void send_remote(struct kafka_shard_call *call, uint32_t node)
-{
-    struct kafka_shard_client *c = call->client;
-    int code = prepare_remote(c);
+    struct front_client *c = call->client;
+    int code = front_client_connect(c);
     if (code != 0) {
         fail_call(call, code, false, NULL);
         return;
     }
     char address[96];
-    lane_node_address(c->pool->lane, node, address);
+    lane_node_address(c->scope->lane, node, address);
     const struct client_attempt_options options = {.node = node,
                                                    .address = address,
                                                    .request = call->frame,
                                                    .long_poll = call->long_poll,
                                                    .done = remote_replied,
                                                    .user = call};
-    call->remote = front_attempt_start(c->remote, &options);
+    call->remote = client_attempt_start(c->transport, c->prefix, &options);
     call->frame.payload = NULL;
     if (call->remote == NULL) {
         fail_call(call, SLUICE_E_NO_CONNECTION, false, NULL);
@@ -301,33 +197,33 @@ static void send_remote(struct kafka_shard_call *call, uint32_t node)
 /* ---- calls ---- */
 
 /* With node 0, this node reports why it knows no replica. */
-static void send_to(struct kafka_shard_call *call, uint32_t node)
+static void send_to(struct front_shard_call *call, uint32_t node)
 {
     call->finished = false;
-    call->result = (struct kafka_shard_result){.call = call, .error = "", .node = node};
-    if (node == 0 || node == call->client->pool->lane->node->identity.node_id) {
+    call->result = (struct front_shard_result){.call = call, .error = "", .node = node};
+    if (node == 0 || node == lane_of_call(call)->node->identity.node_id) {
         send_local(call);
     } else {
         send_remote(call, node);
     }
 }
 
-static void update_router(const struct kafka_shard_call *call)
+static void update_router(const struct front_shard_call *call)
 {
-    struct kafka_router *router = &call->client->pool->router;
-    const struct kafka_shard_result *r = &call->result;
+    struct front_router *router = &lane_of_call(call)->front_pool->router;
+    const struct front_shard_result *r = &call->result;
     if (r->leader_node != 0) {
-        kafka_router_set_leader(router, call->stream_id, call->shard, r->leader_node);
+        front_router_set_leader(router, call->stream_id, call->shard, r->leader_node);
     } else if (r->code == SLUICE_E_NOT_READY || r->unknown ||
                sluice_error_retry(r->code) == SLUICE_RETRY_ELSEWHERE) {
-        kafka_router_avoid(router, call->stream_id, call->shard, r->node);
+        front_router_avoid(router, call->stream_id, call->shard, r->node);
     }
 }
 
 static void deliver_result(struct env_task *t)
 {
-    struct kafka_shard_call *call = container_of(t, struct kafka_shard_call, task);
-    const struct kafka_shard_result *r = &call->result;
+    struct front_shard_call *call = container_of(t, struct front_shard_call, task);
+    const struct front_shard_result *r = &call->result;
     if (call->cb == NULL) {
         free_if_unreferenced(call);
         return;
@@ -344,7 +240,7 @@ static void deliver_result(struct env_task *t)
 }
 
 /* Stops waiting for the reply. Returns true if the request may take effect. */
-static bool abandon_request(struct kafka_shard_call *call)
+static bool abandon_request(struct front_shard_call *call)
 {
     call->finished = true;
     if (call->remote == NULL) {
@@ -358,7 +254,7 @@ static bool abandon_request(struct kafka_shard_call *call)
 
 static void call_timed_out(struct env_timer *t)
 {
-    struct kafka_shard_call *call = container_of(t, struct kafka_shard_call, timeout);
+    struct front_shard_call *call = container_of(t, struct front_shard_call, timeout);
     call->redirects_left = 0;
     if (!call->finished) {
         bool sent = abandon_request(call);
@@ -366,7 +262,7 @@ static void call_timed_out(struct env_timer *t)
     }
 }
 
-static void read_destination(struct kafka_shard_call *call, const ProtobufCMessage *m)
+static void read_destination(struct front_shard_call *call, const ProtobufCMessage *m)
 {
     const ProtobufCFieldDescriptor *fields = m->descriptor->fields;
     sluice_assert(fields[0].type == PROTOBUF_C_TYPE_BYTES &&
@@ -378,28 +274,28 @@ static void read_destination(struct kafka_shard_call *call, const ProtobufCMessa
     memcpy(&call->shard, (const char *)m + fields[1].offset, sizeof call->shard);
 }
 
-static uint32_t choose_node(const struct kafka_shard_call *call,
-                            const struct kafka_shard_request *request)
+static uint32_t choose_node(const struct front_shard_call *call,
+                            const struct front_shard_request *request)
 {
-    const struct lane *l = call->client->pool->lane;
-    if (request->route == KAFKA_ROUTE_NODE) {
+    const struct lane *l = lane_of_call(call);
+    if (request->route == FRONT_ROUTE_NODE) {
         return request->node;
     }
-    if (request->route == KAFKA_ROUTE_NEAREST &&
+    if (request->route == FRONT_ROUTE_NEAREST &&
         routes_name(&l->routes, call->stream_id, call->shard) != NULL) {
         return l->node->identity.node_id;
     }
-    return kafka_shard_leader(call->client, call->stream_id, call->shard);
+    return front_shard_leader(call->client, call->stream_id, call->shard);
 }
 
-struct kafka_shard_call *kafka_shard_call(struct kafka_shard_client *c,
-                                          const struct kafka_shard_request *request,
-                                          kafka_shard_cb cb, void *user)
+struct front_shard_call *front_shard_call(struct front_client *c,
+                                          const struct front_shard_request *request,
+                                          front_shard_cb cb, void *user)
 {
     size_t len = protobuf_c_message_get_packed_size(request->message);
-    struct kafka_shard_call *call = xmalloc(sizeof *call + len);
-    bool redirects = request->route != KAFKA_ROUTE_NODE && request->payload == NULL;
-    *call = (struct kafka_shard_call){.client = c,
+    struct front_shard_call *call = xmalloc(sizeof *call + len);
+    bool redirects = request->route != FRONT_ROUTE_NODE && request->payload == NULL;
+    *call = (struct front_shard_call){.client = c,
                                       .cb = cb,
                                       .user = user,
                                       .frame = {.kind = (uint8_t)request->kind,
@@ -412,19 +308,19 @@ struct kafka_shard_call *kafka_shard_call(struct kafka_shard_client *c,
     c->refs++;
     protobuf_c_message_pack(request->message, call->message);
     read_destination(call, request->message);
-    if (len > KAFKA_SHARD_MESSAGE_MAX) {
+    if (len > FRONT_SHARD_MESSAGE_MAX) {
         fail_call(call, SLUICE_E_TOO_LARGE, false, NULL);
-    } else if (env_timer_init(c->pool->lane->env, &call->timeout, call_timed_out) != 0) {
+    } else if (env_timer_init(c->scope->lane->env, &call->timeout, call_timed_out) != 0) {
         fail_call(call, SLUICE_E_MEMORY, false, NULL);
     } else {
         env_timer_start_ms(&call->timeout,
-                           request->timeout_ms != 0 ? request->timeout_ms : KAFKA_SHARD_TIMEOUT_MS);
+                           request->timeout_ms != 0 ? request->timeout_ms : FRONT_SHARD_TIMEOUT_MS);
         send_to(call, choose_node(call, request));
     }
     return call;
 }
 
-void kafka_shard_call_free(struct kafka_shard_call *call)
+void front_shard_call_free(struct front_shard_call *call)
 {
     if (call == NULL) {
         return;

@@ -1,0 +1,194 @@
+/* A lane's connections, and the scopes that share them. */
+#include <stdlib.h>
+
+#include "client/lib/job_client.h"
+#include "server/front/front_impl.h"
+#include "server/front/pipe.h"
+
+/* ---- connections ---- */
+
+static void add_address(char *list, size_t size, const char *host, uint16_t port)
+{
+    size_t n = strlen(list);
+    snprintf(list + n, size - n, strchr(host, ':') != NULL ? "%s[%s]:%u" : "%s%s:%u",
+             n > 0 ? "," : "", host, port);
+}
+
+/* Lists this node first, then the others, which are used while this node stops. */
+static void list_endpoints(const struct lane *l, char *list, size_t size)
+{
+    const struct node_shared *n = l->node;
+    list[0] = '\0';
+    add_address(list, size, n->host, n->port);
+    const struct cluster_map *m = l->map;
+    for (unsigned i = 0; m != NULL && i < m->n_nodes; i++) {
+        if (m->nodes[i].id != n->identity.node_id && m->nodes[i].state != NODE_REMOVED &&
+            m->nodes[i].port != 0) {
+            add_address(list, size, m->nodes[i].host, m->nodes[i].port);
+        }
+    }
+}
+
+static bool attach_if_local(void *lane, struct env_conn *conn, uint32_t node, const char *host,
+                            uint16_t port)
+{
+    struct lane *l = lane;
+    const struct node_shared *n = l->node;
+    bool local = node == n->identity.node_id || (port == n->port && strcmp(host, n->host) == 0);
+    if (local) {
+        front_pipe_attach(conn, l);
+    }
+    return local;
+}
+
+static int open_connections(struct lane *l, bool for_node, struct sluice_client **out)
+{
+    enum { LIST_MAX = 350 + NODES_MAX * 80 };
+    char *list = xmalloc(LIST_MAX);
+    list_endpoints(l, list, LIST_MAX);
+    const struct sluice_client_options o = {.endpoints = list,
+                                            .agent = "sluice-front/" SLUICE_VERSION,
+                                            .in_order = true,
+                                            .tls = l->node->tls,
+                                            .user = l};
+    int code = client_open_in_node(l->env, &o, !for_node, attach_if_local, out);
+    free(list);
+    return code;
+}
+
+/* Returns NULL if the list has no such entry, and then counts the entries of that kind. */
+static struct sluice_client *find_account(const struct front_account *list, const char *name,
+                                          bool for_node, unsigned *count)
+{
+    *count = 0;
+    for (const struct front_account *a = list; a != NULL; a = a->next) {
+        if (a->for_node == for_node && strcmp(a->name, name) == 0) {
+            return a->client;
+        }
+        *count += a->for_node == for_node;
+    }
+    return NULL;
+}
+
+static void add_account(struct front_account **list, const char *name, bool for_node,
+                        struct sluice_client *client)
+{
+    struct front_account *a = xmalloc(sizeof *a);
+    *a = (struct front_account){.next = *list, .for_node = for_node, .client = client};
+    snprintf(a->name, sizeof a->name, "%s", name);
+    *list = a;
+}
+
+int front_scope_find_transport(struct front_scope *s, const char *account, bool for_node,
+                               struct sluice_client **out)
+{
+    if (s->done != NULL) {
+        return SLUICE_E_SHUTTING_DOWN;
+    }
+    unsigned count;
+    *out = find_account(s->accounts, account, for_node, &count);
+    if (*out != NULL || count >= FRONT_ACCOUNTS_MAX) {
+        return *out != NULL ? 0 : SLUICE_E_BUSY;
+    }
+    struct front_pool *pool = s->lane->front_pool;
+    struct sluice_client *shared = find_account(pool->accounts, account, for_node, &count);
+    if (shared == NULL) {
+        int code = open_connections(s->lane, for_node, &shared);
+        if (code != 0) {
+            return code;
+        }
+        add_account(&pool->accounts, account, for_node, shared);
+    }
+    *out = client_open_sharing(shared, account);
+    add_account(&s->accounts, account, for_node, *out);
+    return 0;
+}
+
+/* ---- scopes ---- */
+
+struct front_scope *front_scope_open(struct lane *l)
+{
+    if (l->front_pool == NULL) {
+        l->front_pool = xcalloc(1, sizeof *l->front_pool);
+        l->front_pool->router.lane = l;
+    }
+    l->front_pool->n_scopes++;
+    struct front_scope *s = xmalloc(sizeof *s);
+    *s = (struct front_scope){.lane = l, .refs = 1};
+    return s;
+}
+
+static void on_transport_closed(void *scope)
+{
+    front_scope_unref(scope);
+}
+
+static void close_accounts(struct front_scope *s)
+{
+    while (s->accounts != NULL) {
+        struct front_account *a = s->accounts;
+        s->accounts = a->next;
+        s->refs++;
+        sluice_client_close(a->client, on_transport_closed, s);
+        free(a);
+    }
+}
+
+/* The lane's last scope takes over the pool's connections, and ends when they have closed. */
+static void finish_scope(struct env_task *t)
+{
+    struct front_scope *s = container_of(t, struct front_scope, close_task);
+    struct front_pool *pool = s->lane->front_pool;
+    if (pool->n_scopes == 1 && pool->accounts != NULL) {
+        s->accounts = pool->accounts;
+        pool->accounts = NULL;
+        close_accounts(s);
+        return;
+    }
+    if (--pool->n_scopes == 0) {
+        s->lane->front_pool = NULL;
+        free(pool);
+    }
+    void (*done)(void *) = s->done;
+    void *arg = s->done_arg;
+    free(s);
+    done(arg);
+}
+
+void front_scope_unref(struct front_scope *s)
+{
+    if (--s->refs == 0) {
+        env_defer(s->lane->env, &s->close_task, finish_scope);
+    }
+}
+
+void front_scope_close(struct front_scope *s, void (*done)(void *arg), void *arg)
+{
+    s->done = done;
+    s->done_arg = arg;
+    close_accounts(s);
+    front_scope_unref(s);
+}
+
+struct front_scope *front_scope_of_lane(struct lane *l)
+{
+    sluice_assert(!l->closing);
+    if (l->front_scope == NULL) {
+        l->front_scope = front_scope_open(l);
+    }
+    return l->front_scope;
+}
+
+static void on_lane_scope_closed(void *lane)
+{
+    struct lane *l = lane;
+    l->front_scope = NULL;
+    lane_close_step(l);
+}
+
+void front_close_lane(struct lane *l)
+{
+    if (l->front_scope != NULL) {
+        front_scope_close(l->front_scope, on_lane_scope_closed, l);
+    }
+}
