@@ -88,22 +88,30 @@ static inline bool open_root(const uint8_t *secret, const uint8_t *box, uint8_t 
                           (struct crypt_bytes){box, KEY_SHARE}, root);
 }
 
+/* Fetches the backup's header, and sets m->root, which points to `box`. Returns that reply. */
+static inline const struct got *unlock_backup(struct world *w, Sluice__StoreRestore *m,
+                                              uint8_t box[KEY_SHARE])
+{
+    uint8_t root[CRYPT_KEY];
+    m->url = (char *)STORE_URL;
+    const struct got *g = ask(w, 1, FRAME_STORE_RESTORE, m);
+    if (decode(g).code == 0) {
+        const Sluice__StoreRestoreReply *r =
+            sluice__store_restore_reply__unpack(NULL, g->len, g->message);
+        CHECK(open_root(passphrase_key, r->box.data, root));
+        box_for_cluster(w, BACKUP_BOX_RESTORED, root, box);
+        m->root = (ProtobufCBinaryData){KEY_SHARE, box};
+    }
+    return g;
+}
+
 static inline const struct got *request_restore(struct world *w, bool read_only)
 {
-    uint8_t root[CRYPT_KEY], box[KEY_SHARE];
+    uint8_t box[KEY_SHARE];
     Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
-    m.url = (char *)STORE_URL;
     m.read_only = read_only;
-    const struct got *g = ask(w, 1, FRAME_STORE_RESTORE, &m);
-    if (decode(g).code != 0) {
-        return g;
-    }
-    const Sluice__StoreRestoreReply *r =
-        sluice__store_restore_reply__unpack(NULL, g->len, g->message);
-    CHECK(open_root(passphrase_key, r->box.data, root));
-    box_for_cluster(w, BACKUP_BOX_RESTORED, root, box);
-    m.root = (ProtobufCBinaryData){sizeof box, box};
-    return ask(w, 1, FRAME_STORE_RESTORE, &m);
+    const struct got *g = unlock_backup(w, &m, box);
+    return decode(g).code != 0 ? g : ask(w, 1, FRAME_STORE_RESTORE, &m);
 }
 
 /* Returns the stream of the world's requests, valid until the world runs. */

@@ -223,6 +223,47 @@ STORY(k14_lags_and_tombstones_follow_the_settings)
     CHECK(offset_for(c, 0, HIGHEST) == 24 && offset_for(c, 0, TIME_BASE + 25) == -1);
 }
 
+STORY(k14_a_tombstone_is_not_removed_with_an_older_one)
+{
+    struct kafka_client *c = open_compacted(w, EAGER " delete.retention.ms=60000");
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 1, 1, TOMBSTONE);
+    await_records(c, 0, 10);
+    run_ms(w, 30000);
+    write_keys(c, 0, 2, 1, TOMBSTONE); /* at the first offset that the older mark does not cover */
+    await_records(c, 0, 10);
+    uint64_t compacted_ms = now_ms(w);
+    await_records(c, 0, 9);
+    while (now_ms(w) - compacted_ms < 55000) {
+        CHECK(check_table(c, 0) == 9);
+        run_ms(w, 5000);
+    }
+    await_records(c, 0, 8);
+}
+
+STORY(a_pass_is_due_at_exactly_the_dirty_ratio)
+{
+    struct kafka_client *c =
+        open_compacted(w, "min.compaction.lag.ms=0 min.cleanable.dirty.ratio=0.5");
+    write_keys(c, 0, 0, 10, 10);
+    run_ms(w, 15000);
+    write_keys(c, 0, 0, 9, 10);
+    run_ms(w, 15000);
+    CHECK(check_table(c, 0) == 19);
+    write_keys(c, 0, 9, 1, 10);
+    await_records(c, 0, 10);
+}
+
+STORY(the_largest_minimum_lag_keeps_every_record)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 0, 10, 10);
+    configure(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=9223372036854775807");
+    run_ms(w, 15000);
+    CHECK(find_compactor(w)->idle && find_compactor(w)->compacts && check_table(c, 0) == 20);
+}
+
 static void few_keys(struct settings *s, unsigned node)
 {
     kafka_on(s, node);
@@ -447,6 +488,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(k14_the_compactor_is_killed_at_each_step),
         cmocka_unit_test(k14_a_deposed_compactor_changes_nothing),
         cmocka_unit_test(k14_lags_and_tombstones_follow_the_settings),
+        cmocka_unit_test(k14_a_tombstone_is_not_removed_with_an_older_one),
+        cmocka_unit_test(a_pass_is_due_at_exactly_the_dirty_ratio),
+        cmocka_unit_test(the_largest_minimum_lag_keeps_every_record),
         cmocka_unit_test(k14_many_keys_partitions_and_shards_fit_into_little_memory),
         cmocka_unit_test(large_records_and_those_without_a_key_are_kept),
         cmocka_unit_test(aggregates_with_equal_keys_are_kept),

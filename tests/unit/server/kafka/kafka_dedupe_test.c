@@ -127,6 +127,24 @@ static void forgotten_producers_continue_and_sequences_wrap(void **state)
     shard_state_deinit(&s);
 }
 
+static void a_full_table_forgets_only_the_longest_idle_producer(void **state)
+{
+    (void)state;
+    struct shard_state s = open_state();
+    for (uint32_t i = 1; i <= PRODUCERS_MAX; i++) {
+        store(&s, key(i, 0, 0, 1));
+    }
+    for (uint32_t i = 1; i <= PRODUCERS_MAX; i++) {
+        assert_int_equal(stored_offset(&s, key(i, 0, 0, 1)), i - 1);
+    }
+    store(&s, key(1, 0, 1, 1));
+    store(&s, key(PRODUCERS_MAX + 1, 0, 0, 1));
+    assert_int_equal(stored_offset(&s, key(1, 0, 1, 1)), PRODUCERS_MAX);
+    assert_int_equal(decide(&s, key(2, 0, 0, 1)), DEDUPE_NEW);
+    assert_int_equal(stored_offset(&s, key(3, 0, 0, 1)), 2);
+    shard_state_deinit(&s);
+}
+
 static void batches_in_flight_count(void **state)
 {
     (void)state;
@@ -224,6 +242,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sequences_count_records),
         cmocka_unit_test(forgotten_producers_continue_and_sequences_wrap),
+        cmocka_unit_test(a_full_table_forgets_only_the_longest_idle_producer),
         cmocka_unit_test(batches_in_flight_count),
         cmocka_unit_test(pages_apply_once_and_in_order),
         cmocka_unit_test(formats_match_the_golden_files),

@@ -172,6 +172,22 @@ STORY(a_producer_continues_after_a_restore)
     CHECK(offset >= RECORDS && produce(w, 0, 1, 30) == offset);
 }
 
+/* The predecessor has reported its producers, but the backup does not have them. */
+STORY(a_producer_continues_in_a_partition_that_was_idle_at_a_restore)
+{
+    backup_open(w);
+    split_partition(w, 0);
+    CHECK(produce(w, 1, 1, 0) == 0);
+    merge_two_partitions(w);
+    await_recovery_point(w);
+    lose_cluster(w);
+    restore_cluster(w);
+    await_active_stream(w);
+    split_partition(w, 0);
+    int64_t offset = produce(w, 1, 1, RECORDS);
+    CHECK(offset >= RECORDS && produce(w, 1, 1, RECORDS) == offset);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +197,7 @@ int main(void)
         cmocka_unit_test(producers_of_an_expired_predecessor_count_as_forgotten),
         cmocka_unit_test(a_new_leader_completes_the_copy),
         cmocka_unit_test(a_producer_continues_after_a_restore),
+        cmocka_unit_test(a_producer_continues_in_a_partition_that_was_idle_at_a_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* Produce under crashes, throttling and leader changes: K3, K4, K11 and acks=0. */
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
+#include "server/kafka/produce/producers.h"
+
 enum { RECORDS_PER_S = 1000, PRODUCERS_KEPT = 16, PIPELINE = 5 };
 
 static void with_limits(struct settings *s, unsigned node)
@@ -153,6 +155,92 @@ STORY(k4_an_unknown_producer_resumes_only_with_its_oldest_batch)
     CHECK(log_counts_to(c, 2));
 }
 
+static void k4_a_full_table_keeps_the_failures_of_active_producers(void **state)
+{
+    (void)state;
+    enum { ACTIVE = 1, IDLE = 2 };
+    const struct kafka_record_batch failed = {.count = 1}, next = {.sequence = 1, .count = 1};
+    struct kafka_producers all;
+    kafka_producers_init(&all);
+    for (uint64_t key = ACTIVE; key <= IDLE; key++) {
+        kafka_producer_failed(kafka_producers_get(&all, key, 0), &failed, KAFKA_E_REQUEST_TIMED_OUT,
+                              0);
+    }
+    for (uint64_t key = IDLE + 1; key <= IDLE + KAFKA_PRODUCERS_MAX; key++) {
+        kafka_producers_get(&all, key, 0);
+        assert_true(kafka_producer_is_blocked(kafka_producers_get(&all, ACTIVE, 0), &next));
+    }
+    assert_false(kafka_producer_is_blocked(kafka_producers_get(&all, IDLE, 0), &next));
+    kafka_producers_deinit(&all);
+}
+
+/* Opens the topic, and connects to the one of four nodes that has no replica. */
+static struct kafka_client *open_forwarding_node(struct world *w)
+{
+    w->tune = with_limits;
+    open_topic(w, 4);
+    unsigned node = 0;
+    while (shard_on(w, node) != NULL) {
+        CHECK(++node < 4);
+    }
+    return kafka_dial(w, node);
+}
+
+/* Uses up the quota. Sends a large batch, which the leader throttles, and then a small one. The
+ * front stalls, and forwards that one so late that it passes. Returns the large batch's id. */
+static int32_t overtake_throttled_batch(struct kafka_client *c, unsigned leading)
+{
+    struct world *w = c->w;
+    CHECK(produce(c, numbered(0, RECORDS_PER_S))->base_offset == 0);
+    sim_process_pause(w->nodes[leading].host, true);
+    int32_t throttled = send_batch(c, numbered(-RECORDS_PER_S, RECORDS_PER_S));
+    run_ms(w, 5);
+    sim_process_pause(w->nodes[c->node].host, true);
+    send_batch(c, numbered(RECORDS_PER_S, 1));
+    run_ms(w, 5);
+    sim_process_pause(w->nodes[leading].host, false);
+    run_ms(w, SHARD_PIPELINE_PAUSE_MS + 20);
+    sim_process_pause(w->nodes[c->node].host, false);
+    return throttled;
+}
+
+STORY(k11_a_rejected_batch_is_not_resent_after_a_later_one_was_stored)
+{
+    struct kafka_client *c = open_forwarding_node(w);
+    int32_t throttled = overtake_throttled_batch(c, leader(w));
+    CHECK(outcome(c, throttled)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(outcome(c, throttled + 1)->base_offset == RECORDS_PER_S);
+    CHECK(log_counts_to(c, RECORDS_PER_S + 1));
+}
+
+STORY(k3_an_unknown_outcome_is_not_resent_with_a_rejected_batch)
+{
+    struct kafka_client *c = open_forwarding_node(w);
+    unsigned leading = leader(w);
+    int32_t throttled = overtake_throttled_batch(c, leading);
+    for (unsigned i = 0; i < w->first; i++) { /* the entry is replicated, but never acknowledged */
+        if (i != leading && i != c->node) {
+            sim_cut(w->sim, w->nodes[i].host, w->nodes[leading].host, true);
+        }
+    }
+    CHECK(outcome(c, throttled)->error_code == KAFKA_E_NOT_LEADER_OR_FOLLOWER);
+    CHECK(outcome(c, throttled + 1)->error_code == KAFKA_E_REQUEST_TIMED_OUT);
+    await_leader(w, leading);
+    cut_off(w, leading, false);
+    CHECK(log_counts_to(c, RECORDS_PER_S + 1));
+}
+
+STORY(k11_one_small_batch_does_not_overtake_a_throttled_one)
+{
+    struct kafka_client *c = open_forwarding_node(w);
+    CHECK(produce(c, numbered(0, RECORDS_PER_S))->base_offset == 0);
+    run_ms(w, 20); /* the quota now admits the small batch */
+    int32_t large = send_batch(c, numbered(RECORDS_PER_S, RECORDS_PER_S));
+    int32_t small = send_batch(c, numbered(2 * (int64_t)RECORDS_PER_S, 1));
+    CHECK(outcome(c, large)->error_code == 0 && outcome(c, small)->error_code == 0);
+    CHECK(log_counts_to(c, 2 * RECORDS_PER_S + 1));
+}
+
 STORY(k11_throttled_batches_keep_their_order)
 {
     enum { BATCHES = 20 };
@@ -253,6 +341,14 @@ STORY(a_forwarded_producer_is_redirected_once)
     CHECK(redirects == 1 && log_counts_to(c, BATCHES));
 }
 
+STORY(a_producer_without_idempotence_is_never_redirected)
+{
+    struct kafka_client *c = kafka_dial(w, (open_topic(w, 3)->node + 1) % 3);
+    for (int64_t n = 0; n < 450; n++) {
+        CHECK(produce(c, numbered(n, 1))->base_offset == n);
+    }
+}
+
 static void send_without_acks(struct kafka_client *c, int64_t batches)
 {
     for (int64_t i = 0; i < batches; i++) {
@@ -276,6 +372,20 @@ STORY(batches_without_acks_outlive_their_connection)
     b.no_acks = b.corrupt = true;
     send_batch(c, b);
     CHECK(kafka_await_end(c, 1000) && kafka_node_metrics(w, 0).produce_dropped_records_total == 3);
+}
+
+STORY(batches_without_acks_outlast_a_long_election)
+{
+    struct kafka_client *c = kafka_dial(w, (open_topic(w, 3)->node + 1) % 3);
+    for (unsigned k = 1; k < 3; k++) {
+        node_down(w, (c->node + k) % 3, SIM_CRASH_KILL);
+    }
+    run_ms(w, 5000);
+    send_without_acks(c, 2);
+    run_ms(w, 10000);
+    node_up(w, (c->node + 1) % 3);
+    run_ms(w, 10000);
+    CHECK(log_counts_to(c, (int64_t)2 * RECORDS_PER_S));
 }
 
 static void on_stopped(void *stopped)
@@ -306,12 +416,18 @@ int main(void)
         cmocka_unit_test(k4_a_failure_causes_no_sequence_error),
         cmocka_unit_test(k4_a_batch_may_be_abandoned_or_retried_elsewhere),
         cmocka_unit_test(k4_an_unknown_producer_resumes_only_with_its_oldest_batch),
+        cmocka_unit_test(k4_a_full_table_keeps_the_failures_of_active_producers),
+        cmocka_unit_test(k11_a_rejected_batch_is_not_resent_after_a_later_one_was_stored),
+        cmocka_unit_test(k3_an_unknown_outcome_is_not_resent_with_a_rejected_batch),
+        cmocka_unit_test(k11_one_small_batch_does_not_overtake_a_throttled_one),
         cmocka_unit_test(k11_throttled_batches_keep_their_order),
         cmocka_unit_test(k11_order_survives_leader_changes),
         cmocka_unit_test(k11_a_new_leader_waits_for_batches_to_the_old_one),
         cmocka_unit_test(k11_no_request_overtakes_a_topic_lookup),
         cmocka_unit_test(a_forwarded_producer_is_redirected_once),
+        cmocka_unit_test(a_producer_without_idempotence_is_never_redirected),
         cmocka_unit_test(batches_without_acks_outlive_their_connection),
+        cmocka_unit_test(batches_without_acks_outlast_a_long_election),
         cmocka_unit_test(a_node_stops_with_pending_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
