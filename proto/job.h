@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "proto/util/err.h"
+#include "proto/internal_stream.h"
 #include "sluice.pb-c.h"
 
 enum { JOB_NAME_MAX = 64, JOB_FULL_NAME_MAX = 80 };
@@ -21,18 +22,8 @@ const char *job_noun(Sluice__JobKind kind);
  * JOB_NONE if it has neither form. */
 Sluice__JobKind job_split(const char *full, const char **name);
 
-/* Writes the name of a job's hidden stream of records (see job_has_records()): ">logs" for a
- * delivery, ">function:f" or ">query:q". `full` is a name such as "delivery:logs". Truncates to
- * `size`. */
-void job_records_name(const char *full, char *out, size_t size);
-/* Returns the kind of job that owns a hidden stream of records, and points *name at the job's name
- * in `stream`. */
-Sluice__JobKind job_of_records(const char *stream, const char **name);
-
-/* stream_title() writes a stream's name for messages: "stream orders", "application billing", or
- * "delivery logs" and "query q" for a job's hidden streams. Long names are truncated. */
-enum { STREAM_TITLE_MAX = 64 };
-const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX]); /* returns `out` */
+/* Like internal_job_records(), for a name such as "delivery:logs". */
+struct internal_name job_records_name(const char *full);
 
 /* Returns the noun of a kind of connection, such as "s3", or "" if the kind is unknown. */
 const char *connection_noun(Sluice__Connection__Kind kind);

@@ -8,29 +8,12 @@
 #include "proto/md5.h"
 #include "proto/utf8.h"
 
-#define HIDDEN_PREFIX "logs:"
-enum { HASH_BYTES = 16, HASH_DIGITS = 2 * HASH_BYTES };
-
 struct log_group_streams log_group_streams(const char *group)
 {
-    struct log_group_streams names;
-    uint8_t hash[HASH_BYTES];
-    char hex[HASH_DIGITS + 1];
+    uint8_t hash[16];
     md5(group, strlen(group), hash);
-    *hex_write(hex, hash, sizeof hash) = '\0';
-    snprintf(names.events, sizeof names.events, ">" HIDDEN_PREFIX "%s", hex);
-    snprintf(names.index, sizeof names.index, "@" HIDDEN_PREFIX "%s", hex);
-    return names;
-}
-
-bool stream_name_of_log_group(const char *stream)
-{
-    if ((stream[0] != '>' && stream[0] != '@') ||
-        strncmp(stream + 1, HIDDEN_PREFIX, strlen(HIDDEN_PREFIX)) != 0) {
-        return false;
-    }
-    const char *hex = stream + 1 + strlen(HIDDEN_PREFIX);
-    return strspn(hex, "0123456789abcdef") == HASH_DIGITS && hex[HASH_DIGITS] == '\0';
+    return (struct log_group_streams){internal_stream_name_by_id(INTERNAL_LOG_EVENTS, hash),
+                                      internal_stream_name_by_id(INTERNAL_LOG_INDEX, hash)};
 }
 
 const char *log_group_name_of(const Sluice__StreamInfo *s)
@@ -39,7 +22,7 @@ const char *log_group_name_of(const Sluice__StreamInfo *s)
         const Sluice__Tag *config = s->topic->configs[i];
         if (strcmp(config->key, LOG_CONFIG_NAME) == 0 && log_group_name_ok(config->value)) {
             const struct log_group_streams names = log_group_streams(config->value);
-            return strcmp(names.events, s->name) == 0 ? config->value : NULL;
+            return strcmp(names.events.text, s->name) == 0 ? config->value : NULL;
         }
     }
     return NULL;

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/internal_stream.h"
 #include "sluice.pb-c.h"
 
 #define LOG_STREAM_PREFIX "s/"
@@ -29,7 +30,6 @@ enum {
     LOG_PREFIX_LEN = 2,
     LOG_ITEM_KEY_SIZE = LOG_PREFIX_LEN + LOG_NAME_MAX + 1,
     LOG_ITEM_VALUE_MAX = 72,
-    LOG_HIDDEN_NAME_SIZE = 40,
     LOG_DAY_MS = 86400000,
     LOG_RETENTION_DAYS_MAX = 3653,
     LOG_GROUP_BYTES_DEFAULT = 256 << 20,
@@ -38,11 +38,9 @@ enum {
 
 /* The names of a log group's hidden streams. */
 struct log_group_streams {
-    char events[LOG_HIDDEN_NAME_SIZE], index[LOG_HIDDEN_NAME_SIZE];
+    struct internal_name events, index;
 };
 struct log_group_streams log_group_streams(const char *group);
-/* Returns true if `stream` is the name of either hidden stream of a log group. */
-bool stream_name_of_log_group(const char *stream);
 /* Returns the name of the log group whose events are in this stream, or NULL. */
 const char *log_group_name_of(const Sluice__StreamInfo *s);
 

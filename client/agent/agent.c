@@ -15,6 +15,7 @@
 #include "client/agent/metrics.h"
 #include "client/agent/takeover.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 
 enum {
@@ -110,7 +111,7 @@ static void write_metrics(struct agent *a, uint64_t now)
 static void log_send_errors(struct flow *f, uint64_t now)
 {
     const struct send_queue *w = &f->queue;
-    bool delivery = f->settings->stream[0] == '>';
+    bool delivery = internal_stream_is(f->settings->stream, INTERNAL_DIRECT_PUTS);
     const char *kind = delivery ? "delivery" : "stream", *name = f->settings->stream + delivery;
     if (w->refused != f->logged_rejected) {
         agent_log("%s %s permanently rejected %llu records: %s", kind, name,

@@ -6,6 +6,7 @@
 #include "client/agent/file_list.h"
 #include "client/agent/flow.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 
 enum { SAMPLE_FILES = 3, SAMPLE_RECORDS = 3, SAMPLE_BYTES = 300 };
 
@@ -58,7 +59,7 @@ static void explain_files(struct flow *f, struct flow_reader *r, struct strbuf *
 
 static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf *out)
 {
-    bool delivery = s->stream[0] == '>';
+    bool delivery = internal_stream_is(s->stream, INTERNAL_DIRECT_PUTS);
     strbuf_printf(out, "\nFlow %zu: ", i);
     for (size_t k = 0; k < s->n_patterns; k++) {
         strbuf_printf(out, "%s%s", k > 0 ? ", " : "", s->patterns[k]);

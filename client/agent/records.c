@@ -6,6 +6,7 @@
 #include "client/agent/container_names.h"
 #include "client/agent/convert.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 
 enum { KEY_BYTES = 32, QUOTED_BYTES = 200 };
 
@@ -14,7 +15,8 @@ static const char late_part_reason[] =
 
 size_t records_size_max(const struct flow_settings *s)
 {
-    return s->stream[0] == '>' ? DELIVERY_MAX : RECORD_MAX - KEY_BYTES;
+    return internal_stream_is(s->stream, INTERNAL_DIRECT_PUTS) ? DELIVERY_MAX
+                                                               : RECORD_MAX - KEY_BYTES;
 }
 
 /* Counts and logs an issue of the record at offset `at` of the block. */

@@ -11,6 +11,7 @@
 #include "client/agent/settings_list.h"
 #include "client/agent/steps.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 
 struct settings_parser {
@@ -293,9 +294,8 @@ static bool read_destination(const struct settings_parser *r, const struct json_
         strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") != len) {
         return fail_at(r, &at, "expected a name of up to 127 letters, digits, '_', '.' and '-'");
     }
-    if (asprintf(&f->stream, "%s%s", delivery != NULL ? ">" : "", name) < 0) {
-        memory_exhausted(NULL, len);
-    }
+    f->stream =
+        xstrdup(delivery != NULL ? internal_stream_name(INTERNAL_DIRECT_PUTS, name).text : name);
     return true;
 }
 

@@ -23,7 +23,7 @@ struct flow_settings {
     /* filePattern and excludePattern (see path_pattern.h), with braces expanded */
     char **patterns, **excludes;
     size_t n_patterns, n_excludes;
-    /* destination stream; for a delivery, its hidden stream: '>' followed by its name */
+    /* destination stream; for a delivery, the hidden stream of its direct puts */
     char *stream;
     bool from_start; /* initialPosition is START_OF_FILE */
     bool deterministic_keys;

@@ -8,6 +8,7 @@
 
 #include "client/agent/file_list.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 
 bool takeover_possible(const char *path)
@@ -79,7 +80,9 @@ static bool import_row(sqlite3_stmt *row, const struct takeover_state *t)
     bool delivery = strncmp(flow, "fh:", 3) == 0;
     const char *name = strchr(flow, ':');
     name = name != NULL ? name + 1 : flow;
-    snprintf(stream, sizeof stream, "%s%.*s", delivery ? ">" : "", (int)strcspn(name, ":"), name);
+    snprintf(stream, sizeof stream, "%s%.*s",
+             delivery ? internal_kind_get(INTERNAL_DIRECT_PUTS)->prefix : "",
+             (int)strcspn(name, ":"), name);
     if (t->second_pass && find_flow(t, stream, path, 0, 0) != NULL) {
         return false;
     }

@@ -9,22 +9,21 @@
 #include "proto/job.h"
 #include "proto/seqno.h"
 
-static void code_stream_name(const char *function, char out[JOB_FULL_NAME_MAX + 2])
+static struct internal_name code_stream_name(const char *function)
 {
-    char full[JOB_FULL_NAME_MAX + 1];
-    snprintf(full, sizeof full, "function:%.*s", JOB_NAME_MAX, function);
-    job_records_name(strchr(function, ':') != NULL ? function : full, out, JOB_FULL_NAME_MAX + 2);
+    return strchr(function, ':') != NULL ? job_records_name(function)
+                                         : internal_stream_name(INTERNAL_FUNCTION_CODE, function);
 }
 
 int function_code_put(struct sluice *s, const char *function, const void *archive, size_t size,
                       uint8_t hash[FUNCTION_HASH], Sluice__FunctionCode *code)
 {
-    char stream[JOB_FULL_NAME_MAX + 2], number[SEQNO_TEXT_MAX];
+    const struct internal_name stream = code_stream_name(function);
+    char number[SEQNO_TEXT_MAX];
     uint8_t *part = xmalloc(FUNCTION_PART_MAX);
     struct seqno at;
     int rc = 0;
     size_t n;
-    code_stream_name(function, stream);
     function_hash(archive, size, hash);
     sluice__function_code__init(code);
     code->sha256 = (ProtobufCBinaryData){FUNCTION_HASH, hash};
@@ -33,7 +32,7 @@ int function_code_put(struct sluice *s, const char *function, const void *archiv
     for (size_t position = 0;
          rc == 0 && (n = function_part_write(archive, size, position, part)) > 0;
          position += FUNCTION_PART_BYTES) {
-        rc = sluice_put(s, stream, hash, FUNCTION_HASH, part, n, number);
+        rc = sluice_put(s, stream.text, hash, FUNCTION_HASH, part, n, number);
         if (rc == 0 && seqno_parse(number, &at)) {
             code->first_offset = min_u64(code->first_offset, at.offset);
         }
@@ -53,18 +52,17 @@ static bool add_archive_part(const struct sluice_records *batch, size_t i, void 
 int function_code_get(struct sluice *s, const char *function, const Sluice__FunctionCode *code,
                       uint8_t **archive)
 {
-    char stream[JOB_FULL_NAME_MAX + 2];
+    const struct internal_name stream = code_stream_name(function);
     struct function_archive a;
     const struct sluice_position from = {.kind = SLUICE_AT_OFFSET, .offset = code->first_offset};
     if (!function_archive_init(&a, code)) {
         return SLUICE_E_INVALID;
     }
-    code_stream_name(function, stream);
-    int rc = sluice_get(s, stream, 0, &from, add_archive_part, &a);
+    int rc = sluice_get(s, stream.text, 0, &from, add_archive_part, &a);
     if (a.missing > 0 && (rc == 0 || rc == SLUICE_E_EXPIRED)) {
         /* The archive may have been moved or restored since `code` was read. */
         const struct sluice_position oldest = {.kind = SLUICE_TRIM_HORIZON};
-        rc = sluice_get(s, stream, 0, &oldest, add_archive_part, &a);
+        rc = sluice_get(s, stream.text, 0, &oldest, add_archive_part, &a);
     }
     rc = rc == 0 && a.missing > 0 ? SLUICE_E_NOT_FOUND : rc;
     if (rc == 0) {

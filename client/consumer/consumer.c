@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
 
 enum {
@@ -259,7 +260,8 @@ static char *worker_name(struct env *env, const char *prefix)
 
 static bool application_name_is_valid(const char *name)
 {
-    return name != NULL && name[0] != '\0' && name[0] != '@' && strlen(name) <= APPLICATION_MAX;
+    return name != NULL && name[0] != '\0' && internal_stream_application(name) == NULL &&
+           strlen(name) <= APPLICATION_MAX;
 }
 
 static bool options_are_valid(const struct sluice_consumer_options *o)
@@ -309,11 +311,8 @@ int consumer_open(struct sluice_client *client, const struct sluice_consumer_opt
     c->options.patience_ms = o->patience_ms != 0 ? o->patience_ms : 60000;
     c->run_step = consumer_lease_call;
     c->above = above;
-    size_t n = strlen(o->application);
-    c->application = xmalloc(n + 2);
-    c->application[0] = '@';
-    memcpy(c->application + 1, o->application, n + 1);
-    c->options.application = c->application + 1;
+    c->application = xstrdup(internal_stream_name(INTERNAL_APPLICATION, o->application).text);
+    c->options.application = internal_stream_application(c->application);
     c->registered = xstrdup(o->application);
     c->worker = worker_name(c->env, o->worker);
     c->group = stream_get(client, c->application);

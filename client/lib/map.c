@@ -7,6 +7,7 @@
 
 #include "client/lib/client_impl.h"
 #include "client/lib/partitions.h"
+#include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
 #include "proto/util/lower_bound.h"
 
@@ -224,11 +225,11 @@ static void refresh_done(const struct sluice_result *r, void *user)
     const char *message = r->message;
     char missing[200];
     if (code == SLUICE_E_NOT_FOUND) {
-        bool delivery = s->name[0] == '>'; /* the stream of its direct puts */
+        bool delivery = internal_stream_is(s->name, INTERNAL_DIRECT_PUTS);
         snprintf(missing, sizeof missing,
                  delivery ? "there is no delivery '%.128s' that accepts direct puts"
                           : "there is no stream '%.128s'",
-                 s->name + delivery);
+                 delivery ? internal_stream_key(s->name) : s->name);
         message = missing;
     }
     if (code == 0) {

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/job_items.h"
 
 enum { WRITES_MAX = 200 };
@@ -176,9 +177,8 @@ static ProtobufCBinaryData binary_data(const void *p, size_t n)
 
 Sluice__ItemsReply *job_items_request(struct job *j, Sluice__Items *m)
 {
-    char stream[100];
-    snprintf(stream, sizeof stream, "@%s", j->application);
-    const struct sluice_call_options o = {.stream = stream, .timeout_ms = 5000};
+    const struct internal_name stream = internal_stream_name(INTERNAL_APPLICATION, j->application);
+    const struct sluice_call_options o = {.stream = stream.text, .timeout_ms = 5000};
     struct job_reply reply;
     job_request(j, FRAME_ITEMS, &m->base, &o, &reply);
     return (Sluice__ItemsReply *)reply.message;

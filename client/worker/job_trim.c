@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "client/worker/job_archives.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 
 enum { SETTLED_MS = 600000 };
@@ -46,9 +47,9 @@ static void trim_leases(struct job *j, const char *stream, const Sluice__Applica
 
 static void trim_delivered(struct job *j, const char *stream)
 {
-    char application[100];
-    const struct sluice_call_options o = {.stream = application, .timeout_ms = 5000};
-    snprintf(application, sizeof application, "@%s", j->application);
+    const struct internal_name application =
+        internal_stream_name(INTERNAL_APPLICATION, j->application);
+    const struct sluice_call_options o = {.stream = application.text, .timeout_ms = 5000};
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     Sluice__ApplicationReply *page = NULL; /* m.after points into it */
     struct job_reply reply;
@@ -80,8 +81,8 @@ static void trim_code(struct job *j, const char *stream, const Sluice__JobInfo *
 
 void job_trim(struct job *j, const Sluice__JobInfo *job)
 {
-    char stream[100];
-    job_records_name(j->application, stream, sizeof stream);
+    const struct internal_name name = job_records_name(j->application);
+    const char *stream = name.text;
     if (job->function != NULL || job->layer != NULL) {
         trim_code(j, stream, job);
     } else {

@@ -103,9 +103,9 @@ static int begin_records(void *arg)
                                               .delivery_timeout_ms = DELIVERY_TIMEOUT_MS,
                                               .writable = put_unsent_events,
                                               .user = w};
-    int code = w->producer != NULL
-                   ? 0
-                   : sluice_producer_open(job_get_client(w->job), names.events, &o, &w->producer);
+    int code = w->producer != NULL ? 0
+                                   : sluice_producer_open(job_get_client(w->job), names.events.text,
+                                                          &o, &w->producer);
     w->code = code != 0 ? note_failure(w, code, "") : 0;
     w->writing = true;
     put_unsent_events(w->producer, w);
@@ -174,7 +174,8 @@ static int create_log_group(struct log_writer *w)
 static int call_index(struct log_writer *w, const Sluice__Items *m, Sluice__ItemsReply **out)
 {
     const struct log_group_streams names = log_group_streams(w->group);
-    const struct sluice_call_options o = {.stream = names.index, .timeout_ms = INDEX_TIMEOUT_MS};
+    const struct sluice_call_options o = {.stream = names.index.text,
+                                          .timeout_ms = INDEX_TIMEOUT_MS};
     struct job_reply reply;
     int code = job_request(w->job, FRAME_ITEMS, &m->base, &o, &reply);
     *out = (Sluice__ItemsReply *)reply.message;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 
 enum job_reach { UNREACHED, REACHED, REACHED_BY_DEAD_LETTERS };
 
@@ -27,14 +28,15 @@ void job_flows_add(struct job_flows *flows, const char *name, const Sluice__JobI
     struct job_references references;
     job_list_references(job, &references);
     add_name(&flow.reads, "", job->stream);
-    add_name(&flow.reads, ">", job->delivery != NULL && job->stream[0] == '\0' ? name : "");
+    const char *direct = internal_kind_get(INTERNAL_DIRECT_PUTS)->prefix;
+    add_name(&flow.reads, direct, job->delivery != NULL && job->stream[0] == '\0' ? name : "");
     add_name(&flow.dead_letter, "", job_get_dead_letter(job));
     for (size_t i = 0; i < references.n; i++) {
         const struct job_reference *r = &references.v[i];
         if (r->type == JOB_READS_STREAM) {
             add_name(&flow.reads, "", *r->name);
         } else if (r->type == JOB_WRITES_STREAM || r->type == JOB_WRITES_DELIVERY) {
-            add_name(&flow.writes, r->type == JOB_WRITES_DELIVERY ? ">" : "", *r->name);
+            add_name(&flow.writes, r->type == JOB_WRITES_DELIVERY ? direct : "", *r->name);
         }
     }
     flows->v = xrealloc(flows->v, (flows->n + 1) * sizeof *flows->v);

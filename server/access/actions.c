@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/frame.h"
+#include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/log_rights.h"
@@ -93,7 +94,10 @@ static const struct action_choice describe = {{STREAM("DescribeStream"), STREAM(
                                                CONSUMER("SubscribeToShard")}};
 /* Who works for an application makes it, too. */
 static const struct action_choice application_use = {{APPLICATION("UseApplication")}}, application_delete = {{APPLICATION("DeleteApplication")}};
-static bool of_application(const char *stream) { return stream[0] == '@'; }
+static bool of_application(const char *stream)
+{
+    return internal_stream_application(stream) != NULL;
+}
 
 const struct action_choice *actions_describing(void) { return &describe; }
 

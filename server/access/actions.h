@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-typedef struct Sluice__Tag Sluice__Tag;
+#include "proto/internal_stream.h"
 
 enum action_on {
     ACTION_ON_ALL,      /* "*": no single thing of the account */
@@ -42,7 +42,7 @@ struct actions {
     struct action_choice of_jobs[4]; /* storage for choices from the descriptors of jobs */
     struct action_subject subject;                   /* its texts lie in the message */
     struct action_tags tags;
-    char stream[96];                                 /* the subject's, if the message names none */
+    struct internal_name stream; /* the subject's, if the message names none */
     char job[200]; /* the subject's, if it is a version or an alias */
     char detail[ACTIONS_DETAIL_MAX];                 /* for the audit log: what the subject's name does not tell, as "node 3"; mostly empty */
     ProtobufCMessage *message;

@@ -56,8 +56,8 @@ static unsigned require_code_move(struct actions *a, const struct action_choice 
                                   const struct job_descriptor *d)
 {
     static const struct action_choice restore = {{{"sluice:Restore", ACTION_ON_CLUSTER}}};
-    snprintf(a->stream, sizeof a->stream, "%c%s:%.65s", DIRECT_MARK, d->noun, a->subject.job);
-    a->subject.stream = a->stream;
+    a->stream = internal_job_records(d->kind, a->subject.job);
+    a->subject.stream = a->stream.text;
     all[0] = &restore;
     return 1;
 }
@@ -147,8 +147,8 @@ static unsigned require_job_application(struct actions *a, const struct action_c
                                         Sluice__JobKind kind, const char *name)
 {
     static const struct action_choice use = {{{"sluice:UseApplication", ACTION_ON_APPLICATION}}};
-    snprintf(a->stream, sizeof a->stream, "%c%s:%.64s", APPLICATION_MARK, job_noun(kind), name);
-    a->subject.stream = a->stream;
+    a->stream = internal_job_items(kind, name);
+    a->subject.stream = a->stream.text;
     all[0] = &use;
     return 1;
 }

@@ -63,7 +63,7 @@ static bool table_is_in_application(const struct rights *r, const struct front_r
     if (strncmp(q->resource, start, (size_t)n) != 0) {
         return false;
     }
-    const char *table = q->resource + n, *application = q->stream + 1;
+    const char *table = q->resource + n, *application = internal_stream_key(q->stream);
     if (strcmp(q->action, "dynamodb:ListTables") == 0) {
         return strcmp(table, "*") == 0;
     }
@@ -114,7 +114,8 @@ static int deny_table_actions(const struct rights *r, const struct caller *calle
     int code = 0;
     for (size_t i = 0; i < ARRAY_LEN(suffixes) && code == 0; i++) {
         snprintf(asked->resource, sizeof asked->resource, "arn:%s:dynamodb:%.64s:%s:table/%s%s",
-                 aws_partition(r->region), r->region, account, stream + 1, suffixes[i]);
+                 aws_partition(r->region), r->region, account, internal_stream_key(stream),
+                 suffixes[i]);
         for (size_t k = 0; k < n_verbs && code == 0; k++) {
             snprintf(asked->action, sizeof asked->action, "dynamodb:%s", verbs[k]);
             code = access_denies(r->access, &q, err);

@@ -99,7 +99,7 @@ bool job_tags_uses_layer(const struct cluster_map *map, const struct caller *cal
 {
     const char *function, *layer;
     const struct internal_kind *kind = internal_stream_find(s->name, &layer);
-    if (kind == NULL || kind->job != SLUICE__JOB_KIND__LAYER || kind->has_items ||
+    if (kind == NULL || kind->type != INTERNAL_LAYER_CODE ||
         strcmp(s->account, caller->account) != 0 ||
         job_split(caller->job, &function) != SLUICE__JOB_KIND__FUNCTION) {
         return false;

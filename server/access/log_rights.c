@@ -52,7 +52,8 @@ int log_rights_check(const struct rights *r, const struct log_question *q,
 /* Returns the name of the group that owns `s`. Without one, only a wildcard matches the result. */
 static const char *name_owning_group(const struct rights *r, const struct map_stream *s)
 {
-    const struct map_stream *group = s != NULL ? map_log_group_part(r->map, s, DIRECT_MARK) : NULL;
+    const struct map_stream *group =
+        s != NULL ? map_log_group_part(r->map, s, INTERNAL_LOG_EVENTS) : NULL;
     return group != NULL ? map_log_group_name(group) : "*";
 }
 
@@ -113,7 +114,8 @@ bool log_rights_allow_front(const struct rights *r, struct log_question q, uint8
         {"logs:GetLogEvents", {FRAME_APPLICATION, FRAME_POSITION, FRAME_FETCH}},
         {"logs:PutLogEvents", {FRAME_APPLICATION, FRAME_ITEMS, FRAME_PUT, FRAME_RESOLVE}},
     };
-    for (size_t i = 0; i < ARRAY_LEN(uses) && stream_name_of_log_group(s->name); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(uses) && internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP);
+         i++) {
         if (strcmp(uses[i].action, q.action) == 0 &&
             memchr(uses[i].kinds, kind, sizeof uses[i].kinds) != NULL) {
             struct rights_asked asked;

@@ -22,6 +22,7 @@
 #include "server/access/managed_policy.h"
 #include "server/access/request_context.h"
 #include "proto/aws_partition.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "server/state/key_state.h"
 #include "server/state/map_compaction.h"
@@ -295,10 +296,8 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
     of_stream(r, s->account, s->name, s, &stream);
     known_key(r, k, k->account, &key);
     char service[96];
-    const char *job;
-    const struct internal_kind *kind = internal_stream_find(s->name, &job);
     /* Existing policies for strict keys allow a delivery's direct puts through Kinesis. */
-    bool firehose = !strict && kind != NULL && kind->job == SLUICE__JOB_KIND__DELIVERY;
+    bool firehose = !strict && internal_stream_is(s->name, INTERNAL_DIRECT_PUTS);
     snprintf(service, sizeof service, "%s.%.64s.amazonaws.com", firehose ? "firehose" : "kinesis",
              r->region);
     struct request_context brings;
@@ -327,8 +326,8 @@ static int choose_on_owner(const struct rights *r, const struct caller *caller,
     const struct internal_kind *kind = internal_stream_find(m.stream, &key);
     struct thing t = {.arn = "*"};
     of_stream(r, m.account, m.stream, NULL, &t);
-    switch (kind->owner) {
-    case INTERNAL_OF_APPLICATION:
+    switch (kind->permissions) {
+    case INTERNAL_AS_APPLICATION:
         c = c == actions_describing() ? actions_looking() : c;
         if (c->any[0].on == ACTION_ON_APPLICATION) {
             int code = choose_action(r, caller, c, &m, lasting, asked, err);
@@ -337,16 +336,16 @@ static int choose_on_owner(const struct rights *r, const struct caller *caller,
                        : code;
         }
         break;
-    case INTERNAL_OF_JOB: {
+    case INTERNAL_AS_JOB: {
         const struct job_state_question q = {caller, c, kind, m.account, key, t.arn};
         return job_state_rights_check(r, &q, lasting, asked, err);
     }
-    case INTERNAL_OF_LOG_GROUP:
+    case INTERNAL_AS_LOG_GROUP:
         if (lasting != NULL) {
             *lasting = false;
         }
         return log_rights_check_native(r, caller, c, stream_of(r, &m), asked, err);
-    case INTERNAL_OF_STREAM: {
+    case INTERNAL_AS_SOURCE: {
         const struct map_stream *source = map_copy_source(r->map, m.account, m.stream);
         m.stream_id = NULL;
         m.stream = source != NULL ? source->name : "*";
@@ -355,8 +354,7 @@ static int choose_on_owner(const struct rights *r, const struct caller *caller,
         }
         break;
     }
-    case INTERNAL_OF_KAFKA_GROUPS:
-    case INTERNAL_OF_UNKNOWN: break;
+    case INTERNAL_FOR_NODES: break;
     }
     name(asked, c->any[0].name, &t);
     return err_code(SLUICE_E_DENIED, err, "no policy can allow this request on an internal stream");
@@ -377,7 +375,7 @@ static int choose(const struct rights *r, const struct caller *caller,
     if (on == ACTION_ON_STREAM || on == ACTION_ON_CONSUMER || on == ACTION_ON_APPLICATION) {
         const struct map_stream *s = stream_of(r, m);
         const char *stream = s != NULL ? s->name : m->stream_id == NULL ? m->stream : "";
-        if (stream_name_hidden(stream)) {
+        if (internal_stream_find(stream, NULL) != NULL) {
             struct action_subject resolved = *m;
             resolved.stream = stream;
             resolved.account = s != NULL ? s->account : m->account;
@@ -417,8 +415,12 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
     bool key_lasting = true;
-    /* As in AWS, the users of a log group need no permission on its key. */
-    if (code == 0 && uses_key && !internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP)) {
+    /* As in AWS, the users of a log group need no permission on its key. A query has its source's
+     * key, and its permission is checked when it reads the source. */
+    bool exempt = internal_stream_is_of(s->name, INTERNAL_OF_LOG_GROUP) ||
+                  (internal_stream_is(s->name, INTERNAL_QUERY_ROWS) &&
+                   acting_owns_stream(caller, s->account, s->name));
+    if (code == 0 && uses_key && !exempt) {
         const struct map_stream *source = map_copy_source(r->map, s->account, s->name);
         s = source != NULL ? source : s;
         code = rights_stream_key(r, caller, kind == FRAME_PUT, s, &key_lasting, asked, why);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/log_group.h"
 #include "proto/unpack.h"
 #include "server/application/application_impl.h"
@@ -395,8 +396,8 @@ static bool is_application(const struct shard *s)
         s->state.settings.items && s->lane->map != NULL
             ? cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id)
             : NULL;
-    return own != NULL && !stream_name_of_log_group(own->name) &&
-           shard_kafka_groups_stream(s) == NULL;
+    return own != NULL && (internal_stream_is_of(own->name, INTERNAL_OF_APPLICATION) ||
+                           internal_stream_is_of(own->name, INTERNAL_OF_JOB));
 }
 
 struct application *application_of(struct shard *s)
@@ -510,7 +511,7 @@ struct application_stats *application_stats(struct lane *l, size_t *n)
             struct application_stats *x = &all[(*n)++];
             uint64_t now_ms = application_now_ms(a);
             *x = (struct application_stats){.workers = leases_count_live_workers(t, now_ms)};
-            snprintf(x->name, sizeof x->name, "%s", own->name + 1);
+            snprintf(x->name, sizeof x->name, "%s", internal_stream_application(own->name));
             snprintf(x->account, sizeof x->account, "%s", own->account);
             count_leases(t, now_ms, x);
             application_job_stats(a, x);

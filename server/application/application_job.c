@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/job_items.h"
 #include "proto/unpack.h"
@@ -40,8 +41,7 @@ static Sluice__JobKind application_job_kind(const struct application *a)
 {
     const struct map_stream *own =
         cluster_map_stream_by_id(a->leases->map, a->shard->state.identity.stream_id);
-    const char *name;
-    return own != NULL ? job_split(own->name + 1, &name) : SLUICE__JOB_KIND__JOB_NONE;
+    return own != NULL ? internal_stream_find(own->name, NULL)->job : SLUICE__JOB_KIND__JOB_NONE;
 }
 
 /* Decodes a report; *out is NULL if it is malformed. Returns false if it cannot be decrypted. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "server/application/application_impl.h"
 
 enum {
@@ -233,7 +234,7 @@ void application_reply_describe(struct application *a, const struct application_
     Sluice__Position start;
     struct lease_message_list leases;
     leases_start_position(t, &start);
-    info.name = own != NULL ? (char *)(uintptr_t)own->name + 1 : info.name;
+    info.name = own != NULL ? (char *)(uintptr_t)internal_stream_application(own->name) : info.name;
     info.n_streams = t->n_streams;
     info.streams = t->streams;
     info.run = t->run;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/lease_table.h"
 #include "server/application/application_impl.h"
 #include "server/control/lane_control.h"
@@ -200,7 +201,7 @@ void application_sweep_tables(struct application *a)
     struct shard *s = a->shard;
     const struct map_stream *own = own_stream(s);
     struct item any;
-    if (own == NULL || !stream_name_ok(own->name + 1) /* a job's */ ||
+    if (own == NULL || !internal_stream_is(own->name, INTERNAL_APPLICATION) ||
         s->lane->map->level < FEATURE_LEVEL_AWS_RESOURCES) {
         return;
     }
@@ -213,7 +214,8 @@ void application_sweep_tables(struct application *a)
     }
     for (size_t i = 0; i < LEASE_TABLES_MAX; i++) {
         struct table_cursor *c = &a->table_sweep->tables[i];
-        snprintf(c->prefix, sizeof c->prefix, LEASE_TABLE_KEYS "%s%s/", own->name + 1, suffixes[i]);
+        snprintf(c->prefix, sizeof c->prefix, LEASE_TABLE_KEYS "%s%s/",
+                 internal_stream_key(own->name), suffixes[i]);
         sweep_table(s, c);
     }
     retire_if_empty(s, a->table_sweep);

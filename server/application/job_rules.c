@@ -95,10 +95,7 @@ static bool check_sources(Sluice__JobStatus *status, const struct job_definition
         }
     }
     if (job->delivery != NULL && job->stream[0] == '\0') {
-        char full[JOB_FULL_NAME_MAX + 1], direct[NAME_MAX_LEN + 1];
-        snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
-        job_records_name(full, direct, sizeof direct);
-        return check_source(status, d, direct);
+        return check_source(status, d, internal_job_records(job->kind, job->name).text);
     }
     return job->stream[0] != '\0' && check_source(status, d, job->stream);
 }

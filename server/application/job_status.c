@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "server/application/application.h"
 #include "server/application/job_gather.h"
@@ -92,10 +93,10 @@ static void on_gathered(void *arg, const struct job_gather_result *result)
 static uint64_t resolve_group(const struct rights *rights, const struct caller *caller,
                               struct requested_job *job)
 {
-    char name[NAME_MAX_LEN + 1], err[ERR_MAX];
+    char err[ERR_MAX];
     struct rights_asked asked;
-    snprintf(name, sizeof name, "%c%.*s", APPLICATION_MARK, JOB_FULL_NAME_MAX, job->stored->name);
-    const struct map_stream *s = cluster_map_stream(rights->map, job->stored->account, name);
+    const struct internal_name name = internal_stream_name(INTERNAL_APPLICATION, job->stored->name);
+    const struct map_stream *s = cluster_map_stream(rights->map, job->stored->account, name.text);
     job->permitted =
         s != NULL && rights_shard(rights, caller, FRAME_APPLICATION, s, 0, NULL, &asked, err) == 0;
     return job->permitted && s->n_shards > 0 ? s->shards[0].group : 0;

@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "server/application/lease_expiry.h"
 #include "server/application/lease_plan.h"
 #include "server/application/leases.h"
@@ -124,7 +125,8 @@ static int check_streams(char *const *streams, size_t n, const char **err)
         return invalid(err, "an application must read 1 to 100 streams, without duplicates");
     }
     for (size_t i = 0; i < n; i++) {
-        if (strlen(streams[i]) > NAME_MAX_LEN || streams[i][0] == '\0' || streams[i][0] == '@') {
+        if (strlen(streams[i]) > NAME_MAX_LEN || streams[i][0] == '\0' ||
+            internal_stream_application(streams[i]) != NULL) {
             return invalid(err, "invalid stream name");
         }
     }

@@ -12,6 +12,7 @@
 #include "proto/audit_line.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
@@ -72,8 +73,9 @@ static int parse_stream_arn(const char *arn, char account[13], char stream[RIGHT
     if (application) {
         sscanf(arn, "arn:%*[^:]:sluice:%*[^:]:%12[^:]:application/%n", account, &at);
     }
-    snprintf(stream, RIGHTS_ARN_MAX, "%s%.*s", application ? "@" : "", (int)strcspn(arn + at, "/"),
-             arn + at);
+    snprintf(stream, RIGHTS_ARN_MAX, "%s%.*s",
+             application ? internal_kind_get(INTERNAL_APPLICATION)->prefix : "",
+             (int)strcspn(arn + at, "/"), arn + at);
     return at;
 }
 

@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/job_items.h"
 #include "server/application/job_status.h"
@@ -138,7 +139,6 @@ void console_job_request(struct console_call *k)
     static const struct console_member members[] = {{"kind", CONSOLE_TEXT, 0, 0},
                                                     {"name", CONSOLE_TEXT, 0, 0},
                                                     {"lines", CONSOLE_NUMBER, 0, LINES_MAX}};
-    char stream[NAME_MAX_LEN + 1];
     if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
@@ -150,8 +150,8 @@ void console_job_request(struct console_call *k)
                      NULL);
         return;
     }
-    snprintf(stream, sizeof stream, "@%s:%s", noun, console_text(k, "name"));
-    const struct map_stream *s = console_stream(k, stream, FRAME_APPLICATION);
+    const struct internal_name stream = internal_job_items(query.kind, console_text(k, "name"));
+    const struct map_stream *s = console_stream(k, stream.text, FRAME_APPLICATION);
     if (s == NULL) {
         return;
     }

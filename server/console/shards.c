@@ -1,6 +1,7 @@
 /* The caller's access to shards. The console checks the stream's name here, so that a refusal does
  * not reveal whether the stream exists. The node that serves the request authorizes it again. */
 #include "proto/util/err.h"
+#include "proto/internal_stream.h"
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
 #include "server/console/console_impl.h"
@@ -29,8 +30,9 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
     const struct map_stream *s = cluster_map_stream(l->map, account, name);
     if (s == NULL) {
         console_fail(k, SLUICE_E_NOT_FOUND,
-                     name[0] == APPLICATION_MARK ? "there is no such application or job"
-                                                 : "there is no stream of that name",
+                     internal_stream_application(name) != NULL
+                         ? "there is no such application or job"
+                         : "there is no stream of that name",
                      NULL);
     }
     return s;

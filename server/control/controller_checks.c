@@ -116,10 +116,9 @@ static int check_policy(struct call *call, const char *account, const char *text
 /* The group of an application: what streams can have is not for it. */
 static int check_application(struct call *call, const Sluice__StreamCreate *m, const char **why)
 {
-    call->level = FEATURE_LEVEL_APPLICATIONS;
-    if (stream_name_of_kafka_groups(m->name)) {
-        call->level = FEATURE_LEVEL_KAFKA;
-    } else if (!application_name_ok(m->name)) {
+    const struct internal_kind *kind = internal_stream_validate(m->name);
+    call->level = kind != NULL ? kind->level : FEATURE_LEVEL_APPLICATIONS;
+    if (kind == NULL) {
         return invalid(why,
                        "an application name must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
     }
@@ -133,7 +132,7 @@ static int check_application(struct call *call, const Sluice__StreamCreate *m, c
 static int check_create(struct call *call, void *message, const char **why)
 {
     Sluice__StreamCreate *m = message;
-    if (m->name[0] == APPLICATION_MARK) {
+    if (internal_stream_application(m->name) != NULL) {
         return check_application(call, m, why);
     }
     if (m->record_max != 0 || m->n_tags != 0 || m->warm_mibps != 0) {
@@ -378,25 +377,29 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
 {
     char **stream = member(m, "stream");
     stream = stream != NULL ? stream : member(m, "name");
-    if (stream != NULL && stream_name_of_kafka_groups(*stream)) {
+    if (stream == NULL || internal_stream_find(*stream, NULL) == NULL) {
+        return false;
+    }
+    const struct internal_kind *kind = internal_stream_validate(*stream);
+    if (kind != NULL && kind->deletion == INTERNAL_DELETED_NEVER) {
         *why = "this application holds Kafka consumer groups, and only nodes can use it";
         return !is_from_node(call) ||
                (call->kind != FRAME_STREAM_CREATE && call->kind != FRAME_STREAM_DESCRIBE);
     }
-    bool made = call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_STREAM_DELETE, of_job = stream != NULL && job_stream_name_ok(*stream);
-    *why = of_job ? "this stream belongs to a job, and is created and deleted with it"
-                  : "no such stream: the name refers to an application";
-    return stream != NULL && stream_name_hidden(*stream) && call->kind != FRAME_STREAM_DESCRIBE && (of_job || !made);
+    bool made = call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_STREAM_DELETE;
+    bool owned = kind != NULL && kind->deletion == INTERNAL_DELETED_WITH_OWNER;
+    *why = !owned ? "no such stream: the name refers to an application"
+           : kind->owner == INTERNAL_OF_JOB
+               ? "this stream belongs to a job, and is created and deleted with it"
+               : "this stream belongs to a log group or another stream, and is deleted with it";
+    return call->kind != FRAME_STREAM_DESCRIBE && (owned || !made);
 }
 
 /* The key is the only setting of a delivery's hidden stream that users can change. */
 static bool changes_key_of_direct_puts(const struct call *call, const void *message)
 {
     const Sluice__StreamUpdate *m = message;
-    const char *job;
-    const struct internal_kind *kind =
-        call->kind == FRAME_STREAM_UPDATE ? internal_stream_find(m->name, &job) : NULL;
-    return kind != NULL && kind->job == SLUICE__JOB_KIND__DELIVERY && !kind->has_items &&
+    return call->kind == FRAME_STREAM_UPDATE && internal_stream_is(m->name, INTERNAL_DIRECT_PUTS) &&
            m->encryption != 0 && m->columns == NULL;
 }
 

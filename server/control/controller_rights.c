@@ -2,6 +2,7 @@
  *
  * Who passes a request on tells the caller with it, so that it is never judged by the rights of a node. */
 #include "proto/unpack.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "server/access/acting.h"
 #include "server/control/controller_impl.h"
@@ -40,7 +41,7 @@ static bool front_may_create(const struct call *call, const struct rights *r)
                                     .account = m->account,
                                     .stream = m->name};
     /* The Kafka front has authorized the group. Its application is empty and reveals nothing. */
-    bool allowed = stream_name_of_kafka_groups(m->name)
+    bool allowed = internal_stream_is(m->name, INTERNAL_KAFKA_GROUPS)
                        ? call->caller.kind == CALLER_USER &&
                              strcmp(call->caller.account, m->account) == 0
                        : front_action_allows(r, &q);

@@ -453,8 +453,7 @@ void reconciler_tick(struct controller *c)
         }
     }
     reconcile_jobs(c, map);
-    reconcile_compaction(c, map);
-    reconcile_log_groups(c, map);
+    reconcile_internal_streams(c, map);
     reconcile_balance(c, map, unwell);
     forget_deleted(c, map);
     stream_events_forget(&c->rec.events, map);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/util/hash_bytes.h"
 
 struct meter_entry {
@@ -107,7 +108,8 @@ static size_t direct_puts_to_points(const struct meter_entry *e, const struct ma
                    {"PutRecordBatch.Requests", METER_PUTS_SUCCESS, true},
                    {"ThrottledRecords", METER_WRITE_EXCEEDED, false}};
     struct history_name name = {.account = s->account, .name_space = "AWS/Firehose"};
-    name.dimensions[name.n++] = (struct history_dimension){"DeliveryStreamName", s->name + 1};
+    name.dimensions[name.n++] =
+        (struct history_dimension){"DeliveryStreamName", internal_stream_key(s->name)};
     char key[HISTORY_KEY_MAX + 1];
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(renamed); i++) {
@@ -132,7 +134,7 @@ static size_t entry_to_points(const struct meter_entry *e, const struct cluster_
     char key[HISTORY_KEY_MAX + 1];
     size_t n = 0;
     const struct map_stream *s = map != NULL ? cluster_map_stream_by_id(map, e->key.stream) : NULL;
-    if (s != NULL && s->name[0] == DIRECT_MARK && strchr(s->name, ':') == NULL &&
+    if (s != NULL && internal_stream_is(s->name, INTERNAL_DIRECT_PUTS) &&
         e->key.shard == METERS_NO_SHARD) {
         return direct_puts_to_points(e, s, out);
     }

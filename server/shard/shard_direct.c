@@ -10,12 +10,11 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/jobs/archives.h"
-#include "proto/log_group.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/shard/shard.h"
-#include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
 /* Space for eight archives of the maximum size: the one in use, and those uploaded since the last
@@ -33,20 +32,26 @@ bool shard_direct_look(struct shard *s)
     const struct cluster_map *m = s->lane->map;
     if (s->state.opened && m != NULL) {
         const struct map_stream *stream = cluster_map_stream_by_id(m, s->state.identity.stream_id);
-        const char *job;
-        Sluice__JobKind kind = stream != NULL && stream->name[0] == DIRECT_MARK &&
-                                       !stream_name_of_log_group(stream->name)
-                                   ? job_of_records(stream->name, &job)
-                                   : SLUICE__JOB_KIND__JOB_NONE;
-        s->direct = stream == NULL                       ? DIRECT_UNKNOWN
-                    : stream_name_of_copy(stream->name)  ? DIRECT_COPY
-                    : kind == SLUICE__JOB_KIND__JOB_NONE ? DIRECT_NO
-                    : kind == SLUICE__JOB_KIND__FUNCTION ? DIRECT_CODE
-                    : kind == SLUICE__JOB_KIND__LAYER    ? DIRECT_CODE
-                    : kind == SLUICE__JOB_KIND__QUERY    ? DIRECT_ROWS
-                                                         : DIRECT_PUTS;
+        const struct internal_kind *kind =
+            stream != NULL ? internal_stream_find(stream->name, NULL) : NULL;
+        enum internal_type type = kind != NULL ? kind->type : INTERNAL_UNKNOWN;
+        s->direct = stream == NULL                    ? DIRECT_UNKNOWN
+                    : type == INTERNAL_COMPACTED_COPY ? DIRECT_COPY
+                    : type == INTERNAL_FUNCTION_CODE  ? DIRECT_CODE
+                    : type == INTERNAL_LAYER_CODE     ? DIRECT_CODE
+                    : type == INTERNAL_QUERY_ROWS     ? DIRECT_ROWS
+                    : type == INTERNAL_DIRECT_PUTS    ? DIRECT_PUTS
+                                                      : DIRECT_NO;
     }
     return s->direct >= DIRECT_PUTS;
+}
+
+static const struct access_object *find_owner(const struct cluster_map *m,
+                                              const struct map_stream *stream)
+{
+    const char *name;
+    Sluice__JobKind kind = internal_stream_find(stream->name, &name)->job;
+    return job_find(m, stream->account, kind, name);
 }
 
 static uint64_t unwritten_records(const struct shard *s)
@@ -62,9 +67,7 @@ bool shard_direct_deleting(struct shard *s)
     }
     s->direct_map_version = m->version;
     const struct map_stream *stream = cluster_map_stream_by_id(m, s->state.identity.stream_id);
-    const struct access_object *o =
-        stream != NULL ? job_find(m, stream->account, SLUICE__JOB_KIND__DELIVERY, stream->name + 1)
-                       : NULL;
+    const struct access_object *o = stream != NULL ? find_owner(m, stream) : NULL;
     Sluice__JobInfo *job = o != NULL ? job_read(m, o) : NULL;
     s->direct_deleting = job != NULL ? job->deleting : s->direct_deleting;
     if (job != NULL && job_has_ended(job) && s->ready && unwritten_records(s) > 0) {
@@ -100,9 +103,7 @@ static uint64_t get_versions_allowance(const struct shard *s, const struct put *
     const struct request *r = container_of((struct put *)(uintptr_t)put, struct request, u.put);
     const struct cluster_map *m = s->lane->map;
     const struct map_stream *stream = cluster_map_stream_by_id(m, s->state.identity.stream_id);
-    const struct access_object *o =
-        stream != NULL ? access_state_find(m->jobs, ACCESS_JOB, stream->account, stream->name + 1)
-                       : NULL;
+    const struct access_object *o = stream != NULL ? find_owner(m, stream) : NULL;
     Sluice__JobInfo *job = o != NULL ? job_read(m, o) : NULL;
     uint64_t bytes = 0;
     if (job != NULL && (job->layer != NULL || releases_get(job)->n_versions > 0)) {

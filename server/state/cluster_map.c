@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/log_group.h"
 #include "proto/util/id_table.h"
 #include "proto/util/lower_bound.h"
@@ -256,16 +257,14 @@ enum replica_verdict cluster_map_verdict(const struct cluster_map *m, uint64_t g
     return r != NULL && r->generation > generation ? REPLICA_REPLACED : REPLICA_REMOVE;
 }
 
-bool stream_name_of_kafka_groups(const char *name)
+bool map_stream_hidden(const struct map_stream *s)
 {
-    const size_t prefix = strlen(KAFKA_GROUPS_PREFIX);
-    if (name[0] != APPLICATION_MARK || strncmp(name, KAFKA_GROUPS_PREFIX, prefix) != 0) {
-        return false;
-    }
-    const char *n = name + prefix;
-    size_t digits = strspn(n, "0123456789");
-    return n[digits] == '\0' && (digits == 1 || (digits == 2 && n[0] != '0')) &&
-           strtoul(n, NULL, 10) < KAFKA_GROUP_STREAMS;
+    return internal_stream_find(s->name, NULL) != NULL;
+}
+
+bool map_stream_has_items(const struct map_stream *s)
+{
+    return internal_stream_application(s->name) != NULL;
 }
 
 const char *map_stream_config(const struct map_stream *s, const char *name)
@@ -283,16 +282,4 @@ uint64_t map_stream_retention_ms(const struct map_stream *s)
     return s->settings.cleanup == CLEANUP_COMPACT
                ? RETENTION_FOREVER_MS
                : retention_period_ms(s->settings.retention_ms, s->settings.retention_hours);
-}
-
-bool map_stream_has_query_rows(const struct map_stream *s)
-{
-    return strncmp(s->name, ">query:", strlen(">query:")) == 0;
-}
-
-bool map_stream_has_fixed_shards(const struct map_stream *s)
-{
-    return map_stream_has_items(s) || map_stream_has_query_rows(s) ||
-           stream_name_of_copy(s->name) || stream_name_of_log_group(s->name) ||
-           strncmp(s->name, ">function:", strlen(">function:")) == 0;
 }

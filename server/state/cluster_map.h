@@ -227,29 +227,13 @@ void cluster_map_unref(struct cluster_map *m);
 /* Compares a stream's account and name with the given ones, in the order of the map's streams. */
 int map_stream_compare(const struct map_stream *s, const char *account, const char *name);
 const struct map_stream *cluster_map_stream(const struct cluster_map *m, const char *account, const char *name);
-/* Lists, limits and AWS's API leave hidden streams out. There are two kinds:
- *
- * An application's group is the one shard of a stream whose name is APPLICATION_MARK and the application's. It has items (server/shard/items.h) and takes no records. A job's application has the name
- * of its kind before its own: "@delivery:logs".
- * Records that are put to a delivery directly are in a stream on demand whose name is DIRECT_MARK and the delivery's: ">logs".
- *
- * The controller's leader makes and deletes those of jobs (control/jobs/reconciler_jobs.c). */
-#define APPLICATION_MARK '@'
-#define DIRECT_MARK '>'
-static inline bool stream_name_hidden(const char *name) { return name[0] == APPLICATION_MARK || name[0] == DIRECT_MARK; }
-static inline bool map_stream_hidden(const struct map_stream *s) { return stream_name_hidden(s->name); }
-static inline bool map_stream_has_items(const struct map_stream *s) { return s->name[0] == APPLICATION_MARK; }
-/* An account's Kafka consumer groups are in the applications "@kafka:0" to "@kafka:15". */
-#define KAFKA_GROUPS_PREFIX "@kafka:"
-enum { KAFKA_GROUP_STREAMS = 16 };
-bool stream_name_of_kafka_groups(const char *name);
+/* Returns true for an internal stream (proto/internal_stream.h). */
+bool map_stream_hidden(const struct map_stream *s);
+bool map_stream_has_items(const struct map_stream *s);
 /* Returns the value of a stored Kafka topic setting, or NULL if it is not set. */
 const char *map_stream_config(const struct map_stream *s, const char *name);
 /* Returns the retention period that is in effect; at most RETENTION_FOREVER_MS. */
 uint64_t map_stream_retention_ms(const struct map_stream *s);
-/* Returns true for the hidden streams whose users rely on their shards never changing. */
-bool map_stream_has_fixed_shards(const struct map_stream *s);
-bool map_stream_has_query_rows(const struct map_stream *s);
 unsigned cluster_map_streams(const struct cluster_map *m); /* how many are not hidden */
 const struct map_stream *cluster_map_stream_by_id(const struct cluster_map *m, const uint8_t id[16]);
 const struct map_shard *cluster_map_shard_by_group(const struct cluster_map *m, uint64_t group);

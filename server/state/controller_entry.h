@@ -54,9 +54,9 @@
  *   STREAM_CHANGE_WITH u8 distribution (1 by keys, 2 auto) | body of STREAM_CHANGE
  *   USAGE              what a node counted (usage_report.c)
  *
- * Feature level 7: a stream's name may begin with '@' (APPLICATION_MARK).
+ * Feature level 7: a stream's name may begin with '@'.
  *
- * Feature level 8: hidden streams of jobs, "@delivery:NAME" and ">NAME" (cluster_map.h)
+ * Feature level 8: hidden streams of jobs, "@delivery:NAME" and ">NAME" (proto/internal_stream.h)
  *
  *   JOB                body of ACCESS, of a job or a connection (access_state.h)
  *   CHRONICLE          what a node measured (metric_history.h)

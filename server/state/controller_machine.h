@@ -65,11 +65,8 @@ int controller_machine_restore(struct controller_machine **out, const void *data
 
 /* May the retention become so (0: unchanged)? 0 or INVALID. */
 int machine_retention_ok(const struct map_stream *s, uint32_t hours, enum retention_way way);
-/* [a-zA-Z0-9_.-]{1,128}; the same behind APPLICATION_MARK, 128 characters in all; 12 digits. */
+/* [a-zA-Z0-9_.-]{1,128}; 12 digits. */
 bool stream_name_ok(const char *name);
-bool application_name_ok(const char *marked);
-/* "@delivery:NAME", ">NAME": only the controller's leader makes these. */
-bool job_stream_name_ok(const char *name);
 bool account_ok(const char *account);
 
 #endif

@@ -7,12 +7,9 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/internal_stream.h"
-#include "proto/job.h"
-#include "proto/log_group.h"
 #include "proto/util/lower_bound.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
-#include "server/state/map_compaction.h"
 
 bool stream_name_ok(const char *name)
 {
@@ -27,23 +24,6 @@ bool stream_name_ok(const char *name)
         }
     }
     return true;
-}
-
-bool application_name_ok(const char *marked)
-{
-    return marked[0] == APPLICATION_MARK && strlen(marked) <= NAME_MAX_LEN && stream_name_ok(marked + 1);
-}
-
-/* The kind of a job stands before its name, which has 64 characters at most. */
-bool job_stream_name_ok(const char *name)
-{
-    if (stream_name_of_copy(name) || stream_name_of_log_group(name)) {
-        return true;
-    }
-    const char *key;
-    const struct internal_kind *kind = internal_stream_find(name, &key);
-    return kind != NULL && kind->owner == INTERNAL_OF_JOB && stream_name_ok(key) &&
-           strlen(key) <= JOB_NAME_MAX;
 }
 
 bool account_ok(const char *account)
@@ -149,22 +129,14 @@ uint64_t machine_first_second(uint64_t time_ms)
 /* An application has one group of its own, whatever becomes of the streams that it reads. */
 static bool name_fits(const struct controller_machine *m, const struct controller_entry *e)
 {
-    bool plain = e->shards == 1 && !e->on_demand && e->n_tags == 0;
-    bool items = e->name[0] == APPLICATION_MARK;
-    if (m->level < FEATURE_LEVEL_QUERIES && strncmp(e->name, ">query:", 7) == 0) {
-        return false; /* as older programs say */
+    const struct internal_kind *kind = internal_stream_validate(e->name);
+    if (kind == NULL) {
+        return stream_name_ok(e->name);
     }
-    if (stream_name_of_copy(e->name)) {
-        return m->level >= FEATURE_LEVEL_KAFKA && !e->on_demand;
-    }
-    if (stream_name_of_log_group(e->name)) {
-        return m->level >= FEATURE_LEVEL_AWS_RESOURCES && e->shards == 1 && !e->on_demand;
-    }
-    if (stream_name_of_kafka_groups(e->name)) {
-        return m->level >= FEATURE_LEVEL_KAFKA && plain;
-    }
-    return stream_name_ok(e->name) || (m->level >= FEATURE_LEVEL_APPLICATIONS && plain && application_name_ok(e->name))
-           || (m->level >= FEATURE_LEVEL_JOBS && (plain || !items) && job_stream_name_ok(e->name));
+    bool one_shard = kind->has_items || kind->owner == INTERNAL_OF_LOG_GROUP;
+    return m->level >= kind->level && (!one_shard || e->shards == 1) &&
+           (!kind->has_items || e->n_tags == 0) &&
+           (!e->on_demand || kind->restore == INTERNAL_RESTORE_NEW_SHARDS);
 }
 
 void machine_stream_create(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)

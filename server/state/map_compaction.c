@@ -1,32 +1,24 @@
 /* See map_compaction.h. */
 #include "server/state/map_compaction.h"
 
-enum { ID_DIGITS = 32 };
-static const char DIGITS[] = "0123456789abcdef";
-
-bool stream_name_of_copy(const char *name)
-{
-    return name[0] == DIRECT_MARK && strncmp(name, COPY_PREFIX, COPY_PREFIX_LEN) == 0 &&
-           strspn(name + COPY_PREFIX_LEN, DIGITS) == ID_DIGITS && name[COPY_NAME_SIZE - 1] == '\0';
-}
-
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s)
 {
-    char name[COPY_NAME_SIZE];
-    copy_stream_name(s->id, name);
-    return cluster_map_stream(m, s->account, name);
+    const struct internal_name name = internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id);
+    return cluster_map_stream(m, s->account, name.text);
 }
 
 const struct map_stream *map_copy_source(const struct cluster_map *m, const char *account,
                                          const char *name)
 {
-    if (!stream_name_of_copy(name)) {
+    const struct internal_kind *kind = internal_stream_validate(name);
+    if (kind == NULL || kind->type != INTERNAL_COMPACTED_COPY) {
         return NULL;
     }
+    static const char digits[] = "0123456789abcdef";
+    const char *hex = internal_stream_key(name);
     uint8_t id[16] = {0};
-    for (unsigned i = 0; i < ID_DIGITS; i++) {
-        id[i / 2] =
-            (uint8_t)(id[i / 2] << 4 | (strchr(DIGITS, name[COPY_PREFIX_LEN + i]) - DIGITS));
+    for (unsigned i = 0; i < 2 * sizeof id; i++) {
+        id[i / 2] = (uint8_t)(id[i / 2] << 4 | (strchr(digits, hex[i]) - digits));
     }
     const struct map_stream *s = cluster_map_stream_by_id(m, id);
     return s != NULL && !map_stream_hidden(s) && strcmp(s->account, account) == 0 ? s : NULL;

@@ -6,10 +6,9 @@
 #define SLUICE_MAP_COMPACTION_H
 
 #include "proto/compaction.h"
+#include "proto/internal_stream.h"
 #include "server/state/cluster_map.h"
 
-/* Returns true if the name is that of a compacted copy. */
-bool stream_name_of_copy(const char *name);
 /* Returns the stream's copy, or NULL if it has none. */
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s);
 /* Returns the stream whose copy has this name, or NULL. The copy need not exist. */

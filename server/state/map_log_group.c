@@ -18,18 +18,16 @@ const struct map_stream *map_log_group(const struct cluster_map *m, const char *
                                        const char *name)
 {
     const struct log_group_streams names = log_group_streams(name);
-    const struct map_stream *s = cluster_map_stream(m, account, names.events);
+    const struct map_stream *s = cluster_map_stream(m, account, names.events.text);
     bool live = s != NULL && s->status != STREAM_DELETING;
     return live && strcmp(map_log_group_name(s), name) == 0 ? s : NULL;
 }
 
 const struct map_stream *map_log_group_part(const struct cluster_map *m, const struct map_stream *s,
-                                            char mark)
+                                            enum internal_type type)
 {
-    char name[sizeof s->name];
-    memcpy(name, s->name, sizeof name);
-    name[0] = mark;
-    return cluster_map_stream(m, s->account, name);
+    const struct internal_name name = internal_stream_name(type, internal_stream_key(s->name));
+    return cluster_map_stream(m, s->account, name.text);
 }
 
 Sluice__LogGroup map_log_group_describe(const struct map_stream *group)
@@ -60,7 +58,8 @@ const struct map_stream **map_log_groups(const struct cluster_map *m, const char
     size_t n = 0, prefix_len = strlen(prefix);
     for (unsigned i = 0; i < m->n_streams; i++) {
         const struct map_stream *s = &m->streams[i];
-        const char *name = stream_name_of_log_group(s->name) ? map_log_group_name(s) : "";
+        const char *name =
+            internal_stream_is(s->name, INTERNAL_LOG_EVENTS) ? map_log_group_name(s) : "";
         if (strcmp(name, after) > 0 && strncmp(name, prefix, prefix_len) == 0 &&
             s->status != STREAM_DELETING && strcmp(s->account, account) == 0) {
             groups[n++] = s;

@@ -9,10 +9,9 @@
 /* Returns the log group, or NULL if it does not exist or is being deleted. */
 const struct map_stream *map_log_group(const struct cluster_map *m, const char *account,
                                        const char *name);
-/* Given either hidden stream of a log group, returns the one whose name begins with `mark`, or
- * NULL. */
+/* Given either hidden stream of a log group, returns the one of this type, or NULL. */
 const struct map_stream *map_log_group_part(const struct cluster_map *m, const struct map_stream *s,
-                                            char mark);
+                                            enum internal_type type);
 const char *map_log_group_name(const struct map_stream *group);
 /* Returns the group's settings, without its tags. */
 Sluice__LogGroup map_log_group_describe(const struct map_stream *group);

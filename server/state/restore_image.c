@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/internal_stream.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/deleted_principals.h"
 #include "server/state/key_draft.h"
@@ -203,7 +204,8 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
         }
         end_reshards(s);
         set_origins(s, plan);
-        if (!map_stream_has_fixed_shards(s)) {
+        const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+        if (kind == NULL || kind->restore == INTERNAL_RESTORE_NEW_SHARDS) {
             replace_open_shards(s, plan);
         }
         place_shards(image, s, plan);

@@ -12,6 +12,7 @@
 #include "server/limits.h"
 #include "server/state/controller_machine.h"
 #include "server/state/usage_ledger.h"
+#include "proto/internal_stream.h"
 #include "proto/util/varint.h"
 
 enum { ON_DEMAND = 1, HAS_DELETED = 2 };
@@ -99,12 +100,12 @@ static char *decode_name(struct cursor *c, bool may_be_empty)
     return xstrdup(name);
 }
 
-/* Decodes a stream name, which may be that of a job's hidden stream; those are counted too. */
+/* Decodes a stream name, which may be that of an internal stream; those are counted too. */
 static char *decode_stream(struct cursor *c)
 {
     char name[NAME_MAX_LEN + 1];
     cursor_text(c, name, sizeof name);
-    c->bad |= !stream_name_ok(name) && !job_stream_name_ok(name);
+    c->bad |= !stream_name_ok(name) && internal_stream_validate(name) == NULL;
     return xstrdup(name);
 }
 

@@ -54,6 +54,11 @@ plant include server/a.c '#include <raft.h>'
 plant include storage/a.c '#include <uv.h>'
 plant include server/a.c '#include <openssl/ssl.h>'
 plant include server/a.c '#include <openssl/evp.h>'
+plant internal-prefix server/a.c "int f(char *name) { return name[0] == '@'; }"
+plant internal-prefix server/a.h "#define MARK '>'"
+plant internal-prefix client/a.c 'int f(char *s) { return strncmp(s, ">query:", 7); }'
+plant internal-prefix client/a.c 'void f(char *s) { snprintf(s, 9, "@%s", "a"); }'
+plant internal-prefix server/a.ts 'const internal = name.startsWith(">");'
 plant marker server/a.c "/* TO""DO: later */"
 plant marker deploy/a "# FIX""ME"
 plant path proto/a.c '/* see /wor''k/somewhere */'
@@ -61,6 +66,8 @@ plant long-file server/a.c "$(printf '%0.s\\n' $(seq 701))"
 plant syntax deploy/a '#!/bin/bash\nif true; then'
 
 harmless storage/os/env_uv.c '#include <uv.h>\nlong f(void) { return time(0); }'
+harmless proto/internal_stream.c "int f(char *name) { return name[0] == '@'; }"
+harmless server/a.c 'const char *op = ">="; /* in ">query:NAME" */'
 harmless raft/a.c '#include <raft.h>'
 harmless client/a.c '#include "storage/env_uv.h"\nvoid f(struct env *e) { e->time(1); open_all(e); x_open(e); }'
 harmless server/a.c '/* strcpy(a) would be wrong, and so would time(0) */ const char *s = "assert(1)"; // rand()'

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proto/backup_key.h"
+#include "proto/internal_stream.h"
 #include "proto/log_group.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
@@ -33,8 +34,8 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
     }
     if (item->stream != NULL && item->stream->stream != NULL) {
         const Sluice__StreamInfo *s = item->stream->stream;
-        bool application = s->name[0] == '@';
-        *name = s->name + application;
+        bool application = internal_stream_is(s->name, INTERNAL_APPLICATION);
+        *name = internal_stream_key(s->name);
         *account = s->account;
         const char *log_group = log_group_name_of(s);
         if (log_group != NULL) {

@@ -90,11 +90,10 @@ void top_applications(struct cli *c, struct top_look *out)
     out->applications = xcalloc(reply->n_streams + 1, sizeof *out->applications);
     for (size_t i = 0; i < reply->n_streams; i++) {
         const char *group = reply->streams[i]->name;
-        if (group[0] == APP_GROUP_PREFIX) {
+        if (internal_stream_application(group) != NULL) {
             struct top_application *a = &out->applications[out->n_applications++];
-            const char *job;
-            snprintf(a->name, sizeof a->name, "%s", group + 1);
-            if (job_split(a->name, &job) == SLUICE__JOB_KIND__JOB_NONE) {
+            snprintf(a->name, sizeof a->name, "%s", internal_stream_application(group));
+            if (internal_stream_is(group, INTERNAL_APPLICATION)) {
                 fetch_application(c, a);
             }
         }

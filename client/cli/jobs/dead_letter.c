@@ -205,13 +205,13 @@ static int run_replay(struct cli *c)
 {
     const char *to = cli_value(c, "to");
     const char *name;
-    char direct_puts[JOB_FULL_NAME_MAX + 2];
+    struct internal_name direct_puts;
     if (to == NULL || to[0] == '\0' || strcmp(to, c->words[0]) == 0) {
         return cli_usage(c, "--to is required, and must be a different stream or delivery:NAME");
     }
     if (job_split(to, &name) == SLUICE__JOB_KIND__DELIVERY) {
-        job_records_name(to, direct_puts, sizeof direct_puts);
-        to = direct_puts;
+        direct_puts = internal_stream_name(INTERNAL_DIRECT_PUTS, name);
+        to = direct_puts.text;
     }
     struct dead_letter_reader *r;
     int status = dead_letter_reader_open(c, &r);

@@ -20,9 +20,8 @@ static int each_item(struct cli *c, Sluice__JobKind kind, const char *name, cons
                      ProtobufCBinaryData *after, void (*each)(const Sluice__Item *item, void *arg),
                      void *arg)
 {
-    char group[JOB_FULL_NAME_MAX + 2];
-    const struct sluice_call_options o = {.stream = group};
-    snprintf(group, sizeof group, "@%s:%.64s", job_noun(kind), name);
+    const struct internal_name group = internal_job_items(kind, name);
+    const struct sluice_call_options o = {.stream = group.text};
     for (bool more = true; more;) {
         Sluice__Items m = SLUICE__ITEMS__INIT;
         Sluice__ItemsReply *reply;

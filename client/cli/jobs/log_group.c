@@ -201,7 +201,7 @@ static int describe_log_group(struct cli *c)
         return cli_failed(c, "logs describe", SLUICE_E_NOT_FOUND, SLUICE_REJECTED, "", "");
     }
     status = cli_request(c, FRAME_POSITION, &oldest.base,
-                         &(struct sluice_call_options){.stream = hidden.events}, &position);
+                         &(struct sluice_call_options){.stream = hidden.events.text}, &position);
     if (status == CLI_DONE) {
         print_log_group(c, list->groups[0], position);
         cli_free(position);

@@ -24,7 +24,7 @@ struct log_tail {
 
 static int load_deleted_streams(struct log_tail *t)
 {
-    const struct sluice_call_options o = {.stream = t->hidden.index};
+    const struct sluice_call_options o = {.stream = t->hidden.index.text};
     char prefix[LOG_ITEM_KEY_SIZE];
     uint8_t after[LOG_ITEM_KEY_SIZE];
     Sluice__Items m = SLUICE__ITEMS__INIT;
@@ -118,7 +118,7 @@ static int read_log_events(struct log_tail *t)
                                             .ended = on_log_ended,
                                             .user = t};
     struct sluice_reader *reader;
-    t->code = sluice_reader_open(t->cli->client, t->hidden.events, 0, &start, &o, &reader);
+    t->code = sluice_reader_open(t->cli->client, t->hidden.events.text, 0, &start, &o, &reader);
     if (t->code == 0) {
         while (!t->ended) {
             env_uv_run(t->cli->env);

@@ -210,9 +210,9 @@ static int list(struct cli *c)
         }
         for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
             const char *group = reply->streams[i]->name;
-            if (group[0] == APP_GROUP_PREFIX) {
+            if (internal_stream_application(group) != NULL) {
                 /* an older node ignores the filter and lists streams */
-                status = list_one(c, group + 1, all, &t);
+                status = list_one(c, internal_stream_application(group), all, &t);
             }
             snprintf(after, sizeof after, "%s", group);
         }

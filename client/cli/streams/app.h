@@ -4,13 +4,13 @@
 #define SLUICE_CLI_APP_H
 
 #include "client/cli/cli.h"
+#include "proto/internal_stream.h"
 
 enum { APP_GROUP_NAME = 200 };
-#define APP_GROUP_PREFIX '@' /* prefix that turns an application's name into its group's name */
 
 static inline void app_group(const char *name, char out[APP_GROUP_NAME])
 {
-    snprintf(out, APP_GROUP_NAME, "%c%s", APP_GROUP_PREFIX, name);
+    snprintf(out, APP_GROUP_NAME, "%s%s", internal_kind_get(INTERNAL_APPLICATION)->prefix, name);
 }
 
 /* An application's description, assembled from one or more paged replies. */

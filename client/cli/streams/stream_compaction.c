@@ -2,6 +2,7 @@
 #include "client/cli/streams/stream_compaction.h"
 
 #include "proto/compaction.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 
 enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
@@ -21,10 +22,9 @@ static int describe_copy(struct cli *c, const Sluice__StreamInfo *s, Sluice__Str
     if (never_compacted || s->id.len != 16) {
         return SLUICE_E_NOT_FOUND;
     }
-    char name[COPY_NAME_SIZE];
-    copy_stream_name(s->id.data, name);
+    struct internal_name name = internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id.data);
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
-    m.name = name;
+    m.name = name.text;
     m.account = s->account;
     const struct sluice_call_options options = {.timeout_ms = STATUS_TIMEOUT_MS};
     int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, &options, reply, NULL, 0);

@@ -88,11 +88,10 @@ static int check_applications(struct cli *c, struct stream_reader_list *r)
             return handle_list_error(r, "applications", code, err);
         }
         for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
-            const char *group = reply->streams[i]->name, *job;
+            const char *group = reply->streams[i]->name;
             /* an older node ignores the filter and lists streams */
-            if (group[0] == APP_GROUP_PREFIX &&
-                job_split(group + 1, &job) == SLUICE__JOB_KIND__JOB_NONE) {
-                status = check_application(c, group + 1, r);
+            if (internal_stream_is(group, INTERNAL_APPLICATION)) {
+                status = check_application(c, internal_stream_key(group), r);
             }
             snprintf(after, sizeof after, "%s", group);
         }

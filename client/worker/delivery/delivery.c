@@ -9,6 +9,7 @@
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
@@ -412,11 +413,9 @@ static uint64_t or_default(uint64_t value, uint64_t def)
 
 static char *source_stream_name(const Sluice__JobInfo *job)
 {
-    size_t n = strlen(job->stream) + strlen(job->name) + 2;
-    char *source = xmalloc(n);
-    snprintf(source, n, "%s%s", job->stream[0] != '\0' ? "" : ">",
-             job->stream[0] != '\0' ? job->stream : job->name);
-    return source;
+    return xstrdup(job->stream[0] != '\0'
+                       ? job->stream
+                       : internal_stream_name(INTERNAL_DIRECT_PUTS, job->name).text);
 }
 
 static int delivery_open_consumer(void *arg)

@@ -9,6 +9,7 @@
 #include "client/worker/delivery/shard_impl.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/record_extras.h"
 
 /* A write that fails is repeated as a whole, so these limit the repeated dead letters. */
@@ -74,7 +75,7 @@ void shard_remove_skipped(struct delivery_shard *s)
         b->n--;
         memmove(r, r + 1, (size_t)(b->v + b->n - r) * sizeof *r);
         s->counts.records_skipped++;
-        if (s->latest->stream[0] == '>') {
+        if (internal_stream_is(s->latest->stream, INTERNAL_DIRECT_PUTS)) {
             log_shard(s, "skipped record %s.%" PRIu32 " on request; direct puts are not kept",
                       skip->sequence_number, skip->sub_sequence_number);
         } else {

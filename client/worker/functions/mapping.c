@@ -4,6 +4,7 @@
 
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
@@ -73,10 +74,7 @@ static int mapping_drain_on_loop(void *arg)
 
 static char *hidden_stream_name(const struct job *j)
 {
-    size_t n = strlen(job_application(j)) + 2;
-    char *name = xmalloc(n);
-    snprintf(name, n, "@%s", job_application(j));
-    return name;
+    return xstrdup(internal_stream_name(INTERNAL_APPLICATION, job_application(j)).text);
 }
 
 /* Returns the ARN of the function's role, or NULL if it has none that events can quote verbatim. */

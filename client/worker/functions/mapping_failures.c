@@ -7,6 +7,7 @@
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/util/err.h"
 
@@ -214,9 +215,8 @@ bool failures_open(struct mapping_run *r, char err[ERR_MAX])
         return true;
     }
     if (m->delivery[0] != '\0') {
-        char full[JOB_FULL_NAME_MAX + 1];
-        snprintf(full, sizeof full, "delivery:%.64s", m->delivery);
-        job_records_name(full, f->stream, sizeof f->stream);
+        snprintf(f->stream, sizeof f->stream, "%.65s",
+                 internal_stream_name(INTERNAL_DIRECT_PUTS, m->delivery).text);
         return true;
     }
     const char *name = m->bucket[0] != '\0' ? m->bucket_connection : m->connection;

@@ -438,7 +438,7 @@ static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, cons
     q->changelogs = xstrdup("");
     pthread_mutex_init(&q->lock, NULL);
     pthread_mutex_init(&q->users_lock, NULL);
-    job_records_name(job_application(j), q->hidden, sizeof q->hidden);
+    snprintf(q->hidden, sizeof q->hidden, "%.80s", job_records_name(job_application(j)).text);
     collect_sources(q);
     return q;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/internal_stream.h"
 #include "proto/util/cursor.h"
 
 struct statement_token {
@@ -60,9 +61,9 @@ static bool read_target(struct statement_token *t, const char *target)
         *t = next_token(next_token(*t));
     }
     bool quoted = t->len >= 2 && t->text[0] == '"';
-    return delivery == (target[0] == '>') &&
+    return delivery == internal_stream_is(target, INTERNAL_DIRECT_PUTS) &&
            token_is(quoted ? (struct statement_token){t->text + 1, t->len - 2} : *t,
-                    target + delivery);
+                    internal_stream_key(target));
 }
 
 static void append_statements(struct out_buffer *out, const char *text, const char *target)
@@ -83,10 +84,10 @@ static void append_statements(struct out_buffer *out, const char *text, const ch
 char *query_find_target_statements(const Sluice__Query *q, const char *target)
 {
     struct out_buffer out = {0};
-    bool delivery = target[0] == '>';
+    bool delivery = internal_stream_is(target, INTERNAL_DIRECT_PUTS);
     for (size_t i = 0; i < q->n_outputs; i++) {
         const Sluice__QueryOutput *o = q->outputs[i];
-        if (strcmp(delivery ? o->delivery : o->stream, target + delivery) == 0) {
+        if (strcmp(delivery ? o->delivery : o->stream, internal_stream_key(target)) == 0) {
             out_append(&out, o->name, strlen(o->name));
             out_u8(&out, '\n');
         }

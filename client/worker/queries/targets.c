@@ -4,6 +4,7 @@
 
 #include "client/worker/queries/target_statements.h"
 #include "client/worker/queries/update.h"
+#include "proto/internal_stream.h"
 
 enum { NAME_BYTES = 160 };
 
@@ -42,8 +43,8 @@ bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
         if (strncmp(line, "stream ", 7) == 0) {
             snprintf(name, sizeof name, "%.150s", line + 7);
         } else if (strncmp(line, "delivery ", 9) == 0) {
-            /* the hidden stream for the delivery's direct puts */
-            snprintf(name, sizeof name, ">%.150s", line + 9);
+            snprintf(name, sizeof name, "%.150s",
+                     internal_stream_name(INTERNAL_DIRECT_PUTS, line + 9).text);
         } else {
             if (strncmp(line, "changelog ", 10) == 0) {
                 query_names_add(&q->changelogs, line + 10);
@@ -69,8 +70,10 @@ bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
     const Sluice__QueryOutput *o = q->error_stream.output = error_stream_find_output(q->query);
     if (o != NULL) {
         char name[NAME_BYTES];
-        snprintf(name, sizeof name, o->stream[0] != '\0' ? "%.150s" : ">%.150s",
-                 o->stream[0] != '\0' ? o->stream : o->delivery);
+        snprintf(name, sizeof name, "%.150s",
+                 o->stream[0] != '\0'
+                     ? o->stream
+                     : internal_stream_name(INTERNAL_DIRECT_PUTS, o->delivery).text);
         q->error_stream.target = query_names_add(&q->names, name);
     }
     query_names_find(q->names, "", &n);

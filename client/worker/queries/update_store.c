@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/worker/queries/update.h"
+#include "proto/internal_stream.h"
 #include "proto/job_items.h"
 
 enum { PAGE_ITEMS = 500, TIMEOUT_MS = 5000 };
@@ -16,9 +17,9 @@ static ProtobufCBinaryData wrap_string(const char *s)
 static void *call_application(struct job *j, enum frame_kind kind, const ProtobufCMessage *m,
                               char err[ERR_MAX])
 {
-    char stream[100];
-    snprintf(stream, sizeof stream, "@%s", job_application(j));
-    const struct sluice_call_options o = {.stream = stream, .timeout_ms = TIMEOUT_MS};
+    const struct internal_name stream =
+        internal_stream_name(INTERNAL_APPLICATION, job_application(j));
+    const struct sluice_call_options o = {.stream = stream.text, .timeout_ms = TIMEOUT_MS};
     struct job_reply reply;
     int code = job_request(j, kind, m, &o, &reply);
     if (code != 0) {

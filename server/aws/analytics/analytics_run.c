@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "server/aws/analytics/analytics_impl.h"
+#include "proto/internal_stream.h"
 #include "server/lane/clocks.h"
 
 /* State of one StartApplication call. It lives in the call's arena. */
@@ -15,7 +16,7 @@ struct analytics_start {
     Sluice__JobInfo job;
     Sluice__Query query;
     Sluice__Position at;
-    char group[NAME_MAX_LEN + 1]; /* name of the application's hidden stream */
+    struct internal_name group; /* name of the application's hidden stream */
 };
 
 static void send_resume(struct call *c)
@@ -56,7 +57,7 @@ static void send_reset(struct call *c, bool quiet)
         return;
     }
     Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
-    const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = s->group};
+    const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = s->group.text};
     m.start = &s->at;
     call_hold(c);
     int code = front_call(client, FRAME_APPLICATION_RESET, &m.base, &o, reset_done, c);
@@ -146,8 +147,7 @@ void analytics_StartApplication(struct call *c)
                                         c->k->lane->map, env_wall_ms(c->k->env));
     if (at != NULL) {
         s->job.query = &s->query;
-        snprintf(s->group, sizeof s->group, "%c%s:%s", APPLICATION_MARK, job_noun(job->kind),
-                 job->name);
+        s->group = internal_job_items(job->kind, job->name);
         analytics_wait_idle(c, job->name, send_reset);
         return;
     }

@@ -5,6 +5,7 @@
  * timeout expires. */
 #include <stdio.h>
 
+#include "proto/internal_stream.h"
 #include "server/aws/analytics/analytics_impl.h"
 
 enum {
@@ -17,8 +18,8 @@ struct analytics_idle_wait {
     struct call *call;
     struct env_timer timer;
     uint64_t began_ms;
-    char group[NAME_MAX_LEN + 1]; /* name of the application's hidden stream */
-    void *user;                   /* the operation's own c->user, restored when the wait ends */
+    struct internal_name group; /* name of the application's hidden stream */
+    void *user;                 /* the operation's own c->user, restored when the wait ends */
     void (*then)(struct call *c, bool quiet);
 };
 
@@ -57,7 +58,7 @@ static void poll_workers(struct analytics_idle_wait *q)
     /* already opened by analytics_wait_idle() */
     struct front_client *client = call_client(q->call);
     Sluice__Application m = SLUICE__APPLICATION__INIT;
-    const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = q->group};
+    const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = q->group.text};
     call_hold(q->call);
     if (client == NULL ||
         front_call(client, FRAME_APPLICATION, &m.base, &o, on_poll_reply, q) != 0) {
@@ -91,8 +92,7 @@ void analytics_wait_idle(struct call *c, const char *name, void (*then)(struct c
     q->began_ms = env_now_ms(c->k->env);
     q->user = c->user;
     q->then = then;
-    snprintf(q->group, sizeof q->group, "%c%s:%s", APPLICATION_MARK,
-             job_noun(SLUICE__JOB_KIND__QUERY), name);
+    q->group = internal_stream_name(INTERNAL_QUERY_ITEMS, name);
     c->user = q;
     c->abandoned = on_call_abandoned;
     poll_workers(q);

@@ -11,7 +11,7 @@ enum { TABLE_TRIES_MAX = 50, TABLE_ARN_SIZE = 300 };
 
 struct table_name {
     char table[NAME_MAX_LEN + 1];
-    /* name of the application's hidden stream, including APPLICATION_MARK */
+    /* name of the application's hidden stream */
     char stream[NAME_MAX_LEN + 1];
 };
 

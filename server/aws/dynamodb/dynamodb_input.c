@@ -4,6 +4,7 @@
 
 #include "proto/aws_partition.h"
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "server/access/front_actions.h"
 #include "server/access/request_context.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
@@ -189,8 +190,8 @@ bool dynamodb_use_table(struct dynamodb_request *w, const char *operation, const
         return false;
     }
     snprintf(w->name.table, sizeof w->name.table, "%s", table);
-    snprintf(w->name.stream, sizeof w->name.stream, "%c%.*s", APPLICATION_MARK, (int)application,
-             table);
+    snprintf(w->name.stream, sizeof w->name.stream, "%s%.*s",
+             internal_kind_get(INTERNAL_APPLICATION)->prefix, (int)application, table);
     dynamodb_set_action(w, operation, w->name.table, index);
     return authorize_action(w, NULL, &(struct request_context){.tags_pending = true});
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/state/controller_machine.h"
 
@@ -21,7 +22,7 @@ struct table_listing {
 
 static void format_name(const char *stream, size_t suffix, char out[TABLE_NAME_SIZE])
 {
-    snprintf(out, TABLE_NAME_SIZE, "%s%s", stream + 1, suffixes[suffix]);
+    snprintf(out, TABLE_NAME_SIZE, "%s%s", internal_stream_key(stream), suffixes[suffix]);
 }
 
 static int by_name(const void *a, const void *b)
@@ -37,13 +38,15 @@ static const struct map_stream *next_application(const struct dynamodb_request *
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
         char last[TABLE_NAME_SIZE];
-        if (s->name[0] != APPLICATION_MARK || strcmp(s->account, w->c->account) != 0 ||
-            strcmp(s->name, w->name.stream) <= 0 || !stream_name_ok(s->name + 1)) {
+        if (!internal_stream_is(s->name, INTERNAL_APPLICATION) ||
+            strcmp(s->account, w->c->account) != 0 || strcmp(s->name, w->name.stream) <= 0) {
             continue;
         }
         format_name(s->name, LEASE_TABLES_MAX - 1, last);
         if (strcmp(last, l->after) > 0) {
-            return l->n <= l->limit || strcmp(s->name + 1, l->names[l->limit]) < 0 ? s : NULL;
+            return l->n <= l->limit || strcmp(internal_stream_key(s->name), l->names[l->limit]) < 0
+                       ? s
+                       : NULL;
         }
     }
     return NULL;

@@ -12,6 +12,7 @@
 #include "server/aws/aws_ids.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
+#include "proto/internal_stream.h"
 #include "proto/util/err.h"
 #include "server/state/key_state.h"
 #include "server/keys/keyring.h"
@@ -43,12 +44,13 @@ static void stream_arn(const struct call *c, struct call_right *r, struct aws_te
 const struct map_stream *call_stream_known(const struct call *c, const char *account, struct aws_text name)
 {
     char text[NAME_MAX_LEN + 1];
-    if (name.n > NAME_MAX_LEN || (name.n > 0 && (name.p[0] == APPLICATION_MARK || name.p[0] == DIRECT_MARK))) {
+    if (name.n > NAME_MAX_LEN) {
         return NULL;
     }
     memcpy(text, name.p, name.n);
     text[name.n] = '\0';
-    return cluster_map_stream(c->k->lane->map, account, text);
+    bool internal = internal_stream_find(text, NULL) != NULL;
+    return internal ? NULL : cluster_map_stream(c->k->lane->map, account, text);
 }
 
 static void take_stream(const struct call *c, struct call_right *r, const struct map_stream *s)

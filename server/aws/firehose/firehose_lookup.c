@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/aws_partition.h"
+#include "proto/internal_stream.h"
 #include "server/aws/firehose/firehose_impl.h"
 #include "server/aws/kinesis/kinesis_impl.h"
 #include "server/state/tag_text.h"
@@ -24,9 +25,8 @@ const Sluice__JobInfo *firehose_delivery(struct call *c)
 
 const struct map_stream *firehose_direct_stream(const struct call *c, const Sluice__JobInfo *job)
 {
-    char name[NAME_MAX_LEN + 1];
-    snprintf(name, sizeof name, "%c%s", DIRECT_MARK, job->name);
-    const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name);
+    const struct internal_name name = internal_stream_name(INTERNAL_DIRECT_PUTS, job->name);
+    const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name.text);
     return s != NULL && stream_has_data(s) ? s : NULL;
 }
 

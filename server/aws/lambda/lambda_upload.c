@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 
 enum {
     STREAM_TIMEOUT_MS = 10000, /* how long to wait for a new hidden stream */
@@ -22,10 +23,8 @@ static void fail_upload(struct lambda_upload *u, int code, const char *err)
 /* Returns the job's hidden stream, or NULL if it does not exist yet or has been deleted. */
 static const struct map_stream *code_stream(const struct call *c, const Sluice__JobInfo *job)
 {
-    char full[JOB_FULL_NAME_MAX + 1], name[NAME_MAX_LEN + 1];
-    snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
-    job_records_name(full, name, sizeof name);
-    const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name);
+    const struct internal_name name = internal_job_records(job->kind, job->name);
+    const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name.text);
     return s != NULL && stream_has_data(s) ? s : NULL;
 }
 

@@ -193,7 +193,8 @@ static void request_next_size(struct logs_request *q)
         return;
     }
     const struct log_group_streams hidden = log_group_streams(name);
-    const struct sluice_call_options o = {.stream = hidden.events, .timeout_ms = SIZE_TIMEOUT_MS};
+    const struct sluice_call_options o = {.stream = hidden.events.text,
+                                          .timeout_ms = SIZE_TIMEOUT_MS};
     Sluice__Position m = SLUICE__POSITION__INIT;
     logs_call_shard(q, FRAME_POSITION, &m.base, &o, on_size);
 }

@@ -213,7 +213,7 @@ static void on_stream_to_write(struct logs_request *q, const struct sluice_resul
                                               .delivery_timeout_ms = CALL_NATIVE_MS,
                                               .writable = produce_events,
                                               .user = q};
-    int code = front_producer_open(q->call->client, q->hidden.events, &o, &u->producer);
+    int code = front_producer_open(q->call->client, q->hidden.events.text, &o, &u->producer);
     if (code != 0) {
         logs_fail_native(q, code, "");
     } else {

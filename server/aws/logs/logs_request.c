@@ -143,14 +143,16 @@ void logs_call_shard(struct logs_request *q, enum frame_kind kind, const Protobu
 
 void logs_call_index(struct logs_request *q, Sluice__Items *m, logs_callback then)
 {
-    const struct sluice_call_options o = {.stream = q->hidden.index, .timeout_ms = CALL_NATIVE_MS};
+    const struct sluice_call_options o = {.stream = q->hidden.index.text,
+                                          .timeout_ms = CALL_NATIVE_MS};
     m->fresh = true;
     logs_call_shard(q, FRAME_ITEMS, &m->base, &o, then);
 }
 
 void logs_call_position(struct logs_request *q, Sluice__Position *m, logs_callback then)
 {
-    const struct sluice_call_options o = {.stream = q->hidden.events, .timeout_ms = CALL_NATIVE_MS};
+    const struct sluice_call_options o = {.stream = q->hidden.events.text,
+                                          .timeout_ms = CALL_NATIVE_MS};
     logs_call_shard(q, FRAME_POSITION, &m->base, &o, then);
 }
 

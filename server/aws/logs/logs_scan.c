@@ -223,7 +223,7 @@ static void fetch_next(struct logs_request *q)
                                            .timeout_ms = CALL_NATIVE_MS,
                                            .fresh = true,
                                            .extras = true};
-    int code = front_fetch(q->call->client, q->hidden.events, 0, &o, on_fetched, q, NULL);
+    int code = front_fetch(q->call->client, q->hidden.events.text, 0, &o, on_fetched, q, NULL);
     if (code == 0) {
         call_hold(q->call);
     } else {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/log_group.h"
+#include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/control/backup/backup.h"
 #include "server/control/keys/keys.h"
@@ -86,12 +87,9 @@ static void add_account(struct backup_page *p, const struct map_account *a)
 static void add_stream(struct backup_page *p, const struct cluster_map *map,
                        const struct map_stream *s)
 {
-    bool log_group = stream_name_of_log_group(s->name) && !map_stream_has_items(s);
-    if (s->status == STREAM_DELETING || (job_stream_name_ok(s->name) && !log_group)) {
-        return; /* hidden streams of jobs are recreated with their jobs */
-    }
-    if (stream_name_of_kafka_groups(s->name)) {
-        return; /* it is created on first use, and a backup file has no items */
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    if (s->status == STREAM_DELETING || (kind != NULL && !kind->in_backup_file)) {
+        return;
     }
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupStream stream = SLUICE__BACKUP_STREAM__INIT;

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "proto/log_group.h"
+#include "proto/internal_stream.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/streams/streams.h"
 
@@ -37,9 +38,11 @@ static int check_protection(struct restore *x, Sluice__Tag *const *tags, size_t 
 
 static bool stream_is_valid(const Sluice__StreamInfo *s)
 {
-    bool named =
-        (stream_name_ok(s->name) || application_name_ok(s->name) || log_group_name_of(s) != NULL) &&
-        account_ok(s->account) && s->id.len == 16;
+    const struct internal_kind *kind = internal_stream_validate(s->name);
+    bool known = kind == NULL ? stream_name_ok(s->name)
+                              : kind->in_backup_file && (kind->type != INTERNAL_LOG_EVENTS ||
+                                                         log_group_name_of(s) != NULL);
+    bool named = known && account_ok(s->account) && s->id.len == 16;
     bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX && s->replicas >= 1 &&
                  s->replicas <= STREAM_REPLICAS_MAX && s->warm_mibps <= STREAM_SHARDS_MAX &&
                  s->record_max <= RECORD_MAX_MOST;

@@ -34,23 +34,18 @@ const struct access_object *job_find(const struct cluster_map *map, const char *
     return map != NULL && fits ? access_state_find(map->jobs, ACCESS_JOB, account, full) : NULL;
 }
 
-unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1])
+static bool is_ready(const struct cluster_map *map, const char *account, const char *name)
 {
-    snprintf(out[0], NAME_MAX_LEN + 1, "%c%s", APPLICATION_MARK, full_name);
-    job_records_name(full_name, out[1], NAME_MAX_LEN + 1);
-    return records ? 2 : 1;
+    const struct map_stream *s = cluster_map_stream(map, account, name);
+    return s != NULL && (s->status == STREAM_ACTIVE || s->status == STREAM_UPDATING);
 }
 
 bool job_is_ready(const struct cluster_map *map, const Sluice__JobInfo *job)
 {
-    char full[JOB_FULL_NAME_MAX + 1], names[JOB_STREAMS][NAME_MAX_LEN + 1];
-    job_full_name(job->kind, job->name, full);
-    unsigned n = job_streams(full, job_has_records(job), names), ready = 0;
-    for (unsigned i = 0; i < n; i++) {
-        const struct map_stream *s = cluster_map_stream(map, job->account, names[i]);
-        ready += s != NULL && (s->status == STREAM_ACTIVE || s->status == STREAM_UPDATING);
-    }
-    return ready == n && !job_has_ended(job);
+    return !job_has_ended(job) &&
+           is_ready(map, job->account, internal_job_items(job->kind, job->name).text) &&
+           (!job_has_records(job) ||
+            is_ready(map, job->account, internal_job_records(job->kind, job->name).text));
 }
 
 /* Returns a malloc'ed message if the job's owner is deleted or disabled, otherwise NULL. No worker
@@ -252,9 +247,9 @@ static uint32_t count_open_shards(const struct cluster_map *map, const char *acc
 static uint32_t count_source_shards(const struct cluster_map *map, const struct access_object *o,
                                     const Sluice__JobInfo *job)
 {
-    char own[NAME_MAX_LEN + 1];
-    job_records_name(o->name, own, sizeof own);
-    uint32_t n = count_open_shards(map, o->account, job->stream[0] != '\0' ? job->stream : own);
+    const struct internal_name own = job_records_name(o->name);
+    uint32_t n =
+        count_open_shards(map, o->account, job->stream[0] != '\0' ? job->stream : own.text);
     for (size_t i = 0; job->query != NULL && i < job->query->n_inputs; i++) {
         n += count_open_shards(map, o->account, job->query->inputs[i]->stream);
     }

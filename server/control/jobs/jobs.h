@@ -35,9 +35,5 @@ Sluice__Connection *connection_shown(const struct access_object *o, const struct
 
 /* Creates and deletes the hidden streams of jobs. */
 void reconcile_jobs(struct controller *c, const struct cluster_map *map);
-/* Names and places the stream that `e` creates, with at most e->replicas, and proposes it. */
-void reconciler_create_hidden(struct controller *c, const char *account, const char *name,
-                              struct controller_entry *e);
-void reconciler_delete_hidden(struct controller *c, const struct map_stream *s);
 
 #endif

@@ -9,9 +9,6 @@ struct job_need;
 /* ---- jobs ---- */
 
 void job_full_name(Sluice__JobKind kind, const char *name, char out[JOB_FULL_NAME_MAX + 1]);
-/* Lists the hidden streams of a job, and returns their number. `records` is job_has_records(). */
-enum { JOB_STREAMS = 2 };
-unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1]);
 /* Prepares a job for a reply: decrypts its secrets, or removes them unless `secrets` is set.
  * Returns 0, or the error of the decryption. */
 int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job,

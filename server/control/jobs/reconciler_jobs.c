@@ -1,8 +1,6 @@
 /* reconciler_jobs.c: creates and deletes the hidden streams of jobs, on the controller's leader.
  *
- * Every job has an application, such as "@delivery:logs". A delivery with direct puts also has
- * ">logs", a function's code is in ">function:NAME", and a query's grouped and joined rows are in
- * ">query:NAME". When a job is deleted, its streams are removed first and the job last. A delivery
+ * When a job is deleted, its streams are removed first and the job last. A delivery
  * that is draining keeps them until all its direct puts are written.
  *
  * Each step is one entry that follows from the replicated state, so the leader may fail at any
@@ -10,7 +8,7 @@
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
-#include "server/control/keys/keys.h"
+#include "server/control/streams/streams.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,65 +19,24 @@
 
 enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };
 
-void reconciler_delete_hidden(struct controller *c, const struct map_stream *s)
-{
-    if (s->status != STREAM_DELETING) { /* reconcile_stream() completes the deletion */
-        struct controller_entry e = {.kind = CONTROLLER_STREAM_DELETE};
-        memcpy(e.stream_id, s->id, 16);
-        reconciler_propose(c, &e);
-    }
-}
-
-void reconciler_create_hidden(struct controller *c, const char *account, const char *name,
-                              struct controller_entry *e)
-{
-    struct placement_node nodes[NODES_MAX];
-    unsigned usable = controller_placement(c, nodes, true);
-    uint32_t replicas = (uint32_t)min_u64(e->replicas, STREAM_REPLICAS_MAX);
-    if (usable < replicas) { /* too few nodes are up, so include those that are down */
-        usable = controller_placement(c, nodes, false);
-        replicas = (uint32_t)min_u64(replicas, usable);
-    }
-    const char *err = "no node can accept new streams";
-    if (replicas == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
-        controller_keys_missing(c, &err) != SLUICE_E_OK) {
-        reconciler_note(c, "cannot create stream %.80s for a job: %.100s", name,
-                        c->map->n_streams >= CLUSTER_STREAMS_MAX ? "there are too many streams"
-                                                                 : err);
-        return;
-    }
-    uint32_t *placement = xcalloc((size_t)e->shards * replicas, sizeof *placement);
-    e->replicas = replicas;
-    e->placement = placement;
-    env_random(c->o.env, e->stream_id, sizeof e->stream_id);
-    snprintf(e->account, sizeof e->account, "%s", account);
-    snprintf(e->name, sizeof e->name, "%s", name);
-    for (uint32_t i = 0; i < e->shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, replicas, (uint32_t)c->map->next_group + i,
-                         &placement[i * replicas]);
-    }
-    reconciler_propose(c, e);
-    free(placement);
-}
-
 static void create_hidden_stream(struct controller *c, const char *account, const char *name,
                                  const Sluice__JobInfo *job)
 {
-    bool records = name[0] == DIRECT_MARK, direct = records && job->delivery != NULL;
+    bool records = internal_stream_application(name) == NULL;
+    bool direct = internal_stream_is(name, INTERNAL_DIRECT_PUTS);
     uint32_t shards = direct                          ? ON_DEMAND_SHARDS
                       : records && job->query != NULL ? job->query->partitions
                                                       : 1;
     struct controller_entry e = {
         .kind = direct ? CONTROLLER_STREAM_CREATE_AUTO : CONTROLLER_STREAM_CREATE,
         .shards = shards,
-        .replicas = (uint32_t)c->settings->replicas,
         .on_demand = direct,
         .distribution = direct ? DISTRIBUTION_AUTO : DISTRIBUTION_SAME,
         .retention_hours = records ? RECORDS_HOURS : APPLICATION_HOURS,
         .limits_off = (records && !direct) || strcmp(c->settings->limits, "off") == 0,
         .record_max = (uint32_t)c->settings->record_max,
     };
-    reconciler_create_hidden(c, account, name, &e);
+    reconciler_create_internal(c, account, name, &e);
 }
 
 static void remove_job_object(struct controller *c, const struct access_object *o)
@@ -128,10 +85,11 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
         reconciler_note(c, "%s cannot be read", o->name);
         return;
     }
-    char names[JOB_STREAMS][NAME_MAX_LEN + 1];
-    unsigned n = job_streams(o->name, job_has_records(job), names), n_existing = 0;
+    const struct internal_name names[] = {internal_stream_name(INTERNAL_APPLICATION, o->name),
+                                          job_records_name(o->name)};
+    unsigned n = job_has_records(job) ? 2 : 1, n_existing = 0;
     if (job->draining) {
-        if (stream_is_drained(c, cluster_map_stream(map, o->account, names[1]))) {
+        if (stream_is_drained(c, cluster_map_stream(map, o->account, names[1].text))) {
             job->draining = false;
             replace_job(c, o, job);
         }
@@ -139,12 +97,12 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
         return;
     }
     for (unsigned i = 0; i < n; i++) {
-        const struct map_stream *s = cluster_map_stream(map, o->account, names[i]);
+        const struct map_stream *s = cluster_map_stream(map, o->account, names[i].text);
         n_existing += s != NULL;
         if (job->deleting && s != NULL) {
-            reconciler_delete_hidden(c, s);
+            reconciler_delete_internal(c, s);
         } else if (!job->deleting && s == NULL) {
-            create_hidden_stream(c, o->account, names[i], job);
+            create_hidden_stream(c, o->account, names[i].text, job);
         }
     }
     if (job->deleting && n_existing == 0) {

@@ -2,7 +2,6 @@
  *
  * Each change is one ordinary entry about the stream of events. The reconciler adds and removes the
  * index. A group is created only after an earlier group's index has been removed. */
-#include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
 #include "server/control/streams/streams.h"
 
@@ -117,7 +116,7 @@ static void propose_group(struct call *call, const Sluice__LogGroupChange *m, co
     memcpy(e.origin, m->request_id.data, sizeof e.origin);
     env_random(call->c->o.env, e.stream_id, sizeof e.stream_id);
     snprintf(e.account, sizeof e.account, "%s", m->account);
-    snprintf(e.name, sizeof e.name, "%s", stream);
+    snprintf(e.name, sizeof e.name, "%.*s", NAME_MAX_LEN, stream);
     entry_take_tags(&e, g->tags, g->n_tags);
     call_propose(call, &e, on_group_changed);
     free(e.tags);
@@ -219,8 +218,8 @@ void lead_log_group_change(struct call *call)
         sluice__log_group_change__unpack(unpack_memory(), call->len, call->message);
     const struct cluster_map *map = controller_fresh_map(call->c);
     const struct log_group_streams names = log_group_streams(m->group->name);
-    const struct map_stream *events = cluster_map_stream(map, m->account, names.events);
-    const struct map_stream *index = cluster_map_stream(map, m->account, names.index);
+    const struct map_stream *events = cluster_map_stream(map, m->account, names.events.text);
+    const struct map_stream *index = cluster_map_stream(map, m->account, names.index.text);
     struct controller_result known;
     if (memcmp(call->stream_id, none, sizeof none) != 0 ||
         (controller_machine_known_request(call->c->machine, m->request_id.data, &known) &&
@@ -229,7 +228,7 @@ void lead_log_group_change(struct call *call)
     } else if (m->change != CHANGE(CREATE)) {
         change_group(call, m);
     } else if (events == NULL && index == NULL) {
-        create_group(call, m, names.events);
+        create_group(call, m, names.events.text);
     } else if (events == NULL || events->status == STREAM_DELETING) {
         call_wait(call);
     } else {
@@ -269,26 +268,17 @@ void read_log_groups(struct call *call)
     sluice__log_group_list__free_unpacked(m, NULL);
 }
 
-void reconcile_log_groups(struct controller *c, const struct cluster_map *map)
+void reconcile_log_index(struct controller *c, const struct map_stream *events)
 {
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
-        if (!stream_name_of_log_group(s->name)) {
-            continue;
-        }
-        const struct map_stream *group = map_log_group_part(map, s, DIRECT_MARK);
-        if (group == NULL || group->status == STREAM_DELETING) {
-            reconciler_delete_hidden(c, s);
-        } else if (map_log_group_part(map, s, APPLICATION_MARK) == NULL) {
-            struct controller_entry e = {.kind = CONTROLLER_STREAM_CREATE,
-                                         .shards = 1,
-                                         .replicas = group->replicas,
-                                         .retention_hours = ENTRY_HOURS,
-                                         .record_max = EVENT_RECORD_MAX};
-            char name[sizeof s->name];
-            memcpy(name, s->name, sizeof name);
-            name[0] = APPLICATION_MARK;
-            reconciler_create_hidden(c, s->account, name, &e);
-        }
+    if (events->status == STREAM_DELETING ||
+        map_log_group_part(c->map, events, INTERNAL_LOG_INDEX) != NULL) {
+        return;
     }
+    struct controller_entry e = {.kind = CONTROLLER_STREAM_CREATE,
+                                 .shards = 1,
+                                 .retention_hours = ENTRY_HOURS,
+                                 .record_max = EVENT_RECORD_MAX};
+    const char *key = internal_stream_key(events->name);
+    reconciler_create_internal(c, events->account,
+                               internal_stream_name(INTERNAL_LOG_INDEX, key).text, &e);
 }

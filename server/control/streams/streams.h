@@ -72,15 +72,22 @@ bool partitions_are_ready(const struct map_stream *s);
 /* Splits shards for the idle partitions that are wanted. */
 void reconcile_partitions(struct controller *c, const struct map_stream *s,
                           struct placement_node *nodes, unsigned n_nodes);
-/* Creates and deletes the compacted copies of streams. */
-void reconcile_compaction(struct controller *c, const struct cluster_map *map);
+
+/* ---- internal streams ---- */
+
+/* Creates those that belong to other streams, deletes them afterwards, and updates keys. */
+void reconcile_internal_streams(struct controller *c, const struct cluster_map *map);
+/* Proposes `e`, after adding the name, and the replicas and the key that the stream's kind has. */
+void reconciler_create_internal(struct controller *c, const char *account, const char *name,
+                                struct controller_entry *e);
+void reconciler_delete_internal(struct controller *c, const struct map_stream *s);
 
 /* ---- log groups ---- */
 
 int check_log_group_change(struct call *call, const Sluice__LogGroupChange *m, const char **err);
 void lead_log_group_change(struct call *call);
 void read_log_groups(struct call *call);
-/* Creates the index of each log group, and deletes it after the group. */
-void reconcile_log_groups(struct controller *c, const struct cluster_map *map);
+/* Creates the index of a log group if it is missing. */
+void reconcile_log_index(struct controller *c, const struct map_stream *events);
 
 #endif

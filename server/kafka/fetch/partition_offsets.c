@@ -133,9 +133,8 @@ static void find_start_in_copy(struct kafka_offsets_query *q)
     if (q->result.start > 0 && copy != NULL) {
         partition_link_locate(&q->link, copy, 0, 0, on_copy_range);
     } else if (q->result.start > 0 && s != NULL && s->settings.cleanup == CLEANUP_COMPACT) {
-        char name[COPY_NAME_SIZE];
-        copy_stream_name(s->id, name);
-        confirm_map(q, name, on_copy_confirmed);
+        confirm_map(q, internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id).text,
+                    on_copy_confirmed);
     } else {
         find_end(q);
     }

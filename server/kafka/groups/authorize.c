@@ -3,6 +3,7 @@
 
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/internal_stream.h"
 #include "server/kafka/groups/requests.h"
 
 static void audit_denial(const struct kafka_group_caller *c, int code,
@@ -67,7 +68,7 @@ bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_gro
         return rights_kafka_group(&rights, c->caller, KAFKA_GROUP_DESCRIBE, c->account, name,
                                   &asked, reason) == 0;
     }
-    if (stream_name_hidden(name)) {
+    if (internal_stream_find(name, NULL) != NULL) {
         return false;
     }
     int code =

@@ -14,7 +14,8 @@ unsigned kafka_group_slot(const char *name)
 
 void kafka_group_stream_name(unsigned slot, char name[KAFKA_GROUP_STREAM_NAME_SIZE])
 {
-    snprintf(name, KAFKA_GROUP_STREAM_NAME_SIZE, KAFKA_GROUPS_PREFIX "%u", slot);
+    snprintf(name, KAFKA_GROUP_STREAM_NAME_SIZE, "%s%u",
+             internal_kind_get(INTERNAL_KAFKA_GROUPS)->prefix, slot);
 }
 
 const struct map_stream *kafka_group_stream(const struct cluster_map *map, const char *account,

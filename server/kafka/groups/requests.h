@@ -4,6 +4,8 @@
 
 #include "server/kafka/groups/table.h"
 
+#include "proto/internal_stream.h"
+
 enum {
     KAFKA_GROUP_STREAM_NAME_SIZE = 24,
     KAFKA_NATIVE_MESSAGE_MAX = 8192 /* of KafkaGroups and KafkaGroupChange, which hold only names */

@@ -1,5 +1,6 @@
 /* controller_store_catalog.c: decides which sections a state object locates. */
 #include "server/tiering/control/store_control_impl.h"
+#include "proto/internal_stream.h"
 #include "server/state/deleted_principals.h"
 #include "server/state/map_compaction.h"
 
@@ -62,7 +63,8 @@ static void note_deleted(struct controller *c)
     struct cluster_map *before = x->catalog_map, *map = controller_fresh_map(c);
     for (unsigned i = 0; before != NULL && before != map && i < before->n_streams; i++) {
         const struct map_stream *s = &before->streams[i];
-        if ((!map_stream_hidden(s) || stream_name_of_copy(s->name)) &&
+        const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+        if ((kind == NULL || kind->backup == INTERNAL_BACKUP_WITH_OWNER) &&
             cluster_map_stream_by_id(map, s->id) == NULL &&
             backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
             forget_deleted(&x->catalog, s->id);
@@ -97,10 +99,10 @@ const struct map_stream *store_catalog_deleted_copy(struct controller *c,
                                                     const struct map_stream *source)
 {
     const struct backup_catalog *catalog = &c->store->rounds.catalog;
-    char name[COPY_NAME_SIZE];
-    copy_stream_name(source->id, name);
+    const struct internal_name name =
+        internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, source->id);
     for (size_t i = catalog->n_deleted; i-- > 0;) {
-        if (strcmp(catalog->deleted[i].stream->name, name) == 0) {
+        if (strcmp(catalog->deleted[i].stream->name, name.text) == 0) {
             return catalog->deleted[i].stream;
         }
     }
@@ -137,11 +139,10 @@ static void carry_over(struct controller *c, struct backup_catalog *next)
     }
 }
 
-/* Checkpoints must not be ahead of any stream that their application writes to, and a query's rows
- * must match its checkpoints (T9). Both therefore advance only in complete rounds. */
 static bool needs_complete_round(const struct map_stream *s)
 {
-    return map_stream_has_items(s) || map_stream_has_query_rows(s);
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    return kind != NULL && kind->backup == INTERNAL_BACKUP_COMPLETE_ROUNDS;
 }
 
 void store_catalog_build(struct controller *c)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "server/keys/seal.h"
 #include "server/tiering/shard/tier_impl.h"
@@ -243,9 +244,10 @@ static void lower_fences(struct fences *fences, const struct cluster_map *map)
     for (uint32_t i = 0; i < fences->n; i++) {
         struct fence *f = fences->v[i];
         const struct map_stream *stream = cluster_map_stream_by_id(map, f->current.source.stream);
-        const struct map_shard *source = stream != NULL && map_stream_has_query_rows(stream)
-                                             ? cluster_map_shard(stream, f->current.source.shard)
-                                             : NULL;
+        const struct map_shard *source =
+            stream != NULL && internal_stream_is(stream->name, INTERNAL_QUERY_ROWS)
+                ? cluster_map_shard(stream, f->current.source.shard)
+                : NULL;
         if (source != NULL) {
             f->last = min_u64(f->last, ((source->origin.end + 1) << JOB_QUERY_OUTPUT_BITS) - 1);
             f->count = 0;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
 #include "server/keys/seal.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/backup_state.h"
@@ -372,7 +373,7 @@ static void add_shard(struct tail_capture *x, struct shard *s)
     }
     advance_deletion_limit(s, &x->request);
     if ((!x->request.items && !lane_store_includes(x->lane, m->stream->id)) ||
-        (map_stream_has_query_rows(m->stream) && !tier_hold_trims(s))) {
+        (internal_stream_is(m->stream->name, INTERNAL_QUERY_ROWS) && !tier_hold_trims(s))) {
         return;
     }
     struct captured_shard *c = &x->shards[x->n++];

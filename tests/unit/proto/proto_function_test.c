@@ -142,15 +142,12 @@ static void mappings(void **state)
 static void records(void **state)
 {
     (void)state;
+    assert_string_equal(job_records_name("function:f").text, ">function:f");
+    assert_string_equal(job_records_name("delivery:logs").text, ">logs");
     const char *name;
-    char stream[100];
-    job_records_name("function:f", stream, sizeof stream);
-    assert_string_equal(stream, ">function:f");
-    assert_int_equal(job_of_records(stream, &name), SLUICE__JOB_KIND__FUNCTION);
+    assert_int_equal(internal_stream_find(">function:f", &name)->job, SLUICE__JOB_KIND__FUNCTION);
     assert_string_equal(name, "f");
-    job_records_name("delivery:logs", stream, sizeof stream);
-    assert_string_equal(stream, ">logs");
-    assert_int_equal(job_of_records(stream, &name), SLUICE__JOB_KIND__DELIVERY);
+    assert_int_equal(internal_stream_find(">logs", &name)->job, SLUICE__JOB_KIND__DELIVERY);
     assert_string_equal(name, "logs");
 }
 

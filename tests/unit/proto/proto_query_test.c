@@ -203,14 +203,12 @@ static void tables_for_joins(void **state)
 static void its_streams(void **state)
 {
     (void)state;
-    char stream[JOB_FULL_NAME_MAX + 2];
     const char *name;
     assert_false(job_has_records(&job));
     query.partitions = 4;
     assert_true(job_has_records(&job));
-    job_records_name("query:counts", stream, sizeof stream);
-    assert_string_equal(stream, ">query:counts");
-    assert_int_equal(job_of_records(stream, &name), SLUICE__JOB_KIND__QUERY);
+    assert_string_equal(job_records_name("query:counts").text, ">query:counts");
+    assert_int_equal(internal_stream_find(">query:counts", &name)->job, SLUICE__JOB_KIND__QUERY);
     assert_string_equal(name, "counts");
 }
 

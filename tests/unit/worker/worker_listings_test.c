@@ -33,9 +33,8 @@ int job_request(struct job *j, enum frame_kind kind, const ProtobufCMessage *mes
     Sluice__Lease lease = SLUICE__LEASE__INIT, *leases[] = {&lease};
     Sluice__LeaseId id = SLUICE__LEASE_ID__INIT;
     Sluice__Checkpoint checkpoint = SLUICE__CHECKPOINT__INIT;
-    char stream[100];
-    job_records_name(j->application, stream, sizeof stream);
-    id.stream = stream;
+    struct internal_name stream = job_records_name(j->application);
+    id.stream = stream.text;
     id.shard = after != NULL ? after->shard + 1 : 0;
     checkpoint.offset = 1;
     lease.id = &id;

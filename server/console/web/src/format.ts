@@ -40,17 +40,6 @@ export const instant = (ms: number): string =>
 export const ago = (ms: number): string =>
   ms > 0 ? `${duration(Math.max(0, Date.now() - ms))} ago` : "never";
 
-/** Returns a stream's display name. A hidden stream is named after its job or application. */
-export function streamTitle(name: string): string {
-  if (!/^[>@]/.test(name)) return name;
-  const [, noun, of] = /^(delivery|function|mapping|query):(.*)/.exec(name.slice(1)) ?? [
-    null,
-    name.startsWith(">") ? "delivery" : "application",
-    name.slice(1),
-  ];
-  return `${noun} ${of}`;
-}
-
 /** Returns the position of a hash key (32 hex digits) in the hash key range, from 0 to 1. */
 export const hashFraction = (hash: string): number =>
   parseInt(hash.slice(0, 12).padEnd(12, "0"), 16) / 2 ** 48;

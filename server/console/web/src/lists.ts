@@ -1,5 +1,6 @@
 // Reads all pages of the API's paginated lists.
 import { call } from "./api";
+import { applicationStream } from "./internal_stream";
 import type { StreamInfo } from "./types";
 
 /** `cursor` returns the `after` of the page that follows, or a falsy value for the last page. */
@@ -45,7 +46,7 @@ export async function describeApplication<A extends { leases: { id: object }[]; 
 ): Promise<A> {
   const pages = await allPages<{ application: A }>(
     "application",
-    { stream: `@${name}` },
+    { stream: applicationStream(name) },
     ({ application }) => application.more && application.leases.at(-1)?.id,
     signal,
   );

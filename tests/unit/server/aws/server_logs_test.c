@@ -85,10 +85,10 @@ static void test_stored_form(void **state)
 {
     (void)state;
     const struct log_group_streams names = log_group_streams("abc");
-    assert_string_equal(names.events, ">logs:900150983cd24fb0d6963f7d28e17f72");
-    assert_string_equal(names.index, "@logs:900150983cd24fb0d6963f7d28e17f72");
-    assert_true(stream_name_of_log_group(names.index));
-    assert_false(stream_name_of_log_group(">logs"));
+    assert_string_equal(names.events.text, ">logs:900150983cd24fb0d6963f7d28e17f72");
+    assert_string_equal(names.index.text, "@logs:900150983cd24fb0d6963f7d28e17f72");
+    assert_true(internal_stream_is_of(names.index.text, INTERNAL_OF_LOG_GROUP));
+    assert_false(internal_stream_is_of(">logs", INTERNAL_OF_LOG_GROUP));
 
     uint8_t golden[LOG_ITEM_VALUE_MAX], value[LOG_ITEM_VALUE_MAX];
     size_t n = golden_read("server_logs_fuzz.item", golden, sizeof golden);

@@ -2,6 +2,7 @@
 import { call, pause } from "../api";
 import { h } from "../dom";
 import { percent } from "../format";
+import { codeStream } from "../internal_stream";
 import { concatBytes, sha256, toBase64, toHex } from "./checksum";
 import { FieldError, messageOf } from "./errors";
 import { type Field, labeled, plainField } from "./fields";
@@ -84,7 +85,7 @@ export async function uploadCode(
     const head = new Uint8Array(8);
     new DataView(head.buffer).setBigUint64(0, BigInt(at));
     const { offset } = await call<{ offset: number }>("put", {
-      stream: `>function:${name}`,
+      stream: codeStream(name),
       key_base64: toBase64(archive.hash),
       data_base64: toBase64(concatBytes([head, archive.data.subarray(at, at + PART_BYTES)])),
     });

@@ -2,6 +2,7 @@
 import { ApiError, call, type Session } from "../api";
 import { fill, h } from "../dom";
 import { bytes, number, plural } from "../format";
+import { toDestination, toStream } from "../internal_stream";
 import { may } from "../may";
 import { allStreams } from "../lists";
 import { toBase64 } from "./checksum";
@@ -12,9 +13,6 @@ import { labeled, suggest, textInput } from "./fields";
 const RECORD_BYTES_MAX = 1.4 * (1 << 20); // in base64, this fits into a request of 2 MiB
 const SUGGESTIONS_MAX = 300;
 
-// The direct puts of a delivery are in the hidden stream ">NAME".
-const toStream = (destination: string): string => destination.replace(/^delivery:/, ">");
-const toDestination = (stream: string): string => stream.replace(/^>/, "delivery:");
 const isDestination = (name: string): boolean => /^(delivery:)?[\w.-]+$/.test(name);
 
 /** Returns the destinations that the user may put to: the letters' sources, and other streams. */

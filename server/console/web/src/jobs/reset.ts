@@ -1,6 +1,7 @@
 // Dialogs that move an application or a job to another position in its streams.
 import { ApiError, call, nodeTime, pause } from "../api";
 import { h } from "../dom";
+import { applicationStream } from "../internal_stream";
 import type { PermissionCheck } from "../may";
 import { confirmAction } from "./dialog";
 import { labeled } from "./fields";
@@ -13,7 +14,7 @@ const IDLE_POLL_MS = 200;
 /** `application` is a name such as "billing", or "delivery:archive" for that of a job. */
 export const resetPermission = (application: string): PermissionCheck => ({
   request: "application_reset",
-  stream: `@${application}`,
+  stream: applicationStream(application),
 });
 
 export function confirmPosition(
@@ -39,7 +40,7 @@ export const resetApplication = (application: string): Promise<boolean> =>
     "Reset position",
     "This replaces the checkpoints of all shards. Running consumers continue from the new " +
       "position within seconds.",
-    (start) => call("application_reset", { stream: `@${application}`, start }),
+    (start) => call("application_reset", { stream: applicationStream(application), start }),
   );
 
 async function awaitNoWorkers(stream: string, signal: AbortSignal): Promise<void> {
@@ -63,7 +64,7 @@ async function resumeFrom(k: Kind, name: string, position: Position, signal: Abo
   if (!paused) throw new Error("The query is running. Pause it first.");
   // With a time, even the oldest position differs from the previous start and yields a new plan.
   const start = { time_ms: nodeTime(), ...position };
-  const stream = `@query:${name}`;
+  const stream = applicationStream(`query:${name}`);
   await awaitNoWorkers(stream, signal);
   // latest() reads its stream from the oldest record. Workers apply the start to other streams.
   const readsChangelog = query !== undefined && query.engine !== 0 && /latest/i.test(query.text);

@@ -2,6 +2,7 @@
 import { applicationActivity } from "../activity";
 import { h, update } from "../dom";
 import { duration, number, plural } from "../format";
+import { applicationOf, applicationStream } from "../internal_stream";
 import { refreshablePoll } from "../jobs/refresh";
 import { resetApplication, resetPermission } from "../jobs/reset";
 import { allStreams, describeApplication } from "../lists";
@@ -169,7 +170,7 @@ export function applications(where: Where): Page {
       const own = names.filter((n) => !n.includes(":"));
       const seen = await may(
         where.session,
-        ...own.map((n) => ({ request: "application", stream: `@${n}` })),
+        ...own.map((n) => ({ request: "application", stream: applicationStream(n) })),
       );
       const shown = own.filter((_, i) => seen[i]).slice(0, SHOWN_MAX);
       const all = await Promise.all(shown.map((n) => describe(n, signal)));
@@ -183,8 +184,8 @@ export function applications(where: Where): Page {
                 cell: (a: Application) =>
                   h(
                     "a",
-                    { href: `#/applications/${encodeURIComponent(a.name.replace(/^@/, ""))}` },
-                    a.name.replace(/^@/, ""),
+                    { href: `#/applications/${encodeURIComponent(applicationOf(a.name))}` },
+                    applicationOf(a.name),
                   ),
               },
               { name: "Streams", cell: (a: Application) => a.streams.join(", ") },

@@ -4,6 +4,7 @@ import { jobActivity } from "../activity";
 import { type ApiError, call, type Session } from "../api";
 import { type Child, fill, h, update } from "../dom";
 import { ago, bytes, number, time } from "../format";
+import { applicationStream, isInternal } from "../internal_stream";
 import { jobActions } from "../jobs/actions";
 import { takeNotices } from "../jobs/errors";
 import { labelOf } from "../jobs/fields";
@@ -27,7 +28,8 @@ interface Line { time_ms: number; worker: string; text: string }
 
 /** Returns the last lines of a job's log; none if the user may not read it, or it is too new. */
 async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Line[]> {
-  if (!(await may(who, { request: "application", stream: `@${k.noun}:${name}` }))[0]) return [];
+  const stream = applicationStream(`${k.noun}:${name}`);
+  if (!(await may(who, { request: "application", stream }))[0]) return [];
   try {
     return (await call<{ lines: Line[] }>("job", { kind: k.noun, name }, signal)).lines;
   } catch (e) {
@@ -132,7 +134,7 @@ function figures(k: Kind, status: JobStatus): Child {
 const shardColumns = (job: JobStatus) => [
   {
     name: "Stream",
-    cell: (s: ShardStatus) => (s.stream.startsWith(">") ? h("span.quiet", {}, "internal") : s.stream),
+    cell: (s: ShardStatus) => (isInternal(s.stream) ? h("span.quiet", {}, "internal") : s.stream),
   },
   { name: "Shard", cell: (s: ShardStatus) => s.shard, number: true },
   { name: "State", cell: (s: ShardStatus) => (job.state === "PAUSED" ? stateTag(job) : shardTag(s)) },

@@ -1,7 +1,8 @@
 // The Usage page: each stream's usage over a chosen number of days.
 import { call } from "../api";
 import { h, update } from "../dom";
-import { bytes, number, streamTitle } from "../format";
+import { bytes, number } from "../format";
+import { streamTitle } from "../internal_stream";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
 import { table, errorBanner } from "../parts";

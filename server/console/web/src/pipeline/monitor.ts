@@ -8,6 +8,7 @@ import {
   recordJob,
   type Sample,
 } from "../history";
+import { applicationStream } from "../internal_stream";
 import { poll } from "../live";
 import { may } from "../may";
 import { rotation } from "../rotation";
@@ -117,7 +118,10 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
   const pollApplications = async (signal: AbortSignal): Promise<void> => {
     const names = [...new Set([...shownOf("application"), ...catalog!.applications])];
     const candidates = names.slice(0, APPLICATIONS_MAX);
-    const checks = candidates.map((name) => ({ request: "application", stream: `@${name}` }));
+    const checks = candidates.map((name) => ({
+      request: "application",
+      stream: applicationStream(name),
+    }));
     const allowed = await may(session, ...checks);
     const inspected = candidates.filter((_, i) => allowed[i]);
     await applications.refresh(inspected, signal);

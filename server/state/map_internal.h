@@ -1,0 +1,24 @@
+/* Finds the streams on which an internal stream depends (proto/internal_stream.h). Pure.
+ *
+ * The sources of a job's streams are the streams that the job reads. Those of a function's items
+ * and log group are the sources of the jobs that call the function. Results point into the map. */
+#ifndef SLUICE_MAP_INTERNAL_H
+#define SLUICE_MAP_INTERNAL_H
+
+#include "proto/internal_stream.h"
+#include "server/state/cluster_map.h"
+
+/* Returns the source of a compacted copy, or the events of a log group's stream. Returns NULL if it
+ * is missing, and for other kinds. The internal stream need not exist. */
+const struct map_stream *map_internal_owner(const struct cluster_map *m, const char *account,
+                                            const char *name);
+/* Returns the source whose key an internal stream has to use: the first with a KMS key, or else the
+ * first. Returns NULL if none exists, or unless the kind has INTERNAL_KEY_OF_SOURCE. */
+const struct map_stream *map_internal_key_source(const struct cluster_map *m, const char *account,
+                                                 const char *name);
+/* Returns a source whose key is unusable if `s` is derived from its records, or else NULL. It may
+ * decode all jobs of the account. */
+const struct map_stream *map_internal_locked_source(const struct cluster_map *m,
+                                                    const struct map_stream *s);
+
+#endif
