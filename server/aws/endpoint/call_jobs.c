@@ -6,6 +6,8 @@
 
 #include "proto/base.h"
 #include "server/application/job_status.h"
+#include "server/keys/query_tables.h"
+#include "server/keys/seal.h"
 #include "server/state/access_state.h"
 
 static void *arena_pb_alloc(void *arena, size_t n)
@@ -48,7 +50,12 @@ const Sluice__JobInfo *call_job(struct call *c, Sluice__JobKind kind, struct aws
         (size_t)n < sizeof full
             ? access_state_find(c->k->lane->map->jobs, ACCESS_JOB, c->account, full)
             : NULL;
-    return o != NULL ? call_job_read(&c->arena, o) : NULL;
+    const struct lane *l = c->k->lane;
+    const Sluice__JobInfo *job = o != NULL ? call_job_read(&c->arena, o) : NULL;
+    if (job != NULL) { /* after a failure, the empty table makes any update invalid */
+        query_tables_unseal(l->map->keys, sealer_keys(l->sealer), o->account, o->name, job->query);
+    }
+    return job;
 }
 
 unsigned call_jobs_from(const struct call *c, Sluice__JobKind kind, const char *name)

@@ -23,6 +23,7 @@
 #include "server/control/keys/keys.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
+#include "server/keys/query_tables.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/freed_names.h"
@@ -266,8 +267,8 @@ static int reseal_user(struct restore *x, const struct keyring *old, Sluice__Use
     return code;
 }
 
-/* Re-encrypts a function's environment and drops its code reference. A backup of the state has no
- * archives, so the restoring client uploads the code separately. */
+/* Re-encrypts a query's tables or a function's environment, and drops the code reference. A backup
+ * has no archives, so the restoring client uploads the code separately. */
 static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobInfo *job)
 {
     const Sluice__BackupObject *o = x->m->item->object;
@@ -287,8 +288,16 @@ static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobI
         sluice__function_code__free_unpacked(job->function->code, NULL);
         job->function->code = NULL;
     }
+    struct controller *c = x->call->c;
+    if (query_tables_unseal(keyring_keys(old), old, o->account, o->name, job->query) !=
+        SLUICE_E_OK) {
+        return invalid(x, "a reference table cannot be decrypted with the backup's own key");
+    }
     Sluice__Function *f;
-    int code = SLUICE_E_OK;
+    int code =
+        c->map->level >= FEATURE_LEVEL_SEALED_TABLES
+            ? query_tables_seal(keys_keyring(c->o.keys), c->o.env, o->account, o->name, job->query)
+            : SLUICE_E_OK;
     for (size_t i = 0; code == SLUICE_E_OK && (f = release_get_settings(job, i)) != NULL; i++) {
         code =
             reseal(x, old, environment_context(o->account, o->name, name), &f->environment_sealed);

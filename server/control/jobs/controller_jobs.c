@@ -24,11 +24,12 @@
 #include "proto/util/err.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
+#include "server/keys/query_tables.h"
 #include "server/state/map_resource.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
 
-enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000 };
+enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -42,6 +43,7 @@ struct job_change {
     uint8_t *body;
     struct own_connection own;  /* used if the request supplies a connection */
     ProtobufCBinaryData sealed; /* a function's encrypted environment */
+    Sluice__Query *query;       /* a copy with encrypted tables, or NULL */
     bool unchanged; /* the job is already in the requested state, so nothing is proposed */
     char err[ERR_MAX];
 };
@@ -63,7 +65,9 @@ static int encode_job(struct job_change *x, Sluice__JobInfo next)
     size_t n = sluice__job_info__get_packed_size(&next);
     int most = next.releases != NULL ? RELEASES_JOB_SIZE_MAX
                                      : (int)job_descriptor_find((int)x->m->job->kind)->size_max;
-    if (n > (size_t)most && !job_change_revokes(x->m)) {
+    /* A query at the limit still fits after its tables were encrypted. */
+    size_t overhead = next.query != NULL ? next.query->n_tables * TABLE_SEAL_BYTES : 0;
+    if (n > (size_t)most + overhead && !job_change_revokes(x->m)) {
         return err_code(SLUICE_E_TOO_LARGE, x->err,
                         "the settings%s and tags have %zu bytes; the limit is %d",
                         next.releases != NULL ? ", versions" : "", n, most);
@@ -93,6 +97,27 @@ static int seal_environment(struct job_change *x, Sluice__Function *f)
                ? code
                : err_code(code, x->err, "cannot encrypt the environment variables%s%s",
                           err != NULL ? ": " : "", err != NULL ? err : "");
+}
+
+/* Replaces a query by a copy whose reference tables are encrypted. */
+static int seal_tables(struct job_change *x, Sluice__JobInfo *job)
+{
+    struct controller *c = x->call->c;
+    if (c->map->level < FEATURE_LEVEL_SEALED_TABLES ||
+        !query_tables_are_plain(c->map->keys, job->query)) {
+        return SLUICE_E_OK;
+    }
+    const char *err = NULL;
+    int code = controller_keys_missing(c, &err);
+    if (code == SLUICE_E_OK) {
+        job->query = x->query = job_message_copy(&job->query->base);
+        code = query_tables_seal(keys_keyring(c->o.keys), c->o.env, x->m->account, x->e.access.name,
+                                 job->query);
+    }
+    return code == SLUICE_E_OK || code == SLUICE_E_NOT_READY
+               ? code
+               : err_code(code, x->err, "cannot encrypt the reference tables: %s",
+                          err != NULL ? err : sluice_error_text(code));
 }
 
 /* Validates and encodes a created or updated job, and makes the caller its owner. `before` is the
@@ -131,6 +156,7 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
     next.strict_connections = true;
     const struct access_object *pending = x->own.changed ? &x->own.object : NULL;
     code = job_can_run(x->call, x->m->account, &next, pending, x->err);
+    code = code == SLUICE_E_OK ? seal_tables(x, &next) : code;
     return code == SLUICE_E_OK ? encode_job(x, next) : code;
 }
 
@@ -357,9 +383,11 @@ static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
         }
         query.start = &start;
         next.query = &query;
+        query.n_tables = 0; /* they are unchanged, and their encrypted form may exceed the limit */
         if (!job_ok(&next, err)) {
             return err_code(SLUICE_E_INVALID, x->err, "%s", err);
         }
+        query.n_tables = job->query->n_tables;
     }
     return encode_job(x, next);
 }
@@ -577,6 +605,7 @@ void lead_job(struct call *call)
     free(x.body);
     free(x.own.body);
     free(x.sealed.data);
+    sluice__query__free_unpacked(x.query, NULL);
     change_free(m);
 }
 

@@ -14,6 +14,7 @@
 #include "proto/util/err.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
+#include "server/keys/query_tables.h"
 #include "server/state/access_state.h"
 
 enum { LIST_MAX = 1000, LIST_BYTES = 2 << 20 };
@@ -157,7 +158,8 @@ int job_show(const struct call *call, const struct access_object *o, Sluice__Job
              bool secrets)
 {
     Sluice__Function *f;
-    int code = SLUICE_E_OK;
+    int code = query_tables_unseal(call->c->map->keys, keys_keyring(call->c->o.keys), o->account,
+                                   o->name, job->query);
     if (!secrets || job->function == NULL) {
         job_field_clear(job_field_find(&job->base, "releases"));
     }
@@ -345,7 +347,10 @@ static void read_list(struct call *call)
         if (job == NULL) {
             reply_not_found(call, m->kind, m->name);
         } else if (code != SLUICE_E_OK) {
-            call_error(call, code, "this node cannot decrypt the function's environment variables");
+            call_error(call, code,
+                       job->query != NULL
+                           ? "this node cannot decrypt the query's reference tables"
+                           : "this node cannot decrypt the function's environment variables");
         } else {
             Sluice__JobListReply reply = SLUICE__JOB_LIST_REPLY__INIT;
             reply.jobs = &job;

@@ -9,6 +9,8 @@
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
 #include "server/control/streams/streams.h"
+#include "server/keys/keys.h"
+#include "server/keys/query_tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -77,6 +79,16 @@ static void replace_job(struct controller *c, const struct access_object *o,
     free(body);
 }
 
+/* Encrypts reference tables that an earlier feature level stored. Returns true if it did. */
+static bool seal_plain_tables(struct controller *c, const struct access_object *o,
+                              Sluice__JobInfo *job)
+{
+    return c->map->level >= FEATURE_LEVEL_SEALED_TABLES &&
+           query_tables_are_plain(c->map->keys, job->query) &&
+           query_tables_seal(keys_keyring(c->o.keys), c->o.env, o->account, o->name, job->query) ==
+               SLUICE_E_OK;
+}
+
 static void reconcile_job(struct controller *c, const struct cluster_map *map,
                           const struct access_object *o)
 {
@@ -107,8 +119,9 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
     }
     if (job->deleting && n_existing == 0) {
         remove_job_object(c, o);
-    } else if (job->layer != NULL && !job->deleting &&
-               job_releases_prune_layer(map, o, job, controller_time(c))) {
+    } else if (!job->deleting && (seal_plain_tables(c, o, job) ||
+                                  (job->layer != NULL &&
+                                   job_releases_prune_layer(map, o, job, controller_time(c))))) {
         replace_job(c, o, job);
     }
     sluice__job_info__free_unpacked(job, NULL);
