@@ -140,7 +140,10 @@ void job_log(struct job *j, const char *format, ...) __attribute__((format(print
 /* Like job_log(), for a line that names records which the job has given up. The worker's log gets
  * it even above the rate limit. */
 void job_log_loss(struct job *j, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Like job_log(), for a line of about JOB_OUTPUT_LINE_MAX bytes at most that a function has
+/* Like job_log(), for a line that quotes users' data. The worker's log, which is not encrypted,
+ * does not get it. */
+void job_log_private(struct job *j, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like job_log_private(), for a line of about JOB_OUTPUT_LINE_MAX bytes at most that a function has
  * printed. Such lines have a limit of their own, with bursts of 300 lines or 300 KiB. */
 enum { JOB_OUTPUT_LINE_MAX = 256 << 10 };
 void job_log_output(struct job *j, const char *line);

@@ -174,11 +174,19 @@ void job_log_loss(struct job *j, const char *format, ...)
     va_end(args);
 }
 
+void job_log_private(struct job *j, const char *format, ...)
+{
+    char text[MESSAGE_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    offer_line(j, &j->log.messages, MESSAGE_BURST_TOKENS, text);
+}
+
 void job_log_output(struct job *j, const char *line)
 {
-    if (offer_line(j, &j->log.output, OUTPUT_BURST_TOKENS, line)) {
-        worker_log("info", j->application, "%s", line);
-    }
+    offer_line(j, &j->log.output, OUTPUT_BURST_TOKENS, line);
 }
 
 /* ---- saving ---- */

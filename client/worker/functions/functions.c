@@ -170,9 +170,9 @@ static void report_call(struct function *f, const char *id, uint64_t ms,
         return;
     }
     if (a->outcome == FUNCTION_FAILED) {
-        job_log(f->job, "call %s failed after %llu ms, peak memory %llu MiB: %.*s", id,
-                (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10,
-                LOGGED_ERROR_MAX, a->payload != NULL ? (const char *)a->payload : "");
+        job_log_private(f->job, "call %s failed after %llu ms, peak memory %llu MiB: %.*s", id,
+                        (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10,
+                        LOGGED_ERROR_MAX, a->payload != NULL ? (const char *)a->payload : "");
     }
     count_call(f, a->outcome == FUNCTION_FAILED);
 }

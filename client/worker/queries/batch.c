@@ -117,8 +117,8 @@ static bool write_output(struct query_batch *b)
         }
         return true;
     case WIRE_LOG:
-        job_log(b->run->job, "%.*s", (int)min_u64(o->data_len, LOG_LINE_MAX),
-                (const char *)o->data);
+        job_log_private(b->run->job, "%.*s", (int)min_u64(o->data_len, LOG_LINE_MAX),
+                        (const char *)o->data);
         return true;
     default:
         return put_row(b);
