@@ -261,6 +261,7 @@ static void finish_close(struct shard *s)
         id_table_deinit(&s->in_flight->newest);
     }
     free(s->in_flight);
+    free(s->lock_reason);
     heat_free(s->heat);
     usage_counts_release(&s->usage);
     free(s);

@@ -90,6 +90,9 @@ struct shard {
     uint64_t direct_state_bytes;   /* the size of a query partition's state, as last reported */
     uint64_t direct_map_version;   /* of the map that direct_deleting is from */
     bool direct_deleting;          /* its delivery is being deleted */
+    int lock_code;                 /* the result of shard_lock_code() at lock_map_version */
+    char *lock_reason;             /* allocated, or NULL */
+    uint64_t lock_map_version;
     bool expired;                  /* closed, and nothing is left that its retention keeps: as last seen while leading */
     bool oversize;                 /* it has filled retention_bytes, as last seen while leading */
     uint64_t expired_to;           /* offset below which this leader has found records expired */
@@ -156,6 +159,10 @@ bool shard_direct_deleting(struct shard *s);
 /* Returns true if it also leads, and all its records are written. */
 bool shard_direct_drained(struct shard *s);
 void shard_direct_trim(struct shard *s, struct request *r);
+
+/* shard_lock.c: returns a key's error and sets *err if the shard's data is derived from the
+ * records of a stream whose key is unusable. Returns 0 otherwise. */
+int shard_lock_code(struct shard *s, const char **err);
 
 /* shard_trim.c */
 void shard_trim(struct shard *s, struct request *r);

@@ -433,7 +433,7 @@ int shard_batches_code(const struct shard_batches *b, const char **why)
 {
     *why = b->read->why;
     switch (b->read->read.status) {
-    case 0: return b->read->code;
+    case 0: return b->read->code != 0 ? b->read->code : shard_lock_code(b->shard, why);
     case -ENOENT:
         if (b->read->read.offset < shard_first_readable(b->shard)) {
             return SLUICE_E_EXPIRED;

@@ -140,7 +140,15 @@ struct items_reply {
     const char *err;
 };
 
-static void reply_add(struct items_reply *a, const struct shard *s, struct item *it)
+/* A job's workers still maintain its reports and trim its log while a source's key is unusable. */
+static bool is_housekeeping(const struct request *r, const struct item *it)
+{
+    return r->caller != NULL && r->caller->job[0] != '\0' && it->key_len >= 2 &&
+           memcmp(it->key, "j/", 2) == 0;
+}
+
+static void reply_add(struct items_reply *a, const struct request *r, struct shard *s,
+                      struct item *it)
 {
     if (a->reply.n_items == a->cap) {
         a->cap = 2 * a->cap + 16;
@@ -149,6 +157,9 @@ static void reply_add(struct items_reply *a, const struct shard *s, struct item 
     }
     const char *err;
     int code = shard_item_open(s, it, &a->opened[a->reply.n_items], &err);
+    if (code == 0 && !is_housekeeping(r, it)) {
+        code = shard_lock_code(s, &err);
+    }
     if (code != 0) {
         a->code = code;
         a->err = err;
@@ -186,12 +197,13 @@ static void reply_free(struct items_reply *a)
 }
 
 /* Adds the requested items to the reply. Returns false if they do not fit. */
-static bool collect_reads(const struct shard *s, const Sluice__Items *m, struct items_reply *a)
+static bool collect_reads(struct shard *s, const struct request *r, const Sluice__Items *m,
+                          struct items_reply *a)
 {
     struct item it;
     for (size_t i = 0; i < m->n_get; i++) {
         shard_item(s, m->get[i].data, m->get[i].len, &it);
-        reply_add(a, s, &it);
+        reply_add(a, r, s, &it);
         if (a->bytes > REPLY_BYTES_MAX) {
             return false;
         }
@@ -205,7 +217,7 @@ static bool collect_reads(const struct shard *s, const Sluice__Items *m, struct 
             a->reply.more = true;
             break;
         }
-        reply_add(a, s, &it);
+        reply_add(a, r, s, &it);
         after = it.key;
         after_len = it.key_len;
     }
@@ -216,7 +228,7 @@ static void reply_with_reads(struct shard *s, struct request *r)
 {
     Sluice__Items *m = message_of(r);
     struct items_reply a = {.reply = SLUICE__ITEMS_REPLY__INIT};
-    if (collect_reads(s, m, &a)) {
+    if (collect_reads(s, r, m, &a)) {
         reply_send(&a, r);
     } else {
         request_error(r, SLUICE_E_TOO_LARGE,
@@ -238,7 +250,7 @@ static void reply_with_conflict(struct shard *s, struct request *r)
         struct item it;
         shard_item(s, w->key.data, w->key.len, &it);
         if (!w->any && it.version != w->expected) {
-            reply_add(&a, s, &it);
+            reply_add(&a, r, s, &it);
         }
     }
     reply_send(&a, r);
