@@ -1,0 +1,78 @@
+#!/bin/bash
+# Reference tables, a query's state and a function's output are in no file as plain text. Disabling
+# a source's key locks what was derived from its records, and enabling it again loses nothing.
+network=own
+. "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+
+SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb")
+export SLUICE_DUCKDB
+dir=$work/cluster
+mkdir "$work/code"
+cat >"$work/code/bootstrap" <<'END'
+#!/usr/bin/python3
+import base64
+import json
+import os
+import urllib.request
+
+url = f"http://{os.environ['AWS_LAMBDA_RUNTIME_API']}/2018-06-01/runtime/invocation"
+while True:
+    event = urllib.request.urlopen(f"{url}/next")
+    for record in json.load(event)["Records"]:
+        print(base64.b64decode(record["kinesis"]["data"]).decode(), flush=True)
+    request_id = event.headers["Lambda-Runtime-Aws-Request-Id"]
+    urllib.request.urlopen(f"{url}/{request_id}/response", b"null")
+END
+chmod +x "$work/code/bootstrap"
+printf 'who,iban\nann,secret-account\n' >"$work/accounts.csv"
+
+run() { must "sluice $1 $2" exits 0 "$sluice" "$@"; }
+shows() { "$sluice" "${@:2}" 2>&1 | grep -- "$1" >/dev/null; } # PATTERN ARGUMENT...
+is_locked() { ! "$sluice" "$@" >"$work/out" 2>"$work/err" && says 'key is disabled'; }
+order() { echo "{\"who\": \"ann\", \"item\": \"$1\"}" | "$sluice" put orders &>/dev/null; }
+
+must "a node and its worker start" cluster_up "$dir" --nodes 1
+run stream create orders --shards 1
+run stream create totals --shards 1
+run stream columns orders 'who VARCHAR, item VARCHAR'
+run key create --alias alias/orders
+run stream encrypt orders alias/orders
+run function create f --runtime provided.al2023 --handler none --folder "$work/code" --timeout 30s
+run mapping create m --from orders --function f --start trim-horizon
+must "a query is created" until_ok 30 exits 0 "$sluice" query create q --partitions 1 \
+    --start trim-horizon --table "accounts=$work/accounts.csv" \
+    'INSERT INTO totals SELECT a.iban, o.item, count(*) AS n
+     FROM orders o JOIN accounts a ON o.who = a.who GROUP BY a.iban, o.item'
+
+order secret-item
+must "the query joins and counts" until_ok 30 shows 'secret-account.*"n":1' get totals
+must "the log group has the output" until_ok 30 shows secret-item logs tail /aws/lambda/f
+must "so has the function's log" until_ok 30 shows secret-item function logs f
+check "no file has it in plain text" exits 1 grep -rlaE 'secret-(account|item)' "$dir"
+
+run key disable alias/orders
+check "the log group is locked" until_ok 10 is_locked logs tail /aws/lambda/f
+check "the error names the source" says 'stream orders'
+check "the function's log is locked" is_locked function logs f
+check "the query's log is locked" is_locked query logs q
+check "the query's rows are locked" is_locked get '>query:q'
+
+run key enable alias/orders
+must "records are accepted again" until_ok 10 order secret-item
+check "the query has kept its state" until_ok 30 shows 'secret-account.*"n":2' get totals
+check "the output is readable again" shows secret-item logs tail /aws/lambda/f
+
+echo 'a long passphrase for the test' >"$work/phrase"
+chmod 600 "$work/phrase"
+run cluster backup "$work/backup" --passphrase-file "$work/phrase"
+must "a port is free" free_ports
+single_start "$work/second"
+must "another cluster starts" until_ok 30 single_ready
+run cluster restore "$work/backup" --passphrase-file "$work/phrase"
+"$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --metrics '' --functions off \
+    >"$work/second/worker.log" 2>&1 &
+started_pids+=($!)
+run query resume q
+must "it accepts a record" until_ok 10 order secret-item
+check "the restored query has its table" until_ok 30 shows 'secret-account.*"n":1' get totals
+check "and no file has it in plain text" exits 1 grep -rla secret-account "$work/second"

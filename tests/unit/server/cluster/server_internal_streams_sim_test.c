@@ -1,0 +1,613 @@
+/* Runs every kind of internal stream through the properties of its row in proto/internal_stream.c,
+ * on simulated nodes. The expectations are written by hand, and a kind without any fails. */
+#include "tests/unit/server/cluster/server_backup_fixture.h"
+#include "tests/unit/server/kafka/kafka_fixture.h"
+
+#include "proto/job.h"
+#include "proto/job_items.h"
+#include "proto/log_group.h"
+#include "server/keys/query_tables.h"
+#include "server/state/access_state.h"
+
+#define ACCOUNT "000000000000"
+#define LOG_GROUP "/aws/lambda/f"
+#define TABLE "who,iban\nann,account-of-ann\n"
+#define JOB(kind) SLUICE__JOB_KIND__##kind
+#define KEY(change) SLUICE__KEY_CHANGE__KIND__##change
+#define FOR_EACH_KIND(e) \
+    for (const struct expectation *e = next_kind(NULL); e != NULL; e = next_kind(e))
+
+enum { DEFAULT_REPLICAS = 3, SOURCE_REPLICAS = 2, EMPTY_LAYER_MS = 86400000 };
+enum owner { NOBODY, APPLICATION, DELIVERY, MAPPING, QUERY, FUNCTION, LOGS, SOURCE, LAYER, OWNERS };
+
+/* What a user needs in order to describe the streams of an owner. */
+static const struct {
+    const char *actions, *resources;
+} policies[OWNERS] = {
+    [NOBODY] = {"sluice:*", "arn:aws:sluice:*:*:application/kafka:*"},
+    [APPLICATION] = {"sluice:*", "arn:aws:sluice:*:*:application/billing"},
+    [DELIVERY] = {"*", "arn:aws:firehose:*:*:deliverystream/d"},
+    [MAPPING] = {"*", "arn:aws:lambda:*:*:event-source-mapping:m"},
+    [QUERY] = {"*", "arn:aws:kinesisanalytics:*:*:application/q"},
+    [FUNCTION] = {"*", "arn:aws:lambda:*:*:function:f"},
+    [LAYER] = {"*", "arn:aws:lambda:*:*:layer:l"},
+    [LOGS] = {"*", "arn:aws:logs:*:*:log-group:" LOG_GROUP "*"},
+    [SOURCE] = {"*", "arn:aws:kinesis:*:*:stream/*"},
+};
+
+static const struct expectation {
+    const char *name; /* a prefix if the key is a hash or an id */
+    const char *title;
+    enum owner owner;
+    bool has_kms_key, locked, in_backup_file;
+} expectations[INTERNAL_TYPE_COUNT] = {
+    [INTERNAL_APPLICATION] = {"@billing", "application billing", APPLICATION,
+                              .in_backup_file = true},
+    [INTERNAL_DELIVERY_ITEMS] = {"@delivery:d", "delivery d", DELIVERY, .locked = true},
+    [INTERNAL_DIRECT_PUTS] = {">d", "delivery d", DELIVERY, .has_kms_key = true, .locked = true},
+    [INTERNAL_MAPPING_ITEMS] = {"@mapping:m", "mapping m", MAPPING, .locked = true},
+    [INTERNAL_QUERY_ITEMS] = {"@query:q", "query q", QUERY, .locked = true},
+    [INTERNAL_QUERY_ROWS] = {">query:q", "query q", QUERY, .has_kms_key = true, .locked = true},
+    [INTERNAL_FUNCTION_ITEMS] = {"@function:f", "function f", FUNCTION, .locked = true},
+    [INTERNAL_FUNCTION_CODE] = {">function:f", "function f", FUNCTION},
+    [INTERNAL_LAYER_ITEMS] = {"@layer:l", "layer l", LAYER},
+    [INTERNAL_LAYER_CODE] = {">layer:l", "layer l", LAYER},
+    [INTERNAL_LOG_INDEX] = {"@logs:", "log group ", LOGS},
+    [INTERNAL_LOG_EVENTS] = {">logs:", "log group ", LOGS, .locked = true, .in_backup_file = true},
+    [INTERNAL_KAFKA_GROUPS] = {"@kafka:3", "consumer group slot 3", NOBODY},
+    [INTERNAL_COMPACTED_COPY] = {">compact:", "compacted copy ", SOURCE, .has_kms_key = true,
+                                 .locked = true},
+};
+
+static enum internal_type type_of(const struct expectation *e)
+{
+    return (enum internal_type)(e - expectations);
+}
+
+static const struct expectation *next_kind(const struct expectation *e)
+{
+    e = e != NULL ? e + 1 : &expectations[INTERNAL_UNKNOWN + 1];
+    if (type_of(e) == INTERNAL_TYPE_COUNT) {
+        return NULL;
+    }
+    CHECK(e->name != NULL);
+    return e;
+}
+
+#define EXPECT(e, condition) \
+    do { \
+        bool holds = (condition); \
+        if (!holds) { \
+            fprintf(stderr, "%s: ", (e)->name); \
+        } \
+        CHECK(holds); \
+    } while (0)
+
+static bool begins_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* The result is valid until the world runs. */
+static const struct map_stream *find_stream(struct world *w, const char *prefix)
+{
+    const struct cluster_map *map = w->nodes[0].node->map;
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        if (begins_with(map->streams[i].name, prefix)) {
+            return &map->streams[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- the owners ---- */
+
+static void must_succeed(struct client *c, uint8_t kind, const void *m)
+{
+    char err[ERR_MAX] = "";
+    if (request_with_error(c, kind, m, err) != 0) {
+        fprintf(stderr, "request %u: %s\n", kind, err);
+        CHECK(!"the request succeeds");
+    }
+}
+
+static void change_key(struct client *c, Sluice__KeyChange__Kind kind, const char *alias)
+{
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    char id[37];
+    m.kind = kind;
+    m.key = TEXT(kind == KEY(CREATE) ? "" : alias);
+    const struct got *g = client_await(c, client_send(c, FRAME_KEY_CHANGE, &m, NULL, 0), 15000);
+    CHECK(decode(g).code == 0);
+    if (kind == KEY(CREATE)) {
+        key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, id);
+        m.kind = KEY(ALIAS_CREATE);
+        m.key = id;
+        m.alias = TEXT(alias);
+        must_succeed(c, FRAME_KEY_CHANGE, &m);
+    }
+    run_ms(c->w, 500);
+}
+
+static void encrypt_stream(struct client *c, const char *name, const char *alias)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT(name);
+    m.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__START;
+    m.key = TEXT(alias);
+    must_succeed(c, FRAME_STREAM_UPDATE, &m);
+    run_ms(c->w, 3000);
+}
+
+static void add_stream(struct client *c, const char *name, bool compacted)
+{
+    Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
+    Sluice__Tag lag = SLUICE__TAG__INIT;
+    lag.key = TEXT("min.compaction.lag.ms");
+    lag.value = TEXT("0");
+    topic.cleanup = SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+    topic.configs = (Sluice__Tag *[]){&lag};
+    topic.n_configs = 1;
+    m.name = TEXT(name);
+    m.shards = 1;
+    m.topic = compacted ? &topic : NULL;
+    m.replicas = compacted ? (uint32_t)min_u64(SOURCE_REPLICAS, c->w->first) : 0;
+    must_succeed(c, FRAME_STREAM_CREATE, &m);
+    run_ms(c->w, 2000);
+}
+
+static void change_job(struct client *c, Sluice__JobChange__Change change, Sluice__JobKind kind,
+                       const char *name, Sluice__JobInfo job)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    job.kind = kind;
+    job.name = TEXT(name);
+    m.change = change;
+    m.force = change == SLUICE__JOB_CHANGE__CHANGE__DELETE;
+    m.job = &job;
+    must_succeed(c, FRAME_JOB_CHANGE, &m);
+}
+
+/* The query reads "first" and "orders". */
+static void add_query(struct client *c)
+{
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Query q = SLUICE__QUERY__INIT;
+    Sluice__QueryInput first = SLUICE__QUERY_INPUT__INIT, second = first;
+    Sluice__QueryTable table = SLUICE__QUERY_TABLE__INIT;
+    first.stream = TEXT("first");
+    second.stream = TEXT("orders");
+    table.name = TEXT("t");
+    table.format = SLUICE__QUERY_FORMAT__QUERY_CSV;
+    table.data = (ProtobufCBinaryData){strlen(TABLE), (uint8_t *)TEXT(TABLE)};
+    q.text = TEXT("x");
+    q.partitions = 1;
+    q.inputs = (Sluice__QueryInput *[]){&first, &second};
+    q.n_inputs = 2;
+    q.tables = (Sluice__QueryTable *[]){&table};
+    q.n_tables = 1;
+    job.query = &q;
+    change_job(c, SLUICE__JOB_CHANGE__CHANGE__CREATE, JOB(QUERY), "q", job);
+    run_ms(c->w, 3000);
+}
+
+static void add_other_jobs(struct client *c)
+{
+    const Sluice__JobChange__Change create = SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    Sluice__ConnectionChange store = SLUICE__CONNECTION_CHANGE__INIT;
+    Sluice__Connection connection = SLUICE__CONNECTION__INIT;
+    connection.name = TEXT("store");
+    connection.kind = SLUICE__CONNECTION__KIND__S3;
+    connection.address = TEXT("https://store:9000");
+    store.connection = &connection;
+    must_succeed(c, FRAME_CONNECTION_CHANGE, &store);
+
+    Sluice__JobInfo d = SLUICE__JOB_INFO__INIT, f = d, m = d, l = d;
+    Sluice__Delivery delivery = SLUICE__DELIVERY__INIT;
+    Sluice__DeliveryObjects objects = SLUICE__DELIVERY_OBJECTS__INIT;
+    Sluice__Function function = SLUICE__FUNCTION__INIT;
+    Sluice__Mapping mapping = SLUICE__MAPPING__INIT;
+    Sluice__Layer layer = SLUICE__LAYER__INIT;
+    objects.bucket = TEXT("bucket");
+    delivery.to = SLUICE__CONNECTION__KIND__S3;
+    delivery.objects = &objects;
+    d.delivery = &delivery;
+    function.runtime = TEXT("python3.12");
+    function.handler = TEXT("app.handler");
+    f.function = &function;
+    mapping.function = TEXT("f");
+    m.mapping = &mapping;
+    m.stream = TEXT("orders");
+    l.layer = &layer;
+    change_job(c, create, JOB(DELIVERY), "d", d);
+    change_job(c, create, JOB(FUNCTION), "f", f);
+    change_job(c, create, JOB(MAPPING), "m", m);
+    change_job(c, create, JOB(LAYER), "l", l);
+}
+
+static void change_log_group(struct client *c, Sluice__LogGroupChange__Change change)
+{
+    Sluice__LogGroupChange m = SLUICE__LOG_GROUP_CHANGE__INIT;
+    Sluice__LogGroup group = SLUICE__LOG_GROUP__INIT;
+    group.name = TEXT(LOG_GROUP);
+    m.change = change;
+    m.group = &group;
+    must_succeed(c, FRAME_LOG_GROUP_CHANGE, &m);
+}
+
+/* Creates one stream of each kind. "orders" and the direct puts have the key alias/orders. */
+static void add_owners(struct client *c, struct kafka_client *kafka)
+{
+    change_key(c, KEY(CREATE), "alias/orders");
+    add_stream(c, "first", false);
+    add_stream(c, "orders", true);
+    add_stream(c, "@billing", false);
+    encrypt_stream(c, "orders", "alias/orders");
+    add_query(c);
+    add_other_jobs(c);
+    change_log_group(c, SLUICE__LOG_GROUP_CHANGE__CHANGE__CREATE);
+    struct kafka_heartbeat_request *q = KAFKA_NEW(kafka, heartbeat_request);
+    q->group_id = "s"; /* its MD5 starts with 0x03 */
+    q->member_id = "member";
+    KAFKA_CALL(kafka, 1, q);
+    run_ms(c->w, 3000);
+    encrypt_stream(c, ">d", "alias/orders");
+    FOR_EACH_KIND(e)
+    {
+        const struct map_stream *s = find_stream(c->w, e->name);
+        EXPECT(e, s != NULL && s->status == STREAM_ACTIVE);
+    }
+}
+
+static void tune_cluster(struct settings *s, unsigned node)
+{
+    tier_tune(s, node);
+    kafka_on(s, node);
+}
+
+static struct client *open_cluster(struct world *w)
+{
+    tier.world = w;
+    w->tune = tune_cluster;
+    kafka_world_open(w, 3);
+    struct client *c = dial(w, 0);
+    add_owners(c, kafka_dial(w, 0));
+    return c;
+}
+
+/* ---- the contents ---- */
+
+/* Connects to the leader of the stream's first shard, and directs the fixture's requests to it. */
+static struct client *dial_stream(struct world *w, const char *name)
+{
+    const struct map_stream *s = find_stream(w, name);
+    memcpy(w->stream_id, s->id, 16);
+    w->group = s->shards[0].group;
+    return dial(w, await_leader(w, NO_NODE));
+}
+
+static const struct got *request_item(struct client *c, bool writes)
+{
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    Sluice__Items__Write write = SLUICE__ITEMS__WRITE__INIT;
+    write.key = write.value = (ProtobufCBinaryData){5, (uint8_t *)TEXT(JOB_LINE_PREFIX "1")};
+    write.any = true;
+    m.stream_id = (ProtobufCBinaryData){16, c->w->stream_id};
+    m.writes = (Sluice__Items__Write *[]){&write};
+    m.n_writes = writes;
+    m.get = &write.key;
+    m.n_get = !writes;
+    return client_await(c, client_send(c, FRAME_ITEMS, &m, NULL, 0), 5000);
+}
+
+static int put_record(struct client *c)
+{
+    struct batch_builder b;
+    const struct batch_identity id = {.stream_id = c->w->stream_id};
+    void *batch;
+    size_t n;
+    batch_builder_init(&b);
+    CHECK(batch_builder_add(&b, "k", 1, "data", 4, &(struct hash128){{0}}, true) == 0);
+    CHECK(batch_builder_finish(&b, &id, false, &batch, &n) == 0);
+    Sluice__Put m = SLUICE__PUT__INIT;
+    m.stream_id = (ProtobufCBinaryData){16, c->w->stream_id};
+    return decode(client_await(c, client_send(c, FRAME_PUT, &m, batch, (uint32_t)n), 5000)).code;
+}
+
+static bool has_items(const struct expectation *e)
+{
+    return e->name[0] == '@';
+}
+
+/* Writes a record or an item, and checks that the shard stores it encrypted. */
+static void write_contents(struct world *w, const struct expectation *e)
+{
+    struct client *c = dial_stream(w, e->name);
+    if (type_of(e) == INTERNAL_KAFKA_GROUPS) {
+        EXPECT(e, decode(request_item(c, true)).code == SLUICE_E_DENIED);
+    } else if (has_items(e)) {
+        struct item stored;
+        EXPECT(e, decode(request_item(c, true)).code == 0);
+        EXPECT(e, shard_item(leading_shard(w), JOB_LINE_PREFIX "1", 5, &stored) && stored.sealed);
+    } else if (type_of(e) == INTERNAL_COMPACTED_COPY) {
+        EXPECT(e, put_record(c) == SLUICE_E_REFUSED && put_record(dial_stream(w, "orders")) == 0);
+        dial_stream(w, e->name);
+        for (unsigned i = 0; leading_shard(w)->state.next == 0; i++) {
+            EXPECT(e, i < 100);
+            run_ms(w, 1000);
+        }
+    } else {
+        const struct seal_metrics *m = &metrics_of(w, c->node)->seal;
+        uint64_t sealed = m->sealed;
+        EXPECT(e, put_record(c) == 0 && m->sealed == sealed + 1);
+    }
+}
+
+/* Returns the code of a read. A successful one must return what write_contents() wrote. */
+static int read_contents(struct world *w, const struct expectation *e)
+{
+    if (type_of(e) == INTERNAL_KAFKA_GROUPS) {
+        return 0;
+    }
+    struct client *c = dial_stream(w, e->name);
+    uint64_t first = leading_shard(w)->state.first; /* each compaction trims the copy */
+    const struct got *g =
+        has_items(e) ? request_item(c, false) : client_await(c, fetch_send(c, first, 0), 5000);
+    if (decode(g).code == 0 && has_items(e)) {
+        EXPECT(e, sluice__items_reply__unpack(NULL, g->len, g->message)->items[0]->value.len == 5);
+    } else if (decode(g).code == 0) {
+        EXPECT(e, memmem(g->payload, g->payload_len, "data", 4) != NULL);
+    }
+    return decode(g).code;
+}
+
+/* ---- test cases ---- */
+
+static void every_kind_has_a_complete_row(void **state)
+{
+    (void)state;
+    for (enum internal_type type = INTERNAL_UNKNOWN + 1; type < INTERNAL_TYPE_COUNT; type++) {
+        const struct internal_kind *k = internal_kind_get(type);
+        assert_int_equal(k->type, type);
+        assert_non_null(expectations[type].name);
+        assert_true(k->owner != 0 && k->replicas != 0 && k->key != 0 && k->permissions != 0);
+        assert_true(k->backup != 0 && k->restore != 0 && k->deletion != 0);
+        const struct internal_name name = internal_stream_name(type, "key");
+        assert_ptr_equal(internal_stream_find(name.text, NULL), k);
+        assert_string_equal(internal_stream_key(name.text), "key");
+        assert_int_equal(internal_stream_application(name.text) != NULL, k->has_items);
+        assert_null(internal_stream_validate(k->prefix));
+        assert_null(internal_stream_validate(internal_stream_name(type, "a b").text));
+    }
+    assert_non_null(internal_stream_validate("@kafka:15"));
+    const char *invalid[] = {"orders", "", "@kafka:16", "@kafka:01", ">logs:abc", ">mapping:m"};
+    for (size_t i = 0; i < ARRAY_LEN(invalid); i++) {
+        assert_null(internal_stream_validate(invalid[i]));
+    }
+}
+
+static int delete_stream(struct client *c, const char *name)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = xstrdup(name);
+    return request_code(c, FRAME_STREAM_DELETE, &m);
+}
+
+static void delete_owner(struct client *c, enum owner owner)
+{
+    static const struct {
+        Sluice__JobKind kind;
+        const char *name;
+    } jobs[OWNERS] = {[DELIVERY] = {JOB(DELIVERY), "d"},
+                      [MAPPING] = {JOB(MAPPING), "m"},
+                      [QUERY] = {JOB(QUERY), "q"},
+                      [FUNCTION] = {JOB(FUNCTION), "f"}};
+    if (jobs[owner].name != NULL) {
+        change_job(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, jobs[owner].kind, jobs[owner].name,
+                   (Sluice__JobInfo)SLUICE__JOB_INFO__INIT);
+    } else if (owner == LAYER) { /* a layer without versions is deleted after a day */
+        for (unsigned i = 0; i < c->w->first; i++) {
+            sim_host_set_clock(c->w->nodes[i].host, EMPTY_LAYER_MS, 0);
+        }
+        run_ms(c->w, 60000);
+    } else if (owner == LOGS) {
+        change_log_group(c, SLUICE__LOG_GROUP_CHANGE__CHANGE__DELETE);
+    } else {
+        CHECK(delete_stream(c, owner == SOURCE ? "orders" : "@billing") == 0);
+    }
+    run_ms(c->w, 5000);
+}
+
+STORY(owner_replicas_and_deletion)
+{
+    struct client *c = open_cluster(w);
+    FOR_EACH_KIND(e)
+    {
+        const struct map_stream *s = find_stream(w, e->name);
+        char title[STREAM_TITLE_MAX];
+        EXPECT(e, internal_stream_validate(s->name) == internal_kind_get(type_of(e)));
+        EXPECT(e, begins_with(stream_title(s->name, title), e->title));
+        EXPECT(e, s->replicas == (e->owner == SOURCE ? SOURCE_REPLICAS : DEFAULT_REPLICAS));
+        EXPECT(e, e->owner == APPLICATION || delete_stream(c, s->name) == SLUICE_E_NOT_FOUND);
+    }
+    for (enum owner owner = APPLICATION; owner < OWNERS; owner++) {
+        delete_owner(c, owner);
+        FOR_EACH_KIND(e)
+        {
+            EXPECT(e,
+                   (find_stream(w, e->name) != NULL) == (e->owner == NOBODY || e->owner > owner));
+        }
+    }
+}
+
+STORY(permissions_are_those_on_the_owner)
+{
+    struct user admin;
+    w->tune = kafka_auth_on;
+    kafka_world_open(w, 1);
+    struct client *a = sign_in_admin(w, &admin);
+    add_owners(a, kafka_sign_in(w, 0, &admin));
+    for (enum owner owner = NOBODY; owner < OWNERS; owner++) {
+        char name[16], policy[300];
+        snprintf(name, sizeof name, "user%d", owner);
+        snprintf(policy, sizeof policy,
+                 "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":"
+                 "\"%s\",\"Resource\":\"%s\"}}",
+                 policies[owner].actions, policies[owner].resources);
+        const struct user user = make_user(a, name);
+        set_policy(a, name, policy, name);
+        struct client *c = sign_in_user(w, &user);
+        FOR_EACH_KIND(e)
+        {
+            Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+            m.name = xstrdup(find_stream(w, e->name)->name);
+            int code = request_code(c, FRAME_STREAM_DESCRIBE, &m);
+            int expected = owner == e->owner ? 0 : SLUICE_E_DENIED;
+            EXPECT(e, code == (e->owner == NOBODY ? SLUICE_E_NOT_FOUND : expected));
+        }
+    }
+}
+
+STORY(a_disabled_key_locks_what_was_derived)
+{
+    struct client *c = open_cluster(w);
+    FOR_EACH_KIND(e)
+    {
+        bool same = memcmp(find_stream(w, e->name)->key, find_stream(w, "orders")->key, 16) == 0;
+        EXPECT(e, same == e->has_kms_key);
+        write_contents(w, e);
+    }
+    change_key(c, KEY(DISABLE), "alias/orders");
+    FOR_EACH_KIND(e)
+    {
+        EXPECT(e, read_contents(w, e) == (e->locked ? SLUICE_E_KEY_DISABLED : 0));
+    }
+    change_key(c, KEY(ENABLE), "alias/orders");
+    FOR_EACH_KIND(e)
+    {
+        EXPECT(e, read_contents(w, e) == 0);
+    }
+
+    /* Another source's key locks the query, although it has encrypted none of its data. */
+    change_key(c, KEY(CREATE), "alias/first");
+    encrypt_stream(c, "first", "alias/first");
+    change_key(c, KEY(DISABLE), "alias/first");
+    FOR_EACH_KIND(e)
+    {
+        EXPECT(e, read_contents(w, e) == (e->owner == QUERY ? SLUICE_E_KEY_DISABLED : 0));
+    }
+}
+
+static bool backup_file_has(struct client *c, const struct expectation *e)
+{
+    uint8_t public_key[CRYPT_PUBLIC];
+    crypt_box_public(passphrase_key, public_key);
+    Sluice__Backup m = SLUICE__BACKUP__INIT;
+    m.to = (ProtobufCBinaryData){sizeof public_key, public_key};
+    const struct got *g = client_await(c, client_send(c, FRAME_BACKUP, &m, NULL, 0), 15000);
+    CHECK(decode(g).code == 0);
+    const Sluice__BackupReply *r = sluice__backup_reply__unpack(NULL, g->len, g->message);
+    bool found = false;
+    for (size_t i = 0; i < r->n_items; i++) {
+        const Sluice__BackupItem *item =
+            sluice__backup_item__unpack(NULL, r->items[i].len, r->items[i].data);
+        found |= item->stream != NULL && begins_with(item->stream->stream->name, e->name);
+    }
+    return found;
+}
+
+STORY(backup_and_restore)
+{
+    struct client *c = open_cluster(w);
+    set_passphrase(w, passphrase_key);
+    FOR_EACH_KIND(e)
+    {
+        EXPECT(e, backup_file_has(c, e) == e->in_backup_file);
+        write_contents(w, e);
+    }
+    await_recovery_point(w);
+    lose_cluster(w);
+    CHECK(decode(request_restore(w, false)).code == 0);
+    run_ms(w, 1000);
+    for (unsigned i = 0; describe_store(w)->backup->restoring_shards > 0; i++) {
+        CHECK(i < 200);
+        run_ms(w, 500);
+    }
+    FOR_EACH_KIND(e)
+    {
+        const struct map_stream *s = find_stream(w, e->name);
+        EXPECT(e, s != NULL && s->shards[0].closed == (type_of(e) == INTERNAL_DIRECT_PUTS));
+        EXPECT(e, read_contents(w, e) == 0);
+    }
+}
+
+static void before_sealed_tables(struct settings *s, unsigned node)
+{
+    (void)node;
+    s->test_features = FEATURE_LEVEL_SEALED_TABLES - 1;
+}
+
+static bool table_is_stored_plain(struct world *w)
+{
+    const struct access_object *o =
+        access_state_find(w->nodes[0].node->map->jobs, ACCESS_JOB, ACCOUNT, "query:q");
+    return memmem(o->body, o->n, TABLE, strlen(TABLE)) != NULL;
+}
+
+static void check_described_table(struct client *c)
+{
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    m.kind = JOB(QUERY);
+    m.name = TEXT("q");
+    const struct got *g = client_await(c, client_send(c, FRAME_JOB_LIST, &m, NULL, 0), 15000);
+    CHECK(decode(g).code == 0);
+    const Sluice__JobListReply *r = sluice__job_list_reply__unpack(NULL, g->len, g->message);
+    const ProtobufCBinaryData data = r->jobs[0]->query->tables[0]->data;
+    CHECK(data.len == strlen(TABLE) && memcmp(data.data, TABLE, data.len) == 0);
+}
+
+STORY(a_query_is_encrypted_once_all_nodes_are_upgraded)
+{
+    const struct expectation *rows = &expectations[INTERNAL_QUERY_ROWS];
+    w->tune = before_sealed_tables;
+    world_open(w, 3);
+    struct client *c = dial(w, 0);
+    change_key(c, KEY(CREATE), "alias/orders");
+    add_stream(c, "first", false);
+    add_stream(c, "orders", false);
+    encrypt_stream(c, "orders", "alias/orders");
+    add_query(c);
+    write_contents(w, rows);
+    w->tune = NULL;
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK(table_is_stored_plain(w) && find_stream(w, rows->name)->key_name == NULL);
+        check_described_table(dial(w, i));
+        node_down(w, i, SIM_CRASH_KILL);
+        node_up(w, i);
+        run_ms(w, 10000);
+    }
+    CHECK(!table_is_stored_plain(w));
+    CHECK(strcmp(find_stream(w, rows->name)->key_name, "alias/orders") == 0);
+    c = dial(w, 0);
+    check_described_table(c);
+    CHECK(read_contents(w, rows) == 0);
+    change_key(c, KEY(DISABLE), "alias/orders");
+    CHECK(read_contents(w, rows) == SLUICE_E_KEY_DISABLED);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_kind_has_a_complete_row),
+        cmocka_unit_test(owner_replicas_and_deletion),
+        cmocka_unit_test(permissions_are_those_on_the_owner),
+        cmocka_unit_test(a_disabled_key_locks_what_was_derived),
+        cmocka_unit_test(backup_and_restore),
+        cmocka_unit_test(a_query_is_encrypted_once_all_nodes_are_upgraded),
+    };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
