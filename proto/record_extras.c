@@ -39,6 +39,7 @@ const char *extras_check(const struct batch_extras *x, const void *key, size_t k
 struct batch_extras extras_copy_bytes(const struct batch_extras *x, uint8_t *out)
 {
     if (x->key_len > 0) {
+        // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a key with a length has bytes
         memcpy(out, x->key, x->key_len);
     }
     if (x->headers_len > 0) {

@@ -93,8 +93,9 @@ static const char *find_member(const char *p, const struct json_file_path *path,
     }
     struct json_entries e = json_entries_begin(p, p + strlen(p));
     for (size_t i = 0; json_entries_next(&e); i++) {
-        if (e.is_object ? e.name.n == strlen(path->key) && !memcmp(e.name.p, path->key, e.name.n)
-                        : i == path->index) {
+        if (path->key != NULL
+                ? e.name.n == strlen(path->key) && !memcmp(e.name.p, path->key, e.name.n)
+                : i == path->index) {
             found = e.is_object ? e.name.p - 1 : e.p;
             *value = e.p;
         }

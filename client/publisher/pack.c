@@ -114,7 +114,7 @@ void pack_refuse_all(struct sluice_publisher_stream *s, int code, const char *me
 {
     while (!LIST_EMPTY(&s->packs)) {
         struct pack *pack = LIST_FIRST(&s->packs);
-        pack_finish(pack);
+        pack_finish(pack); // NOLINT(clang-analyzer-unix.Malloc): it unlinks the pack before a free
         pack_refuse(pack, code, message);
     }
 }

@@ -43,6 +43,7 @@ static const char *copy_number(const char *p, const char *end, struct strbuf *ou
     }
     const char *number = out->data + start;
     char *rest;
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a number has at least one byte
     double real = strtod(number, &rest);
     if (*rest == '\0' && isinf(real)) {
         strbuf_truncate(out, start);

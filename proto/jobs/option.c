@@ -148,6 +148,7 @@ bool job_option_format(const struct job_option *o, const ProtobufCMessage *root,
     size_t n = 0;
     for (; type->joined && job_field_get_item(f, n) != NULL; n++) {
         strbuf_puts(out, n > 0 ? "," : "");
+        // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): each joined type has format_item
         type->format_item(job_field_get_item(f, n), out);
     }
     return n > 0;

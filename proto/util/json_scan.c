@@ -263,7 +263,7 @@ static bool name_is_valid(const struct json_check *check, const struct json_entr
     }
     struct out_buffer name = {0};
     bool ok = json_decode_string(e->name, &name) &&
-              !(check->for_jansson && memchr(name.data, '\0', name.len) != NULL);
+              !(check->for_jansson && name.data != NULL && memchr(name.data, '\0', name.len));
     out_free(&name);
     return ok;
 }

@@ -175,8 +175,11 @@ __attribute__((always_inline)) static inline bool json_entries_next(struct json_
         p = json_skip_space(after, end);
         p = p < end && *p == ':' ? json_skip_space(p + 1, end) : end;
     }
-    e->p = p < end ? p : NULL;
-    return p < end;
+    if (p >= end) {
+        return false;
+    }
+    e->p = p;
+    return true;
 }
 
 /* Decodes a member's name into `buffer`, which loses its contents. Returns `name` itself if it is

@@ -79,7 +79,8 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->subject.job_kind = kind;
     a->subject.job = m->job != NULL ? m->job->name : "";
     a->tags = (struct action_tags){.drop = m->untag, .n_drop = m->n_untag};
-    if (d == NULL || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__MOVE_CODE ||
+    if (m->job == NULL || d == NULL ||
+        (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__MOVE_CODE ||
         d->permissions[m->change].action == NULL) {
         all[n++] = &run_jobs; /* a malformed request fails later, but must not skip authorization */
         return n;

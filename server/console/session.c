@@ -69,6 +69,7 @@ static void evict_session(struct console *c)
 void sessions_close(struct console *c)
 {
     while (!LIST_EMPTY(&c->sessions)) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): end_session() unlinks what it frees
         end_session(c, LIST_FIRST(&c->sessions));
     }
 }

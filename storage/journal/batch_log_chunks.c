@@ -126,6 +126,7 @@ static void resize_locators(struct batch_log *b, struct batch_chunk *c, uint32_t
  * later than those that follow, so that the log stays sorted by time. */
 static void limit_times_before(struct batch_log *b, size_t i, uint64_t time_ms)
 {
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the log has at least i chunks
     while (i > 0 && b->chunks[i - 1].last_ms > time_ms) {
         struct batch_chunk *c = &b->chunks[--i];
         c->last_ms = time_ms;

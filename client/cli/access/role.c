@@ -85,7 +85,8 @@ static int parse_role_options(struct cli *c, Sluice__IamRequest *m)
     const char *kind = cli_value(c, "for"), *file = cli_value(c, "trust");
     uint64_t seconds;
     if (kind != NULL && file != NULL) {
-        return cli_usage(c, "specify either --for or --trust");
+        cli_usage(c, "specify either --for or --trust");
+        return CLI_USAGE;
     }
     if (!cli_duration_in(c, "max-session", 1000, 0, IAM_SESSION_DEFAULT_S, SESSION_MAX_S,
                          &seconds)) {

@@ -241,6 +241,7 @@ static int restore_item(struct restore_context *r, Sluice__BackupItem *item, cha
     }
     m.item = item;
     m.root = (ProtobufCBinaryData){sizeof r->boxed, r->boxed};
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a backup without its own key is refused
     m.own = item->key == NULL ? r->own->key->state : m.own;
     m.finish = true;
     return send_request(r, FRAME_RESTORE, &m.base, err);

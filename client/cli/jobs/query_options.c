@@ -156,6 +156,7 @@ static bool parse_tables(struct cli *c, Sluice__Query *q, bool *planned)
     for (unsigned at = 0; ok && (text = cli_each_value(c, "table", &at)) != NULL;) {
         ok = parse_table(c, job_field_find(&q->base, "tables"), text);
         if (ok) {
+            sluice_assert(q->tables != NULL);
             table_keep_options(q->tables[q->n_tables - 1], &before);
         }
     }

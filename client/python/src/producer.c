@@ -365,6 +365,7 @@ static PyObject *producer_admit(PyObject *self, PyObject *capsule)
         return NULL;
     }
     for (struct py_put *put; p->publisher != NULL && (put = TAILQ_FIRST(&p->waiting)) != NULL;) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): finish_waiting() unlinks what it frees
         int code = publish(put);
         if (code == SLUICE_E_BUSY) {
             return PyLong_FromUnsignedLongLong(put->ticket);

@@ -249,6 +249,7 @@ static bool prepare_query(struct engine *e, struct engine_statement *s, char err
     size_t n = s->query.n - s->first;
     s->names = xcalloc(n + s->n_added + 1, sizeof *s->names);
     for (size_t i = 0; i < n + s->n_added; i++) {
+        // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): `added` has n_added names
         encode_name(&s->names[i], i < n ? s->query.names[s->first + i] : added[i - n]);
     }
     return true;

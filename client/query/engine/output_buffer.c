@@ -60,6 +60,7 @@ static void cancel_equal_rows(struct change_table *t, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         struct output *x = &t->v[i];
+        // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): t->v has n changes
         if (x->change == OUTPUT_APPEND) {
             continue;
         }

@@ -172,6 +172,7 @@ static struct kda_node *move_to_column(struct cut *c, struct kda_node *n)
         const char *name = n->kind == KDA_COLUMN ? n->text : c->name;
         kda_add(c->k, &c->moved, kda_format(c->k, "%.100s #%zu", name, i + 1), n);
     }
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): kda_add() adds it or sets `failed`
     struct kda_node *column = kda_constant(c->k, n->type, c->k->failed ? "" : c->moved.v[i].name);
     struct kda_column time = {.step_us = 0};
     kda_describe_time(n, &time);

@@ -45,6 +45,7 @@ static bool replace_functions(struct lowering *l, struct lowered_select *s, json
 {
     struct sql_list all = {0};
     for (size_t i = 0; i < json_array_size(functions); i++) {
+        sluice_assert(sql->v != NULL);
         if (!lower_replace(l, json_array_get(functions, i), sql->v[i])) {
             return false;
         }

@@ -302,6 +302,7 @@ int partition_run(void)
     if (!compiled) {
         find_invalid_query(jq, queries, n, message, compile_err);
     }
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the queries last as long as the process
     for (char *text; (text = read_string(&len)) != NULL; free(text)) {
         for (size_t i = 0; !compiled && i < n; i++) {
             write_error(2, compile_err);

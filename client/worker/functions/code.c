@@ -85,6 +85,7 @@ static void evict_code(struct code_cache *c, struct code *code)
 void code_cache_close(struct code_cache *c)
 {
     while (!TAILQ_EMPTY(&c->all)) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): evict_code() unlinks the code that it frees
         evict_code(c, TAILQ_FIRST(&c->all));
     }
     close(c->lock_fd);

@@ -171,6 +171,7 @@ static size_t parse_field_name(struct pattern_parser *p)
 {
     struct filter_pattern *f = p->pattern;
     const char *name = add_node(p, PATTERN_MEMBER)->text = parse_word(p, DELIMITERS);
+    sluice_assert(name != NULL);
     size_t i = f->n_fields - 1;
     f->fields[i] = f->fields[i][0] == '\0' ? name : f->fields[i];
     while (f->fields[i] == NULL || strcmp(f->fields[i], name) != 0) {

@@ -170,6 +170,7 @@ static bool add_item_at(struct backup_page *p, const struct cluster_map *map, ui
         /* The object store's configuration is omitted. */
         unsigned n = k == 0 && states[k] != NULL ? states[k]->n : access_state_jobs_end(states[k]);
         if (i < n) {
+            // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): n is 0 without a state
             add_object(p, &states[k]->objects[i]);
             return true;
         }

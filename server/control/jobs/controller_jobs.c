@@ -651,7 +651,7 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
         call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_AWS_RESOURCES);
     }
     *err = call->reason;
-    if (!job_change_ok(m, call->reason)) {
+    if (!job_change_ok(m, call->reason) || job == NULL) {
         return SLUICE_E_INVALID;
     } else if (!stream_name_ok(job->name) || strlen(job->name) > JOB_NAME_MAX) {
         *err = "a job name must have 1 to 64 characters from a-z A-Z 0-9 _ . -";

@@ -127,6 +127,7 @@ static void thin_index(struct copy_partition *p)
     p->n_index /= 2;
     p->thinnings++;
     for (size_t i = 0; i < p->n_index; i++) {
+        // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the index has n_index entries
         p->index[i] = p->index[2 * i];
         p->index[i].highest_ms = p->index[2 * i + 1].highest_ms;
     }

@@ -308,6 +308,7 @@ static bool finish_chunks(struct kafka_group_chunks *chunks)
 static bool load_chunk(struct kafka_group_chunks *chunks, struct kafka_group *g, struct cursor *key,
                        const struct item *item)
 {
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): kafka_group_open() never fails
     if ((g != chunks->group && !finish_chunks(chunks)) || g->stored_chunks > 0) {
         return false;
     }

@@ -76,6 +76,7 @@ static const char *read_string(struct kafka_decoder *d, bool nullable)
     if (s.len == 0) {
         return s.data != NULL ? "" : NULL;
     }
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): read_length() has checked the size
     if (memchr(s.data, 0, s.len) != NULL || !utf8_valid((const char *)s.data, s.len)) {
         d->in.bad = true;
         return NULL;

@@ -50,6 +50,7 @@ const char *salvage_parse_options(struct salvage_options *o, int *argc, char **a
         }
     }
     *argc = wanted ? n : *argc;
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): &o->url, a first member, is not NULL
     return wanted && o->passphrase_file == NULL ? "--salvage needs --passphrase-file" : NULL;
 }
 

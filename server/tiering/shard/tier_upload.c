@@ -471,6 +471,7 @@ bool tier_upload_entry(struct shard *s, struct shard_entry *e)
         u = TAILQ_FIRST(&s->tier->extents);
         e->kind = SHARD_ENTRY_STORED;
     }
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): end_upload() unlinks the upload that it frees
     if (u == NULL || u->step < UPLOADED) {
         return false;
     }
