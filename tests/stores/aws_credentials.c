@@ -160,6 +160,7 @@ static void test_instance_role(void **state)
     expect_result("AWS_EC2_METADATA_DISABLED=True", "AWS_EC2_METADATA_DISABLED is true");
     expect_result(METADATA "v1", "HTTP status 403");
     expect_result(METADATA "no-role", "has no role");
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the script sets the variable
     setenv("http_proxy", getenv("STORE_S3"), 1);
     expect_result(METADATA "direct/", "ASIA-direct-1");
     unsetenv("http_proxy");

@@ -172,6 +172,7 @@ static void test_tls(void **state)
 {
     (void)state;
     char by_name[128];
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the script sets the variable
     snprintf(by_name, sizeof by_name, "https://localhost%s", strrchr(getenv("STORE_HTTPS"), ':'));
     const struct {
         const char *address, *ca;

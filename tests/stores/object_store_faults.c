@@ -122,6 +122,7 @@ static void test_s3_virtual_host_and_foreign_objects(void **state)
     (void)state;
     char address[100], long_name[OBJECT_NAME_MAX + 1] = "";
     snprintf(address, sizeof address, "http://{bucket}.localhost%s",
+             // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the script sets it
              strrchr(getenv("STORE_S3"), ':'));
     memset(long_name, 'a', OBJECT_NAME_MAX);
     const struct remote_options options = {

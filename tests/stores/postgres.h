@@ -13,6 +13,7 @@ static inline const char *run_sql(const char *sql)
     static char value[4096];
     if (connection == NULL) {
         char settings[256];
+        // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the script sets the variable
         const char *port = strchr(getenv("STORE_POSTGRES"), ':') + 1;
         snprintf(settings, sizeof settings,
                  "host=127.0.0.1 port=%.*s user=postgres dbname=postgres", (int)strcspn(port, "/"),

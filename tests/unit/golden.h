@@ -14,6 +14,7 @@ static inline size_t golden_read(const char *name, uint8_t *bytes, size_t size)
     snprintf(path, sizeof path, "%s/%s.hex", SLUICE_GOLDEN_DIR, name);
     FILE *f = fopen(path, "r");
     assert_non_null(f);
+    memset(bytes, 0, size);
     size_t n = 0;
     while (fgets(line, sizeof line, f) != NULL) {
         unsigned v;

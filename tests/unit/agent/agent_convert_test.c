@@ -251,7 +251,7 @@ static void assert_records(const struct record_splitter *c, const char *p, size_
         struct record_span cut = split_record(c, exact, n, ended);
         assert_true(cut.raw_len <= n && cut.text <= cut.raw_len);
         if (cut.raw_len == 0) {
-            len += (size_t)snprintf(out + len, sizeof out - len, "...");
+            snprintf(out + len, sizeof out - len, "...");
             free(exact);
             break;
         }

@@ -196,6 +196,7 @@ static inline void program_done(struct worker *w, int code)
 {
     struct sluice_consumer_shard *s = w->pending_shard;
     w->pending_shard = NULL;
+    assert_non_null(s);
     w->busy[s->shard] = false;
     sluice_consumer_done(s, code);
 }

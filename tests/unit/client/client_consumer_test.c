@@ -180,7 +180,7 @@ static void test_the_program_saves(void **state)
     await(g, all_ended);
     assert_int_equal(g->app.leases[0].offset, 34); /* no automatic checkpoint at shutdown */
     worker_close(w);
-    w = start_worker(g, 1, (struct sluice_consumer_options){0});
+    start_worker(g, 1, (struct sluice_consumer_options){0});
     await(g, all_seen_from_34);
     scene_close(g);
 }
@@ -339,9 +339,9 @@ static void test_aggregates_are_taken_apart_and_saved_in_the_middle(void **state
     worker_close(w);
     received[0] = '\0';
     /* a worker with keep_aggregates receives the whole partly processed aggregate */
-    w = start_worker(g, 2,
-                     (struct sluice_consumer_options){.checkpoints = SLUICE_CONSUMER_MANUAL,
-                                                      .keep_aggregates = true});
+    start_worker(g, 2,
+                 (struct sluice_consumer_options){.checkpoints = SLUICE_CONSUMER_MANUAL,
+                                                  .keep_aggregates = true});
     await(g, has_last);
     assert_non_null(strstr(received, " 1 0/1, last 2 0/1, "));
     scene_close(g);

@@ -209,13 +209,12 @@ static void test_other_streams(void **state)
     char *orders_only[] = {(char[]){"orders"}}, *payments_only[] = {(char[]){"payments"}},
          *wrong[] = {(char[]){"payments"}, (char[]){"none"}};
     const char *err = "";
-    const struct application_lease *l = leases_find(t, stream_id, 0);
     assert_int_equal(leases_change_streams(t, wrong, 2, &err), SLUICE_E_INVALID);
     assert_non_null(strstr(err, "does not exist"));
     assert_true(t->n_streams == 1 && !t->changed && leases_find(t, payments, 0) == NULL);
     assert_int_equal(leases_change_streams(t, payments_only, 1, &err), 0);
     assert_true(t->changed && leases_find(t, payments, 0)->in_map != NULL);
-    l = leases_find(t, stream_id, 0);
+    const struct application_lease *l = leases_find(t, stream_id, 0);
     assert_true(l->in_map == NULL && l->revoking && l->offset == 300);
     assert_int_equal(save_checkpoint(t, 301, NULL, 0), 0); /* the holder's final checkpoint */
 

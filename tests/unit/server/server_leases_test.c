@@ -82,6 +82,7 @@ static const uint8_t stream_id[16] = {7, 7};
 
 static uint64_t random_below(struct leases_world *w, uint64_t n)
 {
+    assert_true(n > 0);
     w->random = w->random * 6364136223846793005u + 1442695040888963407u;
     return (w->random >> 33) % n;
 }

@@ -60,7 +60,7 @@ static void rows_come_back(void **state)
         uint64_t seed = random_state;
         struct usage_series s = {0};
         struct usage_row rows[ROWS] = {0};
-        uint64_t first = random_below(5), end = first, begin = first;
+        uint64_t begin = random_below(5), end = begin;
         while (end < ROWS - 12) {
             struct usage_row row = random_row();
             uint64_t gap = s.rows > 0 ? random_below(3) : 0, times = 1 + random_below(8);
@@ -74,7 +74,7 @@ static void rows_come_back(void **state)
                 usage_series_drop(&s, to);
                 begin = to >= end ? end : max_u64(begin, to);
                 if (s.rows == 0) {
-                    first = begin = end;
+                    begin = end;
                 }
             }
             expect_rows(&s, rows, begin, end);

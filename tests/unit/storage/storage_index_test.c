@@ -237,7 +237,7 @@ static void damage_footer(struct rig *r, uint64_t segment)
     struct jf_block_header blocks[32];
     uint32_t pos[32];
     size_t n = segment_blocks(r->w, segment, blocks, pos, ARRAY_LEN(blocks));
-    CHECK(blocks[n - 1].kind == JF_BLOCK_FOOTER);
+    CHECK(n > 0 && blocks[n - 1].kind == JF_BLOCK_FOOTER);
     segment_zero(r->w, segment, pos[n - 1], blocks[n - 1].length);
 }
 

@@ -644,10 +644,11 @@ static void storm(struct world *w)
 static void a_storm_never_makes_two_holders(void **state)
 {
     (void)state;
-    uint64_t seeds = getenv("SEEDS") != NULL ? strtoull(getenv("SEEDS"), NULL, 10) : 6;
+    const char *count = getenv("SEEDS"), *only = getenv("SEED");
+    uint64_t seeds = count != NULL ? strtoull(count, NULL, 10) : 6;
     /* VERBOSE=1 shows the nodes' logs */
-    uint64_t first = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
-    for (uint64_t seed = first; seed <= (getenv("SEED") != NULL ? first : seeds); seed++) {
+    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
+    for (uint64_t seed = first; seed <= (only != NULL ? first : seeds); seed++) {
         if (!story_holds(storm, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
         }

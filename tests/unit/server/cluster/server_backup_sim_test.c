@@ -258,7 +258,7 @@ static Sluice__ItemsReply *access_item(struct world *w, const char *value)
     m.fresh = true;
     for (unsigned i = 0; i < 60; i++, run_ms(w, 200)) {
         const struct got *g = w->nodes[i % 3].node != NULL ? ask(w, i % 3, FRAME_ITEMS, &m) : NULL;
-        if (decode(g).code == 0) {
+        if (g != NULL && decode(g).code == 0) {
             return sluice__items_reply__unpack(NULL, g->len, g->message);
         }
     }

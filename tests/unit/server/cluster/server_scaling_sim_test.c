@@ -171,6 +171,7 @@ static void write_for(struct world *w, struct scaling_load *load, uint64_t ms)
         }
         run_ms(w, ROUND_MS);
         for (unsigned i = 0; i < w->first; i++) {
+            // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): w->first does not change
             count_replies(clients[i], load);
         }
     }

@@ -90,7 +90,8 @@ static unsigned check_partition(struct world *w, int32_t partition,
         const struct partition_write *x = &writes[id];
         if (x->partition == partition && kafka_await(x->client, x->correlation, 0) != NULL) {
             int64_t offset = outcome(x->client, x->correlation)->base_offset;
-            CHECK(offset == -1 || (offset < log.n && log.records[offset].timestamp_ms == id));
+            CHECK(offset == -1 ||
+                  (offset >= 0 && offset < log.n && log.records[offset].timestamp_ms == id));
             acknowledged += offset != -1;
         }
     }

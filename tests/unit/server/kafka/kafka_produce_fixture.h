@@ -76,7 +76,7 @@ static inline struct kafka_bytes encode_batch(struct test_batch b)
     uint8_t *p = xcalloc(1, BATCH_HEADER + capacity);
     if (b.zstd) {
         len = ZSTD_compress(p + BATCH_HEADER, capacity, b.records.data, len, 1);
-    } else {
+    } else if (b.records.data != NULL) {
         memcpy(p + BATCH_HEADER, b.records.data, len);
     }
     len += BATCH_HEADER;
