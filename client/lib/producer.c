@@ -8,6 +8,7 @@
 
 #include "client/lib/partitions.h"
 #include "client/lib/producer_impl.h"
+#include "proto/util/lower_bound.h"
 
 enum {
     BATCH_BYTES_DEFAULT = 64 << 10, BATCH_BYTES_WAITING_MAX = 1 << 20, FLIGHT_BYTES_DEFAULT = 4 << 20, BUFFERED_DEFAULT = 32 << 20,
@@ -249,15 +250,11 @@ struct queue *producer_route(const struct sluice_producer *p, const struct hash1
 {
     /* The last queue whose first hash key is not above the record's. */
     uint64_t high = hash_high(hash);
-    uint32_t low = 0, n = p->n_queues;
-    while (n > 1) {
-        uint32_t half = n / 2;
-        bool above = p->first_high[low + half] > high ||
-                     (p->first_high[low + half] == high && hash_compare(&p->first[low + half], hash) > 0);
-        low += above ? 0 : half;
-        n = above ? half : n - half;
+    size_t after = LOWER_BOUND(i, p->n_queues, p->first_high[i] <= high);
+    if (after > 0 && p->first_high[after - 1] == high) { /* rare: the lower halves decide */
+        after = LOWER_BOUND(i, after, hash_compare(&p->first[i], hash) <= 0);
     }
-    return p->queues[low];
+    return p->queues[after > 0 ? after - 1 : 0];
 }
 
 void producer_routes_build(struct sluice_producer *p)

@@ -148,14 +148,8 @@ static void trace_ancestors(struct writer_part *p)
 struct writer_part *parts_route(struct transform_writer *w, const struct hash128 *hash)
 {
     /* find the last route whose first hash key is at most `hash` */
-    uint32_t low = 0, n = w->n_routes;
-    while (n > 1) {
-        uint32_t half = n / 2;
-        bool above = hash_compare(&w->routes[low + half].first, hash) > 0;
-        low += above ? 0 : half;
-        n = above ? half : n - half;
-    }
-    struct writer_route *r = &w->routes[low];
+    size_t after = LOWER_BOUND(i, w->n_routes, hash_compare(&w->routes[i].first, hash) <= 0);
+    struct writer_route *r = &w->routes[after > 0 ? after - 1 : 0];
     if (r->part == NULL) {
         r->part = get_part(w, stream_shard(w->stream, r->shard));
     }
