@@ -7,23 +7,7 @@
 #include "client/cli/jobs/job.h"
 #include "client/cli/jobs/job_options.h"
 
-#define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__DELIVERY
-
-/* ---- output ---- */
-
-static void print_state(const struct cli_job_state *s)
-{
-    char time[32];
-    if (s->status.started) {
-        cli_job_print_counts(s, "written");
-    }
-    if (s->status.written_ms != 0) {
-        cli_time_text(s->status.written_ms, time);
-        printf("last write  %s\n", time);
-    }
-    cli_job_print_lag(s);
-}
 
 /* ---- list and describe ---- */
 
@@ -47,27 +31,24 @@ const struct cli_command cli_delivery_list = {
     "delivery",       "list",  "", 0, 0, "List the deliveries with their destinations and states.",
     {{.name = NULL}}, run_list};
 
+static void print_description(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    char time[32];
+    cli_job_print_settings(job);
+    if (s->status.started) {
+        cli_job_print_counts(s, "written");
+    }
+    if (s->status.written_ms != 0) {
+        cli_time_text(s->status.written_ms, time);
+        printf("last write  %s\n", time);
+    }
+    cli_job_print_lag(s);
+    cli_job_print_origin(job);
+}
+
 static int run_describe(struct cli *c)
 {
-    Sluice__JobListReply *reply;
-    struct cli_job_state s;
-    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
-    if (status != CLI_DONE) {
-        return status;
-    }
-    const Sluice__JobInfo *job = reply->jobs[0];
-    cli_job_state(c, reply, &s);
-    if (c->json) {
-        cli_print_json(cli_job_json(job, &s));
-    } else {
-        printf("name        %s\n", job->name);
-        cli_job_print_state(&s);
-        cli_job_print_settings(job);
-        print_state(&s);
-        cli_job_print_origin(job);
-    }
-    cli_free(reply);
-    return status;
+    return cli_job_describe(c, cli_job_json, print_description);
 }
 
 const struct cli_command cli_delivery_describe = {
@@ -78,26 +59,13 @@ const struct cli_command cli_delivery_describe = {
 
 static int run_create(struct cli *c)
 {
-    int status = cli_job_create(c, KIND);
+    int status = cli_job_create(c);
     if (status == CLI_DONE) {
         cli_delivery_warn_if_test_fails(c);
     }
     return status;
 }
 
-static int run_update(struct cli *c)
-{
-    return cli_job_update(c, KIND);
-}
-
-static int run_pause(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
-}
-static int run_resume(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
-}
 /* Fetches the state of a delivery with direct puts. Returns false for other deliveries, and if the
  * caller may only delete it. */
 static bool fetch_direct_state(struct cli *c, struct cli_job_state *state)
@@ -136,17 +104,7 @@ static int run_delete(struct cli *c)
                       : "sluice: writing the remaining %llu records first\n",
                 n);
     }
-    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
-}
-
-static int run_skip(struct cli *c)
-{
-    return cli_job_skip(c, KIND);
-}
-
-static int run_logs(struct cli *c)
-{
-    return cli_job_logs(c, KIND);
+    return cli_job_delete(c);
 }
 
 struct cli_command cli_delivery_create = {"delivery",
@@ -165,7 +123,7 @@ struct cli_command cli_delivery_update = {
     1,
     "Update a delivery. Omitted options keep their values. The delivery runs with the permissions "
     "of its role, or else of the user who last updated it.",
-    .run = run_update};
+    .run = cli_job_update};
 const struct cli_command cli_delivery_pause = {
     "delivery",
     "pause",
@@ -174,10 +132,15 @@ const struct cli_command cli_delivery_pause = {
     1,
     "Pause a delivery. Records remain in the stream until their retention period ends.",
     {{.name = NULL}},
-    run_pause};
-const struct cli_command cli_delivery_resume = {
-    "delivery",       "resume",  "NAME", 1, 1, "Resume a paused delivery from where it stopped.",
-    {{.name = NULL}}, run_resume};
+    cli_job_pause};
+const struct cli_command cli_delivery_resume = {"delivery",
+                                                "resume",
+                                                "NAME",
+                                                1,
+                                                1,
+                                                "Resume a paused delivery from where it stopped.",
+                                                {{.name = NULL}},
+                                                cli_job_resume};
 const struct cli_command cli_delivery_delete = {
     "delivery",
     "delete",
@@ -196,7 +159,7 @@ const struct cli_command cli_delivery_logs = {
     1,
     "Show a delivery's log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
-    run_logs};
+    cli_job_logs};
 const struct cli_command cli_delivery_skip = {
     "delivery",
     "skip",
@@ -206,4 +169,4 @@ const struct cli_command cli_delivery_skip = {
     "Skip one record without writing it. By default, the command skips the rejected record that "
     "is blocking the delivery. The record is counted and logged, and remains in the stream.",
     {{"force", NULL, "allow skipping a direct put, which discards it permanently"}},
-    run_skip};
+    cli_job_skip};

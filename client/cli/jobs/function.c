@@ -61,37 +61,31 @@ static void print_settings(const Sluice__JobInfo *job)
     }
 }
 
+static json_t *description_to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    json_t *out = function_to_json(job, s);
+    const Sluice__Function *f = job->function;
+    json_object_set_new(out, "environment",
+                        f != NULL ? cli_tags_json(f->environment, f->n_environment)
+                                  : json_object());
+    return out;
+}
+
+static void print_description(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    if (job->function != NULL) {
+        print_settings(job);
+    }
+    if (s->sum.records_in > 0) {
+        printf("calls       %llu (%llu failed)\n", (unsigned long long)s->sum.records_in,
+               (unsigned long long)s->sum.records_failed);
+    }
+    cli_job_print_origin(job);
+}
+
 static int run_describe(struct cli *c)
 {
-    Sluice__JobListReply *reply;
-    struct cli_job_state s;
-    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
-    if (status != CLI_DONE) {
-        return status;
-    }
-    const Sluice__JobInfo *job = reply->jobs[0];
-    cli_job_state(c, reply, &s);
-    if (c->json) {
-        json_t *out = function_to_json(job, &s);
-        const Sluice__Function *f = job->function;
-        json_object_set_new(out, "environment",
-                            f != NULL ? cli_tags_json(f->environment, f->n_environment)
-                                      : json_object());
-        cli_print_json(out);
-    } else {
-        printf("name        %s\n", job->name);
-        cli_job_print_state(&s);
-        if (job->function != NULL) {
-            print_settings(job);
-        }
-        if (s.sum.records_in > 0) {
-            printf("calls       %llu (%llu failed)\n", (unsigned long long)s.sum.records_in,
-                   (unsigned long long)s.sum.records_failed);
-        }
-        cli_job_print_origin(job);
-    }
-    cli_free(reply);
-    return status;
+    return cli_job_describe(c, description_to_json, print_description);
 }
 
 /* ---- create, update and delete ---- */
@@ -253,23 +247,6 @@ static int run_update(struct cli *c)
     return status;
 }
 
-static int run_pause(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
-}
-static int run_resume(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
-}
-static int run_delete(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
-}
-static int run_logs(struct cli *c)
-{
-    return cli_job_logs(c, KIND);
-}
-
 struct cli_command cli_function_create = {
     "function",
     "create",
@@ -300,9 +277,10 @@ const struct cli_command cli_function_pause = {
     1,
     "Pause a function. While paused, the function accepts no invocations, and its mappings wait.",
     {{.name = NULL}},
-    run_pause};
+    cli_job_pause};
 const struct cli_command cli_function_resume = {
-    "function", "resume", "NAME", 1, 1, "Resume a paused function.", {{.name = NULL}}, run_resume};
+    "function",       "resume",      "NAME", 1, 1, "Resume a paused function.",
+    {{.name = NULL}}, cli_job_resume};
 const struct cli_command cli_function_delete = {
     "function",
     "delete",
@@ -311,7 +289,7 @@ const struct cli_command cli_function_delete = {
     1,
     "Delete a function with its code and logs.",
     {{"force", NULL, "delete the function even if mappings or deliveries use it"}},
-    run_delete};
+    cli_job_delete};
 const struct cli_command cli_function_logs = {
     "function",
     "logs",
@@ -320,4 +298,4 @@ const struct cli_command cli_function_logs = {
     1,
     "Show a function's output and log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
-    run_logs};
+    cli_job_logs};

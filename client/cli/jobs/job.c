@@ -9,6 +9,16 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
+Sluice__JobKind cli_job_kind(const struct cli *c)
+{
+    int kind = 1;
+    while (strcmp(job_noun(kind), c->command->noun) != 0) {
+        kind++;
+        sluice_assert(kind <= JOB_KIND_COUNT);
+    }
+    return (Sluice__JobKind)kind;
+}
+
 /* ---- listing ---- */
 
 int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
@@ -102,6 +112,28 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
     return status;
 }
 
+int cli_job_describe(struct cli *c,
+                     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s),
+                     void (*print)(const Sluice__JobInfo *job, const struct cli_job_state *s))
+{
+    Sluice__JobListReply *reply;
+    struct cli_job_state s;
+    int status = cli_job_fetch(c, cli_job_kind(c), c->words[0], "", &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    cli_job_state(c, reply, &s);
+    if (c->json) {
+        cli_print_json(json(reply->jobs[0], &s));
+    } else {
+        printf("name        %s\n", reply->jobs[0]->name);
+        cli_job_print_state(&s);
+        print(reply->jobs[0], &s);
+    }
+    cli_free(reply);
+    return CLI_DONE;
+}
+
 /* ---- changing ---- */
 
 /* Waits up to 30 s for a deleted job to disappear. Its workers must release it first, and until
@@ -167,13 +199,27 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
     return CLI_DONE;
 }
 
-int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
-                         const char *done)
+static int change_state(struct cli *c, Sluice__JobChange__Change what, const char *done)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     m.change = what;
     m.force = cli_has(c, "force") && cli_flag(c, "force");
-    job.kind = kind;
+    job.kind = cli_job_kind(c);
     return cli_job_change(c, &m, &job, done);
+}
+
+int cli_job_pause(struct cli *c)
+{
+    return change_state(c, SLUICE__JOB_CHANGE__CHANGE__PAUSE, "paused");
+}
+
+int cli_job_resume(struct cli *c)
+{
+    return change_state(c, SLUICE__JOB_CHANGE__CHANGE__RESUME, "resumed");
+}
+
+int cli_job_delete(struct cli *c)
+{
+    return change_state(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, "deleted");
 }

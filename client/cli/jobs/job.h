@@ -35,7 +35,7 @@ void cli_job_print_lag(const struct cli_job_state *s);
 /* prints the creation time and the owner, whose permissions the job uses */
 void cli_job_print_origin(const Sluice__JobInfo *job);
 /* Implements `sluice NOUN logs`, including --limit and --follow. Returns the exit status. */
-int cli_job_logs(struct cli *c, Sluice__JobKind kind);
+int cli_job_logs(struct cli *c);
 #define CLI_JOB_LOGS_OPTIONS \
     {"limit", "N", "show only the last N lines"}, \
     { \
@@ -44,6 +44,8 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind);
 
 /* ---- job.c: listing and changing jobs ---- */
 
+/* Returns the kind of job that the command's noun names. */
+Sluice__JobKind cli_job_kind(const struct cli *c);
 /* Fetches the job `name`, or a page of jobs after `after` if the name is empty. Returns 0 and sets
  * *reply (release with cli_free), or returns the exit status. */
 int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
@@ -56,20 +58,25 @@ struct cli_job_list {
     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s);
 };
 int cli_job_list(struct cli *c, const struct cli_job_list *l);
+/* Implements `sluice NOUN describe`. `print` prints the lines after the name and the state. */
+int cli_job_describe(struct cli *c,
+                     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s),
+                     void (*print)(const Sluice__JobInfo *job, const struct cli_job_state *s));
 /* What all kinds have: name, status, version, created, owner, tags, and the settings. */
 json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s);
 
 /* Sends a change for the job named on the command line. On success prints a line such as "created
  * delivery logs", where `done` is the verb; NULL prints nothing. Returns the exit status. */
 int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done);
-/* Sends a job change that has no settings: PAUSE, RESUME or DELETE. Returns the exit status. */
-int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
-                         const char *done);
+/* These implement the commands of the same names, and return the exit status. */
+int cli_job_pause(struct cli *c);
+int cli_job_resume(struct cli *c);
+int cli_job_delete(struct cli *c);
 
 /* ---- job_skip.c ---- */
 
 /* Implements `sluice NOUN skip NAME [RECORD]`. Returns the exit status. */
-int cli_job_skip(struct cli *c, Sluice__JobKind kind);
+int cli_job_skip(struct cli *c);
 /* Parses the argument RECORD: "SEQUENCE" or "SEQUENCE.SUB". Prints an error and returns false if it
  * is invalid. */
 bool cli_job_parse_record(const struct cli *c, const char *word, char sequence[SEQNO_TEXT_MAX],

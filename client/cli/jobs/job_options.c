@@ -77,10 +77,10 @@ bool cli_job_read_options(struct cli *c, Sluice__JobInfo *job, bool creating)
 
 /* ---- commands ---- */
 
-int cli_job_create(struct cli *c, Sluice__JobKind kind)
+int cli_job_create(struct cli *c)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo *job = cli_job_new(kind);
+    Sluice__JobInfo *job = cli_job_new(cli_job_kind(c));
     int status = CLI_USAGE;
     if (cli_job_read_options(c, job, true)) {
         Sluice__JobInfo request = *job; /* gets a name that it does not own */
@@ -104,17 +104,17 @@ int cli_job_send_update(struct cli *c, Sluice__JobInfo *job, const char *done)
     return cli_job_change(c, &m, &request, done);
 }
 
-int cli_job_update(struct cli *c, Sluice__JobKind kind)
+int cli_job_update(struct cli *c)
 {
     Sluice__JobListReply *reply;
-    int status = cli_job_fetch(c, kind, c->words[0], "", &reply);
+    int status = cli_job_fetch(c, cli_job_kind(c), c->words[0], "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
     Sluice__JobInfo *job = reply->jobs[0];
     if (job_get_descriptor(job) == NULL) {
         status = cli_error("cannot update %s %s: you do not have permission to read its settings",
-                           job_noun(kind), c->words[0]);
+                           job_noun(cli_job_kind(c)), c->words[0]);
     } else {
         status = cli_job_read_options(c, job, false) ? cli_job_send_update(c, job, "updated")
                                                      : CLI_USAGE;

@@ -19,8 +19,8 @@ bool cli_job_read_options(struct cli *c, Sluice__JobInfo *job, bool creating);
 /* Sends the settings of `job` as an update of job->version. Returns the exit status. */
 int cli_job_send_update(struct cli *c, Sluice__JobInfo *job, const char *done);
 /* The commands `create` and `update` of a kind that needs nothing but its options. */
-int cli_job_create(struct cli *c, Sluice__JobKind kind);
-int cli_job_update(struct cli *c, Sluice__JobKind kind);
+int cli_job_create(struct cli *c);
+int cli_job_update(struct cli *c);
 
 /* Prints a line for each option that is set or has a default. */
 void cli_job_print_settings(const Sluice__JobInfo *job);

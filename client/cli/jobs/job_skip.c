@@ -106,7 +106,7 @@ static int send_skip(struct cli *c, const Sluice__JobInfo *stored, char *sequenc
     return CLI_DONE;
 }
 
-int cli_job_skip(struct cli *c, Sluice__JobKind kind)
+int cli_job_skip(struct cli *c)
 {
     char sequence[SEQNO_TEXT_MAX] = "";
     uint32_t sub = 0;
@@ -114,7 +114,7 @@ int cli_job_skip(struct cli *c, Sluice__JobKind kind)
         return CLI_USAGE;
     }
     Sluice__JobListReply *jobs;
-    int status = cli_job_fetch(c, kind, c->words[0], "", &jobs);
+    int status = cli_job_fetch(c, cli_job_kind(c), c->words[0], "", &jobs);
     if (status != CLI_DONE) {
         return status;
     }

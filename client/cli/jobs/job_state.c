@@ -231,7 +231,7 @@ static void count_item(const Sluice__Item *item, void *arg)
     (*(uint64_t *)arg)++;
 }
 
-int cli_job_logs(struct cli *c, Sluice__JobKind kind)
+int cli_job_logs(struct cli *c)
 {
     enum { LINES_MAX = 500, POLL_MS = 1000 };
     uint64_t wanted, total = 0;
@@ -242,17 +242,19 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind)
     if (!cli_number(c, "limit", LINES_MAX, 1, LINES_MAX, &wanted)) {
         return CLI_USAGE;
     }
-    int status = cli_job_fetch(c, kind, c->words[0], "", &job);
+    int status = cli_job_fetch(c, cli_job_kind(c), c->words[0], "", &job);
     if (status != CLI_DONE) {
         return status;
     }
     cli_free(job);
-    status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, count_item, &total);
+    status =
+        each_item(c, cli_job_kind(c), c->words[0], JOB_LINE_PREFIX, &after, count_item, &total);
     free(after.data);
     after = (ProtobufCBinaryData){0};
     all.skip = total > wanted ? total - wanted : 0;
     while (status == CLI_DONE) {
-        status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, print_line, &all);
+        status =
+            each_item(c, cli_job_kind(c), c->words[0], JOB_LINE_PREFIX, &after, print_line, &all);
         if (fflush(stdout) != 0 && errno != EPIPE && status == CLI_DONE) {
             status = cli_error("cannot write the output: %s", strerror(errno));
         }

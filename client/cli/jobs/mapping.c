@@ -7,7 +7,6 @@
 #include "client/cli/jobs/job_options.h"
 #include "proto/util/err.h"
 
-#define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__MAPPING
 
 /* ---- output ---- */
@@ -41,30 +40,19 @@ static int run_list(struct cli *c)
     return cli_job_list(c, &mappings);
 }
 
+static void print_description(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    cli_job_print_settings(job);
+    if (s->status.started) {
+        cli_job_print_counts(s, "processed");
+    }
+    cli_job_print_lag(s);
+    cli_job_print_origin(job);
+}
+
 static int run_describe(struct cli *c)
 {
-    Sluice__JobListReply *reply;
-    struct cli_job_state s;
-    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
-    if (status != CLI_DONE) {
-        return status;
-    }
-    const Sluice__JobInfo *job = reply->jobs[0];
-    cli_job_state(c, reply, &s);
-    if (c->json) {
-        cli_print_json(mapping_to_json(job, &s));
-    } else {
-        printf("name        %s\n", job->name);
-        cli_job_print_state(&s);
-        cli_job_print_settings(job);
-        if (s.status.started) {
-            cli_job_print_counts(&s, "processed");
-        }
-        cli_job_print_lag(&s);
-        cli_job_print_origin(job);
-    }
-    cli_free(reply);
-    return status;
+    return cli_job_describe(c, mapping_to_json, print_description);
 }
 
 /* ---- create, update and delete ---- */
@@ -91,7 +79,7 @@ static bool check_filter(struct cli *c)
 
 static int run_create(struct cli *c)
 {
-    int status = check_filter(c) ? cli_job_create(c, KIND) : CLI_USAGE;
+    int status = check_filter(c) ? cli_job_create(c) : CLI_USAGE;
     bool gives_up = cli_value(c, "retries") != NULL || cli_value(c, "max-age") != NULL;
     if (status == CLI_DONE && gives_up && cli_value(c, "dead-letter") == NULL) {
         fputs("warning: records that this mapping discards are counted and logged, but can be read "
@@ -103,28 +91,7 @@ static int run_create(struct cli *c)
 
 static int run_update(struct cli *c)
 {
-    return check_filter(c) ? cli_job_update(c, KIND) : CLI_USAGE;
-}
-
-static int run_pause(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
-}
-static int run_resume(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
-}
-static int run_delete(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
-}
-static int run_skip(struct cli *c)
-{
-    return cli_job_skip(c, KIND);
-}
-static int run_logs(struct cli *c)
-{
-    return cli_job_logs(c, KIND);
+    return check_filter(c) ? cli_job_update(c) : CLI_USAGE;
 }
 
 struct cli_command cli_mapping_create = {
@@ -157,13 +124,13 @@ const struct cli_command cli_mapping_pause = {
     1,
     "Pause a mapping. Records remain in the stream until their retention period ends.",
     {{.name = NULL}},
-    run_pause};
+    cli_job_pause};
 const struct cli_command cli_mapping_resume = {
-    "mapping",        "resume",  "NAME", 1, 1, "Resume a paused mapping from where it stopped.",
-    {{.name = NULL}}, run_resume};
+    "mapping",        "resume",      "NAME", 1, 1, "Resume a paused mapping from where it stopped.",
+    {{.name = NULL}}, cli_job_resume};
 const struct cli_command cli_mapping_delete = {
-    "mapping",        "delete",  "NAME", 1, 1, "Delete a mapping. The function is not deleted.",
-    {{.name = NULL}}, run_delete};
+    "mapping",        "delete",      "NAME", 1, 1, "Delete a mapping. The function is not deleted.",
+    {{.name = NULL}}, cli_job_delete};
 const struct cli_command cli_mapping_logs = {
     "mapping",
     "logs",
@@ -172,7 +139,7 @@ const struct cli_command cli_mapping_logs = {
     1,
     "Show a mapping's log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
-    run_logs};
+    cli_job_logs};
 const struct cli_command cli_mapping_skip = {
     "mapping",
     "skip",
@@ -182,4 +149,4 @@ const struct cli_command cli_mapping_skip = {
     "Skip one record without invoking the function. By default, the command skips the record that "
     "causes the function to fail. The record is counted and logged, and remains in the stream.",
     {{.name = NULL}},
-    run_skip};
+    cli_job_skip};

@@ -101,42 +101,36 @@ static void print_text(const Sluice__Query *q)
     free(text);
 }
 
+static json_t *description_to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    json_t *out = query_to_json(job, s);
+    json_object_set_new(out, "ms_since_saved", cli_job_count_json(s, s->status.millis_unsaved));
+    return out;
+}
+
+static void print_description(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    char time[32], size[32];
+    if (s->waits_for[0] != '\0') {
+        printf("waiting     %s\n", s->waits_for);
+    }
+    print_settings(job);
+    if (s->status.started) {
+        cli_job_print_counts(s, "processed");
+        printf("rows        %llu written\n", (unsigned long long)s->sum.records_out);
+    }
+    cli_job_print_lag(s);
+    if (query_settings(job)->partitions > 0 && s->known) {
+        printf("state size  %s\n", cli_bytes((double)s->status.state_bytes, size));
+        printf("saved       %s ago\n", cli_duration(s->status.millis_unsaved, time));
+    }
+    cli_job_print_origin(job);
+    print_text(query_settings(job));
+}
+
 static int run_describe(struct cli *c)
 {
-    Sluice__JobListReply *reply;
-    struct cli_job_state s;
-    char time[32], size[32];
-    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
-    if (status != CLI_DONE) {
-        return status;
-    }
-    const Sluice__JobInfo *job = reply->jobs[0];
-    cli_job_state(c, reply, &s);
-    if (c->json) {
-        json_t *out = query_to_json(job, &s);
-        json_object_set_new(out, "ms_since_saved", cli_job_count_json(&s, s.status.millis_unsaved));
-        cli_print_json(out);
-    } else {
-        printf("name        %s\n", job->name);
-        cli_job_print_state(&s);
-        if (s.waits_for[0] != '\0') {
-            printf("waiting     %s\n", s.waits_for);
-        }
-        print_settings(job);
-        if (s.status.started) {
-            cli_job_print_counts(&s, "processed");
-            printf("rows        %llu written\n", (unsigned long long)s.sum.records_out);
-        }
-        cli_job_print_lag(&s);
-        if (query_settings(job)->partitions > 0 && s.known) {
-            printf("state size  %s\n", cli_bytes((double)s.status.state_bytes, size));
-            printf("saved       %s ago\n", cli_duration(s.status.millis_unsaved, time));
-        }
-        cli_job_print_origin(job);
-        print_text(query_settings(job));
-    }
-    cli_free(reply);
-    return status;
+    return cli_job_describe(c, description_to_json, print_description);
 }
 
 /* ---- create, update and delete ---- */
@@ -252,26 +246,13 @@ static int run_update(struct cli *c)
     return status;
 }
 
-static int run_pause(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
-}
 static int run_resume(struct cli *c)
 {
     Sluice__Position start = SLUICE__POSITION__INIT;
     if (!cli_start_position(c, &start)) {
         return CLI_USAGE;
     }
-    return cli_value(c, "start") != NULL ? query_resume_from(c, &start)
-                                         : cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
-}
-static int run_delete(struct cli *c)
-{
-    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
-}
-static int run_logs(struct cli *c)
-{
-    return cli_job_logs(c, KIND);
+    return cli_value(c, "start") != NULL ? query_resume_from(c, &start) : cli_job_resume(c);
 }
 
 struct cli_command cli_query_create = {
@@ -306,7 +287,7 @@ const struct cli_command cli_query_pause = {
     1,
     "Pause a query. Records remain in the source streams until their retention period ends.",
     {{.name = NULL}},
-    run_pause};
+    cli_job_pause};
 const struct cli_command cli_query_resume = {
     "query",
     "resume",
@@ -326,7 +307,7 @@ const struct cli_command cli_query_delete = {
     1,
     "Delete a query. Results that it has already written are kept.",
     {{.name = NULL}},
-    run_delete};
+    cli_job_delete};
 const struct cli_command cli_query_logs = {"query",
                                            "logs",
                                            "NAME",
@@ -334,4 +315,4 @@ const struct cli_command cli_query_logs = {"query",
                                            1,
                                            "Show a query's log. The last 500 lines are retained.",
                                            {CLI_JOB_LOGS_OPTIONS},
-                                           run_logs};
+                                           cli_job_logs};
