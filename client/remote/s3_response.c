@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/numbers.h"
 
 enum { DEPTH_MAX = 16, ELEMENT_NAME_MAX = 64 };
 
@@ -73,14 +74,6 @@ static void on_characters(void *arg, const char *p, int n)
     memcpy(r->text + r->n, p, fits);
     r->n += fits;
     r->cut = r->cut || fits < (size_t)n;
-}
-
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
 }
 
 /* Copies an object key to out, URL-decoding it if `encoded`. Returns false if it is too long or

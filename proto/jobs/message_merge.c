@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-static size_t value_size(ProtobufCType type)
+size_t message_value_size(ProtobufCType type)
 {
     switch (type) {
     case PROTOBUF_C_TYPE_STRING:
@@ -59,7 +59,7 @@ static bool values_equal(ProtobufCType type, const void *a, const void *b)
         const ProtobufCBinaryData *x = a, *y = b;
         return x->len == y->len && (x->len == 0 || memcmp(x->data, y->data, x->len) == 0);
     }
-    return memcmp(a, b, value_size(type)) == 0;
+    return memcmp(a, b, message_value_size(type)) == 0;
 }
 
 bool job_field_equals(struct job_field a, struct job_field b)
@@ -69,7 +69,8 @@ bool job_field_equals(struct job_field a, struct job_field b)
     if (d->label != PROTOBUF_C_LABEL_REPEATED) {
         return values_equal(d->type, x, y);
     }
-    size_t n = *(const size_t *)member_at(a, d->quantifier_offset), size = value_size(d->type);
+    size_t n = *(const size_t *)member_at(a, d->quantifier_offset),
+           size = message_value_size(d->type);
     bool equal = n == *(const size_t *)member_at(b, d->quantifier_offset);
     for (size_t i = 0; equal && i < n; i++) {
         equal = values_equal(d->type, *(char *const *)x + i * size, *(char *const *)y + i * size);
@@ -82,7 +83,7 @@ static void field_copy(const ProtobufCFieldDescriptor *d, const ProtobufCMessage
 {
     bool list = d->label == PROTOBUF_C_LABEL_REPEATED;
     memcpy((char *)to + d->offset, (const char *)from + d->offset,
-           list ? sizeof(void *) : value_size(d->type));
+           list ? sizeof(void *) : message_value_size(d->type));
     if (list) {
         memcpy((char *)to + d->quantifier_offset, (const char *)from + d->quantifier_offset,
                sizeof(size_t));

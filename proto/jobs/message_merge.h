@@ -4,6 +4,8 @@
 
 #include "proto/jobs/field.h"
 
+/* Returns the size of one value of the type in an unpacked message. */
+size_t message_value_size(ProtobufCType type);
 /* Compares the same field of two messages. A field whose parent is absent has its default. */
 bool job_field_equals(struct job_field a, struct job_field b);
 

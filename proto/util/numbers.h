@@ -41,6 +41,13 @@ bool number_fits_double(const struct number *x, double nearest);
  * text. */
 bool number_parse_special(const char *text, size_t n, double *out);
 
+/* Returns the value of a hexadecimal digit in either case, or -1. */
+static inline int hex_digit(int c)
+{
+    unsigned digit = (unsigned)c - '0', letter = ((unsigned)c | 0x20) - 'a';
+    return digit <= 9 ? (int)digit : letter <= 5 ? (int)letter + 10 : -1;
+}
+
 /* Finds the fewest digits for which digits / 10^scale is read back as v. Returns false if v is
  * outside [0.0001, 10^15), where only some values are handled. v must be positive. */
 bool number_find_shortest(double v, uint64_t *digits, unsigned *scale);

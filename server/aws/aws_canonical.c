@@ -6,10 +6,9 @@
 
 #include "proto/base.h"
 #include "proto/sigv4.h"
+#include "proto/util/numbers.h"
 
 /* ---- percent encoding --------------------------------------------------------------------------------------------------- */
-
-static int hex_digit(char c) { return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1; }
 
 bool aws_percent_decode(struct aws_text in, struct arena *arena, struct aws_text *out)
 {

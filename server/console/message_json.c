@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/jobs/message_merge.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
+#include "proto/util/numbers.h"
 
 enum { DEPTH_MAX = 16 };
 static const uint64_t JS_EXACT_MAX = (1ULL << 53) - 1;
@@ -103,29 +105,6 @@ static json_t *field_to_json(const ProtobufCFieldDescriptor *f, const void *at)
     }
 }
 
-static size_t field_size(ProtobufCType type)
-{
-    switch (type) {
-    case PROTOBUF_C_TYPE_BOOL:
-        return sizeof(protobuf_c_boolean);
-    case PROTOBUF_C_TYPE_ENUM:
-    case PROTOBUF_C_TYPE_UINT32:
-    case PROTOBUF_C_TYPE_FIXED32:
-    case PROTOBUF_C_TYPE_INT32:
-    case PROTOBUF_C_TYPE_SINT32:
-    case PROTOBUF_C_TYPE_SFIXED32:
-    case PROTOBUF_C_TYPE_FLOAT:
-        return 4;
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    default:
-        return 8;
-    }
-}
-
 json_t *message_to_json(const ProtobufCMessage *m)
 {
     json_t *o = json_object();
@@ -142,8 +121,8 @@ json_t *message_to_json(const ProtobufCMessage *m)
         json_t *list = json_array();
         size_t n = *(const size_t *)((const char *)m + f->quantifier_offset);
         for (size_t k = 0; k < n; k++) {
-            json_array_append_new(list,
-                                  field_to_json(f, *(char *const *)at + k * field_size(f->type)));
+            json_array_append_new(
+                list, field_to_json(f, *(char *const *)at + k * message_value_size(f->type)));
         }
         json_object_set_new(o, f->name, list);
     }
@@ -188,14 +167,6 @@ static bool parse_signed(const json_t *v, int64_t *out)
     errno = 0;
     *out = strtoll(s, &end, 10);
     return s[0] != '\0' && *end == '\0' && errno == 0;
-}
-
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
 }
 
 static bool parse_bytes(const json_t *v, ProtobufCBinaryData *out)
@@ -302,7 +273,8 @@ static bool parse_field(struct message_json_parser *r, const ProtobufCFieldDescr
 static bool parse_repeated_field(struct message_json_parser *r, const ProtobufCFieldDescriptor *f,
                                  const json_t *list, ProtobufCMessage *m)
 {
-    size_t size = field_size(f->type), *n = (size_t *)(void *)((char *)m + f->quantifier_offset);
+    size_t size = message_value_size(f->type),
+           *n = (size_t *)(void *)((char *)m + f->quantifier_offset);
     if (!json_is_array(list)) {
         return type_error(r, f->name, "a list");
     }

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "proto/util/numbers.h"
 
 bool http_token_char(unsigned char c)
 {
@@ -251,15 +252,6 @@ int h1_head_parse(const char *p, size_t n, struct http_header *headers, unsigned
 }
 
 /* ---- chunked bodies ---- */
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* One byte that is not body. */
 static void chunk_byte(struct h1_chunks *s, uint8_t c)

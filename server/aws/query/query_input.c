@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/numbers.h"
 #include "server/aws/aws_time.h"
 
 enum {
@@ -98,13 +99,6 @@ unsigned query_entry(struct aws_text *path, unsigned max)
 }
 
 /* ---- forms ---- */
-
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'                 ? c - '0'
-           : (c | 32) >= 'a' && (c | 32) <= 'f' ? (c | 32) - 'a' + 10
-                                                : -1;
-}
 
 /* Decodes percent escapes and plus signs in place. Returns false if a percent sign is not followed
  * by two hex digits. */
