@@ -222,46 +222,15 @@ void controller_history_close(struct controller *c)
 
 /* ---- receiving reports on the leader ---- */
 
-struct forwarded_history_report {
-    uint64_t correlation;
-    control_reply reply;
-    void *arg;
-};
-
-static void on_forwarded_committed(void *arg, int code, const struct controller_result *r)
-{
-    (void)r;
-    struct forwarded_history_report *t = arg;
-    Sluice__Empty done = SLUICE__EMPTY__INIT;
-    Sluice__Error failed = SLUICE__ERROR__INIT;
-    failed.code = (uint32_t)code;
-    failed.message = (char *)(uintptr_t)sluice_error_text(code);
-    size_t n;
-    void *frame = code == SLUICE_E_OK
-                      ? frame_encode(FRAME_CHRONICLE_REPORT_REPLY, t->correlation, &done, 0, &n)
-                      : frame_encode(FRAME_ERROR, t->correlation, &failed, 0, &n);
-    sluice_assert(frame != NULL);
-    t->reply(t->arg, frame, n);
-    free(t);
-}
-
 void controller_history_handle_report(struct controller *c, uint64_t correlation,
                                       const void *message, size_t len, control_reply reply,
                                       void *arg)
 {
-    struct forwarded_history_report *t = xmalloc(sizeof *t);
-    *t = (struct forwarded_history_report){.correlation = correlation, .reply = reply, .arg = arg};
     Sluice__ChronicleReport *m = sluice__chronicle_report__unpack(unpack_memory(), len, message);
     struct controller_entry e = {.kind = CONTROLLER_CHRONICLE};
     struct cursor bytes = {.p = m != NULL ? m->report.data : NULL,
                            .left = m != NULL ? m->report.len : 0};
     history_report_decode(&e.chronicle, &bytes);
-    int code = bytes.bad || bytes.left != 0 ? SLUICE_E_PROTOCOL
-               : controller_machine_level(c->machine) < FEATURE_LEVEL_CHRONICLE
-                   ? SLUICE_E_NOT_SUPPORTED
-                   : controller_propose(c, &e, on_forwarded_committed, t);
+    controller_propose_report(c, &e, &bytes, (struct report_sender){correlation, reply, arg});
     sluice__chronicle_report__free_unpacked(m, NULL);
-    if (code != SLUICE_E_OK) {
-        on_forwarded_committed(t, code, NULL);
-    }
 }

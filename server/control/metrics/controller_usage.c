@@ -135,52 +135,54 @@ void controller_usage_last(struct controller *c, void (*done)(void *arg), void *
 
 /* ---- receiving reports on the leader ---- */
 
-struct forwarded_usage_report {
-    uint64_t correlation;
-    control_reply reply;
-    void *arg;
+struct forwarded_report {
+    struct report_sender from;
+    uint8_t reply_kind;
 };
 
-static void reply_to_reporter(struct forwarded_usage_report *t, int code)
+static void reply_to_sender(void *arg, int code, const struct controller_result *r)
 {
+    (void)r;
+    struct forwarded_report *t = arg;
     Sluice__Empty done = SLUICE__EMPTY__INIT;
     Sluice__Error failed = SLUICE__ERROR__INIT;
     failed.code = (uint32_t)code;
     failed.message = (char *)(uintptr_t)sluice_error_text(code);
     size_t n;
     void *frame = code == SLUICE_E_OK
-                      ? frame_encode(FRAME_USAGE_REPORT_REPLY, t->correlation, &done, 0, &n)
-                      : frame_encode(FRAME_ERROR, t->correlation, &failed, 0, &n);
+                      ? frame_encode(t->reply_kind, t->from.correlation, &done, 0, &n)
+                      : frame_encode(FRAME_ERROR, t->from.correlation, &failed, 0, &n);
     sluice_assert(frame != NULL);
-    t->reply(t->arg, frame, n);
+    t->from.reply(t->from.arg, frame, n);
     free(t);
 }
 
-static void on_forwarded_committed(void *arg, int code, const struct controller_result *r)
+void controller_propose_report(struct controller *c, struct controller_entry *e,
+                               const struct cursor *rest, struct report_sender from)
 {
-    (void)r;
-    reply_to_reporter(arg, code);
+    struct forwarded_report *t = xmalloc(sizeof *t);
+    t->from = from;
+    t->reply_kind =
+        e->kind == CONTROLLER_USAGE ? FRAME_USAGE_REPORT_REPLY : FRAME_CHRONICLE_REPORT_REPLY;
+    int code = rest->bad || rest->left != 0 ? SLUICE_E_PROTOCOL
+               : controller_machine_level(c->machine) < controller_entry_level(e->kind)
+                   ? SLUICE_E_NOT_SUPPORTED
+                   : controller_propose(c, e, reply_to_sender, t);
+    if (code != SLUICE_E_OK) {
+        reply_to_sender(t, code, NULL);
+    }
 }
 
 void controller_usage_take(struct controller *c, uint64_t correlation, const void *message,
                            size_t len, control_reply reply, void *arg)
 {
-    struct forwarded_usage_report *t = xmalloc(sizeof *t);
-    *t = (struct forwarded_usage_report){.correlation = correlation, .reply = reply, .arg = arg};
     Sluice__UsageReport *m = sluice__usage_report__unpack(unpack_memory(), len, message);
     struct controller_entry e = {.kind = CONTROLLER_USAGE};
     struct cursor bytes = {.p = m != NULL ? m->report.data : NULL,
                            .left = m != NULL ? m->report.len : 0};
     usage_report_decode(&e.usage, &bytes);
     e.usage.scale = scale_of(c);
-    bool fits = !bytes.bad && bytes.left == 0;
-    int code = !fits ? SLUICE_E_PROTOCOL
-               : controller_machine_level(c->machine) < controller_entry_level(e.kind)
-                   ? SLUICE_E_NOT_SUPPORTED
-                   : controller_propose(c, &e, on_forwarded_committed, t);
+    controller_propose_report(c, &e, &bytes, (struct report_sender){correlation, reply, arg});
     free(e.usage.counts);
     sluice__usage_report__free_unpacked(m, NULL);
-    if (code != SLUICE_E_OK) {
-        reply_to_reporter(t, code);
-    }
 }

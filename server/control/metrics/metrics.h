@@ -16,6 +16,15 @@ void controller_history_handle_report(struct controller *c, uint64_t correlation
                                       const void *message, size_t len, control_reply reply,
                                       void *arg);
 
+struct report_sender {
+    uint64_t correlation;
+    control_reply reply;
+    void *arg;
+};
+/* Proposes either report, and replies with the outcome. `rest` is the cursor that decoded it. */
+void controller_propose_report(struct controller *c, struct controller_entry *e,
+                               const struct cursor *rest, struct report_sender from);
+
 /* These serve USAGE and METRICS from this node's state. */
 void call_usage(struct call *call);
 void call_metrics(struct call *call);
