@@ -7,13 +7,11 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 #   protobuf-c   control messages of the wire protocol
 #   lz4          batch compression
 #   OpenSSL      random numbers (storage/os/env_uv.c alone), TLS (storage/tls alone); signatures and sealed tokens of the Kinesis endpoint;
-#                signed requests of `sluice bench put --kinesis`, whose HTTP client is ours: libcurl opens sockets beside struct env
+#                signed requests of `sluice bench put --kinesis`
 #   ipsec-mb     AES-GCM with VAES on x86-64, linked statically; used by proto/gcm_vector.c alone
 #   libnghttp2   HTTP/2 frames, HPACK and flow control; used by server/http alone
 #   p11-kit      modules and URIs of PKCS#11 tokens that lock a node's vault; used by server/keys/vault_pkcs11.c alone
-#   libcurl      calls of another key service that locks it (server/keys/vault_kms.c alone): one every five minutes, which may block on a helper thread, over TLS with the system's
-#                certificates. A client of our own would be a second HTTP and TLS stack to keep right for that.
-#                Also all requests of client/remote, beside the nodes
+#   libcurl      HTTP requests to servers outside the cluster, all made by client/remote; parsing URLs
 #   expat        answers of S3, which are XML; used by client/remote alone, which the node links for its object store
 #   libseccomp   the filter of system calls that a node puts itself under; used by server/node/sandbox_calls.c alone. It knows the calls of each processor
 #   jansson      JSON output of the CLI and status pages; configuration and lines of the log agent

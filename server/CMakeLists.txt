@@ -5,7 +5,7 @@ file(GLOB SERVER_SOURCES CONFIGURE_DEPENDS *.c access/*.c application/*.c audit/
 list(FILTER SERVER_SOURCES EXCLUDE REGEX "/(main|object_store_sim)\\.c$")
 if(SERVER_SOURCES)
     add_library(sluice_server STATIC ${SERVER_SOURCES})
-    target_link_libraries(sluice_server PUBLIC sluice_raft sluice_storage sluice_aws sluice_client sluice_filter PRIVATE sluice_common sluice_remote sluice_env_tls PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::P11KIT PkgConfig::CURL PkgConfig::SECCOMP
+    target_link_libraries(sluice_server PUBLIC sluice_raft sluice_storage sluice_aws sluice_client sluice_filter PRIVATE sluice_common sluice_remote sluice_env_tls PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::P11KIT PkgConfig::SECCOMP
         sluice_log_target PkgConfig::LZ4 PkgConfig::PCRE2 PkgConfig::SNAPPY PkgConfig::ZLIB PkgConfig::ZSTD)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
         add_executable(sluiced main.c)

@@ -142,6 +142,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
         .region = copy_option(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
         .service = copy_option(o->service),
         .ca = copy_option(o->ca),
+        .ca_file = copy_option(o->ca_file),
         .no_verify = o->no_verify,
         .no_proxy = o->no_proxy,
         .connect_ms = o->connect_ms > 0 ? o->connect_ms : CONNECT_MS,
@@ -184,8 +185,9 @@ void remote_close(struct remote *r)
             free((char *)(uintptr_t)secrets[i]);
         }
     }
-    const char *const texts[] = {r->o.user, r->o.region, r->o.service, r->o.ca,
-                                 r->origin, r->host,     r->prefix,    r->default_target};
+    const char *const texts[] = {r->o.user, r->o.region,  r->o.service,
+                                 r->o.ca,   r->o.ca_file, r->origin,
+                                 r->host,   r->prefix,    r->default_target};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         free((char *)(uintptr_t)texts[i]);
     }
@@ -430,6 +432,10 @@ static void configure_handle(struct remote *r, CURL *c, struct remote_transfer *
     if (r->o.ca != NULL) {
         struct curl_blob ca = {.data = (void *)(uintptr_t)r->o.ca, .len = strlen(r->o.ca)};
         curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);
+    } else if (r->o.ca_file != NULL) {
+        curl_easy_setopt(c, CURLOPT_CAINFO, r->o.ca_file);
+    }
+    if (r->o.ca != NULL || r->o.ca_file != NULL) {
         /* do not also trust the system's CA certificates */
         curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
     }

@@ -30,6 +30,7 @@ struct remote_options {
     const char *region;        /* SigV4 region; default us-east-1 */
     const char *service; /* SigV4 service name, such as "s3"; if unset, requests are not signed */
     const char *ca;      /* CA certificates as PEM text, not a path; default: the system's */
+    const char *ca_file; /* instead of `ca`: the path of such a file, read when connecting */
     bool no_verify;      /* accept any certificate of an https server */
     bool no_proxy;       /* ignore the proxies that the environment names */
     uint32_t connect_ms; /* connection timeout; 0 means 5,000 */

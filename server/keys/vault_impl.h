@@ -13,6 +13,6 @@ struct vault_provider *vault_make_file(void);
 /* The functions below take the secret over, also if they fail. 0, or SLUICE_E_INVALID with the reason. */
 int vault_make_passphrase(struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT]);
 int vault_make_pkcs11(const char *uri, struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT]);
-int vault_make_kms(struct env *env, const struct settings *o, struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT]);
+int vault_make_kms(const struct settings *o, struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT]);
 
 #endif

@@ -3,21 +3,20 @@
  *   vault = https://HOST[:PORT]/KEY      KEY: id, ARN or alias/NAME
  *   vault-secret = FILE                  ACCESS_KEY SECRET [REGION]; without a region: the setting region
  *
- * Each call is a POST of TrentService.Encrypt or .Decrypt, signed with version 4, by libcurl, which blocks: this runs on a helper thread. The service sees 32 random bytes, never data. Without TLS only this
+ * Each call is a POST of TrentService.Encrypt or .Decrypt, signed with version 4, by client/remote, which blocks: this runs on a helper thread. The service sees 32 random bytes, never data. Without TLS only this
  * very machine may be asked, as the secret travels in the call. Proxies of the environment are not used. */
 #include <arpa/inet.h>
-#include <curl/curl.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "client/remote/http.h"
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/error.h"
-#include "proto/util/calendar.h"
-#include "server/aws/aws_signature.h"
+#include "proto/util/json_scan.h"
 #include "server/keys/secret.h"
 #include "server/keys/vault_impl.h"
 
@@ -32,58 +31,18 @@ enum { CONNECT_MS = 10000 /* with the look-up, which may have to turn to a secon
 /* In locked memory, with all that is sent and received. libcurl's own buffers are not. */
 struct service {
     struct vault_provider provider;
-    struct env *env;
+    struct remote *remote;
     char root[300], host[300];     /* https://HOST:PORT/ and HOST:PORT */
     char key[KEY_MAX + 1];
-    char authorities[1024];        /* file of them; "": the system's */
     char access_key[WORD_MAX + 1], secret[WORD_MAX + 1], region[WORD_MAX + 1];
     char body[BODY_MAX], answer[ANSWER_MAX + 1];
-    size_t answer_n;
 };
-
-static struct aws_text text_of(const char *s) { return (struct aws_text){s, strlen(s)}; }
 
 /* ---- calls ---- */
 
-static size_t take_answer(char *data, size_t size, size_t n, void *arg)
+static void store_response(void *user, size_t position, const void *data, size_t n)
 {
-    struct service *s = arg;
-    if (n > ANSWER_MAX - s->answer_n) {
-        return 0; /* libcurl ends the call */
-    }
-    memcpy(s->answer + s->answer_n, data, n);
-    s->answer_n += n;
-    return size * n;
-}
-
-/* Fills the header lines of a signed request. False: a host or operation beyond all bounds. */
-static bool sign(struct service *s, const char *target, struct curl_slist **out)
-{
-    char now[CALENDAR_BASIC_MAX], digest[2 * AWS_SHA256 + 1], signature[2 * AWS_SHA256 + 1],
-        line[1024];
-    uint8_t hash[AWS_SHA256], key[AWS_SHA256];
-    calendar_format_basic(now, (int64_t)(env_wall_ms(s->env) / 1000));
-    aws_sha256(hash, s->body, strlen(s->body));
-    *hex_write(digest, hash, sizeof hash) = '\0';
-    const struct aws_header headers[] = {
-        {text_of("content-type"), text_of("application/x-amz-json-1.1")}, {text_of("host"), text_of(s->host)}, {text_of("x-amz-date"), text_of(now)}, {text_of("x-amz-target"), text_of(target)},
-    };
-    struct aws_request r = {.method = text_of("POST"), .target = text_of("/"), .headers = headers, .n_headers = ARRAY_LEN(headers), .body_n = strlen(s->body)};
-    struct aws_signature sig = {.date = {now, 8}, .region = text_of(s->region), .service = text_of("kms"), .signed_headers = text_of("content-type;host;x-amz-date;x-amz-target")};
-    struct arena arena;
-    arena_init(&arena, AWS_SIGNATURE_MEMORY);
-    aws_signing_key(text_of(s->secret), sig.date, sig.region, sig.service, key);
-    bool ok = aws_signature_compute(&r, &sig, &arena, text_of(now), key, text_of(digest), signature);
-    arena_deinit(&arena);
-    explicit_bzero(key, sizeof key);
-    for (unsigned i = 0; ok && i < ARRAY_LEN(headers); i++) {
-        snprintf(line, sizeof line, "%.*s: %.*s", (int)headers[i].name.n, headers[i].name.p, (int)headers[i].value.n, headers[i].value.p);
-        *out = curl_slist_append(*out, line);
-    }
-    snprintf(line, sizeof line, "Authorization: AWS4-HMAC-SHA256 Credential=%s/%.8s/%s/kms/aws4_request, SignedHeaders=content-type;host;x-amz-date;x-amz-target, Signature=%s", s->access_key, now,
-             s->region, signature);
-    *out = curl_slist_append(*out, line);
-    return ok;
+    memcpy(((struct service *)user)->answer + position, data, n);
 }
 
 /* The text that the answer gives a name, without escapes. False: there is none, or it is longer than `size`. Done here so that no parser's memory keeps a secret. */
@@ -94,18 +53,15 @@ static bool find_text(const struct service *s, const char *name, char *out, size
     const char *at = strstr(s->answer, quoted);
     at = at != NULL ? at + strlen(quoted) : "";
     at += strspn(at, " \t\r\n:");
-    size_t n = 0;
-    if (*at++ != '"') {
+    const char *end = at + strlen(at);
+    size_t n;
+    if (*at++ != '"' || json_read_string(at, end, NULL, &n) == NULL || n >= size) {
         return false;
     }
-    for (; *at != '"'; at++) {
-        at += *at == '\\';
-        if (*at == '\0' || n + 1 >= size) {
-            return false;
-        }
-        out[n++] = *at;
+    json_read_string(at, end, out, &n);
+    for (out[n] = '\0'; n-- > 0;) { /* a message must stay on one line of the log */
+        out[n] = (uint8_t)out[n] < ' ' ? ' ' : out[n];
     }
-    out[n] = '\0';
     return true;
 }
 
@@ -124,43 +80,31 @@ static int refused(const struct service *s, long status, char err[VAULT_TEXT])
 
 static int call(struct service *s, const char *target, char err[VAULT_TEXT])
 {
-    CURL *c = curl_easy_init();
-    struct curl_slist *headers = NULL;
-    if (c == NULL || !sign(s, target, &headers)) {
-        snprintf(err, VAULT_TEXT, "cannot create the request to the key service");
-        curl_slist_free_all(headers);
-        curl_easy_cleanup(c);
-        return -EINVAL;
+    const struct remote_header headers[] = {{"Content-Type", "application/x-amz-json-1.1"},
+                                            {"X-Amz-Target", target}};
+    const struct remote_request request = {
+        .method = "POST",
+        .headers = headers,
+        .n_headers = ARRAY_LEN(headers),
+        .body = s->body,
+        .body_len = strlen(s->body),
+        .response_max = ANSWER_MAX,
+        .key = &(struct remote_key){.id = s->access_key, .secret = s->secret},
+        .sink = &(struct remote_sink){store_response, s}};
+    struct remote_response response;
+    memset(s->answer, 0, sizeof s->answer);
+    int rc = remote_call(s->remote, &request, &response);
+    remote_close_idle(s->remote); /* the next call reads the CA certificates again */
+    if (rc != 0) {
+        snprintf(err, VAULT_TEXT, "the key service at %.80s is not responding:%.130s", s->host,
+                 response.error + strcspn(response.error, " ")); /* without the address */
+        rc = -EIO;
+    } else if (response.status != 200) {
+        store_response(s, 0, response.body, response.body_len);
+        rc = refused(s, response.status, err);
     }
-    char why[CURL_ERROR_SIZE] = "";
-    long status = 0;
-    s->answer_n = 0;
-    curl_easy_setopt(c, CURLOPT_URL, s->root);
-    curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c, CURLOPT_PROXY, "");
-    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
-    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)CALL_MS);
-    curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(c, CURLOPT_POSTFIELDS, s->body);
-    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, take_answer);
-    curl_easy_setopt(c, CURLOPT_WRITEDATA, s);
-    curl_easy_setopt(c, CURLOPT_ERRORBUFFER, why);
-    if (s->authorities[0] != '\0') {
-        curl_easy_setopt(c, CURLOPT_CAINFO, s->authorities);
-        curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
-    }
-    CURLcode rc = curl_easy_perform(c);
-    curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &status);
-    s->answer[s->answer_n] = '\0';
-    curl_slist_free_all(headers);
-    curl_easy_cleanup(c);
-    if (rc != CURLE_OK) {
-        snprintf(err, VAULT_TEXT, "the key service at %.80s is not responding: %.130s", s->host,
-                 why[0] != '\0' ? why : curl_easy_strerror(rc));
-        return -EIO;
-    }
-    return status == 200 ? 0 : refused(s, status, err);
+    remote_response_free(&response);
+    return rc;
 }
 
 /* Bytes of an answer in base64. */
@@ -237,8 +181,9 @@ static int service_unlock(struct vault_provider *p, const uint8_t *locked, size_
 
 static void service_close(struct vault_provider *p)
 {
-    secret_free(container_of(p, struct service, provider));
-    curl_global_cleanup();
+    struct service *s = container_of(p, struct service, provider);
+    remote_close(s->remote);
+    secret_free(s);
 }
 
 /* One word after another; false: none is left, or it does not fit. */
@@ -306,14 +251,29 @@ static bool take_url(struct service *s, const char *url, char err[VAULT_TEXT])
     return true;
 }
 
-int vault_make_kms(struct env *env, const struct settings *o, struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT])
+static bool open_remote(struct service *s, const char *ca_file, char err[VAULT_TEXT])
+{
+    const struct remote_options o = {.address = s->root,
+                                     .key_per_request = true,
+                                     .region = s->region,
+                                     .service = "kms",
+                                     .ca_file = ca_file,
+                                     .no_proxy = true,
+                                     .connect_ms = CONNECT_MS,
+                                     .timeout_ms = CALL_MS};
+    const char *reason;
+    if (remote_open(&o, &s->remote, &reason) != 0) {
+        snprintf(err, VAULT_TEXT, "setting vault: %s", reason);
+    }
+    return s->remote != NULL;
+}
+
+int vault_make_kms(const struct settings *o, struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT])
 {
     struct service *s = secret_alloc(sizeof *s);
     s->provider = (struct vault_provider){.name = "kms", .kind = VAULT_BY_KMS, .lock = service_lock, .unlock = service_unlock, .close = service_close};
-    s->env = env;
-    bool ok = take_url(s, o->vault, err) && take_credentials(s, secret, o->region, err) && (size_t)snprintf(s->authorities, sizeof s->authorities, "%s", o->vault_ca) < sizeof s->authorities;
+    bool ok = take_url(s, o->vault, err) && take_credentials(s, secret, o->region, err) && open_remote(s, o->vault_ca, err);
     secret_free(secret);
-    curl_global_init(CURL_GLOBAL_DEFAULT);
     if (!ok) {
         service_close(&s->provider);
         return SLUICE_E_INVALID;

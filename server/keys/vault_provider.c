@@ -61,5 +61,5 @@ int vault_provider_make(struct env *env, const struct settings *s, struct vault_
     if (secret == NULL) {
         return SLUICE_E_INVALID;
     }
-    return passphrase ? vault_make_passphrase(secret, out, err) : token ? vault_make_pkcs11(s->vault, secret, out, err) : vault_make_kms(env, s, secret, out, err);
+    return passphrase ? vault_make_passphrase(secret, out, err) : token ? vault_make_pkcs11(s->vault, secret, out, err) : vault_make_kms(s, secret, out, err);
 }

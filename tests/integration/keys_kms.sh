@@ -21,6 +21,22 @@ check "a new node whose vault cannot be locked is not ready, and says why" until
 kill -TERM "$single_pid"
 check "it ends all the same" ends_with 0 20 "$single_pid"
 
+# ---- a key service with TLS ----
+must "there is a CA" exits 0 "$sluice" cert authority "$work/certs"
+must "and a certificate" exits 0 "$sluice" cert node "$work/certs" 1 127.0.0.1
+must "there are other free ports" free_ports
+single_start "$work/secure" --kinesis-tls-cert "$work/certs/node-1.pem" --kinesis-tls-key "$work/certs/node-1.key"
+secure_pid=$single_pid
+secure=https://127.0.0.1:$((ports_base + 1))/alias/none
+must "a key service with TLS starts" until_ok 20 single_ready
+must "there are other free ports" free_ports
+cp "$work/certs/clients-ca.pem" "$work/trusted.pem"
+single_start "$work/verifying" --vault "$secure" --vault-secret "$work/credentials" --vault-ca "$work/trusted.pem"
+check "a certificate of another CA is refused" until_ok 20 closed 'is not responding: TLS error'
+cat "$work/certs/ca.pem" >"$work/trusted.pem"
+check "a replaced vault-ca takes effect without a restart" until_ok 20 closed NotFoundException
+kill -TERM "$single_pid" "$secure_pid"
+
 must "there are other free ports" free_ports
 flags=(--vault "http://127.0.0.1:$((service_base + 1))/alias/vaults" --vault-secret "$work/credentials" --vault-grace-s 10 --limits off)
 single_start "$work/node" "${flags[@]}"

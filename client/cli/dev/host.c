@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/remote/http.h"
 
 /* ---- the directory ---- */
 
@@ -97,12 +98,6 @@ bool dev_directory_open(struct dev_directory *d, const char *path)
 
 /* ---- ports ---- */
 
-static struct sockaddr_in loopback_address(uint16_t port)
-{
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-}
-
 static void report_port_error(uint16_t port, const char *option)
 {
     if (option != NULL && errno == EADDRINUSE) {
@@ -117,7 +112,8 @@ static void report_port_error(uint16_t port, const char *option)
 
 bool dev_port_check(uint16_t port, const char *option)
 {
-    const struct sockaddr_in address = loopback_address(port);
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int on = 1;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool usable = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
@@ -150,23 +146,20 @@ bool dev_port_claim(uint16_t port, const char *option)
 
 bool dev_node_is_ready(uint16_t console_port)
 {
-    static const char request[] =
-        "GET /health/ready HTTP/1.1\r\nHost: " DEV_HOST "\r\nConnection: close\r\n\r\n";
-    static const char expected[] = "HTTP/1.1 200";
-    const struct sockaddr_in address = loopback_address(console_port);
-    const struct timeval timeout = {.tv_sec = 1};
-    char response[sizeof expected] = "";
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return false;
+    char address[sizeof "http://" DEV_HOST ":65535"];
+    snprintf(address, sizeof address, "http://" DEV_HOST ":%u", console_port);
+    const struct remote_options options = {
+        .address = address, .no_proxy = true, .timeout_ms = 1000};
+    const struct remote_request request = {.method = "GET", .path = "/health/ready"};
+    struct remote_response response = {0};
+    struct remote *node;
+    const char *err;
+    if (remote_open(&options, &node, &err) == 0) {
+        remote_call(node, &request, &response);
     }
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    bool received = connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
-                    send(fd, request, sizeof request - 1, MSG_NOSIGNAL) > 0 &&
-                    recv(fd, response, sizeof response - 1, MSG_WAITALL) > 0;
-    close(fd);
-    return received && strcmp(response, expected) == 0;
+    remote_response_free(&response);
+    remote_close(node);
+    return response.status == 200;
 }
 
 /* ---- the environment ---- */
