@@ -2,6 +2,10 @@
 # install rules a COMPONENT, add that name to `packages`, and set its description and section below.
 # All other settings are shared.
 set(packages sluice sluice-worker libsluice libsluice-dev sluice-agent sluice-query)
+# The library's package is named after its soname, so that dpkg installs a new interface next to the
+# old ones, which linked programs still need. No package may be called libsluice or conflict with
+# that name: the first releases used it, and an upgrade would delete their library.
+set(library_package libsluice${SLUICE_INTERFACE})
 install(FILES ${PROJECT_BINARY_DIR}/duckdb/libduckdb.so DESTINATION lib/sluice
     COMPONENT sluice-query EXCLUDE_FROM_ALL)
 # The default maintainer is a placeholder: mail to this address does not leave the machine.
@@ -41,7 +45,10 @@ endif()
 configure_file(changelog.in changelog @ONLY)
 configure_file(shlibs.in shlibs @ONLY)
 foreach(package ${packages})
-    install(FILES copyright ${CMAKE_CURRENT_BINARY_DIR}/changelog DESTINATION share/doc/${package}
+    string(REGEX REPLACE "^libsluice$" ${library_package} name ${package})
+    string(TOUPPER ${package} PACKAGE)
+    set(CPACK_DEBIAN_${PACKAGE}_PACKAGE_NAME ${name})
+    install(FILES copyright ${CMAKE_CURRENT_BINARY_DIR}/changelog DESTINATION share/doc/${name}
         COMPONENT ${package} EXCLUDE_FROM_ALL)
 endforeach()
 # The installed sluice.conf is minimal, so that new settings do not change it: dpkg prompts at an
@@ -52,8 +59,6 @@ install(DIRECTORY DESTINATION /etc/sluice COMPONENT sluice-agent EXCLUDE_FROM_AL
 install(FILES user.conf DESTINATION lib/systemd/system/sluice.service.d COMPONENT sluice
     EXCLUDE_FROM_ALL)
 install(FILES README.Debian DESTINATION share/doc/sluice COMPONENT sluice EXCLUDE_FROM_ALL)
-install(FILES libsluice.lintian-overrides DESTINATION share/lintian/overrides RENAME libsluice
-    COMPONENT libsluice EXCLUDE_FROM_ALL)
 foreach(package ${packages})
     # Must be the last install rule of each package.
     install(SCRIPT finish.cmake COMPONENT ${package} EXCLUDE_FROM_ALL)
@@ -76,10 +81,6 @@ set(CPACK_DEBIAN_PACKAGE_VERSION ${version})
 set(CPACK_DEBIAN_PACKAGE_SOURCE sluice)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-foreach(package ${packages})
-    string(TOUPPER ${package} PACKAGE)
-    set(CPACK_DEBIAN_${PACKAGE}_PACKAGE_NAME ${package})
-endforeach()
 
 set(CPACK_COMPONENT_SLUICE_DESCRIPTION "node and command of a replicated record-stream platform
 Sluice keeps streams of records on several machines: an acknowledged record
@@ -116,7 +117,6 @@ Puts records into streams of a Sluice cluster and reads them.
 .
 This package has the shared library.")
 set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_SECTION libs)
-set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_PROVIDES libsluice-${SLUICE_INTERFACE})
 set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_BINARY_DIR}/shlibs
     ${CMAKE_CURRENT_SOURCE_DIR}/triggers)
 
@@ -127,7 +127,7 @@ This package has the headers, the static library, and the flags for pkg-config
 and CMake.")
 set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_DEPENDS
-    "libsluice (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, libssl-dev")
+    "${library_package} (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, libssl-dev")
 
 set(CPACK_COMPONENT_SLUICE-AGENT_DESCRIPTION "puts log files into streams of the record-stream platform Sluice
 Follows log files through every way of rotating them, and puts each line into

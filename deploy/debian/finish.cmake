@@ -1,7 +1,8 @@
 # The last install step of each package: compresses the changelog and man pages as Debian policy
 # requires, and strips the libraries.
 set(root "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}")
-foreach(text share/doc/${CMAKE_INSTALL_COMPONENT}/changelog share/man/man1/sluice.1
+file(GLOB changelog RELATIVE "${root}" "${root}/share/doc/*/changelog")
+foreach(text ${changelog} share/man/man1/sluice.1
     share/man/man8/sluiced.8 share/man/man8/sluice-agent.8 share/man/man8/sluice-worker.8)
     if(EXISTS "${root}/${text}")
         execute_process(COMMAND gzip -9nf "${root}/${text}" COMMAND_ERROR_IS_FATAL ANY)

@@ -1,14 +1,16 @@
 #!/bin/bash
 # Installs, upgrades, removes and purges the Debian packages in a fresh Debian 12, as an
-# administrator would. Data and settings survive the upgrade, purge reports what it deletes, and
-# lintian finds no errors.
+# administrator would. Data, settings and linked programs survive the upgrade, purge reports what it
+# deletes, and lintian finds no errors.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 quiet() { "$@" >"$work/said" 2>&1 || { tail -n 20 "$work/said"; return 1; }; }
 
 must "the packages are built" quiet cmake --build "$build" --target deb
 mapfile -t debs < <(ls "$build"/deb/*.deb)
 mapfile -t packages < <(printf '%s\n' "${debs[@]##*/}" | cut -d_ -f1)
-check "there are six" [ "$(printf '%s\n' "${debs[@]##*/}" | cut -d_ -f1 | sort | paste -sd ' ')" = "libsluice libsluice-dev sluice sluice-agent sluice-query sluice-worker" ]
+soname=$(patchelf --print-soname "$build/client/libsluice.so")
+library=${soname/.so./}
+check "there are six" [ "$(printf '%s\n' "${debs[@]##*/}" | cut -d_ -f1 | sort | paste -sd ' ')" = "libsluice-dev $library sluice sluice-agent sluice-query sluice-worker" ]
 LC_ALL=C.UTF-8 lintian --allow-root --fail-on error "${debs[@]}" >"$work/lintian" 2>&1 &
 lintian=$!
 started_pids+=("$lintian")
@@ -42,11 +44,20 @@ node() { # COMMAND: runs it while a node is up
 }
 
 # ---- an older version ----------------------------------------------------------------------------
+# As in the releases, its library has another soname and is in the package `libsluice`.
+old_soname=libsluice.so.0.00000000
 mkdir "$debian/old" "$debian/new"
 cp "${debs[@]}" "$debian/new/"
 for deb in "${debs[@]}"; do
     dpkg-deb -R "$deb" "$work/unpacked"
-    sed -i -E 's/^Version: .*/Version: 0.0.9/; s/libsluice \(= [^)]*\)/libsluice (= 0.0.9)/; s/sluice-query \(<< [^)]*\)/sluice-query (<< 0.0.9)/' "$work/unpacked/DEBIAN/control"
+    sed -i -E 's/^Version: .*/Version: 0.0.9/; s/libsluice[^ ]* \(= [^)]*\)/libsluice (= 0.0.9)/; s/sluice-query \(<< [^)]*\)/sluice-query (<< 0.0.9)/' "$work/unpacked/DEBIAN/control"
+    file=$(find "$work/unpacked" -name "$soname")
+    if [ -n "$file" ]; then
+        patchelf --set-soname $old_soname --output "${file%/*}/$old_soname" "$file"
+        rm -r "$file" "$work/unpacked/usr/share" "$work/unpacked/DEBIAN/md5sums"
+        sed -i 's/^Package: .*/Package: libsluice/' "$work/unpacked/DEBIAN/control"
+    fi
+    find "$work/unpacked" -name libsluice.so -exec ln -sf $old_soname {} ';'
     dpkg-deb -Znone -b "$work/unpacked" "$debian/old/" >/dev/null
     rm -r "$work/unpacked"
 done
@@ -72,13 +83,25 @@ check "the headers declare functions" [ "$(wc -l <"$work/names")" -gt 80 ]
     sed 's/.*/all_&,/' "$work/names"
     echo '}; return puts(sluice_error_name(0)) < 0 || all[0] == NULL; }'
 } >"$work/all.c"
-must "the shared library has all of them" quiet cc -I"$usr/include/sluice" "$work/all.c" -o "$debian/all" -L"$usr/lib" -Wl,-rpath-link,"$usr/lib/$(cc -print-multiarch)" -lsluice
+link_program() { # NAME
+    quiet cc -I"$usr/include/sluice" "$work/all.c" -o "$debian/$1" -L"$usr/lib" \
+        -Wl,-rpath-link,"$usr/lib/$(cc -print-multiarch)" -lsluice
+}
+needs() { patchelf --print-needed "$debian/$1" | grep -x "$2" >/dev/null; } # PROGRAM SONAME
+must "the shared library has all of them" link_program all
+check "the program needs the old library" needs all $old_soname
 check "the program finds it" [ "$(inside /all)" = OK ]
 echo 'replace-after-s = 77' >>"$debian/etc/sluice/sluice.conf"
 
 # ---- upgrade, remove, purge ----------------------------------------------------------------------
 must "upgraded, without a question" quiet inside sh -c 'apt-get install -y /new/*.deb </dev/null'
 check "all of them" [ "$(inside dpkg-query -W -f '${Version}\n' "${packages[@]}" | sort -u)" = "$(dpkg-deb -f "${debs[0]}" Version)" ]
+check "the program that was linked before still runs" [ "$(inside /all)" = OK ]
+must "it is linked again" link_program relinked
+check "to the new library" needs relinked "$soname"
+check "and runs" [ "$(inside /relinked)" = OK ]
+must "the old library is removed" quiet inside apt-get purge -y libsluice
+check "which leaves the new one" [ "$(inside /relinked)" = OK ]
 check "the settings are as they were changed" grep -qx 'replace-after-s = 77' "$debian/etc/sluice/sluice.conf"
 check "every record is there" node '[ "$(sluice get orders | sort -n | sha256sum)" = "$(seq 1000 | sha256sum)" ]'
 must "removed" quiet inside apt-get remove -y "${packages[@]}"
