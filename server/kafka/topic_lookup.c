@@ -2,7 +2,7 @@
 #include "server/kafka/topic_lookup.h"
 
 #include "server/kafka/call.h"
-#include "server/kafka/map_confirm.h"
+#include "server/control/map_confirm.h"
 #include "server/kafka/shard_error.h"
 #include "server/state/controller_machine.h"
 #include "sluice.pb-c.h"
@@ -142,10 +142,10 @@ static void confirm_next(struct topic_confirmation *c)
     /* An unknown id has no name to authorize. The node only refreshes its own map, and the caller
      * is authorized on what that map then contains. */
     const struct caller node = {.kind = CALLER_NODE, .node = call->lane->node->identity.node_id};
-    const struct kafka_map_question q = {c->topic->name != NULL ? call->caller : &node,
-                                         call->account, c->topic->name, c->topic->id};
+    const struct map_question q = {c->topic->name != NULL ? call->caller : &node, call->account,
+                                   c->topic->name, c->topic->id};
     x->in_flight++;
-    kafka_map_confirm(call->lane, &q, on_confirmed, c);
+    map_confirm_start(call->lane, &q, on_confirmed, c);
 }
 
 /* Resolves the topics again, because the map and the policies may have changed. */

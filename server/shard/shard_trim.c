@@ -1,11 +1,56 @@
 /* shard_trim.c: deletes records on request (STREAM_TRIM), and finds what a size limit deletes. */
+#include "server/shard/shard_trim.h"
+
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/control/map_confirm.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
+
+enum { CONFIRM_RETRY_MS = 50 };
+
+/* ---- compacted streams ---- */
+
+struct policy_check {
+    struct shard *shard; /* pinned */
+    struct request *request;
+    uint8_t stream_id[16];
+    void (*retry)(struct shard *s, struct request *r);
+};
+
+static void on_policy_confirmed(int code, void *user)
+{
+    struct policy_check *x = user;
+    const struct map_stream *stream = cluster_map_stream_by_id(x->shard->lane->map, x->stream_id);
+    if (code != 0) {
+        request_error(x->request, SLUICE_E_NOT_READY, "cannot confirm the stream's cleanup policy",
+                      0, CONFIRM_RETRY_MS);
+    } else if (stream->settings.cleanup == CLEANUP_COMPACT) {
+        request_error(x->request, SLUICE_E_REFUSED,
+                      "cannot trim a compacted stream: change its cleanup policy first", 0, 0);
+    } else {
+        x->retry(x->shard, x->request);
+    }
+    shard_unpin(x->shard);
+    free(x);
+}
+
+void shard_refuse_compacted_trim(struct shard *s, struct request *r,
+                                 const struct map_stream *stream,
+                                 void (*retry)(struct shard *s, struct request *r))
+{
+    struct policy_check *x = xmalloc(sizeof *x);
+    *x = (struct policy_check){.shard = s, .request = r, .retry = retry};
+    memcpy(x->stream_id, stream->id, sizeof x->stream_id);
+    const struct caller node = {.kind = CALLER_NODE, .node = s->lane->node->identity.node_id};
+    shard_pin(s);
+    map_confirm_start(s->lane, &(struct map_question){&node, stream->account, NULL, stream->id},
+                      on_policy_confirmed, x);
+}
 
 /* ---- requests ---- */
 
@@ -78,6 +123,7 @@ static const struct map_stream *current_stream(const struct shard *s)
     return stream != NULL && stream->settings.version >= s->state.settings.version ? stream : NULL;
 }
 
+/* Returns REFUSED without setting *err if the stream is compacted. */
 static int check_trim(struct shard *s, const struct request *r, const char **err)
 {
     const struct map_stream *stream = current_stream(s);
@@ -89,10 +135,9 @@ static int check_trim(struct shard *s, const struct request *r, const char **err
     }
     if (map_stream_hidden(stream)) {
         *err = "cannot trim a stream that belongs to a job or an application";
-    } else if (stream->settings.cleanup == CLEANUP_COMPACT) {
-        *err = "cannot trim a compacted stream: change its cleanup policy first";
     }
-    return *err != NULL ? SLUICE_E_REFUSED : SLUICE_E_OK;
+    bool refused = *err != NULL || stream->settings.cleanup == CLEANUP_COMPACT;
+    return refused ? SLUICE_E_REFUSED : SLUICE_E_OK;
 }
 
 void shard_trim(struct shard *s, struct request *r)
@@ -103,6 +148,10 @@ void shard_trim(struct shard *s, struct request *r)
     const char *err = NULL;
     bool leads = s->ready && s->phase == SHARD_RUNNING && s->state.opened;
     int code = leads ? check_trim(s, r, &err) : SLUICE_E_NOT_LEADER;
+    if (code == SLUICE_E_REFUSED && err == NULL) {
+        shard_refuse_compacted_trim(s, r, current_stream(s), shard_trim);
+        return;
+    }
     code = code == SLUICE_E_OK ? propose_trim(s, r) : code;
     if (code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NOT_READY) {
         shard_not_leader(s, r);

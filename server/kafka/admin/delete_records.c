@@ -135,10 +135,13 @@ static void check_partition(struct admin_item *item)
         admin_item_finish(item, KAFKA_E_TOPIC_AUTHORIZATION_FAILED, NULL);
     } else if (map_partition(s, item->topic.last_partition) == NULL) {
         admin_item_finish(item, KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
-    } else if (s->settings.cleanup == CLEANUP_COMPACT) {
+    } else if (s->settings.cleanup != CLEANUP_COMPACT) {
+        query_offsets(item, KAFKA_OFFSETS_END, on_partition_end);
+    } else if (item->topic.fresh) {
         admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
     } else {
-        query_offsets(item, KAFKA_OFFSETS_END, on_partition_end);
+        item->topic.fresh = true; /* the policy may have just changed (K6) */
+        admin_item_lookup(item, KAFKA_TOPIC_OFFSETS, check_partition);
     }
 }
 

@@ -2,8 +2,11 @@
  * COMPACTION_TRIM deletes records. Only a confirmed leader knows the newest manifest (K6). */
 #include "proto/unpack.h"
 #include "server/kafka/compaction/compactor_impl.h"
+#include "server/shard/shard_trim.h"
 
 enum { RETRY_AFTER_MS = 50, TRIM_WAIT_MS = 7000, TRIMS_MAX = 1024, NS_PER_MS = 1000000 };
+
+static void run_compaction_request(struct shard *s, struct request *r);
 
 static void add_status(const struct compactor *c, Sluice__CompactionReply *reply)
 {
@@ -41,8 +44,8 @@ static void trim_copy(struct compactor *c, struct request *r)
     const struct copy_partition *p = copy_manifest_partition(&c->manifest, slot);
     uint64_t start = min_u64(r->u.compaction.offset, p->end);
     if (source->settings.cleanup == CLEANUP_COMPACT) {
-        request_error(r, SLUICE_E_REFUSED,
-                      "cannot trim a compacted stream: change its cleanup policy first", 0, 0);
+        shard_refuse_compacted_trim(shard_find(c->lane, c->group), r, source,
+                                    run_compaction_request);
         return;
     }
     /* Until a review under these settings, an earlier pass could still copy the records. */

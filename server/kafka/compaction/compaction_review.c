@@ -1,7 +1,7 @@
 /* A compactor's periodic review: it trims what the committed manifest has replaced, sets a goal for
  * each partition, and decides whether a pass is due. */
 #include "server/kafka/compaction/compactor_impl.h"
-#include "server/kafka/map_confirm.h"
+#include "server/control/map_confirm.h"
 
 enum { REVIEW_MIN_MS = 5000, REVIEW_MAX_MS = 300000, REVIEWS_PER_LAG = 10 };
 
@@ -26,10 +26,10 @@ static void on_source_confirmed(int code, void *user)
 
 static void confirm_source(struct compactor *c, const struct compactor_view *v, compactor_step next)
 {
-    const struct kafka_map_question q = {front_client_caller(c->read.link.client),
-                                         v->source->account, NULL, v->source->id};
+    const struct map_question q = {front_client_caller(c->read.link.client), v->source->account,
+                                   NULL, v->source->id};
     c->after_confirm = next;
-    c->confirm = kafka_map_confirm(c->lane, &q, on_source_confirmed, c);
+    c->confirm = map_confirm_start(c->lane, &q, on_source_confirmed, c);
 }
 
 /* ---- the decision ---- */

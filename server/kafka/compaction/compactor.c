@@ -2,7 +2,7 @@
 #include "server/kafka/compaction/compactor.h"
 
 #include "server/kafka/compaction/compactor_impl.h"
-#include "server/kafka/map_confirm.h"
+#include "server/control/map_confirm.h"
 
 enum {
     STEP_PAUSE_MS = 1, /* lets the lane serve clients between the steps */
@@ -38,7 +38,7 @@ static void free_compactor(struct compactor *c)
     compaction_pass_free(c);
     partition_read_cancel(&c->read);
     kafka_offsets_cancel(c->range);
-    kafka_map_confirm_cancel(c->confirm);
+    map_confirm_cancel(c->confirm);
     front_client_close(c->read.link.client);
     env_timer_close(&c->timer);
     copy_manifest_deinit(&c->manifest);

@@ -63,7 +63,7 @@ struct compactor {
     uint64_t base;              /* of that shard */
     struct partition_read read; /* its link carries all requests */
     struct kafka_offsets_query *range;
-    struct kafka_map_confirm *confirm;
+    struct map_confirm *confirm;
     unsigned retries, restarts; /* of the step, and of the whole chain, since they last succeeded */
     int code;                   /* of the last failure; 0 after a complete review or pass */
     char error[ERR_MAX];

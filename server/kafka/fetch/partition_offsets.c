@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "server/kafka/fetch/partition_link.h"
-#include "server/kafka/map_confirm.h"
+#include "server/control/map_confirm.h"
 
 struct kafka_offsets_query {
     struct partition_link link;
@@ -13,7 +13,7 @@ struct kafka_offsets_query {
     struct kafka_offsets result;
     uint32_t next_shard; /* the search for the start continues at this number */
     uint64_t base;       /* of the shard that is being queried */
-    struct kafka_map_confirm *confirm;
+    struct map_confirm *confirm;
     bool started, map_confirmed;
     kafka_offsets_cb cb; /* NULL: canceled before it started */
     void *user;
@@ -41,12 +41,12 @@ static void finish_query(struct kafka_offsets_query *q, int code)
 }
 
 /* Confirms the map for the stream with this name, or with NULL for the partition's stream. */
-static void confirm_map(struct kafka_offsets_query *q, const char *name, kafka_map_confirm_cb cb)
+static void confirm_map(struct kafka_offsets_query *q, const char *name, map_confirm_cb cb)
 {
-    const struct kafka_map_question question = {front_client_caller(q->link.client),
-                                                partition_link_stream(&q->link)->account, name,
-                                                q->link.stream_id};
-    q->confirm = kafka_map_confirm(q->link.lane, &question, cb, q);
+    const struct map_question question = {front_client_caller(q->link.client),
+                                          partition_link_stream(&q->link)->account, name,
+                                          q->link.stream_id};
+    q->confirm = map_confirm_start(q->link.lane, &question, cb, q);
 }
 
 /* ---- the end ---- */
@@ -217,7 +217,7 @@ void kafka_offsets_cancel(struct kafka_offsets_query *query)
         query->cb = NULL;
     } else if (query != NULL) {
         partition_link_cancel(&query->link);
-        kafka_map_confirm_cancel(query->confirm);
+        map_confirm_cancel(query->confirm);
         free(query);
     }
 }

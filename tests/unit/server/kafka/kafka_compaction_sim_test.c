@@ -87,8 +87,8 @@ static void await_records(struct kafka_client *c, int partition, int64_t records
 }
 
 /* Changes the policy, and the settings in "name=value name=value". */
-static void configure(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
-                      const char *text)
+static void request_settings(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
+                             const char *text)
 {
     Sluice__Tag tags[4], *list[4];
     Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
@@ -106,6 +106,12 @@ static void configure(struct client *admin, Sluice__TopicSettings__Cleanup clean
     m.topic = &topic;
     m.record_max = BATCH_RECORD_BYTES_MAX;
     CHECK(request_code(admin, FRAME_STREAM_UPDATE, &m) == 0);
+}
+
+static void configure(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
+                      const char *text)
+{
+    request_settings(admin, cleanup, text);
     run_ms(admin->w, 2000);
 }
 
@@ -370,6 +376,104 @@ STORY(after_a_change_of_policy_records_are_deleted_from_the_copy)
     CHECK(fetch_at(c, 0, 16).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
+static void forget_node(void *arg)
+{
+    ((struct test_node *)arg)->node = NULL;
+}
+
+static void move_leader(struct world *w, const struct map_stream *stream, unsigned node)
+{
+    uint8_t id[16];
+    memcpy(id, stream->id, sizeof id);
+    w->group = stream->shards->group;
+    Sluice__Transfer m = SLUICE__TRANSFER__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof id, id};
+    m.to_node = node + 1;
+    CHECK(leader(w) == node || request_code(dial(w, 0), FRAME_TRANSFER, &m) == 0);
+    run_ms(w, 1000);
+    CHECK(leader(w) == node);
+}
+
+static void reconnect_nodes(void *world)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        cut_off(world, i, false);
+    }
+}
+
+enum trim_role { FRONT, COPY_LEADER, SOURCE_LEADER };
+
+/* Ends compaction and deletes records, while the node in this role still has the old policy. */
+static void delete_with_outdated_node(struct world *w, enum trim_role role)
+{
+    write_and_compact(open_compacted(w, EAGER));
+    unsigned controller = controller_leader(w);
+    unsigned outdated = (controller + 1) % 3, current = (controller + 2) % 3;
+    move_leader(w, copy_stream(w), role == COPY_LEADER ? outdated : current);
+    move_leader(w, current_stream(w), role == SOURCE_LEADER ? outdated : current);
+    struct kafka_client *c = kafka_dial(w, role == FRONT ? outdated : current);
+    struct client *admin = dial(w, controller);
+    sim_cut(w->sim, w->nodes[controller].host, w->nodes[outdated].host, true);
+    request_settings(admin, CLEANUP(DELETE), NULL);
+    run_ms(w, 200);
+    const struct cluster_map *old = w->nodes[outdated].node->map;
+    CHECK(cluster_map_stream_by_id(old, w->stream_id)->settings.cleanup == CLEANUP_COMPACT);
+    sim_at(w->sim, sim_now_ns(w->sim) + 200 * MS, reconnect_nodes, w);
+    for (int error, tries = 0; (error = delete_before(c, 8)) != 0; tries++) {
+        CHECK(error != KAFKA_E_POLICY_VIOLATION);
+        CHECK(tries < 20); /* reconnecting can break a connection, which is retriable */
+        run_ms(w, 500);
+    }
+    CHECK(offset_for(c, 0, EARLIEST) == 8);
+}
+
+STORY(k6_an_outdated_front_refuses_no_deletion)
+{
+    delete_with_outdated_node(w, FRONT);
+}
+
+STORY(k6_an_outdated_leader_of_the_copy_refuses_no_deletion)
+{
+    delete_with_outdated_node(w, COPY_LEADER);
+}
+
+STORY(k6_an_outdated_leader_of_the_source_refuses_no_deletion)
+{
+    delete_with_outdated_node(w, SOURCE_LEADER);
+}
+
+/* Without the front's check, as `sluice stream trim` sends them. */
+STORY(the_shards_of_a_compacted_stream_refuse_trims)
+{
+    write_and_compact(open_compacted(w, EAGER));
+    unsigned controller = controller_leader(w), leading = (controller + 1) % 3;
+    move_leader(w, copy_stream(w), leading);
+    move_leader(w, current_stream(w), leading);
+    uint8_t copy_id[16];
+    memcpy(copy_id, copy_stream(w)->id, sizeof copy_id);
+    Sluice__Compaction copy = SLUICE__COMPACTION__INIT;
+    copy.stream_id = (ProtobufCBinaryData){sizeof copy_id, copy_id};
+    copy.offset = 8;
+    Sluice__StreamTrim source = SLUICE__STREAM_TRIM__INIT;
+    source.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    source.to_end = true;
+    struct client *c = dial(w, leading);
+    CHECK(request_code(c, FRAME_COMPACTION_TRIM, &copy) == SLUICE_E_REFUSED);
+    CHECK(request_code(c, FRAME_STREAM_TRIM, &source) == SLUICE_E_REFUSED);
+
+    /* The node also stops while it waits for the controller's leader. */
+    sim_process_pause(w->nodes[controller].host, true);
+    client_send(c, FRAME_COMPACTION_TRIM, &copy, NULL, 0);
+    client_send(c, FRAME_STREAM_TRIM, &source, NULL, 0);
+    run_ms(w, 20);
+    node_stop(w->nodes[leading].node, forget_node, &w->nodes[leading]);
+    run_ms(w, 15000);
+    CHECK(w->nodes[leading].node == NULL && w->nodes[leading].exit_code == 0);
+    sim_process_pause(w->nodes[controller].host, false);
+    run_ms(w, 5000);
+    CHECK(check_table(kafka_dial(w, controller), 0) == 10);
+}
+
 STORY(k6_a_map_without_the_copy_skips_nothing)
 {
     struct kafka_client *c = open_topic(w, 3);
@@ -413,11 +517,6 @@ STORY(the_copy_has_the_key_and_the_readers_of_its_source)
     CHECK(request_code(admin, FRAME_KEY_CHANGE, &key) == 0);
     run_ms(w, 1000);
     CHECK(fetch_at(c, 0, 0).error == KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
-}
-
-static void forget_node(void *arg)
-{
-    ((struct test_node *)arg)->node = NULL;
 }
 
 STORY(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy)
@@ -496,6 +595,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(aggregates_with_equal_keys_are_kept),
         cmocka_unit_test(k14_a_batch_at_an_unexpected_position_restarts_the_pass),
         cmocka_unit_test(after_a_change_of_policy_records_are_deleted_from_the_copy),
+        cmocka_unit_test(k6_an_outdated_front_refuses_no_deletion),
+        cmocka_unit_test(k6_an_outdated_leader_of_the_copy_refuses_no_deletion),
+        cmocka_unit_test(k6_an_outdated_leader_of_the_source_refuses_no_deletion),
+        cmocka_unit_test(the_shards_of_a_compacted_stream_refuse_trims),
         cmocka_unit_test(k6_a_map_without_the_copy_skips_nothing),
         cmocka_unit_test(the_copy_has_the_key_and_the_readers_of_its_source),
         cmocka_unit_test(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy),

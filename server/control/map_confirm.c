@@ -1,5 +1,5 @@
 /* See map_confirm.h. */
-#include "server/kafka/map_confirm.h"
+#include "server/control/map_confirm.h"
 
 #include <stdlib.h>
 
@@ -11,18 +11,18 @@
 
 enum { REPLY_TIMEOUT_MS = 3000, MAP_POLL_MS = 5, MAP_POLLS_MAX = 200 };
 
-struct kafka_map_confirm {
+struct map_confirm {
     struct lane *lane;
     struct lane_control *request;
     Sluice__StreamReply *reply;
     struct env_timer timer;
     bool has_timer;
     unsigned polls;
-    kafka_map_confirm_cb cb;
+    map_confirm_cb cb;
     void *user;
 };
 
-void kafka_map_confirm_cancel(struct kafka_map_confirm *c)
+void map_confirm_cancel(struct map_confirm *c)
 {
     if (c == NULL) {
         return;
@@ -35,11 +35,11 @@ void kafka_map_confirm_cancel(struct kafka_map_confirm *c)
     free(c);
 }
 
-static void finish_confirm(struct kafka_map_confirm *c, int code)
+static void finish_confirm(struct map_confirm *c, int code)
 {
-    kafka_map_confirm_cb cb = c->cb;
+    map_confirm_cb cb = c->cb;
     void *user = c->user;
-    kafka_map_confirm_cancel(c);
+    map_confirm_cancel(c);
     cb(code, user);
 }
 
@@ -62,7 +62,7 @@ static bool map_includes(const struct cluster_map *map, const Sluice__StreamInfo
 
 static void check_map(struct env_timer *timer)
 {
-    struct kafka_map_confirm *c = container_of(timer, struct kafka_map_confirm, timer);
+    struct map_confirm *c = container_of(timer, struct map_confirm, timer);
     if (c->reply != NULL && map_includes(c->lane->map, c->reply->stream)) {
         finish_confirm(c, 0);
     } else if (c->reply == NULL || !c->has_timer || c->polls++ == MAP_POLLS_MAX) {
@@ -74,7 +74,7 @@ static void check_map(struct env_timer *timer)
 
 static void on_description(void *arg, uint8_t kind, const void *message, size_t len)
 {
-    struct kafka_map_confirm *c = arg;
+    struct map_confirm *c = arg;
     c->request = NULL;
     if (kind == FRAME_ERROR) {
         Sluice__Error *e = sluice__error__unpack(unpack_memory(), len, message);
@@ -94,8 +94,8 @@ static void on_description(void *arg, uint8_t kind, const void *message, size_t 
     }
 }
 
-struct kafka_map_confirm *kafka_map_confirm(struct lane *l, const struct kafka_map_question *q,
-                                            kafka_map_confirm_cb cb, void *user)
+struct map_confirm *map_confirm_start(struct lane *l, const struct map_question *q,
+                                      map_confirm_cb cb, void *user)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.account = (char *)q->account;
@@ -107,8 +107,8 @@ struct kafka_map_confirm *kafka_map_confirm(struct lane *l, const struct kafka_m
     }
     uint8_t *bytes = xmalloc(sluice__stream_describe__get_packed_size(&m));
     size_t len = sluice__stream_describe__pack(&m, bytes);
-    struct kafka_map_confirm *c = xmalloc(sizeof *c);
-    *c = (struct kafka_map_confirm){.lane = l, .cb = cb, .user = user};
+    struct map_confirm *c = xmalloc(sizeof *c);
+    *c = (struct map_confirm){.lane = l, .cb = cb, .user = user};
     c->has_timer = env_timer_init(l->env, &c->timer, check_map) == 0;
     if (c->has_timer) {
         env_timer_start_ms(&c->timer, REPLY_TIMEOUT_MS);
