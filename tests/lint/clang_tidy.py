@@ -14,7 +14,7 @@ from pathlib import Path
 FINDING = re.compile(r"^(\S+?):\d+:\d+: warning: ")
 INCLUDE = re.compile(r'^#include "(.+)"', re.M)
 # The compiler's warnings belong to the build.
-COMMON_FLAGS = ["-xc", "-std=gnu11", "-w", "-isystem", "tests/lint/include"]
+COMMON_FLAGS = ["-xc", "-std=gnu11", "-w", "-I.", "-isystem", "tests/lint/include"]
 PYTHON_FLAGS = ["-DPy_LIMITED_API=0x030A0000", "-isystem", sysconfig.get_path("include")]
 
 
@@ -35,7 +35,7 @@ def make_commands(units: list[str], build: Path) -> list[dict[str, object]]:
     """Headers, and sources that are built elsewhere, get the flags of all sources together."""
     known = read_build_flags(build)
     system = {flag for flags in known.values() for flag in flags if flag.startswith("/")}
-    fallback = ["-D_GNU_SOURCE", '-DSLUICE_VERSION="0"', '-DSLUICE_GOLDEN_DIR=""', "-I."]
+    fallback = ["-D_GNU_SOURCE", '-DSLUICE_VERSION="0"', '-DSLUICE_GOLDEN_DIR=""']
     fallback += [f"-I{build}/proto", *(f"-isystem{path}" for path in sorted(system))]
     commands: list[dict[str, object]] = []
     for path in units:
