@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/unpack.h"
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
+#include "server/front/front.h"
 
 enum { QUERIES_IN_FLIGHT_MAX = 64 /* per application */, REPLY_TIMEOUT_MS = 1000 };
 
@@ -19,7 +19,7 @@ struct lag_query {
     struct lane *from, *replica_lane;
     uint64_t application, round;
     uint8_t stream_id[16];
-    uint32_t shard, node; /* node: the node to query if there is no local replica */
+    uint32_t shard;
     uint64_t group, offset, time_ms;
     int kind;
     bool known;
@@ -87,35 +87,38 @@ static void query_local_replica(struct lane *l, void *arg)
 
 /* ---- remote node ---- */
 
-static void on_position_reply(void *arg, int code, uint8_t kind, const void *message, size_t len)
+static void on_position_reply(const struct front_shard_result *r, void *arg)
 {
     struct lag_query *q = arg;
-    Sluice__PositionReply *m = code == 0 && kind == FRAME_POSITION_REPLY
-                                   ? sluice__position_reply__unpack(unpack_memory(), len, message)
-                                   : NULL;
+    const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
     q->known = m != NULL && m->end_offset >= m->offset;
     if (q->known) {
         q->readable_offset = m->offset;
         q->records = m->end_offset - m->offset;
         q->millis = m->millis_behind;
     }
-    sluice__position_reply__free_unpacked(m, NULL);
-    lane_run(q->from, on_query_done, q);
+    front_shard_call_free(r->call);
+    on_query_done(q->from, q);
 }
 
-static void query_remote_node(struct lane *zero, void *arg)
+static void query_remote_node(struct lag_query *q, uint32_t node)
 {
-    struct lag_query *q = arg;
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof q->stream_id, q->stream_id};
     m.shard = q->shard;
     m.kind = (Sluice__Position__Kind)q->kind;
     m.offset = q->offset;
     m.time_ms = q->time_ms;
-    if (node_ask(zero->node, q->node, FRAME_POSITION, &m, REPLY_TIMEOUT_MS, on_position_reply, q) !=
-        0) {
-        lane_run(q->from, on_query_done, q);
-    }
+    const struct front_shard_request request = {.kind = FRAME_POSITION,
+                                                .message = &m.base,
+                                                .route = FRONT_ROUTE_NODE,
+                                                .node = node,
+                                                .timeout_ms = REPLY_TIMEOUT_MS};
+    const struct node_shared *n = q->from->node;
+    const struct caller self = {.kind = CALLER_NODE, .node = n->identity.node_id};
+    struct front_client *client = front_client_open_for_lane(q->from, &self, n->settings.account);
+    front_shard_call(client, &request, on_position_reply, q);
+    front_client_close(client);
 }
 
 /* ---- rounds ---- */
@@ -142,9 +145,10 @@ static void start_query(struct application *a, const struct application_lease *l
     const struct route *route = routes_group(&lane->routes, q->group);
     if (route != NULL) {
         lane_run(lane->node->lanes[route->lane], query_local_replica, q);
+    } else if (lane->closing) {
+        lane_run(lane, on_query_done, q);
     } else {
-        q->node = cluster_map_node_with(t->map, l->in_map);
-        lane_run(lane->node->lanes[0], query_remote_node, q);
+        query_remote_node(q, cluster_map_node_with(t->map, l->in_map));
     }
 }
 
