@@ -84,7 +84,7 @@ struct kafka_slot {
 
 struct kafka_slot *kafka_connection_slot(struct kafka_call *call, enum kafka_slot_id id);
 struct kafka_slot *kafka_lane_slot(struct kafka_call *call, enum kafka_slot_id id);
-/* Returns the connection's client for requests to shards as the caller (shard_call.h). */
+/* Returns the connection's client for requests to shards as the caller (server/front/). */
 struct front_client *kafka_call_shards(const struct kafka_call *call);
 
 /* ---- permissions ---- */
