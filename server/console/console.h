@@ -38,7 +38,7 @@ bool console_serves(uint8_t kind);
  * to a struct console_disconnect. */
 void console_request(struct console *c, struct http_request *r);
 /* Closes the console, after all of its HTTP requests have ended. `done` is called once its memory
- * is freed, possibly before this function returns. */
+ * is freed. The lane must exist until then. */
 void console_close(struct console *c, void (*done)(void *arg), void *arg);
 
 /* Holds the callback that the owner of the port calls when the client of a pending request

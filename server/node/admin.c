@@ -18,6 +18,7 @@ enum { ADMIN_LOGIN_MAX = 512, BODY_MAX = 2 << 20 /* a record that is put */ };
 
 struct admin {
     struct admin_options o;
+    struct console *console;
     struct http_server *http;
     unsigned n_gathering;
     bool console_ends; /* it is being closed */
@@ -154,8 +155,8 @@ static void on_request(void *arg, struct http_request *r)
         return;
     }
     bool own = http_view_is(r->path, "/metrics") || (r->path.n > 8 && memcmp(r->path.p, "/health/", 8) == 0);
-    if (!own && a->o.console != NULL) {
-        console_request(a->o.console, r);
+    if (!own && a->console != NULL) {
+        console_request(a->console, r);
     } else if (!http_view_is(r->method, "GET") && !http_view_is(r->method, "HEAD")) {
         answer_text(r, 405, "Method Not Allowed");
     } else if (http_view_is(r->path, "/health/live")) {
@@ -184,8 +185,6 @@ static void on_gone(struct http_request *r)
     ((struct console_disconnect *)r->user)->gone(r);
 }
 
-static void given_up(void *arg) { (void)arg; }
-
 int admin_open(struct admin **out, const struct admin_options *o)
 {
     struct admin *a = xcalloc(1, sizeof *a);
@@ -198,14 +197,16 @@ int admin_open(struct admin **out, const struct admin_options *o)
     };
     int rc = http_server_open(&a->http, &http);
     if (rc != 0) {
-        if (o->console != NULL) {
-            console_close(o->console, given_up, NULL); /* at once: nobody has used it */
-        }
         free(a);
         return rc;
     }
     *out = a;
     return 0;
+}
+
+void admin_attach_console(struct admin *a, struct console *c)
+{
+    a->console = c;
 }
 
 static void console_closed(void *arg)
@@ -217,8 +218,8 @@ static void console_closed(void *arg)
 
 void admin_stop(struct admin *a)
 {
-    struct console *c = a->o.console;
-    a->o.console = NULL;
+    struct console *c = a->console;
+    a->console = NULL;
     if (c != NULL) {
         a->console_ends = true;
         console_close(c, console_closed, a);

@@ -38,9 +38,10 @@ struct admin_options {
     void (*gather)(void *arg, void (*done)(void *darg, const struct node_metrics *sum), void *darg);
     /* May whoever shows this access key and secret (NULL, 0: none) see the metrics? peer: his address. NULL: everybody may. */
     bool (*may_read)(void *arg, const struct admin_login *login, const char *peer, bool tls);
-    struct console *console; /* takes every other path, and ends with the listener, or when that cannot open; NULL: there are no more */
 };
 int admin_open(struct admin **out, const struct admin_options *o);
+/* Passes all other paths to the console, which admin_stop() closes. */
+void admin_attach_console(struct admin *a, struct console *c);
 /* The node stops: no console any more; metrics and health go on. */
 void admin_stop(struct admin *a);
 /* Connections are closed at once. done may be NULL; it runs when all are closed and what was being gathered has come. */

@@ -89,14 +89,16 @@ int node_admin_open(struct node *n, char err[256])
                                                  .own_host = n->shared.settings.admin},
                                       .log = &n->shared.log,
                                       .refused_total = &zero->metrics.origin_refused_total};
-    const char *console = n->shared.settings.console;
-    if (strcmp(console, "off") != 0) {
-        o.console = console_open(zero, strcmp(console, "read-only") == 0, &n->sign_in_limit);
-    }
     int rc = admin_open(&n->admin, &o);
     if (rc != 0) {
         snprintf(err, 256, "cannot listen on the admin address %.100s: %s",
                  n->shared.settings.admin, env_net_error(rc));
+        return rc;
     }
-    return rc;
+    const char *console = n->shared.settings.console;
+    if (strcmp(console, "off") != 0) { /* not earlier: a failed start frees the lane at once */
+        bool read_only = strcmp(console, "read-only") == 0;
+        admin_attach_console(n->admin, console_open(zero, read_only, &n->sign_in_limit));
+    }
+    return 0;
 }
