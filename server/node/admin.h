@@ -18,6 +18,7 @@
 enum { ADMIN_CONNECTIONS_MAX = 256 };
 
 struct admin;
+struct console;
 struct admin_login {
     const char *access_key, *secret;
     size_t access_key_n, secret_n;
