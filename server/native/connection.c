@@ -342,6 +342,7 @@ void connection_maybe_free(struct connection *c)
     struct lane *l = c->lane;
     LIST_REMOVE(c, others);
     l->n_connections--;
+    l->n_accept_max -= c->local;
     frame_reader_deinit(&c->reader);
     id_table_deinit(&c->subscriptions);
     free(c->rights);
@@ -523,6 +524,7 @@ struct env_conn *connection_open_local(struct lane *l, const struct env_layer *l
     c->conn.layer_data = data;
     LIST_INSERT_HEAD(&l->connections, c, others);
     l->n_connections++;
+    l->n_accept_max++; /* it has no descriptor, and must not use up the reserve for nodes */
     connection_progress(c);
     return &c->conn;
 }

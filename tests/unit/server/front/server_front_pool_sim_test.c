@@ -70,6 +70,16 @@ STORY(kinesis_works_at_the_connection_limit)
     put_and_get(w, 0);
 }
 
+STORY(pipes_do_not_use_up_the_reserve_for_nodes)
+{
+    w->tune = endpoint;
+    open_stream(w, 1);
+    struct lane *l = first_lane(w, 0);
+    l->n_accept_max = l->n_connections + 1;
+    put_and_get(w, 0);
+    dial(w, 0); /* fails if the connection is refused */
+}
+
 STORY(a_local_put_waits_for_the_lanes_memory)
 {
     w->tune = endpoint;
@@ -156,6 +166,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kinesis_opens_no_connection_to_a_local_leader),
         cmocka_unit_test(kinesis_works_at_the_connection_limit),
+        cmocka_unit_test(pipes_do_not_use_up_the_reserve_for_nodes),
         cmocka_unit_test(a_local_put_waits_for_the_lanes_memory),
         cmocka_unit_test(fronts_share_one_connection_and_close_separately),
     };
