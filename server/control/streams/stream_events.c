@@ -36,19 +36,18 @@ static void log_event(const struct log *log, const struct map_stream *s,
                                           [BALANCE_ZONES] = "zones",
                                           [BALANCE_REPLICAS] = "number"};
     char hash[40];
-    char name[64];
     switch (e->kind) {
     case STREAM_EVENT_CAPACITY:
         log_info(log, e->to > e->from ? "stream capacity increased" : "stream capacity decreased",
                  "stream=%s from_mibps=%u to_mibps=%u", s->name, e->from, e->to);
         break;
-    case STREAM_EVENT_HOT_KEY:
+    case STREAM_EVENT_HOT_KEY: /* without the key itself, because the log is not encrypted */
         hash_to_decimal(&e->key, hash);
         log_warn(log,
                  "not splitting a hot shard: a single partition key accounts for most of its load. "
-                 "Spread its records over several keys",
-                 "stream=%s shard=%u hash_key=%s key=\"%s\" percent=%u", s->name, e->shard, hash,
-                 log_quoted(name, sizeof name, e->key_name), e->permille / 10);
+                 "Find it with 'sluice shard heat', and spread its records over several keys",
+                 "stream=%s shard=%u hash_key=%s percent=%u", s->name, e->shard, hash,
+                 e->permille / 10);
         break;
     case STREAM_EVENT_REPLICA:
         log_info(log, "moving a replica to a node with fewer replicas",

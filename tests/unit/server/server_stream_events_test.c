@@ -85,7 +85,8 @@ static void hot_key_events_are_rate_limited(void **state)
     }
     assert_int_equal(written.lines, 2);
     assert_non_null(strstr(written.last, "stream=orders shard=6"));
-    assert_non_null(strstr(written.last, "key=\"noisy\" percent=80"));
+    assert_non_null(strstr(written.last, "percent=80"));
+    assert_null(strstr(written.last, "noisy")); /* partition keys are encrypted on disk */
     struct stream_event e = hot_key(STREAM_EVENT_REPEAT_MS + 2000, 5, 1);
     stream_event_record(&all, &to, &s, &e);
     assert_int_equal(written.lines, 3);
