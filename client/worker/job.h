@@ -9,6 +9,7 @@
 #define SLUICE_WORKER_JOB_H
 
 #include "client/consumer/consumer.h"
+#include "client/worker/log.h"
 #include "client/worker/thread_pool.h"
 #include "proto/util/err.h"
 #include "storage/env.h"
@@ -134,8 +135,9 @@ void job_restart(struct job *j);
  * that can run them, so the backoff is 1 to 16 minutes. A change of the job ends it. */
 void job_fail_for_capacity(struct job *j, const char *err);
 
-/* Writes a line to the job's log (`sluice NOUN logs`) and to the worker's log. The rate limit is 10
- * lines per second with bursts of 50; further lines are counted and dropped. Thread-safe. */
+/* Writes a line to the job's log (`sluice NOUN logs`), and up to WORKER_LOG_PRIVATE to the worker's
+ * log. The rate limit is 10 lines per second with bursts of 50; further lines are counted and
+ * dropped. Thread-safe. */
 void job_log(struct job *j, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Like job_log(), for a line that names records which the job has given up. The worker's log gets
  * it even above the rate limit. */

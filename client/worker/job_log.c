@@ -151,9 +151,11 @@ static bool offer_line(struct job *j, struct job_log_limit *limit, uint64_t burs
 __attribute__((format(printf, 3, 0))) static void log_message(struct job *j, bool loss,
                                                               const char *format, va_list args)
 {
-    char text[MESSAGE_MAX];
+    char text[MESSAGE_MAX], unmarked[MESSAGE_MAX];
     vsnprintf(text, sizeof text, format, args);
-    if (offer_line(j, &j->log.messages, MESSAGE_BURST_TOKENS, text) || loss) {
+    size_t n = strcspn(text, WORKER_LOG_PRIVATE);
+    snprintf(unmarked, sizeof unmarked, "%.*s%s", (int)n, text, text + n + (text[n] != '\0'));
+    if (offer_line(j, &j->log.messages, MESSAGE_BURST_TOKENS, unmarked) || loss) {
         worker_log("info", j->application, "%s", text);
     }
 }

@@ -103,7 +103,7 @@ static enum job_item_result schema_update(const struct parquet *p, struct row_sc
         err_set(err, "cannot store the delivery's schema in the cluster");
         result = job_item_save(p->job, p->schema_key, text.data, version);
         if (result == JOB_ITEM_SAVED) {
-            job_log(p->job, "the Parquet schema is now %s", text.data);
+            job_log(p->job, "the Parquet schema is now " WORKER_LOG_PRIVATE "%s", text.data);
         }
     }
     strbuf_free(&text);

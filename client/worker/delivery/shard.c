@@ -31,10 +31,11 @@ static enum shard_result retry_step(struct delivery_shard *s, const char *what, 
         return SHARD_RETRY;
     }
     char text[sizeof s->error];
-    snprintf(text, sizeof text, "%s: %s", what, err[0] != '\0' ? err : "no reason was given");
+    err = err[0] != '\0' ? err : "no reason was given";
+    snprintf(text, sizeof text, "%s: %s", what, err);
     if (strcmp(text, s->error) != 0) {
         memcpy(s->error, text, sizeof text);
-        log_shard(s, "%s; will retry", text);
+        log_shard(s, "%s: " WORKER_LOG_PRIVATE "%s; will retry", what, err);
         if (s->step != TRANSFORM && s->step != WRITE) { /* those log each attempt themselves */
             delivery_monitor_log(s->latest->monitor, NULL, text);
         }
@@ -442,8 +443,10 @@ static enum shard_result write_failures(struct delivery_shard *s)
                 b->failed[left++] = b->failed[i];
             }
         }
-        log_shard(s, "wrote %zu records to the error output as %s; first error: %.300s", n, kind,
-                  first != NULL ? first : "no reason was given");
+        log_shard(s,
+                  "wrote %zu records to the error output as %s; first error: " WORKER_LOG_PRIVATE
+                  "%.300s",
+                  n, kind, first != NULL ? first : "no reason was given");
         b->n_failed = left;
     }
     step_to(s, CHECKPOINT);

@@ -5,6 +5,7 @@
 #include "client/worker/delivery/batch.h"
 #include "client/worker/delivery/shard.h"
 #include "client/worker/delivery/write_intent.h"
+#include "client/worker/log.h"
 
 enum step {
     GATHER,

@@ -169,8 +169,11 @@ bool shard_write_dead_letters(struct delivery_shard *s, char err[ERR_MAX])
     bool written = s->ops.dead_letters(s->ops.user, v, n, err);
     if (written) {
         b->n_dead_letters = next;
-        log_shard(s, "wrote %zu records to the dead-letter stream '%s'; first error: %.300s", n,
-                  s->latest->dead_letter, v[0].message != NULL ? v[0].message : v[0].code);
+        log_shard(
+            s,
+            "wrote %zu records to the dead-letter stream '%s'; first error: " WORKER_LOG_PRIVATE
+            "%.300s",
+            n, s->latest->dead_letter, v[0].message != NULL ? v[0].message : v[0].code);
     }
     free(v);
     return written;

@@ -24,7 +24,7 @@ void shard_log_warning(struct delivery_shard *s, const char *warning)
         (s->warning_ms == 0 || now_ms - s->warning_ms >= WARNING_INTERVAL_MS)) {
         snprintf(s->warning, sizeof s->warning, "%s", warning);
         s->warning_ms = now_ms;
-        log_shard(s, "warning: %s", warning);
+        log_shard(s, "warning: " WORKER_LOG_PRIVATE "%s", warning);
     }
 }
 

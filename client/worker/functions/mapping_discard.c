@@ -30,16 +30,16 @@ static void log_discard(const struct mapping_shard *s, const struct key_group *l
     event_sequence(&s->source, &f->first, first);
     event_sequence(&s->source, &f->last, last);
     if (l->needs_dead_letters) {
-        snprintf(place, sizeof place, "They go to the dead-letter stream '%s'", s->m->dead_letter);
+        snprintf(place, sizeof place, "they go to the dead-letter stream '%s'", s->m->dead_letter);
     } else {
         snprintf(place, sizeof place,
-                 "To read that range before it expires: sluice get %s --shard %" PRIu32
+                 "to read that range before it expires: sluice get %s --shard %" PRIu32
                  " --start %s --limit %" PRIu64,
                  s->source.stream, s->source.shard, first, f->last.offset - f->first.offset + 1);
     }
-    mapping_log(s, "%" PRIu64 " records from %s to %s are discarded%s: %.400s. %s", f->n, first,
-                last, l->n_batch > 0 ? "" : " with the state of their window", l->discard_reason,
-                place);
+    mapping_log(s, "%" PRIu64 " records from %s to %s are discarded%s (%s): %s%.400s", f->n, first,
+                last, l->n_batch > 0 ? "" : " with the state of their window", place,
+                f->condition == EVENT_AGE_EXCEEDED ? "" : WORKER_LOG_PRIVATE, l->discard_reason);
 }
 
 /* Returns the event of the batch, which the caller frees. */

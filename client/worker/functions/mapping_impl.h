@@ -12,6 +12,7 @@
 
 #include "client/worker/functions/mapping_group.h"
 #include "client/worker/functions/mapping_shard.h"
+#include "client/worker/log.h"
 #include "proto/base.h"
 
 enum {

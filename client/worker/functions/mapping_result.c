@@ -28,10 +28,11 @@ void mapping_record_failure(struct mapping_shard *s, struct key_group *l, const 
                             const char *err)
 {
     char text[ERR_MAX];
-    err_set(text, "function '%s' %s: %s", s->m->source.function, what,
-            err[0] != '\0' ? err : "no reason was given");
+    err = err[0] != '\0' ? err : "no reason was given";
+    err_set(text, "function '%s' %s: %s", s->m->source.function, what, err);
     if (l->err[0] == '\0') {
-        mapping_log(s, "%s", text);
+        mapping_log(s, "function '%s' %s: " WORKER_LOG_PRIVATE "%s", s->m->source.function, what,
+                    err);
     }
     memcpy(l->err, text, sizeof l->err);
     s->state.retries++;

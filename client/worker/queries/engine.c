@@ -115,7 +115,7 @@ static bool finish_call(struct query_engine *e, bool ok, char err[ERR_MAX])
     if (!ok && !e->process.running && e->ended[0] != '\0') {
         err_set(err, "%s", e->ended);
     } else if (!ok) {
-        query_pipe_log(e, err);
+        query_pipe_log(e, err, 0);
     }
     if (!ok && e->tasks == 0) {
         query_pipe_end(e);

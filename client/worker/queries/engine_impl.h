@@ -10,6 +10,7 @@
 
 #include "client/worker/queries/engine.h"
 #include "client/worker/sql_process.h"
+#include "client/worker/log.h"
 #include "proto/util/err.h"
 
 enum {
@@ -56,8 +57,9 @@ static inline uint64_t query_process_bytes_max(const struct query_engine *e)
 /* The caller of the following functions holds the engine's lock. After an I/O failure they return
  * false, the process has been ended, and e->ended has the reason. */
 
-/* Logs an error, unless the same one was logged in the last ten minutes. */
-void query_pipe_log(struct query_engine *e, const char *text);
+/* Logs an error, unless the same one was logged in the last ten minutes. The bytes after the first
+ * `public_len` are from the engine, and can quote a record. */
+void query_pipe_log(struct query_engine *e, const char *text, size_t public_len);
 /* Ends the engine's process because of `err`, or reaps it if `err` is NULL because it exited by
  * itself. Always returns false, for the caller to pass on. */
 bool query_pipe_broken(struct query_engine *e, const char *err);

@@ -20,7 +20,7 @@ enum {
     LOG_REPEAT_MS = 600000
 };
 
-void query_pipe_log(struct query_engine *e, const char *text)
+void query_pipe_log(struct query_engine *e, const char *text, size_t public_len)
 {
     uint64_t now = now_ms();
     uint32_t crc = crc32c(0, text, strlen(text)), i = crc % ARRAY_LEN(e->logged);
@@ -28,7 +28,10 @@ void query_pipe_log(struct query_engine *e, const char *text)
         (crc != e->logged[i].crc || now - e->logged[i].ms >= LOG_REPEAT_MS)) {
         e->logged[i].crc = crc;
         e->logged[i].ms = now;
-        e->o.log_error(e->o.user, text);
+        char line[ERR_MAX + 1];
+        snprintf(line, sizeof line, "%.*s%s%s", (int)public_len, text,
+                 text[public_len] != '\0' ? WORKER_LOG_PRIVATE : "", text + public_len);
+        e->o.log_error(e->o.user, line);
     }
 }
 
@@ -83,7 +86,7 @@ bool query_pipe_broken(struct query_engine *e, const char *err)
                       ? RESTART_MIN_MS
                       : backoff_next(RESTART_MIN_MS, RESTART_MAX_MS, e->pause_ms);
     e->not_before_ms = now + e->pause_ms;
-    query_pipe_log(e, e->ended);
+    query_pipe_log(e, e->ended, strcspn(e->ended, err != NULL ? "" : "("));
     return false;
 }
 

@@ -37,8 +37,8 @@ static void log_sample(struct query_batch *b, const struct query_error *e)
     const char *sentence_end = strstr(e->reason, ". ");
     size_t len = min_u64(strcspn(e->reason, ":\n"), SAMPLE_REASON_MAX);
     len = sentence_end != NULL ? min_u64(len, (size_t)(sentence_end - e->reason)) : len;
-    job_log(b->run->job, "dropped records%s%s: %.*s. %s", number[0] != '\0' ? ", such as " : "",
-            number, (int)len, e->reason,
+    job_log(b->run->job, "dropped records%s%s: " WORKER_LOG_PRIVATE "%.*s. %s",
+            number[0] != '\0' ? ", such as " : "", number, (int)len, e->reason,
             b->run->query->dead_letter[0] != '\0' ? "They go to the dead-letter stream"
                                                   : "Use --errors to send them to a stream");
     b->shard->drop_logged_ms = query_wall_ms();

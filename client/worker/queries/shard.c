@@ -243,8 +243,9 @@ int query_shard_save(struct query_shard *h)
         h->unsaved = h->counts_unsaved = false;
         h->read_bytes = 0;
     } else if (code > 0 ? code != SLUICE_E_SUPERSEDED : err[0] != '\0') {
-        job_log(h->run->job, "cannot save the checkpoint of stream '%s', shard %u: %s",
-                h->consumer->stream, h->consumer->shard, code < 0 ? err : sluice_error_text(code));
+        job_log(h->run->job, "cannot save the checkpoint of stream '%s', shard %u: %s%s",
+                h->consumer->stream, h->consumer->shard, code < 0 ? WORKER_LOG_PRIVATE : "",
+                code < 0 ? err : sluice_error_text(code));
     }
     return code;
 }

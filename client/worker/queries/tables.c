@@ -168,9 +168,11 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     bool error_changed = strcmp(text, one->error) != 0;
     memcpy(one->error, text, sizeof text);
     pthread_mutex_unlock(&t->lock);
-    if (error_changed) {
-        job_log(t->run->job, "%s%.60s%s", ok ? "table '" : text, ok ? one->settings->name : "",
-                ok ? "' was loaded successfully" : "");
+    if (error_changed && ok) {
+        job_log(t->run->job, "table '%.60s' was loaded successfully", one->settings->name);
+    } else if (error_changed) {
+        int n = (int)strcspn(text, ":") + 2; /* the error can quote a row */
+        job_log(t->run->job, "%.*s" WORKER_LOG_PRIVATE "%s", n, text, text + n);
     }
 }
 

@@ -85,7 +85,9 @@ void query_update_note_failure(struct query_shard *h, const struct query_input *
     }
     if (++u->failures == ATTEMPTS_MAX) {
         job_log_loss(
-            h->run->job, "stream '%s', shard %u: the previous version cannot finish, so %s: %.300s",
+            h->run->job,
+            "stream '%s', shard %u: the previous version cannot finish, so %s: " WORKER_LOG_PRIVATE
+            "%.300s",
             h->consumer->stream, h->consumer->shard,
             query_update_drains(h) ? "its remaining rows fail"
                                    : "the results since its checkpoint may be repeated or missing",

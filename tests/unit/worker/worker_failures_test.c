@@ -28,7 +28,7 @@ static void test_failures_have_a_place(void **state)
     delivery_shard_get_state(g->shard, &status);
     assert_int_equal(status.records_failed, 3);
     assert_non_null(strstr(g->log, "wrote 3 records to the error output as http-endpoint-failed; "
-                                   "first error: no \"such\" field"));
+                                   "first error: " WORKER_LOG_PRIVATE "no \"such\" field"));
     assert_int_equal(status.records_out, 297);
     g->store_down = true;
     g->n = 310;

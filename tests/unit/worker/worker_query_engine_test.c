@@ -15,6 +15,7 @@
 
 #include "client/query/engine/engine.h"
 #include "client/worker/queries/outputs.h"
+#include "client/worker/log.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
@@ -132,13 +133,15 @@ static _Noreturn void run_fake_engine(void)
 
 /* ---- test cases ---- */
 
-static char message[ERR_MAX];
+static char message[ERR_MAX], private_part[ERR_MAX];
 static struct memory memory = {.max = 64 << 20};
 
 static void record_message(void *user, const char *text)
 {
     (void)user;
-    snprintf(message, sizeof message, "%s", text);
+    size_t n = strcspn(text, WORKER_LOG_PRIVATE);
+    snprintf(private_part, sizeof private_part, "%s", text + n + (text[n] != '\0'));
+    snprintf(message, sizeof message, "%.*s%s", (int)n, text, text + n + (text[n] != '\0'));
 }
 
 static struct query_engine *open_engine(const char *text)
@@ -241,10 +244,12 @@ static void test_failures_are_reported_and_the_engine_restarts(void **state)
     static const struct {
         const char *data, *message;
         bool goes_on;
-    } cases[] = {{"refuse", "line 1: no", true},
-                 {"die", "the engine stopped unexpectedly: it aborted (out of luck)", false},
-                 {"hang", "a statement took more than 1 s", false},
-                 {"nonsense", "the engine sent a malformed reply", false}};
+        const char *private; /* the part of the message that is from the engine */
+    } cases[] = {{"refuse", "line 1: no", true, "line 1: no"},
+                 {"die", "the engine stopped unexpectedly: it aborted (out of luck)", false,
+                  "(out of luck)"},
+                 {"hang", "a statement took more than 1 s", false, ""},
+                 {"nonsense", "the engine sent a malformed reply", false, ""}};
     struct query_engine *e = open_engine("");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct query_task t = open_task(e), other = open_task(e);
@@ -255,6 +260,7 @@ static void test_failures_are_reported_and_the_engine_restarts(void **state)
         assert_false(run_one_record(e, &t, cases[i].data, &a, err));
         assert_non_null(strstr(err, cases[i].message));
         assert_non_null(strstr(message, cases[i].message));
+        assert_string_equal(private_part, cases[i].private);
         assert_int_equal(run_one_record(e, &other, "fine", &a, err), cases[i].goes_on);
         query_reply_free(e, &a);
         query_task_close(e, &t);

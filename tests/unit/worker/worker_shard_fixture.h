@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "client/worker/delivery/shard.h"
+#include "client/worker/log.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
 
