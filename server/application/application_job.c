@@ -74,10 +74,12 @@ static bool report_next(const struct shard *s, struct item *item)
 }
 
 /* Returns false if a report cannot be decrypted. The list must be freed in either case. */
-static bool reports_load(const struct shard *s, struct report_list *list)
+static bool reports_load(struct shard *s, struct report_list *list)
 {
     struct item item = {0};
     size_t capacity = 0;
+    const char *locked = NULL;
+    shard_lock_code(s, &locked);
     *list = (struct report_list){0};
     while (report_next(s, &item)) {
         struct job_report r = {0};
@@ -86,6 +88,10 @@ static bool reports_load(const struct shard *s, struct report_list *list)
         }
         if (!report_decode(s, item, &r.state)) {
             return false;
+        }
+        if (locked != NULL && r.state != NULL && r.state->reason[0] != '\0') {
+            free(r.state->reason); /* it can quote a record */
+            r.state->reason = xstrdup(locked);
         }
         if (list->n == capacity) {
             capacity = 2 * capacity + 8;

@@ -25,16 +25,18 @@ import { connections } from "./connections";
 import { deadLetters } from "./dead_letters";
 
 interface Line { time_ms: number; worker: string; text: string }
+/** `locked` is the reason if the key of a source makes the log unreadable. */
+interface Log { lines: Line[]; locked?: string }
 
 /** Returns the last lines of a job's log; none if the user may not read it, or it is too new. */
-async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Line[]> {
+async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Log> {
   const stream = applicationStream(`${k.noun}:${name}`);
-  if (!(await may(who, { request: "application", stream }))[0]) return [];
+  if (!(await may(who, { request: "application", stream }))[0]) return { lines: [] };
   try {
-    return (await call<{ lines: Line[] }>("job", { kind: k.noun, name }, signal)).lines;
+    return await call<Log>("job", { kind: k.noun, name }, signal);
   } catch (e) {
     if ((e as ApiError).status !== 404) throw e;
-    return [];
+    return { lines: [] };
   }
 }
 
@@ -158,7 +160,7 @@ function detail(k: Kind, name: string, where: Where): Page {
   const { close, refresh } = refreshablePoll(
     2000,
     async (signal) => {
-      const [listed, lines] = await Promise.all([
+      const [listed, { lines, locked }] = await Promise.all([
         listJobs({ kind: k.kind, name }, signal),
         logOf(where.session, k, name, signal),
       ]);
@@ -207,7 +209,7 @@ function detail(k: Kind, name: string, where: Where): Page {
             h("h2", {}, "Log"),
             lines.length > 0
               ? h("pre.log", { tabindex: 0 }, lines.slice(-100).map((l) => `${time(l.time_ms)}  ${l.worker}  ${l.text}\n`).join(""))
-              : h("p.empty", {}, "The log is empty."),
+              : h("p.empty", {}, locked ? `The log is locked: ${locked}.` : "The log is empty."),
           ),
         ),
         h(
