@@ -26,7 +26,9 @@ int cli_error(const char *format, ...)
 int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome outcome, const char *message, const char *hint)
 {
     char missing[CLI_MISSING_MAX];
-    bool alone = code == SLUICE_E_NOT_FOUND || (code == SLUICE_E_KEY_NOT_FOUND && message[0] != '\0');
+    bool of_key = code == SLUICE_E_KEY_NOT_FOUND || code == SLUICE_E_KEY_DISABLED ||
+                  code == SLUICE_E_KEY_STATE;
+    bool alone = code == SLUICE_E_NOT_FOUND || (of_key && message[0] != '\0');
     if (alone) { /* the code's text would only say the same of anything */
         fprintf(stderr, "sluice: %s: %s\n", what, code == SLUICE_E_NOT_FOUND ? cli_missing(c, message, missing) : message);
     } else {

@@ -21,7 +21,7 @@
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
 #include "server/control/jobs/job_lookup.h"
-#include "server/state/key_state.h"
+#include "server/keys/key_error.h"
 
 enum { DELIVERY_BUFFER_MS = 300000 }; /* if the delivery sets none */
 
@@ -73,14 +73,12 @@ static bool check_source(Sluice__JobStatus *status, const struct job_definition 
     if (d->map->keys == NULL || memcmp(s->key, cluster_key, sizeof s->key) == 0) {
         return false;
     }
-    int code = cluster_key_usable(cluster_keys_find(d->map->keys, s->key));
-    if (code != 0) {
-        char id[37];
-        key_id_text(s->key, id);
-        job_status_set(status, JOB_STATUS(STUCK), "%s%s%s cannot be read with key %s: %s",
-                       map_stream_hidden(s) ? "its direct puts" : "stream '",
-                       map_stream_hidden(s) ? "" : name, map_stream_hidden(s) ? "" : "'", id,
-                       sluice_error_text(code));
+    char reason[KEY_ERROR_MAX];
+    int code = key_error_describe(d->map->keys, s->key, reason);
+    if (code != 0 && map_stream_hidden(s)) {
+        job_status_set(status, JOB_STATUS(STUCK), "its direct puts cannot be read: %s", reason);
+    } else if (code != 0) {
+        job_status_set(status, JOB_STATUS(STUCK), "stream '%s' cannot be read: %s", name, reason);
     }
     return code != 0;
 }

@@ -101,17 +101,15 @@ void shard_batches_forget(struct lane *l, uint64_t connection)
 
 /* ---- opening what is sealed ---- */
 
-int shard_key_code(const struct shard *s, int code, const char **why)
+/* Like shard_key_code(), for a sealed batch that the sealer has refused with `code`. */
+static int batch_key_code(struct shard *s, const void *batch, size_t n, int code, const char **why)
 {
-    const struct cluster_map *map = s->lane->map;
-    const struct map_stream *m = map != NULL ? cluster_map_stream_by_id(map, s->state.identity.stream_id) : NULL;
-    const struct keyring *have = sealer_keys(s->lane->sealer);
-    bool known = m != NULL && m->settings.version >= s->state.settings.version && have != NULL && (map->keys == NULL || keyring_keys(have)->version >= map->keys->version);
-    if (code != SLUICE_E_KEY_NOT_FOUND || known) {
+    if (code == SLUICE_E_CORRUPT) { /* it may be too short to name a key */
         return code;
     }
-    *why = "this node has not received the key yet";
-    return SLUICE_E_KEY_UNAVAILABLE;
+    const uint8_t *key =
+        keyring_blob_key((struct crypt_bytes){batch_data_key(batch, n), BATCH_DATA_KEY});
+    return key != NULL ? shard_key_code(s, key, code, why) : code;
 }
 
 /* A batch as readers get it is the one of that offset in this shard. 0, or CORRUPT with its reason. */
@@ -136,7 +134,7 @@ int shard_open_batch(struct shard *s, const void *batch, size_t n, uint64_t offs
         int code = sealer_unseal(s->lane->sealer, batch, n, out, why);
         shard_used_keys(s, key_calls);
         if (code != 0) {
-            return shard_key_code(s, code, why);
+            return batch_key_code(s, batch, n, code, why);
         }
         *len -= BATCH_SEAL_BYTES;
     } else {
@@ -301,7 +299,7 @@ static void open_elsewhere(struct shard_batches_read *read)
         o->batches[o->n].sealed = batch_is_sealed(jr->data);
         o->code = o->batches[o->n].sealed ? sealer_key(s->lane->sealer, jr->data, jr->place.len, o->batches[o->n].key, &read->why) : 0;
         if (o->code != 0) {
-            o->code = shard_key_code(s, o->code, &read->why);
+            o->code = batch_key_code(s, jr->data, jr->place.len, o->code, &read->why);
             break;
         }
     }

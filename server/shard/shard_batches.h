@@ -65,8 +65,9 @@ uint64_t shard_batches_weight(const struct shard_batches *b, uint64_t from);
 /* Also fine if nothing was begun or it still waits for room; not while it reads. The shard may be gone after it. */
 void shard_batches_end(struct shard_batches *b);
 
-/* What to tell where the sealer says `code`: KEY_NOT_FOUND may also mean that this node has not heard of the key yet. That is so if the shard's log names newer settings of the stream than its map. */
-int shard_key_code(const struct shard *s, int code, const char **why);
+/* shard_lock.c: returns the code to report when the sealer has refused `key` with `code`, and may
+ * set *err. KEY_NOT_FOUND becomes KEY_UNAVAILABLE if this node may not have received the key. */
+int shard_key_code(struct shard *s, const uint8_t key[16], int code, const char **err);
 /* A stored batch as readers get it: plain, and surely the one of that offset in this shard. out has room for n bytes; *len: what it takes. 0, or a code with its reason. */
 int shard_open_batch(struct shard *s, const void *batch, size_t n, uint64_t offset, void *out, size_t *len, const char **why);
 

@@ -178,7 +178,7 @@ int shard_must_seal(struct shard *s, const char **why)
     if ((seal == 0 || seal == -SLUICE_E_KEY_NOT_FOUND) && keys_are_coming(s->lane)) {
         return -SLUICE_E_BUSY;
     }
-    return seal < 0 ? -shard_key_code(s, -seal, why) : seal;
+    return seal < 0 ? -shard_key_code(s, s->state.settings.key, -seal, why) : seal;
 }
 
 /* Gives the batch its place in the log, seals and proposes it. 0, or a code: after BUSY it is as it was and can be tried again, after any other it is not to be proposed any more. */

@@ -28,7 +28,8 @@ printf 'who,iban\nann,secret-account\n' >"$work/accounts.csv"
 
 run() { must "sluice $1 $2" exits 0 "$sluice" "$@"; }
 shows() { "$sluice" "${@:2}" 2>&1 | grep -- "$1" >/dev/null; } # PATTERN ARGUMENT...
-is_locked() { ! "$sluice" "$@" >"$work/out" 2>"$work/err" && says 'key is disabled'; }
+refuses() { exits 1 "$sluice" "${@:2}" && says "$1"; }       # PATTERN ARGUMENT...
+is_locked() { refuses 'key is disabled' "$@"; }
 order() { echo "{\"who\": \"ann\", \"item\": \"$1\"}" | "$sluice" put orders &>/dev/null; }
 
 must "a node and its worker start" cluster_up "$dir" --nodes 1
@@ -36,6 +37,7 @@ run stream create orders --shards 1
 run stream create totals --shards 1
 run stream columns orders 'who VARCHAR, item VARCHAR'
 run key create --alias alias/orders
+key=$(tail -n 1 "$work/out")
 run stream encrypt orders alias/orders
 run function create f --runtime provided.al2023 --handler none --folder "$work/code" --timeout 30s
 run mapping create m --from orders --function f --start trim-horizon
@@ -56,8 +58,23 @@ check "the error names the source" says 'stream orders'
 check "the function's log is locked" is_locked function logs f
 check "the query's log is locked" is_locked query logs q
 check "the query's rows are locked" is_locked get '>query:q'
+remedy="the key is disabled: run 'sluice key enable $key'"
+check "a lock names its key" refuses "logs: this data .* orders: $remedy" function logs f
+check "so does a read" refuses "offset 0: $remedy" get orders
+check "and a put" refuses "$remedy" put orders "$work/accounts.csv"
+check "and a job's status" shows "$remedy" mapping describe m
+check "a deletion that was not scheduled cannot be canceled" \
+    refuses 'deletion: key alias/orders is not pending deletion$' key cancel-deletion alias/orders
+run key delete alias/orders
+check "a scheduled deletion has its own remedy" \
+    until_ok 10 refuses "pending deletion: run 'sluice key cancel-deletion $key'" get orders
+check "which must precede enabling" refuses "cancel-deletion' first" key enable alias/orders
+run key cancel-deletion alias/orders
+run stream encrypt orders --stop
+check "older records name their own key" until_ok 10 refuses "$remedy" get orders
 
 run key enable alias/orders
+run stream encrypt orders alias/orders
 must "records are accepted again" until_ok 10 order secret-item
 check "the query has kept its state" until_ok 30 shows 'secret-account.*"n":2' get totals
 check "the output is readable again" shows secret-item logs tail /aws/lambda/f

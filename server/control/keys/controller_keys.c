@@ -134,7 +134,8 @@ void read_keys(struct call *call)
 static const char *state_text(const struct cluster_key *k)
 {
     return k == NULL                           ? "no longer exists"
-           : k->status == KEY_PENDING_DELETION ? "is pending deletion"
+           : k->status == KEY_PENDING_DELETION ? "is pending deletion: run 'sluice key "
+                                                 "cancel-deletion' first"
            : k->status == KEY_PENDING_IMPORT   ? "is waiting for its key material"
            : k->status == KEY_DISABLED         ? "is disabled"
                                                : "is not pending deletion";
@@ -155,7 +156,9 @@ static void refuse(struct call *call, const Sluice__KeyChange *m, int code)
         break;
     case SLUICE_E_KEY_DISABLED:
     case SLUICE_E_KEY_STATE:
-        err_set(why, "key %.256s %s", m->key, state_text(k));
+        err_set(why, "key %.256s %s", m->key,
+                m->kind == SLUICE__KEY_CHANGE__KIND__CANCEL_DELETION ? "is not pending deletion"
+                                                                     : state_text(k));
         break;
     case SLUICE_E_NOT_SUPPORTED:
         err_set(why, "key %.256s %s", m->key,
