@@ -43,6 +43,7 @@ void shard_refuse_compacted_trim(struct shard *s, struct request *r,
                                  const struct map_stream *stream,
                                  void (*retry)(struct shard *s, struct request *r))
 {
+    sluice_assert(stream != NULL);
     struct policy_check *x = xmalloc(sizeof *x);
     *x = (struct policy_check){.shard = s, .request = r, .retry = retry};
     memcpy(x->stream_id, stream->id, sizeof x->stream_id);

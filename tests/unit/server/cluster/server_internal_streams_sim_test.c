@@ -282,6 +282,7 @@ static struct client *open_cluster(struct world *w)
 static struct client *dial_stream(struct world *w, const char *name)
 {
     const struct map_stream *s = find_stream(w, name);
+    CHECK(s != NULL);
     memcpy(w->stream_id, s->id, 16);
     w->group = s->shards[0].group;
     return dial(w, await_leader(w, NO_NODE));
