@@ -204,7 +204,7 @@ struct sluice_consumer {
     uint32_t lease_ms;
     struct env_timer sync_timer;
     bool syncing, sync_again, leaving, making;
-    uint64_t sync_ns, sync_done_ns; /* heartbeat times on the env_boot_ns() clock */
+    uint64_t sync_ns; /* heartbeat time on the env_boot_ns() clock */
     uint64_t made_ns;
     uint64_t opened_ns; /* on the env_boot_ns() clock; the moment that SLUICE_LATEST means */
     uint64_t rewinds;   /* the client's count of restores that this consumer has handled */

@@ -114,12 +114,6 @@ static void blocks_free(struct backlog_block *block)
     }
 }
 
-void backlog_free(struct backlog *b)
-{
-    blocks_free(b->first);
-    *b = (struct backlog){0};
-}
-
 void backlog_spare_move(struct backlog_spare *to, struct backlog_spare *from)
 {
     while (from->first != NULL && to->n < SPARE_MAX) {

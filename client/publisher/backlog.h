@@ -63,7 +63,6 @@ size_t backlog_oldest(struct backlog *b, struct backlog_record **out, size_t max
 void backlog_drop(struct backlog *b, struct backlog_spare *spare);
 /* Appends all records of `from` to `to`, leaving `from` empty. */
 void backlog_move(struct backlog *to, struct backlog *from);
-void backlog_free(struct backlog *b);
 
 /* Returns the record as a batch_record, for producers and aggregates. The result points into r. */
 static inline struct batch_record backlog_view(const struct backlog_record *r)

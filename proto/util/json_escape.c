@@ -47,19 +47,6 @@ void json_quote(struct byte_writer out, const char *p, size_t n, const struct js
     out.write(out.target, "\"", 1);
 }
 
-static void count_bytes(void *target, const void *bytes, size_t n)
-{
-    (void)bytes;
-    *(size_t *)target += n;
-}
-
-size_t json_escaped_size(const char *p, size_t n, const struct json_style *style)
-{
-    size_t size = 0;
-    json_escape((struct byte_writer){count_bytes, &size}, p, n, style);
-    return size;
-}
-
 void json_add_string(struct strbuf *b, const char *p, size_t n)
 {
     static const struct json_style shortest = {.short_escapes = JSON_SHORT_ALL};

@@ -24,8 +24,6 @@ struct json_style {
 void json_escape(struct byte_writer out, const char *p, size_t n, const struct json_style *style);
 /* Writes the n bytes at p as a JSON string with its quotes. */
 void json_quote(struct byte_writer out, const char *p, size_t n, const struct json_style *style);
-/* Returns the number of bytes that json_escape() writes. */
-size_t json_escaped_size(const char *p, size_t n, const struct json_style *style);
 /* Appends the n bytes of UTF-8 at p as a JSON string with its quotes, in the shortest spelling. */
 void json_add_string(struct strbuf *b, const char *p, size_t n);
 

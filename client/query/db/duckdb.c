@@ -188,21 +188,3 @@ bool duckdb_run(struct duckdb *d, const char *sql, char err[ERR_MAX])
     }
     return ok;
 }
-
-bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
-                    void *user, char err[ERR_MAX])
-{
-    duckdb_result r;
-    if (!run_query(d, sql, &r, err)) {
-        return false;
-    }
-    for (void *chunk; (chunk = d->fetch_chunk(r)) != NULL; d->destroy_data_chunk(&chunk)) {
-        const int64_t *v = d->vector_get_data(d->data_chunk_get_vector(chunk, 0));
-        uint64_t n = d->data_chunk_get_size(chunk);
-        for (uint64_t i = 0; i < n; i++) {
-            each(v[i], user);
-        }
-    }
-    d->destroy_result(&r);
-    return true;
-}

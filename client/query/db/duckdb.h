@@ -27,9 +27,5 @@ void duckdb_close_database(struct duckdb *d);
 
 /* Runs SQL and discards the result. Returns false on failure, with DuckDB's message in err. */
 bool duckdb_run(struct duckdb *d, const char *sql, char err[ERR_MAX]);
-/* Runs a query that returns one BIGINT column, and calls each() for every value. Returns false and
- * fills err on failure. */
-bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
-                    void *user, char err[ERR_MAX]);
 
 #endif

@@ -20,8 +20,7 @@ enum {
     PLAN_GROUPS_MAX = 32,
     PLAN_COLUMNS_MAX = 1000, /* maximum number of declared columns of a stream or table */
     PLAN_RESULT_MAX = PLAN_COLUMNS_MAX + 24,
-    PLAN_RELATIONS_MAX = 2 * PLAN_STEPS_MAX + 128,
-    PLAN_DEPTH_MAX = 200 /* maximum nesting depth of expressions */
+    PLAN_RELATIONS_MAX = 2 * PLAN_STEPS_MAX + 128
 };
 
 /* Microseconds by which an event time may be ahead of its arrival. Later rows are rejected. */

@@ -161,14 +161,6 @@ void query_task_close(struct query_engine *e, struct query_task *t)
     t->life = 0;
 }
 
-bool query_task_is_alive(struct query_engine *e, const struct query_task *t)
-{
-    pthread_mutex_lock(&e->lock);
-    bool lives = e->process.running && t->life == e->life;
-    pthread_mutex_unlock(&e->lock);
-    return lives;
-}
-
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
                         size_t len, char err[ERR_MAX])
 {

@@ -63,9 +63,6 @@ struct query_task {
 bool query_task_open(struct query_engine *e, const struct wire_task *t, const char *stream,
                      struct query_task *out, char err[ERR_MAX]);
 void query_task_close(struct query_engine *e, struct query_task *t);
-/* Returns true if the task's engine process is still running. After a failed call, this
- * distinguishes an error that the engine reported from its death. */
-bool query_task_is_alive(struct query_engine *e, const struct query_task *t);
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
                         size_t len, char err[ERR_MAX]);
 

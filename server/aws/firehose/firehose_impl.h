@@ -10,7 +10,7 @@
 
 #include "server/aws/endpoint/call_jobs.h"
 
-enum { FIREHOSE_ARN_SIZE = 512, FIREHOSE_ADDRESS_MAX = 1024 };
+enum { FIREHOSE_ARN_SIZE = 512 };
 enum { FIREHOSE_SPLUNK_BUFFER_S = 60 }; /* the default; other destinations have the native one */
 
 /* ---- names (firehose_lookup.c) ---- */

@@ -66,11 +66,6 @@ void kafka_topic_names_sort(struct kafka_topic_names *list)
     list->n = kept;
 }
 
-bool kafka_topic_names_contain(const struct kafka_topic_names *list, const char *name)
-{
-    return list->n > 0 && bsearch(&name, list->names, list->n, sizeof name, compare_names) != NULL;
-}
-
 bool kafka_topic_names_equal(const struct kafka_topic_names *a, const struct kafka_topic_names *b)
 {
     bool equal = a->n == b->n;

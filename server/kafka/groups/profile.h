@@ -34,7 +34,6 @@ const struct kafka_bytes *kafka_profile_metadata(const struct kafka_profile *p, 
 
 /* Sorts the names and removes duplicates. */
 void kafka_topic_names_sort(struct kafka_topic_names *list);
-bool kafka_topic_names_contain(const struct kafka_topic_names *list, const char *name);
 bool kafka_topic_names_equal(const struct kafka_topic_names *a, const struct kafka_topic_names *b);
 
 /* The `string` and `bytes` of items.h. Results point into the input. */

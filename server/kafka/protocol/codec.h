@@ -72,9 +72,6 @@ bool kafka_encode(const struct kafka_type *type, int version, const void *messag
 /* Decodes a ConsumerProtocol subscription or assignment, which starts with its version. */
 int kafka_decode_embedded(const struct kafka_type *type, struct kafka_bytes bytes,
                           struct arena *arena, void *message);
-/* Appends the version and then the message. */
-bool kafka_encode_embedded(const struct kafka_type *type, int version, const void *message,
-                           struct out_buffer *out);
 
 /* ---- frames ---- */
 

@@ -118,13 +118,6 @@ bool kafka_encode(const struct kafka_type *type, int version, const void *messag
     return !e.too_long;
 }
 
-bool kafka_encode_embedded(const struct kafka_type *type, int version, const void *message,
-                           struct out_buffer *out)
-{
-    write_integer(out, version, sizeof(int16_t));
-    return kafka_encode(type, version, message, out);
-}
-
 bool kafka_encode_response(const struct kafka_request_header *request, const void *response,
                            struct out_buffer *out, struct out_buffer *splices)
 {

@@ -124,20 +124,6 @@ bool object_sim_shorten(struct object_sim *s, const char *name, size_t len)
     return o != NULL;
 }
 
-bool object_sim_swap(struct object_sim *s, const char *a, const char *b)
-{
-    struct sim_object *x = find_object(s, a), *y = find_object(s, b);
-    if (x == NULL || y == NULL) {
-        return false;
-    }
-    const struct sim_object old = *x;
-    x->data = y->data;
-    x->len = y->len;
-    y->data = old.data;
-    y->len = old.len;
-    return true;
-}
-
 static bool has_prefix(const char *name, const char *prefix)
 {
     return strncmp(name, prefix, strlen(prefix)) == 0;
@@ -242,8 +228,8 @@ static void execute(struct sim_store_op *op)
         execute_list(op);
     } else {
         for (size_t i = 0; i < op->copy.n_entries && !op->drop; i++) {
-            op->store->stats.deleted_objects +=
-                object_sim_delete(op->store, op->copy.entries[i].name);
+
+            object_sim_delete(op->store, op->copy.entries[i].name);
         }
     }
 }

@@ -36,7 +36,7 @@ struct object_sim_faults {
 
 struct object_sim_stats {
     uint64_t requests[OBJECT_SIM_OPS]; /* submitted, by enum object_op */
-    uint64_t put_bytes, get_bytes, deleted_objects;
+    uint64_t put_bytes, get_bytes;
     /* Puts whose name existed with other bytes, not counting damage from faults or tests. The
      * store refuses them, but rule T2 requires that there are none. */
     uint64_t overwrites;
@@ -71,6 +71,5 @@ void object_sim_write(struct object_sim *s, const char *name, const void *data, 
 /* These return false if an object is missing. */
 bool object_sim_delete(struct object_sim *s, const char *name);
 bool object_sim_shorten(struct object_sim *s, const char *name, size_t len);
-bool object_sim_swap(struct object_sim *s, const char *a, const char *b);
 
 #endif

@@ -20,7 +20,6 @@ static void check_json(struct json_style style, const char *expected)
     struct strbuf b = {0};
     json_escape(byte_writer_strbuf(&b), input, sizeof input - 1, &style);
     assert_string_equal(b.data, expected);
-    assert_int_equal(json_escaped_size(input, sizeof input - 1, &style), b.len);
     strbuf_free(&b);
 }
 
