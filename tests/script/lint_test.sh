@@ -59,6 +59,9 @@ plant internal-prefix server/a.h "#define MARK '>'"
 plant internal-prefix client/a.c 'int f(char *s) { return strncmp(s, ">query:", 7); }'
 plant internal-prefix client/a.c 'void f(char *s) { snprintf(s, 9, "@%s", "a"); }'
 plant internal-prefix server/a.ts 'const internal = name.startsWith(">");'
+plant binary-search server/a.c 'while (l < h) { int m = (l + h) / 2; if (v[m] < k) { l = m + 1; } else { h = m; } }'
+plant binary-search server/a.c 'while (n > 1) { size_t half = n / 2; v += v[half] < k ? half : 0; n -= half; }'
+plant binary-search client/a.c 'while (n > 0) { int half = n >> 1; if (v[half] < k) { break; } n = half; }'
 plant marker server/a.c "/* TO""DO: later */"
 plant marker deploy/a "# FIX""ME"
 plant path proto/a.c '/* see /wor''k/somewhere */'
@@ -68,6 +71,7 @@ plant syntax deploy/a '#!/bin/bash\nif true; then'
 harmless storage/os/env_uv.c '#include <uv.h>\nlong f(void) { return time(0); }'
 harmless proto/internal_stream.c "int f(char *name) { return name[0] == '@'; }"
 harmless server/a.c 'const char *op = ">="; /* in ">query:NAME" */'
+harmless server/a.c 'while (busy(n)) { size_t half = n / 2; wait_for(half); }'
 harmless raft/a.c '#include <raft.h>'
 harmless client/a.c '#include "storage/env_uv.h"\nvoid f(struct env *e) { e->time(1); open_all(e); x_open(e); }'
 harmless server/a.c '/* strcpy(a) would be wrong, and so would time(0) */ const char *s = "assert(1)"; // rand()'
