@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/calendar.h"
 
 /* An open record holds back the later records of the other stream. It is closed once the log has
@@ -98,10 +99,7 @@ static bool parse_docker_entry(struct container_entry *e, const json_t *object)
 
 static struct container_record *append_record(struct container_joiner *j, size_t start)
 {
-    if (j->n == j->capacity) {
-        j->capacity = j->capacity * 2 + 64;
-        j->records = xrealloc(j->records, j->capacity * sizeof *j->records);
-    }
+    ARRAY_GROW(j->records, j->n, j->capacity, 64);
     j->records[j->n] = (struct container_record){.start = start};
     return &j->records[j->n++];
 }

@@ -6,6 +6,7 @@
 #include "client/agent/line_report.h"
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/array.h"
 #include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
@@ -78,10 +79,7 @@ void send_batch_add(struct send_batch *p, const char *data, size_t n, uint64_t p
         p->v[p->n - 1].n += (uint32_t)(separate + n);
         return;
     }
-    if (p->n == p->capacity) {
-        p->capacity = p->capacity * 2 + 64;
-        p->v = xrealloc(p->v, p->capacity * sizeof *p->v);
-    }
+    ARRAY_GROW(p->v, p->n, p->capacity, 64);
     p->v[p->n++] = (struct queued_record){.batch = p,
                                           .position = position,
                                           .at = (uint32_t)(p->text.len - n),

@@ -8,6 +8,7 @@
 #include "client/lib/aggregate.h"
 #include "client/lib/unpack.h"
 #include "proto/record_extras.h"
+#include "proto/util/array.h"
 
 /* Frees the records already delivered and their chunks. With `all`, also frees a chunk that is only
  * partly unpacked. */
@@ -41,10 +42,7 @@ static void add_record(struct lease *l, const struct batch_record *r, uint64_t t
     if (r->offset == l->next.offset && sub < l->next.sub && subs > 1) {
         return; /* skip user records that precede the checkpoint inside this aggregate */
     }
-    if (u->n == u->cap) {
-        u->cap = u->cap > 0 ? 2 * u->cap : 64;
-        u->v = xrealloc(u->v, u->cap * sizeof *u->v);
-    }
+    ARRAY_GROW(u->v, u->n, u->cap, 64);
     u->v[u->n++] = (struct sluice_consumer_record){.key = r->key,
                                                    .data = r->data,
                                                    .key_len = r->key_len,
@@ -72,10 +70,7 @@ static void add_stored(struct lease *l, const struct batch_record *r, uint64_t t
 /* Takes ownership of memory that the unpacked records point into. */
 static void keep_memory(struct consumer_unpacked *u, void *memory)
 {
-    if (u->n_bodies == u->bodies_cap) {
-        u->bodies_cap = u->bodies_cap > 0 ? 2 * u->bodies_cap : 16;
-        u->bodies = xrealloc(u->bodies, u->bodies_cap * sizeof *u->bodies);
-    }
+    ARRAY_GROW(u->bodies, u->n_bodies, u->bodies_cap, 16);
     u->bodies[u->n_bodies++] = memory;
 }
 

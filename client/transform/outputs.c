@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/record_extras.h"
+#include "proto/util/array.h"
 
 enum { OUTPUTS_MIN = 64, BYTES_MIN = 16 << 10, KEEP_BYTES = 1 << 20 };
 
@@ -11,10 +12,7 @@ void outputs_add(struct transform_outputs *o, uint64_t position, const struct sl
                  const struct batch_extras *x)
 {
     size_t len = r->key_len + r->data_len + extras_packed_size(x);
-    if (o->n == o->cap) {
-        o->cap = o->cap > 0 ? 2 * o->cap : OUTPUTS_MIN;
-        o->v = xrealloc(o->v, o->cap * sizeof *o->v);
-    }
+    ARRAY_GROW(o->v, o->n, o->cap, OUTPUTS_MIN);
     if (o->len + len > o->bytes_cap) {
         size_t twice = o->bytes_cap > 0 ? 2 * o->bytes_cap : BYTES_MIN;
         o->bytes_cap = o->len + len > twice ? o->len + len : twice;

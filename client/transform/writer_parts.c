@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/transform/writer_impl.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 
 static void send_timer(struct env_timer *t)
@@ -23,10 +24,7 @@ static struct writer_part *get_part(struct transform_writer *w, const struct sha
     if (at < w->n_parts && w->parts[at]->shard == s->id) {
         return w->parts[at];
     }
-    if (w->n_parts == w->parts_cap) {
-        w->parts_cap = w->parts_cap > 0 ? 2 * w->parts_cap : 8;
-        w->parts = xrealloc(w->parts, w->parts_cap * sizeof(struct writer_part *));
-    }
+    ARRAY_GROW(w->parts, w->n_parts, w->parts_cap, 8);
     struct writer_part *p = xcalloc(1, sizeof *p);
     *p = (struct writer_part){
         .writer = w, .shard = s->id, .first = s->first, .last = s->last, .open = s->open};

@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/job_items.h"
+#include "proto/util/array.h"
 
 enum { WRITES_MAX = 200 };
 
@@ -46,10 +47,7 @@ static struct job_shard_status *status_find_or_add(struct job_items *i, const ui
             return i->statuses[k];
         }
     }
-    if (i->n_statuses == i->cap) {
-        i->cap = max_u64(16, i->cap * 2);
-        i->statuses = xrealloc(i->statuses, i->cap * sizeof *i->statuses);
-    }
+    ARRAY_GROW(i->statuses, i->n_statuses, i->cap, 16);
     struct job_shard_status *t = i->statuses[i->n_statuses++] = xcalloc(1, sizeof *t);
     memcpy(t->stream_id, id, 16);
     t->shard = shard;

@@ -11,6 +11,7 @@
 #include "proto/job.h"
 #include "proto/job_items.h"
 #include "proto/unpack.h"
+#include "proto/util/array.h"
 #include "server/application/application_impl.h"
 #include "server/application/job_rules.h"
 
@@ -93,10 +94,7 @@ static bool reports_load(struct shard *s, struct report_list *list)
             free(r.state->reason); /* it can quote a record */
             r.state->reason = xstrdup(locked);
         }
-        if (list->n == capacity) {
-            capacity = 2 * capacity + 8;
-            list->v = xrealloc(list->v, capacity * sizeof *list->v);
-        }
+        ARRAY_GROW(list->v, list->n, capacity, 8);
         list->v[list->n] = r;
         list->n += r.state != NULL;
     }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "server/node/metrics.h"
 
 static const char total[] = "_total", type_mark[] = "# TYPE ", help_mark[] = "# HELP ",
@@ -26,10 +27,7 @@ static struct metric_families find_families(const char *text)
     size_t cap = 0;
     for (const char *p = strstr(text, type_mark); p != NULL; p = strstr(p, type_mark)) {
         p += strlen(type_mark);
-        if (f.n == cap) {
-            cap = cap * 2 + 256;
-            f.names = xrealloc(f.names, cap * sizeof *f.names);
-        }
+        ARRAY_GROW(f.names, f.n, cap, 256);
         f.names[f.n++] = p;
     }
     return f;

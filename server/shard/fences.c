@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 
 enum { PRODUCER_SIZE = FENCE_EPOCH_SIZE + 28 };
@@ -77,10 +78,7 @@ bool fence_may_follow(uint64_t run, uint32_t epoch, const struct fence_epoch *ne
 static struct fence *insert_fence(struct fences *t, const struct fence_epoch *e,
                                   const uint8_t id[FENCE_ID])
 {
-    if (t->n == t->cap) {
-        t->cap = 2 * t->cap + 8;
-        t->v = xrealloc(t->v, t->cap * sizeof(struct fence *));
-    }
+    ARRAY_GROW(t->v, t->n, t->cap, 8);
     uint32_t at = lower_bound(t, id);
     memmove(&t->v[at + 1], &t->v[at], (t->n - at) * sizeof(struct fence *));
     struct fence *f = xcalloc(1, sizeof *f);

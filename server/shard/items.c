@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 
 enum { WRITE_HEADER = 16, ITEM_HEADER = 14, ITEMS_HEADER = 12, SEALED = 0x8000 };
@@ -250,10 +251,7 @@ static struct item_entry *new_entry(const struct item_write *w, uint64_t version
 
 static void insert_entry(struct items *it, size_t index, struct item_entry *e)
 {
-    if (it->n == it->cap) {
-        it->cap = 2 * it->cap + 16;
-        it->at = xrealloc(it->at, it->cap * sizeof(struct item_entry *));
-    }
+    ARRAY_GROW(it->at, it->n, it->cap, 16);
     memmove(it->at + index + 1, it->at + index, (it->n - index) * sizeof(struct item_entry *));
     it->at[index] = e;
     it->n++;

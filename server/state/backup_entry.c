@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 
 void tail_place_encode(const struct tail_place *p, struct out_buffer *out)
@@ -30,10 +31,7 @@ void backup_table_deinit(struct backup_table *t)
 
 void backup_table_add(struct backup_table *t, const struct backup_entry *e)
 {
-    if (t->n == t->capacity) {
-        t->capacity = 2 * t->capacity + 16;
-        t->v = xrealloc(t->v, t->capacity * sizeof *t->v);
-    }
+    ARRAY_GROW(t->v, t->n, t->capacity, 16);
     t->v[t->n++] = *e;
 }
 

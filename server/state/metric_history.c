@@ -2,6 +2,7 @@
 #include "server/state/metric_history.h"
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "proto/util/varint.h"
 
@@ -47,10 +48,7 @@ static struct history_series *series_get_or_add(struct metric_history *h, const 
     if (at < h->n && strcmp(h->v[at]->key, key) == 0) {
         return h->v[at];
     }
-    if (h->n == h->cap) {
-        h->cap = h->cap * 2 + 16;
-        h->v = xrealloc(h->v, h->cap * sizeof(void *));
-    }
+    ARRAY_GROW(h->v, h->n, h->cap, 16);
     memmove(h->v + at + 1, h->v + at, (h->n - at) * sizeof(void *));
     h->n++;
     h->v[at] = xcalloc(1, sizeof *h->v[at]);

@@ -2,6 +2,7 @@
 #include "server/state/usage_ledger.h"
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "server/state/reshard_plan.h"
 
@@ -58,10 +59,7 @@ static struct usage_subject *subject_get_or_add(struct usage_ledger *l, const st
     if (found) {
         return l->subjects[at];
     }
-    if (l->n == l->cap) {
-        l->cap = l->cap * 2 + 16;
-        l->subjects = xrealloc(l->subjects, l->cap * sizeof(void *));
-    }
+    ARRAY_GROW(l->subjects, l->n, l->cap, 16);
     memmove(l->subjects + at + 1, l->subjects + at, (l->n - at) * sizeof(void *));
     l->n++;
     struct usage_subject *s = xcalloc(1, sizeof *s);

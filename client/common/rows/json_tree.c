@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/json_scan.h"
 
 static const char not_json[] = "the record is not valid JSON in UTF-8";
@@ -18,10 +19,7 @@ struct tree_parser {
 
 static size_t node_add(struct json_tree *t)
 {
-    if (t->n == t->cap) {
-        t->cap = 2 * t->cap + 64;
-        t->nodes = xrealloc(t->nodes, t->cap * sizeof *t->nodes);
-    }
+    ARRAY_GROW(t->nodes, t->n, t->cap, 64);
     return t->n++;
 }
 

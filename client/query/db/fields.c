@@ -8,6 +8,7 @@
 
 #include "proto/util/numbers.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/calendar.h"
 
 /* ---- the type of one value ---- */
@@ -219,10 +220,7 @@ static struct field *add_field(struct fields *f, struct text_span name)
         !utf8_valid(name.p, name.n)) {
         return NULL;
     }
-    if (f->n == f->cap) {
-        f->cap = f->cap * 2 + 16;
-        f->v = xrealloc(f->v, f->cap * sizeof *f->v);
-    }
+    ARRAY_GROW(f->v, f->n, f->cap, 16);
     f->v[f->n] = (struct field){.name = strndup(name.p, name.n)};
     sluice_assert(f->v[f->n].name != NULL);
     return &f->v[f->n++];

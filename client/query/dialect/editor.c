@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 enum { STRING_BYTES_MAX = 8 << 20 };
 
@@ -40,10 +41,7 @@ bool editor_begin(struct editor *e, const char *text, const struct dialect_optio
     size_t capacity = 0;
     bool ok;
     while ((ok = script_next(&text, &t)) && t.kind != SCRIPT_END) {
-        if (e->n == capacity) {
-            capacity = capacity * 2 + 64;
-            e->tokens = xrealloc(e->tokens, capacity * sizeof *e->tokens);
-        }
+        ARRAY_GROW(e->tokens, e->n, capacity, 64);
         e->tokens[e->n] = (struct editor_token){.token = t, .partner = e->n};
         e->n++;
     }

@@ -3,6 +3,7 @@
 
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/array.h"
 
 enum { FUNCTION_INPUTS_MAX = 64, FUNCTION_RESULTS_MAX = 8 };
 
@@ -126,10 +127,7 @@ static void write_to_target(struct engine *e, const struct result_row *r,
 static struct row_info *add_row_info(struct engine *e, row_order order, size_t record)
 {
     struct engine_relation *into = &e->relations[e->run.statement->plan->into];
-    if (into->n == into->cap) {
-        into->cap = into->cap * 2 + 64;
-        into->infos = xrealloc(into->infos, into->cap * sizeof *into->infos);
-    }
+    ARRAY_GROW(into->infos, into->n, into->cap, 64);
     into->infos[into->n] =
         (struct row_info){.order = order,
                           .record = record,

@@ -1,6 +1,7 @@
 /* engine_sessions.c: PLAN_SESSION and PLAN_STAGGER, where each key has its own windows. Their
  * bounds are computed from the key's rows when it is due. */
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/array.h"
 
 struct closed_window {
     struct window_key *key;
@@ -76,10 +77,7 @@ static int64_t find_closed_windows(const struct plan_statement *s, struct window
             next = end;
             break;
         }
-        if (out->n == out->cap) {
-            out->cap = out->cap * 2 + 16;
-            out->v = xrealloc(out->v, out->cap * sizeof *out->v);
-        }
+        ARRAY_GROW(out->v, out->n, out->cap, 16);
         out->v[out->n++] = (struct closed_window){.key = key, .start = start, .end = end};
     }
     free(times);

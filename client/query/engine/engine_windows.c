@@ -1,6 +1,7 @@
 /* engine_windows.c: a partition's state for each statement. Stores the rows that it receives, and
  * runs the statement when their windows have ended. */
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/array.h"
 
 static bool has_panes(const struct plan_statement *s)
 {
@@ -158,10 +159,7 @@ void span_list_add(struct span_list *list, const uint8_t *p, size_t len,
     if (len == 0) {
         return;
     }
-    if (list->n == list->cap) {
-        list->cap = list->cap * 2 + 8;
-        list->v = xrealloc(list->v, list->cap * sizeof *list->v);
-    }
+    ARRAY_GROW(list->v, list->n, list->cap, 8);
     list->v[list->n] = *filter;
     list->v[list->n].p = p;
     list->v[list->n++].end = p + len;

@@ -1,6 +1,7 @@
 /* output_buffer.c: see output_buffer.h. */
 #include "client/query/engine/output_buffer.h"
 
+#include "proto/util/array.h"
 #include "proto/util/hash_bytes.h"
 #include "proto/util/id_table.h"
 
@@ -14,10 +15,7 @@ void outputs_deinit(struct output_buffer *o)
 struct output *outputs_begin(struct output_buffer *o, int target, size_t record, const void *key,
                              size_t key_len)
 {
-    if (o->n == o->cap) {
-        o->cap = o->cap * 2 + 64;
-        o->v = xrealloc(o->v, o->cap * sizeof *o->v);
-    }
+    ARRAY_GROW(o->v, o->n, o->cap, 64);
     o->v[o->n] = (struct output){
         .record = record, .target = target, .key = o->bytes.len, .key_len = (uint32_t)key_len};
     out_reserve(&o->bytes, key_len + 1); /* so that bytes.data is never NULL */

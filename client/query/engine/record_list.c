@@ -1,6 +1,7 @@
 /* record_list.c: see record_list.h. */
 #include "client/query/engine/record_list.h"
 
+#include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 
 enum { POSITION_BITS = ROW_ORDER_KEY_SHIFT - ROW_ORDER_OFFSET_SHIFT, GROUP_INPUT_SHIFT = 23 };
@@ -94,10 +95,7 @@ static struct record_group *find_group(struct record_set *s, uint32_t id)
 static void insert_range(struct record_set *s, struct record_group *g, size_t at,
                          struct record_range range)
 {
-    if (g->n == g->cap) {
-        g->cap = g->cap * 2 + 4;
-        g->v = xrealloc(g->v, g->cap * sizeof *g->v);
-    }
+    ARRAY_GROW(g->v, g->n, g->cap, 4);
     memmove(&g->v[at + 1], &g->v[at], (g->n++ - at) * sizeof *g->v);
     g->v[at] = range;
     s->n_ranges++;

@@ -5,15 +5,13 @@
 #include <strings.h>
 
 #include "client/common/encoding.h"
+#include "proto/util/array.h"
 
 enum { NAMES_MAX = 2000 }; /* further names in a header are ignored */
 
 static void add_row(struct table_file *f, const char *p, const char *end)
 {
-    if (f->n_rows == f->rows_cap) {
-        f->rows_cap = f->rows_cap * 2 + 64;
-        f->rows = xrealloc(f->rows, f->rows_cap * sizeof *f->rows);
-    }
+    ARRAY_GROW(f->rows, f->n_rows, f->rows_cap, 64);
     f->rows[f->n_rows++] = (struct text_span){p, (size_t)(end - p)};
 }
 

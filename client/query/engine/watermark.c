@@ -1,5 +1,6 @@
 /* watermark.c: see watermark.h. */
 #include "client/query/engine/watermark.h"
+#include "proto/util/array.h"
 
 enum { SOURCES_MAX = 1 << 20 };
 
@@ -86,10 +87,7 @@ static struct watermark_source *add_source(struct watermarks *w, const struct bl
     while (i > 0 && hash_compare(&w->sources[i - 1].id.first, &id->first) > 0) {
         i--;
     }
-    if (w->n == w->cap) {
-        w->cap = w->cap * 2 + 16;
-        w->sources = xrealloc(w->sources, w->cap * sizeof *w->sources);
-    }
+    ARRAY_GROW(w->sources, w->n, w->cap, 16);
     memmove(&w->sources[i + 1], &w->sources[i], (w->n - i) * sizeof *w->sources);
     w->n++;
     w->sources_changed = true;

@@ -1,6 +1,7 @@
 /* window_rows.c: see window_rows.h. */
 #include "client/query/engine/window_rows.h"
 
+#include "proto/util/array.h"
 #include "proto/util/hash_bytes.h"
 #include "proto/util/lower_bound.h"
 
@@ -80,10 +81,7 @@ struct pane *panes_at(struct panes *p, int64_t time)
     if (i > 0 && p->v[i - 1].start == start) {
         return &p->v[i - 1];
     }
-    if (p->n == p->cap) {
-        p->cap = p->cap * 2 + 4;
-        p->v = xrealloc(p->v, p->cap * sizeof *p->v);
-    }
+    ARRAY_GROW(p->v, p->n, p->cap, 4);
     memmove(&p->v[i + 1], &p->v[i], (p->n - i) * sizeof *p->v);
     p->n++;
     p->v[i] = (struct pane){.start = start};
@@ -195,10 +193,7 @@ struct window_key *window_keys_at(struct window_keys *k, const char *key, uint32
     if (found != NULL) {
         return found;
     }
-    if (k->n == k->cap) {
-        k->cap = k->cap * 2 + 64;
-        k->heap = xrealloc(k->heap, k->cap * sizeof(struct window_key *));
-    }
+    ARRAY_GROW(k->heap, k->n, k->cap, 64);
     struct window_key *added = xcalloc(1, sizeof *added);
     *added = (struct window_key){.key = xmalloc(key_len + 1),
                                  .key_len = key_len,

@@ -1,5 +1,6 @@
 /* row_buffer.c: see row_buffer.h. */
 #include "client/query/operators/row_buffer.h"
+#include "proto/util/array.h"
 
 /* A buffered row is a stamp, u8 flags, u32 key length, u32 cells length, the key and the cells. */
 enum {
@@ -51,10 +52,7 @@ static bool is_run_before(const struct row_buffer *b, const struct buffered_run 
 
 static void push_run(struct row_buffer *b, struct buffered_run run)
 {
-    if (b->n_runs == b->capacity) {
-        b->capacity = b->capacity * 2 + 4;
-        b->heap = xrealloc(b->heap, b->capacity * sizeof *b->heap);
-    }
+    ARRAY_GROW(b->heap, b->n_runs, b->capacity, 4);
     size_t i = b->n_runs++;
     for (; i > 0 && is_run_before(b, &run, &b->heap[(i - 1) / 2]); i = (i - 1) / 2) {
         b->heap[i] = b->heap[(i - 1) / 2];

@@ -7,6 +7,7 @@
 #include "client/lib/aggregate.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 #include "storage/env.h"
 #include "storage/env_uv.h"
@@ -42,10 +43,7 @@ static uint8_t *extend_bytes(struct shard_reader *x, size_t n)
 static void add_row(struct shard_reader *x, const struct batch_record *r, uint64_t offset,
                     uint64_t time_ms)
 {
-    if (x->n == x->cap) {
-        x->cap = x->cap * 2 + 1024;
-        x->rows = xrealloc(x->rows, x->cap * sizeof *x->rows);
-    }
+    ARRAY_GROW(x->rows, x->n, x->cap, 1024);
     memcpy(extend_bytes(x, r->key_len), r->key, r->key_len);
     memcpy(extend_bytes(x, r->data_len), r->data, r->data_len);
     x->rows[x->n++] = (struct scan_row){

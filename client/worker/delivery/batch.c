@@ -9,6 +9,7 @@
 #include "proto/base64.h"
 #include "proto/seqno.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 
 enum { BLOCK_MIN = 4 << 10, BLOCK_MAX = 1 << 20, LINES_MIN = 1 << 20 };
 
@@ -66,10 +67,7 @@ void batch_release(struct batch *b, struct batch_mark m)
 
 void batch_add(struct batch *b, const struct sluice_consumer_record *r)
 {
-    if (b->n == b->cap) {
-        b->cap = max_u64(64, b->cap * 2);
-        b->v = xrealloc(b->v, b->cap * sizeof *b->v);
-    }
+    ARRAY_GROW(b->v, b->n, b->cap, 64);
     uint8_t *data = arena_alloc(b, r->data_len + r->key_len + extras_copy_size(r->extras));
     if (r->data_len > 0) {
         memcpy(data, r->data, r->data_len);
@@ -96,10 +94,7 @@ void batch_add(struct batch *b, const struct sluice_consumer_record *r)
 
 void batch_fail(struct batch *b, const struct failed_record *f)
 {
-    if (b->n_failed == b->failed_cap) {
-        b->failed_cap = max_u64(16, b->failed_cap * 2);
-        b->failed = xrealloc(b->failed, b->failed_cap * sizeof *b->failed);
-    }
+    ARRAY_GROW(b->failed, b->n_failed, b->failed_cap, 16);
     b->failed[b->n_failed++] = *f;
 }
 

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 
 #define DECOMPRESS(name) SLUICE__DELIVERY_PROCESSING__DECOMPRESS__##name
 #define REQUIRE(name) SLUICE__DELIVERY_PROCESSING__REQUIRE__##name
@@ -140,10 +141,7 @@ static bool add_output_part(struct processor_output *out, struct json_slice part
     if (out->n_parts == PROCESSOR_PARTS_MAX) {
         return err_fail(out->message, "the record has more than %d parts", PROCESSOR_PARTS_MAX);
     }
-    if (out->n_parts == out->capacity) {
-        out->capacity = max_u64(FIRST_CAPACITY, 2 * out->capacity);
-        out->parts = xrealloc(out->parts, out->capacity * sizeof *out->parts);
-    }
+    ARRAY_GROW(out->parts, out->n_parts, out->capacity, FIRST_CAPACITY);
     out->parts[out->n_parts++] = part;
     return true;
 }

@@ -8,6 +8,7 @@
 
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 enum {
     COOKIES_MAX = 16,
@@ -68,10 +69,7 @@ void splunk_session_expect_ack(struct splunk_session *s, struct splunk_ack ack)
     if (s->n_pending > 0 && ack.id <= s->pending[s->n_pending - 1].id) {
         s->n_void = s->n_pending;
     }
-    if (s->n_pending == s->capacity) {
-        s->capacity = 2 * s->capacity + 1;
-        s->pending = xrealloc(s->pending, s->capacity * sizeof *s->pending);
-    }
+    ARRAY_GROW(s->pending, s->n_pending, s->capacity, 1);
     s->pending[s->n_pending++] = ack;
 }
 

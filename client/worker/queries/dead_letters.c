@@ -4,6 +4,7 @@
 #include "client/worker/queries/batch.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
+#include "proto/util/array.h"
 
 enum { BUFFERED_BYTES = 8 << 20 };
 
@@ -14,10 +15,7 @@ bool query_dead_letters_add(struct query_batch *b, const struct dead_letter *let
     if (b->run->query->dead_letter[0] == '\0') {
         return true;
     }
-    if (list->n == list->capacity) {
-        list->capacity = 2 * list->capacity + 16;
-        list->v = xrealloc(list->v, list->capacity * sizeof *list->v);
-    }
+    ARRAY_GROW(list->v, list->n, list->capacity, 16);
     /* One allocation has the message, the key, the data and the extras. */
     struct strbuf copy = {0};
     size_t message_size = strlen(letter->message) + 1;

@@ -8,6 +8,7 @@
 #include "client/lib/unpack.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
+#include "proto/util/array.h"
 
 enum {
     FETCH_BYTES = 1 << 20,
@@ -30,10 +31,7 @@ static void range_clear(struct original_range *r)
 static void range_add(struct original_range *r, const struct batch_record *from,
                       struct sluice_consumer_record position)
 {
-    if (r->n == r->capacity) {
-        r->capacity = 2 * r->capacity + 16;
-        r->v = xrealloc(r->v, r->capacity * sizeof *r->v);
-    }
+    ARRAY_GROW(r->v, r->n, r->capacity, 16);
     size_t size = (size_t)from->key_len + from->data_len + extras_copy_size(position.extras);
     uint8_t *bytes = xmalloc(size + 1);
     memcpy(bytes, from->key, from->key_len);

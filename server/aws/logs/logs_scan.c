@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "proto/util/array.h"
+
 enum {
     PAGE_BYTES = 1 << 20,
     EVENT_OVERHEAD = 26,
@@ -78,10 +80,7 @@ static int scan_record(struct logs_scan *s, const struct batch_record *r, int64_
     if (match != PATTERN_MATCHES) {
         return match == PATTERN_DIFFERS ? 0 : SLUICE_E_LIMIT;
     }
-    if (s->n_events == s->capacity) {
-        s->capacity = 2 * s->capacity + 16;
-        s->events = xrealloc(s->events, s->capacity * sizeof *s->events);
-    }
+    ARRAY_GROW(s->events, s->n_events, s->capacity, 16);
     s->events[s->n_events++] = (struct scanned_event){
         r->offset, ingestion_ms, time_ms, json_stringn((const char *)r->key, r->key_len),
         json_stringn((const char *)r->data, r->data_len)};

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "proto/util/array.h"
 #include "server/control/metrics/metrics.h"
 
 enum {
@@ -32,10 +33,7 @@ static Sluice__MetricRow *row_at(struct metric_query_result *out, uint64_t from_
     if (at > 0 && out->v[at - 1].from_ms == from_ms) {
         return &out->v[at - 1];
     }
-    if (out->m.n_rows == out->capacity) {
-        out->capacity = out->capacity * 2 + 64;
-        out->v = xrealloc(out->v, out->capacity * sizeof *out->v);
-    }
+    ARRAY_GROW(out->v, out->m.n_rows, out->capacity, 64);
     memmove(out->v + at + 1, out->v + at, (out->m.n_rows++ - at) * sizeof *out->v);
     sluice__metric_row__init(&out->v[at]);
     out->v[at].from_ms = from_ms;
