@@ -15,6 +15,7 @@
 #include "proto/base.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 enum {
     PIPE_CHUNK = 4096,     /* bytes that a writable pipe accepts without blocking */
@@ -31,8 +32,7 @@ struct sql_run {
     size_t in_len, written;
     bool ends; /* close stdin after writing `in`; otherwise it stays open while the caller waits */
     uint64_t ms, memory_mib;
-    char *out;
-    size_t out_len, out_cap;
+    struct strbuf out;
     char err[ERR_MAX];
     size_t err_len;
     bool timed_out, cut;
@@ -47,13 +47,8 @@ static bool read_stdout(int fd, struct sql_run *r)
 {
     char chunk[16 * PIPE_CHUNK];
     ssize_t n = read(fd, chunk, sizeof chunk);
-    if (n > 0 && r->out_len + (size_t)n <= OUTPUT_MAX) {
-        if (r->out_len + (size_t)n > r->out_cap) {
-            r->out_cap = 2 * r->out_cap + (size_t)n;
-            r->out = xrealloc(r->out, r->out_cap);
-        }
-        memcpy(r->out + r->out_len, chunk, (size_t)n);
-        r->out_len += (size_t)n;
+    if (n > 0 && r->out.len + (size_t)n <= OUTPUT_MAX) {
+        strbuf_add(&r->out, chunk, (size_t)n);
     }
     return n > 0 || (n < 0 && errno == EINTR);
 }
@@ -180,16 +175,16 @@ void work_statement_run(struct work_task *t)
     bool ok = run_query(t, &r, "the statement");
     explicit_bzero(in, n); /* the input contains the ticket, which is a secret */
     free(in);
-    t->output = r.out;
-    size_t head = ok && r.out_len >= 4 ? get_u32(r.out) : SIZE_MAX;
-    if (head <= HEAD_MAX && head <= r.out_len - 4) {
+    t->output = r.out.data;
+    size_t head = ok && r.out.len >= 4 ? get_u32(r.out.data) : SIZE_MAX;
+    if (head <= HEAD_MAX && head <= r.out.len - 4) {
         /* nodes accept no message longer than HEAD_MAX */
-        t->unpacked = sluice__statement_reply__unpack(NULL, head, (uint8_t *)r.out + 4);
+        t->unpacked = sluice__statement_reply__unpack(NULL, head, (uint8_t *)r.out.data + 4);
     }
     if (t->unpacked != NULL) {
         t->done.statement = t->unpacked;
-        t->reply_payload = r.out + 4 + head;
-        t->reply_payload_len = r.out_len - 4 - head;
+        t->reply_payload = r.out.data + 4 + head;
+        t->reply_payload_len = r.out.len - 4 - head;
     } else if (ok) {
         work_set_error(t, SLUICE_E_INTERNAL, "the output of sluice-query is malformed");
     }
@@ -204,11 +199,11 @@ void work_check_run(struct work_task *t)
                         .ms = t->m->deadline_ms,
                         .memory_mib = CHECK_MIB};
     bool ok = run_query(t, &r, "the validation of the query");
-    t->output = r.out;
+    t->output = r.out.data;
     if (ok) {
         sluice__statement_reply__init(&t->statement);
         t->done.statement = &t->statement;
-        t->reply_payload = r.out;
-        t->reply_payload_len = r.out_len;
+        t->reply_payload = r.out.data;
+        t->reply_payload_len = r.out.len;
     }
 }

@@ -10,6 +10,7 @@
 #include "client/common/column_text.h"
 #include "proto/jobs/defaults.h"
 #include "proto/utf8.h"
+#include "proto/util/strbuf.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__QUERY
@@ -26,15 +27,11 @@ static const Sluice__Query *query_settings(const Sluice__JobInfo *job)
 /* Returns the query's input streams as a malloc'ed string such as "orders, customers". */
 static char *join_input_names(const Sluice__Query *q)
 {
-    char *text;
-    size_t n;
-    FILE *out = open_memstream(&text, &n);
-    sluice_assert(out != NULL);
+    struct strbuf out = {0};
     for (size_t i = 0; i < q->n_inputs; i++) {
-        fprintf(out, "%s%s", i > 0 ? ", " : "", q->inputs[i]->stream);
+        strbuf_printf(&out, "%s%s", i > 0 ? ", " : "", q->inputs[i]->stream);
     }
-    fclose(out);
-    return text;
+    return strbuf_detach(&out);
 }
 
 static json_t *inputs_json(const Sluice__Query *q)

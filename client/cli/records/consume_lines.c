@@ -9,31 +9,27 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "proto/util/strbuf.h"
+
 struct line_writer {
-    char *text;
-    size_t len, cap;
+    struct strbuf text;
     int to;
     bool broken;
 };
 
 static void flush_lines(struct line_writer *l)
 {
-    l->broken = l->broken || !cli_write(l->to, l->text, l->len);
-    l->len = 0;
+    l->broken = l->broken || !cli_write(l->to, l->text.data, l->text.len);
+    strbuf_truncate(&l->text, 0);
 }
 
 static void add_line(struct line_writer *l, const void *data, size_t n)
 {
-    if (l->len > 0 && l->len + n + 1 > PIPE_BUF) {
+    if (l->text.len > 0 && l->text.len + n + 1 > PIPE_BUF) {
         flush_lines(l);
     }
-    if (l->text == NULL || l->len + n + 1 > l->cap) {
-        l->cap = l->len + n + 1 > PIPE_BUF ? l->len + n + 1 : PIPE_BUF;
-        l->text = xrealloc(l->text, l->cap);
-    }
-    memcpy(l->text + l->len, data, n);
-    l->text[l->len + n] = '\n';
-    l->len += n + 1;
+    strbuf_add(&l->text, data, n);
+    strbuf_putc(&l->text, '\n');
 }
 
 int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
@@ -56,10 +52,10 @@ int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_
             add_line(&l, r->v[i].data, r->v[i].data_len);
         }
     }
-    if (l.len > 0) {
+    if (l.text.len > 0) {
         flush_lines(&l);
     }
-    free(l.text);
+    strbuf_free(&l.text);
     /* a program that did not read all its input may still succeed */
     return child_finish(&child, m) ? 0 : 1;
 }

@@ -4,12 +4,13 @@
 #include <stdlib.h>
 
 #include "client/cli/cli.h"
+#include "proto/util/strbuf.h"
 
 enum { BLOCK_LINES = 1024 };
 
 struct line_block {
-    char *text;
-    size_t len, capacity, ends[BLOCK_LINES];
+    struct strbuf text;
+    size_t ends[BLOCK_LINES];
     unsigned n, acknowledged;
     bool done[BLOCK_LINES];
 };
@@ -29,8 +30,8 @@ static void block_free(struct unacked_lines *r, size_t i)
 {
     struct line_block *b = r->blocks[i];
     if (b != NULL) {
-        r->bytes -= b->len;
-        free(b->text);
+        r->bytes -= b->text.len;
+        strbuf_free(&b->text);
         free(b);
         r->blocks[i] = NULL;
     }
@@ -60,17 +61,10 @@ void unacked_add(struct unacked_lines *r, const char *line, size_t n)
         r->blocks = xrealloc(r->blocks, (r->n_blocks + 1) * sizeof(struct line_block *));
         r->blocks[r->n_blocks++] = b;
     }
-    if (b->len + n + 1 > b->capacity) {
-        b->capacity = 2 * b->capacity + n + 1;
-        b->text = xrealloc(b->text, b->capacity);
-    }
-    if (n > 0) {
-        memcpy(b->text + b->len, line, n);
-    }
-    b->text[b->len + n] = '\n';
-    b->len += n + 1;
+    strbuf_add(&b->text, line, n);
+    strbuf_putc(&b->text, '\n');
     r->bytes += n + 1;
-    b->ends[b->n++] = b->len;
+    b->ends[b->n++] = b->text.len;
 }
 
 void unacked_acknowledge(struct unacked_lines *r, uint64_t line)
@@ -91,7 +85,7 @@ int64_t unacked_write(const struct unacked_lines *r, int fd)
         const struct line_block *b = r->blocks[i];
         for (unsigned k = 0; b != NULL && k < b->n; k++) {
             size_t from = k > 0 ? b->ends[k - 1] : 0;
-            if (!b->done[k] && !cli_write(fd, b->text + from, b->ends[k] - from)) {
+            if (!b->done[k] && !cli_write(fd, b->text.data + from, b->ends[k] - from)) {
                 return -1;
             }
             written += !b->done[k];

@@ -31,19 +31,6 @@ int query_program_exec(const char *const *arguments)
 
 /* ---- requests ---- */
 
-static bool write_all(int fd, const uint8_t *data, size_t n)
-{
-    while (n > 0) {
-        ssize_t written = write(fd, data, n);
-        if (written <= 0) {
-            return false;
-        }
-        data += written;
-        n -= (size_t)written;
-    }
-    return lseek(fd, 0, SEEK_SET) == 0;
-}
-
 /* Runs sluice-query and stores its waitpid() status. Its standard input and output are memory
  * files, so neither side blocks. Returns 0 or an errno value. */
 static int spawn_and_wait(const char *const *arguments, int in, int out, int *status)
@@ -90,7 +77,7 @@ int query_program_call(const char *const *arguments, const ProtobufCMessage *req
     protobuf_c_message_pack(request, data);
     int in = memfd_create("question", MFD_CLOEXEC), out = memfd_create("answer", MFD_CLOEXEC);
     int wait_status = 0, status = CLI_FAILED;
-    bool ready = in >= 0 && out >= 0 && write_all(in, data, n);
+    bool ready = in >= 0 && out >= 0 && cli_write(in, data, n) && lseek(in, 0, SEEK_SET) == 0;
     int code = ready ? spawn_and_wait(arguments, in, out, &wait_status) : errno;
     ProtobufCMessage *m = NULL;
     if (code != 0) {

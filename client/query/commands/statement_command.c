@@ -23,6 +23,7 @@
 #include "proto/crc32c.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 
@@ -56,15 +57,11 @@ static Sluice__Work *read_work(void)
 /* Returns the nodes' addresses as "host:port,host:port". The caller frees the result. */
 static char *join_endpoints(const Sluice__Work *m)
 {
-    char *text;
-    size_t n;
-    FILE *out = open_memstream(&text, &n);
-    sluice_assert(out != NULL);
+    struct strbuf out = {0};
     for (size_t i = 0; i < m->n_nodes; i++) {
-        fprintf(out, "%s%s", i > 0 ? "," : "", m->nodes[i]);
+        strbuf_printf(&out, "%s%s", i > 0 ? "," : "", m->nodes[i]);
     }
-    fclose(out);
-    return text;
+    return strbuf_detach(&out);
 }
 
 struct port_list {

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/record_extras.h"
 #include "proto/util/array.h"
+#include "proto/util/cursor.h"
 #include "proto/util/err.h"
 #include "storage/env.h"
 #include "storage/env_uv.h"
@@ -22,30 +23,19 @@ struct shard_reader {
     struct scan_row *rows;
     size_t n, cap;
     /* keys and data of the rows; their pointers are set once the batch is complete */
-    uint8_t *bytes;
-    size_t n_bytes, cap_bytes;
+    struct out_buffer bytes;
     uint64_t until_ms, created_s, next_offset;
     bool ended;
     int code;
     char err[ERR_MAX];
 };
 
-static uint8_t *extend_bytes(struct shard_reader *x, size_t n)
-{
-    if (x->n_bytes + n > x->cap_bytes) {
-        x->cap_bytes = (x->n_bytes + n) * 2;
-        x->bytes = xrealloc(x->bytes, x->cap_bytes);
-    }
-    x->n_bytes += n;
-    return x->bytes + x->n_bytes - n;
-}
-
 static void add_row(struct shard_reader *x, const struct batch_record *r, uint64_t offset,
                     uint64_t time_ms)
 {
     ARRAY_GROW(x->rows, x->n, x->cap, 1024);
-    memcpy(extend_bytes(x, r->key_len), r->key, r->key_len);
-    memcpy(extend_bytes(x, r->data_len), r->data, r->data_len);
+    out_bytes(&x->bytes, r->key, r->key_len);
+    out_bytes(&x->bytes, r->data, r->data_len);
     x->rows[x->n++] = (struct scan_row){
         .offset = offset, .time_ms = time_ms, .key_len = r->key_len, .data_len = r->data_len};
 }
@@ -55,7 +45,7 @@ static void add_extras(struct shard_reader *x, const struct batch_extras *extras
 {
     if (extras != NULL) {
         size_t size = extras_packed_size(extras);
-        extras_pack(extras, extend_bytes(x, size));
+        extras_pack(extras, out_room(&x->bytes, size));
         x->rows[x->n - 1].extras_len = (uint32_t)size;
     }
 }
@@ -80,7 +70,7 @@ static void on_records(struct sluice_reader *r, const struct sluice_records *b, 
             x->rows[x->n - 1].sub = sub;
         }
     }
-    if (x->ended || x->n_bytes >= BATCH_BYTES) {
+    if (x->ended || x->bytes.len >= BATCH_BYTES) {
         sluice_reader_pause(r, true);
         env_stop(sluice_env(x->s));
     }
@@ -136,11 +126,11 @@ int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reade
 
 int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const char **err)
 {
-    x->n = x->n_bytes = 0;
+    x->n = x->bytes.len = 0;
     if (!x->ended) {
         refresh_loop_time(x);
         sluice_reader_pause(x->reader, false);
-        while (!x->ended && x->n_bytes < BATCH_BYTES) {
+        while (!x->ended && x->bytes.len < BATCH_BYTES) {
             env_uv_run(sluice_env(x->s));
         }
     }
@@ -148,7 +138,7 @@ int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const ch
     if (x->code != 0) {
         return -1;
     }
-    const uint8_t *p = x->bytes;
+    const uint8_t *p = x->bytes.data;
     for (size_t i = 0; i < x->n; i++) {
         struct scan_row *r = &x->rows[i];
         r->key = p;
@@ -174,6 +164,6 @@ void scan_close(struct shard_reader *x)
     sluice_reader_close(x->reader);
     aggregate_reader_deinit(&x->aggregate);
     free(x->rows);
-    free(x->bytes);
+    out_free(&x->bytes);
     free(x);
 }

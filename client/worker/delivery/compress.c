@@ -10,6 +10,7 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/cursor.h"
 
 enum {
     FRAME_MAX = 64 << 10,
@@ -21,34 +22,16 @@ enum {
 
 struct compressor {
     Sluice__DeliveryObjects__Compression kind;
-    uint8_t *out;
-    size_t len, cap;
+    struct out_buffer out;
     struct archive *archive; /* libarchive's writer, for GZIP, ZSTD and ZIP */
     uint8_t *block; /* uncompressed input of the current block, for SNAPPY and HADOOP_SNAPPY */
     size_t block_len, block_max;
 };
 
-static uint8_t *reserve_output(struct compressor *p, size_t len)
-{
-    if (p->len + len > p->cap) {
-        p->cap = max_u64(p->cap + p->cap / 2, p->len + len);
-        p->out = xrealloc(p->out, p->cap);
-    }
-    return p->out + p->len;
-}
-
-static void append_output(struct compressor *p, const void *data, size_t len)
-{
-    if (len > 0) {
-        memcpy(reserve_output(p, len), data, len);
-        p->len += len;
-    }
-}
-
 static la_ssize_t on_archive_write(struct archive *a, void *user, const void *data, size_t len)
 {
     (void)a;
-    append_output(user, data, len);
+    out_append(&((struct compressor *)user)->out, data, len);
     return (la_ssize_t)len;
 }
 
@@ -99,13 +82,13 @@ struct compressor *compressor_open(Sluice__DeliveryObjects__Compression c, size_
         break;
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__SNAPPY:
         p->block_max = FRAME_MAX;
-        append_output(p, "\xff\x06\x00\x00sNaPpY", 10);
+        out_append(&p->out, "\xff\x06\x00\x00sNaPpY", 10);
         break;
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__HADOOP_SNAPPY:
         p->block_max = HADOOP_MAX;
         break;
     default:
-        reserve_output(p, total + 1);
+        p->out = (struct out_buffer){.data = xmalloc(total + 1), .cap = total + 1};
         break;
     }
     p->block = p->block_max > 0 ? xmalloc(p->block_max) : NULL;
@@ -123,7 +106,7 @@ static void flush_snappy_block(struct compressor *p)
         return;
     }
     size_t n = snappy_max_compressed_length(p->block_len);
-    uint8_t *head = reserve_output(p, 8 + n);
+    uint8_t *head = out_reserve(&p->out, 8 + n);
     if (snappy_compress((const char *)p->block, p->block_len, (char *)head + 8, &n) != SNAPPY_OK) {
         memory_exhausted(NULL, n);
     }
@@ -136,7 +119,7 @@ static void flush_snappy_block(struct compressor *p)
         put_u32(head, (uint32_t)(n + 4) << 8);
         put_u32(head + 4, ((crc >> 15) | (crc << 17)) + 0xa282ead8u);
     }
-    p->len += 8 + n;
+    p->out.len += 8 + n;
     p->block_len = 0;
 }
 
@@ -149,7 +132,7 @@ void compressor_add(struct compressor *p, const void *data, size_t len)
         return;
     }
     if (p->block == NULL) {
-        append_output(p, data, len);
+        out_append(&p->out, data, len);
         return;
     }
     for (const uint8_t *at = data; len > 0;) {
@@ -171,8 +154,8 @@ void compressor_close(struct compressor *p, uint8_t **data, size_t *len)
         check_archive_result(archive_write_free(p->archive));
     }
     flush_snappy_block(p);
-    *data = p->out != NULL ? p->out : xmalloc(1);
-    *len = p->len;
+    *data = p->out.data != NULL ? p->out.data : xmalloc(1);
+    *len = p->out.len;
     free(p->block);
     free(p);
 }

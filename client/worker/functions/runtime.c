@@ -12,6 +12,7 @@
 #include "client/worker/functions/peer.h"
 #include "client/worker/request_origin.h"
 #include "proto/base.h"
+#include "proto/util/strbuf.h"
 
 enum {
     RESPONSE_MAX = FUNCTION_PAYLOAD_MAX + 100, /* Lambda's limit on the size of a response */
@@ -40,8 +41,7 @@ struct runtime {
 
 /* The state of an HTTP request whose body is being received. */
 struct runtime_request {
-    uint8_t *body;
-    size_t len, cap;
+    struct strbuf body;
     bool too_large, carries_result;
 };
 
@@ -112,12 +112,10 @@ static enum MHD_Result handle_next(struct runtime *r, struct MHD_Connection *c)
 static void store_result(struct runtime *r, struct runtime_request *q, enum runtime_state state)
 {
     free(r->payload);
-    r->payload = q->body != NULL ? q->body : xcalloc(1, 1);
-    r->len = q->len;
-    r->payload[r->len] = 0;
+    r->len = q->body.len;
+    r->payload = (uint8_t *)strbuf_detach(&q->body);
     r->state = state;
     r->acknowledged = false;
-    q->body = NULL;
     q->carries_result = true;
 }
 
@@ -161,16 +159,11 @@ static enum MHD_Result route_request(struct runtime *r, struct MHD_Connection *c
 
 static void append_body(struct runtime_request *q, const char *data, size_t n)
 {
-    if (q->len + n > RESPONSE_MAX) {
+    if (q->body.len + n > RESPONSE_MAX) {
         q->too_large = true; /* the rest of the body is read and discarded */
         return;
     }
-    if (q->len + n + 1 > q->cap) {
-        q->cap = max_u64(q->cap * 2, q->len + n + 1);
-        q->body = xrealloc(q->body, q->cap);
-    }
-    memcpy(q->body + q->len, data, n);
-    q->len += n;
+    strbuf_add(&q->body, data, n);
 }
 
 /* libmicrohttpd's request handler, called after the headers, for each chunk of the body, and at its
@@ -214,7 +207,7 @@ static void on_request_completed(void *user, struct MHD_Connection *c, void **st
     }
     if (q != NULL) {
         r->acknowledged = r->acknowledged || q->carries_result;
-        free(q->body);
+        strbuf_free(&q->body);
         free(q);
     }
     *state = NULL;
