@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/agent/checkpoint.h"
 #include "client/agent/metrics.h"
 #include "client/agent/takeover.h"
+#include "client/common/clock.h"
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
@@ -60,10 +60,8 @@ void agent_log(const char *format, ...)
 
 static uint64_t now_ms(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
     /* +1, because 0 means "not set" in timestamps */
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + 1;
+    return clock_monotonic_ms() + 1;
 }
 
 /* ---- checkpoints, metrics and warnings ---- */

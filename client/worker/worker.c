@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/remote/aws_credentials.h"
@@ -25,23 +24,6 @@ enum {
 /* All kinds of job. Add a new kind here. */
 static const struct job_kind *const kinds[] = {&job_delivery, &job_functions, &job_mapping,
                                                &job_query, &job_layer};
-
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-uint64_t worker_now_ms(void)
-{
-    return clock_ms(CLOCK_BOOTTIME) + 1;
-}
-
-uint64_t worker_wall_ms(void)
-{
-    return clock_ms(CLOCK_REALTIME);
-}
 
 static const char *null_if_empty(const char *text)
 {

@@ -18,6 +18,7 @@
 #include <sys/queue.h>
 
 #include "client/consumer/consumer_host.h"
+#include "client/worker/clock.h"
 #include "client/worker/job.h"
 #include "client/worker/job_log.h"
 #include "client/worker/log.h"
@@ -143,9 +144,6 @@ struct job {
     Sluice__JobInfo **versions;
     size_t n_versions;
 };
-
-uint64_t worker_now_ms(void); /* monotonic clock; never returns 0 */
-uint64_t worker_wall_ms(void);
 
 /* worker.c */
 void worker_open(struct worker *w, const struct worker_settings *s);

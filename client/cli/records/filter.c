@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/common/clock.h"
 #include "client/common/lines.h"
 #include "storage/os/env_uv_threads.h"
 
@@ -38,13 +39,6 @@ struct filter_pool {
     struct filter_process *idle;
     bool warned; /* the warning about buffered output was printed; atomic */
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 /* ---- one program ---- */
 
@@ -74,11 +68,11 @@ static void close_input(struct filter_process *f)
 static int stop_filter(struct filter_process *f, bool at_once)
 {
     close_input(f);
-    uint64_t until = now_ms() + (at_once ? 0 : EXIT_TIMEOUT_MS);
+    uint64_t until = clock_monotonic_ms() + (at_once ? 0 : EXIT_TIMEOUT_MS);
     siginfo_t exited = {0};
     while (waitid(P_PID, (id_t)f->child.pid, &exited, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            exited.si_pid == 0) {
-        if (now_ms() >= until) {
+        if (clock_monotonic_ms() >= until) {
             kill(f->child.pid, SIGKILL);
             break;
         }
@@ -145,7 +139,7 @@ static enum filter_outcome read_responses(struct filter_call *t)
         outcome = deliver_lines(t, lines_last);
         return outcome != IN_PROGRESS ? outcome : t->n > 0 && t->responses == t->n ? DONE : ENDED;
     }
-    t->last_output_ms = now_ms();
+    t->last_output_ms = clock_monotonic_ms();
     lines_feed(&f->lines, f->block, (size_t)n);
     outcome = deliver_lines(t, lines_next);
     if (outcome != IN_PROGRESS || t->responses < t->n) {
@@ -170,7 +164,7 @@ static enum filter_outcome wait_for_more(struct filter_call *t)
     struct pollfd v[2] = {
         {.fd = t->filter->child.output, .events = POLLIN},
         {.fd = t->sent < t->len ? t->filter->child.input : -1, .events = POLLOUT}};
-    uint64_t silent = now_ms() - t->last_output_ms;
+    uint64_t silent = clock_monotonic_ms() - t->last_output_ms;
     if (silent >= (uint64_t)t->all->timeout_s * 1000) {
         return SILENT;
     }
@@ -252,7 +246,7 @@ bool filters_call(struct filter_pool *f, const char *text, size_t len, size_t n,
                   filter_response_cb answer, void *arg)
 {
     struct filter_call t = {
-        .all = f, .on_response = answer, .arg = arg, .last_output_ms = now_ms()};
+        .all = f, .on_response = answer, .arg = arg, .last_output_ms = clock_monotonic_ms()};
     enum filter_outcome outcome;
     while ((t.filter = acquire_filter(f)) != NULL && (outcome = read_responses(&t)) == ENDED) {
         stop_filter(t.filter, false); /* the program exited while idle */

@@ -10,9 +10,9 @@
  * failure. Standard error has the reason. SLUICE_CA names the CA certificates of the nodes. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "client/common/clock.h"
 #include "client/query/commands/command.h"
 #include "client/query/engine/lockdown.h"
 #include "client/query/shell/rewrite.h"
@@ -179,13 +179,6 @@ static void explain_out_of_memory(const Sluice__Statement *m, char err[ERR_MAX])
     }
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 /* ---- the reply ---- */
 
 static bool write_reply(Sluice__StatementReply *m, const char *rows, size_t n)
@@ -216,7 +209,7 @@ static int run_statement(struct sql_session *s, const Sluice__Statement *m)
     sluice_assert(to != NULL);
     s->format = formats[m->format];
     s->limit = &bounds;
-    uint64_t from_ms = now_ms();
+    uint64_t from_ms = clock_monotonic_ms();
     bool ok = session_run(s, m->text, to, err);
     s->limit = NULL;
     fclose(to);
@@ -235,7 +228,7 @@ static int run_statement(struct sql_session *s, const Sluice__Statement *m)
     reply.n_columns = c.n;
     reply.rows = bounds.rows;
     reply.cut = (Sluice__StatementReply__Cut)bounds.cut;
-    reply.took_ms = now_ms() - from_ms;
+    reply.took_ms = clock_monotonic_ms() - from_ms;
     reply.read_records = atomic_load(&s->streams.read_records);
     reply.read_bytes = atomic_load(&s->streams.read_bytes);
     streams_get_mismatch(&s->streams, err);

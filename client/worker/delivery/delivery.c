@@ -3,8 +3,8 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "client/worker/clock.h"
 #include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
@@ -82,23 +82,16 @@ static bool ops_holds(void *user)
     return sluice_consumer_holds(((struct delivery_lease *)user)->consumer);
 }
 
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static uint64_t ops_now_ms(void *user)
 {
     (void)user;
-    return clock_ms(CLOCK_BOOTTIME) + 1;
+    return worker_now_ms();
 }
 
 static uint64_t ops_wall_ms(void *user)
 {
     (void)user;
-    return clock_ms(CLOCK_REALTIME);
+    return worker_wall_ms();
 }
 
 static uint64_t ops_retention_ms(void *user)

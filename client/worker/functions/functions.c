@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "client/common/clock.h"
 #include "client/worker/functions/function.h"
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
@@ -26,13 +27,6 @@ static struct {
     LIST_HEAD(, function) list;
     struct functions all;
 } registry = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 /* Waits until the registry changes, for at most POLL_MS. The caller holds the lock. */
 static void wait_for_change(void)
@@ -95,10 +89,11 @@ static struct function *find_function(const struct function_call *c)
  * appear. */
 static struct function *acquire_function(const struct function_call *c)
 {
-    uint64_t until = now_ms() + c->wait_ms;
+    uint64_t until = clock_monotonic_ms() + c->wait_ms;
     pthread_mutex_lock(&registry.lock);
     struct function *f;
-    while ((f = find_function(c)) == NULL && now_ms() < until && !function_call_is_withdrawn(c)) {
+    while ((f = find_function(c)) == NULL && clock_monotonic_ms() < until &&
+           !function_call_is_withdrawn(c)) {
         wait_for_change();
     }
     if (f != NULL) {
@@ -205,19 +200,19 @@ static void run_call(struct function *f, const struct function_call *c, struct f
 {
     char id[37];
     make_request_id(id);
-    uint64_t began = now_ms();
+    uint64_t began = clock_monotonic_ms();
     struct function *version = function_select_version(f, c->name);
     if (version == NULL) {
         err_set(out->err, "the version that %s refers to does not exist", c->name);
     } else if (f->http != NULL) {
         http_function_call(f->http, c, f->timeout_ms, out);
-        out->duration_ms = (double)(now_ms() - began);
+        out->duration_ms = (double)(clock_monotonic_ms() - began);
     } else {
         function_run(version, &registry.all, c, id, out);
         out->published = version->published;
     }
     out->version = f->version;
-    report_call(f, id, now_ms() - began, out);
+    report_call(f, id, clock_monotonic_ms() - began, out);
     measure_call(f->job, c, out);
 }
 

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "client/common/clock.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -15,13 +16,6 @@ struct pool_wait {
     struct runner *runner;
 };
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static void cond_init(pthread_cond_t *c)
 {
     pthread_condattr_t monotonic;
@@ -33,7 +27,7 @@ static void cond_init(pthread_cond_t *c)
 
 static void cond_wait(pthread_cond_t *c, pthread_mutex_t *lock, uint64_t ms)
 {
-    uint64_t until = now_ms() + ms;
+    uint64_t until = clock_monotonic_ms() + ms;
     const struct timespec t = {(time_t)(until / 1000), (long)(until % 1000) * 1000000};
     pthread_cond_timedwait(c, lock, &t);
 }
@@ -127,7 +121,7 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
                                     char err[ERR_MAX])
 {
     struct pool_wait w = {.share = s, .grant = POOL_NONE};
-    uint64_t until = now_ms() + c->wait_ms, now;
+    uint64_t until = clock_monotonic_ms() + c->wait_ms, now;
     if (s->need_kib > p->max_kib) {
         return err_code(POOL_NONE, err,
                         "one process may need %llu MiB including its /tmp, but the worker's "
@@ -139,7 +133,7 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
     pthread_mutex_lock(&p->lock);
     TAILQ_INSERT_TAIL(&p->waiting, &w, others);
     grant_to_waiters(p);
-    while (w.grant == POOL_NONE && !s->closed && (now = now_ms()) < until &&
+    while (w.grant == POOL_NONE && !s->closed && (now = clock_monotonic_ms()) < until &&
            !function_call_is_withdrawn(c)) {
         cond_wait(&w.granted, &p->lock, min_u64(until - now, CANCEL_CHECK_MS));
     }
@@ -158,7 +152,7 @@ void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct run
 {
     pthread_mutex_lock(&p->lock);
     r->owner = s;
-    r->idle_ms = now_ms();
+    r->idle_ms = clock_monotonic_ms();
     TAILQ_INSERT_HEAD(&s->idle, r, others);
     TAILQ_INSERT_TAIL(&p->idle, r, old);
     if (r->broken || s->closed) {
@@ -182,7 +176,7 @@ void runner_pool_cancel_start(struct runner_pool *p, struct pool_share *s)
 static void evict_expired(struct runner_pool *p)
 {
     struct runner *r;
-    while ((r = TAILQ_FIRST(&p->idle)) != NULL && now_ms() - r->idle_ms >= p->idle_ms) {
+    while ((r = TAILQ_FIRST(&p->idle)) != NULL && clock_monotonic_ms() - r->idle_ms >= p->idle_ms) {
         evict_runner(p, r);
     }
 }

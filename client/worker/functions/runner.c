@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
+#include "client/common/clock.h"
 #include "client/worker/functions/code.h"
 #include "client/worker/functions/process_log.h"
 #include "proto/base.h"
@@ -19,13 +20,6 @@ enum {
     INIT_TIMEOUT_MS = 60000,
     CANCEL_CHECK_MS = 200 /* interval between checks for cancellation */
 };
-
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 void runner_fail(struct function_result *out, const char *type, const char *format, ...)
 {
@@ -57,7 +51,7 @@ enum runner_wait { WAIT_MORE, WAIT_ENDED, WAIT_TIMED_OUT, WAIT_CANCELLED };
 static enum runner_wait wait_once(struct runner *r, const struct function_call *c, uint64_t until,
                                   uint64_t runtime_ms, uint64_t *checked_ms)
 {
-    uint64_t now = clock_ms(CLOCK_MONOTONIC);
+    uint64_t now = clock_monotonic_ms();
     if (now >= until) {
         return WAIT_TIMED_OUT;
     }
@@ -126,7 +120,7 @@ static char **add_address(char *const *env, char address[64])
  * it does not. */
 static bool await_init(struct runner *r, const struct function_call *c, struct function_result *out)
 {
-    uint64_t until = clock_ms(CLOCK_MONOTONIC) + INIT_TIMEOUT_MS, checked_ms = 0;
+    uint64_t until = clock_monotonic_ms() + INIT_TIMEOUT_MS, checked_ms = 0;
     enum runner_wait w = WAIT_MORE;
     uint64_t ms = runtime_poll(r->runtime);
     while (!runtime_is_ready(r->runtime) && runtime_state(r->runtime) != RUNTIME_BROKEN &&
@@ -249,8 +243,9 @@ enum runner_outcome runner_call(struct runner *r, const struct runner_event *e,
                                         .client_context = c->client_context,
                                         .data = c->event,
                                         .len = c->len,
-                                        .deadline_ms = clock_ms(CLOCK_REALTIME) + e->timeout_ms};
-    uint64_t began = clock_ms(CLOCK_MONOTONIC), checked_ms = began, ms;
+                                        .deadline_ms =
+                                            clock_read_ms(CLOCK_REALTIME) + e->timeout_ms};
+    uint64_t began = clock_monotonic_ms(), checked_ms = began, ms;
     enum runner_wait w = WAIT_MORE;
     lines_reset_tail(&r->lines);
     runtime_submit_event(r->runtime, &event);

@@ -138,7 +138,7 @@ static bool write_outputs(struct query_batch *b)
     ok = ok && query_batch_check(b, transform_write(b->shard->consumer)) &&
          query_dead_letters_write(b);
     if (ok && has_records) {
-        b->shard->state.delivered_ms = query_wall_ms();
+        b->shard->state.delivered_ms = worker_wall_ms();
     }
     if (ok && b->expired > 0) {
         job_log_loss(b->run->job,

@@ -13,12 +13,12 @@ enum {
 
 static bool reserve_waiting(struct query_budget *b, uint64_t kib)
 {
-    uint64_t until_ms = query_now_ms() + b->wait_ms;
+    uint64_t until_ms = worker_now_ms() + b->wait_ms;
     while (kib > b->memory.max || !memory_try_reserve(&b->memory, kib)) {
-        if (kib > b->memory.max || query_now_ms() >= until_ms) {
+        if (kib > b->memory.max || worker_now_ms() >= until_ms) {
             return false;
         }
-        memory_signal_pressure(&b->memory, query_now_ms());
+        memory_signal_pressure(&b->memory, worker_now_ms());
         poll(NULL, 0, POLL_MS);
     }
     return true;
@@ -60,5 +60,5 @@ bool query_budget_follow(struct query_budget *b, uint64_t *extra_kib, uint64_t b
 
 bool query_budget_is_wanted(struct query_budget *b)
 {
-    return memory_under_pressure(&b->memory, query_now_ms());
+    return memory_under_pressure(&b->memory, worker_now_ms());
 }

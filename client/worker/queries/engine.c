@@ -45,7 +45,7 @@ static char *send_open(struct query_engine *e, char err[ERR_MAX])
  * in `err` on failure or during the restart backoff. */
 static char *engine_start(struct query_engine *e, char reason[ERR_MAX])
 {
-    if (atomic_load(&e->cancel) || now_ms() < e->not_before_ms) {
+    if (atomic_load(&e->cancel) || worker_now_ms() < e->not_before_ms) {
         err_set(reason, "%s", e->ended);
         return NULL;
     }
@@ -65,7 +65,7 @@ static char *engine_start(struct query_engine *e, char reason[ERR_MAX])
     e->ended[0] = '\0';
     e->number = 0;
     e->life++;
-    e->started_ms = now_ms();
+    e->started_ms = worker_now_ms();
     e->tasks = 0;
     return send_open(e, reason);
 }
@@ -221,12 +221,12 @@ static bool reserve_reply_memory(struct query_engine *e, size_t bytes, bool firs
 {
     size_t awaited = first ? min_u64(bytes, e->o.memory->max / 8) : 0;
     while (awaited > 0 && !memory_try_reserve(e->o.memory, awaited)) {
-        memory_signal_pressure(e->o.memory, now_ms());
+        memory_signal_pressure(e->o.memory, worker_now_ms());
         poll(NULL, 0, QUERY_CANCEL_CHECK_MS / 5);
         if (atomic_load(&e->cancel)) {
             return query_pipe_broken(e, "the query is stopping");
         }
-        e->until_ms = now_ms() + e->o.reply_timeout_ms;
+        e->until_ms = worker_now_ms() + e->o.reply_timeout_ms;
     }
     memory_force_reserve(e->o.memory, bytes - awaited);
     return true;
@@ -307,9 +307,9 @@ static bool transfer_pieces(struct query_engine *e, struct state_transfer *s, ui
         if (!query_pipe_get(e, s->buffer, len)) {
             return false;
         }
-        uint64_t began_ms = now_ms();
+        uint64_t began_ms = worker_now_ms();
         s->wanted = s->wanted && s->piece(s->user, s->buffer, len, number, s->pieces);
-        e->until_ms += now_ms() - began_ms; /* that time does not count against the engine */
+        e->until_ms += worker_now_ms() - began_ms; /* that time does not count against the engine */
     }
     return true;
 }

@@ -6,8 +6,8 @@
 #define SLUICE_WORKER_QUERY_ENGINE_IMPL_H
 
 #include <pthread.h>
-#include <time.h>
 
+#include "client/worker/clock.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/sql_process.h"
 #include "client/worker/log.h"
@@ -40,13 +40,6 @@ struct query_engine {
     uint8_t *stage;
     size_t staged;
 };
-
-static inline uint64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_BOOTTIME, &t); /* the same clock as all other users of the memory budget */
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + 1;
-}
 
 /* Returns the memory limit of the whole process, which no honest report or state exceeds. */
 static inline uint64_t query_process_bytes_max(const struct query_engine *e)

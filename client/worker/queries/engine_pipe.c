@@ -22,7 +22,7 @@ enum {
 
 void query_pipe_log(struct query_engine *e, const char *text, size_t public_len)
 {
-    uint64_t now = now_ms();
+    uint64_t now = worker_now_ms();
     uint32_t crc = crc32c(0, text, strlen(text)), i = crc % ARRAY_LEN(e->logged);
     if (!atomic_load(&e->cancel) &&
         (crc != e->logged[i].crc || now - e->logged[i].ms >= LOG_REPEAT_MS)) {
@@ -73,7 +73,7 @@ void query_pipe_end(struct query_engine *e)
 bool query_pipe_broken(struct query_engine *e, const char *err)
 {
     char last[1024] = "";
-    uint64_t now = now_ms();
+    uint64_t now = worker_now_ms();
     ssize_t n = read(e->process.err, last, sizeof last - 1);
     last[n > 0 ? n : 0] = '\0';
     int status = end_process(e, err != NULL ? 0 : QUERY_END_MS);
@@ -99,7 +99,7 @@ static bool wait_for_pipe(struct query_engine *e, int fd, short events)
         if (atomic_load(&e->cancel)) {
             return query_pipe_broken(e, "the query is stopping");
         }
-        if (now_ms() > e->until_ms) {
+        if (worker_now_ms() > e->until_ms) {
             char text[160];
             snprintf(text, sizeof text,
                      "a statement took more than %u s for one batch, and was terminated (setting "
@@ -185,12 +185,12 @@ char *query_pipe_text(struct query_engine *e, uint64_t len)
 static bool account_memory(struct query_engine *e, uint64_t bytes)
 {
     char err[ERR_MAX];
-    uint64_t began_ms = now_ms();
+    uint64_t began_ms = worker_now_ms();
     if (e->o.on_memory != NULL &&
         !e->o.on_memory(e->o.user, min_u64(bytes, query_process_bytes_max(e)), err)) {
         return query_pipe_broken(e, err);
     }
-    e->until_ms += now_ms() - began_ms; /* on_memory() may have waited */
+    e->until_ms += worker_now_ms() - began_ms; /* on_memory() may have waited */
     return true;
 }
 
@@ -217,7 +217,7 @@ bool query_pipe_await_reply(struct query_engine *e, uint32_t kind, struct wire_h
 
 bool query_pipe_begin_request(struct query_engine *e, const struct wire_head *head)
 {
-    e->until_ms = now_ms() + e->o.reply_timeout_ms;
+    e->until_ms = worker_now_ms() + e->o.reply_timeout_ms;
     e->staged = 0;
     return query_pipe_put(e, head, sizeof *head);
 }

@@ -20,7 +20,8 @@ static bool has_error_stream(const struct query_batch *b)
 /* Returns true if the log should show an example: without an error stream, once a minute. */
 static bool sample_is_due(const struct query_batch *b)
 {
-    return !has_error_stream(b) && query_wall_ms() - b->shard->drop_logged_ms >= SAMPLE_INTERVAL_MS;
+    return !has_error_stream(b) &&
+           worker_wall_ms() - b->shard->drop_logged_ms >= SAMPLE_INTERVAL_MS;
 }
 
 /* Omits the record's values, since readers of the log may lack permission to read the stream. */
@@ -41,7 +42,7 @@ static void log_sample(struct query_batch *b, const struct query_error *e)
             number[0] != '\0' ? ", such as " : "", number, (int)len, e->reason,
             b->run->query->dead_letter[0] != '\0' ? "They go to the dead-letter stream"
                                                   : "Use --errors to send them to a stream");
-    b->shard->drop_logged_ms = query_wall_ms();
+    b->shard->drop_logged_ms = worker_wall_ms();
 }
 
 /* Puts the error with as much of its data as the stream accepts. A NULL key is the default. The
@@ -55,7 +56,7 @@ static bool put_error_to(struct query_batch *b, const struct error_stream *aws,
     for (;; data_max /= 2) {
         strbuf_truncate(&json, 0);
         if (aws != NULL) {
-            error_stream_format(aws, e, query_wall_ms(), data_max, &json);
+            error_stream_format(aws, e, worker_wall_ms(), data_max, &json);
         } else {
             query_error_format(e, data_max, &json);
         }
@@ -246,9 +247,9 @@ bool query_report_row_without_target(struct query_batch *b, unsigned target)
     const struct query_error e = {
         .reason = "the query was updated, and the row's previous target is deleted or denied",
         .record = row_of(b->output)};
-    if (query_wall_ms() - b->shard->drop_logged_ms >= SAMPLE_INTERVAL_MS) {
+    if (worker_wall_ms() - b->shard->drop_logged_ms >= SAMPLE_INTERVAL_MS) {
         job_log_loss(b->run->job, "dropped rows: %s", e.reason);
-        b->shard->drop_logged_ms = query_wall_ms();
+        b->shard->drop_logged_ms = worker_wall_ms();
     }
     b->shard->counts.records_failed++;
     /* Exactly one output takes the row's number. */

@@ -119,7 +119,7 @@ static void send_trim(struct query_shard *h)
         protobuf_c_message_free_unpacked(reply.message, NULL);
         h->saved.replaces_large = false;
     }
-    h->saved.reported_ms = query_now_ms();
+    h->saved.reported_ms = worker_now_ms();
 }
 
 void query_partition_trim(struct query_shard *h, const struct sluice_consumer_records *r)
@@ -134,7 +134,7 @@ void query_partition_trim(struct query_shard *h, const struct sluice_consumer_re
         store_checkpoint(h, &before, *saved);
     }
     if ((large || saved->replaces_large) &&
-        (saved->reported_ms == 0 || query_now_ms() - saved->reported_ms >= TRIM_INTERVAL_MS)) {
+        (saved->reported_ms == 0 || worker_now_ms() - saved->reported_ms >= TRIM_INTERVAL_MS)) {
         send_trim(h);
     }
 }

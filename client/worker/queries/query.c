@@ -5,7 +5,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "client/worker/queries/budget.h"
 #include "client/worker/queries/queries.h"
@@ -44,23 +43,6 @@ void queries_open(const struct queries_options *o)
 uint64_t queries_get_reserved_bytes(void)
 {
     return (uint64_t)atomic_load(&budget.memory.used) << 10;
-}
-
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-uint64_t query_now_ms(void)
-{
-    return clock_ms(CLOCK_BOOTTIME) + 1;
-}
-
-uint64_t query_wall_ms(void)
-{
-    return clock_ms(CLOCK_REALTIME);
 }
 
 /* ---- links and shard descriptions ---- */

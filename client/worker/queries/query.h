@@ -15,6 +15,7 @@
 
 #include "client/query/engine/engine.h"
 #include "client/transform/transform_host.h"
+#include "client/worker/clock.h"
 #include "client/worker/job.h"
 #include "client/worker/queries/alignment.h"
 #include "client/worker/queries/engine.h"
@@ -80,8 +81,6 @@ struct query_run {
 };
 
 /* query.c */
-uint64_t query_now_ms(void); /* monotonic clock */
-uint64_t query_wall_ms(void);
 /* Reserves the engine's base memory, waiting a few seconds for idle engines to exit. Returns false
  * and fills `err` if the worker has too little. */
 bool query_reserve_engine(struct query_run *q, char err[ERR_MAX]);

@@ -63,7 +63,7 @@ static bool format_warning(const struct query_shard *h, char text[256])
         snprintf(text, 256, "the oldest pending record expires in %llu minutes",
                  (unsigned long long)left / 60000);
     } else if (!h->partition && h->run->partitions > 0 &&
-               h->time_ms > query_wall_ms() + CLOCK_SKEW_MAX_MS) {
+               h->time_ms > worker_wall_ms() + CLOCK_SKEW_MAX_MS) {
         char time[CALENDAR_TEXT_MAX];
         calendar_format_iso(time, (int64_t)(h->time_ms / 1000));
         snprintf(text, 256,
@@ -100,7 +100,7 @@ static void report_state(struct query_shard *h, Sluice__JobState__State state, c
     }
     if (state != h->state.state) {
         h->state.state = state;
-        h->state.since_ms = query_wall_ms();
+        h->state.since_ms = worker_wall_ms();
     }
     snprintf(h->reason, sizeof h->reason, "%.380s%s%s", reason,
              reason[0] != '\0' && warning[0] != '\0' ? "; " : "", warning);
@@ -108,7 +108,7 @@ static void report_state(struct query_shard *h, Sluice__JobState__State state, c
     bool adds_sources = h->run->update != NULL && h->run->update->adds_sources;
     h->state.waits_for = adds_sources ? (char *)JOB_WAITS_FOR_SOURCES : h->waits_for;
     h->state.state_bytes = h->partition ? h->kept : 0;
-    h->state.told_ms = query_wall_ms();
+    h->state.told_ms = worker_wall_ms();
     job_report_shard_state(h->run->job, h->consumer->stream_id, h->consumer->shard, &h->state);
     h->reported = true;
 }
@@ -235,7 +235,7 @@ int query_shard_save(struct query_shard *h)
     char err[ERR_MAX] = "";
     int code = h->partition ? query_partition_save(h, err)
                             : sluice_consumer_checkpoint(h->consumer, &h->last);
-    h->saved_ms = query_now_ms();
+    h->saved_ms = worker_now_ms();
     if (code != SLUICE_E_SUPERSEDED) {
         atomic_store(&h->run->checkpoint_failed, code != 0);
     }
@@ -254,7 +254,7 @@ int query_shard_save(struct query_shard *h)
  * because reading that again is cheaper. */
 static bool save_is_due(const struct query_shard *h)
 {
-    uint64_t ago = query_now_ms() - h->saved_ms,
+    uint64_t ago = worker_now_ms() - h->saved_ms,
              interval_max = SAVE_MAX_MS + h->kept / SAVE_BYTES_PER_MS;
     bool state = h->partition && h->kept > 0;
     if (h->counts_unsaved) {
@@ -294,7 +294,7 @@ static void shard_close_task(struct query_shard *h)
 
 static void shard_sleep_if_idle(struct query_shard *h, size_t records)
 {
-    uint64_t now = query_now_ms();
+    uint64_t now = worker_now_ms();
     if (records > 0) {
         h->active_ms = now;
     } else if (h->awake && (now - h->active_ms >= JOB_IDLE_MS || query_engine_is_wanted())) {
@@ -325,7 +325,7 @@ static void set_failing(struct query_shard *h, bool failing)
  * After half of their retention they continue into the hidden stream, where nothing expires. */
 static bool source_awaits_repair(const struct query_shard *h)
 {
-    uint64_t now_ms = query_wall_ms(), age_ms = now_ms - min_u64(h->time_ms, now_ms);
+    uint64_t now_ms = worker_wall_ms(), age_ms = now_ms - min_u64(h->time_ms, now_ms);
     return atomic_load(&h->run->failing) != 0 && age_ms < h->retention_ms / 2;
 }
 
@@ -337,7 +337,7 @@ uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s)
     }
     bool is_source = !h->partition && h->run->partitions > 0;
     return is_source && (source_awaits_repair(h) ||
-                         alignment_must_pause(&h->run->alignment, &h->alignment, query_now_ms()))
+                         alignment_must_pause(&h->run->alignment, &h->alignment, worker_now_ms()))
                ? PAUSE_MS
                : 0;
 }
@@ -395,7 +395,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     if (h->partition) {
         query_partition_trim(h, r);
     } else if (in.n > 0) { /* a stream whose time is ahead of the clock must not wait for it */
-        alignment_add_batch(&h->alignment, min_u64(h->time_ms, query_wall_ms()));
+        alignment_add_batch(&h->alignment, min_u64(h->time_ms, worker_wall_ms()));
     }
     shard_sleep_if_idle(h, in.n);
     report_state(
@@ -507,7 +507,7 @@ static struct query_shard *shard_new(struct sluice_consumer_shard *s)
     h->partition = strcmp(s->stream, q->hidden) == 0;
     sluice__job_state__init(&h->state);
     h->state.state = SLUICE__JOB_STATE__STATE__WAITING;
-    h->state.since_ms = query_wall_ms();
+    h->state.since_ms = worker_wall_ms();
     return h;
 }
 
@@ -541,7 +541,7 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     h->read_bytes = h->kept = 0;
     h->saved =
         (struct query_saved_state){.checkpoint = checkpoint != NULL ? checkpoint->offset : 0};
-    h->saved_ms = query_now_ms();
+    h->saved_ms = worker_now_ms();
     if (!query_update_open_shard(h, err) || (!shard_is_asleep(h) && !start_shard(h, err))) {
         restart_shard(h, err);
         return SLUICE_CONSUMER_AGAIN;

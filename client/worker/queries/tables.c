@@ -99,7 +99,7 @@ static bool reserve_table_memory(struct query_tables *t)
 {
     struct memory *m = job_memory(t->run->job);
     while (!memory_try_reserve(m, TABLE_BYTES_MAX)) {
-        memory_signal_pressure(m, query_now_ms());
+        memory_signal_pressure(m, worker_now_ms());
         nanosleep(&(struct timespec){.tv_nsec = MEMORY_RETRY_MS * 1000000l}, NULL);
         if (atomic_load(&t->cancel)) {
             return false;
@@ -158,7 +158,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
                        : one->settings->refresh_ms != 0 ? one->settings->refresh_ms
                                                         : REFRESH_MS;
     one->backoff_ms = ok ? 0 : backoff_next(RETRY_MIN_MS, refresh, one->backoff_ms);
-    one->due_ms = query_now_ms() + (ok ? refresh : one->backoff_ms);
+    one->due_ms = worker_now_ms() + (ok ? refresh : one->backoff_ms);
     char text[256] = "";
     if (!ok) {
         snprintf(text, sizeof text, "cannot load table '%.60s', so %s: %.140s", one->settings->name,
@@ -185,7 +185,7 @@ static size_t tables_find_due(const struct query_tables *t)
     for (size_t i = 1; i < t->n; i++) {
         next = t->v[i].due_ms < t->v[next].due_ms ? i : next;
     }
-    bool due = t->epoch != 0 && !atomic_load(&t->cancel) && t->v[next].due_ms <= query_now_ms();
+    bool due = t->epoch != 0 && !atomic_load(&t->cancel) && t->v[next].due_ms <= worker_now_ms();
     return due ? next : t->n;
 }
 

@@ -169,11 +169,11 @@ bool query_update_report(struct query_shard *h, const struct sluice_consumer_rec
         return true;
     }
     u->reported = p;
-    u->report_due_ms = query_now_ms() + REPORT_INTERVAL_MS;
+    u->report_due_ms = worker_now_ms() + REPORT_INTERVAL_MS;
     return query_progress_save(h, &p, err);
 }
 
 bool query_update_report_is_due(const struct query_shard *h)
 {
-    return query_now_ms() >= h->update.report_due_ms;
+    return worker_now_ms() >= h->update.report_due_ms;
 }
