@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 static const struct iam_operation operations[] = {
 #define X(name, service, resource, changes) \
@@ -39,30 +40,23 @@ bool iam_path_is_valid(const char *path)
     return path[0] == '/' && path[n] == '\0' && path[n - 1] == '/' && n <= IAM_PATH_MAX;
 }
 
-static bool skip_prefix(const char **at, const char *prefix)
-{
-    bool found = strncmp(*at, prefix, strlen(prefix)) == 0;
-    *at += found ? strlen(prefix) : 0;
-    return found;
-}
-
 /* Parses what follows "arn:aws" up to the name. Returns the name, or NULL. */
 static const char *parse_account_and_path(enum iam_resource type, const char *at,
                                           struct iam_name *out)
 {
     at += strspn(at, "abcdefghijklmnopqrstuvwxyz-");
-    if (!skip_prefix(&at, ":iam::")) {
+    if (!str_skip_prefix(&at, ":iam::")) {
         return NULL;
     }
     const char *account = at;
     if (strspn(at, "0123456789") == sizeof out->account - 1) {
         at += sizeof out->account - 1;
-    } else if (type != IAM_ON_POLICY || !skip_prefix(&at, IAM_AWS_ACCOUNT)) {
+    } else if (type != IAM_ON_POLICY || !str_skip_prefix(&at, IAM_AWS_ACCOUNT)) {
         return NULL;
     }
     memcpy(out->account, account, (size_t)(at - account));
     const char *slash = strrchr(at, '/');
-    if (!skip_prefix(&at, type == IAM_ON_ROLE ? ":role" : ":policy") || slash == NULL ||
+    if (!str_skip_prefix(&at, type == IAM_ON_ROLE ? ":role" : ":policy") || slash == NULL ||
         slash - at >= IAM_PATH_MAX) {
         return NULL;
     }
@@ -74,7 +68,7 @@ bool iam_name_parse(enum iam_resource type, const char *string, struct iam_name 
 {
     memset(out, 0, sizeof *out);
     const char *name =
-        skip_prefix(&string, "arn:aws") ? parse_account_and_path(type, string, out) : string;
+        str_skip_prefix(&string, "arn:aws") ? parse_account_and_path(type, string, out) : string;
     if (name == NULL ||
         !iam_name_is_valid(name, type == IAM_ON_ROLE ? IAM_ROLE_NAME_MAX : IAM_POLICY_NAME_MAX)) {
         return false;

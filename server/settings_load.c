@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 #include "server/settings_impl.h"
 
 enum { NAME_MAX_BYTES = 64 };
@@ -40,12 +41,7 @@ static bool variable_to_setting_name(const char *variable, char name[NAME_MAX_BY
 static bool is_client_variable(const char *name)
 {
     static const char *const names[] = {"endpoint", "endpoints", "ca", "cert", "key", "output"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(names[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(name, names, ARRAY_LEN(names));
 }
 
 bool settings_is_service_variable(const char *name, const char *value)

@@ -9,6 +9,7 @@
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "proto/util/json_escape.h"
+#include "proto/util/str.h"
 
 struct step_kind {
     const char *name;
@@ -529,10 +530,5 @@ bool step_is_known_key(const char *name)
     static const char *const names[] = {
         "optionName", "customFieldNames", "jsonFormat", "matchPattern", "parseOptions",
         "delimiter",  "logFormat",        "timestamp",  "metadata",     "metadataTTL"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(names[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(name, names, ARRAY_LEN(names));
 }

@@ -120,7 +120,6 @@ char *cli_read_text(const char *file, unsigned kib);
 /* secret.c: a secret from the file that the option names ("-": standard input), the variable CLI_SECRET_VARIABLE, or typed at the terminal behind the prompt (NULL: nobody is asked);
  * malloc'ed, "" if there is none. NULL: said on stderr. */
 char *cli_secret(struct cli *c, const char *option, const char *prompt);
-void cli_forget(char *secret); /* wipes and frees it */
 
 /* Standard input and output may be non-blocking, as another program left them: these wait, and the streams of stdio do after cli_standard_streams(). */
 ssize_t cli_read(int fd, void *data, size_t n);

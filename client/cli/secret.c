@@ -46,11 +46,3 @@ char *cli_secret(struct cli *c, const char *option, const char *prompt)
     }
     return prompt != NULL && isatty(STDIN_FILENO) == 1 ? prompt_for_secret(prompt) : xstrdup("");
 }
-
-void cli_forget(char *secret)
-{
-    if (secret != NULL) {
-        explicit_bzero(secret, strlen(secret));
-    }
-    free(secret);
-}

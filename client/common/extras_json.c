@@ -8,6 +8,7 @@
 #include "proto/base64.h"
 #include "proto/utf8.h"
 #include "proto/util/json_escape.h"
+#include "proto/util/str.h"
 
 /* ---- writing ---- */
 
@@ -78,8 +79,7 @@ static void add_map_entry(struct strbuf *out, const struct batch_record_header *
 
 static int compare_names(const struct batch_record_header *a, const struct batch_record_header *b)
 {
-    int order = memcmp(a->name, b->name, min_u64(a->name_len, b->name_len));
-    return order != 0 ? order : (a->name_len > b->name_len) - (a->name_len < b->name_len);
+    return str_compare_bytes(a->name, a->name_len, b->name, b->name_len);
 }
 
 /* Orders by name, and then by descending position in the record. */

@@ -13,6 +13,7 @@
 #include "client/remote/http.h"
 #include "proto/base.h"
 #include "proto/sigv4.h"
+#include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
 enum {
@@ -40,14 +41,6 @@ static char *join_strings(const char *a, const char *b)
     return strbuf_detach(&out);
 }
 
-static void free_secret(char *text)
-{
-    if (text != NULL) {
-        explicit_bzero(text, strlen(text));
-    }
-    free(text);
-}
-
 /* ---- the environment ---- */
 
 static char **get_variable(struct aws_environment *e, size_t i)
@@ -71,8 +64,8 @@ void aws_environment_init(struct aws_environment *e, char *const *environment, u
         e->home = NULL;
     }
     if ((options & AWS_SKIP_ENVIRONMENT_KEY) != 0) {
-        free_secret(e->key_id);
-        free_secret(e->secret);
+        str_free_secret(e->key_id);
+        str_free_secret(e->secret);
         e->key_id = e->secret = NULL;
     }
     if (e->credentials_file == NULL && e->home != NULL) {
@@ -86,7 +79,7 @@ void aws_environment_init(struct aws_environment *e, char *const *environment, u
 void aws_environment_deinit(struct aws_environment *e)
 {
     for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
-        free_secret(*get_variable(e, i));
+        str_free_secret(*get_variable(e, i));
     }
 }
 
@@ -160,9 +153,7 @@ static bool load_profile(const struct aws_environment *e, struct aws_profile_fil
 
 static void free_profile(struct aws_profile_files *p)
 {
-    if (p->profile.secret != NULL) {
-        explicit_bzero(p->profile.secret, strlen(p->profile.secret));
-    }
+    str_wipe(p->profile.secret);
     free(p->texts[0]);
     free(p->texts[1]);
 }
@@ -269,7 +260,7 @@ static bool fetch_web_identity(const struct aws_environment *e, const struct aws
     add_form_field(&form, "RoleSessionName",
                    role->session_name != NULL ? role->session_name : "sluice");
     add_form_field(&form, "WebIdentityToken", token);
-    free_secret(token);
+    str_free_secret(token);
     const struct remote_header type = {"Content-Type", "application/x-www-form-urlencoded"};
     const struct remote_request q = {.method = "POST",
                                      .headers = &type,
@@ -289,7 +280,7 @@ static bool fetch_web_identity(const struct aws_environment *e, const struct aws
     }
     free_response(&a);
     free(url);
-    free_secret(strbuf_detach(&form));
+    str_free_secret(strbuf_detach(&form));
     return accepted && valid;
 }
 
@@ -300,10 +291,8 @@ static bool is_container_host(const char *host)
 {
     static const char *const hosts[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
                                         "[fd00:ec2::23]"};
-    for (size_t i = 0; i < ARRAY_LEN(hosts); i++) {
-        if (strcasecmp(host, hosts[i]) == 0) {
-            return true;
-        }
+    if (str_in_list_ignoring_case(host, hosts, ARRAY_LEN(hosts))) {
+        return true;
     }
     struct in_addr address;
     return inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
@@ -344,7 +333,7 @@ static bool fetch_container_role(const struct aws_environment *e, const atomic_b
                           : err_fail(err, "container role: the URL must use https, or name a "
                                           "loopback address or the ECS or EKS agent");
     free(url);
-    free_secret(token);
+    str_free_secret(token);
     return ok;
 }
 

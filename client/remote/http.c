@@ -15,6 +15,7 @@
 #include "client/remote/sign.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
 enum {
@@ -180,10 +181,7 @@ void remote_close(struct remote *r)
     }
     const char *const secrets[] = {r->o.secret, r->o.session_token, r->o.authorization};
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
-        if (secrets[i] != NULL) {
-            explicit_bzero((char *)(uintptr_t)secrets[i], strlen(secrets[i]));
-            free((char *)(uintptr_t)secrets[i]);
-        }
+        str_free_secret((char *)(uintptr_t)secrets[i]);
     }
     const char *const texts[] = {r->o.user, r->o.region,  r->o.service,
                                  r->o.ca,   r->o.ca_file, r->origin,

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 /* ---- strings ---- */
 
@@ -236,24 +237,14 @@ static bool rule_matches(const json_t *rule, const json_t *value, locale_t lette
 static const char *const text_rules[] = {"prefix", "suffix", "equals-ignore-case", "wildcard"},
                          *const value_rules[] = {"anything-but", "numeric", "exists", "cidr"};
 
-static bool is_one_of(const char *name, const char *const *names, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (strcmp(name, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_text_rule(const char *name)
 {
-    return is_one_of(name, text_rules, ARRAY_LEN(text_rules));
+    return str_in_list(name, text_rules, ARRAY_LEN(text_rules));
 }
 
 bool filter_rule_is_name(const char *name)
 {
-    return is_text_rule(name) || is_one_of(name, value_rules, ARRAY_LEN(value_rules));
+    return is_text_rule(name) || str_in_list(name, value_rules, ARRAY_LEN(value_rules));
 }
 
 static bool wildcard_ok(const char *p, char err[ERR_MAX])
@@ -289,7 +280,7 @@ static bool numeric_ok(const json_t *operand, char err[ERR_MAX])
     bool ok = n == 2 || n == 4;
     for (size_t i = 0; ok && i < n; i += 2) {
         const char *op = json_string_value(json_array_get(operand, i));
-        ok = op != NULL && is_one_of(op, operators, ARRAY_LEN(operators)) &&
+        ok = op != NULL && str_in_list(op, operators, ARRAY_LEN(operators)) &&
              json_is_number(json_array_get(operand, i + 1));
     }
     return ok ? true

@@ -7,6 +7,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/webhook.h"
+#include "proto/util/str.h"
 
 enum { HEADER_NAME_MAX = 64, HEADER_VALUE_MAX = 1024 };
 
@@ -52,10 +53,7 @@ static bool is_reserved_header(const char *name)
                                            "Webhook-",     "X-Amz-",        "X-Aws-",
                                            "X-Forwarded-", "X-HTTP-Method", "X-Method",
                                            "X-Original-",  "X-Sluice",      "X-Google-Metadata"};
-    bool reserved = false;
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        reserved = reserved || strcasecmp(name, names[i]) == 0;
-    }
+    bool reserved = str_in_list_ignoring_case(name, names, ARRAY_LEN(names));
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
         reserved = reserved || strncasecmp(name, prefixes[i], strlen(prefixes[i])) == 0;
     }

@@ -8,6 +8,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/layer.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 enum { ENVIRONMENT_MAX = 4096 };
@@ -114,12 +115,7 @@ static bool reserved(const char *key)
                                         "AWS_LAMBDA_LOG_STREAM_NAME",
                                         "AWS_LAMBDA_MAX_CONCURRENCY",
                                         "AWS_LAMBDA_RUNTIME_API"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(key, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(key, names, ARRAY_LEN(names));
 }
 
 static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])

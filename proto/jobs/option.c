@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/str.h"
+
 const struct job_option *job_option_find(const struct job_option *options, const char *name)
 {
     for (const struct job_option *o = options; o->name != NULL; o++) {
@@ -49,8 +51,7 @@ static bool parse_value(struct job_option_value v)
     }
     v.text = contents;
     bool ok = o->type->parse(&v);
-    explicit_bzero(contents, strlen(contents));
-    free(contents);
+    str_free_secret(contents);
     return ok;
 }
 

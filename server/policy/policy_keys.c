@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 #include "server/policy/policy_impl.h"
 
 const char *const policy_keys[POLICY_KEYS] = {
@@ -49,10 +50,7 @@ static bool key_known(const char *key)
                                           "sts:RoleSessionName"};
     bool known = policy_key_find(key) < POLICY_KEYS || key_of(key, POLICY_KEY_OF_TAGS) ||
                  key_of(key, POLICY_KEY_OF_REQUEST_TAGS) || key_of(key, POLICY_KEY_OF_ENCRYPTION);
-    for (size_t i = 0; i < ARRAY_LEN(brought); i++) {
-        known = known || strcasecmp(brought[i], key) == 0;
-    }
-    return known;
+    return known || str_in_list_ignoring_case(key, brought, ARRAY_LEN(brought));
 }
 
 static bool variables_known(const struct policy_text *t, char err[ERR_MAX])

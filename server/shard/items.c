@@ -9,6 +9,7 @@
 #include "proto/error.h"
 #include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
+#include "proto/util/str.h"
 
 enum { WRITE_HEADER = 16, ITEM_HEADER = 14, ITEMS_HEADER = 12, SEALED = 0x8000 };
 
@@ -55,18 +56,11 @@ uint64_t items_bytes(const struct items *it)
     return it->bytes;
 }
 
-static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len)
-{
-    size_t n = min_u64(a_len, b_len);
-    int order = n > 0 ? memcmp(a, b, n) : 0; /* an empty key may be a NULL pointer */
-    return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
-}
-
 /* Returns the index of the first key that is not less than `key`. */
 static size_t lower_bound(const struct items *it, const void *key, size_t key_len)
 {
     return LOWER_BOUND(i, it->n,
-                       compare_keys(it->at[i]->bytes, it->at[i]->key_len, key, key_len) < 0);
+                       str_compare_bytes(it->at[i]->bytes, it->at[i]->key_len, key, key_len) < 0);
 }
 
 static struct item_entry *find_entry(const struct items *it, const void *key, size_t key_len,
@@ -74,7 +68,8 @@ static struct item_entry *find_entry(const struct items *it, const void *key, si
 {
     size_t i = lower_bound(it, key, key_len);
     *index = i;
-    bool found = i < it->n && compare_keys(it->at[i]->bytes, it->at[i]->key_len, key, key_len) == 0;
+    bool found =
+        i < it->n && str_compare_bytes(it->at[i]->bytes, it->at[i]->key_len, key, key_len) == 0;
     return found ? it->at[i] : NULL;
 }
 
@@ -103,7 +98,7 @@ bool items_next(const struct items *it, const void *prefix, size_t prefix_len, c
                 size_t after_len, struct item *out)
 {
     size_t i = lower_bound(it, prefix, prefix_len);
-    if (after_len > 0 && compare_keys(after, after_len, prefix, prefix_len) >= 0) {
+    if (after_len > 0 && str_compare_bytes(after, after_len, prefix, prefix_len) >= 0) {
         bool found = find_entry(it, after, after_len, &i) != NULL;
         i += found;
     }
@@ -120,7 +115,7 @@ bool items_next(const struct items *it, const void *prefix, size_t prefix_len, c
 static int by_key(const void *a, const void *b)
 {
     const struct item_write *x = a, *y = b;
-    return compare_keys(x->key, x->key_len, y->key, y->key_len);
+    return str_compare_bytes(x->key, x->key_len, y->key, y->key_len);
 }
 
 int items_writes_check(struct item_write *w, size_t n, const char **err)
@@ -342,7 +337,7 @@ static size_t decode_item(struct items *it, const uint8_t *data, size_t len)
     w.value = data + ITEM_HEADER + w.key_len;
     const struct item_entry *last = it->n > 0 ? it->at[it->n - 1] : NULL;
     if (size > len || w.key_len == 0 || version == 0 || version > it->version ||
-        (last != NULL && compare_keys(last->bytes, last->key_len, w.key, w.key_len) >= 0)) {
+        (last != NULL && str_compare_bytes(last->bytes, last->key_len, w.key, w.key_len) >= 0)) {
         return 0;
     }
     insert_entry(it, it->n, new_entry(&w, version));

@@ -10,6 +10,7 @@
 #include "proto/log_group.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 enum { TRIES = 20, PAUSE_MS = 100 };
 
@@ -133,16 +134,16 @@ char *backup_new_passphrase(struct cli *c)
         cli_error("a passphrase of at least %d characters is required: use --passphrase-file, "
                   "set " CLI_SECRET_VARIABLE ", or enter it at a terminal",
                   BACKUP_PASSPHRASE_MIN);
-        cli_forget(once);
+        str_free_secret(once);
         return NULL;
     }
     if (once != NULL && typed) {
         char *again = cli_secret(c, "passphrase-file", "repeat the passphrase");
         bool same = again != NULL && strcmp(once, again) == 0;
-        cli_forget(again);
+        str_free_secret(again);
         if (!same) {
             cli_error("the passphrases do not match");
-            cli_forget(once);
+            str_free_secret(once);
             return NULL;
         }
     }
@@ -193,12 +194,12 @@ static int run_backup(struct cli *c)
     uint8_t random[BACKUP_RANDOM];
     char *passphrase = backup_new_passphrase(c);
     if (passphrase == NULL || !cli_open(c)) {
-        cli_forget(passphrase);
+        str_free_secret(passphrase);
         return CLI_FAILED;
     }
     env_random(c->env, random, sizeof random);
     bool ok = backup_begin(&h, random, passphrase, &keys);
-    cli_forget(passphrase);
+    str_free_secret(passphrase);
     int status = ok ? write_backup(c, &h, &keys)
                     : cli_error("cannot derive the encryption key: not enough memory for scrypt");
     explicit_bzero(&keys, sizeof keys);

@@ -9,6 +9,7 @@
 
 #include "client/cli/backup/backup.h"
 #include "client/remote/s3.h"
+#include "proto/util/str.h"
 
 enum { FILE_MAX = 256 << 20, BUCKET = 64, KEY = 1024 };
 
@@ -52,7 +53,7 @@ static struct s3 *open_s3(struct cli *c)
         return NULL;
     }
     if (c->authorities != NULL && (ca = cli_read_text(c->authorities, 1024)) == NULL) {
-        cli_forget(secret);
+        str_free_secret(secret);
         return NULL;
     }
     snprintf(amazon, sizeof amazon, "https://s3.%.100s.amazonaws.com", region);
@@ -72,7 +73,7 @@ static struct s3 *open_s3(struct cli *c)
     } else if (s3_open(&o, &s, &err) != 0) {
         cli_error("%s: %s", o.address, err);
     }
-    cli_forget(secret);
+    str_free_secret(secret);
     free(ca);
     return s;
 }

@@ -10,6 +10,7 @@
 
 #include "proto/backup_key.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 enum { MARKER_MAX = 40 };
 
@@ -59,7 +60,7 @@ static bool open_backup(struct restore_context *r)
     size_t n, len;
     char *passphrase = cli_secret(r->c, "passphrase-file", "passphrase for the backup");
     if (passphrase == NULL || !backup_read(r->c, r->c->words[0], &file, &n, where)) {
-        cli_forget(passphrase);
+        str_free_secret(passphrase);
         return false;
     }
     const char *err = backup_decrypt(file, n, passphrase, &r->head, &r->keys, &content, &len);
@@ -67,7 +68,7 @@ static bool open_backup(struct restore_context *r)
         err = "no passphrase was given: use --passphrase-file, set SLUICE_SECRET, or enter it at a "
               "terminal";
     }
-    cli_forget(passphrase);
+    str_free_secret(passphrase);
     if (err == NULL) {
         char hash[33];
         cli_hex(&(ProtobufCBinaryData){8, file + n - CRYPT_HASH}, hash);

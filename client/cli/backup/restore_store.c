@@ -6,6 +6,7 @@
 
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -56,7 +57,7 @@ static int prepare_root(struct cli *c, const Sluice__StoreRestore *m, uint8_t bo
         explicit_bzero(root, sizeof root);
         cli_free(r);
     }
-    cli_forget(passphrase);
+    str_free_secret(passphrase);
     return status;
 }
 

@@ -6,6 +6,7 @@
 #include "client/cli/backup/backup.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
@@ -109,14 +110,14 @@ static bool derive_backup_key(struct cli *c, uint8_t parameters[BACKUP_KEY_PARAM
         cli_error("cannot use the passphrase: %s", err);
     }
     if (passphrase == NULL || err != NULL || !cli_open(c)) {
-        cli_forget(passphrase);
+        str_free_secret(passphrase);
         return false;
     }
     uint8_t salt[BACKUP_KEY_SALT], secret[CRYPT_KEY];
     env_random(c->env, salt, sizeof salt);
     backup_key_parameters(salt, parameters);
     err = backup_key_derive(parameters, passphrase, secret);
-    cli_forget(passphrase);
+    str_free_secret(passphrase);
     if (err != NULL) {
         cli_error("%s", err);
         return false;

@@ -13,6 +13,7 @@
 
 #include "client/cli/cli.h"
 #include "client/remote/http.h"
+#include "proto/util/str.h"
 
 /* ---- the directory ---- */
 
@@ -164,11 +165,6 @@ bool dev_node_is_ready(uint16_t console_port)
 
 /* ---- the environment ---- */
 
-static bool has_prefix(const char *string, const char *prefix)
-{
-    return strncmp(string, prefix, strlen(prefix)) == 0;
-}
-
 static const char *variable_or(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
@@ -186,8 +182,8 @@ bool dev_environment_reset(const char *endpoint)
     }
     char **kept = environ;
     for (char **entry = environ; *entry != NULL; entry++) {
-        if (has_prefix(*entry, "SLUICE_DUCKDB=") ||
-            !(has_prefix(*entry, "SLUICE_") || has_prefix(*entry, "AWS_"))) {
+        if (str_has_prefix(*entry, "SLUICE_DUCKDB=") ||
+            !(str_has_prefix(*entry, "SLUICE_") || str_has_prefix(*entry, "AWS_"))) {
             *kept++ = *entry;
         }
     }

@@ -12,6 +12,7 @@
 #include "proto/jobs/destination.h"
 #include "proto/jobs/s3_auth.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
@@ -244,7 +245,7 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
         return false;
     }
     job_string_set(&x->secret, secret, strlen(secret));
-    cli_forget(secret);
+    str_free_secret(secret);
     if (is_new && x->user[0] != '\0' && x->secret[0] == '\0') {
         cli_usage(c,
                   "user '%s' requires a secret: use --secret-file, set " SECRET_VARIABLE

@@ -6,6 +6,7 @@
 
 #include "client/cli/streams/stream_compaction.h"
 #include "proto/retention.h"
+#include "proto/util/str.h"
 
 enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, DAYS_MAX = 36500, TIME_TEXT_SIZE = 32 };
 #define DURATION_MAX_MS ((uint64_t)DAYS_MAX * UNITS_DAY_MS)
@@ -177,12 +178,7 @@ static bool has_own_field(const Sluice__Tag *config)
 {
     static const char *const names[] = {"retention.ms", "retention.bytes", "cleanup.policy",
                                         "max.message.bytes"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(config->key, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(config->key, names, ARRAY_LEN(names));
 }
 
 void stream_topic_print(const Sluice__StreamInfo *s)

@@ -13,6 +13,7 @@
 #include "client/query/db/duckdb_api.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 /* ---- the library ---- */
 
@@ -51,10 +52,10 @@ enum { DUCKDB_PATCH_MIN = 6 };
 
 static bool version_is_supported(const char *version)
 {
-    if (strncmp(version, DUCKDB_SERIES, strlen(DUCKDB_SERIES)) != 0) {
+    const char *patch = version;
+    if (!str_skip_prefix(&patch, DUCKDB_SERIES)) {
         return false;
     }
-    const char *patch = version + strlen(DUCKDB_SERIES);
     return patch[strspn(patch, "0123456789")] == '\0' &&
            strtoul(patch, NULL, 10) >= DUCKDB_PATCH_MIN;
 }

@@ -8,6 +8,7 @@
 #include "client/query/db/sum_functions.h"
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/str.h"
 
 /* ---- failures ---- */
 
@@ -23,22 +24,17 @@ bool engine_fail(struct engine *e, const char *format, ...)
     return false;
 }
 
-static bool starts_with(const char *s, const char *prefix)
-{
-    return strncmp(s, prefix, strlen(prefix)) == 0;
-}
-
 bool engine_is_fatal(const char *message)
 {
-    return starts_with(message, "Out of Memory") || starts_with(message, "INTERNAL") ||
-           starts_with(message, "FATAL") || starts_with(message, "INTERRUPT");
+    return str_has_prefix(message, "Out of Memory") || str_has_prefix(message, "INTERNAL") ||
+           str_has_prefix(message, "FATAL") || str_has_prefix(message, "INTERRUPT");
 }
 
 bool engine_fail_statement(struct engine *e, const char *message)
 {
     unsigned line = e->run.statement->plan->line;
-    e->dead |= starts_with(message, "INTERNAL") || starts_with(message, "FATAL");
-    if (starts_with(message, "Out of Memory")) {
+    e->dead |= str_has_prefix(message, "INTERNAL") || str_has_prefix(message, "FATAL");
+    if (str_has_prefix(message, "Out of Memory")) {
         return engine_fail(e,
                            "line %u: the statement needs more memory than the query has. Raise "
                            "--memory, make the window shorter, or group by fewer keys",

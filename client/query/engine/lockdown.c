@@ -21,6 +21,7 @@
 
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 enum {
     THREADS = 64,
@@ -212,16 +213,6 @@ static bool allow_call(scmp_filter_ctx filter, struct syscall_rule c)
     return add_rule(filter, SCMP_ACT_ALLOW, c);
 }
 
-static bool call_is_for_converting(const char *call)
-{
-    for (size_t i = 0; i < ARRAY_LEN(converting_calls); i++) {
-        if (strcmp(converting_calls[i], call) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Installs the seccomp filter. Calls that it does not list fail with ENOSYS, so that libraries fall
  * back to older ones. */
 static bool restrict_calls(const struct allowed_ports *to, bool converting)
@@ -245,7 +236,8 @@ static bool restrict_calls(const struct allowed_ports *to, bool converting)
         ok = ok && allow_call(filter, (struct syscall_rule){.call = converting_calls[i]});
     }
     for (size_t i = 0; i < ARRAY_LEN(path_calls); i++) {
-        if (converting && call_is_for_converting(path_calls[i])) {
+        if (converting &&
+            str_in_list(path_calls[i], converting_calls, ARRAY_LEN(converting_calls))) {
             continue;
         }
         bool allowed = to != NULL && i < RESOLVER_CALLS; /* Landlock limits the files */

@@ -7,6 +7,7 @@
 
 #include "client/query/kinesis/kinesis_tree.h"
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 /* ---- types ---- */
 
@@ -31,10 +32,8 @@ enum kda_type kda_type_of(const char *sql)
     if (sql == NULL || sql[0] == '\0') {
         return KDA_ANY;
     }
-    for (size_t i = 0; i < ARRAY_LEN(whole); i++) {
-        if (strcasecmp(sql, whole[i]) == 0) {
-            return KDA_INTEGER;
-        }
+    if (str_in_list_ignoring_case(sql, whole, ARRAY_LEN(whole))) {
+        return KDA_INTEGER;
     }
     size_t n = strcspn(sql, "( ");
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {

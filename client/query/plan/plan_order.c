@@ -5,6 +5,7 @@
 
 #include "client/query/plan/planner.h"
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 /* ---- order of input rows ---- */
 
@@ -14,11 +15,9 @@ bool aggregate_ignores_order(json_t *e)
         "count", "count_star", "sum",     "min",     "max",
         "avg",   "bool_and",   "bool_or", "bit_and", "bit_or",
         "mean",  "count_if",   "countif", "bit_xor", "approx_count_distinct"};
-    bool ignores = false;
-    for (size_t i = 0; i < ARRAY_LEN(order_independent); i++) {
-        ignores = ignores || strcmp(order_independent[i], tree_text(e, "function_name")) == 0;
-    }
-    return ignores && json_array_size(json_object_get(e, "children")) <= 1;
+    const char *name = tree_text(e, "function_name");
+    return str_in_list(name, order_independent, ARRAY_LEN(order_independent)) &&
+           json_array_size(json_object_get(e, "children")) <= 1;
 }
 
 static bool is_order_sensitive(json_t *e, void *planner)

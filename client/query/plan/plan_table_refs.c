@@ -6,6 +6,7 @@
 #include "client/query/plan/planner.h"
 #include "client/common/spelling.h"
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 /* ---- relations ---- */
 
@@ -178,10 +179,8 @@ static bool visit_table_function(struct planner_stmt *s, json_t *from,
     static const char *const harmless[] = {"unnest", "range", "generate_series", "json_each",
                                            "json_tree"};
     const char *name = tree_text(json_object_get(from, "function"), "function_name");
-    for (size_t i = 0; i < ARRAY_LEN(harmless); i++) {
-        if (strcasecmp(name, harmless[i]) == 0) {
-            return visit_members(s, from, scope);
-        }
+    if (str_in_list_ignoring_case(name, harmless, ARRAY_LEN(harmless))) {
+        return visit_members(s, from, scope);
     }
     json_t *arguments = json_object_get(json_object_get(from, "function"), "children");
     json_t *names = json_object_get(json_array_get(arguments, 0), "column_names");

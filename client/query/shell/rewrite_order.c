@@ -1,10 +1,10 @@
 /* rewrite_order.c: makes first(), last(), list(), LAG, ROW_NUMBER() and the like follow the total
  * order of rows, by appending it to their ORDER BY. */
 #include <string.h>
-#include <strings.h>
 
 #include "client/query/shell/rewrite_impl.h"
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 static const char *const ordered_aggregates[] = {
     "first", "last", "list", "array_agg", "string_agg", "group_concat", "listagg"};
@@ -19,12 +19,9 @@ struct order_terms {
 
 static bool is_ordered_aggregate(json_t *e)
 {
-    for (size_t i = 0; i < ARRAY_LEN(ordered_aggregates); i++) {
-        if (strcasecmp(tree_text(e, "function_name"), ordered_aggregates[i]) == 0) {
-            return !json_is_true(json_object_get(e, "distinct"));
-        }
-    }
-    return false;
+    return str_in_list_ignoring_case(tree_text(e, "function_name"), ordered_aggregates,
+                                     ARRAY_LEN(ordered_aggregates)) &&
+           !json_is_true(json_object_get(e, "distinct"));
 }
 
 bool rewrite_is_ordered_function(const struct script_token *t)

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/filter/filter_json.h"
+#include "proto/util/str.h"
 
 /* Parses a response. Errors quote a part of the document, which may have a NUL or end in half of a
  * surrogate pair. */
@@ -90,10 +91,8 @@ static bool blames_index(const struct bulk_item *item)
                                         "resource_already_exists_exception"};
     static const char *const reasons[] = {"no write index is defined", "pipeline with id [",
                                           "more than one write index", "shards open"};
-    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
-        if (strcmp(item->type, types[i]) == 0) {
-            return true;
-        }
+    if (str_in_list(item->type, types, ARRAY_LEN(types))) {
+        return true;
     }
     for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
         if (strcmp(item->type, "illegal_argument_exception") == 0 &&

@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/connection.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -57,9 +58,7 @@ void database_close(struct database *d)
     if (d->ca >= 0) {
         close(d->ca);
     }
-    if (d->password != NULL) {
-        explicit_bzero(d->password, strlen(d->password));
-    }
+    str_wipe(d->password);
     char *const strings[] = {d->host, d->port, d->name, d->user, d->password};
     for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
         free(strings[i]);

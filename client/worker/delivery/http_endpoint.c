@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/crypt.h"
 #include "proto/error.h"
+#include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
 enum {
@@ -40,8 +41,7 @@ bool http_endpoint_open(struct http_endpoint *e, const Sluice__Connection *c, bo
 void http_endpoint_close(struct http_endpoint *e)
 {
     remote_close(e->remote);
-    explicit_bzero(e->secret, strlen(e->secret));
-    free(e->secret);
+    str_free_secret(e->secret);
     free(e->path);
     free(e->query);
 }

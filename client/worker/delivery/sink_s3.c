@@ -7,6 +7,7 @@
 #include "client/worker/s3_connection.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/str.h"
 
 struct s3_sink {
     struct s3 *s3;
@@ -21,12 +22,7 @@ static bool is_key_error(const char *code)
     static const char *const codes[] = {
         "KeyTooLongError",         "KeyTooLong",          "InvalidURI", "InvalidObjectName",
         "XMinioInvalidObjectName", "XMinioParentIsObject"};
-    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
-        if (strcmp(code, codes[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(code, codes, ARRAY_LEN(codes));
 }
 
 static enum object_put_result put_object(void *sink, const struct stored_object *o,

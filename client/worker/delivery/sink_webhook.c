@@ -18,6 +18,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/webhook.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 #define BODY(name) SLUICE__DELIVERY_WEBHOOK__BODY__##name
 
@@ -53,8 +54,7 @@ static void webhook_close(void *sink)
     struct webhook_sink *w = sink;
     for (size_t i = 0; i < w->n_headers; i++) {
         char *value = (char *)(uintptr_t)w->headers[i].value;
-        explicit_bzero(value, strlen(value));
-        free(value);
+        str_free_secret(value);
         free((char *)(uintptr_t)w->headers[i].name);
     }
     if (w->signing_key.data != NULL) {

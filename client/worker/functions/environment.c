@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/function.h"
 #include "proto/jobs/releases.h"
+#include "proto/util/str.h"
 
 bool process_environment_has(const struct process_environment *e, const char *name)
 {
@@ -98,8 +99,7 @@ void process_environment_init(struct process_environment *e, const struct functi
 void process_environment_deinit(struct process_environment *e)
 {
     for (size_t i = 0; i < e->n; i++) {
-        explicit_bzero(e->v[i], strlen(e->v[i]));
-        free(e->v[i]);
+        str_free_secret(e->v[i]);
     }
     free(e->v);
 }

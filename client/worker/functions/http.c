@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 struct http_function {
     struct remote *remote;
@@ -55,10 +56,7 @@ void http_function_close(struct http_function *h)
     if (h->remote != NULL) {
         remote_close(h->remote);
     }
-    if (h->token != NULL) {
-        explicit_bzero(h->token, strlen(h->token));
-        free(h->token);
-    }
+    str_free_secret(h->token);
     free(h);
 }
 

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/util/str.h"
 #include "server/aws/dynamodb/number.h"
 
 static const char *string_or_empty(const json_t *v)
@@ -243,9 +244,7 @@ bool attribute_bytes(const json_t *value, struct strbuf *out)
 
 int attribute_bytes_compare(const struct strbuf *a, const struct strbuf *b)
 {
-    size_t n = min_u64(a->len, b->len);
-    int order = n > 0 ? memcmp(a->data, b->data, n) : 0;
-    return order != 0 ? (order > 0) - (order < 0) : (a->len > b->len) - (a->len < b->len);
+    return str_compare_bytes(a->data, a->len, b->data, b->len);
 }
 
 bool attribute_order(const json_t *a, const json_t *b, int *order)

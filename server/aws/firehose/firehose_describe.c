@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 #include "server/aws/firehose/firehose_impl.h"
 #include "server/aws/firehose/firehose_write.h"
 #include "server/control/jobs/own_connection_name.h"
@@ -137,10 +138,7 @@ static void reply_description(struct call *c, Sluice__JobStatus *const *statuses
     write_source(w, job, d.source);
     char *token = read_splunk_token(c, job);
     write_destination(w, &d, token);
-    if (token != NULL) {
-        explicit_bzero(token, strlen(token));
-        free(token);
-    }
+    str_free_secret(token);
     aws_member_write_boolean(w, "HasMoreDestinations", false);
     aws_write_object_end(w);
     call_reply(c);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 enum { UNIT_MAX = 32 };
 
@@ -143,8 +144,7 @@ static const char *add_values(struct metric_datum *d)
 static int compare_dimensions(const void *a, const void *b)
 {
     const struct metric_dimension *x = a, *y = b;
-    int order = memcmp(x->name.p, y->name.p, min_u64(x->name.n, y->name.n));
-    return order != 0 ? order : (x->name.n > y->name.n) - (x->name.n < y->name.n);
+    return str_compare_bytes(x->name.p, x->name.n, y->name.p, y->name.n);
 }
 
 static const char *finish_datum(struct metric_datum *d)

@@ -1,6 +1,7 @@
 /* DescribeConfigs. A broker reports only the defaults for new topics, so any user may read it. */
 #include <inttypes.h>
 
+#include "proto/util/str.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/topic_settings.h"
@@ -15,12 +16,8 @@ static struct kafka_describe_configs_response_result *result_of(const struct adm
 static bool is_requested(const struct kafka_describe_configs_request_resource *resource,
                          const char *name)
 {
-    for (int32_t i = 0; i < resource->n_configuration_keys; i++) {
-        if (strcmp(resource->configuration_keys[i], name) == 0) {
-            return true;
-        }
-    }
-    return resource->n_configuration_keys <= 0;
+    return resource->n_configuration_keys <= 0 ||
+           str_in_list(name, resource->configuration_keys, (size_t)resource->n_configuration_keys);
 }
 
 static void reserve_entries(struct admin_item *item, size_t n)

@@ -1,8 +1,7 @@
 /* ListGroups, DescribeGroups and ConsumerGroupDescribe. */
 #include "server/kafka/groups/describe.h"
 
-#include <strings.h>
-
+#include "proto/util/str.h"
 #include "server/kafka/groups/consumer.h"
 
 enum { FILTER_VALUES_MAX = 64, DESCRIBE_REPORTS_MISSING_VERSION = 6, MEMBER_TYPE_CONSUMER = 1 };
@@ -26,12 +25,7 @@ const char *kafka_group_type_name(const struct kafka_group *g)
 
 static bool passes_filter(const char *value, const char *const *filter, int32_t n)
 {
-    for (int32_t i = 0; i < n; i++) {
-        if (strcasecmp(value, filter[i]) == 0) {
-            return true;
-        }
-    }
-    return n <= 0;
+    return n <= 0 || str_in_list_ignoring_case(value, filter, (size_t)n);
 }
 
 int16_t kafka_groups_list(const struct kafka_groups *t, struct kafka_group_op *op)

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/util/str.h"
 
 /* ---- PLAIN ---- */
 
@@ -101,21 +102,14 @@ static bool copy_message(struct kafka_bytes message, char text[SCRAM_MESSAGE_MAX
     return true;
 }
 
-static bool skip_prefix(const char **p, const char *prefix)
-{
-    bool found = strncmp(*p, prefix, strlen(prefix)) == 0;
-    *p += found ? strlen(prefix) : 0;
-    return found;
-}
-
 /* Reads an escaped name, up to the next comma. */
 static bool read_name(const char **p, char name[SASL_NAME_MAX + 1])
 {
     size_t len = 0;
     for (; **p != ',' && **p != '\0' && len < SASL_NAME_MAX; len++) {
-        if (skip_prefix(p, "=2C")) {
+        if (str_skip_prefix(p, "=2C")) {
             name[len] = ',';
-        } else if (skip_prefix(p, "=3D")) {
+        } else if (str_skip_prefix(p, "=3D")) {
             name[len] = '=';
         } else if (**p != '=') {
             name[len] = *(*p)++;
@@ -132,14 +126,14 @@ bool scram_read_first(struct scram_exchange *s, struct kafka_bytes message)
     char identity[SASL_NAME_MAX + 1] = "";
     const char *p = s->client_first;
     if (!copy_message(message, s->client_first) ||
-        !(skip_prefix(&p, "n,") || skip_prefix(&p, "y,"))) {
+        !(str_skip_prefix(&p, "n,") || str_skip_prefix(&p, "y,"))) {
         return false;
     }
-    if ((skip_prefix(&p, "a=") && !read_name(&p, identity)) || !skip_prefix(&p, ",")) {
+    if ((str_skip_prefix(&p, "a=") && !read_name(&p, identity)) || !str_skip_prefix(&p, ",")) {
         return false;
     }
     s->header_len = (size_t)(p - s->client_first);
-    if (!skip_prefix(&p, "n=") || !read_name(&p, s->name) || !skip_prefix(&p, ",r=")) {
+    if (!str_skip_prefix(&p, "n=") || !read_name(&p, s->name) || !str_skip_prefix(&p, ",r=")) {
         return false;
     }
     s->nonce_at = (size_t)(p - s->client_first);
@@ -168,7 +162,7 @@ static bool continues_exchange(const struct scram_exchange *s, const char *p)
 {
     char header[2 * SCRAM_MESSAGE_MAX];
     write_base64(header, s->client_first, s->header_len);
-    if (!skip_prefix(&p, "c=") || !skip_prefix(&p, header) || !skip_prefix(&p, ",r=")) {
+    if (!str_skip_prefix(&p, "c=") || !str_skip_prefix(&p, header) || !str_skip_prefix(&p, ",r=")) {
         return false;
     }
     /* Older versions of librdkafka put their own nonce in front a second time. */
@@ -183,7 +177,7 @@ static bool split_proof(char *message, uint8_t proof[SCRAM_MESSAGE_MAX], size_t 
     char *comma = strrchr(message, ',');
     const char *p = comma;
     size_t len, bad_at;
-    if (comma == NULL || !skip_prefix(&p, ",p=")) {
+    if (comma == NULL || !str_skip_prefix(&p, ",p=")) {
         return false;
     }
     *comma = '\0';

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "proto/util/str.h"
 #include "server/lane/lane.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
@@ -40,10 +41,10 @@ struct store_sweep {
  * objects of owners above `owner`. */
 static bool parse_object(const char *name, uint32_t owner, struct store_tombstone *out)
 {
-    if (strncmp(name, STORE_EXTENTS, strlen(STORE_EXTENTS)) != 0) {
+    const char *p = name;
+    if (!str_skip_prefix(&p, STORE_EXTENTS)) {
         return false;
     }
-    const char *p = name + strlen(STORE_EXTENTS);
     uint64_t value, writer;
     *out = (struct store_tombstone){0};
     for (unsigned i = 0; i < 16; i++) {

@@ -5,6 +5,7 @@
 
 #include "client/common/text_file.h"
 #include "proto/error.h"
+#include "proto/util/str.h"
 #include "server/tiering/salvage/salvage_impl.h"
 #include "server/state/map_compaction.h"
 #include "server/state/restore_image.h"
@@ -197,10 +198,7 @@ int salvage_run(struct env *env, const struct settings *settings, const struct s
     backup_catalog_deinit(&x->catalog);
     backup_table_deinit(&x->added);
     out_free(&x->tail);
-    if (x->passphrase != NULL) {
-        explicit_bzero(x->passphrase, strlen(x->passphrase));
-    }
-    free(x->passphrase);
+    str_free_secret(x->passphrase);
     free(x->ca);
     salvage_close_node(x);
     free(x);

@@ -8,6 +8,7 @@
 #include "proto/crc32c.h"
 #include "proto/list.h"
 #include "proto/util/lower_bound.h"
+#include "proto/util/str.h"
 #include "storage/sim/env_sim_impl.h"
 
 #define NS_PER_MS 1000000ull
@@ -124,11 +125,6 @@ bool object_sim_shorten(struct object_sim *s, const char *name, size_t len)
     return o != NULL;
 }
 
-static bool has_prefix(const char *name, const char *prefix)
-{
-    return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
 static void fill_entry(struct object_entry *e, const struct sim_object *o)
 {
     memcpy(e->name, o->name, sizeof e->name);
@@ -140,7 +136,7 @@ size_t object_sim_list(const struct object_sim *s, const char *prefix, struct ob
 {
     size_t n = 0;
     for (size_t i = find_position(s, prefix);
-         i < s->n_objects && has_prefix(s->objects[i]->name, prefix); i++, n++) {
+         i < s->n_objects && str_has_prefix(s->objects[i]->name, prefix); i++, n++) {
         if (n < max) {
             fill_entry(&out[n], s->objects[i]);
         }
@@ -164,7 +160,7 @@ static void execute_put(struct sim_store_op *op)
     struct object_request *r = &op->copy;
     const struct sim_object *old = find_object(s, r->name);
     if (old != NULL && old->signature != compute_signature(r->data, r->len) &&
-        !has_prefix(r->name, "probe/")) { /* a store's test overwrites on purpose */
+        !str_has_prefix(r->name, "probe/")) { /* a store's test overwrites on purpose */
         s->stats.overwrites++;
         memcpy(s->stats.overwritten, r->name, sizeof r->name);
     }
@@ -208,10 +204,10 @@ static void execute_list(struct sim_store_op *op)
     at += at < s->n_objects && strcmp(s->objects[at]->name, after) == 0;
     size_t max = min_u64(min_u64(r->len, page_size), s->n_objects - at);
     r->entries = sim_malloc(max * sizeof *r->entries);
-    for (; r->n_entries < max && has_prefix(s->objects[at]->name, r->name); at++) {
+    for (; r->n_entries < max && str_has_prefix(s->objects[at]->name, r->name); at++) {
         fill_entry(&r->entries[r->n_entries++], s->objects[at]);
     }
-    r->truncated = max > 0 && at < s->n_objects && has_prefix(s->objects[at]->name, r->name);
+    r->truncated = max > 0 && at < s->n_objects && str_has_prefix(s->objects[at]->name, r->name);
 }
 
 static void execute(struct sim_store_op *op)
@@ -310,7 +306,7 @@ static struct object_sim_faults select_faults(const struct object_sim_faults *f,
 {
     const char *name = r->op == OBJECT_DELETE && r->n_entries > 0 ? r->entries[0].name : r->name;
     bool apply = (f->ops == 0 || (f->ops & 1u << r->op) != 0) &&
-                 (f->prefix == NULL || has_prefix(name, f->prefix));
+                 (f->prefix == NULL || str_has_prefix(name, f->prefix));
     return apply ? *f : (struct object_sim_faults){0};
 }
 

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/str.h"
 #include "server/tiering/store/store_claim.h"
 
 enum {
@@ -36,10 +37,10 @@ void backup_state_name_format(const struct backup_state_name *n, char out[OBJECT
 
 bool backup_state_name_parse(const char *name, struct backup_state_name *out)
 {
-    if (strncmp(name, STORE_STATES, strlen(STORE_STATES)) != 0) {
+    const char *p = name;
+    if (!str_skip_prefix(&p, STORE_STATES)) {
         return false;
     }
-    const char *p = name + strlen(STORE_STATES);
     uint64_t owner = 0;
     bool ok = store_parse_hex(&p, 8, &owner) && *p++ == '-' &&
               store_parse_hex(&p, 16, &out->round) && *p++ == '-' &&
@@ -56,10 +57,10 @@ void tail_name_format(const struct tail_place *p, char out[OBJECT_NAME_MAX])
 
 bool tail_name_parse(const char *name, uint64_t *round)
 {
-    if (strncmp(name, STORE_TAILS, strlen(STORE_TAILS)) != 0) {
+    const char *p = name;
+    if (!str_skip_prefix(&p, STORE_TAILS)) {
         return false;
     }
-    const char *p = name + strlen(STORE_TAILS);
     uint64_t nonce;
     return store_parse_hex(&p, 16, round) && *p++ == '-' && store_parse_hex(&p, 16, &nonce) &&
            *p == '\0';

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 #include "server/tiering/store/lane_store.h"
 
 bool store_parse_hex(const char **p, unsigned digits, uint64_t *out)
@@ -44,10 +45,10 @@ uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len)
 
 bool store_claim_parse(const char *name, struct store_claim *out)
 {
-    if (strncmp(name, STORE_OWNERS, strlen(STORE_OWNERS)) != 0) {
+    const char *p = name;
+    if (!str_skip_prefix(&p, STORE_OWNERS)) {
         return false;
     }
-    const char *p = name + strlen(STORE_OWNERS);
     uint64_t owner;
     bool valid = store_parse_hex(&p, 8, &owner) && *p++ == '-' &&
                  store_parse_hex(&p, 16, &out->serial) && *p++ == '-' &&

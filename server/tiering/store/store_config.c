@@ -7,6 +7,7 @@
 #include "proto/error.h"
 #include "proto/unpack.h"
 #include "proto/util/lower_bound.h"
+#include "proto/util/str.h"
 #include "server/tiering/store/store_open.h"
 
 /* Differs from the contexts of connections and access keys, which begin with an account. */
@@ -129,18 +130,12 @@ static int decrypt_secret(const Sluice__StoreConfig *m, const struct keyring *ri
                         : SLUICE_E_KEY_UNAVAILABLE;
 }
 
-static bool skip_prefix(const char **text, const char *prefix)
-{
-    bool found = strncmp(*text, prefix, strlen(prefix)) == 0;
-    *text += found ? strlen(prefix) : 0;
-    return found;
-}
-
 /* Matches https://[{bucket}.]s3.REGION.amazonaws.com[.cn]. Other names under that domain can belong
  * to Amazon's customers. */
 static bool is_amazon_s3(const char *address)
 {
-    if (!skip_prefix(&address, "https://s3.") && !skip_prefix(&address, "https://{bucket}.s3.")) {
+    if (!str_skip_prefix(&address, "https://s3.") &&
+        !str_skip_prefix(&address, "https://{bucket}.s3.")) {
         return false;
     }
     address += strspn(address, "abcdefghijklmnopqrstuvwxyz0123456789-");

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 #include "server/tiering/store/store_backends.h"
 
 /* The lowest names that a scan has found in one directory. */
@@ -20,16 +21,11 @@ struct directory_scan {
     char above[OBJECT_NAME_MAX]; /* the last name of the previous scan */
 };
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* Returns true if the file is in the requested range, or the directory may contain such a file. */
 static bool is_in_range(const struct object_request *r, const char *name, bool is_directory)
 {
-    return (starts_with(name, r->name) || (is_directory && starts_with(r->name, name))) &&
-           (strcmp(name, r->after) > 0 || (is_directory && starts_with(r->after, name)));
+    return (str_has_prefix(name, r->name) || (is_directory && str_has_prefix(r->name, name))) &&
+           (strcmp(name, r->after) > 0 || (is_directory && str_has_prefix(r->after, name)));
 }
 
 static int compare_names(const void *a, const void *b)
