@@ -116,14 +116,13 @@ int node_admin_open(struct node *n, char err[256]);
 /* Adds up all lanes' counters; done on lane 0; the sum is valid during the call. */
 void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct node_metrics *sum), void *arg);
 
-/* ---- node_usage.c ---- */
+/* ---- node_gather.c ---- */
 /* What all lanes counted for the ledger of usage; done on lane 0. */
 void node_usage_gather(struct node *n, usage_counted done, void *arg);
-/* node_store.c: collects the bytes of the shards that the node leads; `done` runs on lane 0. */
+/* Collects the bytes of the shards that the node leads; `done` runs on lane 0. */
 void node_store_gather(void *node, store_usage_cb done, void *arg);
+void node_history_gather(struct node *n, chronicle_measured done, void *arg);
 /* node_capture.c: has every lane write its tails; `done` runs on lane 0. */
 void node_capture(void *node, const struct capture_request *r, capture_done done, void *arg);
-/* node_history.c */
-void node_history_gather(struct node *n, chronicle_measured done, void *arg);
 
 #endif
