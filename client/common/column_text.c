@@ -151,3 +151,13 @@ char *column_text_write(Sluice__QueryColumn *const *columns, size_t n)
     fclose(out);
     return text;
 }
+
+bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcasecmp(columns[i]->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}

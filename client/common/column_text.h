@@ -14,5 +14,7 @@
 Sluice__StreamColumns *column_text_read(const char *text, char err[ERR_MAX]);
 /* Formats columns in the syntax that column_text_read() accepts. Returns a malloc'ed string. */
 char *column_text_write(Sluice__QueryColumn *const *columns, size_t n);
+/* Returns true if a column has this name, in any case. */
+bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name);
 
 #endif

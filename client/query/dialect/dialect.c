@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/common/column_text.h"
 #include "client/query/dialect/editor.h"
 #include "client/query/dialect/passes.h"
 #include "proto/base.h"
@@ -72,16 +73,6 @@ char *dialect_translate_with(const char *text, const struct dialect_options *o, 
 char *dialect_translate(const char *text, char err[ERR_MAX])
 {
     return dialect_translate_with(text, &(struct dialect_options){.shell = false}, err);
-}
-
-static bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (strcasecmp(columns[i]->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool query_has_name(const void *user, enum dialect_name kind, const char *name)

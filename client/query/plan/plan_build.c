@@ -92,27 +92,6 @@ void build_column(struct planner_stmt *s, const char *expression)
     }
 }
 
-struct star_exclusion {
-    const struct table_ref *ref;
-    const char *name;
-};
-
-static bool exclude_from_star(json_t *e, void *user)
-{
-    const struct star_exclusion *h = user;
-    const char *of = tree_text(e, "relation_name");
-    if (tree_is(e, "STAR") && (of[0] == '\0' || strcasecmp(of, h->ref->alias) == 0)) {
-        json_array_append_new(json_object_get(e, "exclude_list"), json_string(h->name));
-    }
-    return false;
-}
-
-void build_hide(struct planner_stmt *s, const struct table_ref *p, const char *name)
-{
-    struct star_exclusion h = {.ref = p, .name = name};
-    tree_find(json_object_get(s->node, "select_list"), exclude_from_star, &h);
-}
-
 static bool exposes_all_columns(json_t *e, void *user)
 {
     struct planner_stmt *s = user;
@@ -147,8 +126,7 @@ bool build_is_direct(struct planner_stmt *s)
 static bool is_data_column(json_t *e, void *unused)
 {
     (void)unused;
-    json_t *names = json_object_get(e, "column_names");
-    const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+    const char *last = tree_column_name(e);
     return last != NULL && strcasecmp(last, "window_start") != 0 &&
            strcasecmp(last, "window_end") != 0;
 }
@@ -291,13 +269,13 @@ static void build_each(struct planner_stmt *s, struct sql_wrapper *f)
         bool ordered = arrived && has_row_order(s, m);
         build_table_ref(s, m, planner_text(p, "%s, __time, %s", mark, ordered ? "__order, " : ""),
                         source);
-        build_hide(s, m, mark);
-        build_hide(s, m, "__time");
+        tree_hide_column(s->node, m->alias, mark);
+        tree_hide_column(s->node, m->alias, "__time");
         build_column(s, planner_text(p, "%s.%s", alias, mark));
         build_column(s, planner_text(p, "%s.__time", alias));
         f->hidden = planner_text(p, ", %s, __time%s", mark, ordered ? ", __order" : "");
         if (ordered) {
-            build_hide(s, m, "__order");
+            tree_hide_column(s->node, m->alias, "__order");
             build_column(s, planner_text(p, "%s.__order", alias));
             f->row_order = "__order";
         }

@@ -130,8 +130,7 @@ static void substitute_table_name(char *text, const struct table_ref *p, unsigne
 static bool is_time_column(json_t *e, void *unused)
 {
     (void)unused;
-    json_t *names = json_object_get(e, "column_names");
-    const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+    const char *last = tree_column_name(e);
     return last != NULL && strcasecmp(last, "__time") == 0;
 }
 

@@ -187,6 +187,16 @@ void plan_columns_add(struct plan_columns *c, const char *name, const char *type
     c->v[c->n++] = (struct plan_column){.name = xstrdup(name), .type = xstrdup(type)};
 }
 
+bool plan_columns_contain(const struct plan_columns *c, const char *name)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        if (strcasecmp(c->v[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void plan_columns_free(struct plan_columns *c)
 {
     for (size_t i = 0; i < c->n; i++) {

@@ -16,9 +16,8 @@ bool from_output(json_t *query, const char *name, json_t **what)
     bool star = false;
     json_array_foreach(json_object_get(query, "select_list"), i, e)
     {
-        json_t *names = json_object_get(e, "column_names");
         const char *alias = tree_text(e, "alias");
-        const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+        const char *last = tree_column_name(e);
         const char *output_name = alias[0] != '\0' ? alias : tree_is(e, "COLUMN_REF") ? last : "";
         if (strcasecmp(output_name, name) == 0) {
             *what = e;

@@ -101,23 +101,12 @@ static bool window_spans_partitions(json_t *e, void *user)
            !any_term(user, list, to_list(json_object_get(e, "partitions"), list));
 }
 
-static const char *const parts[] = {"select_list", "having", "qualify", "modifiers"};
-
-static json_t *find_in_clauses(json_t *select, bool (*is)(json_t *, void *), void *user)
-{
-    json_t *found = NULL;
-    for (size_t i = 0; i < ARRAY_LEN(parts) && found == NULL; i++) {
-        found = tree_find(json_object_get(select, parts[i]), is, user);
-    }
-    return found;
-}
-
 /* Gets the GROUP BY expressions, one of which a partition key must equal. Sets *n to 0 if the
  * SELECT does not group. Returns false if no key can work, as with an aggregate over all rows. */
 static bool get_group_keys(struct from_clause *f, json_t *select, json_t *list[PLAN_GROUPS_MAX],
                            size_t *n)
 {
-    bool makes_one = find_in_clauses(select, tree_is_aggregate, f->stmt->planner) != NULL;
+    bool makes_one = tree_find_in_outputs(select, tree_is_aggregate, f->stmt->planner) != NULL;
     return from_groups(f, select, list, n)
                ? *n > 0 || !makes_one
                : !makes_one && json_array_size(json_object_get(select, "group_expressions")) == 0;
@@ -135,6 +124,7 @@ static bool get_distinct_keys(json_t *select, json_t *list[PLAN_GROUPS_MAX], siz
 
 static bool clauses_allow_key(struct from_clause *f, json_t *select, struct equal_terms *t)
 {
+    static const char *const parts[] = {"select_list", "having", "qualify", "modifiers"};
     struct planner_stmt *s = f->stmt;
     json_t *list[PLAN_GROUPS_MAX];
     size_t n;
@@ -148,7 +138,7 @@ static bool clauses_allow_key(struct from_clause *f, json_t *select, struct equa
            json_is_null(json_object_get(select, "sample")) && get_group_keys(f, select, list, &n) &&
            (n == 0 || any_term(t, list, n)) &&
            (!get_distinct_keys(select, list, &n) || any_term(t, list, n)) &&
-           find_in_clauses(select, window_spans_partitions, t) == NULL;
+           tree_find_in_outputs(select, window_spans_partitions, t) == NULL;
 }
 
 /* Returns true if the SELECT can be partitioned by e. Sets of[i] to the equivalent expression for
@@ -403,7 +393,7 @@ static size_t candidate_keys(struct from_clause *f, json_t *select, json_t *list
     if (!get_group_keys(f, select, list, &n) || n > 0 || get_distinct_keys(select, list, &n)) {
         return n;
     }
-    json_t *window = find_in_clauses(select, tree_is_window, NULL);
+    json_t *window = tree_find_in_outputs(select, tree_is_window, NULL);
     if (window != NULL) {
         return to_list(json_object_get(window, "partitions"), list);
     }

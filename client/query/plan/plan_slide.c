@@ -52,8 +52,8 @@ static void build_join(struct planner_stmt *s, struct sql_wrapper *f)
             const char *time = planner_text(p, "__t%zu", i), *key = planner_text(p, "__k%zu", i);
             build_table_ref(s, m, planner_text(p, "__time AS %s, __key AS %s, ", time, key),
                             state_table_name(s, m));
-            build_hide(s, m, time);
-            build_hide(s, m, key);
+            tree_hide_column(s->node, m->alias, time);
+            tree_hide_column(s->node, m->alias, key);
             fprintf(q.out, "%s%s.%s", n++ > 0 ? ", " : "", planner_name(p, m->alias), time);
             f->key = planner_text(p, "%s.%s", planner_name(p, m->alias), key);
         }
@@ -145,8 +145,7 @@ static bool is_event_time(struct planner_stmt *s, json_t *e)
 {
     const struct table_ref *m = s->main;
     const struct plan_relation *r = table_ref_relation(s, m);
-    json_t *names = json_object_get(e, "column_names");
-    const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+    const char *last = tree_column_name(e);
     if (last != NULL && strcmp(last, "__time") == 0) {
         return true;
     }
@@ -226,7 +225,7 @@ static void build_by_rows(struct planner_stmt *s, struct sql_wrapper *f)
                      "__r.__time >= __w.__t - %" PRId64,
                      rows, s->size_us));
     if (!hidden) {
-        build_hide(s, m, "__row");
+        tree_hide_column(s->node, m->alias, "__row");
     }
     build_column(s, planner_text(p, "%s.__row = __w.__row", planner_name(p, m->alias)));
     f->rows =
@@ -266,13 +265,13 @@ static bool build_single_stream(struct planner_stmt *s, struct sql_wrapper *f,
     build_table_ref(
         s, m, planner_text(p, "__time AS __t, __key AS __k, %s", ordered ? "__order AS __o, " : ""),
         state_table_name(s, m));
-    build_hide(s, m, "__t");
-    build_hide(s, m, "__k");
+    tree_hide_column(s->node, m->alias, "__t");
+    tree_hide_column(s->node, m->alias, "__k");
     build_column(s, planner_text(p, "%s.__t", planner_name(p, m->alias)));
     build_column(s, planner_text(p, "%s.__k", planner_name(p, m->alias)));
     f->hidden = planner_text(p, "%s, __t, __k%s", f->hidden, ordered ? ", __o" : "");
     if (ordered) {
-        build_hide(s, m, "__o");
+        tree_hide_column(s->node, m->alias, "__o");
         build_column(s, planner_text(p, "%s.__o", planner_name(p, m->alias)));
         f->row_order = "__o";
     }

@@ -30,24 +30,15 @@ static struct plan_relation *add_relation(struct planner *p, enum plan_relation_
     return &plan->relations[plan->n_relations++];
 }
 
-static bool has_column(const struct plan_columns *c, const char *name)
-{
-    for (size_t i = 0; i < c->n; i++) {
-        if (strcasecmp(c->v[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool add_declared(struct planner *p, struct plan_relation *r,
                          Sluice__QueryColumn *const *columns, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         const char *name = columns[i]->name;
-        if (name[0] == '\0' || strncmp(name, "__", 2) == 0 || has_column(&r->columns, name)) {
+        if (name[0] == '\0' || strncmp(name, "__", 2) == 0 ||
+            plan_columns_contain(&r->columns, name)) {
             return planner_fail(p, NULL, "%s: the column name '%s'%s", r->name, name,
-                                has_column(&r->columns, name)
+                                plan_columns_contain(&r->columns, name)
                                     ? " is used twice (SQL names are case-insensitive)"
                                     : " is not allowed");
         }
@@ -64,7 +55,7 @@ static void add_stream_columns(struct plan_relation *r)
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         char name[64];
         snprintf(name, sizeof name, "%s", stream_columns[i]);
-        for (unsigned n = 2; has_column(&r->columns, name); n++) {
+        for (unsigned n = 2; plan_columns_contain(&r->columns, name); n++) {
             snprintf(name, sizeof name, "%s_%u", stream_columns[i], n);
         }
         plan_columns_add(&r->columns, name,
@@ -109,7 +100,7 @@ static bool parse_declared_columns(struct planner *p, const struct script_statem
         struct script_token name, t;
         char text[SCRIPT_NAME_MAX];
         if (!script_next(&at, &name) || !script_name(&name, text) || strncmp(text, "__", 2) == 0 ||
-            has_column(out, text)) {
+            plan_columns_contain(out, text)) {
             return planner_fail(p, name.p, "expected a unique column name");
         }
         const char *type = at + strspn(at, " \t\r\n"), *type_end = type;

@@ -130,35 +130,15 @@ static bool visit_base_table(struct planner_stmt *s, json_t *from)
     return true;
 }
 
-/* The common table expressions (WITH) that are visible at a point of the query. */
-struct cte_scope {
-    json_t *map;
-    size_t n;
-    const struct cte_scope *up;
-};
-
-/* Returns the definition of the common table expression `name`, or NULL if none is in scope. */
-static json_t *find_cte(const struct cte_scope *scope, const char *name)
-{
-    for (; scope != NULL; scope = scope->up) {
-        for (size_t i = scope->n; i-- > 0;) {
-            json_t *entry = json_array_get(scope->map, i);
-            if (strcasecmp(tree_text(entry, "key"), name) == 0) {
-                return json_object_get(entry, "value");
-            }
-        }
-    }
-    return NULL;
-}
-
 static bool visit_node(struct planner_stmt *s, json_t *part, const struct cte_scope *scope);
 static bool visit_members(struct planner_stmt *s, json_t *o, const struct cte_scope *scope)
 {
     struct cte_scope here = {.map = json_object_get(json_object_get(o, "cte_map"), "map"),
-                             .up = scope};
+                             .outer = scope};
     size_t n = json_array_size(here.map);
-    for (; here.n < n; here.n++) {
-        if (!visit_node(s, json_object_get(json_array_get(here.map, here.n), "value"), &here)) {
+    for (; here.visible < n; here.visible++) {
+        if (!visit_node(s, json_object_get(json_array_get(here.map, here.visible), "value"),
+                        &here)) {
             return false;
         }
     }
@@ -185,7 +165,7 @@ static bool visit_table_function(struct planner_stmt *s, json_t *from,
     json_t *arguments = json_object_get(json_object_get(from, "function"), "children");
     json_t *names = json_object_get(json_array_get(arguments, 0), "column_names");
     const char *source = json_string_value(json_array_get(names, 0));
-    if (source != NULL && find_cte(scope, source) != NULL && s->planner->plan->version >= 2) {
+    if (source != NULL && tree_find_cte(scope, source) != NULL && s->planner->plan->version >= 2) {
         return planner_fail(s->planner, stmt_position(s, tree_offset(from)),
                             "%s() reads a stream, not a name from WITH: define '%s' with CREATE "
                             "STREAM name AS SELECT ...",
@@ -225,7 +205,7 @@ static bool visit_node(struct planner_stmt *s, json_t *part, const struct cte_sc
     }
     const char *type = tree_text(part, "type"), *at = stmt_position(s, tree_offset(part));
     json_t *with = strcmp(type, "BASE_TABLE") == 0 && tree_text(part, "schema_name")[0] == '\0'
-                       ? find_cte(scope, tree_text(part, "table_name"))
+                       ? tree_find_cte(scope, tree_text(part, "table_name"))
                        : NULL;
     if (with != NULL) {
         return add_cte_use(s, part, with);

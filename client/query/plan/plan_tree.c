@@ -4,11 +4,18 @@
 #include <strings.h>
 
 #include "client/query/plan/planner.h"
+#include "proto/base.h"
 
 const char *tree_text(const json_t *o, const char *name)
 {
     const char *s = json_string_value(json_object_get(o, name));
     return s != NULL ? s : "";
+}
+
+const char *tree_column_name(const json_t *e)
+{
+    const json_t *names = json_object_get(e, "column_names");
+    return json_string_value(json_array_get(names, json_array_size(names) - 1));
 }
 
 bool tree_is(const json_t *o, const char *type)
@@ -168,4 +175,47 @@ void tree_replace(json_t *e, json_t *other)
     json_object_clear(e);
     json_object_update(e, copy);
     json_decref(copy);
+}
+
+json_t *tree_find_cte(const struct cte_scope *scope, const char *name)
+{
+    for (; scope != NULL; scope = scope->outer) {
+        for (size_t i = scope->visible; i-- > 0;) {
+            json_t *entry = json_array_get(scope->map, i);
+            if (strcasecmp(tree_text(entry, "key"), name) == 0) {
+                return json_object_get(entry, "value");
+            }
+        }
+    }
+    return NULL;
+}
+
+json_t *tree_find_in_outputs(json_t *select, bool (*is)(json_t *e, void *user), void *user)
+{
+    static const char *const clauses[] = {"select_list", "having", "qualify", "modifiers"};
+    json_t *found = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(clauses) && found == NULL; i++) {
+        found = tree_find(json_object_get(select, clauses[i]), is, user);
+    }
+    return found;
+}
+
+struct hidden_column {
+    const char *alias, *name;
+};
+
+static bool exclude_from_star(json_t *e, void *user)
+{
+    const struct hidden_column *c = user;
+    const char *table = tree_text(e, "relation_name");
+    if (tree_is(e, "STAR") && (table[0] == '\0' || strcasecmp(table, c->alias) == 0)) {
+        json_array_append_new(json_object_get(e, "exclude_list"), json_string(c->name));
+    }
+    return false;
+}
+
+void tree_hide_column(json_t *select, const char *alias, const char *name)
+{
+    struct hidden_column c = {.alias = alias, .name = name};
+    tree_find(json_object_get(select, "select_list"), exclude_from_star, &c);
 }

@@ -96,6 +96,7 @@ bool planner_describe(struct planner *p, const char *query, const char *at, bool
 /* runs a generated statement; returns false on error */
 bool planner_run(struct planner *p, const char *sql);
 void plan_columns_add(struct plan_columns *c, const char *name, const char *type);
+bool plan_columns_contain(const struct plan_columns *c, const char *name); /* ignores case */
 void plan_columns_free(struct plan_columns *c);
 /* Returns true if the string is a type and nothing else, so that it is safe to embed in SQL. */
 bool planner_is_type(struct planner *p, const char *type);
@@ -107,6 +108,8 @@ bool planner_types(struct planner *p, const char *whose, struct plan_columns *c,
 
 /* returns the string member `name`, or "" */
 const char *tree_text(const json_t *o, const char *name);
+/* Returns the name of a column reference without its qualifiers, or NULL for other nodes. */
+const char *tree_column_name(const json_t *e);
 bool tree_is(const json_t *o, const char *type); /* true if the node has this class or type */
 /* Returns true if both are the same expression, ignoring positions and aliases. A qualified column
  * matches an unqualified one. */
@@ -116,6 +119,8 @@ bool tree_same(json_t *a, json_t *b);
 json_t *tree_find(json_t *e, bool (*is)(json_t *e, void *user), void *user);
 /* like tree_find(), but also searches subqueries */
 json_t *tree_find_all(json_t *e, bool (*is)(json_t *e, void *user), void *user);
+/* like tree_find(), in the clauses of a SELECT that are evaluated after grouping */
+json_t *tree_find_in_outputs(json_t *select, bool (*is)(json_t *e, void *user), void *user);
 bool tree_is_aggregate(json_t *e, void *planner);
 bool tree_is_star(json_t *e, void *unused);
 bool tree_is_window(json_t *e, void *unused);
@@ -128,6 +133,17 @@ bool tree_integer(json_t *e, int64_t *value);
 /* returns the node's offset in the statement's text, or SIZE_MAX if unknown */
 size_t tree_offset(const json_t *e);
 void tree_replace(json_t *e, json_t *other); /* overwrites e in place with a deep copy of `other` */
+/* Excludes the column `name` of the table `alias` from the stars in a SELECT's list. */
+void tree_hide_column(json_t *select, const char *alias, const char *name);
+
+/* The common table expressions (WITH) that are visible at a point of the query. */
+struct cte_scope {
+    json_t *map;
+    size_t visible; /* number of the map's entries that are in scope */
+    const struct cte_scope *outer;
+};
+/* Returns the definition of the common table expression `name`, or NULL if none is in scope. */
+json_t *tree_find_cte(const struct cte_scope *scope, const char *name);
 
 /* ---- plan_table_refs.c: statements and their table references ---- */
 
@@ -357,10 +373,8 @@ bool stmt_build_sql(struct planner_stmt *s);
  * followed by a comma) and then the relation's columns. */
 void build_table_ref(struct planner_stmt *s, struct table_ref *p, const char *hidden,
                      const char *source);
-/* build_column() appends an expression to the select list. build_hide() excludes a hidden column of
- * p from the SELECT's stars. */
+/* Appends an expression to the select list. */
 void build_column(struct planner_stmt *s, const char *expression);
-void build_hide(struct planner_stmt *s, const struct table_ref *p, const char *name);
 /* Returns true if all streams are directly in the outermost FROM, and nothing in the SELECT would
  * expose hidden columns. */
 bool build_is_direct(struct planner_stmt *s);

@@ -156,16 +156,6 @@ Sluice__QueryColumn *columns_add_field(Sluice__StreamColumns *to, const struct f
     return c;
 }
 
-bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (strcasecmp(columns[i]->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void columns_clear_inferred(Sluice__QueryColumn *const *columns, size_t n)
 {
     for (size_t i = 0; i < n; i++) {

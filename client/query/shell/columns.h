@@ -37,8 +37,6 @@ Sluice__QueryColumn *columns_add(Sluice__StreamColumns *to, const char *name, si
 /* Adds a column for an inferred member. If `name` is not the member's, the column gets a path. */
 Sluice__QueryColumn *columns_add_field(Sluice__StreamColumns *to, const struct field *f,
                                        const char *name);
-/* Returns true if a column has this name, in any case. */
-bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name);
 void columns_clear_inferred(Sluice__QueryColumn *const *columns, size_t n);
 
 /* Returns the NULL-terminated names that the columns have in SQL, which ignores case. They differ

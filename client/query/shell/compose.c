@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/common/column_text.h"
 #include "client/query/dialect/dialect.h"
 #include "client/query/shell/columns.h"
 #include "client/query/shell/table_columns.h"

@@ -7,30 +7,11 @@
 
 enum { EXPANDED_BYTES_MAX = 16 << 20 };
 
-struct cte_names {
-    json_t *map;
-    size_t visible; /* number of the map's entries that are in scope */
-    const struct cte_names *outer;
-};
-
 struct cte_walk {
     struct rewriter *rewriter;
     bool expand;
     size_t bytes; /* of the copies, as JSON */
 };
-
-static json_t *find_definition(const struct cte_names *scope, const char *name)
-{
-    for (; scope != NULL; scope = scope->outer) {
-        for (size_t i = scope->visible; i-- > 0;) {
-            json_t *entry = json_array_get(scope->map, i);
-            if (strcasecmp(tree_text(entry, "key"), name) == 0) {
-                return json_object_get(entry, "value");
-            }
-        }
-    }
-    return NULL;
-}
 
 static json_t *definition_query(json_t *definition)
 {
@@ -66,23 +47,23 @@ static bool resolve_use(struct cte_walk *w, json_t *use, json_t *definition)
     return !r->planner.failed;
 }
 
-static bool check_call(struct cte_walk *w, json_t *call, const struct cte_names *scope)
+static bool check_call(struct cte_walk *w, json_t *call, const struct cte_scope *scope)
 {
     json_t *arguments = json_object_get(json_object_get(call, "function"), "children");
     json_t *names = json_object_get(json_array_get(arguments, 0), "column_names");
     return !w->expand || json_array_size(names) != 1 ||
-           find_definition(scope, json_string_value(json_array_get(names, 0))) == NULL ||
+           tree_find_cte(scope, json_string_value(json_array_get(names, 0))) == NULL ||
            rewrite_fail(w->rewriter, call,
                         "this function cannot read a WITH query: define it with CREATE VIEW");
 }
 
-static bool resolve_part(struct cte_walk *w, json_t *part, const struct cte_names *outer)
+static bool resolve_part(struct cte_walk *w, json_t *part, const struct cte_scope *outer)
 {
     if (tree_is(part, "BASE_TABLE") && tree_text(part, "schema_name")[0] == '\0') {
-        json_t *definition = find_definition(outer, tree_text(part, "table_name"));
+        json_t *definition = tree_find_cte(outer, tree_text(part, "table_name"));
         return definition == NULL || resolve_use(w, part, definition);
     }
-    struct cte_names scope = {.map = json_object_get(json_object_get(part, "cte_map"), "map"),
+    struct cte_scope scope = {.map = json_object_get(json_object_get(part, "cte_map"), "map"),
                               .outer = outer};
     bool ok = !tree_is(part, "TABLE_FUNCTION") || check_call(w, part, outer);
     const char *key;

@@ -84,8 +84,6 @@ void rewrite_hide_column(struct select_sources *all, const struct select_source 
 bool rewrite_exposes_hidden(struct select_sources *all);
 /* Adds a condition to a member of a node, such as its "where_clause", with AND. */
 void rewrite_add_condition(json_t *node, const char *member, json_t *condition);
-/* Returns the first match in the clauses that follow GROUP BY, or NULL. */
-json_t *rewrite_find_in_outputs(json_t *select, bool (*is)(json_t *e, void *user), void *user);
 bool rewrite_is_aggregate(json_t *e, void *rewriter);
 bool rewrite_is_grouped(struct rewriter *r, json_t *select);
 

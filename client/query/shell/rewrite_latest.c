@@ -73,7 +73,7 @@ static void convert_using(struct rewriter *r, struct select_sources *all,
             source->join, "condition",
             planner_expression(p, planner_text(p, "%s.%s = %s.%s", planner_name(p, c.left), column,
                                                planner_name(p, c.right), column)));
-        rewrite_find_in_outputs(all->select, prefer_left_column, &c);
+        tree_find_in_outputs(all->select, prefer_left_column, &c);
         tree_find(json_object_get(all->select, "where_clause"), prefer_left_column, &c);
         tree_find(json_object_get(all->select, "group_expressions"), prefer_left_column, &c);
         if (!source->probed) {

@@ -119,11 +119,11 @@ static void add_hidden_columns(struct rewriter *r, struct select_sources *all,
 void rewrite_order(struct rewriter *r, struct select_sources *all)
 {
     struct order_terms terms = {.planner = &r->planner};
-    if (rewrite_find_in_outputs(all->select, visit_function, &terms) == NULL ||
+    if (tree_find_in_outputs(all->select, visit_function, &terms) == NULL ||
         rewrite_exposes_hidden(all)) {
         return;
     }
-    terms.grouped = rewrite_find_in_outputs(all->select, tree_is_window, NULL) != NULL &&
+    terms.grouped = tree_find_in_outputs(all->select, tree_is_window, NULL) != NULL &&
                     rewrite_is_grouped(r, all->select);
     for (size_t i = 0; i < all->n; i++) {
         struct select_source *s = &all->v[i];
@@ -137,6 +137,6 @@ void rewrite_order(struct rewriter *r, struct select_sources *all)
         terms.columns[terms.n++] = s->order;
     }
     if (terms.n > 0) {
-        rewrite_find_in_outputs(all->select, visit_function, &terms);
+        tree_find_in_outputs(all->select, visit_function, &terms);
     }
 }

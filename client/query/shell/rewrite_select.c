@@ -197,7 +197,7 @@ static unsigned result_origin(struct rewriter *r, json_t *select, unsigned origi
         return origin;
     }
     bool grouped = rewrite_is_grouped(r, select);
-    bool over = rewrite_find_in_outputs(select, tree_is_window, NULL) != NULL;
+    bool over = tree_find_in_outputs(select, tree_is_window, NULL) != NULL;
     if ((origin & ORIGIN_SLIDE) != 0 && (grouped || over)) {
         return ORIGIN_RECORDS;
     }

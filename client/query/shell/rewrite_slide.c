@@ -174,16 +174,6 @@ static void slide_functions(const struct sliding_select *s, json_t *e)
 
 /* ---- GROUP BY ---- */
 
-static bool has_column(const struct plan_columns *columns, const char *name)
-{
-    for (size_t i = 0; i < columns->n; i++) {
-        if (strcasecmp(columns->v[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the select item that a GROUP BY item names by its position or alias, or else e. */
 static json_t *resolve_group(json_t *list, json_t *e, const struct plan_columns *columns)
 {
@@ -195,7 +185,7 @@ static json_t *resolve_group(json_t *list, json_t *e, const struct plan_columns 
     {
         if ((json_is_integer(position) && json_integer_value(position) == (json_int_t)i + 1) ||
             (json_array_size(names) == 1 && strcasecmp(tree_text(item, "alias"), name) == 0 &&
-             !has_column(columns, name))) {
+             !plan_columns_contain(columns, name))) {
             return item;
         }
     }
@@ -260,7 +250,7 @@ static const char *replace_slide(struct rewriter *r, struct select_sources *all,
 static const char *find_obstacle(struct rewriter *r, struct select_sources *all)
 {
     bool grouped = rewrite_is_grouped(r, all->select);
-    bool over = rewrite_find_in_outputs(all->select, tree_is_window, NULL) != NULL;
+    bool over = tree_find_in_outputs(all->select, tree_is_window, NULL) != NULL;
     const struct select_source *first = NULL;
     size_t streams = 0;
     bool direct = true, same = true, outer = all->keeps_right;

@@ -107,26 +107,11 @@ void rewrite_replace_source(struct rewriter *r, const struct select_source *sour
     r->changed = true;
 }
 
-struct hidden_column {
-    const char *alias, *name;
-};
-
-static bool exclude_from_star(json_t *e, void *user)
-{
-    const struct hidden_column *c = user;
-    const char *table = tree_text(e, "relation_name");
-    if (tree_is(e, "STAR") && (table[0] == '\0' || strcasecmp(table, c->alias) == 0)) {
-        json_array_append_new(json_object_get(e, "exclude_list"), json_string(c->name));
-    }
-    return false;
-}
-
 void rewrite_hide_column(struct select_sources *all, const struct select_source *source,
                          const char *name)
 {
-    struct hidden_column c = {.alias = source->alias, .name = name};
     if (!source->probed) {
-        tree_find(json_object_get(all->select, "select_list"), exclude_from_star, &c);
+        tree_hide_column(all->select, source->alias, name);
     }
 }
 
@@ -162,16 +147,6 @@ void rewrite_add_condition(json_t *node, const char *member, json_t *condition)
 
 /* ---- aggregates ---- */
 
-json_t *rewrite_find_in_outputs(json_t *select, bool (*is)(json_t *e, void *user), void *user)
-{
-    static const char *const clauses[] = {"select_list", "having", "qualify", "modifiers"};
-    json_t *found = NULL;
-    for (size_t i = 0; i < ARRAY_LEN(clauses) && found == NULL; i++) {
-        found = tree_find(json_object_get(select, clauses[i]), is, user);
-    }
-    return found;
-}
-
 static bool add_aggregate(void *user, const struct row_text *values, size_t n)
 {
     (void)n;
@@ -198,5 +173,5 @@ bool rewrite_is_aggregate(json_t *e, void *rewriter)
 bool rewrite_is_grouped(struct rewriter *r, json_t *select)
 {
     return json_array_size(json_object_get(select, "group_expressions")) > 0 ||
-           rewrite_find_in_outputs(select, rewrite_is_aggregate, r) != NULL;
+           tree_find_in_outputs(select, rewrite_is_aggregate, r) != NULL;
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/column_text.h"
 #include "client/query/shell/columns.h"
 #include "client/query/db/duckdb_api.h"
 #include "client/query/shell/record_columns.h"
