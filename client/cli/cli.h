@@ -178,6 +178,8 @@ json_t *cli_tags_json(Sluice__Tag *const *tags, size_t n);
 /* Columns: rows of cells, padded to the widest. The first row is the heading. */
 enum { CLI_COLUMNS_MAX = 16 };
 struct cli_table { char **cells; unsigned columns; size_t n; };
+/* Returns a table with its heading. */
+struct cli_table cli_table_begin(const char *const *titles, unsigned columns);
 void cli_table_cell(struct cli_table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void cli_table_print(struct cli_table *t, FILE *to); /* and frees */
 void cli_table_free(struct cli_table *t);

@@ -456,6 +456,15 @@ void cli_print_json(json_t *j)
     json_decref(j);
 }
 
+struct cli_table cli_table_begin(const char *const *titles, unsigned columns)
+{
+    struct cli_table t = {.columns = columns};
+    for (unsigned i = 0; i < columns; i++) {
+        cli_table_cell(&t, "%s", titles[i]);
+    }
+    return t;
+}
+
 void cli_table_cell(struct cli_table *t, const char *format, ...)
 {
     va_list args;

@@ -88,14 +88,11 @@ static bool open_backup(struct restore_context *r)
 static int print_contents(const struct restore_context *r)
 {
     static const char *const titles[] = {"KIND", "NAME", "ACCOUNT"};
-    struct cli_table t = {.columns = ARRAY_LEN(titles)};
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     json_t *all = json_array();
     char made[32], cluster[33];
     cli_time_text(r->head.made_ms, made);
     cli_hex(&(ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)r->head.cluster}, cluster);
-    for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
-        cli_table_cell(&t, "%s", titles[i]);
-    }
     for (size_t i = 0; i < r->plan.n_stored; i++) {
         const char *name, *account, *kind = backup_kind(r->plan.steps[i].item, &name, &account);
         json_array_append_new(

@@ -92,10 +92,7 @@ static void print_json(const Sluice__StoreRestoreReply *r)
 static void print_shards(const Sluice__StoreRestoreReply *r)
 {
     static const char *const headings[] = {"STREAM", "SHARD", "END OFFSET", "AS OF", "CHILDREN"};
-    struct cli_table t = {.columns = ARRAY_LEN(headings)};
-    for (size_t i = 0; i < ARRAY_LEN(headings); i++) {
-        cli_table_cell(&t, "%s", headings[i]);
-    }
+    struct cli_table t = cli_table_begin(headings, ARRAY_LEN(headings));
     for (size_t i = 0; i < r->n_ends; i++) {
         const Sluice__RestoredShard *s = r->ends[i];
         char time[32];

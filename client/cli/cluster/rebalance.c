@@ -90,10 +90,7 @@ static void print_hold_reason(const Sluice__RebalanceReply *r, Sluice__Rebalance
 static void print_moves(const Sluice__RebalanceReply *r)
 {
     static const char *const heads[] = {"TYPE", "STREAM", "SHARD", "FROM", "TO", "REASON"};
-    struct cli_table t = {.columns = ARRAY_LEN(heads)};
-    for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
-        cli_table_cell(&t, "%s", heads[i]);
-    }
+    struct cli_table t = cli_table_begin(heads, ARRAY_LEN(heads));
     for (size_t i = 0; i < r->n_moves; i++) {
         const Sluice__RebalanceMove *m = r->moves[i];
         cli_table_cell(&t, "%s", is_leadership_move(m) ? "leadership" : "replica");

@@ -221,11 +221,8 @@ static void print_description_json(Sluice__StoreReply *r)
 static void print_streams(const Sluice__StoreReply *r)
 {
     static const char *const headings[] = {"STREAM", "TIERING", "LOCAL", "STORED"};
-    struct cli_table t = {.columns = ARRAY_LEN(headings)};
+    struct cli_table t = cli_table_begin(headings, ARRAY_LEN(headings));
     char bytes[32];
-    for (size_t i = 0; i < ARRAY_LEN(headings); i++) {
-        cli_table_cell(&t, "%s", headings[i]);
-    }
     for (size_t i = 0; i < r->n_streams; i++) {
         const Sluice__StoreStream *s = r->streams[i];
         cli_table_cell(&t, "%s", s->name);

@@ -109,13 +109,10 @@ void top_applications_print(FILE *to, const struct top_look *now)
 {
     static const char *const names[] = {"APPLICATION",    "INSTANCES",   "SHARDS",  "LEASED",
                                         "RECORDS BEHIND", "TIME BEHIND", "STALLED", "STATE"};
-    struct cli_table t = {.columns = ARRAY_LEN(names)};
     if (now->n_applications == 0) {
         return;
     }
-    for (unsigned i = 0; i < t.columns; i++) {
-        cli_table_cell(&t, "%s", names[i]);
-    }
+    struct cli_table t = cli_table_begin(names, ARRAY_LEN(names));
     for (size_t i = 0; i < now->n_applications; i++) {
         const struct top_application *a = &now->applications[i];
         char time[32];

@@ -116,15 +116,12 @@ static int run_list(struct cli *c)
 {
     static const char *const titles[] = {"NAME", "KIND", "ADDRESS", "USER"};
     Sluice__ConnectionListReply *reply;
-    struct cli_table t = {.columns = ARRAY_LEN(titles)};
     int status = fetch_connections(c, "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
     json_t *all = json_array();
-    for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
-        cli_table_cell(&t, "%s", titles[i]);
-    }
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     for (size_t i = 0; i < reply->n_connections; i++) {
         const Sluice__Connection *x = reply->connections[i];
         json_array_append_new(all, connection_to_json(x));

@@ -55,10 +55,7 @@ static int run_list(struct cli *c)
         return status;
     }
     json_t *all = json_array();
-    struct cli_table t = {.columns = ARRAY_LEN(titles)};
-    for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
-        cli_table_cell(&t, "%s", titles[i]);
-    }
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     struct failed_letter *l;
     while ((l = dead_letter_reader_next(r)) != NULL && json_array_size(all) < limit) {
         add_row(&t, l);

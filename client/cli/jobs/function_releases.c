@@ -27,15 +27,6 @@ static int send_change(struct cli *c, Sluice__JobChange *m, Sluice__JobChange__C
                                      : cli_job_change(c, m, &job, "updated");
 }
 
-static struct cli_table make_table(const char *const *titles, unsigned columns)
-{
-    struct cli_table t = {.columns = columns};
-    for (unsigned i = 0; i < columns; i++) {
-        cli_table_cell(&t, "%s", titles[i]);
-    }
-    return t;
-}
-
 /* Prints the rows that `add_rows` derives from the function's releases. */
 static int print_list(struct cli *c, struct cli_table *t,
                       void (*add_rows)(const Sluice__JobInfo *, struct cli_table *, json_t *))
@@ -77,7 +68,7 @@ int cli_publish(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job)
 struct cli_table cli_make_version_table(void)
 {
     static const char *const titles[] = {"VERSION", "CODE", "MODIFIED", "DESCRIPTION"};
-    return make_table(titles, ARRAY_LEN(titles));
+    return cli_table_begin(titles, ARRAY_LEN(titles));
 }
 
 void cli_add_version_row(struct cli_table *t, json_t *all, const struct cli_version_row *row)
@@ -184,7 +175,7 @@ static void add_alias_rows(const Sluice__JobInfo *job, struct cli_table *t, json
 static int run_alias_list(struct cli *c)
 {
     static const char *const titles[] = {"NAME", "VERSION", "CANARY", "PERCENT", "DESCRIPTION"};
-    struct cli_table t = make_table(titles, ARRAY_LEN(titles));
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     return print_list(c, &t, add_alias_rows);
 }
 
@@ -241,7 +232,7 @@ static void add_permission_rows(const Sluice__JobInfo *job, struct cli_table *t,
 static int run_permission_list(struct cli *c)
 {
     static const char *const titles[] = {"ID", "QUALIFIER", "ACTION", "PRINCIPAL"};
-    struct cli_table t = make_table(titles, ARRAY_LEN(titles));
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     return print_list(c, &t, add_permission_rows);
 }
 

@@ -127,10 +127,7 @@ static const char *format_retention(const Sluice__LogGroup *g, char text[UNITS_T
 static int list_log_groups(struct cli *c)
 {
     static const char *const headings[] = {"NAME", "RETENTION", "MAX SIZE", "KEY"};
-    struct cli_table table = {.columns = ARRAY_LEN(headings)};
-    for (size_t i = 0; i < ARRAY_LEN(headings); i++) {
-        cli_table_cell(&table, "%s", headings[i]);
-    }
+    struct cli_table table = cli_table_begin(headings, ARRAY_LEN(headings));
     char after[LOG_NAME_MAX + 1] = "", text[UNITS_TEXT_MAX];
     Sluice__LogGroupList m = SLUICE__LOG_GROUP_LIST__INIT;
     m.prefix = c->n_words > 0 ? BORROW(c->words[0]) : m.prefix;

@@ -147,13 +147,6 @@ static void start_text(const Sluice__Position *start, char out[64])
     }
 }
 
-static void add_title_cells(struct cli_table *t, const char *const *texts)
-{
-    for (; *texts != NULL; texts++) {
-        cli_table_cell(t, "%s", *texts);
-    }
-}
-
 /* Prints the collected list if `status` is CLI_DONE. Frees `all` and the table either way. Returns
  * the exit status. */
 static int print_or_drop(struct cli *c, int status, json_t *all, struct cli_table *t)
@@ -191,13 +184,12 @@ static int list_one(struct cli *c, const char *name, json_t *all, struct cli_tab
 
 static int list(struct cli *c)
 {
-    static const char *const titles[] = {"NAME",           "STREAMS",     "INSTANCES",
-                                         "RECORDS BEHIND", "TIME BEHIND", NULL};
+    static const char *const titles[] = {"NAME", "STREAMS", "INSTANCES", "RECORDS BEHIND",
+                                         "TIME BEHIND"};
     json_t *all = json_array();
-    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     char after[NAME_CAPACITY] = "";
     int status = CLI_DONE;
-    add_title_cells(&t, titles);
     for (bool more = true; more && status == CLI_DONE;) {
         Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
         Sluice__StreamListReply *reply;
@@ -359,13 +351,11 @@ static json_t *lease_json(const Sluice__Lease *l)
 
 static int leases(struct cli *c)
 {
-    static const char *const titles[] = {"STREAM",     "SHARD", "INSTANCE",
-                                         "CHECKPOINT", "STATE", NULL};
+    static const char *const titles[] = {"STREAM", "SHARD", "INSTANCE", "CHECKPOINT", "STATE"};
     struct app_description d;
-    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     json_t *all = json_array();
     int status = app_fetch(c, c->words[0], false, &d);
-    add_title_cells(&t, titles);
     for (size_t i = 0; i < d.n_leases; i++) {
         const Sluice__Lease *l = d.leases[i];
         char state[160];
@@ -407,13 +397,11 @@ static int by_lag_descending(const void *a, const void *b)
 
 static int lag(struct cli *c)
 {
-    static const char *const titles[] = {"STREAM", "SHARD", "INSTANCE", "RECORDS",
-                                         "TIME",   "STATE", NULL};
+    static const char *const titles[] = {"STREAM", "SHARD", "INSTANCE", "RECORDS", "TIME", "STATE"};
     struct app_description d;
-    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     json_t *all = json_array();
     int status = app_fetch(c, c->words[0], false, &d);
-    add_title_cells(&t, titles);
     if (d.n_leases > 0) {
         qsort(d.leases, d.n_leases, sizeof *d.leases, by_lag_descending);
     }

@@ -93,11 +93,8 @@ static int list_tables(struct cli *c)
     static const char *const suffixes[] = {LEASE_TABLE_SUFFIXES};
     static const char *const titles[] = {"TABLE",         "PARTITION KEY", "SORT KEY",
                                          "TTL ATTRIBUTE", "ITEMS",         "BYTES"};
-    struct cli_table out = {.columns = ARRAY_LEN(titles)};
+    struct cli_table out = cli_table_begin(titles, ARRAY_LEN(titles));
     json_t *all = json_array();
-    for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
-        cli_table_cell(&out, "%s", titles[i]);
-    }
     for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
         char name[APP_GROUP_NAME];
         struct table_contents t;

@@ -46,20 +46,11 @@ static json_t *group_json(const Sluice__KafkaGroupInfo *g)
                      (json_int_t)g->member_count, "behind", app_lag_json(group_lag(g)));
 }
 
-static struct cli_table begin_table(const char *const *titles, unsigned n)
-{
-    struct cli_table t = {.columns = n};
-    for (unsigned i = 0; i < n; i++) {
-        cli_table_cell(&t, "%s", titles[i]);
-    }
-    return t;
-}
-
 static struct cli_table begin_group_table(void)
 {
     static const char *const titles[] = {"KAFKA GROUP",    "STREAMS",     "MEMBERS",
                                          "RECORDS BEHIND", "TIME BEHIND", "STATE"};
-    return begin_table(titles, ARRAY_LEN(titles));
+    return cli_table_begin(titles, ARRAY_LEN(titles));
 }
 
 static void add_group_row(struct cli_table *t, const Sluice__KafkaGroupInfo *g)
@@ -80,7 +71,7 @@ static int print_partitions(struct cli *c, Sluice__KafkaGroupPartition *const *v
 {
     static const char *const titles[] = {"STREAM",         "PARTITION",   "OFFSET",
                                          "RECORDS BEHIND", "TIME BEHIND", "MEMBER"};
-    struct cli_table t = begin_table(titles, ARRAY_LEN(titles));
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     json_t *all = json_array();
     for (size_t i = 0; i < n; i++) {
         const Sluice__KafkaGroupPartition *p = v[i];
@@ -203,7 +194,7 @@ static int print_group(struct cli *c, const Sluice__KafkaGroupInfo *g)
     if (g->n_members == 0) {
         return CLI_DONE;
     }
-    t = begin_table(titles, ARRAY_LEN(titles));
+    t = cli_table_begin(titles, ARRAY_LEN(titles));
     for (size_t i = 0; i < g->n_members; i++) {
         const Sluice__KafkaGroupMember *m = g->members[i];
         cli_table_cell(&t, "%s", m->id);
@@ -260,7 +251,7 @@ static void print_new_offsets(struct cli *c, const Sluice__KafkaGroupChangeReply
         print_partitions(c, reply->partitions, reply->n_partitions);
         return;
     }
-    struct cli_table t = begin_table(titles, ARRAY_LEN(titles));
+    struct cli_table t = cli_table_begin(titles, ARRAY_LEN(titles));
     for (size_t i = 0; i < reply->n_partitions; i++) {
         cli_table_cell(&t, "%s", reply->partitions[i]->stream);
         cli_table_cell(&t, "%u", reply->partitions[i]->partition);

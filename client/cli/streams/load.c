@@ -59,12 +59,9 @@ static int run_heat(struct cli *c)
         return status;
     }
     json_t *all = json_array();
-    struct cli_table t = {.columns = 7};
     static const char *const heads[] = {"SHARD",       "LOAD",        "KIB/S", "RECORDS/S",
                                         "THROTTLED/S", "HOTTEST KEY", "SHARE"};
-    for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
-        cli_table_cell(&t, "%s", heads[i]);
-    }
+    struct cli_table t = cli_table_begin(heads, ARRAY_LEN(heads));
     for (size_t i = 0; i < reply->n_shards; i++) {
         const Sluice__ShardLoad *s = reply->shards[i];
         const Sluice__ShardHeat *h = s->heat;

@@ -200,10 +200,7 @@ static int print_metrics(struct cli *c, const struct metrics_span *span, Sluice_
         return status;
     }
     json_t *all = json_array();
-    struct cli_table t = {.columns = ARRAY_LEN(heads)};
-    for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
-        cli_table_cell(&t, "%s", heads[i]);
-    }
+    struct cli_table t = cli_table_begin(heads, ARRAY_LEN(heads));
     for (size_t i = 0; i < n; i++) {
         if (reply->results[i]->n_rows > 0) {
             print_line(&t, span, names[i], reply->results[i]);
