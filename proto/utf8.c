@@ -87,3 +87,39 @@ size_t utf8_tame(char *text, size_t n, const char *kept)
     }
     return out;
 }
+
+size_t utf8_cut(const void *p, size_t n, size_t max)
+{
+    size_t cut = min_u64(n, max);
+    while (cut > 0 && cut < n && (((const uint8_t *)p)[cut] & 0xc0) == 0x80) {
+        cut--;
+    }
+    return cut;
+}
+
+void utf8_replace_invalid(char *text, size_t n)
+{
+    if (utf8_valid(text, n)) {
+        return;
+    }
+    for (size_t left = n, size; left > 0; left -= size, text += size) {
+        for (size = 1; size <= min_u64(left, 4) && !utf8_valid(text, size); size++) {
+        }
+        if (size > min_u64(left, 4)) {
+            *text = '?';
+            size = 1;
+        }
+    }
+}
+
+void utf8_or_ascii(char *text, size_t n)
+{
+    if (utf8_valid(text, n)) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        if ((uint8_t)text[i] > INT8_MAX) {
+            text[i] = '?';
+        }
+    }
+}

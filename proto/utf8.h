@@ -15,4 +15,11 @@ size_t utf8_put(char out[4], uint32_t code);
  * in place. Returns the new length; a zero byte follows if it is less than n. */
 size_t utf8_tame(char *text, size_t n, const char *kept);
 
+/* Returns the length of the longest start of at most `max` bytes that does not cut a character. */
+size_t utf8_cut(const void *p, size_t n, size_t max);
+/* Replaces each byte that is not part of a character with '?'. */
+void utf8_replace_invalid(char *text, size_t n);
+/* Replaces all non-ASCII bytes with '?', unless the text is UTF-8. */
+void utf8_or_ascii(char *text, size_t n);
+
 #endif

@@ -26,10 +26,7 @@ static void add_base64(struct strbuf *out, const char *name, const void *bytes, 
 static void add_string(struct strbuf *out, const char *name, const char *value, size_t max)
 {
     value = value != NULL ? value : "";
-    size_t len = strnlen(value, max);
-    while (len > 0 && ((unsigned char)value[len] & 0xc0) == 0x80) {
-        len--; /* do not cut a character */
-    }
+    size_t len = utf8_cut(value, strlen(value), max);
     const struct json_style style = {.short_escapes = JSON_SHORT_ALL,
                                      .non_ascii = utf8_valid(value, len) ? NULL : "?"};
     strbuf_printf(out, ",\"%s\":", name);

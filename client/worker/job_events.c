@@ -8,6 +8,7 @@
 #include "client/worker/log_writer.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/utf8.h"
 #include "proto/util/backoff.h"
 
 enum {
@@ -68,7 +69,7 @@ static void append_event(struct log_queue *q, const char *stream, const char *me
     *e = (struct queued_log_event){
         .outcome = SLUICE_REJECTED, .time_ms = worker_wall_ms(), .len = len};
     memcpy(e->message, message, len);
-    job_log_replace_invalid_bytes(e->message, len);
+    utf8_replace_invalid(e->message, len);
     e->stream = memcpy(e->message + len, stream, strlen(stream) + 1);
     STAILQ_INSERT_TAIL(&q->events, e, next);
     q->bytes += size;

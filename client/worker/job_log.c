@@ -82,21 +82,6 @@ static bool take_tokens(struct job_log_limit *limit, uint64_t burst, size_t len)
     return true;
 }
 
-void job_log_replace_invalid_bytes(char *text, size_t len)
-{
-    if (utf8_valid(text, len)) {
-        return;
-    }
-    for (size_t left = len, n; left > 0; left -= n, text += n) {
-        for (n = 1; n <= min_u64(left, 4) && !utf8_valid(text, n); n++) {
-        }
-        if (n > min_u64(left, 4)) {
-            *text = '?';
-            n = 1;
-        }
-    }
-}
-
 /* The caller holds the lock. */
 static void buffer_line(struct job *j, const char *text)
 {
@@ -105,7 +90,7 @@ static void buffer_line(struct job *j, const char *text)
     m.time_ms = worker_wall_ms();
     m.worker = j->worker->name;
     m.text = xstrdup(text);
-    job_log_replace_invalid_bytes(m.text, strlen(m.text));
+    utf8_replace_invalid(m.text, strlen(m.text));
     struct job_log_line *line = xmalloc(sizeof *line + sluice__job_line__get_packed_size(&m));
     sluice__items__write__init(&line->write);
     line->write.key.data = line->key;

@@ -36,7 +36,5 @@ bool job_log_is_due(struct job *j);
 size_t job_log_add_writes(struct job *j, Sluice__Items *m);
 /* Frees the n oldest buffered lines, and deletes old stored lines if that is due. Blocks. */
 void job_log_mark_saved(struct job *j, size_t n);
-/* Replaces each byte that is not part of a UTF-8 character with '?'. Readers put lines in JSON. */
-void job_log_replace_invalid_bytes(char *text, size_t len);
 
 #endif

@@ -14,9 +14,9 @@ enum { RESULTS_MAX = 3 }; /* destination, staging area and backup */
 static char *copy_printable(const char *text)
 {
     char *copy = xstrdup(text);
-    bool valid = utf8_valid(copy, strlen(copy));
+    utf8_or_ascii(copy, strlen(copy));
     for (char *p = copy; *p != '\0'; p++) {
-        *p = *p == '\n' || *p == '\t' ? ' ' : !valid && (*p & 0x80) != 0 ? '?' : *p;
+        *p = *p == '\n' || *p == '\t' ? ' ' : *p;
     }
     utf8_tame(copy, strlen(copy), "");
     return copy;

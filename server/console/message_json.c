@@ -21,20 +21,9 @@ static const uint64_t JS_EXACT_MAX = (1ULL << 53) - 1;
  * marks. */
 json_t *json_lenient(const char *s)
 {
-    size_t n = strlen(s);
-    char *copy = xmalloc(n + 1);
-    memcpy(copy, s, n + 1);
-    for (size_t i = 0, length; i < n; i += length) {
-        length = 1;
-        while (length < 4 && i + length < n && !utf8_valid(s + i, length)) {
-            length++;
-        }
-        if (!utf8_valid(s + i, length)) {
-            copy[i] = '?';
-            length = 1;
-        }
-    }
-    json_t *j = json_stringn(copy, n);
+    char *copy = xstrdup(s);
+    utf8_replace_invalid(copy, strlen(copy));
+    json_t *j = json_string(copy);
     free(copy);
     return j;
 }

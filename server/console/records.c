@@ -125,11 +125,7 @@ static void add_record(struct shard_scan *s, const struct batch_record *r,
     json_t *o = json_pack("{s:i,s:s,s:I,s:I,s:I}", "shard", (int)s->shard, "sequence", number,
                           "offset", (json_int_t)r->offset, "time_ms", (json_int_t)time_ms, "size",
                           (json_int_t)r->data_len);
-    size_t n = l->whole ? r->data_len : min_u64(r->data_len, DATA_SHOWN_MAX);
-    while (n < r->data_len && n > 0 && (r->data[n] & 0xc0) == 0x80) {
-        /* do not truncate inside a UTF-8 character */
-        n--;
-    }
+    size_t n = l->whole ? r->data_len : utf8_cut(r->data, r->data_len, DATA_SHOWN_MAX);
     set_bytes(o, "key", r->key, r->key_len);
     set_bytes(o, "data", r->data, n);
     if (x != NULL) {

@@ -25,19 +25,6 @@ const char *kafka_call_strdup(struct kafka_call *call, const char *s)
     return memcpy(kafka_call_alloc(call, size), s, size);
 }
 
-/* Replaces all non-ASCII bytes unless the string is UTF-8. */
-static void force_utf8(char *s, size_t len)
-{
-    if (utf8_valid(s, len)) {
-        return;
-    }
-    for (size_t i = 0; i < len; i++) {
-        if ((uint8_t)s[i] > INT8_MAX) {
-            s[i] = '?';
-        }
-    }
-}
-
 const char *kafka_call_printf(struct kafka_call *call, const char *format, ...)
 {
     char text[PRINTF_MAX];
@@ -45,7 +32,7 @@ const char *kafka_call_printf(struct kafka_call *call, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    force_utf8(text, strlen(text));
+    utf8_or_ascii(text, strlen(text));
     return kafka_call_strdup(call, text);
 }
 
@@ -182,7 +169,7 @@ static const char *copy_client_id(struct kafka_call *call, struct kafka_bytes id
         return "";
     }
     char *copy = memcpy(kafka_call_alloc(call, id.len + 1), id.data, id.len);
-    force_utf8(copy, id.len);
+    utf8_or_ascii(copy, id.len);
     utf8_tame(copy, id.len, "");
     return copy;
 }

@@ -20,10 +20,7 @@ enum { OPTIONAL_TIMEOUT_MS = 3000 };
 static json_t *name_json(const char *name)
 {
     char *copy = xstrdup(name);
-    bool valid = utf8_valid(name, strlen(name));
-    for (char *p = copy; !valid && *p != '\0'; p++) {
-        *p = (unsigned char)*p <= INT8_MAX ? *p : '?';
-    }
+    utf8_or_ascii(copy, strlen(copy));
     json_t *json = json_string(copy);
     free(copy);
     return json;

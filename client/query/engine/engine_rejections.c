@@ -3,6 +3,7 @@
  * A record can be in several rows, statements and partitions. So all rejections of a source shard's
  * records go to one partition, which remembers the records that it has reported. */
 #include "client/query/engine/engine_impl.h"
+#include "proto/utf8.h"
 
 static uint32_t get_reporting_partition(const struct engine *e, row_order order)
 {
@@ -49,12 +50,7 @@ void rejections_add(struct engine *e, row_order order, const struct rejection *r
     struct rejection cut = *r;
     size_t limit =
         min_u64(ENGINE_ERROR_MAX, blocks_capacity(e) - BLOCK_ROW - RECORD_LIST_ENTRY_MAX);
-    if (cut.reason_len > limit) {
-        cut.reason_len = limit;
-        while (cut.reason_len > 0 && (cut.reason[cut.reason_len] & 0xc0) == 0x80) {
-            cut.reason_len--; /* ends before a UTF-8 character, not within it */
-        }
-    }
+    cut.reason_len = utf8_cut(cut.reason, cut.reason_len, limit);
     struct engine_task *t = e->run.task;
     uint32_t partition = get_reporting_partition(e, order);
     if (t->o.partition && t->o.shard == partition) {

@@ -58,10 +58,7 @@ struct record_value *record_add_row(struct record_reader *r)
 bool record_report_mismatch(struct record_reader *r, const struct record_column *c,
                             struct text_span text)
 {
-    size_t n = min_u64(text.n, SAMPLE_BYTES);
-    while (n > 0 && n < text.n && ((uint8_t)text.p[n] & 0xc0) == 0x80) {
-        n--;
-    }
+    size_t n = utf8_cut(text.p, text.n, SAMPLE_BYTES);
     r->mismatch = true;
     if (!utf8_valid(text.p, text.n)) {
         return err_fail(r->err, "column %.60s has a value that is not UTF-8", c->declared->name);

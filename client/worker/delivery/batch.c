@@ -41,10 +41,10 @@ void *batch_alloc(struct batch *b, size_t bytes)
     return arena_alloc(b, bytes);
 }
 
-char *batch_strdup(struct batch *b, const char *json_safe_string)
+char *batch_strdup(struct batch *b, const char *text)
 {
-    size_t n = strlen(json_safe_string) + 1;
-    return memcpy(batch_alloc(b, n), json_safe_string, n);
+    size_t n = strlen(text) + 1;
+    return memcpy(batch_alloc(b, n), text, n);
 }
 
 struct batch_mark batch_mark(const struct batch *b)
@@ -115,19 +115,10 @@ void batch_clear(struct batch *b)
  * UTF-8, non-ASCII bytes become '?'. */
 static json_t *json_safe_string(const char *s)
 {
-    if (s == NULL) {
-        return json_string("");
-    }
-    size_t n = strlen(s);
-    if (utf8_valid(s, n)) {
-        return json_string(s);
-    }
-    char *ascii = xstrdup(s);
-    for (size_t i = 0; i < n; i++) {
-        ascii[i] = (unsigned char)s[i] < 0x80 ? s[i] : '?';
-    }
-    json_t *j = json_string(ascii);
-    free(ascii);
+    char *copy = xstrdup(s != NULL ? s : "");
+    utf8_or_ascii(copy, strlen(copy));
+    json_t *j = json_string(copy);
+    free(copy);
     return j;
 }
 

@@ -10,6 +10,7 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/logs/log_target.h"
+#include "proto/utf8.h"
 
 struct delivery_monitor {
     struct job *job;
@@ -62,7 +63,7 @@ struct delivery_monitor *delivery_monitor_open(struct job *j, const Sluice__JobT
 static json_t *make_valid_string(const char *text)
 {
     char *copy = xstrdup(text);
-    job_log_replace_invalid_bytes(copy, strlen(copy));
+    utf8_replace_invalid(copy, strlen(copy));
     json_t *string = json_string(copy);
     free(copy);
     return string;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/utf8.h"
 #include "proto/util/csv.h"
 
 enum { PATH_SIZE = 512, NAME_SIZE = 128, TEXT_MAX = 65535 };
@@ -308,10 +309,7 @@ static void name_column(json_t *names, const char *path, char out[NAME_SIZE])
     }
     plain[n] = '\0';
     /* Truncate at a character boundary to keep the name valid UTF-8. */
-    n = min_u64(n, NAME_SIZE - 8);
-    while (n > 0 && ((unsigned char)plain[n] & 0xc0) == 0x80) {
-        n--;
-    }
+    n = utf8_cut(plain, n, NAME_SIZE - 8);
     snprintf(out, NAME_SIZE, "%.*s", (int)n, plain);
     for (unsigned i = 2; json_object_get(names, out) != NULL; i++) {
         snprintf(out, NAME_SIZE, "%.*s_%u", (int)n, plain, i);
