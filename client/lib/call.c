@@ -38,14 +38,6 @@ struct call {
 
 static void call_try(struct call *k);
 
-uint8_t *message_pack(const ProtobufCMessage *m, size_t *n)
-{
-    *n = protobuf_c_message_get_packed_size(m);
-    uint8_t *packed = xmalloc(*n + 1);
-    protobuf_c_message_pack(m, packed);
-    return packed;
-}
-
 size_t request_encode(const struct request *r, uint8_t *out)
 {
     size_t prefix_len = r->prefix != NULL ? r->prefix->len : 0;

@@ -10,6 +10,7 @@
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "proto/list.h"
+#include "proto/message.h"
 #include "proto/record_extras.h"
 #include "storage/env.h"
 
@@ -348,6 +349,5 @@ void streams_drop(struct sluice_client *c);
 
 /* Unpacks an answer's message; NULL: malformed. */
 ProtobufCMessage *answer_unpack(const ProtobufCMessageDescriptor *d, const struct frame *f);
-uint8_t *message_pack(const ProtobufCMessage *m, size_t *n); /* malloc'ed, never NULL */
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/message.h"
 
 Sluice__FunctionAccess *job_credentials_get(struct job *j)
 {
@@ -41,8 +42,7 @@ void job_credentials_set(struct job *j, const Sluice__FunctionAccess *access)
             next.endpoints = &endpoint;
             next.n_endpoints = 1;
         }
-        encoded.data = xmalloc(sluice__function_access__get_packed_size(&next) + 1);
-        encoded.len = sluice__function_access__pack(&next, encoded.data);
+        encoded.data = message_pack(&next.base, &encoded.len);
     }
     pthread_mutex_lock(&j->lock);
     const ProtobufCBinaryData previous = j->access;

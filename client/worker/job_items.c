@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/job_items.h"
+#include "proto/message.h"
 #include "proto/util/array.h"
 
 enum { WRITES_MAX = 200 };
@@ -257,9 +258,7 @@ static void write_add(struct job_item_write *w, Sluice__Items *m, size_t key_len
 {
     sluice__items__write__init(&w->m);
     w->m.key = binary_data(w->key, key_len);
-    w->m.value.len = protobuf_c_message_get_packed_size(value);
-    w->m.value.data = xmalloc(w->m.value.len + 1);
-    protobuf_c_message_pack(value, w->m.value.data);
+    w->m.value.data = message_pack(value, &w->m.value.len);
     w->m.any = true;
     m->writes[m->n_writes++] = &w->m;
 }

@@ -6,6 +6,7 @@
 #include "client/lib/job_client.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
+#include "proto/message.h"
 #include "storage/env_uv.h"
 
 enum {
@@ -156,9 +157,8 @@ static void job_on_reply(const struct sluice_result *r, void *user)
 {
     struct blocking_request *q = user;
     if (r->code == 0) {
-        size_t len = protobuf_c_message_get_packed_size(r->reply);
-        uint8_t *packed = xmalloc(len + 1);
-        protobuf_c_message_pack(r->reply, packed);
+        size_t len;
+        uint8_t *packed = message_pack(r->reply, &len);
         q->reply->message = protobuf_c_message_unpack(r->reply->descriptor, NULL, len, packed);
         explicit_bzero(packed, len); /* a task contains secrets */
         free(packed);

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/job_items.h"
+#include "proto/message.h"
 
 enum { VERSIONS_MAX = 16, KEY_BYTES = 12 };
 static const uint8_t prefix[JOB_ITEM_PREFIX_LEN] = JOB_VERSION_PREFIX;
@@ -53,9 +54,7 @@ bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
     put_u64(key + sizeof prefix, __builtin_bswap64(now->version));
     Sluice__Items__Write w = SLUICE__ITEMS__WRITE__INIT, *list[] = {&w};
     w.key = (ProtobufCBinaryData){.data = key, .len = sizeof key};
-    w.value.len = sluice__job_info__get_packed_size(now);
-    w.value.data = xmalloc(w.value.len + 1);
-    sluice__job_info__pack(now, w.value.data);
+    w.value.data = message_pack(&now->base, &w.value.len);
     w.any = true;
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.writes = list;

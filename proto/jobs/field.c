@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/unpack.h"
+#include "proto/message.h"
 
 static void *get_member(struct job_field f)
 {
@@ -105,16 +105,6 @@ void *job_message_create(const ProtobufCMessageDescriptor *descriptor)
     return message;
 }
 
-void *job_message_copy(const ProtobufCMessage *message)
-{
-    uint8_t *packed = xmalloc(protobuf_c_message_get_packed_size(message) + 1);
-    size_t n = protobuf_c_message_pack(message, packed);
-    void *copy = protobuf_c_message_unpack(message->descriptor, unpack_memory(), n, packed);
-    free(packed);
-    sluice_assert(copy != NULL);
-    return copy;
-}
-
 void job_string_set(char **member, const char *value, size_t len)
 {
     char *copy = xcalloc(1, len + 1);
@@ -173,7 +163,7 @@ void job_field_append_string(struct job_field f, const char *value)
 void job_field_append_copy(struct job_field f, const ProtobufCMessage *message)
 {
     sluice_assert(f.descriptor->descriptor == message->descriptor);
-    append_item(f, job_message_copy(message));
+    append_item(f, message_clone(message));
 }
 
 void job_field_remove(struct job_field f, ProtobufCMessage *item)

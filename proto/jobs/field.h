@@ -43,8 +43,6 @@ void job_field_clear(struct job_field f);
 
 /* Returns an empty message, to be freed with protobuf_c_message_free_unpacked(). */
 void *job_message_create(const ProtobufCMessageDescriptor *descriptor);
-/* Returns a deep copy, to be freed with protobuf_c_message_free_unpacked(). */
-void *job_message_copy(const ProtobufCMessage *message);
 /* Replaces a string member of a message with a copy of the first `len` bytes of `value`. */
 void job_string_set(char **member, const char *value, size_t len);
 

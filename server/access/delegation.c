@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 
 #define STRING(s) ((char *)(uintptr_t)(s))
@@ -88,10 +89,7 @@ uint8_t *delegation_encode(const struct delegation *d, size_t *len)
     m.map_version = d->map_version;
     Sluice__DelegationPrefix prefix = SLUICE__DELEGATION_PREFIX__INIT;
     prefix.delegation = &m;
-    *len = sluice__delegation_prefix__get_packed_size(&prefix);
-    uint8_t *bytes = xmalloc(*len);
-    sluice__delegation_prefix__pack(&prefix, bytes);
-    return bytes;
+    return message_pack(&prefix.base, len);
 }
 
 size_t delegation_length(const uint8_t *message, size_t len)

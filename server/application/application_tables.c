@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/lease_table.h"
+#include "proto/message.h"
 #include "server/application/application_impl.h"
 #include "server/control/lane_control.h"
 #include "server/state/controller_machine.h"
@@ -164,8 +165,8 @@ static void delete_if_retired(struct shard *s)
     m.name = (char *)(uintptr_t)own->name;
     m.account = (char *)(uintptr_t)own->account;
     m.stream_id = (ProtobufCBinaryData){sizeof own->id, (uint8_t *)(uintptr_t)own->id};
-    uint8_t *message = xmalloc(sluice__stream_delete__get_packed_size(&m));
-    size_t len = sluice__stream_delete__pack(&m, message);
+    size_t len;
+    uint8_t *message = message_pack(&m.base, &len);
     lane_control_forget(lane_control(s->lane, FRAME_STREAM_DELETE, message, len,
                                      &(struct control_as){.caller = &node}, NULL, NULL));
     free(message);

@@ -7,7 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/job_items.h"
-#include "proto/unpack.h"
+#include "proto/message.h"
 #include "server/application/job_rules.h"
 #include "server/application/lease_expiry.h"
 
@@ -37,11 +37,7 @@ static Sluice__JobState *report_copy(const Sluice__JobState *report)
     cut.reason = strlen(cut.reason) < JOB_STATUS_REASON_MAX ? cut.reason : (char *)"";
     cut.waits_for = strlen(cut.waits_for) < JOB_STATUS_REASON_MAX ? cut.waits_for : (char *)"";
     cut.worker = strlen(cut.worker) <= LEASE_WORKER_MAX ? cut.worker : (char *)"";
-    uint8_t *packed = xmalloc(sluice__job_state__get_packed_size(&cut) + 1);
-    size_t len = sluice__job_state__pack(&cut, packed);
-    Sluice__JobState *copy = sluice__job_state__unpack(unpack_memory(), len, packed);
-    free(packed);
-    return copy;
+    return message_clone(&cut.base);
 }
 
 /* Adds a row to by_shard. Returns NULL if rows are not requested, or the list is full. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/application/leases.h"
 #include "server/application/leases_impl.h"
@@ -94,12 +95,6 @@ bool leases_load(struct leases *t, const void *key, size_t key_len, const void *
 
 /* ---- writes ---- */
 
-static void pack_value(struct lease_write *w, const ProtobufCMessage *m)
-{
-    w->value = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
-    w->len = protobuf_c_message_pack(m, w->value);
-}
-
 static void write_application(const struct leases *t, struct lease_write *w)
 {
     Sluice__ApplicationItem m = SLUICE__APPLICATION_ITEM__INIT;
@@ -118,7 +113,7 @@ static void write_application(const struct leases *t, struct lease_write *w)
     m.notes = (char **)(uintptr_t)t->notes;
     *w = (struct lease_write){.key_len = 2, .expected = t->version};
     memcpy(w->key, APPLICATION_KEY, 2);
-    pack_value(w, &m.base);
+    w->value = message_pack(&m.base, &w->len);
 }
 
 static void write_lease(const struct application_lease *l, struct lease_write *w)
@@ -145,7 +140,7 @@ static void write_lease(const struct application_lease *l, struct lease_write *w
     m.map_version = l->map_version;
     *w = (struct lease_write){.key_len = LEASE_KEY_SIZE, .expected = l->version};
     lease_key(l->stream_id, l->shard, w->key);
-    pack_value(w, &m.base);
+    w->value = message_pack(&m.base, &w->len);
 }
 
 /* Adds the counts of the next n leases to be deleted to the application's, so that both change in

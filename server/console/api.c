@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/message.h"
 #include "proto/requests.h"
 #include "proto/unpack.h"
 #include "proto/utf8.h"
@@ -128,9 +129,8 @@ static void on_controller_reply(void *arg, uint8_t kind, const void *message, si
 static void send_to_controller(struct api_call *a)
 {
     struct console_call *k = a->call;
-    size_t n = protobuf_c_message_get_packed_size(a->message);
-    uint8_t *packed = xmalloc(n + 1);
-    protobuf_c_message_pack(a->message, packed);
+    size_t n;
+    uint8_t *packed = message_pack(a->message, &n);
     a->control = lane_control(k->console->lane, a->kind, packed, n,
                               &(struct control_as){.caller = &k->caller}, on_controller_reply, a);
     explicit_bzero(packed, n); /* the message may contain secrets of connections and users */
@@ -183,9 +183,8 @@ static int authorize_locally(const struct console_call *k, uint8_t kind, const P
     if (request_info(kind)->right == REQUEST_RIGHT_SHARD) {
         return rights_shard(&rights, &k->caller, kind, s, 0, NULL, asked, err);
     }
-    size_t n = protobuf_c_message_get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    protobuf_c_message_pack(m, packed);
+    size_t n;
+    uint8_t *packed = message_pack(m, &n);
     int code = rights_message(&rights, &k->caller, kind, packed, n, asked, err);
     free(packed);
     return code;

@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/internal_stream.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
@@ -54,9 +55,8 @@ static bool is_allowed(const struct audit_scan *l, uint8_t kind, const ProtobufC
 {
     struct rights_asked asked;
     char err[ERR_MAX];
-    size_t n = protobuf_c_message_get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    protobuf_c_message_pack(m, packed);
+    size_t n;
+    uint8_t *packed = message_pack(m, &n);
     int code = rights_message(&l->rights, &l->caller, kind, packed, n, &asked, err);
     free(packed);
     return code == 0;

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/message.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
 #include "server/work/work.h"
@@ -64,9 +65,8 @@ void query_plan_request(struct console_call *k)
         console_fail(k, SLUICE_E_INVALID, err, NULL);
         return;
     }
-    size_t size = sluice__query__get_packed_size(query);
-    uint8_t *packed = xmalloc(size + 1);
-    sluice__query__pack(query, packed);
+    size_t size;
+    uint8_t *packed = message_pack(&query->base, &size);
     k->end = cancel_check;
     k->work = work_check_query(k->console->lane, packed, size, on_plan, k);
     free(packed);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
@@ -105,8 +106,8 @@ struct map_confirm *map_confirm_start(struct lane *l, const struct map_question 
     } else {
         m.stream_id = (ProtobufCBinaryData){16, (uint8_t *)q->id};
     }
-    uint8_t *bytes = xmalloc(sluice__stream_describe__get_packed_size(&m));
-    size_t len = sluice__stream_describe__pack(&m, bytes);
+    size_t len;
+    uint8_t *bytes = message_pack(&m.base, &len);
     struct map_confirm *c = xmalloc(sizeof *c);
     *c = (struct map_confirm){.lane = l, .cb = cb, .user = user};
     c->has_timer = env_timer_init(l->env, &c->timer, check_map) == 0;

@@ -1,5 +1,6 @@
 /* Requests to the controller on behalf of a call's caller. All attempts carry the same request id,
  * so a change takes effect at most once. */
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
@@ -151,8 +152,7 @@ static void pack_request(struct kafka_control *c, ProtobufCMessage *message)
     if (account != NULL) {
         *account = c->call->account;
     }
-    c->message = xmalloc(protobuf_c_message_get_packed_size(message) + 1);
-    c->len = protobuf_c_message_pack(message, c->message);
+    c->message = message_pack(message, &c->len);
     if (request_id != NULL) {
         *request_id = (ProtobufCBinaryData){0};
     }

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/message.h"
 #include "proto/unpack.h"
 
 struct crypt_bytes environment_context(const char *account, const char *job,
@@ -31,9 +32,8 @@ int environment_seal(const struct keyring *k, struct env *env, const char *accou
     only.environment = f->environment;
     only.n_environment = f->n_environment;
     char context[ENVIRONMENT_CONTEXT_MAX];
-    size_t n = sluice__function__get_packed_size(&only);
-    uint8_t *plain = xmalloc(n);
-    sluice__function__pack(&only, plain);
+    size_t n;
+    uint8_t *plain = message_pack(&only.base, &n);
     sealed->data = xmalloc(n + KEYRING_BLOB);
     sealed->len = n + KEYRING_BLOB;
     int code =

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/error.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 #include "server/lane/lane.h"
 
@@ -23,9 +24,8 @@ int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t 
     }
     const struct rights rights = lane_rights(l);
     struct rights_asked asked = {0};
-    size_t n = protobuf_c_message_get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    protobuf_c_message_pack(m, packed);
+    size_t n;
+    uint8_t *packed = message_pack(m, &n);
     int code = rights_message(&rights, caller, kind, packed, n, &asked, err);
     free(packed);
     if (code == SLUICE_E_DENIED) {

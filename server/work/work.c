@@ -15,6 +15,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/jobs/field.h"
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
@@ -318,7 +319,7 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
                                     : w->test != NULL      ? WORK_TEST
                                                            : WORK_INVOKE,
                             .owner = w->owner,
-                            .m = job_message_copy(&m.base),
+                            .m = message_clone(&m.base),
                             .payload = w->payload,
                             .len = w->len,
                             .done = done,
@@ -403,11 +404,7 @@ void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, v
         finish_with_message(w, k, m->code > 0 ? m->code : SLUICE_E_INTERNAL, m->why);
         return;
     }
-    size_t n = sluice__work_done__get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    sluice__work_done__pack(m, packed);
-    k->result = sluice__work_done__unpack(unpack_memory(), n, packed);
-    free(packed);
+    k->result = message_clone(&m->base);
     finish_with_message(w, k, 0, "");
 }
 

@@ -8,6 +8,7 @@
 #include "proto/backup_key.h"
 #include "proto/internal_stream.h"
 #include "proto/log_group.h"
+#include "proto/message.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "proto/util/str.h"
@@ -162,9 +163,8 @@ static int write_backup(struct cli *c, struct backup_header *h, const struct bac
     backup_add_code(c, content);
     h->made_ms = env_wall_ms(c->env);
     snprintf(h->version, sizeof h->version, "%s", SLUICE_VERSION);
-    size_t len = sluice__backup_content__get_packed_size(content), n;
-    uint8_t *packed = xmalloc(len + 1);
-    sluice__backup_content__pack(content, packed);
+    size_t len, n;
+    uint8_t *packed = message_pack(&content->base, &len);
     uint8_t *file = backup_encrypt(h, keys, (struct crypt_bytes){packed, len}, &n);
     char name[64], where[BACKUP_LOCATION_MAX];
     char made[CALENDAR_BASIC_MAX];

@@ -8,6 +8,7 @@
 #include "client/common/function_code.h"
 #include "proto/job.h"
 #include "proto/jobs/archives.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 
 enum { TOTAL_CODE_BYTES_MAX = 1 << 30, WAIT_MS = 200, WAITS = 300 };
@@ -25,9 +26,8 @@ static void append_code_item(Sluice__BackupContent *to, Sluice__BackupCode *code
 {
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     item.code = code;
-    ProtobufCBinaryData packed = {.len = sluice__backup_item__get_packed_size(&item)};
-    packed.data = xmalloc(packed.len);
-    sluice__backup_item__pack(&item, packed.data);
+    ProtobufCBinaryData packed;
+    packed.data = message_pack(&item.base, &packed.len);
     to->items = xrealloc(to->items, (to->n_items + 1) * sizeof *to->items);
     to->items[to->n_items++] = packed;
 }

@@ -11,6 +11,7 @@
 #include "proto/connection.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/s3_auth.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 #include "proto/util/str.h"
 
@@ -275,23 +276,13 @@ static int run_create(struct cli *c)
     return create_or_update(c, NULL, x, "created");
 }
 
-static Sluice__Connection *copy_connection(const Sluice__Connection *x)
-{
-    uint8_t *packed = xmalloc(sluice__connection__get_packed_size(x) + 1);
-    size_t len = sluice__connection__pack(x, packed);
-    Sluice__Connection *copy = sluice__connection__unpack(NULL, len, packed);
-    sluice_assert(copy != NULL);
-    free(packed);
-    return copy;
-}
-
 static int run_update(struct cli *c)
 {
     Sluice__ConnectionListReply *reply;
     int status = fetch_connections(c, c->words[0], &reply);
     if (status == CLI_DONE) {
         const Sluice__Connection *stored = reply->connections[0];
-        status = create_or_update(c, stored, copy_connection(stored), "updated");
+        status = create_or_update(c, stored, message_clone(&stored->base), "updated");
         cli_free(reply);
     }
     return status;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/common/program_path.h"
+#include "proto/message.h"
 
 extern char **environ;
 
@@ -72,9 +73,8 @@ static ProtobufCMessage *read_reply(int fd, const ProtobufCMessageDescriptor *ki
 int query_program_call(const char *const *arguments, const ProtobufCMessage *request,
                        const ProtobufCMessageDescriptor *reply_type, void *reply)
 {
-    size_t n = protobuf_c_message_get_packed_size(request);
-    uint8_t *data = xmalloc(n + 1);
-    protobuf_c_message_pack(request, data);
+    size_t n;
+    uint8_t *data = message_pack(request, &n);
     int in = memfd_create("question", MFD_CLOEXEC), out = memfd_create("answer", MFD_CLOEXEC);
     int wait_status = 0, status = CLI_FAILED;
     bool ready = in >= 0 && out >= 0 && cli_write(in, data, n) && lseek(in, 0, SEEK_SET) == 0;

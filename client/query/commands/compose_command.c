@@ -13,6 +13,7 @@
 #include "client/query/shell/compose.h"
 #include "client/query/shell/session.h"
 #include "proto/base.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 
 enum { REQUEST_MAX = 16 << 20 };
@@ -35,9 +36,8 @@ static ProtobufCMessage *read_request(const ProtobufCMessageDescriptor *kind)
 
 static int write_reply(const ProtobufCMessage *m)
 {
-    size_t n = protobuf_c_message_get_packed_size(m);
-    uint8_t *data = xmalloc(n + 1);
-    protobuf_c_message_pack(m, data);
+    size_t n;
+    uint8_t *data = message_pack(m, &n);
     bool ok = fwrite(data, 1, n, stdout) == n && fflush(stdout) == 0;
     free(data);
     return ok ? 0 : print_error("cannot write the result");
@@ -109,7 +109,7 @@ int command_columns(int n, char **args)
         columns_clear_inferred(c->columns, c->n_columns); /* they become a declaration */
     }
     Sluice__StreamColumns *copy =
-        c != NULL && check_reserved_names(c, err) ? columns_copy(c) : NULL;
+        c != NULL && check_reserved_names(c, err) ? message_clone(&c->base) : NULL;
     struct declared_columns *declared = copy != NULL ? declared_open(s.duckdb, copy, err) : NULL;
     int status = declared == NULL ? print_error(err[0] != '\0' ? err : "there is no such stream")
                  : empty ? print_error("cannot infer columns: the stream has no records yet")

@@ -10,6 +10,7 @@
 #include "client/query/engine/table_file.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
 
@@ -118,17 +119,6 @@ Sluice__StreamColumns *columns_new(void)
     return c;
 }
 
-Sluice__StreamColumns *columns_copy(const Sluice__StreamColumns *c)
-{
-    size_t n = sluice__stream_columns__get_packed_size(c);
-    uint8_t *packed = xmalloc(n + 1);
-    sluice__stream_columns__pack(c, packed);
-    Sluice__StreamColumns *copy = sluice__stream_columns__unpack(NULL, n, packed);
-    sluice_assert(copy != NULL);
-    free(packed);
-    return copy;
-}
-
 Sluice__QueryColumn *columns_add(Sluice__StreamColumns *to, const char *name, size_t name_len,
                                  const char *type, size_t type_len)
 {
@@ -215,5 +205,5 @@ Sluice__StreamColumns *columns_for_stream(struct streams *s, const char *stream,
         return NULL;
     }
     *empty = t->declared == NULL && !t->has_records;
-    return t->declared != NULL ? columns_copy(t->declared->columns) : infer_columns(s, t);
+    return t->declared != NULL ? message_clone(&t->declared->columns->base) : infer_columns(s, t);
 }

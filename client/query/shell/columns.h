@@ -29,9 +29,8 @@ bool columns_resolve_types(struct duckdb *d, Sluice__QueryColumn *const *columns
  * declaration. */
 bool columns_same(const Sluice__StreamColumns *a, const Sluice__StreamColumns *b);
 
-/* Create, copy and extend a StreamColumns message. The caller frees it. */
+/* Create and extend a StreamColumns message. The caller frees it. */
 Sluice__StreamColumns *columns_new(void);
-Sluice__StreamColumns *columns_copy(const Sluice__StreamColumns *c);
 Sluice__QueryColumn *columns_add(Sluice__StreamColumns *to, const char *name, size_t name_len,
                                  const char *type, size_t type_len);
 /* Adds a column for an inferred member. If `name` is not the member's, the column gets a path. */

@@ -21,6 +21,7 @@
 #include "client/worker/delivery/table_marker.h"
 #include "client/worker/delivery/table_statement.h"
 #include "proto/base.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 
 /* A rejected COPY wastes work and leaves an error in the server's log, so these many batches after
@@ -56,13 +57,9 @@ static void *postgres_open(const struct sink_options *o, char err[ERR_MAX])
         return NULL;
     }
     struct postgres_sink *p = xcalloc(1, sizeof *p);
-    size_t n = sluice__delivery_table__get_packed_size(table);
-    uint8_t *bytes = xmalloc(n + 1);
-    sluice__delivery_table__pack(table, bytes);
-    p->settings = sluice__delivery_table__unpack(NULL, n, bytes);
-    free(bytes);
+    p->settings = message_clone(&table->base);
     *hex_write(p->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
-    p->database = p->settings != NULL ? database_open(c, err) : NULL;
+    p->database = database_open(c, err);
     if (p->database == NULL) {
         postgres_close(p);
         return NULL;

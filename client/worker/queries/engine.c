@@ -8,6 +8,7 @@
 
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
+#include "proto/message.h"
 #include "proto/record_extras.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
@@ -19,9 +20,8 @@ enum { PIPE_BYTES = 1 << 20, STEPS_MAX = 4096 };
 /* Sends WIRE_OPEN with the query. Returns the reply, the list of targets, or NULL on failure. */
 static char *send_open(struct query_engine *e, char err[ERR_MAX])
 {
-    size_t len = sluice__query__get_packed_size(e->o.query);
-    uint8_t *query = xmalloc(len + 1);
-    sluice__query__pack(e->o.query, query);
+    size_t len;
+    uint8_t *query = message_pack(&e->o.query->base, &len);
     struct wire_head head = {.kind = WIRE_OPEN,
                              .a = e->o.partitions,
                              .b = e->o.memory_max,

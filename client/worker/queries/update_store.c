@@ -5,6 +5,7 @@
 #include "client/worker/queries/update.h"
 #include "proto/internal_stream.h"
 #include "proto/job_items.h"
+#include "proto/message.h"
 
 enum { PAGE_ITEMS = 500, TIMEOUT_MS = 5000 };
 
@@ -131,8 +132,7 @@ bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Que
 static void pack_write(Sluice__Items__Write *w, ProtobufCBinaryData key, const ProtobufCMessage *m)
 {
     w->key = key;
-    w->value.data = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
-    w->value.len = protobuf_c_message_pack(m, w->value.data);
+    w->value.data = message_pack(m, &w->value.len);
     w->any = true;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/message.h"
 #include "server/aws/analytics/analytics_impl.h"
 #include "server/aws/endpoint/call_roles.h"
 #include "server/work/work.h"
@@ -195,9 +196,8 @@ static void on_code_checked(void *arg, struct work_result *r)
 
 static void start_code_check(struct analytics_pending_change *s)
 {
-    size_t n = sluice__query__get_packed_size(s->job.query);
-    uint8_t *query = xmalloc(n);
-    sluice__query__pack(s->job.query, query);
+    size_t n;
+    uint8_t *query = message_pack(&s->job.query->base, &n);
     s->call->user = s;
     s->call->abandoned = on_call_abandoned;
     s->check = work_check_query(s->call->k->lane, query, n, on_code_checked, s);

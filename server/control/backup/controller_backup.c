@@ -9,6 +9,7 @@
 
 #include "proto/log_group.h"
 #include "proto/internal_stream.h"
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/backup/backup.h"
 #include "server/control/keys/keys.h"
@@ -26,9 +27,8 @@ struct backup_page {
 
 static void add_item(struct backup_page *p, const Sluice__BackupItem *item)
 {
-    ProtobufCBinaryData packed = {.len = sluice__backup_item__get_packed_size(item)};
-    packed.data = xmalloc(packed.len + 1);
-    sluice__backup_item__pack(item, packed.data);
+    ProtobufCBinaryData packed;
+    packed.data = message_pack(&item->base, &packed.len);
     p->items = xrealloc(p->items, (p->n + 1) * sizeof *p->items);
     p->items[p->n++] = packed;
     p->bytes += packed.len;

@@ -15,6 +15,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
+#include "proto/message.h"
 #include "server/access/access.h"
 #include "server/access/job_role.h"
 #include "server/access/managed_policy.h"
@@ -424,9 +425,7 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
     } else if (type == ACCESS_JOB) {
         code = reseal_job(x, old, (Sluice__JobInfo *)m);
     }
-    body->len = protobuf_c_message_get_packed_size(m);
-    body->data = xmalloc(body->len + 1);
-    protobuf_c_message_pack(m, body->data);
+    body->data = message_pack(m, &body->len);
     protobuf_c_message_free_unpacked(m, NULL);
     return code;
 }

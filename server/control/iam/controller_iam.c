@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
+#include "proto/message.h"
 #include "server/access/iam_rights.h"
 
 enum { ID_BITS = 52 }; /* ids are exact as JSON numbers */
@@ -217,8 +218,7 @@ static ProtobufCBinaryData encode_target(const struct iam_context *x)
 {
     ProtobufCBinaryData body = {0};
     if (x->role != NULL) {
-        body.data = xmalloc(sluice__role_info__get_packed_size(x->role));
-        body.len = sluice__role_info__pack(x->role, body.data);
+        body.data = message_pack(&x->role->base, &body.len);
     } else if (x->policy != NULL) {
         body = managed_policy_encode(x->policy);
     }

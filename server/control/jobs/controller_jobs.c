@@ -19,6 +19,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/archives.h"
 #include "proto/jobs/s3_auth.h"
+#include "proto/message.h"
 #include "proto/seqno.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -110,7 +111,7 @@ static int seal_tables(struct job_change *x, Sluice__JobInfo *job)
     const char *err = NULL;
     int code = controller_keys_missing(c, &err);
     if (code == SLUICE_E_OK) {
-        job->query = x->query = job_message_copy(&job->query->base);
+        job->query = x->query = message_clone(&job->query->base);
         code = query_tables_seal(keys_keyring(c->o.keys), c->o.env, x->m->account, x->e.access.name,
                                  job->query);
     }
@@ -276,7 +277,7 @@ static void replace_code(struct job_change *x, Sluice__JobInfo *job)
         releases_mark_modified(job, controller_time(x->call->c));
     }
     sluice__function_code__free_unpacked(f->code, NULL);
-    f->code = job_message_copy(&wanted->code->base);
+    f->code = message_clone(&wanted->code->base);
 }
 
 static int set_code(struct job_change *x, Sluice__JobInfo *job)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/state/map_columns.h"
 
@@ -45,9 +46,8 @@ static void on_applied(struct call *call, const struct controller_result *r)
 void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s)
 {
     struct controller_entry e = {.kind = CONTROLLER_STREAM_COLUMNS};
-    size_t n = sluice__stream_columns__get_packed_size(m->columns);
-    uint8_t *bytes = xmalloc(n + 1);
-    sluice__stream_columns__pack(m->columns, bytes);
+    size_t n;
+    uint8_t *bytes = message_pack(&m->columns->base, &n);
     memcpy(e.request_id, m->request_id.data, 16);
     memcpy(e.stream_id, s->id, 16);
     e.columns = bytes;

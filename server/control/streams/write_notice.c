@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/message.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
 #include "server/lane/lane.h"
@@ -20,8 +21,8 @@ static void send_notice(struct lane *l, const struct caller *caller, const struc
     m.account = (char *)s->account;
     m.stream_id = (ProtobufCBinaryData){.len = sizeof s->id, .data = (uint8_t *)s->id};
     m.target = partition;
-    uint8_t *packed = xmalloc(sluice__stream_reshard__get_packed_size(&m));
-    size_t len = sluice__stream_reshard__pack(&m, packed);
+    size_t len;
+    uint8_t *packed = message_pack(&m.base, &len);
     const struct rights rights = lane_rights(l);
     char arn[RIGHTS_ARN_MAX];
     rights_stream_arn(&rights, s, arn);

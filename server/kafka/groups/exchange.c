@@ -1,6 +1,7 @@
 /* Encodes, routes and retries the requests for a coordinator. */
 #include "server/kafka/groups/exchange.h"
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
@@ -59,8 +60,8 @@ static void create_stream(struct kafka_group_exchange *x)
     m.account = kafka_message_string(x->caller.account);
     m.shards = 1;
     m.request_id = (ProtobufCBinaryData){sizeof request_id, request_id};
-    uint8_t *packed = xmalloc(sluice__stream_create__get_packed_size(&m));
-    size_t len = sluice__stream_create__pack(&m, packed);
+    size_t len;
+    uint8_t *packed = message_pack(&m.base, &len);
     const struct control_as as = {
         .caller = x->caller.caller, .action = "sluice:UseApplication", .resource = name};
     x->creation =

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "server/keys/keys.h"
 
 enum { INTERVAL_MIN_MS = 3000, SPACE_CHECK_MS = 1000 };
@@ -56,9 +57,8 @@ uint8_t *store_control_make_entry(struct controller *c, const char *name, const 
                                   struct controller_entry *e)
 {
     const struct access_object *old = store_find_object(controller_fresh_map(c), name);
-    size_t n = protobuf_c_message_get_packed_size(body);
-    uint8_t *bytes = xmalloc(n + 1);
-    protobuf_c_message_pack(body, bytes);
+    size_t n;
+    uint8_t *bytes = message_pack(body, &n);
     *e = (struct controller_entry){.kind = CONTROLLER_JOB,
                                    .access = {.type = ACCESS_STORE,
                                               .account = STORE_ACCOUNT,

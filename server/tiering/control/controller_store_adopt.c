@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/access/access.h"
 #include "server/keys/keys.h"
@@ -23,9 +24,8 @@ enum { REPLY_ROWS_MAX = 10000 };
 static int put_message(struct controller_machine *image, enum access_type type, const char *account,
                        const char *name, const void *message)
 {
-    size_t n = protobuf_c_message_get_packed_size(message);
-    uint8_t *body = xmalloc(n + 1);
-    protobuf_c_message_pack(message, body);
+    size_t n;
+    uint8_t *body = message_pack(message, &n);
     int code = restore_image_put(image, type, account, name, body, n);
     free(body);
     return code;

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
@@ -327,15 +328,6 @@ static void on_marker_written(struct object_request *r)
 
 /* ---- a setup's start and end ---- */
 
-static Sluice__StoreConfig *copy_config(const Sluice__StoreConfig *m)
-{
-    uint8_t *bytes = xmalloc(sluice__store_config__get_packed_size(m) + 1);
-    size_t n = sluice__store_config__pack(m, bytes);
-    Sluice__StoreConfig *copy = sluice__store_config__unpack(unpack_memory(), n, bytes);
-    free(bytes);
-    return copy;
-}
-
 void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool take_over)
 {
     struct controller *c = call->c;
@@ -343,7 +335,7 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     struct store_setup *x = xcalloc(1, sizeof *x);
     x->c = c;
     x->call = call;
-    x->next = copy_config(next);
+    x->next = message_clone(&next->base);
     x->first = old == NULL;
     x->moves = old != NULL &&
                (strcmp(old->url, next->url) != 0 || strcmp(old->address, next->address) != 0);

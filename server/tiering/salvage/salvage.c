@@ -5,6 +5,7 @@
 
 #include "client/common/text_file.h"
 #include "proto/error.h"
+#include "proto/message.h"
 #include "proto/util/str.h"
 #include "server/tiering/salvage/salvage_impl.h"
 #include "server/state/map_compaction.h"
@@ -93,8 +94,8 @@ static int set_config(struct salvage *x, const struct backup_state_keys *keys)
     next.backup_key = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)keys->public_key};
     next.backup_parameters =
         (ProtobufCBinaryData){BACKUP_KEY_PARAMETERS, (uint8_t *)(uintptr_t)keys->parameters};
-    uint8_t *body = xmalloc(sluice__store_config__get_packed_size(&next));
-    size_t len = sluice__store_config__pack(&next, body);
+    size_t len;
+    uint8_t *body = message_pack(&next.base, &len);
     restore_image_raise_level(x->machine);
     int code =
         restore_image_put(x->machine, ACCESS_STORE, STORE_ACCOUNT, STORE_CONFIG_NAME, body, len);

@@ -1,0 +1,23 @@
+#include "proto/message.h"
+
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/unpack.h"
+
+uint8_t *message_pack(const ProtobufCMessage *m, size_t *len)
+{
+    uint8_t *bytes = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
+    *len = protobuf_c_message_pack(m, bytes);
+    return bytes;
+}
+
+void *message_clone(const ProtobufCMessage *m)
+{
+    size_t len;
+    uint8_t *bytes = message_pack(m, &len);
+    void *copy = protobuf_c_message_unpack(m->descriptor, unpack_memory(), len, bytes);
+    free(bytes);
+    sluice_assert(copy != NULL);
+    return copy;
+}
