@@ -132,35 +132,19 @@ void analytics_ListApplications(struct call *c)
 
 /* ---- tags ---- */
 
-static void send_tag_change(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
-{
-    const Sluice__JobInfo *job = analytics_job(c);
-    if (job == NULL) {
-        return;
-    }
-    which->name = job->name;
-    m->change = SLUICE__JOB_CHANGE__CHANGE__TAG;
-    m->job = which;
-    call_native(c, FRAME_JOB_CHANGE, &m->base, analytics_on_changed);
-}
-
 void analytics_TagResource(struct call *c)
 {
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo which;
-    call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, NULL);
-    if (firehose_tags(c, &which.tags, &which.n_tags)) {
-        send_tag_change(c, &m, &which);
+    struct job_tag_change t = {0};
+    if (firehose_tags(c, &t.add, &t.n_add)) {
+        call_job_change_tags(c, analytics_job(c), &t, analytics_on_changed);
     }
 }
 
 void analytics_UntagResource(struct call *c)
 {
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo which;
-    call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, NULL);
-    if (call_tag_keys(c, &m.untag, &m.n_untag)) {
-        send_tag_change(c, &m, &which);
+    struct job_tag_change t = {0};
+    if (call_tag_keys(c, &t.remove, &t.n_remove)) {
+        call_job_change_tags(c, analytics_job(c), &t, analytics_on_changed);
     }
 }
 

@@ -122,6 +122,25 @@ void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind k
     job->account = (char *)(uintptr_t)c->account;
 }
 
+void call_job_change_tags(struct call *c, const Sluice__JobInfo *job,
+                          const struct job_tag_change *tags,
+                          void (*done)(struct call *c, const struct sluice_result *r))
+{
+    if (job == NULL) {
+        return;
+    }
+    Sluice__JobInfo which;
+    call_job_init(c, &which, job->kind, job->name);
+    which.tags = tags->add;
+    which.n_tags = tags->n_add;
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    m.change = SLUICE__JOB_CHANGE__CHANGE__TAG;
+    m.job = &which;
+    m.untag = tags->remove;
+    m.n_untag = tags->n_remove;
+    call_native(c, FRAME_JOB_CHANGE, &m.base, done);
+}
+
 bool call_finish_writer(struct call *c, struct aws_writer *w, enum aws_error too_long,
                         ProtobufCBinaryData *out)
 {

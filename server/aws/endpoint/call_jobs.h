@@ -25,6 +25,16 @@ void call_job_statuses(struct call *c, const Sluice__JobInfo *const *jobs, size_
 void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,
                    const char *name);
 
+struct job_tag_change {
+    Sluice__Tag **add;
+    char **remove; /* keys */
+    size_t n_add, n_remove;
+};
+/* Requests a change of the job's tags. Does nothing if `job` is NULL, as after a failed lookup. */
+void call_job_change_tags(struct call *c, const Sluice__JobInfo *job,
+                          const struct job_tag_change *tags,
+                          void (*done)(struct call *c, const struct sluice_result *r));
+
 /* Finishes and frees the writer `w`, and copies its output to the call's arena, for storing with a
  * job. Fails the call with `too_long` and returns false if the output exceeds the writer's
  * limit. */

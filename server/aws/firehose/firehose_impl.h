@@ -28,8 +28,6 @@ void firehose_error(struct call *c, const struct sluice_result *r);
 void firehose_on_changed(struct call *c, const struct sluice_result *r);
 /* Copies the request's Tags to the call's arena. Returns false if the call has been failed. */
 bool firehose_tags(struct call *c, Sluice__Tag ***tags, size_t *n);
-/* Initializes the job of a JobChange as the delivery `name` of the call's account. */
-void firehose_job_init(const struct call *c, Sluice__JobInfo *job, char *name);
 
 /* ---- destinations (firehose_tree.c) ----
  * A destination's configuration in AWS's format, as a tree of values (aws_value.h). */

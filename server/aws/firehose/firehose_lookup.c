@@ -37,11 +37,6 @@ void firehose_arn(const struct call *c, const char *name, char out[FIREHOSE_ARN_
              aws_partition(region), region, c->account, name);
 }
 
-void firehose_job_init(const struct call *c, Sluice__JobInfo *job, char *name)
-{
-    call_job_init(c, job, SLUICE__JOB_KIND__DELIVERY, name);
-}
-
 /* ---- errors ---- */
 
 static enum aws_error error_of(int code)

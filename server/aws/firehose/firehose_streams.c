@@ -144,7 +144,7 @@ void firehose_CreateDeliveryStream(struct call *c)
         return;
     }
     sluice__job_change__init(&x->m);
-    firehose_job_init(c, &x->job, name);
+    call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, name);
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__CREATE;
     if (parse_source(c, &source, &x->job.stream, &s->delivery) &&
         firehose_tags(c, &x->job.tags, &x->job.n_tags) &&
@@ -180,7 +180,7 @@ void firehose_UpdateDestination(struct call *c)
         return;
     }
     sluice__job_change__init(&x->m);
-    firehose_job_init(c, &x->job, job->name);
+    call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, job->name);
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
     x->m.version = strtoull(version, NULL, 10);
     if (x->m.version != job->version) {
@@ -201,7 +201,7 @@ void firehose_DeleteDeliveryStream(struct call *c)
     }
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    firehose_job_init(c, &which, job->name);
+    call_job_init(c, &which, SLUICE__JOB_KIND__DELIVERY, job->name);
     m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
     m.force = aws_member_boolean(c->input, AWS_M_AllowForceDelete, false);
     m.job = &which;
@@ -210,43 +210,27 @@ void firehose_DeleteDeliveryStream(struct call *c)
 
 /* ---- tags ---- */
 
-static void send_tag_change(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
-{
-    const Sluice__JobInfo *job = firehose_delivery(c);
-    if (job == NULL) {
-        return;
-    }
-    which->name = job->name;
-    m->change = SLUICE__JOB_CHANGE__CHANGE__TAG;
-    m->job = which;
-    call_native(c, FRAME_JOB_CHANGE, &m->base, firehose_on_changed);
-}
-
 void firehose_TagDeliveryStream(struct call *c)
 {
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo which;
-    firehose_job_init(c, &which, NULL);
-    if (firehose_tags(c, &which.tags, &which.n_tags)) {
-        send_tag_change(c, &m, &which);
+    struct job_tag_change t = {0};
+    if (firehose_tags(c, &t.add, &t.n_add)) {
+        call_job_change_tags(c, firehose_delivery(c), &t, firehose_on_changed);
     }
 }
 
 void firehose_UntagDeliveryStream(struct call *c)
 {
     const struct aws_value *keys = aws_member(c->input, AWS_M_TagKeys);
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo which;
-    firehose_job_init(c, &which, NULL);
-    m.untag = call_room(c, keys->list.n * sizeof *m.untag);
-    for (; m.untag != NULL && m.n_untag < keys->list.n; m.n_untag++) {
-        m.untag[m.n_untag] = call_text(c, keys->list.v[m.n_untag].text);
-        if (m.untag[m.n_untag] == NULL) {
+    struct job_tag_change t = {0};
+    t.remove = call_room(c, keys->list.n * sizeof *t.remove);
+    for (; t.remove != NULL && t.n_remove < keys->list.n; t.n_remove++) {
+        t.remove[t.n_remove] = call_text(c, keys->list.v[t.n_remove].text);
+        if (t.remove[t.n_remove] == NULL) {
             return;
         }
     }
-    if (m.untag != NULL) {
-        send_tag_change(c, &m, &which);
+    if (t.remove != NULL) {
+        call_job_change_tags(c, firehose_delivery(c), &t, firehose_on_changed);
     }
 }
 
@@ -277,7 +261,7 @@ static struct firehose_job_change *new_encryption_change(struct call *c, const S
     struct firehose_job_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
         sluice__job_change__init(&x->m);
-        firehose_job_init(c, &x->job, job->name);
+        call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, job->name);
         x->m.change = SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION;
         x->m.job = &x->job;
         x->job.encryption =

@@ -60,36 +60,19 @@ static void on_tagged(struct call *c, const struct sluice_result *r)
     }
 }
 
-static void send_tag_change(struct call *c, Sluice__JobChange m, const Sluice__JobInfo *tags)
-{
-    const Sluice__JobInfo *job = resolve_resource(c);
-    if (job == NULL) {
-        return;
-    }
-    Sluice__JobInfo which;
-    call_job_init(c, &which, job->kind, job->name);
-    which.tags = tags->tags;
-    which.n_tags = tags->n_tags;
-    m.change = SLUICE__JOB_CHANGE__CHANGE__TAG;
-    m.job = &which;
-    call_native(c, FRAME_JOB_CHANGE, &m.base, on_tagged);
-}
-
 void lambda_TagResource(struct call *c)
 {
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo tags = SLUICE__JOB_INFO__INIT;
-    if (call_tags(c, &tags.tags, &tags.n_tags)) {
-        send_tag_change(c, m, &tags);
+    struct job_tag_change t = {0};
+    if (call_tags(c, &t.add, &t.n_add)) {
+        call_job_change_tags(c, resolve_resource(c), &t, on_tagged);
     }
 }
 
 void lambda_UntagResource(struct call *c)
 {
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo none = SLUICE__JOB_INFO__INIT;
-    if (call_tag_keys(c, &m.untag, &m.n_untag)) {
-        send_tag_change(c, m, &none);
+    struct job_tag_change t = {0};
+    if (call_tag_keys(c, &t.remove, &t.n_remove)) {
+        call_job_change_tags(c, resolve_resource(c), &t, on_tagged);
     }
 }
 
