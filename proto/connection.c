@@ -230,3 +230,13 @@ void connection_prepare_reply(Sluice__Connection *c, bool for_worker)
         rewrite_database_address(c, for_worker);
     }
 }
+
+const Sluice__Connection *connection_of_task(const Sluice__JobTaskReply *task, const char *name)
+{
+    for (size_t i = 0; i < task->n_connections; i++) {
+        if (strcmp(task->connections[i]->name, name) == 0) {
+            return task->connections[i];
+        }
+    }
+    return NULL;
+}

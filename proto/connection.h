@@ -51,4 +51,7 @@ bool connection_format_warning(const Sluice__Connection *c, bool has_secret,
  * still have `sealed`; it owns the new strings. */
 void connection_prepare_reply(Sluice__Connection *c, bool for_worker);
 
+/* Returns the task's connection with this name, or NULL. */
+const Sluice__Connection *connection_of_task(const Sluice__JobTaskReply *task, const char *name);
+
 #endif

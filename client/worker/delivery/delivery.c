@@ -9,6 +9,7 @@
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
+#include "proto/connection.h"
 #include "proto/internal_stream.h"
 #include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
@@ -279,13 +280,10 @@ static int targets_open(struct delivery *d, const Sluice__Delivery *m, const str
         (m->transform->connection[0] == '\0' && m->transform->function[0] == '\0')) {
         return 0;
     }
-    const struct sink_options all = {.connections =
-                                         (const Sluice__Connection *const *)task->connections,
-                                     .n_connections = task->n_connections};
     const struct transform_options f = {.calls = d->transform_calls,
                                         .transform = m->transform,
                                         .connection =
-                                            sink_connection(&all, m->transform->connection),
+                                            connection_of_task(task, m->transform->connection),
                                         .account = task->job->account,
                                         .region = task->region,
                                         .source = task->job->stream[0] != '\0'};

@@ -7,6 +7,7 @@
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/connection.h"
 #include "proto/internal_stream.h"
 #include "proto/job.h"
 #include "proto/util/err.h"
@@ -191,16 +192,6 @@ void failures_detach(struct mapping_lease *h)
     }
 }
 
-static const Sluice__Connection *connection_find(const Sluice__JobTaskReply *task, const char *name)
-{
-    for (size_t i = 0; i < task->n_connections; i++) {
-        if (strcmp(task->connections[i]->name, name) == 0) {
-            return task->connections[i];
-        }
-    }
-    return NULL;
-}
-
 bool failures_open(struct mapping_run *r, char err[ERR_MAX])
 {
     const Sluice__MappingFailures *m = r->task->job->mapping->failures;
@@ -220,7 +211,7 @@ bool failures_open(struct mapping_run *r, char err[ERR_MAX])
         return true;
     }
     const char *name = m->bucket[0] != '\0' ? m->bucket_connection : m->connection;
-    const Sluice__Connection *c = connection_find(r->task, name);
+    const Sluice__Connection *c = connection_of_task(r->task, name);
     if (c == NULL) {
         return err_fail(err, "the on-failure connection '%.100s' is missing", name);
     }

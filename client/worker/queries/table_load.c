@@ -11,6 +11,7 @@
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/s3_connection.h"
 #include "proto/base.h"
+#include "proto/connection.h"
 #include "proto/error.h"
 #include "proto/util/csv.h"
 #include "proto/util/err.h"
@@ -195,17 +196,9 @@ static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
 
 /* ---- any source ---- */
 
-static const Sluice__Connection *find_connection(const Sluice__JobTaskReply *task, const char *name)
-{
-    const struct sink_options all = {.connections =
-                                         (const Sluice__Connection *const *)task->connections,
-                                     .n_connections = task->n_connections};
-    return sink_connection(&all, name);
-}
-
 bool table_lacks_connection(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task)
 {
-    return t->data.len == 0 && find_connection(task, t->connection) == NULL;
+    return t->data.len == 0 && connection_of_task(task, t->connection) == NULL;
 }
 
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
@@ -213,7 +206,7 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
                 char err[ERR_MAX])
 {
     bool ok;
-    const Sluice__Connection *c = find_connection(task, t->connection);
+    const Sluice__Connection *c = connection_of_task(task, t->connection);
     *data = NULL;
     *len = 0;
     if (t->data.len > 0) {
