@@ -185,6 +185,9 @@ void cli_table_print(struct cli_table *t, FILE *to); /* and frees */
 void cli_table_free(struct cli_table *t);
 /* A list in the form asked for: as JSON or as a table; takes both. CLI_DONE. */
 int cli_print_list(struct cli *c, json_t *all, struct cli_table *t);
+/* Prints the collected list if `status` is CLI_DONE. Frees `all` and the table either way. Returns
+ * the exit status. */
+int cli_finish_list(struct cli *c, int status, json_t *all, struct cli_table *t);
 /* "12.3 MB", "1,234" into a buffer that the caller gives. */
 const char *cli_bytes(double n, char out[32]);
 

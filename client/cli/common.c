@@ -517,6 +517,16 @@ int cli_print_list(struct cli *c, json_t *all, struct cli_table *t)
     return CLI_DONE;
 }
 
+int cli_finish_list(struct cli *c, int status, json_t *all, struct cli_table *t)
+{
+    if (status == CLI_DONE) {
+        return cli_print_list(c, all, t);
+    }
+    json_decref(all);
+    cli_table_free(t);
+    return status;
+}
+
 const char *cli_bytes(double n, char out[32])
 {
     static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB"};

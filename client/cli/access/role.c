@@ -180,9 +180,7 @@ static int list_roles(struct cli *c)
         Sluice__IamReply *reply = NULL;
         int status = send_operation(c, "ListRoles", m, &reply);
         if (status != CLI_DONE) {
-            json_decref(all);
-            cli_table_free(&table);
-            return status;
+            return cli_finish_list(c, status, all, &table);
         }
         for (size_t i = 0; i < reply->n_roles; i++) {
             json_array_append_new(all, role_to_json(reply->roles[i]));

@@ -104,9 +104,7 @@ static int run_layer_list(struct cli *c)
         Sluice__JobListReply *reply;
         int status = cli_job_fetch(c, KIND, "", after, &reply);
         if (status != CLI_DONE) {
-            cli_table_free(&t);
-            json_decref(all);
-            return status;
+            return cli_finish_list(c, status, all, &t);
         }
         for (size_t i = 0; i < reply->n_jobs; i++) {
             add_layer_rows(reply->jobs[i], &t, all);

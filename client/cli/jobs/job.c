@@ -104,12 +104,7 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
             cli_free(reply);
         }
     } while (status == CLI_DONE && after[0] != '\0');
-    if (status == CLI_DONE) {
-        return cli_print_list(c, all, &t);
-    }
-    json_decref(all);
-    cli_table_free(&t);
-    return status;
+    return cli_finish_list(c, status, all, &t);
 }
 
 int cli_job_describe(struct cli *c,

@@ -137,9 +137,7 @@ static int list_log_groups(struct cli *c)
         Sluice__LogGroupListReply *reply;
         int status = cli_request(c, FRAME_LOG_GROUP_LIST, &m.base, NULL, &reply);
         if (status != CLI_DONE) {
-            json_decref(all);
-            cli_table_free(&table);
-            return status;
+            return cli_finish_list(c, status, all, &table);
         }
         for (size_t i = 0; i < reply->n_groups; i++) {
             const Sluice__LogGroup *g = reply->groups[i];

@@ -147,18 +147,6 @@ static void start_text(const Sluice__Position *start, char out[64])
     }
 }
 
-/* Prints the collected list if `status` is CLI_DONE. Frees `all` and the table either way. Returns
- * the exit status. */
-static int print_or_drop(struct cli *c, int status, json_t *all, struct cli_table *t)
-{
-    if (status == CLI_DONE) {
-        return cli_print_list(c, all, t);
-    }
-    json_decref(all);
-    cli_table_free(t);
-    return status;
-}
-
 /* ---- list ---- */
 
 static int list_one(struct cli *c, const char *name, json_t *all, struct cli_table *t)
@@ -211,7 +199,7 @@ static int list(struct cli *c)
         more = reply->more && reply->n_streams > 0;
         cli_free(reply);
     }
-    status = print_or_drop(c, status, all, &t);
+    status = cli_finish_list(c, status, all, &t);
     if (status == CLI_DONE && !c->json) {
         group_print_summary(c);
     }
@@ -372,7 +360,7 @@ static int leases(struct cli *c)
         cli_table_cell(&t, "%s", state);
     }
     app_free(&d);
-    return print_or_drop(c, status, all, &t);
+    return cli_finish_list(c, status, all, &t);
 }
 
 const struct cli_command cli_app_leases = {
@@ -419,7 +407,7 @@ static int lag(struct cli *c)
         }
     }
     app_free(&d);
-    return print_or_drop(c, status, all, &t);
+    return cli_finish_list(c, status, all, &t);
 }
 
 const struct cli_command cli_app_lag = {

@@ -105,9 +105,7 @@ static int list_tables(struct cli *c)
             json_decref(t.definition);
         }
         if (status != CLI_DONE) {
-            json_decref(all);
-            cli_table_free(&out);
-            return status;
+            return cli_finish_list(c, status, all, &out);
         }
     }
     return cli_print_list(c, all, &out);

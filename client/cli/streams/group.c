@@ -141,9 +141,7 @@ static int run_list(struct cli *c)
         int status = cli_request(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply);
         free(m.after);
         if (status != CLI_DONE) {
-            json_decref(all);
-            cli_table_free(&t);
-            return status;
+            return cli_finish_list(c, status, all, &t);
         }
         size_t n = reply->n_groups;
         for (size_t i = 0; i < n; i++) {
