@@ -41,7 +41,8 @@ bool kafka_call_is_full(const struct kafka_call *call)
     return call->arena.total > KAFKA_CALL_MEMORY_MAX;
 }
 
-void kafka_call_charge(struct kafka_call *call, size_t bytes)
+/* Counts memory outside the arena toward the backpressure limits, until the call is freed. */
+static void kafka_call_charge(struct kafka_call *call, size_t bytes)
 {
     kafka_exchange_of(call)->held += bytes;
     call->connection->held += bytes;

@@ -68,8 +68,6 @@ const char *kafka_call_printf(struct kafka_call *call, const char *format, ...)
  * A handler must check this if one element of a request, which a client can repeat, adds many
  * elements to the response. */
 bool kafka_call_is_full(const struct kafka_call *call);
-/* Counts memory outside the arena toward the backpressure limits, until the call is freed. */
-void kafka_call_charge(struct kafka_call *call, size_t bytes);
 
 /* ---- state that outlives a call ---- */
 

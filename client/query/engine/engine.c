@@ -293,8 +293,9 @@ static void close_statement(struct engine_statement *s)
 
 /* ---- the engine ---- */
 
-struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct engine_options *o,
-                                char err[ERR_MAX])
+/* Opens an engine for a plan. Takes ownership of the database and the plan. */
+static struct engine *engine_open_plan(struct duckdb *d, struct plan *p,
+                                       const struct engine_options *o, char err[ERR_MAX])
 {
     static const int head_ids[HEAD_TYPES] = {DUCKDB_BIGINT, DUCKDB_VARCHAR, DUCKDB_TIMESTAMP_TZ,
                                              DUCKDB_UHUGEINT};

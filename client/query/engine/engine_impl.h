@@ -254,9 +254,6 @@ bool engine_fail(struct engine *e, const char *format, ...) __attribute__((forma
 bool engine_fail_statement(struct engine *e, const char *message);
 /* Returns true if DuckDB's message is about the database, and was not caused by a row. */
 bool engine_is_fatal(const char *message);
-/* Opens an engine for a plan. Takes ownership of the database and the plan. */
-struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct engine_options *o,
-                                char err[ERR_MAX]);
 
 /* Returns the value of a BIGINT, or 0 for NULL. */
 static inline int64_t cells_bigint(const struct cells *c, uint64_t row)

@@ -9,7 +9,9 @@ bool kda_is_time_step(const struct kda_node *n)
     return n->kind == KDA_STEP && (n->of[0]->kind == KDA_ROWTIME || n->of[0]->follows_rowtime);
 }
 
-int64_t kda_arrival_step(const struct kda_node *n)
+/* Returns the size of the tumbling window that a key of GROUP BY or DISTINCT implies by following
+ * ROWTIME, or 0. */
+static int64_t kda_arrival_step(const struct kda_node *n)
 {
     if (kda_is_time_step(n)) {
         return n->us > n->of[0]->step_us ? n->us : n->of[0]->step_us;

@@ -22,9 +22,6 @@ struct kda_writer {
 void kda_find_window(struct kda_writer *w);
 /* Returns true if the node is ROWTIME, or a column derived from it, rounded down to an interval. */
 bool kda_is_time_step(const struct kda_node *n);
-/* Returns the size of the tumbling window that a key of GROUP BY or DISTINCT implies by following
- * ROWTIME, or 0. */
-int64_t kda_arrival_step(const struct kda_node *n);
 /* Sets the fields of a column that describe how its value, the expression n, rises with time. */
 void kda_describe_time(const struct kda_node *n, struct kda_column *c);
 /* Returns true if ORDER BY requests an order other than the arrival order. */

@@ -249,9 +249,6 @@ json_t *join_conditions(struct lowering *l, json_t *join, const struct row_view 
 bool lower_subquery_filter(struct lowering *l, struct row_view *v, json_t *condition);
 /* Applies a condition whose subqueries read only reference tables. */
 bool lower_table_filter(struct lowering *l, struct row_view *v, json_t *condition);
-/* Joins two views into `left` on an array of resolved conditions. The caller sets the columns. */
-bool lower_view_join(struct lowering *l, struct row_view *left, struct row_view *right,
-                     enum operator_join type, json_t *conditions);
 
 /* ---- lower_calls.c, lower_group.c, lower_over.c, lower_rank.c ---- */
 

@@ -207,8 +207,9 @@ static const char *earliest_time_id(struct lowering *l, struct row_view *v)
     return v->slide.first_id;
 }
 
-bool lower_view_join(struct lowering *l, struct row_view *left, struct row_view *right,
-                     enum operator_join type, json_t *conditions)
+/* Joins two views into `left` on an array of resolved conditions. The caller sets the columns. */
+static bool lower_view_join(struct lowering *l, struct row_view *left, struct row_view *right,
+                            enum operator_join type, json_t *conditions)
 {
     struct planner *p = l->planner;
     struct operator_spec *spec = step_spec(l, OPERATOR_JOIN);

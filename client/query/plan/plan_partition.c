@@ -178,7 +178,9 @@ static bool can_partition_by(struct planner_stmt *s, json_t *select, json_t *e,
 
 /* ---- keys as strings ---- */
 
-const char *stmt_dummy_from(struct planner_stmt *s, const struct table_ref *p)
+/* Returns a FROM item with the columns of p, all NULL, against which DuckDB can type-check
+ * expressions. */
+static const char *stmt_dummy_from(struct planner_stmt *s, const struct table_ref *p)
 {
     const struct plan_columns *c = &table_ref_relation(s, p)->columns;
     struct sql q;

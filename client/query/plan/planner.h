@@ -299,9 +299,6 @@ bool from_groups(struct from_clause *f, json_t *select, json_t *out[PLAN_GROUPS_
 bool stmt_partition(struct planner_stmt *s);
 /* Returns SQL for the partition key of a row of p: a VARCHAR that is never NULL. */
 const char *stmt_key_sql(const struct planner_stmt *s, const struct table_ref *p);
-/* Returns a FROM item with the columns of p, all NULL, against which DuckDB can type-check
- * expressions. */
-const char *stmt_dummy_from(struct planner_stmt *s, const struct table_ref *p);
 /* Returns the type of an SQL expression over the columns of p, or NULL if it is invalid. */
 const char *stmt_expr_type(struct planner_stmt *s, const struct table_ref *p,
                            const char *expression);

@@ -198,7 +198,9 @@ uint64_t mapping_shard_step(struct mapping_shard *s)
 
 /* ---- opening, status and closing ---- */
 
-bool mapping_shard_busy(const struct mapping_shard *s)
+/* Returns true if a call, failure report or save is in flight. The shard must not be closed
+ * then. */
+static bool mapping_shard_busy(const struct mapping_shard *s)
 {
     bool busy = s->saving;
     for (uint32_t i = 0; i < s->n_lanes; i++) {

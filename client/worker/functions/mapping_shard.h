@@ -145,9 +145,6 @@ void mapping_shard_called(struct mapping_shard *s, uint32_t lane,
 void mapping_shard_failed(struct mapping_shard *s, uint32_t lane, const char *err);
 void mapping_shard_saved(struct mapping_shard *s, int code);
 
-/* Returns true if a call, failure report or save is in flight. The shard must not be closed
- * then. */
-bool mapping_shard_busy(const struct mapping_shard *s);
 /* Returns true if nothing is in flight and all progress is saved. */
 bool mapping_shard_settled(const struct mapping_shard *s);
 /* Returns true if every accepted record is processed and that is saved. */

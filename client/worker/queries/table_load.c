@@ -38,7 +38,9 @@ static bool decompress(struct archive *a, uint8_t *out, size_t *len)
     return ok && n >= 0;
 }
 
-bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
+/* If *data begins with gzip's magic number, frees it and replaces it with the decompressed bytes.
+ * Returns false and fills `err` on failure. */
+static bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
 {
     if (*len < 2 || (*data)[0] != 0x1f || (*data)[1] != 0x8b) {
         return true;

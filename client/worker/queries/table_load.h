@@ -25,8 +25,4 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
 /* Returns true if the table needs a connection that the job's current settings do not provide. */
 bool table_lacks_connection(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task);
 
-/* If *data begins with gzip's magic number, frees it and replaces it with the decompressed bytes.
- * Returns false and fills `err` on failure. */
-bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX]);
-
 #endif

@@ -107,7 +107,8 @@ json_t *logs_format_arn(const struct logs_request *q, const char *group, const c
 
 /* ---- requests to shards ---- */
 
-struct front_client *logs_get_client(struct logs_request *q)
+/* Returns the client that acts for the caller. It belongs to the call. */
+static struct front_client *logs_get_client(struct logs_request *q)
 {
     struct call *c = q->call; /* every callback holds it */
     if (c->client == NULL) {

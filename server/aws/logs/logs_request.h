@@ -57,8 +57,6 @@ void logs_fail(struct logs_request *q, const char *exception, const char *format
 void logs_fail_token(struct logs_request *q);
 /* Fails with the exception for a native error code. */
 void logs_fail_native(struct logs_request *q, int code, const char *message);
-/* Returns the client that acts for the caller. It belongs to the call. */
-struct front_client *logs_get_client(struct logs_request *q);
 /* Sends a request to a shard. `then` also receives errors. */
 void logs_call_shard(struct logs_request *q, enum frame_kind kind, const ProtobufCMessage *m,
                      const struct sluice_call_options *o, logs_callback then);

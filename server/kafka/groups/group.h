@@ -134,8 +134,6 @@ struct kafka_group *kafka_group_find(const struct kafka_groups *t, const char *n
 struct kafka_group *kafka_group_next(const struct kafka_groups *t, const char *name);
 /* Finds the group or adds an empty one. It is kept only if it is changed or gets a pending id. */
 struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name);
-/* Deletes a group without members, and its offsets. */
-void kafka_group_delete(struct kafka_group *g);
 /* Returns true if nothing of the group is stored or about to be stored. */
 bool kafka_group_is_new(const struct kafka_group *g);
 /* Schedules the writes of the group's dirty offsets. */

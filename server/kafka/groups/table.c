@@ -117,7 +117,8 @@ struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name)
     return g;
 }
 
-void kafka_group_delete(struct kafka_group *g)
+/* Deletes a group without members, and its offsets. */
+static void kafka_group_delete(struct kafka_group *g)
 {
     struct kafka_groups *t = g->table;
     while (g->offsets.n > 0) {
