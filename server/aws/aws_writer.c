@@ -395,3 +395,15 @@ void aws_member_write_time(struct aws_writer *w, const char *key, int64_t ms)
     aws_write_key(w, key);
     aws_write_time(w, ms);
 }
+
+void aws_member_write_object(struct aws_writer *w, const char *key)
+{
+    aws_write_key(w, key);
+    aws_write_object(w);
+}
+
+void aws_member_write_list(struct aws_writer *w, const char *key)
+{
+    aws_write_key(w, key);
+    aws_write_list(w);
+}

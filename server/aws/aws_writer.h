@@ -76,5 +76,8 @@ void aws_member_write_text(struct aws_writer *w, const char *key, const char *te
 void aws_member_write_integer(struct aws_writer *w, const char *key, int64_t v);
 void aws_member_write_boolean(struct aws_writer *w, const char *key, bool v);
 void aws_member_write_time(struct aws_writer *w, const char *key, int64_t ms);
+/* Write the key and begin its value, which the caller ends. */
+void aws_member_write_object(struct aws_writer *w, const char *key);
+void aws_member_write_list(struct aws_writer *w, const char *key);
 
 #endif

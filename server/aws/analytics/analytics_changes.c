@@ -17,8 +17,7 @@ static void on_created(struct call *c, const struct sluice_result *r)
     }
     struct aws_writer *w = call_writer(c);
     analytics_arn(c, name, arn);
-    aws_write_key(w, "ApplicationSummary");
-    aws_write_object(w);
+    aws_member_write_object(w, "ApplicationSummary");
     aws_member_write_text(w, "ApplicationName", name);
     aws_member_write_text(w, "ApplicationARN", arn);
     aws_member_write_text(w, "ApplicationStatus", "READY");

@@ -73,8 +73,7 @@ void analytics_DescribeApplication(struct call *c)
     struct aws_writer *w = call_writer(c);
     const char *about = analytics_text(a.all, "ApplicationDescription");
     add_derived_input_members(job, json_object_get(a.all, "Inputs"));
-    aws_write_key(w, "ApplicationDetail");
-    aws_write_object(w);
+    aws_member_write_object(w, "ApplicationDetail");
     write_summary(c, w, job);
     aws_member_write_text(w, "ApplicationDescription", about[0] != '\0' ? about : NULL);
     aws_member_write_time(w, "CreateTimestamp", (int64_t)job->created_ms);
@@ -101,8 +100,7 @@ void analytics_ListApplications(struct call *c)
     char from[JOB_NAME_MAX + 1]; /* last name of the previous page */
     snprintf(from, sizeof from, "%.*s", (int)after.n, after.p != NULL ? after.p : "");
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "ApplicationSummaries");
-    aws_write_list(w);
+    aws_member_write_list(w, "ApplicationSummaries");
     unsigned at = call_jobs_from(c, SLUICE__JOB_KIND__QUERY, from);
     const struct access_object *o;
     while ((o = call_jobs_next(c, SLUICE__JOB_KIND__QUERY, &at)) != NULL) {
@@ -155,8 +153,7 @@ void analytics_ListTagsForResource(struct call *c)
         return;
     }
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "Tags");
-    aws_write_list(w);
+    aws_member_write_list(w, "Tags");
     for (size_t i = 0; i < job->n_tags; i++) {
         aws_write_object(w);
         aws_member_write_text(w, "Key", job->tags[i]->key);

@@ -38,8 +38,7 @@ struct schema_discovery {
 
 static void write_raw(struct aws_writer *w, const struct schema_discovery *d)
 {
-    aws_write_key(w, "RawInputRecords");
-    aws_write_list(w);
+    aws_member_write_list(w, "RawInputRecords");
     for (size_t i = 0; i < d->n && i < RESPONSE_RECORDS_MAX; i++) {
         aws_write_text(w, d->samples[i].data, d->samples[i].n);
     }
@@ -63,8 +62,7 @@ static void write_rows(struct aws_writer *w, json_t *rows)
 {
     json_t *row;
     size_t i;
-    aws_write_key(w, "ParsedInputRecords");
-    aws_write_list(w);
+    aws_member_write_list(w, "ParsedInputRecords");
     json_array_foreach(rows, i, row)
     {
         if (i < RESPONSE_RECORDS_MAX) {

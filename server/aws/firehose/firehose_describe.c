@@ -28,8 +28,7 @@ static void write_status(struct aws_writer *w, const Sluice__JobStatus *status)
                           : status->state == JOB_STATUS(CREATING) ? "CREATING"
                                                                   : "ACTIVE");
     if (status->state == JOB_STATUS(STUCK)) {
-        aws_write_key(w, "FailureDescription");
-        aws_write_object(w);
+        aws_member_write_object(w, "FailureDescription");
         aws_member_write_text(w, "Type", "UNKNOWN_ERROR");
         aws_member_write_text(w, "Details", status->reason);
         aws_write_object_end(w);
@@ -44,10 +43,8 @@ static void write_source(struct aws_writer *w, const Sluice__JobInfo *job,
     }
     struct aws_text arn = aws_member_text(source, AWS_M_KinesisStreamARN),
                     role = aws_member_text(source, AWS_M_RoleARN);
-    aws_write_key(w, "Source");
-    aws_write_object(w);
-    aws_write_key(w, "KinesisStreamSourceDescription");
-    aws_write_object(w);
+    aws_member_write_object(w, "Source");
+    aws_member_write_object(w, "KinesisStreamSourceDescription");
     aws_write_key(w, "KinesisStreamARN");
     aws_write_text(w, arn.p, arn.n);
     aws_write_key(w, "RoleARN");
@@ -61,8 +58,7 @@ static void write_encryption(struct call *c, struct aws_writer *w, const Sluice_
                              bool encrypted)
 {
     const struct map_stream *s = firehose_direct_stream(c, job);
-    aws_write_key(w, "DeliveryStreamEncryptionConfiguration");
-    aws_write_object(w);
+    aws_member_write_object(w, "DeliveryStreamEncryptionConfiguration");
     if (s != NULL && s->key_name != NULL) {
         aws_member_write_text(w, "KeyARN", s->key_name);
         aws_member_write_text(w, "KeyType", "CUSTOMER_MANAGED_CMK");
@@ -93,8 +89,7 @@ static void write_destination(struct aws_writer *w, const struct firehose_destin
     char key[80];
     const char *name = aws_member_names[d->member];
     snprintf(key, sizeof key, "%.*sDescription", (int)(strlen(name) - strlen(configuration)), name);
-    aws_write_key(w, "Destinations");
-    aws_write_list(w);
+    aws_member_write_list(w, "Destinations");
     aws_write_object(w);
     aws_member_write_text(w, "DestinationId", "destinationId-000000000001");
     firehose_write_destination(w, key, d->v, token);
@@ -119,8 +114,7 @@ static void reply_description(struct call *c, Sluice__JobStatus *const *statuses
     }
     char text[FIREHOSE_ARN_SIZE];
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "DeliveryStreamDescription");
-    aws_write_object(w);
+    aws_member_write_object(w, "DeliveryStreamDescription");
     aws_member_write_text(w, "DeliveryStreamName", job->name);
     firehose_arn(c, job->name, text);
     aws_member_write_text(w, "DeliveryStreamARN", text);
@@ -164,8 +158,7 @@ void firehose_ListDeliveryStreams(struct call *c)
     char from[JOB_NAME_MAX + 1]; /* last name of the previous page */
     snprintf(from, sizeof from, "%.*s", (int)after.n, after.p != NULL ? after.p : "");
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "DeliveryStreamNames");
-    aws_write_list(w);
+    aws_member_write_list(w, "DeliveryStreamNames");
     unsigned at = call_jobs_from(c, SLUICE__JOB_KIND__DELIVERY, from);
     const struct access_object *o;
     while ((o = call_jobs_next(c, SLUICE__JOB_KIND__DELIVERY, &at)) != NULL) {
@@ -203,8 +196,7 @@ void firehose_ListTagsForDeliveryStream(struct call *c)
         i++;
     }
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "Tags");
-    aws_write_list(w);
+    aws_member_write_list(w, "Tags");
     for (i += after.p != NULL; i < job->n_tags && written < limit; i++, written++) {
         aws_write_object(w);
         aws_member_write_text(w, "Key", job->tags[i]->key);

@@ -17,8 +17,7 @@ static void write_role(struct call *c, struct aws_writer *w)
 
 static void write_buffering_hints(struct aws_writer *w, const Sluice__Delivery *d)
 {
-    aws_write_key(w, "BufferingHints");
-    aws_write_object(w);
+    aws_member_write_object(w, "BufferingHints");
     uint64_t bytes = d->buffer_bytes > 0 ? d->buffer_bytes : DELIVERY_DEFAULT_BUFFER_BYTES;
     uint64_t ms = d->buffer_ms > 0 ? d->buffer_ms : DELIVERY_DEFAULT_BUFFER_MS;
     aws_member_write_integer(w, "SizeInMBs", (int64_t)((bytes + (1 << 20) - 1) >> 20));
@@ -49,8 +48,7 @@ static void write_bucket(struct call *c, struct aws_writer *w, const char *key,
 {
     Sluice__DeliveryObjects none = SLUICE__DELIVERY_OBJECTS__INIT;
     none.bucket = (char *)(uintptr_t) "none";
-    aws_write_key(w, key);
-    aws_write_object(w);
+    aws_member_write_object(w, key);
     write_bucket_members(c, w, o != NULL ? o : &none);
     aws_write_object_end(w);
 }
@@ -61,8 +59,7 @@ static void write_source(struct call *c, struct aws_writer *w, const Sluice__Job
     const char *region = call_region(c);
     snprintf(arn, sizeof arn, "arn:%s:kinesis:%.64s:%s:stream/%s", aws_partition(region), region,
              c->account, job->stream);
-    aws_write_key(w, "KinesisStreamSourceConfiguration");
-    aws_write_object(w);
+    aws_member_write_object(w, "KinesisStreamSourceConfiguration");
     aws_member_write_text(w, "KinesisStreamARN", arn);
     write_role(c, w);
     aws_write_object_end(w);
@@ -95,20 +92,17 @@ static void write_destination(struct call *c, struct aws_writer *w, const Sluice
     Sluice__Connection__Kind kind = to != NULL && to->firehose_kind != SLUICE__CONNECTION__KIND__ANY
                                         ? to->firehose_kind
                                         : SLUICE__CONNECTION__KIND__HTTP;
-    aws_write_key(w, keys[kind]);
-    aws_write_object(w);
+    aws_member_write_object(w, keys[kind]);
     if (kind == SLUICE__CONNECTION__KIND__S3) {
         write_bucket_members(c, w, d->objects);
         write_buffering_hints(w, d);
         if (d->objects->format == SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET) {
-            aws_write_key(w, "DataFormatConversionConfiguration");
-            aws_write_object(w);
+            aws_member_write_object(w, "DataFormatConversionConfiguration");
             aws_member_write_boolean(w, "Enabled", true);
             aws_write_object_end(w);
         }
     } else if (kind == SLUICE__CONNECTION__KIND__HTTP) {
-        aws_write_key(w, "EndpointConfiguration");
-        aws_write_object(w);
+        aws_member_write_object(w, "EndpointConfiguration");
         /* show the connection's name; its address is visible only to those who may use it */
         aws_member_write_text(w, "Url", d->connection[0] != '\0' ? d->connection : "default");
         aws_write_object_end(w);
@@ -129,8 +123,7 @@ static void write_destination(struct call *c, struct aws_writer *w, const Sluice
         write_role(c, w);
         aws_member_write_text(w, "ClusterJDBCURL",
                               d->connection[0] != '\0' ? d->connection : "default");
-        aws_write_key(w, "CopyCommand");
-        aws_write_object(w);
+        aws_member_write_object(w, "CopyCommand");
         aws_member_write_text(w, "DataTableName", d->table->name);
         aws_write_object_end(w);
         write_bucket(c, w, "S3Configuration", d->objects);

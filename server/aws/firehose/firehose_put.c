@@ -55,8 +55,7 @@ static void respond_put_batch(struct put_call *p)
     struct aws_writer *w = call_writer(p->call);
     aws_member_write_integer(w, "FailedPutCount", failed);
     aws_member_write_boolean(w, "Encrypted", p->kms);
-    aws_write_key(w, "RequestResponses");
-    aws_write_list(w);
+    aws_member_write_list(w, "RequestResponses");
     for (uint32_t i = 0; i < p->n; i++) {
         const struct put_slot *slot = &p->slots[i];
         aws_write_object(w);

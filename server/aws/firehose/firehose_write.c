@@ -51,14 +51,12 @@ static void write_default(struct aws_writer *w, const struct aws_member *m)
         aws_member_write_text(w, "CompressionFormat", "UNCOMPRESSED");
         break;
     case AWS_M_EncryptionConfiguration:
-        aws_write_key(w, "EncryptionConfiguration");
-        aws_write_object(w);
+        aws_member_write_object(w, "EncryptionConfiguration");
         aws_member_write_text(w, "NoEncryptionConfig", "NoEncryption");
         aws_write_object_end(w);
         break;
     case AWS_M_CloudWatchLoggingOptions:
-        aws_write_key(w, "CloudWatchLoggingOptions");
-        aws_write_object(w);
+        aws_member_write_object(w, "CloudWatchLoggingOptions");
         aws_member_write_boolean(w, "Enabled", false);
         aws_write_object_end(w);
         break;
@@ -69,8 +67,7 @@ static void write_default(struct aws_writer *w, const struct aws_member *m)
         aws_member_write_integer(w, aws_member_names[m->id], SPLUNK_DEFAULT_ACK_TIMEOUT_MS / 1000);
         break;
     case AWS_M_RetryOptions:
-        aws_write_key(w, "RetryOptions");
-        aws_write_object(w);
+        aws_member_write_object(w, "RetryOptions");
         aws_member_write_integer(w, "DurationInSeconds", 300);
         aws_write_object_end(w);
         break;
@@ -151,8 +148,7 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
 void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v,
                                 const char *token)
 {
-    aws_write_key(w, key);
-    aws_write_object(w);
+    aws_member_write_object(w, key);
     write_members(w, v, FIREHOSE_FOR_DESCRIPTION, true);
     aws_member_write_text(w, "HECToken", token);
     aws_write_object_end(w);

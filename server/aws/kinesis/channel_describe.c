@@ -35,8 +35,7 @@ static const char *text_or_default(const char *text, const char *fallback)
 
 static void begin_member(struct aws_writer *w, const char *key)
 {
-    aws_write_key(w, key);
-    aws_write_object(w);
+    aws_member_write_object(w, key);
 }
 
 /* AWS's status FAILED is final. A stuck delivery keeps retrying, so it is ACTIVE with a reason. */
@@ -75,8 +74,7 @@ static void write_sources(struct call *c, struct aws_writer *w, const Sluice__Jo
     unsigned format = d->processing != NULL ? d->processing->require : 0;
     char arn[AWS_ARN_SIZE];
     format_source_arn(c, job, arn);
-    aws_write_key(w, summary ? "Streams" : "StreamConfigurationList");
-    aws_write_list(w);
+    aws_member_write_list(w, summary ? "Streams" : "StreamConfigurationList");
     aws_write_object(w);
     aws_member_write_text(w, "StreamARN", arn);
     aws_member_write_time(w, "StreamCreationTimestamp", (int64_t)d->channel->stream_created_ms);
@@ -231,8 +229,7 @@ static void reply_page(struct call *c, Sluice__JobStatus *const *statuses)
 {
     const struct channel_page *page = c->user;
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "ChannelSummaries");
-    aws_write_list(w);
+    aws_member_write_list(w, "ChannelSummaries");
     for (size_t i = 0; i < page->n; i++) {
         aws_write_object(w);
         write_identity(c, w, page->jobs[i], get_status_name(statuses[i]));

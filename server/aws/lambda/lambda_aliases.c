@@ -17,10 +17,8 @@ static void write_alias(struct call *c, struct aws_writer *w, const Sluice__JobI
     aws_member_write_text(w, "Description", a->description);
     aws_member_write_text(w, "RevisionId", revision);
     if (a->second_version != 0) {
-        aws_write_key(w, "RoutingConfig");
-        aws_write_object(w);
-        aws_write_key(w, "AdditionalVersionWeights");
-        aws_write_object(w);
+        aws_member_write_object(w, "RoutingConfig");
+        aws_member_write_object(w, "AdditionalVersionWeights");
         aws_write_key(w, release_format_number(a->second_version, number));
         aws_write_number(w, a->second_weight);
         aws_write_object_end(w);

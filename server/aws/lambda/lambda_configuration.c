@@ -209,8 +209,7 @@ static void write_logging(struct aws_writer *w, const char *name, const struct a
     char group[JOB_NAME_MAX + 16];
     snprintf(group, sizeof group, "/aws/lambda/%s", name);
     bool json = aws_text_is(aws_member_text(logs, AWS_M_LogFormat), "JSON");
-    aws_write_key(w, "LoggingConfig");
-    aws_write_object(w);
+    aws_member_write_object(w, "LoggingConfig");
     aws_member_write_text(w, "LogFormat", json ? "JSON" : "Text");
     lambda_write_member(w, logs, AWS_M_ApplicationLogLevel);
     lambda_write_member(w, logs, AWS_M_SystemLogLevel);
@@ -224,8 +223,7 @@ static void write_logging(struct aws_writer *w, const char *name, const struct a
 static void write_snap_start(struct aws_writer *w, struct aws_text applies)
 {
     bool published = aws_text_is(applies, "PublishedVersions");
-    aws_write_key(w, "SnapStart");
-    aws_write_object(w);
+    aws_member_write_object(w, "SnapStart");
     aws_member_write_text(w, "ApplyOn", published ? "PublishedVersions" : "None");
     aws_member_write_text(w, "OptimizationStatus", "Off");
     aws_write_object_end(w);
@@ -248,14 +246,12 @@ static void write_passthrough(struct aws_writer *w, const struct aws_value *all)
 static void write_defaults(struct aws_writer *w, const struct aws_value *all)
 {
     if (aws_member(all, AWS_M_TracingConfig) == NULL) {
-        aws_write_key(w, "TracingConfig");
-        aws_write_object(w);
+        aws_member_write_object(w, "TracingConfig");
         aws_member_write_text(w, "Mode", "PassThrough");
         aws_write_object_end(w);
     }
     if (aws_member(all, AWS_M_EphemeralStorage) == NULL) {
-        aws_write_key(w, "EphemeralStorage");
-        aws_write_object(w);
+        aws_member_write_object(w, "EphemeralStorage");
         aws_member_write_integer(w, "Size", 512);
         aws_write_object_end(w);
     }
@@ -275,18 +271,15 @@ static void write_environment(struct call *c, struct aws_writer *w, const struct
     Sluice__Function *opened = lambda_may_describe(c, &qualified)
                                    ? decrypt_environment(c, t->job, t->settings, &code)
                                    : NULL;
-    aws_write_key(w, "Environment");
-    aws_write_object(w);
+    aws_member_write_object(w, "Environment");
     if (opened != NULL) {
-        aws_write_key(w, "Variables");
-        aws_write_object(w);
+        aws_member_write_object(w, "Variables");
         for (size_t i = 0; i < opened->n_environment; i++) {
             aws_member_write_text(w, opened->environment[i]->key, opened->environment[i]->value);
         }
         aws_write_object_end(w);
     } else {
-        aws_write_key(w, "Error");
-        aws_write_object(w);
+        aws_member_write_object(w, "Error");
         bool denied = code == SLUICE_E_DENIED;
         aws_member_write_text(w, "ErrorCode",
                               denied ? "AccessDeniedException" : "KMSInvalidStateException");
@@ -370,8 +363,7 @@ static void write_version(struct aws_writer *w, const struct lambda_target *t)
 
 static void write_architecture(struct aws_writer *w, struct aws_text name)
 {
-    aws_write_key(w, "Architectures");
-    aws_write_list(w);
+    aws_member_write_list(w, "Architectures");
     aws_write_text(w, name.p, name.n);
     aws_write_list_end(w);
 }

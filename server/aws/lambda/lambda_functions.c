@@ -138,8 +138,7 @@ void lambda_GetFunction(struct call *c)
     }
     const Sluice__JobInfo *job = t.job;
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "Configuration");
-    aws_write_object(w);
+    aws_member_write_object(w, "Configuration");
     lambda_write_target(c, w, &t, LAMBDA_UNCHANGED);
     aws_write_object_end(w);
     aws_write_key(w, "Code"); /* no Location: archives are downloaded with `sluice function` */
@@ -150,8 +149,7 @@ void lambda_GetFunction(struct call *c)
         lambda_write_tags(w, job);
     }
     if (job->paused || job->function->processes > 0) {
-        aws_write_key(w, "Concurrency");
-        aws_write_object(w);
+        aws_member_write_object(w, "Concurrency");
         write_concurrency(w, job);
         aws_write_object_end(w);
     }
@@ -183,13 +181,11 @@ void lambda_GetAccountSettings(struct call *c)
         arena_deinit(&scratch);
     }
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "AccountLimit");
-    aws_write_object(w);
+    aws_member_write_object(w, "AccountLimit");
     aws_member_write_integer(w, "CodeSizeUnzipped", 250 << 20);
     aws_member_write_integer(w, "CodeSizeZipped", 50 << 20);
     aws_write_object_end(w);
-    aws_write_key(w, "AccountUsage");
-    aws_write_object(w);
+    aws_member_write_object(w, "AccountUsage");
     aws_member_write_integer(w, "TotalCodeSize", bytes);
     aws_member_write_integer(w, "FunctionCount", functions);
     aws_write_object_end(w);

@@ -107,8 +107,7 @@ void lambda_write_layers(const struct call *c, struct aws_writer *w, const Sluic
     if (f->n_layers == 0) {
         return;
     }
-    aws_write_key(w, "Layers");
-    aws_write_list(w);
+    aws_member_write_list(w, "Layers");
     for (size_t i = 0; i < f->n_layers; i++) {
         const Sluice__FunctionLayer *layer = f->layers[i];
         char arn[LAMBDA_ARN_SIZE];

@@ -11,8 +11,7 @@
 
 static void write_strings(struct aws_writer *w, const char *key, char *const *strings, size_t n)
 {
-    aws_write_key(w, key);
-    aws_write_list(w);
+    aws_member_write_list(w, key);
     for (size_t i = 0; i < n; i++) {
         aws_write_text(w, strings[i], strlen(strings[i]));
     }
@@ -40,8 +39,7 @@ static void reply_with_version(struct call *c, const char *name, const Sluice__L
     lambda_layer_arn(c, name, 0, arn);
     aws_member_write_text(w, "LayerArn", arn);
     write_summary(c, name, v);
-    aws_write_key(w, "Content");
-    aws_write_object(w);
+    aws_member_write_object(w, "Content");
     lambda_write_code(w, v->code);
     aws_write_object_end(w);
     call_reply(c);
@@ -244,8 +242,7 @@ static void write_layer(struct call *c, const char *name, const Sluice__LayerVer
     aws_write_object(w);
     aws_member_write_text(w, "LayerName", name);
     aws_member_write_text(w, "LayerArn", arn);
-    aws_write_key(w, "LatestMatchingVersion");
-    aws_write_object(w);
+    aws_member_write_object(w, "LatestMatchingVersion");
     write_summary(c, name, latest);
     aws_write_object_end(w);
     aws_write_object_end(w);

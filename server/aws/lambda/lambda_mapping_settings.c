@@ -236,10 +236,8 @@ static void write_failures(struct call *c, struct aws_writer *w, const Sluice__M
     const char *region = call_region(c);
     bool stream = f != NULL && f->stream[0] != '\0';
     char arn[LAMBDA_ARN_SIZE];
-    aws_write_key(w, "DestinationConfig");
-    aws_write_object(w);
-    aws_write_key(w, "OnFailure");
-    aws_write_object(w);
+    aws_member_write_object(w, "DestinationConfig");
+    aws_member_write_object(w, "OnFailure");
     if (stream || (f != NULL && f->delivery[0] != '\0')) {
         snprintf(arn, sizeof arn, "arn:%s:%s:%.64s:%s:%s/%s", aws_partition(region),
                  stream ? "kinesis" : "firehose", region, c->account,
@@ -258,10 +256,8 @@ static void write_filters(struct aws_writer *w, const Sluice__Mapping *m)
     if (m->n_filters == 0) {
         return;
     }
-    aws_write_key(w, "FilterCriteria");
-    aws_write_object(w);
-    aws_write_key(w, "Filters");
-    aws_write_list(w);
+    aws_member_write_object(w, "FilterCriteria");
+    aws_member_write_list(w, "Filters");
     for (size_t i = 0; i < m->n_filters; i++) {
         aws_write_object(w);
         aws_member_write_text(w, "Pattern", m->filters[i]);
@@ -281,8 +277,7 @@ static void write_numbers(struct aws_writer *w, const Sluice__Mapping *m)
     aws_member_write_integer(w, "MaximumRetryAttempts", m->gives_up ? (int64_t)m->retries : -1);
     aws_member_write_integer(w, "TumblingWindowInSeconds", (int64_t)m->tumbling_ms / 1000);
     aws_member_write_boolean(w, "BisectBatchOnFunctionError", m->bisect);
-    aws_write_key(w, "FunctionResponseTypes");
-    aws_write_list(w);
+    aws_member_write_list(w, "FunctionResponseTypes");
     if (m->partial) {
         aws_write_text(w, "ReportBatchItemFailures", strlen("ReportBatchItemFailures"));
     }

@@ -279,8 +279,7 @@ static void reply_list(struct call *c, Sluice__JobStatus *const *statuses)
 {
     struct mapping_list *list = c->user;
     struct aws_writer *w = call_writer(c);
-    aws_write_key(w, "EventSourceMappings");
-    aws_write_list(w);
+    aws_member_write_list(w, "EventSourceMappings");
     for (size_t i = 0; i < list->n; i++) {
         aws_write_object(w);
         lambda_write_mapping_status(c, w, list->jobs[i], statuses[i]);

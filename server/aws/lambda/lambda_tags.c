@@ -7,8 +7,7 @@
 
 void lambda_write_tags(struct aws_writer *w, const Sluice__JobInfo *job)
 {
-    aws_write_key(w, "Tags");
-    aws_write_object(w);
+    aws_member_write_object(w, "Tags");
     for (size_t i = 0; i < job->n_tags; i++) {
         aws_member_write_text(w, job->tags[i]->key, job->tags[i]->value);
     }
