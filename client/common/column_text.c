@@ -2,7 +2,6 @@
 #include "client/common/column_text.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

@@ -1,7 +1,6 @@
 /* function_code.c: see function_code.h. */
 #include "client/common/function_code.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
  * A restore also sets the application's checkpoints and notes back, in step with the records. What
  * this instance has buffered, and what the program remembers, may belong to discarded records. So
  * it gives up all its leases without saving anything, and continues with new ones. */
-#include <stdlib.h>
 
 #include "client/consumer/consumer_impl.h"
 

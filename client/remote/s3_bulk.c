@@ -1,6 +1,5 @@
 /* s3_bulk.c: requests about many objects: listing from a name, and bulk deletion. See s3.h. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "client/remote/s3_impl.h"
 #include "proto/base.h"

@@ -2,7 +2,6 @@
 #include "client/remote/s3_response.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <expat.h>
 #include <limits.h>
 #include <stdlib.h>

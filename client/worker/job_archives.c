@@ -2,7 +2,6 @@
 #include "client/worker/job_archives.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/common/function_code.h"
 #include "client/worker/worker.h"

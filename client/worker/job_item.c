@@ -1,8 +1,6 @@
 /* job_item.c: single items with text, which all workers of a job share. See job.h. */
 #include "client/worker/worker.h"
 
-#include <stdlib.h>
-
 #include "proto/base.h"
 
 static ProtobufCBinaryData text_bytes(const char *text)

@@ -7,7 +7,6 @@
  *   change is SETTLED_MS old. Until then, an upload that began earlier may still be in progress. */
 #include "client/worker/worker.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "client/worker/job_archives.h"

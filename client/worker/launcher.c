@@ -2,7 +2,6 @@
 #include "client/worker/launcher.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>

@@ -4,7 +4,6 @@
  * gets none of the worker's credentials (see client/query/statement_command.c). */
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>

@@ -1,7 +1,6 @@
 /* option.c: applies, validates and displays arrays of options (option.h). */
 #include "proto/jobs/option.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/util/str.h"

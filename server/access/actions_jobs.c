@@ -1,8 +1,6 @@
 /* actions_jobs.c: see actions_jobs.h. The actions on jobs come from their descriptors. */
 #include "server/access/actions_jobs.h"
 
-#include <stdio.h>
-
 #include "proto/base.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"

@@ -1,8 +1,6 @@
 /* Encoding of callers and delegations; see delegation.h. */
 #include "server/access/delegation.h"
 
-#include <stdlib.h>
-
 #include "proto/message.h"
 #include "proto/unpack.h"
 

@@ -1,8 +1,6 @@
 /* ticket.c: see ticket.h. */
 #include "server/access/ticket.h"
 
-#include <stdlib.h>
-
 #include "proto/base64.h"
 #include "proto/error.h"
 #include "proto/frame.h"

@@ -1,5 +1,4 @@
 /* lease_items.c: converts the lease table to and from its stored items (see leases.h). */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

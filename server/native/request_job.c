@@ -2,7 +2,6 @@
  *
  * Each request names its job and is authorized like the Hello of a connection for that job alone
  * (access/acting.h). Nothing is cached, so a revocation applies to the next request. */
-#include <stdlib.h>
 
 #include "proto/unpack.h"
 #include "proto/util/err.h"

@@ -1,7 +1,5 @@
 /* request_work.c: INVOKE, STATEMENT and CONNECTION_TEST from clients, and WORK_TAKE and WORK_DONE
  * from workers. server/work/ matches them up. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "proto/base.h"
 #include "proto/unpack.h"

@@ -1,7 +1,6 @@
 /* node_disk.c: tracks lanes that cannot accept records because the disk is full or no file can be
  * opened. The condition is logged, affects the node's readiness, and is reported to the controller,
  * which moves leaderships away. */
-#include <stdio.h>
 
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"

@@ -5,7 +5,6 @@
  * there is none, because another node is also down or damaged, they wait until the nodes that have
  * the records return or the operator accepts the loss. */
 #include <stdio.h>
-#include <string.h>
 
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"

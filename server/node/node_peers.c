@@ -4,7 +4,6 @@
  *
  * The format is that of the setting `cluster`. The file is only a hint, tried after the configured
  * list: it may be missing, outdated or damaged, and it is not synced. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -4,7 +4,6 @@
  * A closed shard replies from its applied state. Otherwise the leader checks that the application
  * and source are in the cluster map and that no newer epoch is in flight, proposes a FENCE entry,
  * and replies once it is applied. */
-#include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"

@@ -2,7 +2,6 @@
 #include "server/state/freed_names.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/base.h"
 

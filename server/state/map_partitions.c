@@ -1,8 +1,6 @@
 /* map_partitions.c: see map_partitions.h. */
 #include "server/state/map_partitions.h"
 
-#include <stdlib.h>
-
 #include "proto/base.h"
 
 const struct map_partition *map_partition(const struct map_stream *s, int64_t number)

@@ -1,8 +1,6 @@
 /* partition_chains.c: see partition_chains.h. */
 #include "server/state/partition_chains.h"
 
-#include <stdlib.h>
-
 #include "proto/base.h"
 
 enum { ENCODED_PARTITION_BYTES = 21 };

@@ -1,7 +1,5 @@
 /* work_kinds.c: the parts that differ between function invocations, SQL statements, query checks
  * and tests of connections. */
-#include <inttypes.h>
-#include <stdlib.h>
 
 #include "proto/base.h"
 #include "proto/error.h"

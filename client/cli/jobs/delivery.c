@@ -1,6 +1,5 @@
 /* sluice delivery create|list|describe|update|pause|resume|delete: manages deliveries, which write
  * streams to S3, OpenSearch, databases or HTTP endpoints. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/jobs/destination_check.h"

@@ -1,6 +1,5 @@
 /* sluice function layer publish|list|delete: manages the archives that functions share. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/cli/jobs/function.h"
 #include "proto/job.h"

@@ -1,5 +1,4 @@
 /* sluice function version|alias|permission: manages what a function has published. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/jobs/function.h"

@@ -1,5 +1,4 @@
 /* sluice logs tail: prints a log group's events in the order of their arrival. */
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "client/cli/jobs/log_group.h"

@@ -1,7 +1,5 @@
 /* sluice mapping create|update|list|describe|pause|resume|delete|logs|skip: manages event
  * source mappings, which invoke a function with a stream's records. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "client/cli/jobs/job.h"
 #include "client/cli/jobs/job_options.h"

@@ -1,7 +1,5 @@
 /* sluice shard heat, sluice stream explain: show a stream's write load and the scaling decisions
  * that follow from it. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "client/cli/cli.h"
 

@@ -4,8 +4,6 @@
 #include "client/common/column_text.h"
 #include "proto/util/err.h"
 
-#include <stdlib.h>
-
 static int fetch_columns(struct cli *c, Sluice__StreamReply **reply)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;

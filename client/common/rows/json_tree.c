@@ -2,7 +2,6 @@
 #include "client/common/rows/json_tree.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/base.h"
 #include "proto/util/array.h"

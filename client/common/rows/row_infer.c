@@ -2,7 +2,6 @@
  * needs more is a copy widened, which replaces the schema if the record then fits. */
 #include "client/common/rows/row_infer.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

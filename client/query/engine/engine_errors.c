@@ -1,6 +1,5 @@
 /* engine_errors.c: reports the records and rows that a statement skips, as JSON for the error
  * stream or, in a version 2 plan with partitions, as references to their source records. */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/query/db/sql.h"

@@ -1,6 +1,5 @@
 /* kinesis_tables.c: translates FROM TABLE(function(CURSOR(SELECT ...), ...)). Each call becomes an
  * intermediate stream. */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,4 @@
 /* lower_group.c: lowers GROUP BY, DISTINCT and aggregates without a closing window. */
-#include <string.h>
 
 #include "client/query/plan/lower.h"
 #include "proto/base.h"

@@ -12,7 +12,6 @@
  * reference tables go through the last four stages (lower.h). */
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "client/query/dialect/dialect.h"
 #include "client/query/kinesis/kinesis.h"

@@ -1,6 +1,4 @@
 /* plan_build.c: generates a statement's SQL from the user's SELECT. */
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

@@ -2,7 +2,6 @@
  *
  * DuckDB binds the user's text against empty tables. Each window function call is overwritten in
  * place with the name of such a table, so that DuckDB's error positions match the original. */
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

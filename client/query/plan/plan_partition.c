@@ -5,7 +5,6 @@
  * and GROUP BY, DISTINCT and every PARTITION BY include it. The expression is traced into
  * subqueries by its column name. */
 #include <string.h>
-#include <strings.h>
 
 #include "client/query/plan/planner.h"
 #include "client/query/db/stream_columns.h"

@@ -5,7 +5,6 @@
  * new rows. A statement with row-based frames instead runs once per new row. */
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "client/query/plan/planner.h"
 #include "client/query/db/stream_columns.h"

@@ -1,5 +1,4 @@
 /* plan_table_refs.c: finds the references to streams and tables in a statement's FROM clauses. */
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

@@ -1,6 +1,5 @@
 /* view.c: column ids, and the SQL of views. See lower.h. */
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/query/db/stream_columns.h"

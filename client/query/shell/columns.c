@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "proto/util/numbers.h"
 #include "client/query/engine/prepared.h"

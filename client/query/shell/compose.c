@@ -2,7 +2,6 @@
 #include "client/query/shell/compose.h"
 
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

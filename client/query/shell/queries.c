@@ -1,7 +1,6 @@
 /* queries.c: see queries.h. */
 #include "client/query/shell/queries.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/query/shell/compose.h"

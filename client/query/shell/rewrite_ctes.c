@@ -1,7 +1,6 @@
 /* rewrite_ctes.c: common table expressions. One that reads a window must be evaluated for each
  * window, so its uses are replaced with copies of its definition. */
 #include <string.h>
-#include <strings.h>
 
 #include "client/query/shell/rewrite_impl.h"
 

@@ -2,7 +2,6 @@
 #include "client/query/shell/scan.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/lib/aggregate.h"
 #include "proto/base.h"

@@ -1,8 +1,6 @@
 /* table_columns.c: see table_columns.h. */
 #include "client/query/shell/table_columns.h"
 
-#include <stdio.h>
-
 #include "client/query/engine/prepared.h"
 #include "client/query/engine/table_file.h"
 #include "client/query/shell/columns.h"

@@ -1,7 +1,6 @@
 /* delivery.c: the job kind for deliveries. Opens the job's sinks, and runs a consumer whose
  * callbacks pass each shard's records to shard.c. */
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/worker/clock.h"

@@ -1,7 +1,6 @@
 /* table.c: see table.h. */
 #include "client/worker/delivery/table.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

@@ -1,6 +1,5 @@
 /* code_fetch.c: brings a function's code and layers from their hidden streams into the cache. */
 #include <stdio.h>
-#include <string.h>
 
 #include "client/common/function_code.h"
 #include "client/worker/functions/function.h"

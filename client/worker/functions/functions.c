@@ -1,5 +1,4 @@
 /* functions.c: the registry of this worker's functions, and function_call(). */
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>

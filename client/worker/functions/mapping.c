@@ -1,5 +1,4 @@
 /* Mappings as a kind of job: a consumer whose shards call the function on shared threads. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_run.h"

@@ -7,7 +7,6 @@
  *
  * An update that keeps the state writes the tables that it changes before it takes effect, so that
  * they precede all rows of the new settings. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

@@ -1,7 +1,6 @@
 /* analytics_native.c: describes natively created or changed queries in AWS's format, as far as that
  * format can express them. */
 #include <stdio.h>
-#include <string.h>
 
 #include "server/aws/analytics/analytics_impl.h"
 #include "proto/aws_partition.h"

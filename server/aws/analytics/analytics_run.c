@@ -3,7 +3,6 @@
  * A start with an explicit position has three steps: wait for the remaining workers to finish;
  * reset the query's application to that position, unless no worker has ever read for it; and resume
  * the query. */
-#include <stdio.h>
 #include <string.h>
 
 #include "server/aws/analytics/analytics_impl.h"

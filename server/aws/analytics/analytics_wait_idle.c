@@ -3,7 +3,6 @@
  * Workers learn of a stop with some delay and keep writing until then. A run that started earlier
  * would have their rows in its output. The application is polled until it has no workers or the
  * timeout expires. */
-#include <stdio.h>
 
 #include "proto/internal_stream.h"
 #include "server/aws/analytics/analytics_impl.h"

@@ -1,6 +1,5 @@
 /* firehose_describe.c: operations that describe and list delivery streams and their tags. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

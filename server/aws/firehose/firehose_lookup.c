@@ -1,7 +1,6 @@
 /* firehose_lookup.c: finds deliveries in the lane's cluster map, and maps native errors to Firehose
  * exceptions. */
 #include <stdio.h>
-#include <string.h>
 
 #include "proto/base.h"
 #include "proto/aws_partition.h"

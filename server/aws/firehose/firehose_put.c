@@ -1,6 +1,5 @@
 /* firehose_put.c: PutRecord and PutRecordBatch. The records are stored in the delivery's hidden
  * stream (cluster_map.h). */
-#include <string.h>
 
 #include "proto/base.h"
 #include "server/aws/firehose/firehose_impl.h"

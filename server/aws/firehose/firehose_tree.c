@@ -1,6 +1,5 @@
 /* firehose_tree.c: destination configurations as trees of values: extracted from requests, merged
  * with updates, and stored as JSON with the job. */
-#include <string.h>
 
 #include "proto/base.h"
 #include "server/aws/firehose/firehose_impl.h"

@@ -4,7 +4,6 @@
  * parts (proto/sluice.proto, "functions"), and then registers the archive with the controller. If a
  * step fails, the function is deleted again. UpdateFunctionCode does the same from the second step
  * on. */
-#include <string.h>
 
 #include "proto/jobs/archives.h"
 #include "server/aws/endpoint/call_roles.h"

@@ -1,6 +1,5 @@
 /* lambda_functions.c: operations that update, delete and describe functions. lambda_code.c
  * creates them. */
-#include <string.h>
 
 #include "proto/base.h"
 #include "proto/jobs/archives.h"

@@ -1,5 +1,4 @@
 /* lambda_invoke.c: Invoke, which runs a function once on one of the workers (server/work). */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

@@ -1,5 +1,4 @@
 /* lambda_target.c: resolves the version or alias that a request names, and its RevisionId. */
-#include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"

@@ -1,9 +1,6 @@
 /* lambda_upload.c: see lambda_upload.h. */
 #include "server/aws/lambda/lambda_upload.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 

@@ -1,5 +1,4 @@
 /* lambda_versions.c: publishes versions, and lists functions and their versions. */
-#include <string.h>
 
 #include "server/aws/lambda/lambda_impl.h"
 

@@ -3,7 +3,6 @@
  *
  * Workers validate the archive again when they unpack it, because code can also arrive through the
  * native API. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

@@ -1,7 +1,6 @@
 /* filter_match.c: evaluates a filter pattern for one message; see filter_pattern.h. */
 #include <jansson.h>
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"

@@ -2,9 +2,7 @@
 #include "server/aws/query/metric_data.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/base.h"
 #include "proto/util/str.h"

@@ -2,7 +2,6 @@
 #include "server/control/jobs/job_connections.h"
 #include "server/control/jobs/jobs.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/util/err.h"

@@ -12,7 +12,6 @@
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

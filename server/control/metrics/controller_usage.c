@@ -9,7 +9,6 @@
  * The ledger starts with the first USAGE entry, which the leader writes once all nodes support that
  * kind of entry. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/unpack.h"
 #include "server/control/metrics/metrics.h"

@@ -1,7 +1,6 @@
 /* controller_topics.c: requests about topic settings and partitions; see streams.h. */
 #include "server/control/streams/streams.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "server/control/streams/write_notice.h"

@@ -2,8 +2,6 @@
  * tails that no restore needs (T6). */
 #include "server/tiering/control/store_control_impl.h"
 
-#include <stdlib.h>
-
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 

@@ -1,6 +1,5 @@
 /* salvage_store.c: opens and claims the object store, and writes to it. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/keys/secret.h"

@@ -1,8 +1,6 @@
 /* store_config.c: see store_config.h. */
 #include "server/tiering/store/store_config.h"
 
-#include <stdlib.h>
-
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/unpack.h"
