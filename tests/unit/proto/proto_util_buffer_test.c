@@ -1,4 +1,4 @@
-/* Tests of the string builder, error messages, the binary cursor and backoff. */
+/* Tests of strings, arrays, error messages, the binary cursor and backoff. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,9 +9,12 @@
 #include <cmocka.h>
 
 #include "proto/base.h"
+#include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/backoff.h"
 #include "proto/util/cursor.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 
 static void fixed_builder_keeps_a_prefix_of_the_growing_one(void **state)
@@ -108,6 +111,53 @@ static void backoff_doubles_up_to_its_limit(void **state)
     assert_int_equal(backoff_delay(3, UINT64_MAX, 63), UINT64_MAX);
 }
 
+static void array_grows_only_when_it_is_full(void **state)
+{
+    (void)state;
+    uint64_t *v = NULL;
+    size_t capacity = 0;
+    for (size_t n = 0; n < 12; n++) {
+        ARRAY_GROW(v, n, capacity, 4);
+        assert_int_equal(capacity, n < 4 ? 4 : 12);
+        v[n] = n;
+    }
+    assert_int_equal(v[3], 3);
+    free(v);
+}
+
+static void strings_are_matched_ordered_and_wiped(void **state)
+{
+    (void)state;
+    static const char *const list[] = {"a", "bc"};
+    const char *s = "abc";
+    assert_false(str_skip_prefix(&s, "abcd"));
+    assert_true(str_skip_prefix(&s, "a"));
+    assert_true(str_in_list(s, list, 2));
+    assert_false(str_in_list(s, list, 1));
+    assert_false(str_in_list("BC", list, 2));
+    assert_true(str_in_list_ignoring_case("BC", list, 2));
+    assert_int_equal(str_compare_bytes(NULL, 0, "a", 1), -1);
+    assert_int_equal(str_compare_bytes("z", 1, "ab", 2), 1);
+    assert_int_equal(str_compare_bytes("ab", 1, "ac", 1), 0);
+    char secret[] = "key";
+    str_wipe(secret);
+    assert_memory_equal(secret, "\0\0\0", sizeof secret);
+}
+
+static void utf8_is_cut_between_characters_and_repaired(void **state)
+{
+    (void)state;
+    assert_int_equal(utf8_cut("x\xc3\xa9", 3, 2), 1);
+    assert_int_equal(utf8_cut("x\xc3\xa9", 3, 9), 3);
+    char some[] = "\xc3\xa9x\xc3", all[] = "\xc3\xa9x\xc3";
+    utf8_replace_invalid(some, 4);
+    assert_string_equal(some, "\xc3\xa9x?");
+    utf8_or_ascii(all, 3);
+    assert_string_equal(all, "\xc3\xa9x\xc3");
+    utf8_or_ascii(all, 4);
+    assert_string_equal(all, "??x?");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -116,6 +166,9 @@ int main(void)
         cmocka_unit_test(error_messages_are_set_appended_and_truncated),
         cmocka_unit_test(cursor_reads_what_was_written_and_detects_truncation),
         cmocka_unit_test(backoff_doubles_up_to_its_limit),
+        cmocka_unit_test(array_grows_only_when_it_is_full),
+        cmocka_unit_test(strings_are_matched_ordered_and_wiped),
+        cmocka_unit_test(utf8_is_cut_between_characters_and_repaired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
