@@ -63,9 +63,10 @@ check "is refused" until_ok 10 refused 'user ghost .* does not exist'
 must "a user's certificate" exits 0 "$sluice" cert user "$certs" ann
 use_certificate user-ann
 check "kcat with it" round_trip certificate
-in_background "$work/certificate.log" "${client[@]}" -C -t orders -u -E
+# The readers run without timeout(1), which would leave them running when the test kills it.
+in_background "$work/certificate.log" "${client[@]:2}" -C -t orders -u -E
 use_key SCRAM-SHA-256 "$secret"
-in_background "$work/key.log" "${client[@]}" -C -t orders -u -E
+in_background "$work/key.log" "${client[@]:2}" -C -t orders -u -E
 for reader in certificate key; do
     must "a reader with the $reader" until_ok 20 grep -qx certificate "$work/$reader.log"
 done
