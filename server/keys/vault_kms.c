@@ -59,15 +59,15 @@ static bool find_text(const struct service *s, const char *name, char *out, size
         return false;
     }
     json_read_string(at, end, out, &n);
-    for (out[n] = '\0'; n-- > 0;) { /* a message must stay on one line of the log */
-        out[n] = (uint8_t)out[n] < ' ' ? ' ' : out[n];
+    for (out[n] = '\0'; n-- > 0;) { /* a message must be one line, and valid wherever it is cut */
+        out[n] = (uint8_t)out[n] < ' ' ? ' ' : (uint8_t)out[n] >= 0x80 ? '?' : out[n];
     }
     return true;
 }
 
 static int refused(const struct service *s, long status, char err[VAULT_TEXT])
 {
-    char type[100] = "", message[160] = "";
+    char type[100] = "", message[2048] = "";
     find_text(s, "__type", type, sizeof type);
     if (!find_text(s, "message", message, sizeof message)) {
         find_text(s, "Message", message, sizeof message);

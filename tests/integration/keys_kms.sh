@@ -14,10 +14,13 @@ must "the key service starts" until_ok 20 single_ready
 must "a key is created there" exits 0 "$sluice" key create --alias alias/vaults
 
 must "there are other free ports" free_ports
-single_start "$work/stranger" --vault "http://127.0.0.1:$((service_base + 1))/alias/none" --vault-secret "$work/credentials"
+missing=alias/none$(printf %0150d 0) # as long as AWS's messages often are
+single_start "$work/stranger" --vault "http://127.0.0.1:$((service_base + 1))/$missing" \
+    --vault-secret "$work/credentials"
 health() { curl -s "http://127.0.0.1:$((ports_base + 2))/health/ready"; }
 closed() { health | grep -q "vault is not open.*$1"; }
 check "a new node whose vault cannot be locked is not ready, and says why" until_ok 20 closed NotFoundException
+check "with the start of the service's message" closed 'NotFoundException: .*alias/none'
 kill -TERM "$single_pid"
 check "it ends all the same" ends_with 0 20 "$single_pid"
 
