@@ -1,6 +1,7 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/app.h"
 #include "client/cli/streams/stream_compaction.h"
+#include "client/cli/streams/stream_keys.h"
 #include "client/cli/streams/stream_topic.h"
 
 #include <stdlib.h>
@@ -493,6 +494,10 @@ static bool wait_for_key(struct cli *c, const char *stream, const char *key)
 static int encrypt(struct cli *c)
 {
     bool stop = cli_flag(c, "stop");
+    if (cli_flag(c, "status")) {
+        return stop || c->n_words == 2 ? cli_usage(c, "--status takes neither a key nor --stop")
+                                       : stream_keys_print(c, c->words[0]);
+    }
     if (stop == (c->n_words == 2)) {
         return cli_usage(c,
                          stop ? "--stop does not take a key" : "either KEY or --stop is required");
@@ -529,6 +534,7 @@ const struct cli_command cli_stream_encrypt = {
     1,
     2,
     "Encrypt a stream's new records with a KMS key. KEY is a key ID, ARN or alias. Existing "
-    "records are not re-encrypted.",
-    {{"stop", NULL, "use the cluster's default key again"}},
+    "records are not re-encrypted, but its compacted copy and the state of its queries are.",
+    {{"stop", NULL, "use the cluster's default key again"},
+     {"status", NULL, "change nothing, and show which data may still need a previous key"}},
     encrypt};

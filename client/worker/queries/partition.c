@@ -102,9 +102,9 @@ int query_partition_save(struct query_shard *h, char err[ERR_MAX])
 
 /* ---- trimming ---- */
 
-/* Trims the shard up to the checkpoint, and reports the state's size, so that the state does not
- * count against direct-bytes. This is repeated, because a new leader starts without the size. */
-static void send_trim(struct query_shard *h)
+/* Also reports the state's size, so that the state does not count against direct-bytes. This is
+ * repeated, because a new leader starts without the size. */
+void query_partition_send_trim(struct query_shard *h)
 {
     const struct sluice_consumer_shard *s = h->consumer;
     const struct sluice_call_options o = {
@@ -135,7 +135,7 @@ void query_partition_trim(struct query_shard *h, const struct sluice_consumer_re
     }
     if ((large || saved->replaces_large) &&
         (saved->reported_ms == 0 || worker_now_ms() - saved->reported_ms >= TRIM_INTERVAL_MS)) {
-        send_trim(h);
+        query_partition_send_trim(h);
     }
 }
 

@@ -195,6 +195,7 @@ static bool load_partitions(struct query_run *q, char err[ERR_MAX])
         }
     }
     q->record_max = r->stream->record_max;
+    atomic_store(&q->settings_version, r->stream->settings_version);
     cache_description(q, r);
     if (found != q->partitions) {
         err_set(err, "the shards of its hidden stream '%.100s' do not match the query's partitions",

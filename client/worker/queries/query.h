@@ -4,7 +4,7 @@
  *   targets.c    the streams that it writes
  *   shard.c      a source shard or partition: its task, checkpoints and status
  *   batch.c      passes a batch to the engine, and writes its outputs (batch.h)
- *   partition.c  saves and restores a partition's state
+ *   partition*.c saves and restores a partition's state; rewrites it under a new key
  *   tables.c     reference tables, loaded by the worker that holds partition 0
  *   update*.c    changes of the settings (update.h) */
 #ifndef SLUICE_WORKER_QUERY_IMPL_H
@@ -68,6 +68,8 @@ struct query_run {
      * cannot store checkpoints, and stopping would wait for each to time out. The records are read
      * again, and duplicate outputs are dropped. */
     atomic_bool checkpoint_failed;
+    /* the hidden stream's settings version, and the time at which to refresh it */
+    atomic_uint_fast64_t settings_version, describe_due_ms;
 
     pthread_mutex_t users_lock; /* protects engine_users; held while waiting for memory */
     unsigned engine_users;      /* the engine's base memory is reserved while this is above 0 */
@@ -165,6 +167,10 @@ struct query_shard {
     uint64_t time_ms;
     uint64_t drop_logged_ms; /* time at which the reason for dropping records was last logged */
     uint64_t failing_until;  /* a partition: offset of the last record of a batch that failed */
+    /* A partition: like `last`, but including pieces of state. All zero: none since its start. */
+    struct sluice_consumer_record read;
+    uint64_t settings_version; /* that all of a partition's batches are known to have */
+    uint64_t key_check_due_ms;
     struct query_saved_state saved;
     struct alignment_source alignment;
     struct query_shard_update update;
@@ -201,6 +207,12 @@ bool query_partition_restore(struct query_shard *h, char err[ERR_MAX]);
 int query_partition_save(struct query_shard *h, char err[ERR_MAX]);
 /* Keeps saved states from filling the partition's shard. Call it after each batch `r`. */
 void query_partition_trim(struct query_shard *h, const struct sluice_consumer_records *r);
+/* Requests a trim of the partition's shard up to its checkpoint. */
+void query_partition_send_trim(struct query_shard *h);
+
+/* partition_key.c */
+/* Replaces and trims what a previous key encrypts. Call it after each batch, even if empty. */
+void query_partition_follow_key(struct query_shard *h, bool idle);
 
 /* tables.c */
 /* Sets up loading of the query's reference tables. Returns NULL if it has none. */

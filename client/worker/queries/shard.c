@@ -202,16 +202,21 @@ static void count_input(struct query_shard *h, const struct sluice_consumer_reco
     }
 }
 
-/* Moves h->last to the batch's last record that is not a piece of state. */
+static struct sluice_consumer_record copy_position(const struct sluice_consumer_record *r)
+{
+    return (struct sluice_consumer_record){.offset = r->offset, .sub = r->sub, .subs = r->subs};
+}
+
+/* Moves h->read to the batch's last record, and h->last to its last that is no piece of state. */
 static void advance_position(struct query_shard *h, const struct sluice_consumer_record *v,
                              size_t n)
 {
+    h->read = n > 0 ? copy_position(&v[n - 1]) : h->read;
     while (n > 0 && h->partition && query_is_piece(v[n - 1].key, v[n - 1].key_len)) {
         n--;
     }
     if (n > 0) {
-        h->last = (struct sluice_consumer_record){
-            .offset = v[n - 1].offset, .sub = v[n - 1].sub, .subs = v[n - 1].subs};
+        h->last = copy_position(&v[n - 1]);
         h->unsaved = true;
     }
 }
@@ -394,6 +399,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     }
     if (h->partition) {
         query_partition_trim(h, r);
+        query_partition_follow_key(h, r->n == 0);
     } else if (in.n > 0) { /* a stream whose time is ahead of the clock must not wait for it */
         alignment_add_batch(&h->alignment, min_u64(h->time_ms, worker_wall_ms()));
     }
@@ -536,6 +542,7 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     shard_close_task(h);
     h->reported = false;
     h->n_cuts = 0;
+    h->read = (struct sluice_consumer_record){0};
     h->unsaved = h->counts_unsaved = false;
     sluice__job_state__init(&h->counts);
     h->read_bytes = h->kept = 0;

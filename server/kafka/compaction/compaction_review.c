@@ -65,10 +65,21 @@ static void finish_review(struct compactor *c, const struct compactor_view *v)
     c->removes_tombstones = c->compacts && c->manifest.marked_ms != 0 &&
                             c->now_ms >= c->manifest.marked_ms + settings.delete_retention_ms;
     if (c->removes_tombstones || deletion_is_due(c) || compaction_is_due(c, &settings)) {
-        /* An outdated map must not compact records that were written under another policy. */
-        confirm_source(c, v, compaction_pass_start);
-        return;
+        compaction_review_accept(c, v);
+    } else {
+        compactor_next(c, compaction_check_keys);
     }
+}
+
+void compaction_review_accept(struct compactor *c, const struct compactor_view *v)
+{
+    /* An outdated map must not compact records that were written under another policy. */
+    confirm_source(c, v, compaction_pass_start);
+}
+
+void compaction_review_decline(struct compactor *c, const struct compactor_view *v)
+{
+    const struct compaction_settings settings = map_compaction_settings(v->source);
     uint64_t lag_ms = min_u64(settings.min_lag_ms, map_stream_retention_ms(v->source));
     uint64_t delay_ms = c->trimmed ? min_u64(lag_ms / REVIEWS_PER_LAG, REVIEW_MAX_MS) : 0;
     compactor_wait(c, compaction_review, max_u64(delay_ms, REVIEW_MIN_MS));
@@ -94,6 +105,10 @@ static void on_cutoff_found(struct partition_link *link, const struct front_shar
     const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
     struct compaction_goal *goal = &c->goals[c->slot];
     uint64_t from = max_u64(goal->end, c->base + reply->first_offset), to = c->base + reply->offset;
+    goal->cutoff = (struct compaction_position){c->next_shard, reply->offset};
+    if (goal->dirty == 0) {
+        goal->first_dirty = (struct compaction_position){c->next_shard, from - c->base};
+    }
     if (to > from) {
         goal->dirty += to - from;
         goal->end = to;
@@ -157,7 +172,8 @@ static void plan_partition(struct compactor *c, const struct compactor_view *v)
     }
 }
 
-/* Keeps the goals' starts, which requests may have set, unless the settings have changed. */
+/* Keeps the goals' starts, which requests may have set, and the results of checking their keys,
+ * unless the settings have changed. */
 static void reset_goals(struct compactor *c, const struct map_stream *source)
 {
     uint32_t n = (source->n_partitions + c->n_shards - 1 - c->shard) / c->n_shards;
@@ -167,7 +183,8 @@ static void reset_goals(struct compactor *c, const struct map_stream *source)
     for (uint32_t i = 0; i < n; i++) {
         c->goals[i] =
             (struct compaction_goal){.start = i < kept ? c->goals[i].start : 0,
-                                     .end = copy_manifest_partition(&c->manifest, i)->end};
+                                     .end = copy_manifest_partition(&c->manifest, i)->end,
+                                     .has_current_key = i < kept && c->goals[i].has_current_key};
     }
     c->n_goals = n;
     c->settings_version = source->settings.version;

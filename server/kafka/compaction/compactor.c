@@ -244,7 +244,8 @@ static void tick_compactor(struct compactor *c)
         free_compactor(c);
         return;
     }
-    if (c->idle && v.source->settings.version != c->settings_version) {
+    if (c->idle && (v.source->settings.version != c->settings_version ||
+                    v.shard->state.settings.version != c->copy_version)) {
         compactor_next(c, compaction_review);
     }
     compaction_retry_trims(c);

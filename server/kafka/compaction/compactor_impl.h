@@ -25,11 +25,19 @@ struct compactor_view {
 };
 typedef void (*compactor_step)(struct compactor *c, const struct compactor_view *v);
 
+struct compaction_position {
+    uint32_t shard;
+    uint64_t offset; /* the shard's own */
+};
+
 /* What the next pass does with one partition. */
 struct compaction_goal {
     uint64_t start; /* it deletes the records below this offset */
     uint64_t end;   /* it compacts those below this one */
     uint64_t dirty; /* how many of them are not in the copy yet */
+    /* If any are dirty: where they begin and end in the source. */
+    struct compaction_position first_dirty, cutoff;
+    bool has_current_key; /* all of the source's records, as of the compactor's settings_version */
 };
 
 struct compactor {
@@ -44,6 +52,9 @@ struct compactor {
     uint64_t position;     /* where the next batch must be appended */
     bool trimmed;          /* the source has been trimmed to the manifest */
     bool waits_for_backup; /* before it trims the source */
+
+    uint64_t copy_version;     /* of the copy's settings, when its key was last checked */
+    bool copy_has_current_key; /* the whole generation, as of that version */
 
     /* Set by a review for its pass. The goals are numbered like the manifest's partitions. */
     struct compaction_goal *goals;
@@ -101,6 +112,14 @@ void compactor_query_start(struct compactor *c, kafka_offsets_cb cb);
 
 /* Trims what the manifest has replaced, and starts a pass if one is due. */
 void compaction_review(struct compactor *c, const struct compactor_view *v);
+/* These end a review: with a pass, or by waiting for the next review. */
+void compaction_review_accept(struct compactor *c, const struct compactor_view *v);
+void compaction_review_decline(struct compactor *c, const struct compactor_view *v);
+
+/* ---- compaction_keys.c ---- */
+
+/* Ends a review, with a pass if that would replace batches that have a previous key. */
+void compaction_check_keys(struct compactor *c, const struct compactor_view *v);
 
 /* ---- compaction_pass.c ---- */
 

@@ -485,15 +485,22 @@ STORY(k6_a_map_without_the_copy_skips_nothing)
     CHECK(list_offset(c, 0, EARLIEST)->error_code == RETRIABLE);
 }
 
+static char *create_key(struct client *admin)
+{
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    const struct got *g =
+        client_await(admin, client_send(admin, FRAME_KEY_CHANGE, &m, NULL, 0), 9000);
+    char *id = xmalloc(37);
+    key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, id);
+    return id;
+}
+
 STORY(the_copy_has_the_key_and_the_readers_of_its_source)
 {
     struct user administrator;
     struct client *admin = open_secure_topic(w, &administrator);
     Sluice__KeyChange key = SLUICE__KEY_CHANGE__INIT;
-    const struct got *g =
-        client_await(admin, client_send(admin, FRAME_KEY_CHANGE, &key, NULL, 0), 9000);
-    char key_id[37];
-    key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, key_id);
+    char *key_id = create_key(admin);
     Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
     update.name = TEXT("s");
     update.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__START;
@@ -517,6 +524,73 @@ STORY(the_copy_has_the_key_and_the_readers_of_its_source)
     CHECK(request_code(admin, FRAME_KEY_CHANGE, &key) == 0);
     run_ms(w, 1000);
     CHECK(fetch_at(c, 0, 0).error == KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
+}
+
+/* NULL selects the cluster's key. */
+static void set_stream_key(struct world *w, char *key)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.encryption = key != NULL ? SLUICE__STREAM_UPDATE__ENCRYPTION__START
+                               : SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
+    m.key = key != NULL ? key : TEXT("");
+    CHECK(request_code(dial(w, any_node(w)), FRAME_STREAM_UPDATE, &m) == 0);
+}
+
+static void disable_key(struct world *w, char *key)
+{
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    m.kind = SLUICE__KEY_CHANGE__KIND__DISABLE;
+    m.key = key;
+    CHECK(request_code(dial(w, any_node(w)), FRAME_KEY_CHANGE, &m) == 0);
+    run_ms(w, 1000);
+}
+
+STORY(an_idle_copy_gets_each_new_key_although_its_compactor_is_killed)
+{
+    write_and_compact(open_compacted(w, EAGER));
+    char *previous = NULL;
+    for (unsigned round = 0; round < 12; round++) {
+        char *key = round % 4 == 3 ? NULL : create_key(dial(w, any_node(w)));
+        set_stream_key(w, key);
+        unsigned victim = node_of(await_pass(w));
+        run_ms(w, (uint64_t)round * 3);
+        node_down(w, victim, round % 2 ? SIM_CRASH_POWER : SIM_CRASH_KILL);
+        run_ms(w, 3000);
+        node_up(w, victim);
+        run_ms(w, 20000);
+        if (previous != NULL) {
+            disable_key(w, previous);
+        }
+        previous = key;
+        CHECK(check_table(kafka_dial(w, victim), 0) == 10 && find_compactor(w)->code == 0);
+        w->group = copy_stream(w)->shards->group;
+        CHECK(leading_shard(w)->state.next - leading_shard(w)->state.first == 12);
+    }
+}
+
+STORY(records_with_a_previous_key_are_compacted_in_one_pass_after_the_minimum_lag)
+{
+    struct kafka_client *c = open_compacted(w, "min.compaction.lag.ms=60000");
+    char *key = create_key(dial(w, any_node(w)));
+    set_stream_key(w, key);
+    run_ms(w, 2000);
+    write_keys(c, 0, 0, 50, 10);
+    run_ms(w, 80000);
+    for (int i = 0; i < 5; i++) { /* too few for min.cleanable.dirty.ratio */
+        write_keys(c, 0, 50 + i, 1, 10);
+        run_ms(w, 10000);
+    }
+    const struct lane_metrics *m = metrics_of(w, node_of(find_compactor(w)));
+    CHECK(m->compactions_total == 1);
+    set_stream_key(w, NULL);
+    run_ms(w, 2000);
+    write_keys(c, 0, 55, 1, 10);
+    run_ms(w, 70000);
+    disable_key(w, key);
+    CHECK(check_table(c, 0) == 56);
+    run_ms(w, 60000);
+    CHECK(m->compactions_total == 3); /* one more for the copy, and one for the records */
 }
 
 STORY(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy)
@@ -601,6 +675,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_shards_of_a_compacted_stream_refuse_trims),
         cmocka_unit_test(k6_a_map_without_the_copy_skips_nothing),
         cmocka_unit_test(the_copy_has_the_key_and_the_readers_of_its_source),
+        cmocka_unit_test(an_idle_copy_gets_each_new_key_although_its_compactor_is_killed),
+        cmocka_unit_test(
+            records_with_a_previous_key_are_compacted_in_one_pass_after_the_minimum_lag),
         cmocka_unit_test(a_node_stops_during_a_pass_and_nobody_else_writes_the_copy),
         cmocka_unit_test(k14_the_source_is_trimmed_only_when_the_backup_has_the_copy),
         cmocka_unit_test(the_copy_is_deleted_and_restored_with_its_source),

@@ -1,0 +1,144 @@
+/* See stream_keys.h. A change of key raises a stream's settings version, so no batch needs a
+ * previous key once the oldest batch of each shard has the current version. */
+#include "client/cli/streams/stream_keys.h"
+
+#include "client/cli/jobs/job.h"
+#include "proto/internal_stream.h"
+#include "proto/util/err.h"
+
+struct key_report {
+    struct cli *cli;
+    json_t *rows;
+    struct cli_table table;
+    bool incomplete;
+};
+
+struct oldest_batch {
+    struct env *env;
+    bool done;
+    int code;
+    struct batch_header header; /* unchanged if the shard is empty */
+    char *err;
+};
+
+static void on_oldest_batch(struct sluice_fetched *f, void *user)
+{
+    struct oldest_batch *b = user;
+    b->code = f->code == 0 && f->len > 0
+                  ? batch_header_decode(&b->header, f->data, f->len, false, NULL)
+                  : f->code;
+    if (b->code != 0) {
+        bool has_message = f->code != 0 && f->message[0] != '\0';
+        err_set(b->err, "%s", has_message ? f->message : sluice_error_text(b->code));
+    }
+    b->done = true;
+    env_stop(b->env);
+}
+
+/* Returns true if a shard has a batch of another settings version. Fills `err` on failure. */
+static bool has_outdated_batch(struct cli *c, const Sluice__StreamInfo *s, char err[ERR_MAX])
+{
+    const struct sluice_fetch_options o = {.from_horizon = true, .max_records = 1};
+    for (size_t i = 0; i < s->n_shards; i++) {
+        struct oldest_batch b = {
+            .env = c->env, .header.settings_version = s->settings_version, .err = err};
+        int code =
+            sluice_fetch(c->client, s->name, s->shards[i]->shard, &o, on_oldest_batch, &b, NULL);
+        sluice_assert(code == 0);
+        while (!b.done) {
+            env_uv_run(c->env);
+        }
+        if (b.code != 0 || b.header.settings_version != s->settings_version) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the row for `stream`, unless that does not exist. */
+static void add_key_row(struct key_report *r, const char *kind, const char *name,
+                        const char *stream)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    m.name = (char *)(uintptr_t)stream;
+    m.fresh = true;
+    Sluice__StreamReply *reply;
+    char message[ERR_MAX], err[ERR_MAX] = "";
+    int code =
+        cli_ask(r->cli, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply, message, sizeof message);
+    if (code == SLUICE_E_NOT_FOUND) {
+        return;
+    }
+    const Sluice__StreamInfo *s = code == 0 ? reply->stream : NULL;
+    if (s == NULL) {
+        err_set(err, "%s", message[0] != '\0' ? message : sluice_error_text(SLUICE_E_PROTOCOL));
+    }
+    bool outdated = s == NULL || has_outdated_batch(r->cli, s, err), known = err[0] == '\0';
+    json_array_append_new(r->rows,
+                          json_pack("{s:s, s:s, s:s?, s:o, s:s?}", "kind", kind, "name", name,
+                                    "key", s != NULL ? s->key : NULL, "needs_previous_key",
+                                    known ? json_boolean(outdated) : json_null(), "error",
+                                    known ? NULL : err));
+    cli_table_cell(&r->table, "%s %s", kind, name);
+    cli_table_cell(&r->table, "%s", s == NULL ? "?" : s->key[0] != '\0' ? s->key : "default");
+    cli_table_cell(&r->table, "%s%s",
+                   !known     ? "unknown: "
+                   : outdated ? "may be needed"
+                              : "not needed",
+                   err);
+    r->incomplete |= !known;
+    cli_free(reply);
+}
+
+static bool query_reads(const Sluice__Query *query, const char *stream)
+{
+    for (size_t i = 0; query != NULL && i < query->n_inputs; i++) {
+        if (strcmp(query->inputs[i]->stream, stream) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_query_rows(struct key_report *r, const char *stream)
+{
+    char after[160] = "";
+    do {
+        Sluice__JobListReply *page;
+        if (cli_job_fetch(r->cli, SLUICE__JOB_KIND__QUERY, "", after, &page) != CLI_DONE) {
+            r->incomplete = true;
+            return;
+        }
+        for (size_t i = 0; i < page->n_jobs; i++) {
+            const Sluice__JobInfo *job = page->jobs[i];
+            if (query_reads(job->query, stream)) {
+                add_key_row(r, "query", job->name, internal_job_records(job->kind, job->name).text);
+            }
+        }
+        snprintf(after, sizeof after, "%s", page->next);
+        cli_free(page);
+    } while (after[0] != '\0');
+}
+
+int stream_keys_print(struct cli *c, const char *stream)
+{
+    Sluice__StreamReply *reply;
+    int status = cli_describe(c, stream, &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    const Sluice__StreamInfo *s = reply->stream;
+    static const char *const titles[] = {"DATA", "KEY", "PREVIOUS KEYS"};
+    struct key_report r = {
+        .cli = c, .rows = json_array(), .table = cli_table_begin(titles, ARRAY_LEN(titles))};
+    /* In this order, records that a pass moves into the copy meanwhile are not missed. */
+    add_key_row(&r, "stream", s->name, s->name);
+    if (s->id.len == 16) {
+        add_key_row(&r, "compacted copy", s->name,
+                    internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id.data).text);
+    }
+    add_query_rows(&r, s->name);
+    cli_free(reply);
+    status = cli_print_list(c, r.rows, &r.table);
+    return r.incomplete ? CLI_FAILED : status;
+}
