@@ -28,6 +28,8 @@ void transform_free(struct sluice_transform *t);
 void transform_of_time(struct sluice_consumer_shard *s);
 /* Waits until everything that was put is in the targets. 0, or why not: then return it. */
 int transform_write(struct sluice_consumer_shard *s) __attribute__((warn_unused_result));
+/* Writes the target and the cause of the failure that a put or transform_write() has returned. */
+void transform_describe_failure(struct sluice_consumer_shard *s, int code, char err[ERR_MAX]);
 /* How far the shards of a target have this source shard's outputs: the offsets of the records
  * that the last ones were made of, rising, each once. At most `max`; *n of them. 0, or an error. */
 int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t *offsets,

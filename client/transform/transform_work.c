@@ -195,6 +195,15 @@ int transform_write(struct sluice_consumer_shard *s)
     return code;
 }
 
+void transform_describe_failure(struct sluice_consumer_shard *s, int code, char err[ERR_MAX])
+{
+    const struct transform_work *w = work_of(s);
+    bool described = code == w->failed && w->message[0] != '\0';
+    err_set(err, "cannot write to stream '%s': %s",
+            described ? w->where : w->transform->targets[w->to - w->outs],
+            described ? w->message : sluice_error_text(code));
+}
+
 static void read_fences_begin(struct env_msg *m)
 {
     struct transform_work *w = container_of(m, struct transform_work, msg);
@@ -244,8 +253,8 @@ int transform_get_written_end(struct sluice_consumer_shard *s, unsigned target, 
     size_t n;
     int code = transform_reached(s, target, NULL, 0, &n);
     if (code != 0) {
-        return err_code(code, err, "cannot write to stream '%s': %s", w->transform->targets[target],
-                        w->message);
+        transform_describe_failure(s, code, err);
+        return code;
     }
     *end = w->n_reached > 0 ? w->reached[w->n_reached - 1] >> transform_bits(w->transform) : 0;
     return 0;

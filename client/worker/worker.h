@@ -89,6 +89,8 @@ struct job_shard_status {
     /* `now`: status and counters since this worker acquired the shard; `base`: earlier counters */
     Sluice__JobState now, base;
     char reason[640];
+    char *key_error;                /* allocated, or NULL; the shard is stuck while it is set */
+    uint64_t key_error_ms;          /* when it began */
     char *waits_for;                /* allocated, or NULL; now.waits_for points to it */
     Sluice__JobRecord stuck_record; /* now.stuck_record points to it, or is NULL */
     char stuck_sequence[SEQNO_TEXT_MAX];
@@ -184,6 +186,9 @@ bool job_end_consumer(struct job *j);
 /* job_items.c */
 void job_items_open(struct job *j);
 void job_items_close(struct job *j);
+/* Shows a shard as stuck on an unusable key, whatever its job reports, until `message` is NULL. */
+void job_items_set_key_error(struct job *j, const struct sluice_consumer_shard *s,
+                             const char *message);
 /* Returns true if job_items_save() has something to write. */
 bool job_items_are_due(struct job *j);
 /* Saves the buffered log lines and the shard statuses that are due; with `all`, every changed

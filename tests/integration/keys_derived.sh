@@ -52,6 +52,16 @@ must "the log group has the output" until_ok 30 shows secret-item logs tail /aws
 must "so has the function's log" until_ok 30 shows secret-item function logs f
 check "no file has it in plain text" exits 1 grep -rlaE 'secret-(account|item)' "$dir"
 
+run stream create copies --shards 1
+run stream encrypt copies alias/orders
+run stream create plain --shards 1
+run stream columns plain 'who VARCHAR'
+run query create copy --start trim-horizon 'INSERT INTO copies SELECT who FROM plain'
+for n in 1 2; do # the second count is usually not saved before the key is disabled
+    order other
+    must "the query counts" until_ok 30 shows "other.*\"n\":$n" get totals
+done
+
 run key disable alias/orders
 check "the log group is locked" until_ok 10 is_locked logs tail /aws/lambda/f
 check "the error names the source" says 'stream orders'
@@ -63,6 +73,12 @@ check "a lock names its key" refuses "logs: this data .* orders: $remedy" functi
 check "so does a read" refuses "offset 0: $remedy" get orders
 check "and a put" refuses "$remedy" put orders "$work/accounts.csv"
 check "and a job's status" shows "$remedy" mapping describe m
+must "a record is put for a locked target" "$sluice" put plain <<<'{"who": "ann"}'
+check "a query names that target and its key" \
+    until_ok 10 shows "stuck.*cannot write.*'copies': $remedy" query describe copy
+sleep 4 # for two more attempts to save
+check "a failing checkpoint is logged once" \
+    test "$(grep -c 'query:q: cannot save the checkpoint' "$dir/node-1/worker.log")" -le 1
 check "a deletion that was not scheduled cannot be canceled" \
     refuses 'deletion: key alias/orders is not pending deletion$' key cancel-deletion alias/orders
 run key delete alias/orders
@@ -72,11 +88,15 @@ check "which must precede enabling" refuses "cancel-deletion' first" key enable 
 run key cancel-deletion alias/orders
 run stream encrypt orders --stop
 check "older records name their own key" until_ok 10 refuses "$remedy" get orders
+run mapping create late --from orders --function f --start trim-horizon
+check "so does a job that has to read them" \
+    until_ok 10 shows "stuck.*stream 'orders'.*$remedy" mapping describe late
 
 run key enable alias/orders
 run stream encrypt orders alias/orders
 must "records are accepted again" until_ok 10 order secret-item
 check "the query has kept its state" until_ok 30 shows 'secret-account.*"n":2' get totals
+check "the blocked job recovers" until_ok 30 shows '^state *running' mapping describe late
 check "the output is readable again" shows secret-item logs tail /aws/lambda/f
 
 echo 'a long passphrase for the test' >"$work/phrase"

@@ -14,7 +14,7 @@ bool query_batch_check(struct query_batch *b, int code)
 {
     if (code != 0 && code != SLUICE_E_SUPERSEDED) {
         /* if superseded, another worker has the shard and reports its status */
-        err_set(b->err, "cannot write its results: %s", sluice_error_text(code));
+        transform_describe_failure(b->shard->consumer, code, b->err);
     }
     return code == 0;
 }

@@ -13,6 +13,7 @@
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/update.h"
 #include "proto/base.h"
+#include "proto/crc32c.h"
 #include "proto/job_items.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
@@ -235,6 +236,18 @@ static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint
 
 /* ---- checkpoints ---- */
 
+/* Logs a reason once, because the save is retried every second or two. */
+static void log_save_failure(struct query_shard *h, const char *reason, bool is_private)
+{
+    uint32_t checksum = crc32c(0, reason, strlen(reason));
+    if (checksum != h->save_error) {
+        h->save_error = checksum;
+        job_log(h->run->job, "cannot save the checkpoint of stream '%s', shard %u: %s%s",
+                h->consumer->stream, h->consumer->shard, is_private ? WORKER_LOG_PRIVATE : "",
+                reason);
+    }
+}
+
 int query_shard_save(struct query_shard *h)
 {
     char err[ERR_MAX] = "";
@@ -246,11 +259,9 @@ int query_shard_save(struct query_shard *h)
     }
     if (code == 0) {
         h->unsaved = h->counts_unsaved = false;
-        h->read_bytes = 0;
+        h->read_bytes = h->save_error = 0;
     } else if (code > 0 ? code != SLUICE_E_SUPERSEDED : err[0] != '\0') {
-        job_log(h->run->job, "cannot save the checkpoint of stream '%s', shard %u: %s%s",
-                h->consumer->stream, h->consumer->shard, code < 0 ? WORKER_LOG_PRIVATE : "",
-                code < 0 ? err : sluice_error_text(code));
+        log_save_failure(h, code < 0 ? err : sluice_error_text(code), code < 0);
     }
     return code;
 }
