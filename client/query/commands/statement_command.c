@@ -157,12 +157,8 @@ static struct result_columns describe_columns(struct sql_session *s, const char 
     char *query = statement_bare(text), err[ERR_MAX];
     char *tree = sql_tree(s->duckdb, query);
     if (tree != NULL) {
-        struct sql sql;
-        sql_begin(&sql);
-        fprintf(sql.out, "SELECT column_name, column_type FROM (DESCRIBE %s\n)", query);
-        fclose(sql.out);
-        rows_run(s->duckdb, sql.text, &(struct rows_sink){.row = add_column, .user = &c}, err);
-        free(sql.text);
+        sql_rows(sql_statement("SELECT column_name, column_type FROM (DESCRIBE %s\n)", query),
+                 s->duckdb, &(struct rows_sink){.row = add_column, .user = &c}, err);
     }
     free(tree);
     free(query);

@@ -26,9 +26,7 @@ static void put_type(FILE *out, const struct column_type *t, bool as_strings)
 {
     if (t->kind == COLUMN_STRUCT) {
         for (size_t i = 0; i < t->n_children; i++) {
-            fputs(i > 0 ? ", " : "STRUCT(", out);
-            sql_name(out, t->children[i].name);
-            fputc(' ', out);
+            sql_write(out, "%s%I ", i > 0 ? ", " : "STRUCT(", t->children[i].name);
             put_type(out, &t->children[i], as_strings);
         }
         fputc(')', out);
@@ -45,16 +43,17 @@ static void put_type(FILE *out, const struct column_type *t, bool as_strings)
 
 static void put_source(FILE *out, const struct parquet_options *o)
 {
-    fputs("read_json(", out);
-    sql_text(out, o->rows);
-    fputs(", format = 'newline_delimited', records = true, maximum_object_size = 16777216", out);
+    sql_write(out,
+              "read_json(%L, format = 'newline_delimited', records = true, maximum_object_size = "
+              "16777216",
+              o->rows);
     for (size_t i = 0; i < o->columns->n_children; i++) {
         struct sql type;
         sql_begin(&type);
         put_type(type.out, &o->columns->children[i], true);
         fclose(type.out);
         fprintf(out, "%s'%zu': ", i > 0 ? ", " : ", columns = {", i);
-        sql_text(out, type.text);
+        sql_write(out, "%L", type.text);
         free(type.text);
     }
     fputs("})", out);
@@ -77,17 +76,14 @@ bool parquet_write(struct duckdb *d, const struct parquet_options *o, char err[E
         /* `r.` keeps a column that is named like a number from hiding the source's */
         fprintf(s.out, "%sCAST(r.\"%zu\" AS ", i > 0 ? ", " : "COPY (SELECT ", i);
         put_type(s.out, &o->columns->children[i], false);
-        fputs(") AS ", s.out);
-        sql_name(s.out, o->columns->children[i].name);
+        sql_write(s.out, ") AS %I", o->columns->children[i].name);
     }
     fputs(" FROM ", s.out);
     put_source(s.out, o);
-    fputs(" AS r) TO ", s.out);
-    sql_text(s.out, o->to);
+    sql_write(s.out, " AS r) TO %L", o->to);
     size_t group_rows = GROUP_VALUES / count_types(o->columns);
     fprintf(s.out, " (FORMAT parquet, ROW_GROUP_SIZE %zu, COMPRESSION ",
             (size_t)min_u64(max_u64(group_rows, GROUP_ROWS_MIN), GROUP_ROWS_MAX));
-    sql_text(s.out, o->compression);
-    fputs(o->in_place ? ", USE_TMP_FILE false)" : ")", s.out);
+    sql_write(s.out, "%L%s)", o->compression, o->in_place ? ", USE_TMP_FILE false" : "");
     return sql_run(&s, d, err);
 }

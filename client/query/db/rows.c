@@ -124,12 +124,7 @@ void rows_explain(struct duckdb *d, const char *query, char err[ERR_MAX])
 static bool query_with_expression(struct duckdb *d, const char *query, const char *expression,
                                   const struct rows_sink *sink, char err[ERR_MAX])
 {
-    struct sql s;
-    sql_begin(&s);
-    fprintf(s.out, "SELECT %s FROM (%s\n)", expression, query);
-    fclose(s.out);
-    bool ok = rows_run(d, s.text, sink, err);
-    free(s.text);
+    bool ok = sql_rows(sql_statement("SELECT %s FROM (%s\n)", expression, query), d, sink, err);
     if (!ok) {
         rows_explain(d, query, err);
     }

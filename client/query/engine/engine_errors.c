@@ -174,8 +174,7 @@ static bool prepare_report(struct engine *e, struct prepared *select, const char
     sql_begin(&sql);
     fprintf(sql.out, "SELECT make_timestamptz(__time) AS \"time\"%s", heads);
     for (size_t i = 0; i < columns->n; i++) {
-        fputs(", ", sql.out);
-        sql_name(sql.out, columns->v[i].name);
+        sql_write(sql.out, ", %I", columns->v[i].name);
     }
     fprintf(sql.out, " FROM %s", table);
     fclose(sql.out);

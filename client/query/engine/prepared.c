@@ -92,8 +92,7 @@ static char *add_casts(const struct prepared *p, const char *sql, size_t first,
             fprintf(s.out, "CAST(c%zu AS %s)", i,
                     wanted != NULL ? wanted->v[i - first].type : "VARCHAR");
         }
-        fputs(" AS ", s.out);
-        sql_name(s.out, p->names[i]);
+        sql_write(s.out, " AS %I", p->names[i]);
         differs |= !same;
     }
     fprintf(s.out, " FROM (%s\n) AS r(", sql);

@@ -72,12 +72,7 @@ bool table_open(struct table *t, struct duckdb *d, char err[ERR_MAX])
     if (!ok) {
         return err_fail(err, "cannot register the table %s with DuckDB", t->name);
     }
-    struct sql s;
-    sql_begin(&s);
-    fputs("CREATE VIEW ", s.out);
-    sql_name(s.out, t->name);
-    fprintf(s.out, " AS SELECT * FROM %s()", name);
-    return sql_run(&s, d, err);
+    return sql_run(sql_statement("CREATE VIEW %I AS SELECT * FROM %s()", t->name, name), d, err);
 }
 
 /* ---- tables of rows ---- */

@@ -442,13 +442,10 @@ static const char *direct_output_name(const struct kda *k, const struct kda_stre
 static void write_column(FILE *out, const struct kda_column *c)
 {
     if (c->type != KDA_TIME) {
-        sql_name(out, c->name);
+        sql_write(out, "%I", c->name);
         return;
     }
-    fputs("strftime(", out);
-    sql_name(out, c->name);
-    fputs(", '%Y-%m-%d %H:%M:%S.%g') AS ", out);
-    sql_name(out, c->name);
+    sql_write(out, "strftime(%I, %L) AS %I", c->name, "%Y-%m-%d %H:%M:%S.%g", c->name);
 }
 
 static void write_outputs(struct kda *k, FILE *out)
@@ -458,15 +455,12 @@ static void write_outputs(struct kda *k, FILE *out)
         if (s == NULL || direct_output_name(k, s) != NULL || !s->filled) {
             continue;
         }
-        fputs("INSERT INTO output.", out);
-        sql_name(out, k->query->outputs[i]->name);
+        sql_write(out, "INSERT INTO output.%I", k->query->outputs[i]->name);
         for (size_t j = 0; j < s->n; j++) {
             fputs(j == 0 ? " SELECT " : ", ", out);
             write_column(out, &s->columns[j]);
         }
-        fputs(" FROM ", out);
-        sql_name(out, s->name);
-        fputs(";\n", out);
+        sql_write(out, " FROM %I;\n", s->name);
     }
 }
 
@@ -475,9 +469,7 @@ static void write_result(struct kda *k, FILE *out)
     unsigned line = 1;
     for (const struct kda_stream *s = k->streams; s != NULL; s = s->next) {
         if (s->kind == KDA_INNER && s->filled && direct_output_name(k, s) == NULL) {
-            fputs("CREATE STREAM ", out);
-            sql_name(out, s->name);
-            fputs("; ", out);
+            sql_write(out, "CREATE STREAM %I; ", s->name);
         }
         if (s->kind == KDA_INNER && s->read && !s->filled) {
             kda_fail(k, s->at, "%s is read, but no pump writes to it", s->name);
@@ -488,9 +480,8 @@ static void write_result(struct kda *k, FILE *out)
             fputc('\n', out);
         }
         const char *output = direct_output_name(k, s->into);
-        fputs(output != NULL ? "INSERT INTO output." : "INSERT INTO ", out);
-        sql_name(out, output != NULL ? output : s->into->name);
-        fprintf(out, " %s; ", s->text);
+        sql_write(out, "INSERT INTO %s%I %s; ", output != NULL ? "output." : "",
+                  output != NULL ? output : s->into->name, s->text);
     }
     fputc('\n', out);
     write_outputs(k, out);

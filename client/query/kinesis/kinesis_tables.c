@@ -110,28 +110,21 @@ static struct kda_stream *emit_count_function(struct kda *k, const struct kda_ta
     if (top) {
         s->columns[s->n++] = (struct kda_column){.name = "ITEM_COUNT", .type = KDA_INTEGER};
     }
-    struct sql sql;
-    sql_begin(&sql);
-    fputs(top ? "SELECT " : "SELECT count(DISTINCT ", sql.out);
-    sql_name(sql.out, column->name);
-    fputs(top ? " AS \"ITEM\", count(*) AS \"ITEM_COUNT\" FROM tumble("
-              : ") AS \"NUMBER_OF_DISTINCT_ITEMS\" FROM tumble(",
-          sql.out);
-    sql_name(sql.out, c->of->name);
-    fprintf(sql.out, ", INTERVAL %.0f SECOND) GROUP BY ", seconds);
+    struct sql *sql = sql_statement(
+        top ? "SELECT %I AS \"ITEM\", count(*) AS \"ITEM_COUNT\" FROM tumble(%I"
+            : "SELECT count(DISTINCT %I) AS \"NUMBER_OF_DISTINCT_ITEMS\" FROM tumble(%I",
+        column->name, c->of->name);
+    fprintf(sql->out, ", INTERVAL %.0f SECOND) GROUP BY ", seconds);
     if (top) {
-        sql_name(sql.out, column->name);
-        fputs(", ", sql.out);
+        sql_write(sql->out, "%I, window_start, window_end ORDER BY count(*) DESC, %I", column->name,
+                  column->name);
+        fprintf(sql->out, " LIMIT %.0f", most);
+    } else {
+        fputs("window_start, window_end", sql->out);
     }
-    fputs("window_start, window_end", sql.out);
-    if (top) {
-        fputs(" ORDER BY count(*) DESC, ", sql.out);
-        sql_name(sql.out, column->name);
-        fprintf(sql.out, " LIMIT %.0f", most);
-    }
-    fclose(sql.out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql.text));
-    free(sql.text);
+    fclose(sql->out);
+    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
+    free(sql->text);
     return s;
 }
 
@@ -155,30 +148,24 @@ static struct kda_stream *emit_group_rank(struct kda *k, const struct kda_table_
         return c->of;
     }
     struct kda_stream *s = new_result_stream(k, c->of, 1);
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT ", sql.out);
+    struct sql *sql = sql_statement("SELECT ");
     for (; s->n < c->of->n; s->n++) {
         s->columns[s->n] = c->of->columns[s->n];
-        sql_name(sql.out, s->columns[s->n].name);
-        fputs(", ", sql.out);
+        sql_write(sql->out, "%I, ", s->columns[s->n].name);
     }
     s->columns[s->n++] = (struct kda_column){.name = c->strings[0]->text, .type = KDA_INTEGER};
-    fputs("rank() OVER by_value AS ", sql.out);
-    sql_name(sql.out, c->strings[0]->text);
-    fputs(" FROM tumble(", sql.out);
-    sql_name(sql.out, c->of->name);
-    fputs(", INTERVAL 1 SECOND) WINDOW by_value AS (PARTITION BY __time ORDER BY ", sql.out);
-    sql_name(sql.out, column->name);
-    fprintf(sql.out, " %s)", sort_direction(k, c->strings[1]));
+    sql_write(sql->out, "rank() OVER by_value AS %I FROM tumble(%I, INTERVAL 1 SECOND) ",
+              c->strings[0]->text, c->of->name);
+    sql_write(sql->out, "WINDOW by_value AS (PARTITION BY __time ORDER BY %I %s)", column->name,
+              sort_direction(k, c->strings[1]));
     if (c->numbers[1] >= 1) {
-        fprintf(sql.out, " QUALIFY row_number() OVER by_value <= %.0f", c->numbers[1]);
+        fprintf(sql->out, " QUALIFY row_number() OVER by_value <= %.0f", c->numbers[1]);
     }
-    fprintf(sql.out, " ORDER BY __time, %zu %s", s->n, sort_direction(k, c->strings[2]));
-    fputs(KDA_ONE_PARTITION, sql.out);
-    fclose(sql.out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql.text));
-    free(sql.text);
+    fprintf(sql->out, " ORDER BY __time, %zu %s", s->n, sort_direction(k, c->strings[2]));
+    fputs(KDA_ONE_PARTITION, sql->out);
+    fclose(sql->out);
+    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
+    free(sql->text);
     return s;
 }
 
@@ -201,21 +188,18 @@ static struct kda_stream *emit_row_function(struct kda *k, const struct kda_tabl
     for (size_t i = 0; i < more; i++) {
         s->columns[s->n++] = (struct kda_column){.name = names[i], .type = kda_type_of(types[i])};
     }
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT * FROM ", sql.out);
+    struct sql *sql = sql_statement("SELECT * FROM ");
     for (const char *p = c->name->text; *p != '\0'; p++) {
-        fputc(*p >= 'A' && *p <= 'Z' ? *p + 32 : *p, sql.out);
+        fputc(*p >= 'A' && *p <= 'Z' ? *p + 32 : *p, sql->out);
     }
-    fputc('(', sql.out);
-    sql_name(sql.out, c->of->name);
+    sql_write(sql->out, "(%I", c->of->name);
     for (size_t i = 0; i < c->n; i++) {
-        fprintf(sql.out, ", %.17g", c->numbers[i]);
+        fprintf(sql->out, ", %.17g", c->numbers[i]);
     }
-    fputc(')', sql.out);
-    fclose(sql.out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql.text));
-    free(sql.text);
+    fputc(')', sql->out);
+    fclose(sql->out);
+    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
+    free(sql->text);
     return s;
 }
 

@@ -54,8 +54,7 @@ static void put_clock(struct kda_writer *w, const struct kda_source *of)
             fputs(separator, w->out);
             separator = ", ";
             if (!w->unqualified && s->n_from > 1) {
-                sql_name(w->out, s->from[i]->name);
-                fputc('.', w->out);
+                sql_write(w->out, "%I.", s->from[i]->name);
             }
             fputs("__time", w->out);
         }
@@ -149,10 +148,9 @@ static void put_template(struct kda_writer *w, const struct kda_node *n)
 static void put_column(struct kda_writer *w, const struct kda_node *n)
 {
     if (!w->unqualified && n->source != NULL && w->s->n_from > 1) {
-        sql_name(w->out, n->source->name);
-        fputc('.', w->out);
+        sql_write(w->out, "%I.", n->source->name);
     }
-    sql_name(w->out, n->text);
+    sql_write(w->out, "%I", n->text);
 }
 
 static void put_aggregate(struct kda_writer *w, const struct kda_node *n)
@@ -214,7 +212,7 @@ static void put_stream(struct kda_writer *w, const struct kda_source *s)
     static const char *const functions[] = {"", "tumble(", "stagger(", "slide("};
     bool window = w->window != KDA_EACH && s->stream->kind != KDA_TABLE;
     fputs(window ? functions[w->window] : "", w->out);
-    sql_name(w->out, s->stream->name);
+    sql_write(w->out, "%I", s->stream->name);
     if (window) {
         fputs(", ", w->out);
         put_interval(w->out, w->us, 0);
@@ -233,8 +231,7 @@ static void put_stream(struct kda_writer *w, const struct kda_source *s)
         fputc(')', w->out);
     }
     if (window || strcmp(s->name, s->stream->name) != 0) {
-        fputs(" AS ", w->out);
-        sql_name(w->out, s->name);
+        sql_write(w->out, " AS %I", s->name);
     }
 }
 
@@ -362,8 +359,7 @@ static void put_item(struct kda_writer *w, const struct kda_column *c, const cha
         n = kda_cast(w->k, n, &to);
     }
     put_node(w, n);
-    fputs(" AS ", w->out);
-    sql_name(w->out, name);
+    sql_write(w->out, " AS %I", name);
 }
 
 static void put_items(struct kda_writer *w, const struct kda_stream *into, const size_t *targets)

@@ -309,23 +309,21 @@ static bool reads_relation(const struct planner_stmt *s, size_t relation)
  * validate the generated SQL. */
 static const char *empty_tables_cte(struct planner_stmt *s)
 {
-    struct sql q;
-    sql_begin(&q);
-    fputs("WITH now AS (SELECT CAST(0 AS BIGINT) AS new_from, CAST(0 AS BIGINT) AS new_until)",
-          q.out);
+    struct sql *q = sql_statement(
+        "WITH now AS (SELECT CAST(0 AS BIGINT) AS new_from, CAST(0 AS BIGINT) AS new_until)");
     for (size_t i = 0; i < s->planner->plan->n_relations; i++) {
         if (reads_relation(s, i)) {
-            fprintf(q.out, ", %s, table_%zu AS (SELECT * EXCLUDE (__at, __time) FROM part_%zu)",
+            fprintf(q->out, ", %s, table_%zu AS (SELECT * EXCLUDE (__at, __time) FROM part_%zu)",
                     planner_empty_part(s->planner, i), i, i);
         }
     }
     for (size_t i = 0; i < s->out->n_feeds; i++) {
-        fprintf(q.out,
+        fprintf(q->out,
                 ", kept_%u_%zu AS (SELECT *, CAST(NULL AS TIMESTAMPTZ) AS window_start, CAST(NULL "
                 "AS TIMESTAMPTZ) AS window_end, CAST(0 AS UHUGEINT) AS __order FROM (%s))",
                 s->number, i, s->out->feeds[i].scan);
     }
-    return planner_end(s->planner, &q);
+    return planner_end(s->planner, q);
 }
 
 /* Returns the statement's final SQL: the user's `select` wrapped as f describes. Output column i is

@@ -96,20 +96,15 @@ static bool make_table(struct planner_stmt *s, const struct table_ref *p, const 
 {
     const struct plan_columns *c = &table_ref_relation(s, p)->columns;
     bool window = p->kind == TABLE_REF_WINDOW && p->window != PLAN_SLIDE;
-    struct sql q;
-    sql_begin(&q);
-    fputs("CREATE OR REPLACE TEMP TABLE ", q.out);
-    sql_name(q.out, name);
+    struct sql *q = sql_statement("CREATE OR REPLACE TEMP TABLE %I", name);
     for (size_t i = 0, n = 0; i < c->n; i++) {
         if (table_ref_column(s, p, c->v[i].name) != NULL) {
-            fputs(n++ == 0 ? " (" : ", ", q.out);
-            sql_name(q.out, c->v[i].name);
-            fprintf(q.out, " %s", c->v[i].type);
+            sql_write(q->out, "%s%I %s", n++ == 0 ? " (" : ", ", c->v[i].name, c->v[i].type);
         }
     }
-    fputs(window ? ", window_start TIMESTAMPTZ, window_end TIMESTAMPTZ" : "", q.out);
-    fputs(s->uses_time ? ", __time BIGINT)" : ")", q.out);
-    return planner_run(s->planner, planner_end(s->planner, &q));
+    fputs(window ? ", window_start TIMESTAMPTZ, window_end TIMESTAMPTZ" : "", q->out);
+    fputs(s->uses_time ? ", __time BIGINT)" : ")", q->out);
+    return planner_run(s->planner, planner_end(s->planner, q));
 }
 
 /* Overwrites a window function call in `text` with a table name, keeping the length.

@@ -70,10 +70,7 @@ char *planner_text(struct planner *p, const char *format, ...)
 
 char *planner_name(struct planner *p, const char *name)
 {
-    struct sql s;
-    sql_begin(&s);
-    sql_name(s.out, name);
-    return planner_end(p, &s);
+    return planner_end(p, sql_statement("%I", name));
 }
 
 char *planner_lower(struct planner *p, const char *name)
@@ -93,8 +90,7 @@ const char *planner_empty_part(struct planner *p, size_t relation)
     fprintf(q.out, "part_%zu AS (SELECT CAST(0 AS BIGINT) AS __at, CAST(0 AS BIGINT) AS __time",
             relation);
     for (size_t i = 0; i < c->n; i++) {
-        fprintf(q.out, ", CAST(NULL AS %s) AS ", c->v[i].type);
-        sql_name(q.out, c->v[i].name);
+        sql_write(q.out, ", CAST(NULL AS %s) AS %I", c->v[i].type, c->v[i].name);
     }
     fputs(")", q.out);
     return planner_end(p, &q);
@@ -236,22 +232,16 @@ bool planner_describe(struct planner *p, const char *query, const char *at, bool
 static char *eval_with_string(struct planner *p, const char *prefix, const char *text,
                               const char *suffix)
 {
-    struct sql s;
-    sql_begin(&s);
-    fprintf(s.out, "SELECT %s", prefix);
-    sql_text(s.out, text);
-    fputs(suffix, s.out);
-    char *value = rows_value(p->duckdb, planner_end(p, &s), p->duckdb_error);
+    struct sql *s = sql_statement("SELECT %s%L%s", prefix, text, suffix);
+    char *value = rows_value(p->duckdb, planner_end(p, s), p->duckdb_error);
     return value != NULL ? planner_own(p, value) : NULL;
 }
 
 static json_t *parse_to_json(struct planner *p, const char *query)
 {
-    struct sql s;
-    sql_begin(&s);
-    fputs("SELECT ", s.out);
-    sql_serialized(s.out, query);
-    char *packed = rows_value(p->duckdb, planner_end(p, &s), p->duckdb_error);
+    struct sql *s = sql_statement("SELECT ");
+    sql_serialized(s->out, query);
+    char *packed = rows_value(p->duckdb, planner_end(p, s), p->duckdb_error);
     json_t *tree = packed != NULL ? json_loads(packed, 0, NULL) : NULL;
     free(packed);
     return tree;
@@ -371,19 +361,17 @@ bool planner_is_type(struct planner *p, const char *type)
 
 bool planner_types(struct planner *p, const char *whose, struct plan_columns *c, const char *at)
 {
-    struct sql s;
-    sql_begin(&s);
-    fputs("SELECT NULL", s.out);
+    struct sql *s = sql_statement("SELECT NULL");
     for (size_t i = 0; i < c->n; i++) {
         if (!planner_is_type(p, c->v[i].type)) {
-            planner_end(p, &s);
+            planner_end(p, s);
             return planner_fail(p, at, "%s: column %s has the unknown type %s", whose, c->v[i].name,
                                 c->v[i].type);
         }
-        fprintf(s.out, ", CAST(NULL AS %s)", c->v[i].type);
+        fprintf(s->out, ", CAST(NULL AS %s)", c->v[i].type);
     }
     struct plan_columns types = {.v = NULL};
-    bool ok = planner_describe(p, planner_end(p, &s), NULL, false, &types) && types.n == c->n + 1;
+    bool ok = planner_describe(p, planner_end(p, s), NULL, false, &types) && types.n == c->n + 1;
     for (size_t i = 0; i < c->n && ok; i++) {
         free(c->v[i].type);
         c->v[i].type = xstrdup(types.v[i + 1].type);

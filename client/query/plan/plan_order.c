@@ -170,13 +170,11 @@ static void make_order_total(struct planner *p, json_t *node, size_t columns)
 {
     json_t *order = tree_modifier(node, "ORDER_MODIFIER"),
            *modifiers = json_object_get(node, "modifiers");
-    struct sql q;
-    sql_begin(&q);
-    fputs("SELECT 1 ORDER BY ", q.out);
+    struct sql *q = sql_statement("SELECT 1 ORDER BY ");
     for (size_t i = 0; i < columns; i++) {
-        fprintf(q.out, "%s%zu", i > 0 ? ", " : "", i + 1);
+        fprintf(q->out, "%s%zu", i > 0 ? ", " : "", i + 1);
     }
-    json_t *ours = planner_parse(p, planner_end(p, &q), NULL),
+    json_t *ours = planner_parse(p, planner_end(p, q), NULL),
            *all = tree_modifier(ours, "ORDER_MODIFIER");
     if (order == NULL) {
         size_t at = json_array_size(modifiers) > 0 &&

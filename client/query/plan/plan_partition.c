@@ -182,16 +182,13 @@ static bool can_partition_by(struct planner_stmt *s, json_t *select, json_t *e,
 static const char *stmt_dummy_from(struct planner_stmt *s, const struct table_ref *p)
 {
     const struct plan_columns *c = &table_ref_relation(s, p)->columns;
-    struct sql q;
-    sql_begin(&q);
-    fputs("(SELECT ", q.out);
+    struct sql *q = sql_statement("(SELECT ");
     for (size_t i = 0; i < c->n; i++) {
-        fprintf(q.out, "%sCAST(NULL AS %s) AS ", i > 0 ? ", " : "", c->v[i].type);
-        sql_name(q.out, c->v[i].name);
+        sql_write(q->out, "%sCAST(NULL AS %s) AS %I", i > 0 ? ", " : "", c->v[i].type,
+                  c->v[i].name);
     }
-    fputs(") AS ", q.out);
-    sql_name(q.out, p->alias);
-    return planner_end(s->planner, &q);
+    sql_write(q->out, ") AS %I", p->alias);
+    return planner_end(s->planner, q);
 }
 
 const char *stmt_expr_type(struct planner_stmt *s, const struct table_ref *p,

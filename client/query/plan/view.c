@@ -125,15 +125,13 @@ void view_open(struct lowering *l, unsigned relation, const char *alias, struct 
     size_t time_column = r->kind == PLAN_SOURCE
                              ? r->columns.n - STREAM_COLUMNS + STREAM_ARRIVAL_TIME + 1
                              : facts->time_column;
-    struct sql q;
-    sql_begin(&q);
-    fputs("SELECT __at, __time", q.out);
+    struct sql *q = sql_statement("SELECT __at, __time");
     for (size_t i = 0; i < r->columns.n; i++) {
         const struct view_column c = {.table = alias,
                                       .name = planner_text(p, "%s", r->columns.v[i].name),
                                       .id = id_new(l, r->columns.v[i].type),
                                       .is_time = i + 1 == time_column};
-        fprintf(q.out, ", %s AS %s", planner_name(p, c.name), c.id);
+        fprintf(q->out, ", %s AS %s", planner_name(p, c.name), c.id);
         view_add_column(l, v, &c);
     }
     const struct view_column time = {.table = alias,
@@ -142,8 +140,8 @@ void view_open(struct lowering *l, unsigned relation, const char *alias, struct 
                                      .hidden = true,
                                      .is_time = true};
     view_add_column(l, v, &time);
-    fprintf(q.out, ", __time AS %s FROM part_%u", time.id, relation);
-    v->sql = planner_end(p, &q);
+    fprintf(q->out, ", __time AS %s FROM part_%u", time.id, relation);
+    v->sql = planner_end(p, q);
 }
 
 bool view_describe(struct lowering *l, const struct row_view *v, const char *query,

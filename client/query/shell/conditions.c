@@ -141,17 +141,10 @@ static char *evaluate(struct range_analysis *l, const json_t *e, const char *pre
         return NULL;
     }
     char *packed = json_dumps(tree, JSON_COMPACT), *value = NULL;
-    struct sql s;
-    sql_begin(&s);
-    fputs("SELECT json_deserialize_sql(", s.out);
-    sql_text(s.out, packed);
-    fputs("::JSON)", s.out);
-    char *select = sql_value(&s, l->streams->duckdb);
+    struct duckdb *d = l->streams->duckdb;
+    char *select = sql_value(sql_statement("SELECT json_deserialize_sql(%L::JSON)", packed), d);
     if (select != NULL) {
-        struct sql whole;
-        sql_begin(&whole);
-        fprintf(whole.out, "SELECT %s(%s)%s", prefix, select, suffix);
-        value = sql_value(&whole, l->streams->duckdb);
+        value = sql_value(sql_statement("SELECT %s(%s)%s", prefix, select, suffix), d);
     }
     free(select);
     free(packed);

@@ -66,13 +66,8 @@ static bool is_row_by_row(struct sql_session *s, const char *statement)
 {
     bool yes = false;
     char err[ERR_MAX];
-    struct sql sql;
     const struct rows_sink sink = {.row = on_explain_row, .user = &yes};
-    sql_begin(&sql);
-    fprintf(sql.out, "EXPLAIN (FORMAT json) %s", statement);
-    fclose(sql.out);
-    rows_run(s->duckdb, sql.text, &sink, err);
-    free(sql.text);
+    sql_rows(sql_statement("EXPLAIN (FORMAT json) %s", statement), s->duckdb, &sink, err);
     return yes;
 }
 
@@ -119,19 +114,15 @@ static bool cache_newest_records(struct sql_session *s, struct stream_table *t, 
 {
     struct sql records, sql;
     sql_begin(&records);
-    fputs("(SELECT *, true AS __sluice_new FROM sluice_records(", records.out);
-    sql_text(records.out, t->name);
-    fputs(")", records.out);
+    sql_write(records.out, "(SELECT *, true AS __sluice_new FROM sluice_records(%L)", t->name);
     if (!begin) {
-        fputs(" UNION ALL SELECT *, false FROM ", records.out);
-        sql_name(records.out, t->kept);
+        sql_write(records.out, " UNION ALL SELECT *, false FROM %I", t->kept);
     }
     fputs(")", records.out);
     fclose(records.out);
     sql_begin(&sql);
-    fputs("CREATE OR REPLACE TEMP TABLE ", sql.out);
-    sql_name(sql.out, t->kept);
-    fputs(" AS SELECT * EXCLUDE (__sluice_new) FROM (", sql.out);
+    sql_write(sql.out, "CREATE OR REPLACE TEMP TABLE %I AS SELECT * EXCLUDE (__sluice_new) FROM (",
+              t->kept);
     rewrite_write_newest(sql.out, records.text);
     fprintf(sql.out, ") WHERE __sluice_new OR " RECORD_STATE " = %d", RECORD_VALID);
     free(records.text);
@@ -146,34 +137,26 @@ static bool cache_records(struct sql_session *s, struct stream_table *t, bool be
     if (t->newest_only) {
         return cache_newest_records(s, t, begin, err);
     }
-    struct sql sql;
-    sql_begin(&sql);
-    fputs(begin ? "CREATE OR REPLACE TEMP TABLE " : "INSERT INTO ", sql.out);
-    sql_name(sql.out, t->kept);
-    fputs(begin ? " AS SELECT * FROM sluice_records(" : " SELECT * FROM sluice_records(", sql.out);
-    sql_text(sql.out, t->name);
-    fputs(")", sql.out);
-    if (!sql_run(&sql, s->duckdb, err)) {
-        return false;
+    struct sql *fill =
+        sql_statement(begin ? "CREATE OR REPLACE TEMP TABLE %I AS" : "INSERT INTO %I", t->kept);
+    sql_write(fill->out, " SELECT * FROM sluice_records(%L)", t->name);
+    bool ok = sql_run(fill, s->duckdb, err);
+    if (!ok || t->range.from_ms == 0) {
+        return ok;
     }
-    sql_begin(&sql);
-    fputs("DELETE FROM ", sql.out); /* drop the records that have left the statement's time range */
-    sql_name(sql.out, t->kept);
-    fprintf(sql.out, " WHERE approximate_arrival_time < make_timestamptz(%llu::BIGINT * 1000)",
+    /* drop the records that have left the statement's time range */
+    struct sql *drop = sql_statement("DELETE FROM %I", t->kept);
+    fprintf(drop->out, " WHERE approximate_arrival_time < make_timestamptz(%llu::BIGINT * 1000)",
             (unsigned long long)t->range.from_ms);
-    return t->range.from_ms == 0 ? (fclose(sql.out), free(sql.text), true)
-                                 : sql_run(&sql, s->duckdb, err);
+    return sql_run(drop, s->duckdb, err);
 }
 
 static bool create_cache_view(struct sql_session *s, struct stream_table *t, char err[ERR_MAX])
 {
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("CREATE OR REPLACE TEMP VIEW ", sql.out);
-    sql_name(sql.out, t->name);
-    fputs(" AS SELECT * EXCLUDE (" RECORD_COLUMN_NAMES ") FROM ", sql.out);
-    sql_name(sql.out, t->kept);
-    return sql_run(&sql, s->duckdb, err);
+    struct sql *sql =
+        sql_statement("CREATE OR REPLACE TEMP VIEW %I AS SELECT * EXCLUDE (%s) FROM %I", t->name,
+                      RECORD_COLUMN_NAMES, t->kept);
+    return sql_run(sql, s->duckdb, err);
 }
 
 /* Makes the next round read the stream from its start, into a new cache table. */

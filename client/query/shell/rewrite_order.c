@@ -52,17 +52,15 @@ static void append_terms(json_t *orders, const struct order_terms *terms)
     const char *descending = tree_is(last, "DESCENDING")
                                  ? planner_expression_text(p, json_object_get(last, "expression"))
                                  : NULL;
-    struct sql q;
-    sql_begin(&q);
-    fputs("SELECT 1 ORDER BY ", q.out);
+    struct sql *q = sql_statement("SELECT 1 ORDER BY ");
     for (size_t i = 0; i < terms->n && descending != NULL; i++) {
-        fprintf(q.out, "CASE WHEN regexp_matches(typeof(%s), '^(TIME|DATE$)') THEN %s END DESC, ",
+        fprintf(q->out, "CASE WHEN regexp_matches(typeof(%s), '^(TIME|DATE$)') THEN %s END DESC, ",
                 descending, terms->columns[i]);
     }
     for (size_t i = 0; i < terms->n; i++) {
-        fprintf(q.out, "%s%s", i > 0 ? ", " : "", terms->columns[i]);
+        fprintf(q->out, "%s%s", i > 0 ? ", " : "", terms->columns[i]);
     }
-    json_t *parsed = planner_parse(p, planner_end(p, &q), NULL);
+    json_t *parsed = planner_parse(p, planner_end(p, q), NULL);
     json_array_extend(orders, json_object_get(tree_modifier(parsed, "ORDER_MODIFIER"), "orders"));
 }
 

@@ -52,12 +52,7 @@ const char *rewrite_records_sql(struct rewriter *r, const char *name)
     if (t->kept[0] != '\0') {
         return planner_name(p, t->kept);
     }
-    struct sql q;
-    sql_begin(&q);
-    fputs("sluice_records(", q.out);
-    sql_text(q.out, name);
-    fputs(")", q.out);
-    return planner_end(p, &q);
+    return planner_end(p, sql_statement("sluice_records(%L)", name));
 }
 
 const char *rewrite_time_sql(struct rewriter *r, const struct table_ref *ref)

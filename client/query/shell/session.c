@@ -56,14 +56,11 @@ void session_close(struct sql_session *s)
  * The streams' temporary views do not count. */
 static bool is_user_table(struct sql_session *s, const char *name)
 {
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT 'yes' FROM (SELECT table_name AS name FROM duckdb_tables() UNION ALL SELECT "
-          "view_name FROM duckdb_views() WHERE NOT temporary) WHERE lower(name) = lower(",
-          sql.out);
-    sql_text(sql.out, name);
-    fputs(") LIMIT 1", sql.out);
-    char *yes = sql_value(&sql, s->duckdb);
+    struct sql *sql = sql_statement(
+        "SELECT 'yes' FROM (SELECT table_name AS name FROM duckdb_tables() UNION ALL SELECT "
+        "view_name FROM duckdb_views() WHERE NOT temporary) WHERE lower(name) = lower(%L) LIMIT 1",
+        name);
+    char *yes = sql_value(sql, s->duckdb);
     free(yes);
     return yes != NULL;
 }
@@ -73,14 +70,11 @@ bool session_has_macro(const struct sql_session *s, const char *name)
     if (!s->has_definitions) {
         return false;
     }
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT 'yes' FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = "
-          "lower(",
-          sql.out);
-    sql_text(sql.out, name);
-    fputs(")", sql.out);
-    char *yes = sql_value(&sql, s->duckdb);
+    struct sql *sql = sql_statement(
+        "SELECT 'yes' FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = "
+        "lower(%L)",
+        name);
+    char *yes = sql_value(sql, s->duckdb);
     bool found = yes != NULL;
     free(yes);
     return found;

@@ -73,9 +73,8 @@ static bool to_parquet(struct shell *s, const char *statement, char err[ERR_MAX]
         return false;
     }
     sql_begin(&sql);
-    fprintf(sql.out, "COPY (SELECT * FROM (%s\n) WHERE %s) TO ", s->session.prepared, is_exact);
-    sql_text(sql.out, s->parquet);
-    fputs(" (FORMAT parquet)", sql.out);
+    sql_write(sql.out, "COPY (SELECT * FROM (%s\n) WHERE %s) TO %L (FORMAT parquet)",
+              s->session.prepared, is_exact, s->parquet);
     fclose(sql.out);
     bool ok = session_run_prepared(&s->session, sql.text, s->out, err);
     free(sql.text);
@@ -144,17 +143,14 @@ static int list_streams(struct shell *s)
 
 static int describe_table(struct shell *s, const char *name)
 {
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT column_name, column_type FROM (DESCRIBE SELECT * FROM ", sql.out);
-    sql_name(sql.out, name);
-    fputs(")", sql.out);
-    fclose(sql.out);
+    struct sql *sql =
+        sql_statement("SELECT column_name, column_type FROM (DESCRIBE SELECT * FROM %I)", name);
+    fclose(sql->out);
     char err[ERR_MAX] = "";
     struct stream_table *t = streams_table(&s->session.streams, name, err);
     bool ok = t != NULL || err[0] == '\0';
-    ok = ok && session_run_prepared(&s->session, sql.text, s->out, err);
-    free(sql.text);
+    ok = ok && session_run_prepared(&s->session, sql->text, s->out, err);
+    free(sql->text);
     return ok ? 0 : print_error(err);
 }
 

@@ -207,14 +207,9 @@ static void clear_warnings(struct stream_table *t)
 
 static bool create_view(struct streams *s, struct stream_table *t, char err[ERR_MAX])
 {
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("CREATE OR REPLACE TEMP VIEW ", sql.out);
-    sql_name(sql.out, t->name);
-    fputs(" AS SELECT * FROM sluice_stream(", sql.out);
-    sql_text(sql.out, t->name);
-    fputs(")", sql.out);
-    t->view_is_current = sql_run(&sql, s->duckdb, err);
+    struct sql *sql = sql_statement(
+        "CREATE OR REPLACE TEMP VIEW %I AS SELECT * FROM sluice_stream(%L)", t->name, t->name);
+    t->view_is_current = sql_run(sql, s->duckdb, err);
     t->widened = false;
     clear_warnings(t); /* they are of an attempt with other columns */
     return t->view_is_current;
@@ -229,11 +224,7 @@ static bool drop_conflicting_views(struct streams *s, const char *name, char err
     for (size_t i = 0; i < s->n_tables && ok; i++) {
         struct stream_table *t = s->tables[i];
         if (t->view_is_current && strcasecmp(t->name, name) == 0 && strcmp(t->name, name) != 0) {
-            struct sql sql;
-            sql_begin(&sql);
-            fputs("DROP VIEW IF EXISTS temp.", sql.out);
-            sql_name(sql.out, t->name);
-            ok = sql_run(&sql, s->duckdb, err);
+            ok = sql_run(sql_statement("DROP VIEW IF EXISTS temp.%I", t->name), s->duckdb, err);
             t->view_is_current = false;
         }
     }

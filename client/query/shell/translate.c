@@ -11,19 +11,16 @@
 
 static bool has_column(const struct sql_session *s, const char *name)
 {
-    struct sql sql;
-    sql_begin(&sql);
-    fputs("SELECT 'yes' FROM duckdb_columns() WHERE NOT internal AND lower(column_name) = lower(",
-          sql.out);
-    sql_text(sql.out, name);
-    fputs(") AND table_name NOT LIKE 'sluice kept %'", sql.out);
+    struct sql *sql = sql_statement(
+        "SELECT 'yes' FROM duckdb_columns() WHERE NOT internal AND lower(column_name) = "
+        "lower(%L) AND table_name NOT LIKE %L",
+        name, "sluice kept %");
     for (size_t i = 0; i < s->streams.n_tables && !s->has_definitions; i++) {
         if (!s->streams.tables[i]->used) { /* a stream of an earlier statement */
-            fputs(" AND table_name <> ", sql.out);
-            sql_text(sql.out, s->streams.tables[i]->name);
+            sql_write(sql->out, " AND table_name <> %L", s->streams.tables[i]->name);
         }
     }
-    char *yes = sql_value(&sql, s->duckdb);
+    char *yes = sql_value(sql, s->duckdb);
     bool found = yes != NULL;
     free(yes);
     return found;
