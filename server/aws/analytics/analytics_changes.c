@@ -241,10 +241,8 @@ void analytics_DeleteApplication(struct call *c)
         }
         return;
     }
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, job->name);
-    m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
-    m.job = &which;
+    Sluice__JobChange m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, &which,
+                                          SLUICE__JOB_KIND__QUERY, job->name);
     call_native(c, FRAME_JOB_CHANGE, &m.base, analytics_on_changed);
 }

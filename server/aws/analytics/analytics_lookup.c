@@ -52,26 +52,14 @@ static enum aws_error error_of(int code)
 {
     switch (code) {
     case SLUICE_E_REFUSED: /* the job's version changed in the meantime */
-    case SLUICE_E_CONFLICT:
         return AWS_E_ConcurrentModificationException;
-    case SLUICE_E_EXISTS:
-    case SLUICE_E_IN_USE:
-    case SLUICE_E_NOT_ACTIVE:
-        return AWS_E_ResourceInUseException;
-    case SLUICE_E_LIMIT:
-        return AWS_E_LimitExceededException;
-    case SLUICE_E_DENIED:
-        return AWS_E_AccessDeniedException;
     case SLUICE_E_NOT_SUPPORTED:
         return AWS_E_UnsupportedOperationException;
     /* the application exists, so a stream or connection that it names is missing */
     case SLUICE_E_NOT_FOUND:
-    case SLUICE_E_INVALID:
-    case SLUICE_E_TOO_LARGE:
         return AWS_E_InvalidArgumentException;
-    default: /* SDKs retry both; InternalFailure means that the change may have been applied */
-        return sluice_error_outcome(code) == SLUICE_REJECTED ? AWS_E_ServiceUnavailableException
-                                                             : AWS_E_InternalFailure;
+    default:
+        return call_job_error(code);
     }
 }
 

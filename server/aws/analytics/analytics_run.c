@@ -187,11 +187,9 @@ void analytics_StopApplication(struct call *c)
         }
         return;
     }
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, job->name);
-    m.change = SLUICE__JOB_CHANGE__CHANGE__PAUSE;
-    m.job = &which;
+    Sluice__JobChange m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__PAUSE, &which,
+                                          SLUICE__JOB_KIND__QUERY, job->name);
     c->user = job->name;
     call_native(c, FRAME_JOB_CHANGE, &m.base, on_paused);
 }

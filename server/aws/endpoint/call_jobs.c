@@ -122,6 +122,16 @@ void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind k
     job->account = (char *)(uintptr_t)c->account;
 }
 
+Sluice__JobChange call_job_change(const struct call *c, Sluice__JobChange__Change change,
+                                  Sluice__JobInfo *job, Sluice__JobKind kind, const char *name)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    call_job_init(c, job, kind, name);
+    m.change = change;
+    m.job = job;
+    return m;
+}
+
 void call_job_change_tags(struct call *c, const Sluice__JobInfo *job,
                           const struct job_tag_change *tags,
                           void (*done)(struct call *c, const struct sluice_result *r))
@@ -130,15 +140,35 @@ void call_job_change_tags(struct call *c, const Sluice__JobInfo *job,
         return;
     }
     Sluice__JobInfo which;
-    call_job_init(c, &which, job->kind, job->name);
+    Sluice__JobChange m =
+        call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__TAG, &which, job->kind, job->name);
     which.tags = tags->add;
     which.n_tags = tags->n_add;
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    m.change = SLUICE__JOB_CHANGE__CHANGE__TAG;
-    m.job = &which;
     m.untag = tags->remove;
     m.n_untag = tags->n_remove;
     call_native(c, FRAME_JOB_CHANGE, &m.base, done);
+}
+
+enum aws_error call_job_error(int code)
+{
+    switch (code) {
+    case SLUICE_E_CONFLICT:
+        return AWS_E_ConcurrentModificationException;
+    case SLUICE_E_EXISTS:
+    case SLUICE_E_IN_USE:
+    case SLUICE_E_NOT_ACTIVE:
+        return AWS_E_ResourceInUseException;
+    case SLUICE_E_LIMIT:
+        return AWS_E_LimitExceededException;
+    case SLUICE_E_DENIED:
+        return AWS_E_AccessDeniedException;
+    case SLUICE_E_INVALID:
+    case SLUICE_E_TOO_LARGE:
+        return AWS_E_InvalidArgumentException;
+    default: /* SDKs retry both; InternalFailure means that the change may have been applied */
+        return sluice_error_outcome(code) == SLUICE_REJECTED ? AWS_E_ServiceUnavailableException
+                                                             : AWS_E_InternalFailure;
+    }
 }
 
 bool call_finish_writer(struct call *c, struct aws_writer *w, enum aws_error too_long,

@@ -24,6 +24,12 @@ void call_job_statuses(struct call *c, const Sluice__JobInfo *const *jobs, size_
 /* Initializes the job of a JobChange with kind, name and the call's account. */
 void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,
                    const char *name);
+/* Like call_job_init(), and returns a request for this change of the job. */
+Sluice__JobChange call_job_change(const struct call *c, Sluice__JobChange__Change change,
+                                  Sluice__JobInfo *job, Sluice__JobKind kind, const char *name);
+
+/* Returns the exception for the errors that Firehose and Kinesis Analytics report alike. */
+enum aws_error call_job_error(int code);
 
 struct job_tag_change {
     Sluice__Tag **add;

@@ -49,7 +49,6 @@ static void send_change(struct call *c, struct firehose_job_change *x, struct fi
     if (!call_name_roles(c, &x->job, s->delivery.aws, "KinesisStreamSourceConfiguration", NULL)) {
         return;
     }
-    x->m.job = &x->job;
     x->m.connection = s->connection.kind != SLUICE__CONNECTION__KIND__ANY ? &s->connection : NULL;
     c->user = x;
     call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_job_changed);
@@ -143,9 +142,8 @@ void firehose_CreateDeliveryStream(struct call *c)
     if (s == NULL) {
         return;
     }
-    sluice__job_change__init(&x->m);
-    call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, name);
-    x->m.change = SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    x->m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__CREATE, &x->job,
+                           SLUICE__JOB_KIND__DELIVERY, name);
     if (parse_source(c, &source, &x->job.stream, &s->delivery) &&
         firehose_tags(c, &x->job.tags, &x->job.n_tags) &&
         destination_pack(c, name, &d, &s->delivery.aws)) {
@@ -179,9 +177,8 @@ void firehose_UpdateDestination(struct call *c)
     if (!destination_pack(c, job->name, &d, &s->delivery.aws)) {
         return;
     }
-    sluice__job_change__init(&x->m);
-    call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, job->name);
-    x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
+    x->m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__UPDATE, &x->job,
+                           SLUICE__JOB_KIND__DELIVERY, job->name);
     x->m.version = strtoull(version, NULL, 10);
     if (x->m.version != job->version) {
         call_fail(c, AWS_E_ConcurrentModificationException, "The current version is %llu, not %s.",
@@ -199,12 +196,10 @@ void firehose_DeleteDeliveryStream(struct call *c)
     if (job == NULL) {
         return;
     }
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    call_job_init(c, &which, SLUICE__JOB_KIND__DELIVERY, job->name);
-    m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
+    Sluice__JobChange m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, &which,
+                                          SLUICE__JOB_KIND__DELIVERY, job->name);
     m.force = aws_member_boolean(c->input, AWS_M_AllowForceDelete, false);
-    m.job = &which;
     call_native(c, FRAME_JOB_CHANGE, &m.base, firehose_on_changed);
 }
 
@@ -260,10 +255,8 @@ static struct firehose_job_change *new_encryption_change(struct call *c, const S
 {
     struct firehose_job_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
-        sluice__job_change__init(&x->m);
-        call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY, job->name);
-        x->m.change = SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION;
-        x->m.job = &x->job;
+        x->m = call_job_change(c, SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION, &x->job,
+                               SLUICE__JOB_KIND__DELIVERY, job->name);
         x->job.encryption =
             on ? SLUICE__JOB_INFO__ENCRYPTION__ENABLED : SLUICE__JOB_INFO__ENCRYPTION__DISABLED;
     }

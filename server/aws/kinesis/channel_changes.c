@@ -38,11 +38,9 @@ static struct channel_change *begin_change(struct call *c, Sluice__JobChange__Ch
 {
     struct channel_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
-        sluice__job_change__init(&x->m);
-        call_job_init(c, &x->job, SLUICE__JOB_KIND__DELIVERY,
-                      stored != NULL ? stored->name : x->name);
-        x->m.change = change;
-        c->user = x->m.job = &x->job;
+        x->m = call_job_change(c, change, &x->job, SLUICE__JOB_KIND__DELIVERY,
+                               stored != NULL ? stored->name : x->name);
+        c->user = &x->job;
     }
     return x;
 }

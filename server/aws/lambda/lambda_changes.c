@@ -6,12 +6,9 @@ struct lambda_job_change *lambda_change_new(struct call *c, const Sluice__JobInf
 {
     struct lambda_job_change *x = job != NULL ? call_room(c, sizeof *x) : NULL;
     if (x != NULL) {
-        sluice__job_change__init(&x->m);
-        call_job_init(c, &x->job, job->kind, job->name);
-        x->m.change = kind;
+        x->m = call_job_change(c, kind, &x->job, job->kind, job->name);
         x->m.require_runtime = true;
         x->m.force = true; /* as in AWS, the mappings of what is deleted remain, and get stuck */
-        x->m.job = &x->job;
         c->user = x;
     }
     return x;

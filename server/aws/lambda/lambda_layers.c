@@ -176,11 +176,8 @@ void lambda_DeleteLayerVersion(struct call *c)
         return;
     }
     char text[RELEASE_NUMBER_SIZE];
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job;
-    call_job_init(c, &job, KIND, name);
-    m.change = CHANGE(DELETE_VERSION);
-    m.job = &job;
+    Sluice__JobChange m = call_job_change(c, CHANGE(DELETE_VERSION), &job, KIND, name);
     m.qualifier = release_format_number(number, text);
     call_native(c, FRAME_JOB_CHANGE, &m.base, lambda_reply_deleted);
 }

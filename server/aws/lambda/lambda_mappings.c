@@ -43,10 +43,7 @@ static struct lambda_mapping_change *change_new(struct call *c, Sluice__JobChang
 {
     struct lambda_mapping_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
-        sluice__job_change__init(&x->m);
-        call_job_init(c, &x->job, SLUICE__JOB_KIND__MAPPING, name);
-        x->m.change = kind;
-        x->m.job = &x->job;
+        x->m = call_job_change(c, kind, &x->job, SLUICE__JOB_KIND__MAPPING, name);
         x->state = state;
         c->user = x;
     }
