@@ -18,20 +18,6 @@ static bool is_text(const void *bytes, size_t n)
     return memchr(bytes, 0, n) == NULL && utf8_valid(bytes, n);
 }
 
-/* Encodes in pieces, because `out` may be a buffer that only counts. */
-static void add_base64(struct strbuf *out, const uint8_t *bytes, size_t n)
-{
-    enum { GROUPS = 256, PIECE_BYTES = 3 * GROUPS };
-    char piece[4 * GROUPS];
-    strbuf_putc(out, '"');
-    for (size_t at = 0; at < n; at += PIECE_BYTES) {
-        size_t len = min_u64(n - at, PIECE_BYTES);
-        base64_encode(piece, bytes + at, len);
-        strbuf_add(out, piece, base64_encoded_size(len));
-    }
-    strbuf_putc(out, '"');
-}
-
 static void add_bytes(struct strbuf *out, const char *name, const void *bytes, size_t n)
 {
     strbuf_putc(out, '"');
@@ -43,7 +29,7 @@ static void add_bytes(struct strbuf *out, const char *name, const void *bytes, s
         json_add_string(out, bytes, n);
     } else {
         strbuf_puts(out, "_base64\":");
-        add_base64(out, bytes, n);
+        json_add_base64(out, bytes, n);
     }
 }
 
@@ -72,7 +58,7 @@ static void add_map_entry(struct strbuf *out, const struct batch_record_header *
         json_add_string(out, h->value, h->value_len);
     } else {
         strbuf_puts(out, "{\"base64\":");
-        add_base64(out, h->value, h->value_len);
+        json_add_base64(out, h->value, h->value_len);
         strbuf_putc(out, '}');
     }
 }

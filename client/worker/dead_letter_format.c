@@ -5,7 +5,6 @@
 
 #include "client/worker/dead_letter.h"
 #include "proto/base.h"
-#include "proto/base64.h"
 #include "proto/crc32c.h"
 #include "proto/record_extras.h"
 #include "proto/utf8.h"
@@ -15,11 +14,8 @@ enum { CODE_MAX = 100, MESSAGE_MAX = 1000 };
 
 static void add_base64(struct strbuf *out, const char *name, const void *bytes, size_t len)
 {
-    size_t size = base64_encoded_size(len);
-    strbuf_printf(out, ",\"%s\":\"", name);
-    base64_encode(strbuf_reserve(out, size), bytes, len);
-    strbuf_commit(out, size);
-    strbuf_putc(out, '"');
+    strbuf_printf(out, ",\"%s\":", name);
+    json_add_base64(out, bytes, len);
 }
 
 /* Adds at most `max` bytes of a string. If they are not UTF-8, non-ASCII bytes become '?'. */

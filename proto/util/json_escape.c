@@ -1,6 +1,8 @@
 #include "proto/util/json_escape.h"
 
 #include "proto/base.h"
+#include "proto/base64.h"
+#include "proto/util/strbuf.h"
 
 static bool needs_escape(uint8_t c, const struct json_style *style)
 {
@@ -51,4 +53,18 @@ void json_add_string(struct strbuf *b, const char *p, size_t n)
 {
     static const struct json_style shortest = {.short_escapes = JSON_SHORT_ALL};
     json_quote(byte_writer_strbuf(b), p, n, &shortest);
+}
+
+/* Encodes in pieces, because `out` may be a buffer that only counts. */
+void json_add_base64(struct strbuf *out, const void *bytes, size_t n)
+{
+    enum { GROUPS = 256, PIECE_BYTES = 3 * GROUPS };
+    char piece[4 * GROUPS];
+    strbuf_putc(out, '"');
+    for (size_t at = 0; at < n; at += PIECE_BYTES) {
+        size_t len = min_u64(n - at, PIECE_BYTES);
+        base64_encode(piece, (const uint8_t *)bytes + at, len);
+        strbuf_add(out, piece, base64_encoded_size(len));
+    }
+    strbuf_putc(out, '"');
 }

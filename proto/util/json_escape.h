@@ -26,5 +26,7 @@ void json_escape(struct byte_writer out, const char *p, size_t n, const struct j
 void json_quote(struct byte_writer out, const char *p, size_t n, const struct json_style *style);
 /* Appends the n bytes of UTF-8 at p as a JSON string with its quotes, in the shortest spelling. */
 void json_add_string(struct strbuf *b, const char *p, size_t n);
+/* Appends the n bytes as a JSON string in base64. */
+void json_add_base64(struct strbuf *out, const void *bytes, size_t n);
 
 #endif

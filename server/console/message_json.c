@@ -8,7 +8,6 @@
 
 #include "proto/base.h"
 #include "proto/jobs/message_merge.h"
-#include "proto/utf8.h"
 #include "proto/util/err.h"
 #include "proto/util/numbers.h"
 
@@ -16,17 +15,6 @@ enum { DEPTH_MAX = 16 };
 static const uint64_t JS_EXACT_MAX = (1ULL << 53) - 1;
 
 /* ---- writing ---- */
-
-/* Error messages may quote names that were truncated inside a character; such bytes become question
- * marks. */
-json_t *json_lenient(const char *s)
-{
-    char *copy = xstrdup(s);
-    utf8_replace_invalid(copy, strlen(copy));
-    json_t *j = json_string(copy);
-    free(copy);
-    return j;
-}
 
 static json_t *bytes_to_json(const ProtobufCBinaryData *b)
 {

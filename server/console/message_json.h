@@ -14,14 +14,12 @@
 #include <jansson.h>
 #include <protobuf-c/protobuf-c.h>
 
+#include "client/common/json_values.h"
 #include "proto/util/err.h"
 
 /* Returns a new JSON object for the message. Bytes that are not valid UTF-8 in strings become
  * question marks. */
 json_t *message_to_json(const ProtobufCMessage *m);
-/* Returns a new JSON string in which bytes that are not valid UTF-8 are replaced by question
- * marks. */
-json_t *json_lenient(const char *s);
 
 /* Builds a message from JSON; free it with protobuf_c_message_free_unpacked(). Unknown members are
  * rejected, because they may be misspellings. Returns NULL and fills `err` on failure. */

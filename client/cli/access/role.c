@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/json_values.h"
 #include "proto/iam.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/util/strbuf.h"
@@ -195,10 +196,8 @@ static int list_roles(struct cli *c)
 
 static void print_role_json(const Sluice__RoleInfo *role)
 {
-    json_t *out = role_to_json(role), *attached = json_array(), *names = json_array();
-    for (size_t i = 0; i < role->n_attached; i++) {
-        json_array_append_new(attached, json_string(role->attached[i]));
-    }
+    json_t *out = role_to_json(role), *names = json_array();
+    json_t *attached = json_string_array(role->attached, role->n_attached);
     for (size_t i = 0; i < role->n_inline_policies; i++) {
         json_array_append_new(names, json_string(role->inline_policies[i]->key));
     }

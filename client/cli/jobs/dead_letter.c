@@ -4,8 +4,8 @@
 
 #include "client/cli/jobs/dead_letter_reader.h"
 #include "client/common/extras_json.h"
+#include "client/common/json_values.h"
 #include "client/common/moment.h"
-#include "proto/base64.h"
 #include "proto/job.h"
 #include "proto/utf8.h"
 
@@ -77,13 +77,9 @@ static void print_letter(const struct cli *c, const struct failed_letter *l)
         fwrite(l->data.data, 1, l->data.len, stdout);
         return;
     }
-    size_t size = base64_encoded_size(l->data.len);
-    char *data = xmalloc(size + 1);
-    base64_encode(data, l->data.data, l->data.len);
-    json_object_set_new(l->members, "data", json_stringn_nocheck(data, size));
+    json_object_set_new(l->members, "data", json_base64(l->data.data, l->data.len));
     extras_json_set_member(l->members, extras_or_null(&l->extras));
     cli_print_json(json_incref(l->members));
-    free(data);
 }
 
 static int run_show(struct cli *c)

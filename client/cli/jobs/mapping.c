@@ -3,6 +3,7 @@
 
 #include "client/cli/jobs/job.h"
 #include "client/cli/jobs/job_options.h"
+#include "client/common/json_values.h"
 #include "proto/util/err.h"
 
 #define KIND SLUICE__JOB_KIND__MAPPING
@@ -13,10 +14,7 @@ static json_t *mapping_to_json(const Sluice__JobInfo *job, const struct cli_job_
 {
     static const Sluice__Mapping none = SLUICE__MAPPING__INIT;
     const Sluice__Mapping *m = job->mapping != NULL ? job->mapping : &none;
-    json_t *out = cli_job_json(job, s), *filters = json_array();
-    for (size_t i = 0; i < m->n_filters; i++) {
-        json_array_append_new(filters, json_string(m->filters[i]));
-    }
+    json_t *out = cli_job_json(job, s), *filters = json_string_array(m->filters, m->n_filters);
     json_t *more = json_pack(
         "{s:o, s:o, s:o}", "retries", m->gives_up ? json_integer(m->retries) : json_null(),
         "filters", filters, "records_left_out", cli_job_count_json(s, s->sum.records_dropped));

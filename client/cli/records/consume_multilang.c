@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "proto/base64.h"
+#include "client/common/json_values.h"
 #include "proto/utf8.h"
 
 enum {
@@ -243,15 +243,10 @@ static json_t *record_to_json(const struct sluice_consumer_shard *s,
 {
     char sequence[SEQNO_TEXT_MAX];
     sluice_consumer_sequence(s, r, sequence);
-    size_t n = base64_encoded_size(r->data_len);
-    char *data = xmalloc(n + 1);
-    base64_encode(data, r->data, r->data_len);
-    json_t *j = json_pack("{s:s, s:o, s:o, s:s, s:I, s:I}", "action", "record", "data",
-                          json_stringn_nocheck(data, n), "partitionKey", key_text(r),
-                          "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub,
-                          "approximateArrivalTimestamp", (json_int_t)r->time_ms);
-    free(data);
-    return j;
+    return json_pack("{s:s, s:o, s:o, s:s, s:I, s:I}", "action", "record", "data",
+                     json_base64(r->data, r->data_len), "partitionKey", key_text(r),
+                     "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub,
+                     "approximateArrivalTimestamp", (json_int_t)r->time_ms);
 }
 
 int multilang_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/json_values.h"
 #include "proto/job.h"
 
 enum { NAME_CAPACITY = 129, LIST_PAGE = 1000 };
@@ -117,15 +118,6 @@ void app_lag_cells(struct cli_table *t, struct app_lag l)
     }
 }
 
-static json_t *strings_to_json(char *const *list, size_t n)
-{
-    json_t *all = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_array_append_new(all, json_string(list[i]));
-    }
-    return all;
-}
-
 /* Joins the strings into `out` as "a, b", truncating to `size`. */
 static void join_strings(char *const *list, size_t n, char *out, size_t size)
 {
@@ -158,7 +150,7 @@ static int list_one(struct cli *c, const char *name, json_t *all, struct cli_tab
         struct app_lag lag = app_lag(&d);
         join_strings(d.info->streams, d.info->n_streams, streams, sizeof streams);
         json_array_append_new(all, json_pack("{s:s, s:o, s:I, s:o}", "name", name, "streams",
-                                             strings_to_json(d.info->streams, d.info->n_streams),
+                                             json_string_array(d.info->streams, d.info->n_streams),
                                              "workers", (json_int_t)d.info->n_workers, "behind",
                                              app_lag_json(lag)));
         cli_table_cell(t, "%s", name);
@@ -236,11 +228,12 @@ static json_t *info_json(const struct app_description *d)
     }
     start_text(x->start, start);
     return json_pack("{s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "name",
-                     x->name, "streams", strings_to_json(x->streams, x->n_streams), "start", start,
-                     "run", (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms, "shards",
-                     (json_int_t)d->n_leases, "held", (json_int_t)held, "done", (json_int_t)done,
-                     "still", (json_int_t)app_lag(d).stalled, "behind", app_lag_json(app_lag(d)),
-                     "workers", workers, "notes", strings_to_json(x->notes, x->n_notes));
+                     x->name, "streams", json_string_array(x->streams, x->n_streams), "start",
+                     start, "run", (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms,
+                     "shards", (json_int_t)d->n_leases, "held", (json_int_t)held, "done",
+                     (json_int_t)done, "still", (json_int_t)app_lag(d).stalled, "behind",
+                     app_lag_json(app_lag(d)), "workers", workers, "notes",
+                     json_string_array(x->notes, x->n_notes));
 }
 
 static void print_info(const struct app_description *d)

@@ -8,23 +8,13 @@
 #include "client/cli/jobs/job.h"
 #include "client/cli/kafka_terms.h"
 #include "client/cli/streams/app.h"
+#include "client/common/json_values.h"
 #include "client/common/moment.h"
-#include "proto/utf8.h"
 #include "proto/util/strbuf.h"
 
 enum { OPTIONAL_TIMEOUT_MS = 3000 };
 
 /* ---- formatting ---- */
-
-/* Returns a JSON string. If the name is not UTF-8, its non-ASCII bytes become '?'. */
-static json_t *name_json(const char *name)
-{
-    char *copy = xstrdup(name);
-    utf8_or_ascii(copy, strlen(copy));
-    json_t *json = json_string(copy);
-    free(copy);
-    return json;
-}
 
 struct app_lag group_lag(const Sluice__KafkaGroupInfo *g)
 {
@@ -34,11 +24,8 @@ struct app_lag group_lag(const Sluice__KafkaGroupInfo *g)
 
 static json_t *group_json(const Sluice__KafkaGroupInfo *g)
 {
-    json_t *streams = json_array();
-    for (size_t i = 0; i < g->n_streams; i++) {
-        json_array_append_new(streams, json_string(g->streams[i]));
-    }
-    return json_pack("{s:o, s:s, s:s, s:o, s:I, s:o}", "name", name_json(g->name), "state",
+    json_t *streams = json_string_array(g->streams, g->n_streams);
+    return json_pack("{s:o, s:s, s:s, s:o, s:I, s:o}", "name", json_utf8_or_ascii(g->name), "state",
                      g->state, "type", g->type, "streams", streams, "member_count",
                      (json_int_t)g->member_count, "behind", app_lag_json(group_lag(g)));
 }
@@ -79,7 +66,7 @@ static int print_partitions(struct cli *c, Sluice__KafkaGroupPartition *const *v
         json_array_append_new(all, json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "stream", p->stream,
                                              "partition", (json_int_t)p->partition, "offset",
                                              offset, "end_offset", end, "behind", app_lag_json(lag),
-                                             "member", name_json(p->member)));
+                                             "member", json_utf8_or_ascii(p->member)));
         cli_table_cell(&t, "%s", p->stream);
         cli_table_cell(&t, "%u", p->partition);
         if (p->offset >= 0) {
@@ -161,16 +148,18 @@ static int print_group_json(const Sluice__KafkaGroupInfo *g)
     json_t *members = json_array();
     for (size_t i = 0; i < g->n_members; i++) {
         const Sluice__KafkaGroupMember *m = g->members[i];
-        json_array_append_new(
-            members, json_pack("{s:o, s:o, s:o, s:s, s:I}", "id", name_json(m->id), "instance_id",
-                               name_json(m->instance_id), "client_id", name_json(m->client_id),
-                               "host", m->host, "partitions", (json_int_t)m->partitions));
+        json_array_append_new(members, json_pack("{s:o, s:o, s:o, s:s, s:I}", "id",
+                                                 json_utf8_or_ascii(m->id), "instance_id",
+                                                 json_utf8_or_ascii(m->instance_id), "client_id",
+                                                 json_utf8_or_ascii(m->client_id), "host", m->host,
+                                                 "partitions", (json_int_t)m->partitions));
     }
     json_t *json = group_json(g);
-    json_object_update_new(
-        json, json_pack("{s:o, s:o, s:i, s:I, s:o}", "protocol_type", name_json(g->protocol_type),
-                        "assignor", name_json(g->assignor), "generation", g->generation,
-                        "coordinator", (json_int_t)g->coordinator, "members", members));
+    json_object_update_new(json, json_pack("{s:o, s:o, s:i, s:I, s:o}", "protocol_type",
+                                           json_utf8_or_ascii(g->protocol_type), "assignor",
+                                           json_utf8_or_ascii(g->assignor), "generation",
+                                           g->generation, "coordinator", (json_int_t)g->coordinator,
+                                           "members", members));
     cli_print_json(json);
     return CLI_DONE;
 }
@@ -269,7 +258,7 @@ static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
     if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
         print_new_offsets(c, reply);
     } else if (c->json) {
-        cli_print_json(json_pack("{s:o}", "deleted", name_json(m->group)));
+        cli_print_json(json_pack("{s:o}", "deleted", json_utf8_or_ascii(m->group)));
     } else {
         fprintf(stderr, "deleted %s\n", m->group);
     }

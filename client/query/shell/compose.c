@@ -8,6 +8,7 @@
 
 #include "client/common/column_text.h"
 #include "client/query/dialect/dialect.h"
+#include "client/query/plan/planner.h"
 #include "client/query/shell/columns.h"
 #include "client/query/shell/table_columns.h"
 #include "client/query/plan/script.h"
@@ -129,12 +130,6 @@ static bool add_input_if_stream(const struct compose_context *x, const char *nam
     return find_columns(x, in);
 }
 
-static const char *text_of(const json_t *o, const char *name)
-{
-    const char *text = json_string_value(json_object_get(o, name));
-    return text != NULL ? text : "";
-}
-
 /* Returns the stream name in a call like tumble(orders, ...), which parses as a column reference,
  * or "". */
 static const char *first_argument(const json_t *from)
@@ -148,12 +143,12 @@ static const char *first_argument(const json_t *from)
 
 static bool find_stream_names(const struct compose_context *x, json_t *part)
 {
-    const char *type = text_of(part, "type"), *member;
+    const char *type = tree_text(part, "type"), *member;
     json_t *value;
     size_t i;
     bool ok = true;
     if (strcmp(type, "BASE_TABLE") == 0) {
-        ok = add_input_if_stream(x, text_of(part, "table_name"));
+        ok = add_input_if_stream(x, tree_text(part, "table_name"));
     } else if (strcmp(type, "TABLE_FUNCTION") == 0) {
         ok = add_input_if_stream(x, first_argument(part));
     }

@@ -11,6 +11,7 @@
 
 #include "client/query/db/rows.h"
 #include "client/query/db/sql.h"
+#include "client/query/plan/planner.h"
 #include "proto/base.h"
 
 /* added to upper time limits, because now() is later when the statement runs */
@@ -42,12 +43,6 @@ struct range_analysis {
     const json_t *outermost; /* the statement's query */
 };
 
-static const char *json_member_string(const json_t *o, const char *name)
-{
-    const char *s = json_string_value(json_object_get(o, name));
-    return s != NULL ? s : "";
-}
-
 /* ---- the tables of a FROM ---- */
 
 /* Returns the stream of a call, and sets *pushdown. Returns NULL if `from` is not such a call. */
@@ -61,7 +56,7 @@ static const char *read_call(const json_t *from, enum pushdown *pushdown)
     const json_t *call = json_object_get(from, "function");
     const json_t *first = json_array_get(json_object_get(call, "children"), 0);
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
-        if (strcasecmp(json_member_string(call, "function_name"), functions[i].name) == 0) {
+        if (strcasecmp(tree_text(call, "function_name"), functions[i].name) == 0) {
             *pushdown = functions[i].pushdown;
             return json_string_value(json_array_get(json_object_get(first, "column_names"), 0));
         }
@@ -77,9 +72,9 @@ const char *conditions_called_stream(const json_t *from)
 
 static void collect_from_tables(const json_t *from, struct from_tables *out)
 {
-    const char *type = json_member_string(from, "type");
+    const char *type = tree_text(from, "type");
     if (strcmp(type, "JOIN") == 0) {
-        const char *kind = json_member_string(from, "ref_type");
+        const char *kind = tree_text(from, "ref_type");
         size_t first = out->n;
         collect_from_tables(json_object_get(from, "left"), out);
         collect_from_tables(json_object_get(from, "right"), out);
@@ -88,8 +83,8 @@ static void collect_from_tables(const json_t *from, struct from_tables *out)
         }
     } else if (from != NULL) { /* subqueries and other functions get an empty table name */
         enum pushdown pushdown = PUSH_ALL;
-        const char *alias = json_member_string(from, "alias"), *table = read_call(from, &pushdown);
-        table = table != NULL ? table : json_member_string(from, "table_name");
+        const char *alias = tree_text(from, "alias"), *table = read_call(from, &pushdown);
+        table = table != NULL ? table : tree_text(from, "table_name");
         out->overflow |= out->n == ARRAY_LEN(out->v);
         if (!out->overflow) {
             out->v[out->n++] =
@@ -102,7 +97,7 @@ static void collect_from_tables(const json_t *from, struct from_tables *out)
 
 static bool is_constant(const json_t *e)
 {
-    const char *class = json_member_string(e, "class"), *key;
+    const char *class = tree_text(e, "class"), *key;
     json_t *value;
     size_t i;
     if (strcmp(class, "COLUMN_REF") == 0 || strcmp(class, "SUBQUERY") == 0 ||
@@ -163,7 +158,7 @@ static bool is_stream_column(const json_t *e, const struct from_tables *all,
     size_t n = json_array_size(parts);
     const char *last = json_string_value(json_array_get(parts, n - 1));
     const char *table = n == 2 ? json_string_value(json_array_get(parts, 0)) : NULL;
-    return strcmp(json_member_string(e, "class"), "COLUMN_REF") == 0 && last != NULL &&
+    return strcmp(tree_text(e, "class"), "COLUMN_REF") == 0 && last != NULL &&
            strcasecmp(last, stream_columns[column]) == 0 &&
            (n == 1 ? all->n == 1 : table != NULL && strcasecmp(table, p->alias) == 0);
 }
@@ -229,7 +224,7 @@ static const char *mirrored(const char *type)
 static void apply_where(struct range_analysis *l, const json_t *e, const struct from_tables *all,
                         const struct from_table *p, struct stream_range *r)
 {
-    const char *class = json_member_string(e, "class"), *type = json_member_string(e, "type");
+    const char *class = tree_text(e, "class"), *type = tree_text(e, "type");
     const json_t *child;
     size_t i;
     if (strcmp(type, "CONJUNCTION_AND") == 0) {
@@ -306,7 +301,7 @@ static void analyze_tree(struct range_analysis *l, const json_t *e)
             analyze_tree(l, value);
         }
     } else if (json_is_object(e)) {
-        if (strcmp(json_member_string(e, "type"), "SELECT_NODE") == 0) {
+        if (strcmp(tree_text(e, "type"), "SELECT_NODE") == 0) {
             analyze_select(l, e);
         }
         json_object_foreach((json_t *)(uintptr_t)e, key, value)

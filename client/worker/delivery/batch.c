@@ -4,11 +4,10 @@
 #include <stdlib.h>
 
 #include "client/common/extras_json.h"
+#include "client/common/json_values.h"
 #include "client/worker/functions/event.h"
 #include "proto/base.h"
-#include "proto/base64.h"
 #include "proto/seqno.h"
-#include "proto/utf8.h"
 #include "proto/util/array.h"
 
 enum { BLOCK_MIN = 4 << 10, BLOCK_MAX = 1 << 20, LINES_MIN = 1 << 20 };
@@ -111,17 +110,6 @@ void batch_clear(struct batch *b)
 
 /* ---- failed records ---- */
 
-/* Converts a destination's message, which may be in any encoding, to a JSON string. If it is not
- * UTF-8, non-ASCII bytes become '?'. */
-static json_t *json_safe_string(const char *s)
-{
-    char *copy = xstrdup(s != NULL ? s : "");
-    utf8_or_ascii(copy, strlen(copy));
-    json_t *j = json_string(copy);
-    free(copy);
-    return j;
-}
-
 static struct sink_record failure_line(struct batch *b, const struct failed_record *f,
                                        const struct sink_batch *batch)
 {
@@ -132,22 +120,18 @@ static struct sink_record failure_line(struct batch *b, const struct failed_reco
                                  .offset = r->offset,
                                  .time_s = r->time_ms / 1000},
                  sequence);
-    size_t raw_len = base64_encoded_size(r->len);
-    char *raw = xmalloc(raw_len + 1);
-    base64_encode(raw, r->data, r->len);
-    json_t *o =
-        json_pack("{s:I, s:I, s:o, s:o, s:I, s:s#, s:s, s:I}", "attemptsMade",
-                  (json_int_t)f->attempts, "arrivalTimestamp", (json_int_t)r->time_ms, "errorCode",
-                  json_safe_string(r->code), "errorMessage", json_safe_string(r->message),
-                  "attemptEndingTimestamp", (json_int_t)f->ended_ms, "rawData", raw, (int)raw_len,
-                  "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub);
-    free(raw);
+    json_t *o = json_pack("{s:I, s:I, s:o, s:o, s:I, s:o, s:s, s:I}", "attemptsMade",
+                          (json_int_t)f->attempts, "arrivalTimestamp", (json_int_t)r->time_ms,
+                          "errorCode", json_utf8_or_ascii(r->code), "errorMessage",
+                          json_utf8_or_ascii(r->message), "attemptEndingTimestamp",
+                          (json_int_t)f->ended_ms, "rawData", json_base64(r->data, r->len),
+                          "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub);
     if (f->function != NULL) {
-        json_object_set_new(o, "lambdaArn", json_safe_string(f->function));
+        json_object_set_new(o, "lambdaArn", json_utf8_or_ascii(f->function));
     }
     char *line = json_dumps(o, JSON_COMPACT);
     json_decref(o);
-    line = line != NULL ? line : memory_exhausted(NULL, raw_len);
+    line = line != NULL ? line : memory_exhausted(NULL, r->len);
     struct strbuf text = {0};
     strbuf_add(&text, line, strlen(line) - 1);
     free(line);

@@ -4,13 +4,13 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "client/common/json_values.h"
 #include "client/worker/job_events.h"
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/logs/log_target.h"
-#include "proto/utf8.h"
 
 struct delivery_monitor {
     struct job *job;
@@ -59,16 +59,6 @@ struct delivery_monitor *delivery_monitor_open(struct job *j, const Sluice__JobT
     return m;
 }
 
-/* Returns a JSON string of text from a destination, which need not be UTF-8. */
-static json_t *make_valid_string(const char *text)
-{
-    char *copy = xstrdup(text);
-    utf8_replace_invalid(copy, strlen(copy));
-    json_t *string = json_string(copy);
-    free(copy);
-    return string;
-}
-
 void delivery_monitor_log(const struct delivery_monitor *m, const char *code, const char *message)
 {
     if (m == NULL || m->queue == NULL) {
@@ -78,13 +68,12 @@ void delivery_monitor_log(const struct delivery_monitor *m, const char *code, co
     const char *region = m->task->region;
     char brief[ERR_MAX];
     err_set(brief, "%s", message != NULL ? message : "");
-    json_t *event =
-        json_pack("{s:o, s:s, s:I, s:o, s:o}", "deliveryStreamARN",
-                  json_sprintf("arn:%s:firehose:%s:%s:deliverystream/%s", aws_partition(region),
-                               region, job->account, job->name),
-                  "destination", job->delivery->connection, "deliveryStreamVersionId",
-                  (json_int_t)job->version, "message", make_valid_string(brief), "errorCode",
-                  make_valid_string(code != NULL ? code : "InternalError"));
+    json_t *event = json_pack("{s:o, s:s, s:I, s:o, s:o}", "deliveryStreamARN",
+                              json_sprintf("arn:%s:firehose:%s:%s:deliverystream/%s",
+                                           aws_partition(region), region, job->account, job->name),
+                              "destination", job->delivery->connection, "deliveryStreamVersionId",
+                              (json_int_t)job->version, "message", json_lenient(brief), "errorCode",
+                              json_lenient(code != NULL ? code : "InternalError"));
     char *text = json_dumps(event, JSON_COMPACT);
     text = text != NULL ? text : memory_exhausted(NULL, 0);
     log_queue_add(m->queue, m->target.stream, text, strlen(text));

@@ -5,6 +5,7 @@
 
 #include "client/common/extras_json.h"
 #include "client/worker/delivery/transform.h"
+#include "client/common/json_values.h"
 #include "client/worker/functions/event.h"
 #include "client/worker/functions/functions.h"
 #include "client/worker/functions/http.h"
@@ -71,12 +72,8 @@ static json_t *record_json(const struct sink_batch *b, const struct sink_record 
 {
     char id[96], shard[32], sequence[SEQNO_TEXT_MAX];
     record_id(b, r, id);
-    size_t len = base64_encoded_size(r->len);
-    char *data = xmalloc(len + 1);
-    base64_encode(data, r->data, r->len);
-    json_t *o = json_pack("{s:s, s:I, s:s#}", "recordId", id, "approximateArrivalTimestamp",
-                          (json_int_t)r->time_ms, "data", data, (int)len);
-    free(data);
+    json_t *o = json_pack("{s:s, s:I, s:o}", "recordId", id, "approximateArrivalTimestamp",
+                          (json_int_t)r->time_ms, "data", json_base64(r->data, r->len));
     if (source) {
         struct seqno n = record_seqno(b, r);
         seqno_format(&n, sequence);

@@ -53,11 +53,8 @@ void event_format_key(struct strbuf *out, const void *key, size_t len)
     strbuf_puts(out, "\"partitionKey\":");
     json_quote(byte_writer_strbuf(out), key, is_absent ? 0 : len, &style);
     if (!is_text && !is_absent) {
-        size_t encoded_len = base64_encoded_size(len);
-        char *encoded = xmalloc(encoded_len + 1);
-        base64_encode(encoded, key, len);
-        strbuf_printf(out, ",\"partitionKeyBase64\":\"%.*s\"", (int)encoded_len, encoded);
-        free(encoded);
+        strbuf_puts(out, ",\"partitionKeyBase64\":");
+        json_add_base64(out, key, len);
     }
 }
 

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "proto/base.h"
-#include "proto/base64.h"
 #include "proto/utf8.h"
 #include "proto/util/json_escape.h"
 
@@ -21,11 +20,8 @@ static void add_bytes(struct strbuf *out, const char *name, const char *bytes, s
     strbuf_printf(out, ",\"%s\":", name);
     add_text(out, bytes, len);
     if (!utf8_valid(bytes, len)) {
-        size_t size = base64_encoded_size(len);
-        strbuf_printf(out, ",\"%s_base64\":\"", name);
-        base64_encode(strbuf_reserve(out, size), bytes, len);
-        strbuf_commit(out, size);
-        strbuf_putc(out, '"');
+        strbuf_printf(out, ",\"%s_base64\":", name);
+        json_add_base64(out, bytes, len);
     }
 }
 
