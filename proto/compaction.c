@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/retention.h"
+#include "proto/util/array.h"
 #include "sluice.pb-c.h"
 
 enum { DAY_MS = 24 * RETENTION_HOUR_MS, WEEK_MS = 7 * DAY_MS };
@@ -41,12 +42,8 @@ struct compaction_settings compaction_settings_read(topic_config_get get, const 
 static const char *get_described_config(const void *topic, const char *name)
 {
     const Sluice__TopicSettings *t = topic;
-    for (size_t i = 0; i < t->n_configs; i++) {
-        if (strcmp(t->configs[i]->key, name) == 0) {
-            return t->configs[i]->value;
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(t->configs, t->n_configs, ->key, name);
+    return i < t->n_configs ? t->configs[i]->value : NULL;
 }
 
 uint64_t compaction_readable_ms(const Sluice__StreamInfo *info)

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/job_check.h"
 #include "proto/jobs/destination.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
@@ -48,12 +49,9 @@ static const struct sslmode *find_sslmode(const char *address)
     if (strncmp(options, sslmode_option, strlen(sslmode_option)) != 0) {
         return NULL;
     }
-    for (size_t i = 0; i < ARRAY_LEN(sslmodes); i++) {
-        if (strcmp(options + strlen(sslmode_option), sslmodes[i].name) == 0) {
-            return &sslmodes[i];
-        }
-    }
-    return NULL;
+    size_t i =
+        ARRAY_INDEX_OF(sslmodes, ARRAY_LEN(sslmodes), .name, options + strlen(sslmode_option));
+    return i < ARRAY_LEN(sslmodes) ? &sslmodes[i] : NULL;
 }
 
 /* Returns the last '@' before the database name, or NULL if there is none. */
@@ -233,10 +231,6 @@ void connection_prepare_reply(Sluice__Connection *c, bool for_worker)
 
 const Sluice__Connection *connection_of_task(const Sluice__JobTaskReply *task, const char *name)
 {
-    for (size_t i = 0; i < task->n_connections; i++) {
-        if (strcmp(task->connections[i]->name, name) == 0) {
-            return task->connections[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(task->connections, task->n_connections, ->name, name);
+    return i < task->n_connections ? task->connections[i] : NULL;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/str.h"
 
 static const struct iam_operation operations[] = {
@@ -16,12 +17,8 @@ static const struct iam_operation operations[] = {
 
 const struct iam_operation *iam_operation_find(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
-        if (strcmp(operations[i].name, name) == 0) {
-            return &operations[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(operations, ARRAY_LEN(operations), .name, name);
+    return i < ARRAY_LEN(operations) ? &operations[i] : NULL;
 }
 
 bool iam_name_is_valid(const char *name, size_t max)

@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 struct settings_parser {
     struct agent_settings *s;
@@ -35,10 +36,7 @@ void settings_warn(struct settings_warnings *warnings, const char *format, ...)
 
 void settings_warnings_free(struct settings_warnings *warnings)
 {
-    for (size_t i = 0; i < warnings->n; i++) {
-        free(warnings->v[i]);
-    }
-    free(warnings->v);
+    str_free_list(warnings->v, warnings->n);
     *warnings = (struct settings_warnings){0};
 }
 

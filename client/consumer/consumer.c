@@ -11,6 +11,7 @@
 
 #include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
+#include "proto/util/str.h"
 
 enum {
     APPLICATION_MAX = 127, /* with '@' in front it must be a valid stream name */
@@ -62,10 +63,7 @@ uint64_t consumer_retry_ms(struct sluice_consumer *c, unsigned failures)
 
 static void consumer_free(struct sluice_consumer *c)
 {
-    for (size_t i = 0; i < c->n_streams; i++) {
-        free(c->streams[i]);
-    }
-    free(c->streams);
+    str_free_list(c->streams, c->n_streams);
     free(c->application);
     free(c->registered);
     free(c->worker);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 enum { NICE = 5 }; /* gives nodes on the same machine CPU priority over SQL */
 
@@ -33,12 +34,8 @@ const struct sql_program sql_programs[SQL_KINDS] = {[SQL_ENGINE] = {.command = "
 
 const struct sql_program *sql_program_find(const char *command)
 {
-    for (size_t i = 0; i < SQL_KINDS; i++) {
-        if (strcmp(sql_programs[i].command, command) == 0) {
-            return &sql_programs[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(sql_programs, SQL_KINDS, .command, command);
+    return i < SQL_KINDS ? &sql_programs[i] : NULL;
 }
 
 uint64_t sql_program_process_kib(const struct sql_program *p, uint64_t memory_kib)

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/array.h"
+
 #define DIGITS "0123456789"
 enum { NUMBER_DIGITS_MAX = 18 };
 
@@ -78,12 +80,8 @@ Sluice__FunctionVersion *release_find_version(const Sluice__JobInfo *job, uint64
 Sluice__FunctionAlias *release_find_alias(const Sluice__JobInfo *job, const char *name)
 {
     const Sluice__FunctionReleases *r = releases_get(job);
-    for (size_t i = 0; i < r->n_aliases; i++) {
-        if (strcmp(r->aliases[i]->name, name) == 0) {
-            return r->aliases[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(r->aliases, r->n_aliases, ->name, name);
+    return i < r->n_aliases ? r->aliases[i] : NULL;
 }
 
 Sluice__FunctionPermission *release_find_permission(const Sluice__JobInfo *job,

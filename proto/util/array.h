@@ -15,4 +15,16 @@
         } \
     } while (0)
 
+/* Returns the index of the first of the `n` elements of `v` in which the string `member` equals
+ * `key`, or `n` if there is none. `member` is written with its operator: `.name` or `->name`. The
+ * arguments are evaluated more than once. */
+#define ARRAY_INDEX_OF(v, n, member, key) \
+    __extension__({ \
+        size_t index_ = 0; \
+        while (index_ < (n) && strcmp((v)[index_] member, key) != 0) { \
+            index_++; \
+        } \
+        index_; \
+    })
+
 #endif

@@ -30,6 +30,14 @@ bool str_in_list_ignoring_case(const char *s, const char *const *list, size_t n)
     return false;
 }
 
+void str_free_list(char **list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        free(list[i]);
+    }
+    free(list);
+}
+
 void str_wipe(char *s)
 {
     if (s != NULL) {

@@ -23,6 +23,9 @@ static inline int str_compare_bytes(const void *a, size_t a_len, const void *b, 
     return order != 0 ? (order > 0) - (order < 0) : (a_len > b_len) - (a_len < b_len);
 }
 
+/* Frees the n strings of a list, and the list. */
+void str_free_list(char **list, size_t n);
+
 /* Overwrites a secret with zeros. s may be NULL. */
 void str_wipe(char *s);
 /* Like str_wipe(), and then frees s. */

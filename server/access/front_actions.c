@@ -4,6 +4,7 @@
 #include "proto/aws_partition.h"
 #include "proto/internal_stream.h"
 #include "proto/lease_table.h"
+#include "proto/util/array.h"
 #include "server/access/request_context.h"
 
 /* From this level on, every front authorizes a request again with its table's tags. */
@@ -73,10 +74,7 @@ static bool table_is_in_application(const struct rights *r, const struct front_r
 
 bool front_action_allows(const struct rights *r, const struct front_request *q)
 {
-    size_t i = 0;
-    while (i < ARRAY_LEN(actions) && strcmp(actions[i].action, q->action) != 0) {
-        i++;
-    }
+    size_t i = ARRAY_INDEX_OF(actions, ARRAY_LEN(actions), .action, q->action);
     const char *key;
     const struct internal_kind *kind = internal_stream_find(q->stream, &key);
     if (i == ARRAY_LEN(actions) || (actions[i].uses & 1u << q->use) == 0 || kind == NULL ||

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/str.h"
 #include "server/application/lease_expiry.h"
 #include "server/application/leases_impl.h"
 
@@ -21,10 +22,7 @@ struct leases *leases_new(const char *account, uint64_t now_ms)
 
 static void free_streams(struct leases *t)
 {
-    for (unsigned i = 0; i < t->n_streams; i++) {
-        free(t->streams[i]);
-    }
-    free(t->streams);
+    str_free_list(t->streams, t->n_streams);
 }
 
 void leases_free(struct leases *t)
@@ -121,12 +119,7 @@ struct application_lease *leases_find(const struct leases *t, const uint8_t stre
 
 static bool reads_stream(const struct leases *t, const struct map_stream *s)
 {
-    for (unsigned i = 0; i < t->n_streams; i++) {
-        if (strcmp(t->streams[i], s->name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return str_in_list(s->name, (const char *const *)t->streams, t->n_streams);
 }
 
 /* Queues the deletion of a lease whose shard has left the map. Adds a note to the application if

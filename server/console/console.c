@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
@@ -252,10 +253,7 @@ bool console_check_object(const json_t *object, const struct console_member *mem
     }
     json_object_foreach((json_t *)(uintptr_t)object, name, v)
     {
-        size_t i = 0;
-        while (i < n && strcmp(members[i].name, name) != 0) {
-            i++;
-        }
+        size_t i = ARRAY_INDEX_OF(members, n, .name, name);
         if (i == n) {
             return err_fail(err, "unknown field '%.100s' in this request", name);
         }

@@ -12,6 +12,7 @@
 #include "proto/batch.h"
 #include "proto/crc32c.h"
 #include "proto/seqno.h"
+#include "proto/util/array.h"
 
 enum {
     OPEN_MAX = 64,     /* incomplete dead letters that are kept, of up to a record's size each */
@@ -132,10 +133,7 @@ static void join_bytes(struct strbuf *all, const struct strbuf *part, size_t off
 static struct failed_letter *join_part(struct dead_letter_parts *p, struct failed_letter *part,
                                        size_t offset)
 {
-    size_t i = 0;
-    while (i < p->n_open && strcmp(p->open[i]->id, part->id) != 0) {
-        i++;
-    }
+    size_t i = ARRAY_INDEX_OF(p->open, p->n_open, ->id, part->id);
     if (i == p->n_open) {
         strbuf_truncate(&part->data, offset == 0 ? part->data.len : 0);
         strbuf_truncate(&part->packed, part->extras_offset == 0 ? part->packed.len : 0);

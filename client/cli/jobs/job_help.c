@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/jobs/destination.h"
+#include "proto/util/array.h"
 
 static const struct command_pair {
     struct cli_command *create, *update;
@@ -20,12 +21,8 @@ static const struct command_pair {
 
 static const struct command_pair *find_pair(const char *noun)
 {
-    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        if (strcmp(pairs[i].create->noun, noun) == 0) {
-            return &pairs[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(pairs, ARRAY_LEN(pairs), .create->noun, noun);
+    return i < ARRAY_LEN(pairs) ? &pairs[i] : NULL;
 }
 
 bool cli_job_has_descriptor(const struct cli_command *k)

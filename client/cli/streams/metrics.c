@@ -7,6 +7,7 @@
 #include "client/common/chart.h"
 #include "client/cli/cli.h"
 #include "client/common/moment.h"
+#include "proto/util/array.h"
 
 enum {
     BARS = 60,
@@ -26,12 +27,8 @@ struct metrics_span {
 
 static const char *find_dimension(const Sluice__MetricName *m, const char *name)
 {
-    for (size_t i = 0; i < m->n_dimensions; i++) {
-        if (strcmp(m->dimensions[i]->name, name) == 0) {
-            return m->dimensions[i]->value;
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(m->dimensions, m->n_dimensions, ->name, name);
+    return i < m->n_dimensions ? m->dimensions[i]->value : NULL;
 }
 
 /* Names of the metrics of a stream and its consumers, excluding per-shard metrics. */

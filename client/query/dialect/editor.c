@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/util/array.h"
+#include "proto/util/str.h"
 
 enum { STRING_BYTES_MAX = 8 << 20 };
 
@@ -120,10 +121,7 @@ static char *write_text(const struct editor *e)
 char *editor_end(struct editor *e)
 {
     char *text = e->failed ? NULL : write_text(e);
-    for (size_t i = 0; i < e->n_strings; i++) {
-        free(e->strings[i]);
-    }
-    free(e->strings);
+    str_free_list(e->strings, e->n_strings);
     free(e->tokens);
     return text;
 }

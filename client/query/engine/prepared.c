@@ -7,6 +7,7 @@
 #include "client/query/engine/encode.h"
 #include "client/query/db/sql.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 /* ---- types ---- */
 
@@ -136,10 +137,7 @@ bool prepared_open(struct prepared *p, struct duckdb *d, const char *sql, size_t
 void prepared_close(struct prepared *p)
 {
     types_free(p->d, p->types, p->n);
-    for (size_t i = 0; i < p->n; i++) {
-        free(p->names[i]);
-    }
-    free(p->names);
+    str_free_list(p->names, p->n);
     free(p->cells);
     if (p->statement != NULL) {
         p->d->destroy_prepare(&p->statement);

@@ -6,6 +6,7 @@
 
 #include "client/common/extras_json.h"
 #include "client/query/plan/script.h"
+#include "proto/util/array.h"
 
 enum { US_PER_MS = 1000 };
 
@@ -18,12 +19,8 @@ const struct metadata_column metadata_columns[METADATA_KINDS] = {
 
 const struct metadata_column *metadata_find_path(const char *path)
 {
-    for (size_t i = 0; i < METADATA_KINDS; i++) {
-        if (strcmp(path, metadata_columns[i].path) == 0) {
-            return &metadata_columns[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(metadata_columns, METADATA_KINDS, .path, path);
+    return i < METADATA_KINDS ? &metadata_columns[i] : NULL;
 }
 
 unsigned metadata_find_names(const char *sql)

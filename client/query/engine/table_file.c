@@ -6,6 +6,7 @@
 
 #include "client/common/encoding.h"
 #include "proto/util/array.h"
+#include "proto/util/str.h"
 
 enum { NAMES_MAX = 2000 }; /* further names in a header are ignored */
 
@@ -251,10 +252,7 @@ bool table_file_open(struct table_file *f, const Sluice__QueryTable *t, const vo
 
 void table_file_close(struct table_file *f)
 {
-    for (size_t i = 0; i < f->n_names; i++) {
-        free(f->names[i]);
-    }
-    free(f->names);
+    str_free_list(f->names, f->n_names);
     free(f->rows);
     free(f->text);
 }

@@ -8,6 +8,7 @@
 #include "client/query/kinesis/kinesis_functions.h"
 #include "client/query/kinesis/kinesis_write.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 enum { KEYS_MAX = 16, COPIES_MAX = 100000 };
 
@@ -65,10 +66,7 @@ static bool extract_join_keys(struct kda_outer_join *o, struct kda_node *on)
 
 static size_t preserved_column_index(struct kda_outer_join *o, struct kda_node *n)
 {
-    size_t i = 0;
-    while (i < o->columns.n && strcmp(o->columns.v[i].name, n->text) != 0) {
-        i++;
-    }
+    size_t i = ARRAY_INDEX_OF(o->columns.v, o->columns.n, .name, n->text);
     if (i == o->columns.n) {
         kda_add(o->k, &o->columns, n->text, n);
     }

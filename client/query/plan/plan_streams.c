@@ -7,6 +7,7 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/stream_columns.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 /* ---- relations ---- */
@@ -151,12 +152,8 @@ size_t stmt_partition_key_column(const struct planner_stmt *s)
 /* Returns the entry of Query.outputs that output."NAME" refers to, or NULL. */
 static const Sluice__QueryOutput *find_output(const Sluice__Query *q, const char *name)
 {
-    for (size_t i = 0; i < q->n_outputs; i++) {
-        if (strcmp(q->outputs[i]->name, name) == 0) {
-            return q->outputs[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(q->outputs, q->n_outputs, ->name, name);
+    return i < q->n_outputs ? q->outputs[i] : NULL;
 }
 
 static unsigned add_target(struct plan *plan, const char *stream, const char *delivery,

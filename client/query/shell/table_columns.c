@@ -6,6 +6,7 @@
 #include "client/query/shell/columns.h"
 #include "proto/jobs/field.h"
 #include "proto/utf8.h"
+#include "proto/util/str.h"
 
 /* ---- inference ---- */
 
@@ -44,10 +45,7 @@ static void infer_json_columns(const struct table_file *f, Sluice__StreamColumns
         names[k] = table_unique_name(fields.v[k].name, names, k);
         columns_add_field(columns, &fields.v[k], names[k]);
     }
-    for (size_t k = 0; k < fields.n; k++) {
-        free(names[k]);
-    }
-    free(names);
+    str_free_list(names, fields.n);
     fields_free(&fields);
 }
 

@@ -12,6 +12,7 @@
 #include "client/worker/delivery/partition_split.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 struct idle_evaluator {
@@ -164,12 +165,8 @@ static void evaluate_queries(struct object_writer *p, struct sink_batch *b,
 
 static const char *find_partition_key(const struct sink_record *r, const char *name)
 {
-    for (size_t i = 0; i < r->n_keys; i++) {
-        if (strcmp(r->keys[i].name, name) == 0) {
-            return r->keys[i].value;
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(r->keys, r->n_keys, .name, name);
+    return i < r->n_keys ? r->keys[i].value : NULL;
 }
 
 /* Fills `out` with the batch's records and their partition values. Records whose values cannot be

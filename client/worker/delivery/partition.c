@@ -16,6 +16,7 @@
 #include "client/worker/process.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/str.h"
 
 enum {
     /* bytes written before reading results; must fit in a pipe's 64 KiB */
@@ -52,10 +53,7 @@ static void evaluator_end(struct partition_evaluator *p)
 void partition_close(struct partition_evaluator *p)
 {
     evaluator_end(p);
-    for (size_t i = 0; i < p->n; i++) {
-        free(p->queries[i]);
-    }
-    free(p->queries);
+    str_free_list(p->queries, p->n);
     free(p->program);
     free(p);
 }
@@ -138,10 +136,7 @@ static bool read_result(struct partition_evaluator *p, struct partition_values *
         }
     }
     if (!alive || err != NULL) {
-        for (size_t i = 0; i < p->n; i++) {
-            free(v[i]);
-        }
-        free(v);
+        str_free_list(v, p->n);
         v = NULL;
     }
     if (!alive) {

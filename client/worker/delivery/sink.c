@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 #define ADDRESS_OF(name) &sink_##name,
 static const struct sink *const sinks[] = {JOB_DESTINATIONS(ADDRESS_OF)};
@@ -20,10 +21,6 @@ const struct sink *sink_find(Sluice__Connection__Kind kind)
 
 const Sluice__Connection *sink_connection(const struct sink_options *o, const char *name)
 {
-    for (size_t i = 0; i < o->n_connections; i++) {
-        if (strcmp(o->connections[i]->name, name) == 0) {
-            return o->connections[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(o->connections, o->n_connections, ->name, name);
+    return i < o->n_connections ? o->connections[i] : NULL;
 }

@@ -1,4 +1,5 @@
 /* See iam_impl.h. */
+#include "proto/util/array.h"
 #include "server/control/iam/iam_impl.h"
 #include "server/control/keys/keys.h"
 
@@ -56,11 +57,7 @@ void iam_remove(void *array, size_t *n, size_t at)
 
 size_t iam_find_pair(Sluice__Tag *const *pairs, size_t n, const char *key)
 {
-    size_t at = 0;
-    while (at < n && strcmp(pairs[at]->key, key) != 0) {
-        at++;
-    }
-    return at;
+    return ARRAY_INDEX_OF(pairs, n, ->key, key);
 }
 
 void iam_set_pair(struct iam_context *x, Sluice__Tag ***pairs, size_t *n, char *key, char *value)

@@ -7,6 +7,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
 #include "proto/unpack.h"
+#include "proto/util/str.h"
 #include "proto/util/strbuf.h"
 #include "server/access/iam_rights.h"
 #include "server/access/job_state_rights.h"
@@ -319,9 +320,6 @@ int function_access_open(const struct call *call, const Sluice__JobInfo *job,
 
 void function_access_close(struct function_access *a)
 {
-    for (size_t i = 0; i < a->message.n_endpoints; i++) {
-        free(a->message.endpoints[i]);
-    }
-    free(a->message.endpoints);
+    str_free_list(a->message.endpoints, a->message.n_endpoints);
     explicit_bzero(a, sizeof *a);
 }

@@ -1,6 +1,8 @@
 /* Encodes and decodes the profiles of members. */
 #include "server/kafka/groups/profile.h"
 
+#include "proto/util/array.h"
+
 enum { STRING_SIZE_MIN = 3 };
 
 void kafka_item_write_string(struct out_buffer *out, const char *s)
@@ -145,10 +147,6 @@ void kafka_profile_free(struct kafka_profile *p)
 
 const struct kafka_bytes *kafka_profile_metadata(const struct kafka_profile *p, const char *name)
 {
-    for (size_t i = 0; i < p->n_protocols; i++) {
-        if (strcmp(p->protocols[i].name, name) == 0) {
-            return &p->protocols[i].metadata;
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_OF(p->protocols, p->n_protocols, .name, name);
+    return i < p->n_protocols ? &p->protocols[i].metadata : NULL;
 }
