@@ -4,6 +4,13 @@
 
 #include "client/consumer/consumer.h"
 
+static inline int position_compare(struct sluice_consumer_position a,
+                                   struct sluice_consumer_position b)
+{
+    return a.offset != b.offset ? (a.offset < b.offset ? -1 : 1)
+                                : (a.sub > b.sub) - (a.sub < b.sub);
+}
+
 /* Every member is optional. The functions run on the consumer's loop. */
 struct consumer_host {
     /* Arranges for consumer_step_run() on another thread, then consumer_step_finish() on the loop.

@@ -327,12 +327,6 @@ int consumer_threads_run(struct sluice_consumer_threads *t);
 bool consumer_unpack_next(struct lease *l);
 void consumer_unpack_free(struct lease *l);
 
-static inline int position_compare(struct sluice_consumer_position a,
-                                   struct sluice_consumer_position b)
-{
-    return a.offset != b.offset ? (a.offset < b.offset ? -1 : 1)
-                                : (a.sub > b.sub) - (a.sub < b.sub);
-}
 /* Returns the position after a record. */
 static inline struct sluice_consumer_position position_after(const struct sluice_consumer_record *r)
 {

@@ -72,7 +72,7 @@ static int child_run(void *arg)
     return 127;
 }
 
-static void close_end(int *fd)
+void process_close_fd(int *fd)
 {
     if (*fd >= 0) {
         close(*fd);
@@ -148,15 +148,15 @@ int process_start(struct process *p, const struct process_options *o)
         c.code = errno;
     }
     for (int i = 0; i < 3; i++) {
-        close_end(&c.ends[i]);
+        process_close_fd(&c.ends[i]);
     }
     if (c.code != 0) {
         if (p->pid > 0) {
             reap_child(p->pid);
         }
-        close_end(&p->in);
-        close_end(&p->out);
-        close_end(&p->err);
+        process_close_fd(&p->in);
+        process_close_fd(&p->out);
+        process_close_fd(&p->err);
         p->pid = 0;
     }
     return -c.code;
@@ -170,9 +170,9 @@ static bool has_ended(pid_t pid)
 
 int process_end(struct process *p, int signal, unsigned ms)
 {
-    close_end(&p->in);
-    close_end(&p->out);
-    close_end(&p->err);
+    process_close_fd(&p->in);
+    process_close_fd(&p->out);
+    process_close_fd(&p->err);
     if (signal != 0) {
         kill(-p->pid, signal);
     }

@@ -42,6 +42,9 @@ struct process {
  * nothing to clean up. A caller that writes to `in` must ignore SIGPIPE. Thread-safe. */
 int process_start(struct process *p, const struct process_options *o);
 
+/* Closes *fd unless it is negative, and sets it to -1. */
+void process_close_fd(int *fd);
+
 /* Closes the pipes, sends `signal` (0: none) and waits up to `ms` for the child to exit. Then kills
  * its whole process group. Returns the status from waitpid(). Call it once, from any thread. */
 int process_end(struct process *p, int signal, unsigned ms);

@@ -29,14 +29,6 @@ void sql_process_configure(const struct sql_process_settings *s)
     settings = *s;
 }
 
-static void fd_close(int *fd)
-{
-    if (*fd >= 0) {
-        close(*fd);
-    }
-    *fd = -1;
-}
-
 /* Keeps an engine from blocking on its error pipe, which nobody reads until it has exited. */
 static void error_pipe_prepare(const struct sql_process_options *o, int fd)
 {
@@ -117,10 +109,10 @@ static int ca_copy(const char *path)
     for (ssize_t n; to >= 0 && (n = read(from, chunk, sizeof chunk)) != 0; total += (size_t)n) {
         errno = n > 0 ? EFBIG : errno;
         if (n < 0 || total > CA_BYTES_MAX || write(to, chunk, (size_t)n) != n) {
-            fd_close(&to);
+            process_close_fd(&to);
         }
     }
-    fd_close(&from);
+    process_close_fd(&from);
     return to;
 }
 
@@ -169,7 +161,7 @@ static bool launch_send(struct sql_process *p, const struct sql_process_options 
         ok = true;
     }
     for (size_t i = 0; i < LAUNCH_FDS_MAX; i++) {
-        fd_close(&fds[i]);
+        process_close_fd(&fds[i]);
     }
     return ok;
 }
@@ -192,9 +184,9 @@ static bool launch_await(struct sql_process *p, char err[LAUNCH_ERR_MAX])
 
 static void pipes_close(struct sql_process *p)
 {
-    fd_close(&p->in);
-    fd_close(&p->out);
-    fd_close(&p->err);
+    process_close_fd(&p->in);
+    process_close_fd(&p->out);
+    process_close_fd(&p->err);
 }
 
 /* Returns true if the error of connect() means that no launcher is set up for this worker. */
@@ -221,7 +213,7 @@ bool sql_process_start(struct sql_process *p, const struct sql_process_options *
     }
     if (!p->running) {
         pipes_close(p);
-        fd_close(&p->control);
+        process_close_fd(&p->control);
     }
     return p->running;
 }
@@ -241,7 +233,7 @@ int sql_process_end(struct sql_process *p, unsigned ms)
         shutdown(p->control, SHUT_WR); /* the launcher kills the process */
         ended = reply_receive(p->control, LAUNCHER_END_MS, &reply);
     }
-    fd_close(&p->control);
+    process_close_fd(&p->control);
     /* If the launcher has died, the kernel has killed its child. */
     return ended && reply.type == LAUNCH_EXITED ? (int)reply.value : W_EXITCODE(0, SIGKILL);
 }

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/worker/process.h"
 #include "client/worker/sql_process.h"
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
@@ -62,12 +63,6 @@ static bool read_stderr(int fd, struct sql_run *r)
     return n > 0 || (n < 0 && errno == EINTR);
 }
 
-static void close_pipe(int *fd)
-{
-    close(*fd);
-    *fd = -1;
-}
-
 static void write_stdin(struct sql_process *p, struct sql_run *r)
 {
     size_t n = min_u64(PIPE_CHUNK, r->in_len - r->written);
@@ -76,7 +71,7 @@ static void write_stdin(struct sql_process *p, struct sql_run *r)
         r->written += (size_t)written;
     }
     if ((written < 0 && errno != EINTR) || (r->written == r->in_len && r->ends)) {
-        close_pipe(&p->in);
+        process_close_fd(&p->in);
     }
 }
 
@@ -99,10 +94,10 @@ static void pump_pipes(const struct work_task *t, struct sql_process *p, struct 
             continue;
         }
         if (on[0].revents != 0 && !read_stdout(p->out, r)) {
-            close_pipe(&p->out);
+            process_close_fd(&p->out);
         }
         if (on[1].revents != 0 && !read_stderr(p->err, r)) {
-            close_pipe(&p->err);
+            process_close_fd(&p->err);
         }
         if (on[2].revents != 0) {
             write_stdin(p, r);

@@ -117,11 +117,6 @@ static const char *unique_column_name(struct kda *k, const struct kda_stream *s,
     return one;
 }
 
-static bool is_monotonic(const struct kda_node *n)
-{
-    return n->kind == KDA_ROWTIME || (n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME);
-}
-
 /* Declares column i of a UNION ALL with a type that fits all of its SELECTs. Otherwise the first
  * one would decide, and the values of the others could be rounded. */
 static void widen_union_column(const struct kda_select *q, size_t i, struct kda_column *c)
@@ -147,7 +142,7 @@ static void derive_columns(struct kda *k, const struct kda_select *q, struct kda
         const struct kda_node *n = q->items.v[i].node;
         struct kda_column c = {.name = unique_column_name(k, s, q->items.v[i].name),
                                .type = n->type,
-                               .follows_rowtime = q->next == NULL && is_monotonic(n)};
+                               .follows_rowtime = q->next == NULL && kda_is_rowtime(n)};
         if (k->version_2 && q->next == NULL) {
             kda_describe_time(n, &c);
         } else if (k->version_2) {

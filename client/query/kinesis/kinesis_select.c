@@ -336,7 +336,7 @@ struct kda_select *kda_query(struct kda *k)
     return first;
 }
 
-static bool is_rowtime_expr(const struct kda_node *n)
+bool kda_is_rowtime(const struct kda_node *n)
 {
     return n->kind == KDA_ROWTIME || (n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME);
 }
@@ -349,7 +349,7 @@ bool kda_is_row_by_row(const struct kda_select *s)
     }
     bool ordered = false;
     for (size_t i = 0; i < s->order.n; i++) {
-        ordered |= !is_rowtime_expr(s->order.v[i].node) || s->order.v[i].descending;
+        ordered |= !kda_is_rowtime(s->order.v[i].node) || s->order.v[i].descending;
     }
     return s->next == NULL && !s->distinct && !s->grouped && !s->stagger && s->aggregate == NULL &&
            s->over == NULL && streams < 2 && !ordered;

@@ -41,4 +41,7 @@ void kda_outer(struct kda *k, struct kda_select *s, struct kda_stream *into, con
 struct kda_select *kda_make_steps(struct kda *k, const struct kda_select *s,
                                   const struct kda_stream *into, const size_t *targets);
 
+/* Returns true for ROWTIME and for a STEP of it. */
+bool kda_is_rowtime(const struct kda_node *n);
+
 #endif

@@ -65,7 +65,7 @@ void build_table_ref(struct planner_stmt *s, struct table_ref *p, const char *hi
     }
 }
 
-static const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
+const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
 {
     return planner_text(s->planner, "kept_%u_%u", s->number, p->feed);
 }

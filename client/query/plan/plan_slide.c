@@ -20,11 +20,6 @@ static bool fail_unsupported(struct planner_stmt *s, const char *err)
                         err);
 }
 
-static const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
-{
-    return planner_text(s->planner, "kept_%u_%u", s->number, p->feed);
-}
-
 /* ---- joins ---- */
 
 static bool check_join_types(struct planner_stmt *s, const struct from_clause *f)

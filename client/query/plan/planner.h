@@ -370,6 +370,7 @@ bool stmt_build_sql(struct planner_stmt *s);
  * followed by a comma) and then the relation's columns. */
 void build_table_ref(struct planner_stmt *s, struct table_ref *p, const char *hidden,
                      const char *source);
+const char *state_table_name(struct planner_stmt *s, const struct table_ref *p);
 /* Appends an expression to the select list. */
 void build_column(struct planner_stmt *s, const char *expression);
 /* Returns true if all streams are directly in the outermost FROM, and nothing in the SELECT would

@@ -135,18 +135,12 @@ static void evaluator_release(struct object_writer *p, struct partition_evaluato
     pthread_mutex_unlock(&p->lock);
 }
 
-static char *copy_to_batch(struct sink_batch *b, const char *text)
-{
-    size_t n = strlen(text) + 1;
-    return memcpy(b->alloc_memory(b, n), text, n);
-}
-
 static void fail_partitioning(struct sink_batch *b, struct sink_record *r, const char *err,
                               bool broken)
 {
     r->outcome = broken ? SINK_RETRY : SINK_REFUSED;
     r->code = "DynamicPartitioning.MetadataExtractionFailed";
-    r->message = copy_to_batch(b, err);
+    r->message = sink_copy_string(b, err);
 }
 
 /* Evaluates the partition queries on every record of the batch. The values are in prefix order. */
@@ -191,7 +185,7 @@ static size_t partition_records(struct object_writer *p, struct sink_batch *b,
         m.values = n_parts > 0 ? b->alloc_memory(b, n_parts * sizeof *m.values) : NULL;
         for (size_t k = 0, query = 0; k < n_parts && r->outcome == SINK_WRITTEN; k++) {
             m.values[k] = parts[k].lambda  ? find_partition_key(r, parts[k].name)
-                          : values != NULL ? copy_to_batch(b, values[i].v[query++])
+                          : values != NULL ? sink_copy_string(b, values[i].v[query++])
                                            : NULL;
             if (m.values[k] == NULL) {
                 fail_partitioning(b, r, "the transformation returned no value for a partition",
@@ -253,7 +247,7 @@ static void build_content(const struct object_writer *p, const struct partitione
 static void set_outcomes(struct sink_batch *b, const struct partitioned_record *v, size_t n,
                          enum sink_outcome outcome, const char *code, const char *message)
 {
-    code = copy_to_batch(b, code);
+    code = sink_copy_string(b, code);
     message = sink_format_message(b, "%s", message);
     for (size_t i = 0; i < n; i++) {
         v[i].record->outcome = outcome;

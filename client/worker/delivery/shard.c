@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/extras_json.h"
+#include "client/consumer/consumer_host.h"
 #include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
@@ -532,12 +533,6 @@ static enum shard_result deliver(struct delivery_shard *s)
 
 /* ---- gathering ---- */
 
-static int compare_positions(struct sluice_consumer_position a, struct sluice_consumer_position b)
-{
-    return a.offset != b.offset ? (a.offset < b.offset ? -1 : 1)
-                                : (a.sub > b.sub) - (a.sub < b.sub);
-}
-
 static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
 {
     const struct batch *b = &s->batch;
@@ -545,8 +540,8 @@ static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
         return false;
     }
     if (s->planned) {
-        return compare_positions((struct sluice_consumer_position){b->last.offset, b->last.sub},
-                                 s->intent.last) >= 0;
+        return position_compare((struct sluice_consumer_position){b->last.offset, b->last.sub},
+                                s->intent.last) >= 0;
     }
     return max_u64(b->bytes, s->processed.bytes) >= s->delivery->buffer_bytes ||
            max_u64(b->n, s->processed.parts) >= RECORDS_MAX ||
@@ -574,8 +569,8 @@ static size_t first_unseen_record(const struct delivery_shard *s,
 {
     size_t i = 0;
     while (i < r->n &&
-           compare_positions((struct sluice_consumer_position){r->v[i].offset, r->v[i].sub},
-                             s->next) < 0) {
+           position_compare((struct sluice_consumer_position){r->v[i].offset, r->v[i].sub},
+                            s->next) < 0) {
         i++;
     }
     return i;
@@ -585,8 +580,8 @@ static size_t first_unseen_record(const struct delivery_shard *s,
  * before it. Drops the intent if all of its records have expired. */
 static bool within_intent(struct delivery_shard *s, const struct sluice_consumer_record *r)
 {
-    if (s->planned && compare_positions((struct sluice_consumer_position){r->offset, r->sub},
-                                        s->intent.last) > 0) {
+    if (s->planned && position_compare((struct sluice_consumer_position){r->offset, r->sub},
+                                       s->intent.last) > 0) {
         if (s->batch.n > 0) {
             return false;
         }

@@ -37,6 +37,12 @@ static size_t sanitize_message(char *text, size_t n)
     return n;
 }
 
+char *sink_copy_string(struct sink_batch *b, const char *text)
+{
+    size_t n = strlen(text) + 1;
+    return memcpy(b->alloc_memory(b, n), text, n);
+}
+
 const char *sink_format_message(struct sink_batch *b, const char *format, ...)
 {
     char text[TEXT_MAX];

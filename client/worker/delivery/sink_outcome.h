@@ -5,6 +5,7 @@
 #include "client/remote/http.h"
 #include "client/worker/delivery/sink.h"
 
+char *sink_copy_string(struct sink_batch *b, const char *text); /* into the batch's memory */
 /* Formats a message in the batch's memory. The result is one line of valid UTF-8 of at most 1,023
  * bytes, whatever the arguments contain. */
 const char *sink_format_message(struct sink_batch *b, const char *format, ...)

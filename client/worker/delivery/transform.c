@@ -6,6 +6,7 @@
 #include "client/common/extras_json.h"
 #include "client/worker/delivery/transform.h"
 #include "client/common/json_values.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/functions/event.h"
 #include "client/worker/functions/functions.h"
 #include "client/worker/functions/http.h"
@@ -153,12 +154,6 @@ static struct sink_record *record_find(const struct sink_batch *b, const char *i
     return found ? &v[at] : NULL;
 }
 
-static const char *copy_to_batch(struct sink_batch *b, const char *text)
-{
-    size_t n = strlen(text) + 1;
-    return memcpy(b->alloc_memory(b, n), text, n);
-}
-
 static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, json_t *keys)
 {
     size_t n = json_object_size(keys), i = 0;
@@ -173,8 +168,8 @@ static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, js
         }
         const char *text = json_is_string(value) ? json_string_value(value) : number_text;
         if (text[0] != '\0') {
-            v[i++] =
-                (struct sink_key){.name = copy_to_batch(b, name), .value = copy_to_batch(b, text)};
+            v[i++] = (struct sink_key){.name = sink_copy_string(b, name),
+                                       .value = sink_copy_string(b, text)};
         }
     }
     r->keys = v;
@@ -248,7 +243,7 @@ const char *transform_apply_response(struct sink_batch *b, const char *body, siz
 static void call_failed(struct sink_batch *b, const char *name, const char *code, const char *err)
 {
     snprintf(b->error, sizeof b->error, "%.100s: %.140s", name, err);
-    err = copy_to_batch(b, b->error);
+    err = sink_copy_string(b, b->error);
     for (size_t i = 0; i < b->n; i++) {
         b->v[i].outcome = SINK_RETRY;
         b->v[i].code = code;

@@ -6,6 +6,7 @@
 
 #include <sys/queue.h>
 
+#include "client/consumer/consumer_host.h"
 #include "client/worker/functions/event.h"
 #include "proto/util/err.h"
 
@@ -68,12 +69,6 @@ struct key_group {
     struct sluice_consumer_position skipped_at;
 };
 
-static inline int position_compare(struct sluice_consumer_position a,
-                                   struct sluice_consumer_position b)
-{
-    return a.offset != b.offset ? (a.offset < b.offset ? -1 : 1)
-                                : (a.sub > b.sub) - (a.sub < b.sub);
-}
 static inline struct sluice_consumer_position position_of(const struct sluice_consumer_record *r)
 {
     return (struct sluice_consumer_position){r->offset, r->sub};
