@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/array.h"
 #include "proto/util/csv.h"
 #include "proto/util/err.h"
 
@@ -95,11 +96,9 @@ static bool parse_column(const char **p, Sluice__StreamColumns *to, char err[ERR
 static bool names_differ(const Sluice__StreamColumns *c, char err[ERR_MAX])
 {
     for (size_t i = 0; i < c->n_columns; i++) {
-        for (size_t k = 0; k < i; k++) {
-            if (strcasecmp(c->columns[i]->name, c->columns[k]->name) == 0) {
-                return err_fail(err, "duplicate column name %.100s (names are case-insensitive)",
-                                c->columns[i]->name);
-            }
+        if (ARRAY_HAS_BY(strcasecmp, c->columns, i, ->name, c->columns[i]->name)) {
+            return err_fail(err, "duplicate column name %.100s (names are case-insensitive)",
+                            c->columns[i]->name);
         }
     }
     return true;
@@ -153,10 +152,5 @@ char *column_text_write(Sluice__QueryColumn *const *columns, size_t n)
 
 bool columns_contain(Sluice__QueryColumn *const *columns, size_t n, const char *name)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (strcasecmp(columns[i]->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return ARRAY_HAS_BY(strcasecmp, columns, n, ->name, name);
 }

@@ -17,6 +17,7 @@
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/retention.h"
+#include "proto/util/array.h"
 #include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
@@ -271,11 +272,8 @@ static void log_connection_warnings(struct job *j, const Sluice__JobTaskReply *t
     for (size_t i = 0; i < task->n_connections; i++) {
         const Sluice__Connection *c = task->connections[i];
         char warning[CONNECTION_WARNING_MAX];
-        size_t first = 0;
-        while (strcmp(task->connections[first]->name, c->name) != 0) {
-            first++;
-        }
-        if (first == i && connection_format_warning(c, c->secret[0] != '\0', warning)) {
+        bool first = !ARRAY_HAS(task->connections, i, ->name, c->name);
+        if (first && connection_format_warning(c, c->secret[0] != '\0', warning)) {
             job_log(j, "warning: %s", warning);
         }
     }

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/job_check.h"
 #include "proto/jobs/column_type.h"
+#include "proto/util/array.h"
 
 enum { COLUMNS_MAX = 500, TYPE_BYTES_MAX = 8192, NESTED_TYPES_LEVEL = 10 };
 
@@ -54,10 +55,8 @@ bool columns_check(Sluice__DeliveryColumn *const *columns, size_t n, char err[ER
             !job_text_ok("a column's path", columns[i]->path, 512, err)) {
             return false;
         }
-        for (size_t k = 0; k < i; k++) {
-            if (strcmp(columns[k]->name, columns[i]->name) == 0) {
-                return err_fail(err, "duplicate column '%.64s'", columns[i]->name);
-            }
+        if (ARRAY_HAS(columns, i, ->name, columns[i]->name)) {
+            return err_fail(err, "duplicate column '%.64s'", columns[i]->name);
         }
     }
     return true;

@@ -7,6 +7,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
 #include "proto/jobs/webhook.h"
+#include "proto/util/array.h"
 #include "proto/util/str.h"
 
 enum { HEADER_NAME_MAX = 64, HEADER_VALUE_MAX = 1024 };
@@ -88,10 +89,8 @@ static bool check_webhook(const Sluice__Delivery *d, char err[ERR_MAX])
             return err_fail(err, "a delivery's settings are not secret; store the token in the "
                                  "connection, which sends the Authorization header");
         }
-        for (size_t k = 0; k < i; k++) {
-            if (strcasecmp(header->key, d->webhook->headers[k]->key) == 0) {
-                return err_fail(err, "the header %s is set twice", header->key);
-            }
+        if (ARRAY_HAS_BY(strcasecmp, d->webhook->headers, i, ->key, header->key)) {
+            return err_fail(err, "the header %s is set twice", header->key);
         }
     }
     return true;

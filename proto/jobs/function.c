@@ -8,6 +8,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/layer.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/str.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -138,10 +139,8 @@ static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])
         if (!utf8_valid(all[i]->value, strlen(all[i]->value))) {
             return err_fail(err, "the value of variable %.64s is not UTF-8", key);
         }
-        for (size_t k = 0; k < i; k++) {
-            if (strcmp(all[k]->key, key) == 0) {
-                return err_fail(err, "variable %.64s is specified twice", key);
-            }
+        if (ARRAY_HAS(all, i, ->key, key)) {
+            return err_fail(err, "variable %.64s is specified twice", key);
         }
     }
     return bytes <= ENVIRONMENT_MAX ||

@@ -7,6 +7,7 @@
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/query_types.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 enum {
@@ -220,12 +221,10 @@ static bool outputs_ok(const Sluice__Query *q, char err[ERR_MAX])
         if ((out->stream[0] != '\0') == (out->delivery[0] != '\0')) {
             return err_fail(err, "output %s must go to either a stream or a delivery", out->name);
         }
-        for (size_t k = 0; k < q->n_inputs; k++) {
-            if (strcmp(q->inputs[k]->stream, out->stream) == 0) {
-                return err_fail(
-                    err, "the query reads %s, so writing output %s there would create a loop",
-                    out->stream, out->name);
-            }
+        if (ARRAY_HAS(q->inputs, q->n_inputs, ->stream, out->stream)) {
+            return err_fail(err,
+                            "the query reads %s, so writing output %s there would create a loop",
+                            out->stream, out->name);
         }
         if (!form_ok("an output", out->format, "", err)) {
             return false;

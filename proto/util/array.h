@@ -18,10 +18,14 @@
 /* Returns the index of the first of the `n` elements of `v` in which the string `member` equals
  * `key`, or `n` if there is none. `member` is written with its operator: `.name` or `->name`. The
  * arguments are evaluated more than once. */
-#define ARRAY_INDEX_OF(v, n, member, key) \
+#define ARRAY_INDEX_OF(v, n, member, key) ARRAY_INDEX_BY(strcmp, v, n, member, key)
+#define ARRAY_HAS(v, n, member, key) (ARRAY_INDEX_OF(v, n, member, key) < (n))
+/* The same with another comparison, such as strcasecmp. */
+#define ARRAY_HAS_BY(compare, v, n, member, key) (ARRAY_INDEX_BY(compare, v, n, member, key) < (n))
+#define ARRAY_INDEX_BY(compare, v, n, member, key) \
     __extension__({ \
         size_t index_ = 0; \
-        while (index_ < (n) && strcmp((v)[index_] member, key) != 0) { \
+        while (index_ < (n) && compare((v)[index_] member, key) != 0) { \
             index_++; \
         } \
         index_; \

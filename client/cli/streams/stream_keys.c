@@ -4,6 +4,7 @@
 
 #include "client/cli/jobs/job.h"
 #include "proto/internal_stream.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 struct key_report {
@@ -90,16 +91,6 @@ static void add_key_row(struct key_report *r, const char *kind, const char *name
     cli_free(reply);
 }
 
-static bool query_reads(const Sluice__Query *query, const char *stream)
-{
-    for (size_t i = 0; query != NULL && i < query->n_inputs; i++) {
-        if (strcmp(query->inputs[i]->stream, stream) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void add_query_rows(struct key_report *r, const char *stream)
 {
     char after[160] = "";
@@ -111,7 +102,8 @@ static void add_query_rows(struct key_report *r, const char *stream)
         }
         for (size_t i = 0; i < page->n_jobs; i++) {
             const Sluice__JobInfo *job = page->jobs[i];
-            if (query_reads(job->query, stream)) {
+            const Sluice__Query *q = job->query;
+            if (q != NULL && ARRAY_HAS(q->inputs, q->n_inputs, ->stream, stream)) {
                 add_key_row(r, "query", job->name, internal_job_records(job->kind, job->name).text);
             }
         }

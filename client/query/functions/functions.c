@@ -8,6 +8,7 @@
 
 #include "client/query/functions/functions_state.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 /* ---- parameters ---- */
@@ -66,10 +67,7 @@ static bool set_options(struct row_function *f, const struct row_function_def *o
 bool row_function_init(struct row_function *f, const char *name, const double *given, size_t n,
                        char err[ERR_MAX])
 {
-    size_t i = 0;
-    while (i < ARRAY_LEN(functions) && strcasecmp(functions[i].name, name) != 0) {
-        i++;
-    }
+    size_t i = ARRAY_INDEX_BY(strcasecmp, functions, ARRAY_LEN(functions), .name, name);
     if (i == ARRAY_LEN(functions)) {
         return err_fail(err, "unknown row function %s", name);
     }

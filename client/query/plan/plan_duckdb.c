@@ -9,6 +9,7 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/rows.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 /* ---- memory ---- */
@@ -185,12 +186,7 @@ void plan_columns_add(struct plan_columns *c, const char *name, const char *type
 
 bool plan_columns_contain(const struct plan_columns *c, const char *name)
 {
-    for (size_t i = 0; i < c->n; i++) {
-        if (strcasecmp(c->v[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return ARRAY_HAS_BY(strcasecmp, c->v, c->n, .name, name);
 }
 
 void plan_columns_free(struct plan_columns *c)

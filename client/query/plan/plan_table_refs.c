@@ -5,6 +5,7 @@
 #include "client/query/plan/planner.h"
 #include "client/common/spelling.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "proto/util/str.h"
 
 /* ---- relations ---- */
@@ -26,12 +27,8 @@ const struct plan_column *table_ref_column(const struct planner_stmt *s, const s
     const struct plan_columns *c = &table_ref_relation(s, p)->columns;
     bool hidden = has_window_columns(p) &&
                   (strcasecmp(name, "window_start") == 0 || strcasecmp(name, "window_end") == 0);
-    for (size_t i = 0; i < c->n && !hidden; i++) {
-        if (strcasecmp(c->v[i].name, name) == 0) {
-            return &c->v[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_BY(strcasecmp, c->v, c->n, .name, name);
+    return i < c->n && !hidden ? &c->v[i] : NULL;
 }
 
 static bool fail_unknown_relation(struct planner_stmt *s, const char *name, const char *at)

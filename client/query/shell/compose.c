@@ -17,6 +17,7 @@
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 enum { PARTITIONS = 4, PLANNER_MEMORY = 512 << 20 };
@@ -86,17 +87,10 @@ static bool add_metadata_columns(Sluice__Query *q)
 
 static bool is_known_source(const struct compose_context *x, const char *name)
 {
-    for (size_t i = 0; i < x->q->n_inputs; i++) {
-        if (strcmp(x->q->inputs[i]->stream, name) == 0) {
-            return true;
-        }
+    if (ARRAY_HAS(x->q->inputs, x->q->n_inputs, ->stream, name)) {
+        return true;
     }
-    for (size_t i = 0; i < x->q->n_tables; i++) {
-        if (strcasecmp(x->q->tables[i]->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return ARRAY_HAS_BY(strcasecmp, x->q->tables, x->q->n_tables, ->name, name);
 }
 
 /* Returns true if the query creates an internal stream of this name, which hides a stream of the
@@ -220,12 +214,10 @@ static bool check_target(const struct compose_context *x, const struct plan_targ
         return !is_missing(x->streams, FRAME_JOB_LIST, &delivery.base) ||
                err_fail(x->err, "there is no delivery %s to write to", t->delivery);
     }
-    for (size_t i = 0; i < x->q->n_inputs; i++) {
-        if (strcmp(x->q->inputs[i]->stream, t->stream) == 0) {
-            return err_fail(x->err,
-                            "the query reads %s and writes to it, so it would read its own results",
-                            t->stream);
-        }
+    if (ARRAY_HAS(x->q->inputs, x->q->n_inputs, ->stream, t->stream)) {
+        return err_fail(x->err,
+                        "the query reads %s and writes to it, so it would read its own results",
+                        t->stream);
     }
     return !is_missing(x->streams, FRAME_STREAM_DESCRIBE, &stream.base) ||
            err_fail(x->err, "there is no stream %s to write to: sluice stream create %s", t->stream,

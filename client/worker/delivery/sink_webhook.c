@@ -18,6 +18,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/webhook.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/str.h"
 
 #define BODY(name) SLUICE__DELIVERY_WEBHOOK__BODY__##name
@@ -68,10 +69,8 @@ static void webhook_close(void *sink)
 static bool add_fixed_header(struct webhook_sink *w, const char *name, const char *prefix,
                              const char *value, char err[ERR_MAX])
 {
-    for (size_t i = 0; i < w->n_headers; i++) {
-        if (strcasecmp(w->headers[i].name, name) == 0) {
-            return err_fail(err, "the header %s is set twice", name);
-        }
+    if (ARRAY_HAS_BY(strcasecmp, w->headers, w->n_headers, .name, name)) {
+        return err_fail(err, "the header %s is set twice", name);
     }
     if (w->n_headers == ARRAY_LEN(w->headers)) {
         return err_fail(err, "a webhook has at most %d headers", WEBHOOK_HEADERS_MAX);

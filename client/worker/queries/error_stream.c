@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/array.h"
 #include "proto/util/calendar.h"
 #include "proto/util/csv.h"
 #include "proto/util/json_escape.h"
@@ -16,12 +17,8 @@
 const Sluice__QueryOutput *error_stream_find_output(const Sluice__Query *q)
 {
     bool supported = q->dialect == SLUICE__QUERY__DIALECT__KINESIS && q->engine >= 2;
-    for (size_t i = 0; supported && i < q->n_outputs; i++) {
-        if (strcasecmp(q->outputs[i]->name, "error_stream") == 0) {
-            return q->outputs[i];
-        }
-    }
-    return NULL;
+    size_t i = ARRAY_INDEX_BY(strcasecmp, q->outputs, q->n_outputs, ->name, "error_stream");
+    return supported && i < q->n_outputs ? q->outputs[i] : NULL;
 }
 
 void error_stream_add_pump(struct error_stream *s, const char *text)

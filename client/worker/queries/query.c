@@ -13,6 +13,7 @@
 #include "proto/compaction.h"
 #include "proto/job.h"
 #include "proto/jobs/defaults.h"
+#include "proto/util/array.h"
 #include "proto/util/err.h"
 
 enum {
@@ -117,11 +118,8 @@ static bool find_shard(struct query_run *q, const struct sluice_consumer_shard *
 
 static void cache_description(struct query_run *q, Sluice__StreamReply *r)
 {
-    size_t i = 0;
     pthread_mutex_lock(&q->lock);
-    while (i < q->n_described && strcmp(q->described[i]->stream->name, r->stream->name) != 0) {
-        i++;
-    }
+    size_t i = ARRAY_INDEX_OF(q->described, q->n_described, ->stream->name, r->stream->name);
     if (i == q->n_described) {
         q->described = xrealloc(q->described, (i + 1) * sizeof(Sluice__StreamReply *));
         q->n_described++;

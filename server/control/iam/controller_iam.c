@@ -1,6 +1,6 @@
 /* See iam_impl.h. */
-#include "proto/util/array.h"
 #include "server/control/iam/iam_impl.h"
+#include "proto/util/array.h"
 #include "server/control/keys/keys.h"
 
 #include <stdlib.h>

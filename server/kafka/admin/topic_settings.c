@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/array.h"
 #include "server/kafka/protocol/errors.h"
 #include "server/settings.h"
 #include "server/state/controller_entry.h"
@@ -295,10 +296,7 @@ static bool apply_operation(const struct topic_setting *setting, int operation, 
 int16_t topic_values_change(struct topic_values *v, int operation, const char *name,
                             const char *value, char err[ERR_MAX])
 {
-    unsigned id = 0;
-    while (id < TOPIC_SETTINGS && strcmp(topic_settings[id].name, name) != 0) {
-        id++;
-    }
+    unsigned id = (unsigned)ARRAY_INDEX_OF(topic_settings, TOPIC_SETTINGS, .name, name);
     if (id == TOPIC_SETTINGS) {
         /* Cutting a long name could leave invalid UTF-8. */
         err_set(err, "unknown topic setting: %s", strlen(name) <= NAME_MAX_LEN ? name : "...");
