@@ -98,20 +98,13 @@ static int run_layer_list(struct cli *c)
 {
     struct cli_table t = cli_make_version_table();
     json_t *all = json_array();
-    char after[2 * JOB_FULL_NAME_MAX] = "";
-    do {
-        Sluice__JobListReply *reply;
-        int status = cli_job_fetch(c, KIND, "", after, &reply);
-        if (status != CLI_DONE) {
-            return cli_finish_list(c, status, all, &t);
+    int status;
+    for (Sluice__JobListReply *page = NULL; cli_job_next_page(c, KIND, &page, &status);) {
+        for (size_t i = 0; i < page->n_jobs; i++) {
+            add_layer_rows(page->jobs[i], &t, all);
         }
-        for (size_t i = 0; i < reply->n_jobs; i++) {
-            add_layer_rows(reply->jobs[i], &t, all);
-        }
-        snprintf(after, sizeof after, "%s", reply->next);
-        cli_free(reply);
-    } while (after[0] != '\0');
-    return cli_print_list(c, all, &t);
+    }
+    return cli_finish_list(c, status, all, &t);
 }
 
 static int run_layer_delete(struct cli *c)

@@ -36,6 +36,16 @@ int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const c
     return status;
 }
 
+bool cli_job_next_page(struct cli *c, Sluice__JobKind kind, Sluice__JobListReply **page,
+                       int *status)
+{
+    Sluice__JobListReply *last = *page;
+    bool more = last == NULL || last->next[0] != '\0';
+    *status = more ? cli_job_fetch(c, kind, "", last != NULL ? last->next : "", page) : CLI_DONE;
+    cli_free(last);
+    return more && *status == CLI_DONE;
+}
+
 json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
 {
     char created[32];
@@ -85,8 +95,7 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
 {
     struct cli_table t = {.columns = 2};
     json_t *all = json_array();
-    char after[160] = "";
-    int status = CLI_DONE;
+    int status;
     for (size_t i = 0; l->titles[i] != NULL; i++) {
         t.columns++;
     }
@@ -95,15 +104,9 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
         cli_table_cell(&t, "%s", l->titles[i]);
     }
     cli_table_cell(&t, "STATE");
-    do {
-        Sluice__JobListReply *reply;
-        status = cli_job_fetch(c, l->kind, "", after, &reply);
-        if (status == CLI_DONE) {
-            add_page(c, l, reply, all, &t);
-            snprintf(after, sizeof after, "%s", reply->next);
-            cli_free(reply);
-        }
-    } while (status == CLI_DONE && after[0] != '\0');
+    for (Sluice__JobListReply *page = NULL; cli_job_next_page(c, l->kind, &page, &status);) {
+        add_page(c, l, page, all, &t);
+    }
     return cli_finish_list(c, status, all, &t);
 }
 

@@ -50,6 +50,10 @@ Sluice__JobKind cli_job_kind(const struct cli *c);
  * *reply (release with cli_free), or returns the exit status. */
 int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
                   Sluice__JobListReply **reply);
+/* Frees *page, which starts as NULL, and fetches the next one. Returns false at the end or after a
+ * failure; *status is then the exit status. */
+bool cli_job_next_page(struct cli *c, Sluice__JobKind kind, Sluice__JobListReply **page,
+                       int *status);
 /* Layout of a `list` command's output: one row per job, with the state in the last column. */
 struct cli_job_list {
     Sluice__JobKind kind;

@@ -77,11 +77,11 @@ bool consume_parse_start(struct cli *c, struct sluice_position *start)
     return true;
 }
 
-static void on_error(const char *text, void *user)
+void consume_on_error(const char *text, void *user)
 {
     const struct consume_context *m = user;
     if (!__atomic_load_n(&m->broken, __ATOMIC_RELAXED)) {
-        cli_error("consume: %s", text);
+        cli_error("%s: %s", m->command, text);
     }
 }
 
@@ -105,7 +105,7 @@ static int run_consume(struct cli *c)
                                         .streams = c->words[1],
                                         .process_records =
                                             c->program != NULL ? lines_process : print_records,
-                                        .trouble = on_error,
+                                        .trouble = consume_on_error,
                                         .user = &m,
                                         .push = cli_flag(c, "push"),
                                         .worker = cli_value(c, "worker"),

@@ -28,6 +28,8 @@ int64_t consume_convert_record(const struct sluice_consumer_shard *s,
  * is invalid. */
 bool consume_parse_start(struct cli *c, struct sluice_position *start);
 
+/* The consumer's `trouble` callback. `user` is a struct consume_context. */
+void consume_on_error(const char *text, void *user);
 /* Stops the command after a fatal error: it releases its leases and exits with status 1. */
 void consume_abort(struct consume_context *m);
 

@@ -190,14 +190,6 @@ static int filter_records(struct sluice_consumer_shard *s, const struct sluice_c
 
 /* ---- the command ---- */
 
-static void on_error(const char *text, void *user)
-{
-    const struct transform_command *t = user;
-    if (!__atomic_load_n(&t->consume.broken, __ATOMIC_RELAXED)) {
-        cli_error("transform: %s", text);
-    }
-}
-
 static int run_transform(struct cli *c)
 {
     struct transform_command t = {
@@ -206,7 +198,7 @@ static int run_transform(struct cli *c)
     struct sluice_client_options client = {.endpoints = c->endpoints};
     struct sluice_transform_options o = {.consumer = {.application = c->words[0],
                                                       .streams = c->words[1],
-                                                      .trouble = on_error,
+                                                      .trouble = consume_on_error,
                                                       .user = &t,
                                                       .push = cli_flag(c, "push"),
                                                       .worker = cli_value(c, "worker"),

@@ -93,13 +93,9 @@ static void add_key_row(struct key_report *r, const char *kind, const char *name
 
 static void add_query_rows(struct key_report *r, const char *stream)
 {
-    char after[160] = "";
-    do {
-        Sluice__JobListReply *page;
-        if (cli_job_fetch(r->cli, SLUICE__JOB_KIND__QUERY, "", after, &page) != CLI_DONE) {
-            r->incomplete = true;
-            return;
-        }
+    Sluice__JobListReply *page = NULL;
+    int status;
+    while (cli_job_next_page(r->cli, SLUICE__JOB_KIND__QUERY, &page, &status)) {
         for (size_t i = 0; i < page->n_jobs; i++) {
             const Sluice__JobInfo *job = page->jobs[i];
             const Sluice__Query *q = job->query;
@@ -107,9 +103,8 @@ static void add_query_rows(struct key_report *r, const char *stream)
                 add_key_row(r, "query", job->name, internal_job_records(job->kind, job->name).text);
             }
         }
-        snprintf(after, sizeof after, "%s", page->next);
-        cli_free(page);
-    } while (after[0] != '\0');
+    }
+    r->incomplete |= status != CLI_DONE;
 }
 
 int stream_keys_print(struct cli *c, const char *stream)

@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "proto/job.h"
+#include "proto/util/strbuf.h"
 
 enum { LIST_PAGE = 1000, NAMED_MAX = 5 };
 
 struct stream_reader_list {
     const char *stream;
-    char text[800]; /* descriptions of the first NAMED_MAX readers */
-    size_t len;
+    struct strbuf text; /* descriptions of the first NAMED_MAX readers */
     unsigned n;
 };
 
@@ -22,12 +22,10 @@ static void add_reader(struct stream_reader_list *r, const char *format, ...)
 {
     if (r->n++ < NAMED_MAX) {
         va_list args;
-        r->len +=
-            (size_t)snprintf(r->text + r->len, sizeof r->text - r->len, "%s", r->n > 1 ? ", " : "");
+        strbuf_puts(&r->text, r->n > 1 ? ", " : "");
         va_start(args, format);
-        r->len += (size_t)vsnprintf(r->text + r->len, sizeof r->text - r->len, format, args);
+        strbuf_vprintf(&r->text, format, args);
         va_end(args);
-        sluice_assert(r->len < sizeof r->text);
     }
 }
 
@@ -127,7 +125,8 @@ static int check_jobs(struct cli *c, struct stream_reader_list *r)
 
 int app_check_no_readers(struct cli *c, const char *stream)
 {
-    struct stream_reader_list r = {.stream = stream};
+    char text[800] = "";
+    struct stream_reader_list r = {.stream = stream, .text = strbuf_fixed(text, sizeof text)};
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
@@ -141,5 +140,5 @@ int app_check_no_readers(struct cli *c, const char *stream)
         snprintf(more, sizeof more, " and %u more", r.n - NAMED_MAX);
     }
     return cli_error("stream '%s' is read by %s%s: delete these readers first, or use --force",
-                     stream, r.text, more);
+                     stream, text, more);
 }
