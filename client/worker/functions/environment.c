@@ -10,6 +10,7 @@
 #include "proto/function.h"
 #include "proto/jobs/releases.h"
 #include "proto/util/str.h"
+#include "proto/util/strbuf.h"
 
 bool process_environment_has(const struct process_environment *e, const char *name)
 {
@@ -28,17 +29,14 @@ void process_environment_add(struct process_environment *e, const char *name, co
     if (process_environment_has(e, name)) {
         return;
     }
+    struct strbuf variable = {0};
+    strbuf_printf(&variable, "%s=", name);
     va_list args;
     va_start(args, format);
-    size_t prefix = strlen(name) + 1, size = (size_t)vsnprintf(NULL, 0, format, args) + 1;
-    va_end(args);
-    char *variable = xmalloc(prefix + size);
-    snprintf(variable, prefix + 1, "%s=", name);
-    va_start(args, format);
-    vsnprintf(variable + prefix, size, format, args);
+    strbuf_vprintf(&variable, format, args);
     va_end(args);
     e->v = xrealloc(e->v, (e->n + 2) * sizeof *e->v);
-    e->v[e->n++] = variable;
+    e->v[e->n++] = strbuf_detach(&variable);
     e->v[e->n] = NULL;
 }
 
