@@ -170,16 +170,14 @@ static bool prepare_report(struct engine *e, struct prepared *select, const char
         return true;
     }
     char message[ERR_MAX];
-    struct sql sql;
-    sql_begin(&sql);
-    fprintf(sql.out, "SELECT make_timestamptz(__time) AS \"time\"%s", heads);
+    struct sql *sql = sql_statement("SELECT make_timestamptz(__time) AS \"time\"%s", heads);
     for (size_t i = 0; i < columns->n; i++) {
-        sql_write(sql.out, ", %I", columns->v[i].name);
+        sql_write(sql->out, ", %I", columns->v[i].name);
     }
-    fprintf(sql.out, " FROM %s", table);
-    fclose(sql.out);
-    bool ok = prepared_open(select, e->duckdb, sql.text, 0, NULL, message);
-    free(sql.text);
+    fprintf(sql->out, " FROM %s", table);
+    fclose(sql->out);
+    bool ok = prepared_open(select, e->duckdb, sql->text, 0, NULL, message);
+    free(sql->text);
     if (!ok) {
         prepared_close(select);
     }

@@ -90,6 +90,14 @@ static const struct kda_column *counted_column(struct kda *k, const struct kda_t
     return &none;
 }
 
+static struct kda_stream *fill_stream(struct kda *k, struct kda_stream *s, struct sql *select)
+{
+    fclose(select->out);
+    kda_add_statement(k, s, kda_format(k, "%s", select->text));
+    free(select->text);
+    return s;
+}
+
 /* Emits TOP_K_ITEMS_TUMBLING (if `top`) or COUNT_DISTINCT_ITEMS_TUMBLING, and returns the result
  * stream. The counts are exact, unlike AWS's. */
 static struct kda_stream *emit_count_function(struct kda *k, const struct kda_table_call *c,
@@ -122,10 +130,7 @@ static struct kda_stream *emit_count_function(struct kda *k, const struct kda_ta
     } else {
         fputs("window_start, window_end", sql->out);
     }
-    fclose(sql->out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
-    free(sql->text);
-    return s;
+    return fill_stream(k, s, sql);
 }
 
 static const char *sort_direction(struct kda *k, const struct kda_token *t)
@@ -163,10 +168,7 @@ static struct kda_stream *emit_group_rank(struct kda *k, const struct kda_table_
     }
     fprintf(sql->out, " ORDER BY __time, %zu %s", s->n, sort_direction(k, c->strings[2]));
     fputs(KDA_ONE_PARTITION, sql->out);
-    fclose(sql->out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
-    free(sql->text);
-    return s;
+    return fill_stream(k, s, sql);
 }
 
 /* Emits a call of a stateful row function of functions.h, and returns the result stream. */
@@ -197,10 +199,7 @@ static struct kda_stream *emit_row_function(struct kda *k, const struct kda_tabl
         fprintf(sql->out, ", %.17g", c->numbers[i]);
     }
     fputc(')', sql->out);
-    fclose(sql->out);
-    kda_add_statement(k, s, kda_format(k, "%s", sql->text));
-    free(sql->text);
-    return s;
+    return fill_stream(k, s, sql);
 }
 
 struct kda_stream *kda_table_function(struct kda *k)

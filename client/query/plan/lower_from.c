@@ -44,9 +44,7 @@ static bool find_changelog(struct lowering *l, unsigned latest, unsigned *relati
     free(r->name);
     *r = (struct plan_relation){
         .kind = PLAN_SOURCE, .name = xstrdup(like->name), .of = like->of, .is_changelog = true};
-    for (size_t i = 0; i < like->columns.n; i++) {
-        plan_columns_add(&r->columns, like->columns.v[i].name, like->columns.v[i].type);
-    }
+    plan_columns_add_all(&r->columns, &like->columns);
     return true;
 }
 
@@ -246,9 +244,7 @@ static const char *select_static_item(struct lowering *l, const struct row_view 
     const struct table_ref *ref = find_ref(l, item);
     if (ref != NULL) {
         const struct plan_relation *r = table_ref_relation(l->stmt, ref);
-        for (size_t i = 0; i < r->columns.n; i++) {
-            plan_columns_add(columns, r->columns.v[i].name, r->columns.v[i].type);
-        }
+        plan_columns_add_all(columns, &r->columns);
         return planner_text(p, "SELECT * FROM %s", planner_name(p, r->name));
     }
     bool changed = false;

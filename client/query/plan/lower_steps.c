@@ -40,10 +40,7 @@ struct plan_statement *step_add_statement(struct lowering *l, unsigned into)
     }
     struct plan_statement *s = &plan->statements[plan->n_statements++];
     *s = (struct plan_statement){.inner = true, .into = into, .line = l->stmt->out->line};
-    const struct plan_columns *c = &plan->relations[into].columns;
-    for (size_t i = 0; i < c->n; i++) {
-        plan_columns_add(&s->columns, c->v[i].name, c->v[i].type);
-    }
+    plan_columns_add_all(&s->columns, &plan->relations[into].columns);
     return s;
 }
 

@@ -184,6 +184,13 @@ void plan_columns_add(struct plan_columns *c, const char *name, const char *type
     c->v[c->n++] = (struct plan_column){.name = xstrdup(name), .type = xstrdup(type)};
 }
 
+void plan_columns_add_all(struct plan_columns *c, const struct plan_columns *from)
+{
+    for (size_t i = 0; i < from->n; i++) {
+        plan_columns_add(c, from->v[i].name, from->v[i].type);
+    }
+}
+
 bool plan_columns_contain(const struct plan_columns *c, const char *name)
 {
     return ARRAY_HAS_BY(strcasecmp, c->v, c->n, .name, name);

@@ -165,17 +165,21 @@ bool order_break_ties(struct planner_stmt *s, const struct table_ref *p, const c
 
 /* ---- order of results ---- */
 
+json_t *planner_order_by_all(struct planner *p, size_t n)
+{
+    struct sql *q = sql_statement("SELECT 1 ORDER BY ");
+    for (size_t i = 0; i < n; i++) {
+        fprintf(q->out, "%s%zu", i > 0 ? ", " : "", i + 1);
+    }
+    return tree_modifier(planner_parse(p, planner_end(p, q), NULL), "ORDER_MODIFIER");
+}
+
 /* Appends all result columns to the SELECT's ORDER BY, to break ties. */
 static void make_order_total(struct planner *p, json_t *node, size_t columns)
 {
     json_t *order = tree_modifier(node, "ORDER_MODIFIER"),
            *modifiers = json_object_get(node, "modifiers");
-    struct sql *q = sql_statement("SELECT 1 ORDER BY ");
-    for (size_t i = 0; i < columns; i++) {
-        fprintf(q->out, "%s%zu", i > 0 ? ", " : "", i + 1);
-    }
-    json_t *ours = planner_parse(p, planner_end(p, q), NULL),
-           *all = tree_modifier(ours, "ORDER_MODIFIER");
+    json_t *all = planner_order_by_all(p, columns);
     if (order == NULL) {
         size_t at = json_array_size(modifiers) > 0 &&
                     tree_is(json_array_get(modifiers, 0), "DISTINCT_MODIFIER");

@@ -213,9 +213,7 @@ static bool match_inner_columns(struct planner_stmt *s, struct plan_relation *in
     struct plan_columns *out = &s->out->columns;
     size_t more = s->function != NULL ? row_function_columns(s->function, &names, &types) : 0;
     if (into->columns.n == 0) {
-        for (size_t i = 0; i < out->n; i++) {
-            plan_columns_add(&into->columns, out->v[i].name, out->v[i].type);
-        }
+        plan_columns_add_all(&into->columns, out);
         for (size_t i = 0; i < more; i++) {
             plan_columns_add(&into->columns, names[i], types[i]);
         }

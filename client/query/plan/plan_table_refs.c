@@ -83,9 +83,7 @@ bool table_ref_use_latest(struct planner_stmt *s, struct table_ref *p, const cha
                               .of = of->of,
                               .name = xstrdup(of->name),
                               .is_changelog = plan->version >= 2};
-    for (size_t i = 0; i < of->columns.n; i++) {
-        plan_columns_add(&r.columns, of->columns.v[i].name, of->columns.v[i].type);
-    }
+    plan_columns_add_all(&r.columns, &of->columns);
     plan->relations = xrealloc(plan->relations, (plan->n_relations + 1) * sizeof r);
     p->relation = (unsigned)plan->n_relations;
     plan->relations[plan->n_relations++] = r;

@@ -96,6 +96,7 @@ bool planner_describe(struct planner *p, const char *query, const char *at, bool
 /* runs a generated statement; returns false on error */
 bool planner_run(struct planner *p, const char *sql);
 void plan_columns_add(struct plan_columns *c, const char *name, const char *type);
+void plan_columns_add_all(struct plan_columns *c, const struct plan_columns *from);
 bool plan_columns_contain(const struct plan_columns *c, const char *name); /* ignores case */
 void plan_columns_free(struct plan_columns *c);
 /* Returns true if the string is a type and nothing else, so that it is safe to embed in SQL. */
@@ -128,6 +129,8 @@ bool tree_is_subquery(json_t *e, void *unused);
 bool tree_is_collation(json_t *e, void *unused);
 /* returns the SELECT's modifier of this type, e.g. LIMIT_MODIFIER, or NULL */
 json_t *tree_modifier(json_t *node, const char *type);
+/* Returns the modifier for ORDER BY 1, 2, ..., n. */
+json_t *planner_order_by_all(struct planner *p, size_t n);
 /* Returns true if e is an integer constant, and sets *value to it. */
 bool tree_integer(json_t *e, int64_t *value);
 /* returns the node's offset in the statement's text, or SIZE_MAX if unknown */

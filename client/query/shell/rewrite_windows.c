@@ -200,13 +200,7 @@ void rewrite_break_limit_ties(struct rewriter *r, json_t *node, size_t n)
     if (n == 0 || !picks_rows_by_order(node) || tree_find(order, tree_is_star, NULL) != NULL) {
         return;
     }
-    struct sql q;
-    sql_begin(&q);
-    for (size_t i = 0; i < n; i++) {
-        fprintf(q.out, "%s%zu", i > 0 ? ", " : "SELECT 1 ORDER BY ", i + 1);
-    }
-    json_t *parsed = planner_parse(&r->planner, planner_end(&r->planner, &q), NULL);
-    json_t *ties = tree_modifier(parsed, "ORDER_MODIFIER");
+    json_t *ties = planner_order_by_all(&r->planner, n);
     if (order != NULL) {
         json_array_extend(json_object_get(order, "orders"), json_object_get(ties, "orders"));
     } else {

@@ -68,16 +68,14 @@ static bool to_parquet(struct shell *s, const char *statement, char err[ERR_MAX]
         "TRY_CAST(TRY_CAST(COLUMNS(*)::VARCHAR AS DOUBLE) AS HUGEINT)::VARCHAR THEN error('Parquet "
         "would round the HUGEINT ' || COLUMNS(*)::VARCHAR || ': cast its column to DECIMAL(38,0)') "
         "ELSE true END";
-    struct sql sql;
     if (!session_prepare(&s->session, statement, err)) {
         return false;
     }
-    sql_begin(&sql);
-    sql_write(sql.out, "COPY (SELECT * FROM (%s\n) WHERE %s) TO %L (FORMAT parquet)",
-              s->session.prepared, is_exact, s->parquet);
-    fclose(sql.out);
-    bool ok = session_run_prepared(&s->session, sql.text, s->out, err);
-    free(sql.text);
+    struct sql *sql = sql_statement("COPY (SELECT * FROM (%s\n) WHERE %s) TO %L (FORMAT parquet)",
+                                    s->session.prepared, is_exact, s->parquet);
+    fclose(sql->out);
+    bool ok = session_run_prepared(&s->session, sql->text, s->out, err);
+    free(sql->text);
     return ok;
 }
 
