@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/internal_stream.h"
+#include "proto/util/str.h"
 #include "server/application/application_impl.h"
 
 enum {
@@ -210,14 +211,6 @@ static void fill_notes(const struct leases *t, Sluice__ApplicationInfo *out)
     }
 }
 
-static void notes_free(Sluice__ApplicationInfo *out)
-{
-    for (size_t i = 0; i < out->n_notes; i++) {
-        free(out->notes[i]);
-    }
-    free(out->notes);
-}
-
 void application_reply_describe(struct application *a, const struct application_batch_request *q)
 {
     const struct leases *t = a->leases;
@@ -257,7 +250,7 @@ void application_reply_describe(struct application *a, const struct application_
     reply.application = &info;
     request_answer(q->r, (uint8_t)(q->r->kind + 1), &reply);
     list_free(&leases);
-    notes_free(&info);
+    str_free_list(info.notes, info.n_notes);
     free(workers);
     free(list);
 }

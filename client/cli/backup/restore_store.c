@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "client/common/json_values.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -70,7 +71,7 @@ static json_t *format_omitted(const Sluice__StoreRestoreReply *r, uint64_t recor
 
 static void print_json(const Sluice__StoreRestoreReply *r)
 {
-    json_t *shards = json_array(), *jobs = json_array();
+    json_t *shards = json_array(), *jobs = json_string_array(r->paused_jobs, r->n_paused_jobs);
     for (size_t i = 0; i < r->n_ends; i++) {
         const Sluice__RestoredShard *s = r->ends[i];
         json_array_append_new(
@@ -79,9 +80,6 @@ static void print_json(const Sluice__StoreRestoreReply *r)
                               (json_int_t)s->end_offset, "captured_ms", (json_int_t)s->captured_ms,
                               "children", cli_ids(s->children, s->n_children), "omitted_records",
                               format_omitted(r, s->omitted_records)));
-    }
-    for (size_t i = 0; i < r->n_paused_jobs; i++) {
-        json_array_append_new(jobs, json_string(r->paused_jobs[i]));
     }
     cli_print_json(json_pack("{s:I, s:i, s:i, s:o, s:o, s:o}", "recovery_ms",
                              (json_int_t)r->recovery_ms, "stream_count", (int)r->streams,

@@ -1,6 +1,7 @@
 /* engine_graph.c: derives from the plan how rows and clocks flow between relations. */
 #include "client/query/engine/engine_impl.h"
 #include "proto/crc32c.h"
+#include "proto/util/array.h"
 
 /* Returns the number of relations that a statement reads. */
 static size_t count_inputs(const struct plan_statement *s)
@@ -67,11 +68,7 @@ static bool add_origin(struct engine_relation *r, uint32_t origin)
 
 static uint32_t find_first_input(const Sluice__Query *q, const char *stream)
 {
-    uint32_t i = 0;
-    while (strcmp(q->inputs[i]->stream, stream) != 0) {
-        i++;
-    }
-    return i;
+    return (uint32_t)ARRAY_INDEX_OF(q->inputs, q->n_inputs, ->stream, stream);
 }
 
 static void find_origins(struct engine *e)

@@ -87,10 +87,8 @@ static bool add_metadata_columns(Sluice__Query *q)
 
 static bool is_known_source(const struct compose_context *x, const char *name)
 {
-    if (ARRAY_HAS(x->q->inputs, x->q->n_inputs, ->stream, name)) {
-        return true;
-    }
-    return ARRAY_HAS_BY(strcasecmp, x->q->tables, x->q->n_tables, ->name, name);
+    return ARRAY_HAS(x->q->inputs, x->q->n_inputs, ->stream, name) ||
+           ARRAY_HAS_BY(strcasecmp, x->q->tables, x->q->n_tables, ->name, name);
 }
 
 /* Returns true if the query creates an internal stream of this name, which hides a stream of the

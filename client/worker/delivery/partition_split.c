@@ -7,6 +7,7 @@
 #include "client/worker/delivery/document.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 enum { PIECES_MAX = 2000000 /* in a batch */, DOCUMENTS_PER_CALL = 256 };
 
@@ -38,10 +39,7 @@ static bool has_several_documents(const struct sink_record *r)
 
 static void add_piece(struct partition_pieces *p, struct sink_record piece)
 {
-    if (p->n == p->capacity) {
-        p->capacity *= 2;
-        p->v = xrealloc(p->v, p->capacity * sizeof *p->v);
-    }
+    ARRAY_GROW(p->v, p->n, p->capacity, 0);
     p->v[p->n++] = piece;
 }
 

@@ -1,12 +1,12 @@
 /* See iam_impl.h. */
 #include "server/control/iam/iam_impl.h"
-#include "proto/util/array.h"
 #include "server/control/keys/keys.h"
 
 #include <stdlib.h>
 
 #include "proto/aws_partition.h"
 #include "proto/message.h"
+#include "proto/util/array.h"
 #include "server/access/iam_rights.h"
 
 enum { ID_BITS = 52 }; /* ids are exact as JSON numbers */
