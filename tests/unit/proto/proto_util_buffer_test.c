@@ -158,6 +158,20 @@ static void utf8_is_cut_between_characters_and_repaired(void **state)
     assert_string_equal(all, "??x?");
 }
 
+static void array_elements_are_found_by_name(void **state)
+{
+    (void)state;
+    const struct {
+        const char *name;
+    } v[] = {{"a"}, {"B"}, {"a"}, {"c"}}, *pointers[] = {&v[3], &v[1]};
+    assert_int_equal(ARRAY_INDEX_OF(v, 4, .name, "a"), 0);
+    assert_int_equal(ARRAY_INDEX_OF(v, 4, .name, "b"), 4);
+    assert_int_equal(ARRAY_INDEX_OF(pointers, 2, ->name, "B"), 1);
+    assert_true(ARRAY_HAS(v, 4, .name, "c"));
+    assert_false(ARRAY_HAS(v, 3, .name, "c"));
+    assert_true(ARRAY_HAS_BY(strcasecmp, v, 4, .name, "b"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +181,7 @@ int main(void)
         cmocka_unit_test(cursor_reads_what_was_written_and_detects_truncation),
         cmocka_unit_test(backoff_doubles_up_to_its_limit),
         cmocka_unit_test(array_grows_only_when_it_is_full),
+        cmocka_unit_test(array_elements_are_found_by_name),
         cmocka_unit_test(strings_are_matched_ordered_and_wiped),
         cmocka_unit_test(utf8_is_cut_between_characters_and_repaired),
     };
