@@ -130,8 +130,8 @@ static double divide_by_power(uint64_t digits, int scale)
 
 static double convert_text(const struct number *x, bool single)
 {
-    char *copy = strndup(x->text, x->n);
-    sluice_assert(copy != NULL);
+    char *copy = memcpy(xmalloc(x->n + 1), x->text, x->n); /* the text is not terminated */
+    copy[x->n] = '\0';
     double v = single ? (double)strtof(copy, NULL) : strtod(copy, NULL);
     free(copy);
     return v;
