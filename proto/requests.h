@@ -28,6 +28,8 @@
     X(STREAM_LIST, 14, stream_list, stream_list, stream_list_reply, CALL, control, MESSAGE, READS) \
     X(STREAM_DESCRIBE, 16, stream_describe, stream_describe, stream_reply, CALL, control, MESSAGE, READS) /* includes the shards and their leaders */ \
     X(CLUSTER_STATUS, 18, cluster_status, empty, cluster_status_reply, CALL, control, MESSAGE, READS) \
+    X(CLUSTER_CHECK, 136, cluster_check, cluster_check, cluster_check_reply, CALL, control, \
+      MESSAGE, READS) \
     X(POSITION, 20, position, position, position_reply, CALL, position, SHARD, READS) /* resolves a read position to an offset */ \
     X(RESOLVE, 22, resolve, resolve, resolve_reply, CALL, resolve, SHARD, READS) /* outcome of a put, by (producer, epoch, sequence) */ \
     X(NODE_CHANGE, 24, node_change, node_change, cluster_status_reply, CALL, control, MESSAGE, CHANGES) /* adds, drains or removes a node */ \

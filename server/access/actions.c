@@ -509,6 +509,11 @@ static void cluster_status(struct actions *a)
     need(a, &status);
 }
 
+static void cluster_check(struct actions *a)
+{
+    cluster_status(a);
+}
+
 static void node_change(struct actions *a)
 {
     static const struct action_choice change = {{CLUSTER("sluice:ChangeNode")}};

@@ -66,6 +66,7 @@ struct controller_options {
     bool (*where)(void *arg, uint32_t node, struct address *out); /* as in peer_client.h; NULL: none */
     struct access *(*access)(void *arg);     /* users and policies by the newest map; borrowed. NULL: there is no map yet */
     bool (*disk_full)(void *arg);            /* this node had better lead nothing */
+    bool (*caught_up)(void *arg);            /* all replicas have been current since the start */
     uint64_t (*flush_ms)(void *arg);         /* what even the quickest flush took lately, of the slowest lane */
     void (*usage)(void *arg, usage_counted done, void *done_arg); /* asks the lanes; done is called later, exactly once */
     void (*chronicle)(void *arg, chronicle_measured done, void *done_arg); /* the same; the lanes forget what they give */

@@ -6,6 +6,7 @@
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
+#include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
@@ -227,6 +228,8 @@ static void answer_read(struct call *call)
     struct controller *c = call->c;
     if (call->kind == FRAME_CLUSTER_STATUS) {
         call_status(call);
+    } else if (call->kind == FRAME_CLUSTER_CHECK) {
+        health_serve_check(call);
     } else if (call->confirmed ||
                (read_known(call) && !wants_last_change(call) && !wants_fresh_stream(call))) {
         call_read(call);

@@ -64,6 +64,7 @@ struct actual_node {
     uint64_t flush_ms, disk_slow_until_ms, disk_full_until_ms; /* reconciler_fitness.c */
     bool disk_full, keys_closed, keys_unfit, complete, stopping;
     bool disk_tight;            /* reconciler_balance.c */
+    Sluice__Report__Phase phase;
     uint32_t leaders;
     bool has_vault;
     uint8_t vault[CRYPT_PUBLIC]; /* the newest pair of its vault, if that is open */
@@ -246,6 +247,7 @@ struct controller {
     struct usage_telling usage;
     struct chronicle_telling chronicle;
     struct reconciler rec;
+    struct health_space *space;      /* health/health_space.c; NULL until it is needed */
     struct store_control *store;     /* store_control_impl.h */
     bool closing;
     unsigned closing_left;

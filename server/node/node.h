@@ -37,6 +37,8 @@ const struct identity *node_identity(const struct node *n);
 struct access *node_access(const struct node *n);
 /* What even the quickest flush took lately, of the slowest lane (journal_pace_ns()). */
 uint64_t node_flush_ms(const struct node *n);
+/* Returns true if all replicas have been current at once since the node started. */
+bool node_caught_up(struct node *n);
 /* A lane can take no records (journal_trouble()): this node had better lead nothing. */
 bool node_disk_full(const struct node *n);
 /* The same in words, with what helps; false: all is well. */

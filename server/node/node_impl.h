@@ -68,6 +68,7 @@ struct node {
     unsigned lost_copies[LANES_MAX];   /* replicas lost by damage of which there is no other */
     bool told[LANES_MAX];              /* the lane sent its part after it got a map */
     uint64_t started_ms;
+    bool caught_up;              /* node_caught_up() has been true */
     bool knows_cluster, came_up; /* what node_ready() found since the start: the cluster's present map; all replicas caught up */
     struct env_timer stop_timer;
     void (*stop_done)(void *arg);

@@ -31,6 +31,7 @@ static const struct {
     {FRAME_LOG_GROUP_LIST, "List log groups with their settings"},
     {FRAME_STREAM_LOAD, "Get each shard's write load and the stream's scaling state"},
     {FRAME_CLUSTER_STATUS, "Get the status of nodes, leaders and operations in progress"},
+    {FRAME_CLUSTER_CHECK, "Check whether the cluster would survive a loss, or nodes can stop"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},
     {FRAME_REBALANCE, "Move replicas and leaders to less loaded nodes"},
     {FRAME_TRANSFER, "Transfer the leadership of a shard"},

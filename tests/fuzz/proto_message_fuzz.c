@@ -30,6 +30,8 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &sluice__stream_list_reply__descriptor,
     &sluice__node_info__descriptor,
     &sluice__cluster_status_reply__descriptor,
+    &sluice__cluster_check__descriptor,
+    &sluice__cluster_check_reply__descriptor,
     &sluice__forward__descriptor,
     &sluice__forward_reply__descriptor,
     &sluice__replica_report__descriptor,
