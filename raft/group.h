@@ -47,6 +47,7 @@ struct groups_options {
     uint64_t lag_bytes;                          /* what a live replica may lack before group_puts_wait() says so; 0: no bound, and nothing is kept for it */
     uint64_t seed_bytes_per_s;                   /* at most given to replicas that lack data while puts come in, at least 1 MiB; 0: no limit */
     uint64_t memory_max;                         /* log bytes in memory over all groups of the lane */
+    uint64_t window_bytes;                       /* links_options.window_peer */
     unsigned liveness_ms, silence_ms;            /* of the links: 100, 800 */
     unsigned test_disable;                       /* simulator builds: enum group_rule bits that are switched off */
     struct recovered *recovered;                 /* what the journal found, the owner's, kept until groups_close() is done: from it peers are given what is damaged on their disks */

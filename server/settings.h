@@ -36,6 +36,8 @@ struct settings {
     SLUICE_SETTINGS(X)
 #undef X
     uint64_t files_max;                                                    /* descriptors that the process may have, filled in by main.c; 0: not known */
+    uint64_t memory_available; /* the container's limit or the machine's memory; 0: not known */
+    uint32_t memory_given;     /* a bit for each memory setting that settings_set() has set */
     uint32_t cores;                                                        /* that this process may use, filled in by main.c */
     unsigned test_disable_raft, test_disable_journal, test_disable_server; /* simulator only: no flag sets them */
     unsigned test_features;                                                /* tests only: the feature level of an older program; 0: this one's */

@@ -44,7 +44,7 @@
       "Join the running cluster listed in the cluster setting instead of forming a new one.") \
     X(NUMBER, lanes, "lanes", 0, 0, 64, NODE, \
       "Number of event-loop threads. With 0, the node starts one per available CPU, but no more " \
-      "than an existing data directory already has.") \
+      "than one per 256 MiB of memory-budget, or than an existing data directory already has.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
       "Start the node even though acknowledged records are missing, and accept their loss. The " \
       "log shows the value to use: \"LANE:POSITION\", or \"nodeID:NUMBER\" for a whole disk. " \
@@ -155,14 +155,17 @@
     X(SIZE, scrub_rate, "scrub-rate", 4194304, 0, 1099511627776, NODE, \
       "Bytes per second that a lane rereads to detect damage on its disk. Damaged data is " \
       "repaired from other nodes. 0 disables scrubbing.") \
+    X(SIZE, memory_budget, "memory-budget", 0, 0, 70368744177664, NODE, \
+      "Memory for the whole node, which divides it among its logs, buffers and caches. With 0, " \
+      "it is the container's limit, or the machine's memory. The minimum is 256 MiB.") \
     X(SIZE, cache, "cache", 134217728, 1048576, 1099511627776, NODE, \
-      "Size of the node's read cache.") \
+      "Size of the node's read cache. A small memory-budget lowers the default.") \
     X(SIZE, fetch_memory, "fetch-memory", 134217728, 1048576, 1099511627776, NODE, \
       "Memory limit for fetch responses that readers have not received yet. At the limit, " \
-      "further fetches wait.") \
+      "further fetches wait. A small memory-budget lowers the default.") \
     X(SIZE, compaction_memory, "compaction-memory", 67108864, 1024, 1099511627776, NODE, \
       "Memory limit for the keys of compaction passes, at 32 bytes each. A partition with more " \
-      "new keys takes several passes.") \
+      "new keys takes several passes. A small memory-budget lowers the default.") \
     X(TEXT, store_directory, "store-directory", "", 0, 0, NODE, \
       "Directory under which the cluster's object store may lie if its URL starts with " \
       "file://. All nodes must see the same files there.") \
@@ -172,12 +175,13 @@
     X(SIZE, store_rate, "store-rate", 268435456, 0, 1099511627776, NODE, \
       "Maximum bytes per second that the node uploads to the object store. 0 means unlimited.") \
     X(SIZE, store_cache, "store-cache", 268435456, 1048576, 1099511627776, NODE, \
-      "Memory limit for records that the node has read from the object store.") \
+      "Memory limit for records that the node has read from the object store. A small " \
+      "memory-budget lowers the default.") \
     X(SIZE, store_extent, "store-extent", 16777216, 4096, 67108864, NODE, \
       "Target size of the objects in which records are uploaded to the object store.") \
     X(SIZE, memory, "memory", 1073741824, 67108864, 1099511627776, NODE, \
       "Memory limit for Raft logs, buffers and requests. At the limit, the node applies " \
-      "backpressure to clients.") \
+      "backpressure to clients. A small memory-budget lowers the default.") \
     X(NUMBER, heartbeat_ms, "heartbeat-ms", 300, 10, 60000, NODE, \
       "Interval between the Raft heartbeats of a shard.") \
     X(NUMBER, election_ms, "election-ms", 3000, 50, 600000, NODE, \

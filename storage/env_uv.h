@@ -23,6 +23,10 @@ void env_uv_set_spin(struct env *env, unsigned spin_us);
 void env_uv_crash_at(struct env *env, enum env_point at, uint64_t passage, const char *name);
 /* Processors that this process may use, by its affinity and the quota of its cgroups; at least 1. */
 unsigned env_uv_processors(void);
+/* Returns the bytes of memory that this process may use: the machine's, limited by its cgroups. */
+uint64_t env_uv_memory(void);
+/* For tests: returns `limit` lowered to the cgroups' memory limits. See env_uv_quota(). */
+uint64_t env_uv_memory_limit(const char *cgroups_of_process, const char *mount, uint64_t limit);
 /* For tests: the quota alone, by a file like /proc/self/cgroup and a folder like /sys/fs/cgroup; at most `limit`. */
 unsigned env_uv_quota(const char *cgroups_of_process, const char *mount, unsigned limit);
 /* How what env_uv and the layers below the node have to say (env_warn(), the reason of a fatal end, lines that were dropped) becomes a line of the log: written to `line`, at most n bytes, no

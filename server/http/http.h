@@ -96,6 +96,9 @@ struct http_options {
     struct tls_context *tls;  /* NULL: plain only. Else a connection whose first byte is 0x16 is TLS. The server takes a reference */
     bool tls_only;            /* plain connections are closed */
     bool evict_idle;          /* at connections_max, close an idle connection, not the new one */
+    /* If not NULL, the server adds its memory to this counter, which servers on other threads may
+     * share, and memory_max limits the counter. */
+    _Atomic uint64_t *shared_memory;
     struct http_limits limits;
     struct http_callbacks callbacks;
     void *arg;

@@ -1,7 +1,7 @@
 /* node_shared.h: node-wide data that all lanes read. The node (server/node/) fills it in before any
  * lane runs.
  *
- * Any thread may read it, because nothing but the atomic counter changes while lanes run. `audit`
+ * Any thread may read it, because nothing but atomic counters changes while lanes run. `audit`
  * may be used only on lane 0. The TLS contexts are reloaded in place. */
 #ifndef SLUICE_NODE_SHARED_H
 #define SLUICE_NODE_SHARED_H
@@ -17,6 +17,7 @@
 struct audit;
 struct env;
 struct lane;
+struct node_memory;
 struct tls_context;
 
 struct node_shared {
@@ -39,6 +40,7 @@ struct node_shared {
     /* TLS context of all lanes' Kinesis endpoints; NULL for plaintext */
     struct tls_context *kinesis_tls;
     struct audit *audit; /* the audit log; NULL if none is kept */
+    struct node_memory *memory; /* server/lane/node_memory.h */
     /* number of large request bodies that the AWS endpoint holds (aws/endpoint/large_request.h) */
     atomic_uint large_bodies;
 };

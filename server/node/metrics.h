@@ -20,6 +20,8 @@
 #include "server/lane/lane_metrics.h"
 #include "storage/journal/journal.h"
 
+struct memory_stats;
+
 struct node_metrics {
     struct lane_metrics lanes;    /* summed */
     struct journal_stats journal;
@@ -35,6 +37,7 @@ struct node_metrics {
     uint64_t incarnation, uptime_ms, disk_free, map_version;
     uint64_t peers_unlisted;
     struct env_usage process;
+    const struct memory_stats *memory; /* server/node/memory_stats.h; may be NULL */
     uint64_t usage_bytes, chronicle_bytes;
     uint64_t streams, shards, reshards, leaderless, under_replicated, nodes, nodes_alive; /* controller_stats(); the four last ones are told by the controller's leader only */
     uint64_t certificate_left_s; /* node_tls_left_s() */

@@ -87,6 +87,7 @@ struct journal_options {
     uint64_t reserve;             /* bytes of disk kept for state records and for entries that free room: `journal_space` is false below it */
     bool reserve_at_open;         /* begin the reserve file at once, not with the first tick */
     uint64_t cache_bytes;         /* read cache (storage/journal/cache.h): bound in bytes */
+    uint64_t index_bytes;         /* limit on the run cache and the directories in memory; 0: none */
     bool index;                   /* keep index files; recovery then returns runs (journal_index.h) */
     bool read_only;               /* change no file; only recovery and reads are allowed */
     uint64_t scrub_rate;          /* bytes per second at most that are read again from sealed segments, to find damage; 0: none */
