@@ -89,6 +89,7 @@ struct env *sim_client_start(struct sim_host *h, env_lane_main main, void *arg);
 
 /* Cuts or heals from -> to (one way). Open connections stall; after heal they go on or break by chance. */
 void sim_cut(struct sim *s, struct sim_host *from, struct sim_host *to, bool cut);
+bool sim_is_cut(const struct sim_host *from, const struct sim_host *to);
 void sim_set_net(struct sim *s, const struct sim_net *n);
 /* Resets every connection between the two hosts now. */
 void sim_reset_connections(struct sim *s, struct sim_host *a, struct sim_host *b);

@@ -337,7 +337,6 @@ void sim_accept_run(struct sim *s, struct sim_event *ev, bool live);
 void sim_net_process_died(struct sim_process *p, enum sim_crash how);
 void sim_net_host_back(struct sim_host *h);
 void sim_net_close(struct sim *s);
-bool sim_is_cut(const struct sim_host *from, const struct sim_host *to);
 uint64_t sim_net_delay(struct sim *s, const struct sim_host *from, const struct sim_host *to);
 void sim_link_release(struct sim *s, struct sim_link *l); /* freed if nothing refers to it any more */
 int sim_listen(struct env *e, struct env_listener *l, const char *host, uint16_t port, bool share_port);
