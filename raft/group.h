@@ -29,7 +29,8 @@ static inline uint32_t raft_id_node(uint64_t raft_id) { return (uint32_t)(raft_i
 
 enum group_rule { /* bits of groups_options.test_disable */
     GROUP_RULE_R1 = 1 << 1, GROUP_RULE_R2 = 1 << 2, GROUP_RULE_R3 = 1 << 3, GROUP_RULE_R4 = 1 << 4, GROUP_RULE_R5 = 1 << 5, GROUP_RULE_R6 = 1 << 6,
-    GROUP_RULE_R7 = 1 << 7, GROUP_RULE_R8 = 1 << 8, GROUP_RULE_R9 = 1 << 9, GROUP_RULE_R10 = 1 << 10, GROUP_RULE_R11 = 1 << 11, GROUP_RULE_R12 = 1 << 12
+    GROUP_RULE_R7 = 1 << 7, GROUP_RULE_R8 = 1 << 8, GROUP_RULE_R9 = 1 << 9, GROUP_RULE_R10 = 1 << 10, GROUP_RULE_R11 = 1 << 11, GROUP_RULE_R12 = 1 << 12,
+    GROUP_RELAYS = 1 << 15 /* not a safety rule: without it, a failed link stays a partition */
 };
 
 struct groups_options {

@@ -34,8 +34,19 @@ enum link_type {
                               * never had it (LINK_GRANTED: another entry is committed there) */
     LINK_CHUNK = 14,         /* a part of a larger record, see above */
     LINK_BEAT = 15,          /* heartbeats of idle groups, from and to are nodes; payload: n x {u64 group, u64 term, u64 commit index}, ascending (group_beat.c) */
-    LINK_BEAT_RESULT = 16    /* those of a LINK_BEAT that the sender agrees with */
+    LINK_BEAT_RESULT = 16,   /* those of a LINK_BEAT that the sender agrees with */
+    /* How the sender reaches its peers; payload: n x {u16 node, u8 enum link_path}. Only for peers
+     * of LINK_RELAY_FEATURE_LEVEL, because older ones close the link. */
+    LINK_PATHS = 17
 };
+enum link_path {
+    LINK_PATH_UNKNOWN,   /* not sent: the link has just changed */
+    LINK_PATH_DOWN,
+    LINK_PATH_RELAYED,
+    LINK_PATH_DIRECT,
+    LINK_PATH_DIRECT_OLD /* the peer's version cannot use relays */
+};
+enum { LINK_UNHEARD = 1 }; /* flag of LINK_ALIVE: the sender receives nothing from this peer */
 enum {
     LINK_DISRUPT = 1, LINK_PREVOTE = 2, LINK_GRANTED = 4, LINK_PREVOTE_KNOWN = 8,
     LINK_INSTALLING = 16, /* LINK_APPEND_RESULT: the sender is installing a snapshot */
@@ -51,6 +62,7 @@ enum {
     LINK_RECORD_MAX = (16 << 20),
     LINK_LARGE_RECORD_MAX = 1 << 30, /* the limit of a journal record, and so of a snapshot */
     LINK_LARGE_FEATURE_LEVEL = 15,   /* older peers close the link on a large record */
+    LINK_RELAY_FEATURE_LEVEL = 15,
     LINK_ENTRIES_MAX = 4096
 };
 enum link_channel { LINK_CHANNEL_ORDERED, LINK_CHANNEL_LARGE, LINK_CHANNELS };

@@ -36,6 +36,7 @@ struct links;
 struct links_clocks {
     uint64_t heard[256];
     uint64_t up[(UINT16_MAX + 1) / 64]; /* atomic; a bit per node that is up on lane 0 */
+    uint32_t relays[64]; /* atomic; node << 16 | the relay through which lane 0 reaches it, or 0 */
 };
 
 struct links_options {
@@ -50,6 +51,7 @@ struct links_options {
     const char *address;           /* where this node listens, host:port, for peers that do not know it yet; copied */
     unsigned liveness_ms;          /* 100 */
     unsigned silence_ms;           /* 800 */
+    bool relays;                   /* routes around failed links (links_paths.h); needs `clocks` */
     uint64_t window_peer;          /* bytes queued to one peer, default 4 MiB; never less than one largest record */
     void *arg;
     /* Before each connection that we open: may put a layer under it (TLS), which lets nobody but that node be at the other end. NULL: none. */
@@ -144,7 +146,7 @@ void links_remember(struct links *l, const struct links_memory *m, bool noted);
  * for a second, or waited for ten. */
 void links_write_memory(struct links *l, bool rides, void (*write)(void *arg, const struct links_memory *m), void *arg);
 
-struct links_stats { uint64_t frames_sent, frames_received, records_sent, records_received, bytes_sent, bytes_received, reconnects, queued; };
+struct links_stats { uint64_t frames_sent, frames_received, records_sent, records_received, bytes_sent, bytes_received, reconnects, queued, failed; };
 void links_stats(const struct links *l, struct links_stats *out);
 
 #endif

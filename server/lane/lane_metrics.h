@@ -23,6 +23,8 @@
       "Browser requests refused because their origin is not in allowed-origins.") \
     X(bytes_received_total, "received_bytes_total", "counter", "Bytes received from clients.") \
     X(bytes_sent_total, "sent_bytes_total", "counter", "Bytes sent to clients.") \
+    X(relayed_bytes_total, "relayed_bytes_total", "counter", \
+      "Bytes relayed between two other nodes whose direct link has failed.") \
     X(put_records_total, "put_records_total", "counter", "Acknowledged records.") \
     X(put_bytes_total, "put_bytes_total", "counter", "Bytes of acknowledged batches.") \
     X(put_duplicates_total, "put_duplicates_total", "counter", \

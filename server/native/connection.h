@@ -75,6 +75,7 @@ struct connection {
     uint64_t peer_incarnation;
     uint32_t peer_lane;
     unsigned to_lane;
+    struct connection_relay *relay; /* the connection onward, if this one is relayed; or NULL */
     bool told_links;              /* links_incoming(open) was said */
 };
 

@@ -99,6 +99,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(bytes_sent, "link_sent_bytes_total", "counter", "Bytes sent to other nodes.") \
     X(bytes_received, "link_received_bytes_total", "counter", "Bytes received from other nodes.") \
     X(reconnects, "link_reconnects_total", "counter", "Reconnections to other nodes.") \
+    X(failed, "links_failed", "gauge", \
+      "Nodes that this node cannot reach directly, although another node can.") \
     X(queued, "link_queued_bytes", "gauge", "Bytes queued to be sent to other nodes.")
 #define NODE_METRICS(X) \
     X(incarnation, "incarnation", "gauge", \

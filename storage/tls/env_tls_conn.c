@@ -566,6 +566,12 @@ void tls_conn_connect(struct env_conn *c, struct tls_context *context, const cha
     t->node = node;
 }
 
+struct env_conn *tls_conn_transport(struct env_conn *c)
+{
+    struct tls_conn *t = conn_of(c);
+    return t != NULL ? &t->inner : c;
+}
+
 /* ---- what is known of the other side ---- */
 
 const struct tls_peer *tls_conn_peer(const struct env_conn *c)

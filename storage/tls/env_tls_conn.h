@@ -14,6 +14,10 @@ void tls_conn_accept(struct env_conn *c, struct tls_context *t);
  * `connected` it may still refuse, and `read` then brings -EPROTO. */
 void tls_conn_connect(struct env_conn *c, struct tls_context *t, const char *host, int64_t node);
 
+/* Before env_connect(): returns the connection that carries the ciphertext, so that another layer
+ * can be put below TLS. Returns `c` itself if it does not use TLS. */
+struct env_conn *tls_conn_transport(struct env_conn *c);
+
 /* Returns true if the connection uses TLS and its socket is connected, even in the handshake. */
 bool tls_conn_reached(const struct env_conn *c);
 
