@@ -360,7 +360,12 @@ void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x);
 /* controller_status.c */
 void call_status(struct call *call);
 /* A shard as it is now. leader: 0 if none that is alive and has a majority is known; live: replicas that are alive. */
-struct shard_look { uint32_t leader; unsigned live; bool under_replicated; };
+struct shard_look {
+    uint32_t leader;
+    unsigned live;
+    bool degraded;         /* it has fewer complete replicas than map_stream.replicas */
+    bool under_replicated; /* ... or than replica_count_required(), which may need more nodes */
+};
 void controller_look(const struct controller *c, const struct map_shard *s, struct shard_look *out);
 /* More than half of the controller's voters are alive. */
 bool controller_majority(const struct controller *c, const struct cluster_map *map);

@@ -67,7 +67,7 @@ void controller_look(const struct controller *c, const struct map_shard *s, stru
     if (!led || out->live * 2 <= wanted) {
         out->leader = 0; /* the one that led finds no majority */
     }
-    out->under_replicated = whole < s->stream->replicas;
+    out->under_replicated = out->degraded = whole < s->stream->replicas;
 }
 
 static void add_nodes(const struct controller *c, const struct cluster_map *map, struct node_infos *nodes)

@@ -42,6 +42,7 @@ struct map_replica {
     bool first;
     bool joining;
     bool leaving;
+    bool doubtful; /* a quorum may have committed entries without it, so it never continues alone */
     uint32_t replaces_node, replaces_generation; /* 0: none */
 };
 
@@ -150,7 +151,8 @@ struct map_stream {
     char account[16];
     enum stream_status status;
     uint64_t created_ms;
-    uint32_t replicas;
+    uint32_t replicas;       /* the count to which its shards are brought now */
+    uint32_t wanted_replicas; /* at least `replicas`; 0: none was recorded (replica_count.h) */
     bool on_demand;
     bool spread;             /* distribution AUTO, on demand only: records are spread evenly over the open shards, whatever their keys */
     struct stream_settings settings;

@@ -2,6 +2,7 @@
 #include "server/state/controller_entry.h"
 
 #include "proto/error.h"
+#include "server/state/replica_count.h"
 
 void map_node_encode(const struct map_node *n, struct out_buffer *out)
 {
@@ -31,7 +32,8 @@ void controller_entry_create_encode(const struct controller_entry *e, struct out
     out_text(out, e->account);
     out_text(out, e->name);
     out_u32(out, e->shards);
-    out_u32(out, e->replicas);
+    out_u16(out, (uint16_t)e->replicas);
+    out_u16(out, (uint16_t)e->wanted_replicas);
     out_u32(out, e->retention_hours);
     out_u8(out, e->on_demand);
     out_u8(out, e->limits_off);
@@ -161,7 +163,9 @@ void controller_entry_create_decode(struct controller_entry *e, struct cursor *c
     cursor_text(c, e->account, sizeof e->account);
     cursor_text(c, e->name, sizeof e->name);
     e->shards = cursor_u32(c);
-    e->replicas = cursor_u32(c);
+    e->replicas = cursor_u16(c);
+    e->wanted_replicas = cursor_u16(c);
+    c->bad |= !replica_count_is_valid(e->replicas, e->wanted_replicas);
     e->retention_hours = cursor_u32(c);
     e->on_demand = cursor_bool(c);
     e->limits_off = cursor_bool(c);
@@ -254,7 +258,7 @@ static void decode_body(struct controller_entry *e, struct cursor *c)
     case CONTROLLER_REPLICA:
         e->group = cursor_u64(c);
         e->op = cursor_u8(c);
-        c->bad |= e->op > REPLICA_OP_GONE;
+        c->bad |= e->op > REPLICA_OP_KEEP;
         e->replica_node = cursor_u32(c);
         e->replica_generation = cursor_u32(c);
         e->to_node = cursor_u32(c);

@@ -89,7 +89,10 @@
  *   NODE_KAFKA         u32 node | text host | u16 port
  *
  * Feature level 15: `reserve` (reserve.h) may be other than 0. LEVEL, and an ACCESS that deletes,
- * also change policies (deleted_principals.h).
+ * also change policies (deleted_principals.h). REPLICA has the ops DROP and KEEP. The `u32 replicas`
+ * of STREAM_CREATE becomes u16 replicas | u16 wanted replicas (0: none are recorded).
+ *
+ *   STREAM_REPLICAS    16 B stream id | u8 replicas | u8 wanted (0: the reconciler's own change)
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
@@ -113,6 +116,7 @@
 enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 15 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
 enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10, FEATURE_LEVEL_STORE = 11 };
+enum { FEATURE_LEVEL_REPLICA_COUNT = 15 };
 enum { FEATURE_LEVEL_BACKUP = 12, FEATURE_LEVEL_LARGE_IMAGES = 15 };
 enum { ADOPT_IMAGE_MAX = 512 << 20, ADOPT_SMALL_IMAGE_MAX = 15 << 20 /* below level 15 */ };
 enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
@@ -129,7 +133,8 @@ enum controller_entry_kind {
     CONTROLLER_STREAM_COLUMNS = 102, CONTROLLER_ADOPT = 103,
     CONTROLLER_TOPIC_CREATE = 104, CONTROLLER_TOPIC_CHANGE = 105, CONTROLLER_PARTITION = 106,
     CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_NODE_KAFKA
+    CONTROLLER_STREAM_REPLICAS = 109,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_STREAM_REPLICAS
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -144,7 +149,11 @@ enum replica_op {
     REPLICA_OP_REPLACE = 0, /* (node, generation) is lost, or was still joining: dropped now; a new replica on to_node (may be the same node) joins in its place */
     REPLICA_OP_MOVE = 1,    /* a new replica joins on to_node; when it votes, (node, generation) leaves. node 0: only adds */
     REPLICA_OP_JOINED = 2,  /* (node, generation) votes now; what it replaces is leaving */
-    REPLICA_OP_GONE = 3     /* (node, generation), which was leaving, is out of the configuration */
+    REPLICA_OP_GONE = 3,    /* (node, generation), which was leaving, is out of the configuration */
+    /* From level 15. DROP: (node, generation) leaves without a replacement, if the stream's count of
+     * replicas remains. It may still be joining, which cancels a move. */
+    REPLICA_OP_DROP = 4,
+    REPLICA_OP_KEEP = 5     /* (node, generation), which was leaving, stays */
 };
 
 enum reshard_step {
@@ -178,6 +187,7 @@ struct controller_entry {
     uint8_t stream_id[16];
     char account[16], name[NAME_MAX_LEN + 1];
     uint32_t shards, replicas, retention_hours, record_max;
+    uint32_t wanted_replicas; /* CREATE, STREAM_REPLICAS */
     bool on_demand, limits_off, done;
     uint8_t limits;
     uint32_t *placement;      /* CREATE, RESHARD_BEGIN; malloc'ed by decode: shards * replicas node ids */
@@ -250,6 +260,9 @@ void controller_entry_deinit(struct controller_entry *e);
 /* The least feature level of the cluster with which an entry of this kind may be in its log. */
 static inline unsigned controller_entry_level(enum controller_entry_kind kind)
 {
+    if (kind >= CONTROLLER_STREAM_REPLICAS) {
+        return FEATURE_LEVEL_REPLICA_COUNT;
+    }
     if (kind >= CONTROLLER_ADOPT) {
         return kind == CONTROLLER_ADOPT ? (unsigned)FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_KAFKA;
     }

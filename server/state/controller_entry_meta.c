@@ -1,6 +1,8 @@
 /* Encoding and decoding of the entries above feature level 1: what streams, consumers and accounts carry beside their shards; keys; users. */
 #include "server/state/controller_entry.h"
 
+#include "server/state/replica_count.h"
+
 static void encode_create_with(const struct controller_entry *e, struct out_buffer *out)
 {
     out_u32(out, e->warm_mibps);
@@ -140,6 +142,11 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_u8(out, (uint8_t)e->partition_op);
         out_u32(out, e->target);
         out_u64(out, e->time_ms);
+        break;
+    case CONTROLLER_STREAM_REPLICAS:
+        out_bytes(out, e->stream_id, 16);
+        out_u8(out, (uint8_t)e->replicas);
+        out_u8(out, (uint8_t)e->wanted_replicas);
         break;
     case CONTROLLER_PARTITION_SPLIT:
         controller_entry_reshard_encode(e, out);
@@ -352,6 +359,12 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         c->bad |= e->partition_op > PARTITION_OP_SUPERSEDE;
         e->target = cursor_u32(c);
         e->time_ms = cursor_u64(c);
+        break;
+    case CONTROLLER_STREAM_REPLICAS:
+        cursor_bytes(c, e->stream_id, 16);
+        e->replicas = cursor_u8(c);
+        e->wanted_replicas = cursor_u8(c);
+        c->bad |= !replica_count_is_valid(e->replicas, e->wanted_replicas);
         break;
     case CONTROLLER_PARTITION_SPLIT:
         controller_entry_reshard_decode(e, c);

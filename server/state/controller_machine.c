@@ -259,6 +259,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     m->reserve = e->reserve;
     if (e->reserve > reserve_at_level(m->level) ||
         ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
+        (e->wanted_replicas != 0 && m->level < FEATURE_LEVEL_REPLICA_COUNT) ||
         (e->access.type == ACCESS_ROLE && m->level < FEATURE_LEVEL_AWS_RESOURCES) ||
         (e->access.type == ACCESS_FREED_NAMES && m->level < FEATURE_LEVEL_FREED_NAMES) ||
         (e->access.type == ACCESS_STORE && m->level < FEATURE_LEVEL_STORE)) {
@@ -364,6 +365,9 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         break;
     case CONTROLLER_ADOPT:
         machine_adopt(m, e, r);
+        break;
+    case CONTROLLER_STREAM_REPLICAS:
+        machine_stream_replicas(m, e, r);
         break;
     case CONTROLLER_PARTITION:
         machine_partition(m, e, r);

@@ -54,6 +54,12 @@ void machine_stream_update(struct controller_machine *m, const struct controller
 void machine_stream_delete(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_replica(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_preferred(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
+/* controller_machine_count.c */
+void machine_stream_replicas(struct controller_machine *m, const struct controller_entry *e,
+                             struct controller_result *r);
+/* Applies REPLICA_OP_DROP or REPLICA_OP_KEEP. Returns 0 or a SLUICE_E_ code. */
+int machine_replica_count_op(const struct controller_machine *m, struct map_shard *s,
+                             const struct controller_entry *e);
 /* controller_machine_reshard.c */
 void machine_reshard_begin(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_reshard_target(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);

@@ -10,6 +10,7 @@
 #include "proto/util/lower_bound.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
+#include "server/state/replica_count.h"
 
 bool stream_name_ok(const char *name)
 {
@@ -193,6 +194,7 @@ void machine_stream_create(struct controller_machine *m, const struct controller
     s->status = STREAM_CREATING;
     s->created_ms = m->time_ms;
     s->replicas = e->replicas;
+    s->wanted_replicas = e->wanted_replicas;
     s->on_demand = e->on_demand;
     s->spread = e->distribution == DISTRIBUTION_AUTO;
     s->settings = (struct stream_settings){.version = 1, .retention_hours = e->retention_hours, .limits_off = e->limits_off, .record_max = e->record_max};
@@ -333,7 +335,7 @@ static void replica_renew(struct map_shard *s, struct map_replica *r, uint32_t n
     }
     r->node = node;
     r->generation = ++s->generation;
-    r->first = false;
+    r->first = r->doubtful = false;
     r->joining = true;
 }
 
@@ -408,6 +410,10 @@ void machine_replica(struct controller_machine *m, const struct controller_entry
     case REPLICA_OP_JOINED:
         r->code = replica_joined(s, e);
         break;
+    case REPLICA_OP_DROP:
+    case REPLICA_OP_KEEP:
+        r->code = machine_replica_count_op(m, s, e);
+        break;
     case REPLICA_OP_GONE: {
         struct map_replica *old = replica(s, e->replica_node, e->replica_generation);
         if (old == NULL || e->replica_generation == 0 || !old->leaving) {
@@ -441,6 +447,9 @@ void machine_renew_replicas(struct controller_machine *m, uint32_t node)
                 continue;
             }
             struct map_replica *by = replacer(s, r);
+            if (r->leaving && m->level >= FEATURE_LEVEL_REPLICA_COUNT) {
+                replica_count_doubt_others(s, r);
+            }
             if (r->leaving || by != NULL) {
                 if (by != NULL) {
                     by->replaces_node = by->replaces_generation = 0; /* or it would count as a replica more than wanted, and another one would be added */

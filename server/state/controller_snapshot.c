@@ -27,6 +27,8 @@
  *               | [10: topic_settings.h | partition_chains.h]
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
  *   resource: map_resource.h
+ *   From level 15, a stream's `u32 replicas` is u16 replicas | u16 wanted replicas, and a replica
+ *   has the flag 8 (doubtful).
  *
  * Versions 2, 3, 4, 5, 6, 7 and 8 are written at feature levels 1, 2, 3, 4 and 5, 6 and 7, 8, and from 9 on of the cluster: a program that does not know the next level may be the one to read it (rule F37), and what the next version
  * has more is empty then.
@@ -39,6 +41,7 @@
 #include "server/state/backup_entry.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
+#include "server/state/replica_count.h"
 
 enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
@@ -72,7 +75,8 @@ static void encode_shard(const struct map_shard *s, struct out_buffer *out)
         const struct map_replica *r = &s->replicas[i];
         out_u32(out, r->node);
         out_u32(out, r->generation);
-        out_u8(out, (uint8_t)((r->first ? 1 : 0) | (r->joining ? 2 : 0) | (r->leaving ? 4 : 0)));
+        out_u8(out, (uint8_t)((r->first ? 1 : 0) | (r->joining ? 2 : 0) | (r->leaving ? 4 : 0) |
+                              (r->doubtful ? 8 : 0)));
         out_u32(out, r->replaces_node);
         out_u32(out, r->replaces_generation);
     }
@@ -133,7 +137,8 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
     out_bytes(out, s->request_id, 16);
     out_u8(out, (uint8_t)s->status);
     out_u64(out, s->created_ms);
-    out_u32(out, s->replicas);
+    out_u16(out, (uint16_t)s->replicas);
+    out_u16(out, (uint16_t)s->wanted_replicas);
     out_u8(out, s->on_demand);
     out_u64(out, s->settings.version);
     out_u32(out, s->settings.retention_hours);
@@ -350,9 +355,10 @@ static void decode_shard(struct map_shard *s, uint8_t version, uint32_t number, 
         r->first = flags & 1;
         r->joining = flags & 2;
         r->leaving = flags & 4;
+        r->doubtful = flags & 8;
         r->replaces_node = cursor_u32(c);
         r->replaces_generation = cursor_u32(c);
-        c->bad |= flags > 7 || r->generation == 0 || r->generation > s->generation;
+        c->bad |= flags > 15 || r->generation == 0 || r->generation > s->generation;
     }
 }
 
@@ -512,7 +518,9 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     cursor_bytes(c, s->request_id, 16);
     s->status = cursor_u8(c);
     s->created_ms = cursor_u64(c);
-    s->replicas = cursor_u32(c);
+    s->replicas = cursor_u16(c);
+    s->wanted_replicas = cursor_u16(c);
+    c->bad |= s->wanted_replicas != 0 && !replica_count_is_valid(s->replicas, s->wanted_replicas);
     s->on_demand = cursor_bool(c);
     s->settings.version = cursor_u64(c);
     s->settings.retention_hours = cursor_u32(c);

@@ -1,0 +1,105 @@
+/* Applies the entries that change how many replicas a stream and its shards have. */
+#include "proto/base.h"
+#include "proto/error.h"
+#include "server/state/controller_machine_impl.h"
+#include "server/state/replica_count.h"
+
+/* The reconciler's entry may follow a request that it has not seen, and must not undo that. */
+static bool is_outdated(const struct map_stream *s, uint32_t replicas)
+{
+    if (map_stream_hidden(s)) {
+        return s->wanted_replicas != 0 && replicas > s->wanted_replicas;
+    }
+    return replicas <= s->replicas || replicas > s->wanted_replicas;
+}
+
+void machine_stream_replicas(struct controller_machine *m, const struct controller_entry *e,
+                             struct controller_result *r)
+{
+    struct map_stream *s = machine_stream_by_id(m, e->stream_id);
+    memcpy(r->stream_id, e->stream_id, sizeof r->stream_id);
+    if (s == NULL || s->status == STREAM_DELETING) {
+        r->code = SLUICE_E_NOT_FOUND;
+        return;
+    }
+    if (e->wanted_replicas != 0) {
+        s->wanted_replicas = e->wanted_replicas;
+    } else if (is_outdated(s, e->replicas)) {
+        r->code = SLUICE_E_CONFLICT;
+        return;
+    } else if (s->wanted_replicas != 0 && e->replicas < s->replicas) {
+        s->wanted_replicas = e->replicas;
+    }
+    s->replicas = e->replicas;
+}
+
+/* Returns true if `r` is the source of a move that is in progress. */
+static bool is_being_replaced(const struct map_shard *s, const struct map_replica *r)
+{
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        if (s->replicas[i].replaces_node == r->node &&
+            s->replicas[i].replaces_generation == r->generation) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const struct map_stream *find_stream_of(const struct controller_machine *m,
+                                               const struct map_shard *shard)
+{
+    for (unsigned i = 0;; i++) {
+        sluice_assert(i < m->n_streams);
+        if (cluster_map_shard(m->streams[i], shard->shard) == shard) {
+            return m->streams[i];
+        }
+    }
+}
+
+/* The replica stays in the map until the group has removed it, because even a joining one may
+ * already vote (F44). */
+static int drop_replica(const struct map_stream *stream, struct map_shard *s, struct map_replica *r)
+{
+    unsigned remaining = replica_count_settled(s) - !r->joining;
+    if (r->leaving || is_being_replaced(s, r) || remaining < stream->replicas) {
+        return SLUICE_E_CONFLICT;
+    }
+    /* A founding member that starts late must not take the others for the first configuration. */
+    s->generation++;
+    r->doubtful |= r->joining;
+    r->joining = false;
+    r->leaving = true;
+    r->replaces_node = r->replaces_generation = 0;
+    for (unsigned i = 0; s->preferred_leader == r->node && i < s->n_replicas; i++) {
+        if (!s->replicas[i].joining && !s->replicas[i].leaving) {
+            s->preferred_leader = s->replicas[i].node;
+        }
+    }
+    return SLUICE_E_OK;
+}
+
+static int keep_replica(struct map_replica *r)
+{
+    if (!r->leaving) {
+        return SLUICE_E_CONFLICT;
+    }
+    r->leaving = false;
+    r->doubtful = true; /* an order to remove it may still be in flight */
+    return SLUICE_E_OK;
+}
+
+int machine_replica_count_op(const struct controller_machine *m, struct map_shard *s,
+                             const struct controller_entry *e)
+{
+    if (m->level < FEATURE_LEVEL_REPLICA_COUNT) {
+        return SLUICE_E_NOT_SUPPORTED;
+    }
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        struct map_replica *r = &s->replicas[i];
+        if (r->node == e->replica_node && r->generation == e->replica_generation) {
+            return e->op == REPLICA_OP_DROP ? drop_replica(find_stream_of(m, s), s, r)
+                                            : keep_replica(r);
+        }
+    }
+    return SLUICE_E_CONFLICT;
+}

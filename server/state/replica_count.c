@@ -1,0 +1,101 @@
+/* See replica_count.h. */
+#include "server/state/replica_count.h"
+
+#include "proto/base.h"
+#include "server/state/controller_entry.h"
+#include "server/state/map_internal.h"
+
+bool replica_count_is_valid(uint32_t replicas, uint32_t wanted)
+{
+    return replicas >= 1 && replicas <= STREAM_REPLICAS_MAX &&
+           (wanted == 0 || (wanted >= replicas && wanted <= STREAM_REPLICAS_MAX));
+}
+
+unsigned replica_count_nodes(const struct cluster_map *map)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        n += map->nodes[i].state == NODE_ALIVE || map->nodes[i].state == NODE_DEAD;
+    }
+    return n;
+}
+
+/* Returns the stream whose count an internal stream follows, or NULL. */
+static const struct map_stream *find_followed(const struct cluster_map *map,
+                                              const struct map_stream *s)
+{
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    return kind != NULL && kind->replicas == INTERNAL_REPLICAS_OF_OWNER
+               ? map_internal_owner(map, s->account, s->name)
+               : NULL;
+}
+
+static bool follows_setting(const struct map_stream *s)
+{
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    return kind != NULL && kind->replicas == INTERNAL_REPLICAS_DEFAULT;
+}
+
+uint32_t replica_count_wanted(const struct cluster_map *map, const struct map_stream *s,
+                              uint64_t setting)
+{
+    const struct map_stream *owner = find_followed(map, s);
+    const struct map_stream *decider = owner != NULL ? owner : s;
+    uint64_t wanted = decider->wanted_replicas;
+    if (wanted == 0 && follows_setting(decider)) {
+        wanted = min_u64(setting, STREAM_REPLICAS_MAX);
+    }
+    return (uint32_t)max_u64(wanted, max_u64(decider->replicas, s->replicas));
+}
+
+uint32_t replica_count_required(const struct cluster_map *map, const struct map_stream *s,
+                                uint64_t setting)
+{
+    uint32_t wanted = replica_count_wanted(map, s, setting);
+    return wanted > s->replicas && replica_count_nodes(map) <= 1 ? s->replicas : wanted;
+}
+
+uint32_t replica_count_target(const struct cluster_map *map, const struct map_stream *s,
+                              uint64_t setting, unsigned nodes_up)
+{
+    const struct map_stream *owner = find_followed(map, s);
+    if (owner != NULL) {
+        return owner->replicas;
+    }
+    if (follows_setting(s) && s->replicas > setting) {
+        /* A lower setting removes no copies, unless a drain needs that. */
+        uint64_t fitting = max_u64(setting, replica_count_nodes(map));
+        if (fitting < s->replicas) {
+            return (uint32_t)fitting;
+        }
+    }
+    uint64_t possible = min_u64(replica_count_wanted(map, s, setting), nodes_up);
+    return (uint32_t)max_u64(s->replicas, possible);
+}
+
+unsigned replica_count_settled(const struct map_shard *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        n += !s->replicas[i].joining && !s->replicas[i].leaving;
+    }
+    return n;
+}
+
+unsigned replica_count_pending_shards(const struct map_stream *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        const struct map_shard *shard = &s->shards[i];
+        n += shard->n_replicas != s->replicas || replica_count_settled(shard) != s->replicas;
+    }
+    return n;
+}
+
+void replica_count_doubt_others(struct map_shard *s, const struct map_replica *lost)
+{
+    /* A group of two has no quorum without either member. */
+    for (unsigned i = 0; s->n_replicas > 2 && i < s->n_replicas; i++) {
+        s->replicas[i].doubtful |= &s->replicas[i] != lost;
+    }
+}

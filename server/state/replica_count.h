@@ -1,0 +1,36 @@
+/* replica_count.h: how many replicas a stream wants, and how many it can have now. Pure.
+ *
+ * map_stream.replicas is the count that the stream has obtained: the reconciler brings every shard
+ * to it. The wanted count is higher while the cluster has too few nodes. If none is recorded, an
+ * ordinary stream wants what it has, and an internal stream what its kind specifies
+ * (proto/internal_stream.h). `setting` is the value of the setting `replicas`. */
+#ifndef SLUICE_STATE_REPLICA_COUNT_H
+#define SLUICE_STATE_REPLICA_COUNT_H
+
+#include "server/state/cluster_map.h"
+
+/* Returns true if a stream may have these counts. `wanted` may be 0. */
+bool replica_count_is_valid(uint32_t replicas, uint32_t wanted);
+/* Returns the number of nodes that can hold replicas, including those that are down. */
+unsigned replica_count_nodes(const struct cluster_map *map);
+/* Returns the count that the stream wants. It is never below s->replicas. */
+uint32_t replica_count_wanted(const struct cluster_map *map, const struct map_stream *s,
+                              uint64_t setting);
+/* Returns the count below which the stream's shards are under-replicated. This is the wanted count,
+ * except on a single node, which is not expected to replicate. */
+uint32_t replica_count_required(const struct cluster_map *map, const struct map_stream *s,
+                                uint64_t setting);
+/* Returns the value that s->replicas should have while `nodes_up` nodes accept replicas. */
+uint32_t replica_count_target(const struct cluster_map *map, const struct map_stream *s,
+                              uint64_t setting, unsigned nodes_up);
+
+/* Returns the number of the shard's replicas that are neither joining nor leaving. */
+unsigned replica_count_settled(const struct map_shard *s);
+/* Returns the number of the stream's shards that do not have exactly s->replicas replicas, all of
+ * them settled. */
+unsigned replica_count_pending_shards(const struct map_stream *s);
+/* Marks the replicas that a quorum can have bypassed with `lost`, which the map is about to drop
+ * before its removal from the group is confirmed. */
+void replica_count_doubt_others(struct map_shard *s, const struct map_replica *lost);
+
+#endif
