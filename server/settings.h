@@ -39,6 +39,8 @@ struct settings {
     uint64_t memory_available; /* the container's limit or the machine's memory; 0: not known */
     uint32_t memory_given;     /* a bit for each memory setting that settings_set() has set */
     uint32_t cores;                                                        /* that this process may use, filled in by main.c */
+    /* time_scale as far as the controller's leader has confirmed it; until then 0 */
+    uint64_t confirmed_time_scale;
     unsigned test_disable_raft, test_disable_journal, test_disable_server; /* simulator only: no flag sets them */
     unsigned test_features;                                                /* tests only: the feature level of an older program; 0: this one's */
     struct seal_watch *test_seal_watch;                                    /* tests only: server/keys/seal.h */
@@ -53,6 +55,12 @@ struct settings {
 
 /* How long records are kept: the stream's retention, shortened by the setting time-scale. */
 static inline uint64_t settings_retention_ms(const struct settings *s, uint32_t hours) { return (uint64_t)hours * 3600000 / (s->time_scale > 0 ? s->time_scale : 1); }
+/* Like settings_retention_ms(), for periods after which data is deleted. */
+static inline uint64_t settings_expiry_ms(const struct settings *s, uint32_t hours)
+{
+    uint64_t ms = (uint64_t)hours * 3600000;
+    return s->confirmed_time_scale > 1 ? ms / s->confirmed_time_scale : ms;
+}
 
 /* What a shard takes. A limit that is off counts as the usual one: streams on demand are spread over shards all the same. */
 struct write_limits settings_write_limits(const struct settings *s);

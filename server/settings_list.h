@@ -4,8 +4,11 @@
  *   type     TEXT (string), NUMBER, SIZE (bytes, accepts KiB MiB GiB), BOOL
  *   applies  NODE: to the node, from its next start
  *            FIRST: only at the first start, with an empty data directory
- *            STREAMS: to streams created after the next start
- *            BOTH: as NODE and STREAMS
+ *            CLUSTER: to the whole cluster, which stores one value (server/control/config)
+ *            STREAMS: as CLUSTER, but only to streams created afterwards
+ *            FILES: as CLUSTER, but `sluice cluster config set` refuses to change it
+ *            Read a setting of the last three kinds from a lane's or the controller's `settings`.
+ *            node_shared.settings has the values of this node's files.
  *   text     help text, in full sentences with the subject first */
 #ifndef SLUICE_SETTINGS_LIST_H
 #define SLUICE_SETTINGS_LIST_H
@@ -26,7 +29,7 @@
     X(TEXT, kafka_advertise, "kafka-advertise", "", 0, 0, NODE, \
       "Address at which Kafka clients reach this node, as host:port. The default is the kafka " \
       "address, with this node's host in the cluster in place of 0.0.0.0 or [::].") \
-    X(BOOL, kafka_auto_create, "kafka-auto-create", 1, 0, 1, NODE, \
+    X(BOOL, kafka_auto_create, "kafka-auto-create", 1, 0, 1, CLUSTER, \
       "Create a missing topic when a Kafka client requests its metadata and may create it.") \
     X(NUMBER, kafka_partitions, "kafka-partitions", 1, 1, 10000, STREAMS, \
       "Number of partitions of a topic that a Kafka client creates without specifying one.") \
@@ -52,9 +55,9 @@
     X(TEXT, zone, "zone", "", 0, 0, NODE, \
       "Failure zone of this node, such as its rack. The replicas of a shard are spread across " \
       "zones.") \
-    X(TEXT, region, "region", "us-east-1", 0, 0, NODE, \
-      "Region used in ARNs. Must be the same on all nodes.") \
-    X(TEXT, account, "account", "000000000000", 0, 0, NODE, \
+    X(TEXT, region, "region", "us-east-1", 0, 0, FILES, \
+      "Region used in ARNs.") \
+    X(TEXT, account, "account", "000000000000", 0, 0, FILES, \
       "The cluster's own account ID (12 digits). Used for requests that do not specify an " \
       "account.") \
     X(TEXT, tls, "tls", "", 0, 0, NODE, \
@@ -74,10 +77,9 @@
     X(TEXT, auth, "auth", "", 0, 0, NODE, \
       "Whether to authenticate clients and enforce policies (on) or give every client full " \
       "access (off). If empty, authentication is on when the node uses TLS.") \
-    X(BOOL, strict_keys, "strict-keys", 0, 0, 1, NODE, \
+    X(BOOL, strict_keys, "strict-keys", 0, 0, 1, CLUSTER, \
       "Enforce KMS key permissions as AWS does: the key policy controls who may use a key, and " \
-      "clients of an encrypted stream need permission to use its key. Must be the same on all " \
-      "nodes.") \
+      "clients of an encrypted stream need permission to use its key.") \
     X(TEXT, administrator, "administrator", "", 0, 0, FIRST, \
       "File with the access key and secret of a new cluster's first user, on one line. If " \
       "empty, the node generates random credentials and writes them to DATA/administrator.") \
@@ -94,9 +96,9 @@
       "also empty.") \
     X(TEXT, kinesis_tls_key, "kinesis-tls-key", "", 0, 0, NODE, \
       "PEM file with the unencrypted private key for kinesis-tls-cert.") \
-    X(BOOL, encryption, "encryption", 1, 0, 1, NODE, \
-      "Use the cluster's own key to encrypt streams that have no KMS key. If false, shards led " \
-      "by this node store and replicate the records of those streams unencrypted.") \
+    X(BOOL, encryption, "encryption", 1, 0, 1, CLUSTER, \
+      "Use the cluster's own key to encrypt streams that have no KMS key. If false, the " \
+      "records of those streams are stored and replicated unencrypted.") \
     X(TEXT, vault, "vault", "file", 0, 0, NODE, \
       "How to protect the vault, the file that gives this node access to the cluster's keys: " \
       "file (file permissions only), passphrase, pkcs11:URI (a PKCS#11 token) or " \
@@ -115,21 +117,20 @@
       "unavailable.") \
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
       "Allow a core dump when the process crashes. Core files contain records and keys.") \
-    X(TEXT, limits, "limits", "kinesis", 0, 0, BOTH, \
+    X(TEXT, limits, "limits", "kinesis", 0, 0, CLUSTER, \
       "Whether to enforce the per-shard throughput limits (kinesis) or not (off). The limits " \
-      "are defined by push-bytes-per-s and the settings whose names start with \"shard-\".") \
-    X(NUMBER, time_scale, "time-scale", 1, 1, 100000, NODE, \
+      "are defined by push-bytes-per-s and the settings whose names start with \"shard-\". A " \
+      "stream that was created without limits keeps none until you update it.") \
+    X(NUMBER, time_scale, "time-scale", 1, 1, 100000, CLUSTER, \
       "For testing: makes time pass faster by this factor for retention, load and usage " \
-      "history, and scaling cooldowns. Rate limits are not affected. Must be the same on all " \
-      "nodes.") \
-    X(TEXT, scaling_border, "scaling-border", "load", 0, 0, NODE, \
+      "history, and scaling cooldowns. Rate limits are not affected.") \
+    X(TEXT, scaling_border, "scaling-border", "load", 0, 0, CLUSTER, \
       "For testing: where to split a shard of an on-demand stream. The value load divides the " \
-      "shard's load evenly, and middle uses the midpoint of its hash key range. Must be the " \
-      "same on all nodes.") \
+      "shard's load evenly, and middle uses the midpoint of its hash key range.") \
     X(NUMBER, replicas, "replicas", 3, 1, 7, STREAMS, \
       "Number of replicas per shard (the replication factor). A cluster with fewer nodes keeps " \
       "one replica on each node. A stream has at most 5 replicas, so 6 and 7 are treated as 5.") \
-    X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, NODE, \
+    X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, CLUSTER, \
       "Number of voting members in the controller group: 1, 3 or 5.") \
     X(SIZE, segment_first, "segment-first", 4194304, 65536, 1073741824, NODE, \
       "Smallest size of a journal segment. Segments grow with the traffic, up to segment-max.") \
@@ -142,7 +143,7 @@
       "Maximum number of bytes that a lane writes and flushes at once.") \
     X(SIZE, disk_reserve, "disk-reserve", 67108864, 0, 1099511627776, NODE, \
       "Minimum free disk space. Below it, the node rejects new records but still serves reads.") \
-    X(SIZE, direct_bytes, "direct-bytes", 4294967296, 1048576, 1099511627776, NODE, \
+    X(SIZE, direct_bytes, "direct-bytes", 4294967296, 1048576, 1099511627776, CLUSTER, \
       "Maximum backlog per shard of records put directly to a delivery, or of rows waiting to " \
       "be processed by a query. At the limit, further writes are rejected.") \
     X(SIZE, seed_rate, "seed-rate", 268435456, 0, 1099511627776, NODE, \
@@ -190,11 +191,11 @@
     X(NUMBER, silence_ms, "silence-ms", 800, 50, 60000, NODE, \
       "Time without contact after which a node is considered down and its shards elect new " \
       "leaders.") \
-    X(NUMBER, replace_after_s, "replace-after-s", 300, 1, 604800, NODE, \
+    X(NUMBER, replace_after_s, "replace-after-s", 300, 1, 604800, CLUSTER, \
       "How long a node can be down before its replicas are rebuilt on other nodes.") \
-    X(BOOL, rebalance, "rebalance", 1, 0, 1, NODE, \
+    X(BOOL, rebalance, "rebalance", 1, 0, 1, CLUSTER, \
       "Automatically move replicas from nodes that have many to nodes that have few, such as a " \
-      "new node. Must be the same on all nodes.") \
+      "new node.") \
     X(NUMBER, connections_max, "connections-max", 10000, 1, 1000000, NODE, \
       "Maximum number of client connections to the node.") \
     X(NUMBER, requests_max, "requests-max", 1024, 1, 65536, NODE, \
@@ -203,30 +204,30 @@
       "Maximum bytes per shard that are proposed but not yet committed.") \
     X(SIZE, record_max, "record-max", 1048576, 1024, 10485760, STREAMS, \
       "Maximum size of a record, including its partition key.") \
-    X(NUMBER, shard_bytes_per_s, "shard-bytes-per-s", 1048576, 0, 1099511627776, NODE, \
+    X(NUMBER, shard_bytes_per_s, "shard-bytes-per-s", 1048576, 0, 1099511627776, CLUSTER, \
       "Write limit per shard, in bytes per second; 0 means unlimited. On-demand streams scale " \
-      "based on this limit. Must be the same on all nodes.") \
-    X(NUMBER, shard_records_per_s, "shard-records-per-s", 1000, 0, 1099511627776, NODE, \
+      "based on this limit.") \
+    X(NUMBER, shard_records_per_s, "shard-records-per-s", 1000, 0, 1099511627776, CLUSTER, \
       "Write limit per shard, in records per second; 0 means unlimited. On-demand streams scale " \
-      "based on this limit. Must be the same on all nodes.") \
-    X(BOOL, hot_key_names, "hot-key-names", 1, 0, 1, NODE, \
+      "based on this limit.") \
+    X(BOOL, hot_key_names, "hot-key-names", 1, 0, 1, CLUSTER, \
       "Show administrators the partition keys that account for much of a shard's load. If " \
       "false, only their hash keys are shown.") \
-    X(NUMBER, stream_metrics, "stream-metrics", 100, 0, 10000, NODE, \
+    X(NUMBER, stream_metrics, "stream-metrics", 100, 0, 10000, CLUSTER, \
       "Maximum number of streams with per-stream metrics, selected in order of name. The same " \
-      "limit applies to the applications on each node. Must be the same on all nodes.") \
-    X(NUMBER, shard_read_calls_per_s, "shard-read-calls-per-s", 5, 0, 1099511627776, NODE, \
+      "limit applies to the applications on each node.") \
+    X(NUMBER, shard_read_calls_per_s, "shard-read-calls-per-s", 5, 0, 1099511627776, CLUSTER, \
       "Limit per shard on GetRecords calls and, separately, on GetShardIterator calls; 0 means " \
       "unlimited.") \
-    X(NUMBER, shard_read_bytes_per_s, "shard-read-bytes-per-s", 2097152, 0, 1099511627776, NODE, \
-      "Limit per shard on the total bytes read by GetRecords calls; 0 means unlimited.") \
-    X(NUMBER, push_bytes_per_s, "push-bytes-per-s", 2097152, 0, 1099511627776, NODE, \
+    X(NUMBER, shard_read_bytes_per_s, "shard-read-bytes-per-s", 2097152, 0, 1099511627776, \
+      CLUSTER, "Limit per shard on the total bytes read by GetRecords calls; 0 means unlimited.") \
+    X(NUMBER, push_bytes_per_s, "push-bytes-per-s", 2097152, 0, 1099511627776, CLUSTER, \
       "Limit per shard on the bytes pushed to each registered consumer; 0 means unlimited.") \
     X(NUMBER, subscriptions_max, "subscriptions-max", 20000, 1, 1000000, NODE, \
       "Maximum number of subscriptions to the shards that this node leads.") \
-    X(NUMBER, producers_per_shard, "producers-per-shard", 4096, 16, 1000000, NODE, \
+    X(NUMBER, producers_per_shard, "producers-per-shard", 4096, 16, 1000000, STREAMS, \
       "Maximum number of idempotent producers that a shard tracks.") \
-    X(NUMBER, producer_expiry_s, "producer-expiry-s", 604800, 60, 31536000, NODE, \
+    X(NUMBER, producer_expiry_s, "producer-expiry-s", 604800, 60, 31536000, STREAMS, \
       "How long an idempotent producer can be idle before a shard discards its state.") \
     X(NUMBER, stop_timeout_ms, "stop-timeout-ms", 10000, 0, 600000, NODE, \
       "How long a node waits during shutdown for other nodes to take over leadership of its " \

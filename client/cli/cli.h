@@ -221,6 +221,8 @@ extern const struct cli_command cli_user_create, cli_user_list, cli_user_describ
 extern const struct cli_command cli_policy_set, cli_policy_list, cli_policy_show, cli_policy_delete, cli_policy_attach, cli_policy_detach;
 extern const struct cli_command cli_audit_verify, cli_audit_show;
 extern const struct cli_command cli_shard_list, cli_shard_heat, cli_shard_split, cli_shard_merge, cli_shard_transfer, cli_cluster_status, cli_cluster_rebalance, cli_cluster_backup, cli_cluster_restore;
+extern const struct cli_command cli_cluster_config, cli_cluster_config_set, cli_cluster_config_unset;
+extern const struct cli_command cli_cluster_hold, cli_cluster_release;
 extern const struct cli_command cli_cluster_check;
 extern const struct cli_command cli_store_set, cli_store_describe, cli_store_pause,
     cli_store_resume, cli_store_exclude, cli_store_include, cli_store_take_over;

@@ -548,6 +548,20 @@ static void rebalance(struct actions *a)
     need(a, ((const Sluice__Rebalance *)a->message)->dry_run ? &look : &move);
 }
 
+static void config_list(struct actions *a)
+{
+    cluster_status(a);
+}
+
+static void config_change(struct actions *a)
+{
+    static const struct action_choice change = {{CLUSTER("sluice:ChangeSettings")}};
+    const Sluice__ConfigChange *m = (const Sluice__ConfigChange *)a->message;
+    detail(a, "%s %.64s%s%.64s", m->unset ? "unset" : "set", m->name, m->unset ? "" : " = ",
+           m->unset ? "" : m->value);
+    need(a, &change);
+}
+
 /* A copy opens all that the cluster keeps secret, and who brings one back makes users of his choice: that is for administrators alone. */
 static const struct action_choice copies_users = {{CLUSTER("iam:CreateAccessKey")}}, makes_policies = {{CLUSTER("iam:AttachUserPolicy")}};
 

@@ -46,6 +46,7 @@ typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n, con
 struct controller_options {
     struct node_shared *node;
     struct env *env;
+    const struct settings *settings;         /* with the cluster's values; NULL: the node's files */
     const struct log *log;                   /* the node's */
     struct groups *groups;                   /* lane 0's */
     struct keys *keys;                       /* the node's: the leader makes and seals the materials of keys by it */
@@ -57,6 +58,8 @@ struct controller_options {
     void *arg;
     /* A new map was built (ref held by the callee). Called on lane 0 after each batch of applied entries. */
     void (*map_changed)(void *arg, struct cluster_map *map);
+    /* The leader has compared this node's files with the cluster's settings. May be NULL. */
+    void (*config_checked)(void *arg, const Sluice__ConfigCheck *check);
     /* What this node's replicas are doing, asked for before each report (E: fills at most max; returns the number). Gathers over all lanes: the node keeps a
      * recent copy on lane 0. Their heats stay valid until the callback's caller returns to the loop. */
     unsigned (*replicas)(void *arg, struct replica_status *out, unsigned max);

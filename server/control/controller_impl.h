@@ -249,6 +249,7 @@ struct controller {
     struct reconciler rec;
     struct health_space *space;      /* health/health_space.c; NULL until it is needed */
     struct store_control *store;     /* store_control_impl.h */
+    struct config_control *config;   /* config/config_impl.h */
     bool closing;
     unsigned closing_left;
     unsigned async;                  /* orders and changes of the own group that will call back: closing waits for them */

@@ -122,6 +122,7 @@ struct lane {
     uint64_t new_groups;           /* with gaps: groups from this id on were made after this node came back; 0: not known yet */
     struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound, limit_audit, limit_strangers;
     struct audit_count not_audited; /* events that are only counted (lane_audit.c) */
+    struct settings settings;      /* the node's, with the cluster's values (node_config.h) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

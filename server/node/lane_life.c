@@ -28,6 +28,8 @@ struct lane *lane_make(struct node *n, unsigned number)
     struct lane *l = xcalloc(1, sizeof *l);
     l->node = &n->shared;
     l->number = number;
+    l->settings = n->shared.settings;
+    l->settings.confirmed_time_scale = l->settings.time_scale;
     TAILQ_INIT(&l->silent);
     l->n_connections_max = (unsigned)(n->shared.settings.connections_max / n->shared.n_serving + 1);
     l->n_accept_max = l->n_connections_max + CONNECTION_RESERVE;

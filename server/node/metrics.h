@@ -36,6 +36,7 @@ struct node_metrics {
     uint32_t node_id, n_lanes;
     uint64_t incarnation, uptime_ms, disk_free, map_version;
     uint64_t peers_unlisted;
+    uint64_t settings_differing, feature_level, feature_level_held;
     struct env_usage process;
     const struct memory_stats *memory; /* server/node/memory_stats.h; may be NULL */
     uint64_t usage_bytes, chronicle_bytes;

@@ -50,6 +50,7 @@ struct node {
     uint64_t peers_warning_due_ms;
     struct controller *controller;
     struct keys *keys;          /* vault, root, keyring: server/keys/keys.h */
+    struct node_config *config; /* node_config.h */
     struct admin *admin;
     struct sign_in_limit sign_in_limit; /* of the admin port */
     /* node_tls.c; NULL: plain text. The pointers never change after node_start(): any lane may read them. Renewed in place. */

@@ -34,6 +34,8 @@ static const struct {
     {FRAME_CLUSTER_CHECK, "Check whether the cluster would survive a loss, or nodes can stop"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},
     {FRAME_REBALANCE, "Move replicas and leaders to less loaded nodes"},
+    {FRAME_CONFIG_LIST, "List the cluster's settings, and the values in each node's files"},
+    {FRAME_CONFIG_CHANGE, "Set or unset one of the cluster's settings"},
     {FRAME_TRANSFER, "Transfer the leadership of a shard"},
     {FRAME_POSITION, "Resolve a read position to an offset"},
     {FRAME_RESOLVE, "Get the outcome of a producer's put"},

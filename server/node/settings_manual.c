@@ -63,8 +63,9 @@ void settings_manual(void)
     static const char *const applies[] = {
         [APPLIES_NODE] = "the node",
         [APPLIES_FIRST] = "a new node",
-        [APPLIES_STREAMS] = "new streams",
-        [APPLIES_BOTH] = "the node and new streams",
+        [APPLIES_CLUSTER] = "the cluster",
+        [APPLIES_STREAMS] = "the cluster's new streams",
+        [APPLIES_FILES] = "the cluster, files only",
     };
     puts("| Setting | Environment variable | Default | Range | Applies to | Description |\n"
          "|---|---|---|---|---|---|");

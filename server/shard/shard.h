@@ -171,7 +171,7 @@ static inline uint64_t shard_retention_ms(const struct shard *s)
 {
     const struct shard_settings *x = &s->state.settings;
     uint64_t ms = (uint64_t)x->retention_hours * RETENTION_HOUR_MS - x->retention_less_ms;
-    uint64_t scale = s->lane->node->settings.time_scale;
+    uint64_t scale = s->lane->settings.confirmed_time_scale;
     return scale > 1 && ms < RETENTION_FOREVER_MS ? ms / scale : ms;
 }
 /* Returns the offset before which the stream's size limit deletes records, or 0. */

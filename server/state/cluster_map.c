@@ -11,6 +11,7 @@
 #include "proto/util/lower_bound.h"
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
+#include "server/state/map_config.h"
 #include "server/state/map_resource.h"
 #include "server/state/map_columns.h"
 #include "server/state/map_partitions.h"
@@ -108,6 +109,7 @@ void cluster_map_unref(struct cluster_map *m)
     cluster_keys_unref(m->keys);
     access_state_unref(m->access);
     access_state_unref(m->jobs);
+    map_config_unref(m->config);
     free(m);
 }
 

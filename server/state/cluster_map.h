@@ -16,6 +16,7 @@
 
 enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 128, CONTROLLER_GROUP = 1 };
 enum { FEATURE_LEVEL_KAFKA = 13, FEATURE_LEVEL_AWS_RESOURCES = 14, FEATURE_LEVEL_FENCING = 15 };
+enum { FEATURE_LEVEL_CONFIG = 15 };
 
 enum node_state { NODE_ALIVE, NODE_DEAD, NODE_DRAINING, NODE_REMOVED, NODE_JOINING };
 
@@ -190,6 +191,7 @@ struct map_stream {
 
 struct cluster_keys;         /* server/state/key_state.h */
 struct access_state;         /* server/state/access_state.h */
+struct map_config;           /* server/state/map_config.h */
 
 struct map_account {
     char account[16];
@@ -216,6 +218,7 @@ struct cluster_map {
     const struct cluster_keys *keys; /* a reference; NULL: the cluster has none yet (feature level below 3, or its first moments) */
     const struct access_state *access; /* a reference; NULL: nobody has made users or policies yet */
     const struct access_state *jobs;   /* jobs and connections; the same */
+    struct map_config *config; /* the cluster's settings; a reference; NULL: none are stored yet */
     uint64_t next_group;     /* group ids below it were given out: such a group that is in no stream was deleted for ever */
     void *index;             /* own: lookups by id and group */
 };

@@ -1,5 +1,6 @@
 /* Encoding and decoding of the entries above feature level 1: what streams, consumers and accounts carry beside their shards; keys; users. */
 #include "server/state/controller_entry.h"
+#include "server/state/map_config.h"
 
 #include "server/state/replica_count.h"
 
@@ -121,6 +122,11 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         if (e->n_columns > 0) {
             out_bytes(out, e->columns, e->n_columns);
         }
+        break;
+    case CONTROLLER_CONFIG:
+        out_u64(out, e->known);
+        out_u32(out, e->image_len);
+        out_append(out, e->image, e->image_len);
         break;
     case CONTROLLER_ADOPT:
         out_u32(out, e->owner);
@@ -335,6 +341,12 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         e->n_columns = cursor_u32(c);
         c->bad |= e->n_columns > MAP_COLUMNS_BYTES;
         e->columns = cursor_take(c, e->n_columns);
+        break;
+    case CONTROLLER_CONFIG:
+        e->known = cursor_u64(c);
+        e->image_len = cursor_u32(c);
+        c->bad |= e->image_len == 0 || e->image_len > MAP_CONFIG_BYTES;
+        e->image = cursor_take(c, e->image_len);
         break;
     case CONTROLLER_ADOPT:
         e->owner = cursor_u32(c);

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/freed_names.h"
+#include "server/state/map_config.h"
 #include "server/state/map_resource.h"
 
 static const uint8_t no_id[16];
@@ -33,6 +34,7 @@ void controller_machine_free(struct controller_machine *m)
     cluster_keys_unref(m->keys);
     access_state_unref(m->access);
     access_state_unref(m->jobs);
+    map_config_unref(m->config);
     usage_ledger_free(m->usage);
     metric_history_deinit(&m->chronicle);
     id_table_deinit(&m->groups);
@@ -375,6 +377,9 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     case CONTROLLER_NODE_KAFKA:
         machine_node_kafka(m, e, r);
         break;
+    case CONTROLLER_CONFIG:
+        r->code = map_config_replace(&m->config, e->known, m->index, e->image, e->image_len);
+        break;
     case CONTROLLER_USAGE:
         machine_usage(m, e, r);
         break;
@@ -426,6 +431,7 @@ uint64_t controller_machine_rights_version(const struct controller_machine *m)
 }
 
 uint64_t controller_machine_index(const struct controller_machine *m) { return m->index; }
+const struct map_config *controller_machine_config(const struct controller_machine *m) { return m->config; }
 bool controller_machine_initialized(const struct controller_machine *m) { return m->initialized; }
 uint64_t controller_machine_time_ms(const struct controller_machine *m) { return m->time_ms; }
 
@@ -492,6 +498,7 @@ struct cluster_map *controller_machine_map(const struct controller_machine *m)
     map->keys = cluster_keys_ref(m->keys);
     map->access = access_state_ref(m->access);
     map->jobs = access_state_ref(m->jobs);
+    map->config = map_config_ref(m->config);
     cluster_map_finish(map);
     return map;
 }

@@ -54,6 +54,8 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
 void controller_machine_backup(const struct controller_machine *m, struct out_buffer *out);
 /* Returns the version of the machine's map. */
 uint64_t controller_machine_index(const struct controller_machine *m);
+/* Returns the cluster's stored settings, borrowed, or NULL. */
+const struct map_config *controller_machine_config(const struct controller_machine *m);
 /* Encodes one stream as in a snapshot, after a byte with the format's version. */
 void machine_stream_encode(const struct map_stream *s, struct out_buffer *out);
 /* Returns the stream, or NULL if the data is malformed. */

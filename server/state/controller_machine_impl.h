@@ -41,6 +41,7 @@ struct controller_machine {
     struct cluster_keys *keys;     /* NULL: none yet */
     struct access_state *access;   /* users and policies; NULL: none yet */
     struct access_state *jobs;     /* jobs and connections; NULL: none yet */
+    struct map_config *config;     /* NULL: none yet */
     struct usage_ledger *usage;    /* NULL: none yet */
     struct metric_history chronicle;
     uint64_t nodes_changed;        /* index of the last entry that removed a node or added it again; not in snapshots */

@@ -32,6 +32,8 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &sluice__cluster_status_reply__descriptor,
     &sluice__cluster_check__descriptor,
     &sluice__cluster_check_reply__descriptor,
+    &sluice__config_change__descriptor,
+    &sluice__config_reply__descriptor,
     &sluice__forward__descriptor,
     &sluice__forward_reply__descriptor,
     &sluice__replica_report__descriptor,
