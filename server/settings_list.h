@@ -112,7 +112,7 @@
     X(TEXT, vault_ca, "vault-ca", "", 0, 0, NODE, \
       "PEM file with the CA certificates used to verify the external KMS. If empty, the " \
       "system's CA certificates are used.") \
-    X(NUMBER, vault_grace_s, "vault-grace-s", 3600, 10, 604800, NODE, \
+    X(NUMBER, vault_grace_s, "vault-grace-s", 3600, 10, 604800, CLUSTER, \
       "How long the node keeps using its unlocked keys while the token or the external KMS is " \
       "unavailable.") \
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
@@ -191,6 +191,9 @@
     X(NUMBER, silence_ms, "silence-ms", 800, 50, 60000, NODE, \
       "Time without contact after which a node is considered down and its shards elect new " \
       "leaders.") \
+    X(NUMBER, stall_ms, "stall-ms", 4000, 1000, 3600000, NODE, \
+      "Time without progress of a disk, a lane or the cluster map after which a node leaves its " \
+      "shards and clients to healthy nodes.") \
     X(NUMBER, replace_after_s, "replace-after-s", 300, 1, 604800, CLUSTER, \
       "How long a node can be down before its replicas are rebuilt on other nodes.") \
     X(BOOL, rebalance, "rebalance", 1, 0, 1, CLUSTER, \

@@ -4,7 +4,7 @@
  * One env is one event loop: a lane of a node, or a client's thread. Two implementations: env_uv (libuv; env_uv.h) and
  * env_sim (virtual time, disk and network with faults; env_sim.h). The code above cannot tell which one it runs on.
  *
- * Thread rule: every function but env_post() is called on the env's own thread, and every callback runs there.
+ * Thread rule: every function but env_post() and env_lane_disconnect() is called on the env's own thread, and every callback runs there.
  * Error rule: functions return 0 or a negative errno value (-ENOSPC ...). A call that returns an error never also calls
  * back; a callback never runs inside the call that started it.
  * Memory rule: handles and requests are embedded by the caller and stay valid until their done/closed callback ran (or, for
@@ -273,6 +273,8 @@ struct env_ops {
     uint64_t (*rested_ns)(struct env *); /* NULL: it always rests */
     void (*file_uncache)(struct env *, struct env_file *, uint64_t pos, uint64_t len); /* NULL: there is no page cache */
     uint64_t (*disk_size)(struct env *, const char *path); /* NULL: unknown */
+    bool (*queue_busy)(struct env *, enum env_queue, uint64_t *completed); /* NULL: never */
+    void (*lane_disconnect)(struct env *lane);                             /* may be NULL */
 };
 
 /* Who watches the places of env_points.h. `passed` runs at each passage, on whatever thread that is. */
@@ -396,6 +398,23 @@ static inline void env_job_submit(struct env *e, enum env_queue q, struct env_jo
     j->work = work;
     j->cb = cb;
     e->ops->job_submit(e, q, j);
+}
+
+/* Returns true if the queue has a request that is not finished. Sets *completed to a number that
+ * changes whenever one finishes. */
+static inline bool env_queue_busy(struct env *e, enum env_queue q, uint64_t *completed)
+{
+    *completed = 0;
+    return e->ops->queue_busy != NULL && e->ops->queue_busy(e, q, completed);
+}
+/* Breaks the connections that a blocked loop has accepted, and those that wait at its listeners, so
+ * that their callers go elsewhere. Called on another loop's thread. The blocked loop later sees
+ * them as closed by their peers. */
+static inline void env_lane_disconnect(struct env *lane)
+{
+    if (lane->ops->lane_disconnect != NULL) {
+        lane->ops->lane_disconnect(lane);
+    }
 }
 
 /* host: a literal IPv4/IPv6 address or a name that the system resolves (waited for): one listener for all addresses of the name that this machine has; "localhost" is 127.0.0.1 and ::1.

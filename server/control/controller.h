@@ -154,7 +154,7 @@ int node_open_test(struct node_shared *n, const struct caller *caller,
 void controller_peer_lost(struct controller *c, uint32_t node);
 /* Counts for metrics: shards whose leader is unknown / with fewer live replicas than wanted. Exact on the controller's leader (is_leader true), else 0. */
 struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, leaderless, under_replicated, nodes, nodes_alive; bool is_leader;
-                          uint64_t streams_below_wanted, shards_pending; };
+                          uint64_t streams_below_wanted, shards_pending, nodes_stalled; };
 void controller_stats(const struct controller *c, struct controller_stats *out);
 /* The state of the object store. Only the controller's leader sets `failing`. */
 struct store_stats {

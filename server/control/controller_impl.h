@@ -65,6 +65,10 @@ struct actual_node {
     bool disk_full, keys_closed, keys_unfit, complete, stopping;
     bool disk_tight;            /* reconciler_balance.c */
     Sluice__Report__Phase phase;
+    /* The node makes no progress while another does (lane/stall.h). node_up() is then false. */
+    bool stalled;
+    uint64_t stalled_since_ms;
+    char stall_reason[120];     /* "" if there is none; also set if no other node does better */
     uint32_t leaders;
     bool has_vault;
     uint8_t vault[CRYPT_PUBLIC]; /* the newest pair of its vault, if that is open */
@@ -381,6 +385,10 @@ struct actual_node *actual_node(const struct controller *c, uint32_t id);
 /* The worst enum group_damage of the group's replicas, and the nodes of those that have some (n: how many). */
 unsigned controller_damage(const struct controller *c, uint64_t group, uint32_t nodes[REPLICAS_MAX], unsigned *n);
 struct actual_group *actual_group(const struct controller *c, uint64_t group);
+/* Returns true if the node's reports arrive. A stalled node still leads the shards that no other
+ * node can take over. */
+bool node_reports(const struct controller *c, uint32_t id);
+/* Returns true if the node reports and is not stalled, or is this one. */
 bool node_up(const struct controller *c, uint32_t id);
 uint64_t node_down_ms(const struct controller *c, uint32_t id);
 /* The group has a ready leader on a node that is up. */

@@ -365,10 +365,15 @@ void reports_close(struct controller *c)
     id_table_deinit(&c->sent);
 }
 
-bool node_up(const struct controller *c, uint32_t id)
+bool node_reports(const struct controller *c, uint32_t id)
 {
     const struct actual_node *n = actual_node(c, id);
     return id == c->self || (n != NULL && n->heard_ms != 0 && controller_now(c) < n->heard_ms + c->settings->silence_ms + REPORT_LATE_MS);
+}
+
+bool node_up(const struct controller *c, uint32_t id)
+{
+    return id == c->self || (node_reports(c, id) && !actual_node(c, id)->stalled);
 }
 
 /* Counted from when this leader began, at the earliest: a new leader gives everybody time to report. */
@@ -378,11 +383,12 @@ uint64_t node_down_ms(const struct controller *c, uint32_t id)
         return 0;
     }
     const struct actual_node *n = actual_node(c, id);
-    uint64_t since = max_u64(c->leading_since_ms, n != NULL ? n->heard_ms : 0);
+    uint64_t last_up = n == NULL ? 0 : n->stalled ? n->stalled_since_ms : n->heard_ms;
+    uint64_t since = max_u64(c->leading_since_ms, last_up);
     return controller_now(c) - since;
 }
 
-bool group_led(const struct controller *c, const struct actual_group *a) { return a != NULL && a->leader != 0 && a->ready && node_up(c, a->leader); }
+bool group_led(const struct controller *c, const struct actual_group *a) { return a != NULL && a->leader != 0 && a->ready && node_reports(c, a->leader); }
 
 static struct actual_group *group_make(struct controller *c, uint64_t group)
 {
@@ -561,11 +567,17 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         return SLUICE_E_OK;
     }
     uint64_t now = controller_now(c);
-    bool was_up = n->heard_ms != 0 && node_up(c, n->id);
+    bool was_up = n->heard_ms != 0 && node_reports(c, n->id);
     if (!was_up || n->incarnation != m->incarnation) {
         n->up_since_ms = now;
         n->complete = false;
     }
+    if (m->stalled != n->stalled) {
+        *(m->stalled ? &n->stalled_since_ms : &n->up_since_ms) = now;
+        c->rec.stirred = true;
+    }
+    n->stalled = m->stalled;
+    snprintf(n->stall_reason, sizeof n->stall_reason, "%s", m->stall_reason);
     n->heard_ms = now;
     n->incarnation = m->incarnation;
     n->made_ns = m->made_ns;

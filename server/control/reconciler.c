@@ -168,7 +168,7 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
 {
     for (unsigned i = 0; i < map->n_nodes; i++) {
         const struct map_node *n = &map->nodes[i];
-        bool up = node_up(c, n->id);
+        bool up = node_reports(c, n->id);
         uint64_t down = node_down_ms(c, n->id);
         if (n->state == NODE_ALIVE && !up && down > c->settings->silence_ms + REPORT_LATE_MS) {
             propose_state(c, n->id, NODE_DEAD);

@@ -88,6 +88,18 @@ void kafka_front_check_access(struct kafka_front *f)
     }
 }
 
+void kafka_front_disconnect(struct kafka_front *f, const char *reason)
+{
+    struct kafka_connection *c;
+    TAILQ_FOREACH(c, &f->connections, link)
+    {
+        if (c->state < KAFKA_CONNECTION_CLOSING) {
+            kafka_connection_log(c, reason);
+            kafka_connection_close(c);
+        }
+    }
+}
+
 void kafka_front_unpark(struct kafka_front *f)
 {
     while (!TAILQ_EMPTY(&f->parked) && f->held < f->lane->bytes_max) {

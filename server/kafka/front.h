@@ -16,6 +16,8 @@ int kafka_front_open(struct kafka_front **out, struct lane *l, const char *host,
 void kafka_front_tick(struct kafka_front *f);
 /* Closes the connections of users and access keys that are no longer enabled (K12). */
 void kafka_front_check_access(struct kafka_front *f);
+/* Closes all connections, so that their clients request new metadata. */
+void kafka_front_disconnect(struct kafka_front *f, const char *reason);
 void kafka_front_metrics(const struct kafka_front *f, struct kafka_metrics *out);
 
 /* Stops accepting connections and requests. Produce requests in flight still get their responses,

@@ -109,6 +109,9 @@ struct lane {
     struct env_timer status_timer; /* gathers changes of a few ms into one report to lane 0 */
     bool status_armed, status_settled; /* settled: the last report held nothing that changes by itself */
     bool removed;                  /* a peer has said that this node was removed; while others talk to it, that was an old story */
+    struct stall_watch *watch;     /* server/node/lane_watch.c; NULL unless the lane serves */
+    bool withdrawn;                /* the node is stalled, and leaves its work to others (stall.h) */
+    uint64_t blocked_lanes;        /* a bit for each lane whose loop does not run */
     bool serving;                  /* recovered replicas are open, requests are taken */
     bool stopping;                 /* leaderships are handed over, no new puts */
     bool quiet;                    /* none is left, and the Kinesis endpoint has closed */

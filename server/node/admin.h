@@ -34,6 +34,8 @@ struct admin_options {
     void *arg;
     /* Ready: true; else false and why. */
     bool (*ready)(void *arg, char why[ERR_MAX]);
+    /* Returns false with the reason if the process should be restarted. May be NULL. */
+    bool (*live)(void *arg, char why[ERR_MAX]);
     /* Asks every lane for its counters (lane_metrics_fill on the lane, env_post back) and calls done(darg, sum) on lane 0, once; may do so inside. The sum
      * (metrics_add) is valid during done. */
     void (*gather)(void *arg, void (*done)(void *darg, const struct node_metrics *sum), void *darg);

@@ -438,20 +438,7 @@ static bool has_records(const struct node *n, char why[ERR_MAX])
     return lost + missing == 0;
 }
 
-/* Returns true if a replica on this node is in contact with a majority of its shard. */
-static bool has_available_shard(const struct node *n)
-{
-    for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
-        for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
-            if (n->replicas[lane][i].opened && n->replicas[lane][i].leader != 0) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static bool serves(struct node *n, char why[ERR_MAX])
+bool node_is_running(struct node *n, char why[ERR_MAX])
 {
     why[0] = 0;
     if (!is_up(n, why) || (!n->knows_cluster && !knows_cluster(n, why))) {
@@ -466,36 +453,7 @@ static bool serves(struct node *n, char why[ERR_MAX])
         return false;
     }
     n->came_up = true;
-    if (node_tls_expired(n)) {
-        return err_fail(why, "the node's certificate has expired, so no client or node can "
-                             "connect: renew the file that the setting tls-cert names");
-    }
-    bool alone = controller_alone(n->controller); /* a change of its leader harms no record */
-    if (alone && !has_available_shard(n)) {
-        return err_fail(why, "the controller has had no leader for several seconds: this node is "
-                             "cut off, or too few other nodes are running");
-    }
-    if (!keys_open(n->keys, why)) {
-        return false;
-    }
-    if (alone) {
-        err_set(why, "the controller has no leader: only shards with a majority are served, and "
-                     "nothing can be created or changed; do not stop any more nodes");
-    }
     return true;
-}
-
-bool node_ready(struct node *n, char why[ERR_MAX])
-{
-    char warning[ERR_MAX];
-    bool ready = serves(n, why);
-    if (node_disk_why(n, warning)) { /* what is there is read all the same; and it may be what a node that is not ready waits for */
-        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", warning);
-    }
-    if (ready && node_lists_no_peers(n, warning)) {
-        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", warning);
-    }
-    return ready;
 }
 
 /* ---- stopping ---- */

@@ -71,6 +71,8 @@ struct node {
     uint64_t started_ms;
     bool caught_up;              /* node_caught_up() has been true */
     bool knows_cluster, came_up; /* what node_ready() found since the start: the cluster's present map; all replicas caught up */
+    struct peers_save *peers_save;     /* node_peers.c; NULL unless the file is being written */
+    struct lane_counters *last_counters[LANES_MAX]; /* node_metrics.c; each may be NULL */
     struct env_timer stop_timer;
     void (*stop_done)(void *arg);
     void *stop_arg;
@@ -86,6 +88,8 @@ void node_split_address(const char *text, char host[256], uint16_t *port);
 /* Lane 0 got a part from lane `number` (ownership of status moves). */
 void node_lane_status(struct node *n, unsigned number, struct replica_status *status, unsigned n_status, unsigned not_caught_up, unsigned lost_copies, bool has_map);
 void node_lane_disk(struct node *n, unsigned lane, enum journal_trouble trouble); /* the same, of journal_trouble() */
+/* Returns false with the reason while the node starts or stops, or lacks records. */
+bool node_is_running(struct node *n, char why[ERR_MAX]);
 void node_lane_opened(struct node *n);
 void node_lane_serving(struct node *n);
 void node_lane_quiet(struct node *n);   /* all leaderships of a lane were handed over */

@@ -192,6 +192,9 @@ uint64_t journal_flush_ns(const struct journal *j);
 /* What even the quickest flush of the last second or two took, in ns: one stall does not make a disk slow, but if nothing is quick any more, it is. 0: none in the last
  * ten seconds. */
 uint64_t journal_pace_ns(const struct journal *j);
+/* Returns true if appends wait for the disk, other than for free space or a file descriptor. Sets
+ * *flushes to the number of flushes that have completed. */
+bool journal_awaits_disk(const struct journal *j, uint64_t *flushes);
 /* Where the newest durable flush ends that holds more than notes and copies of the journal's own: what this journal can be held to have acknowledged (rule F27). Notes must not
  * move it: nodes note this of each other, and would keep each other awake for ever. */
 uint64_t journal_acknowledged(const struct journal *j);

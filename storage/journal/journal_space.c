@@ -78,6 +78,12 @@ static bool waits_for_file(const struct journal *j)
            j->spare_short;
 }
 
+bool journal_awaits_disk(const struct journal *j, uint64_t *flushes)
+{
+    *flushes = j->stats.flushes;
+    return j->head != NULL && !j->head->anew && !j->hungry && !waits_for_file(j);
+}
+
 bool journal_space(const struct journal *j)
 {
     return !j->denied && !waits_for_file(j) &&

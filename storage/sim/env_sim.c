@@ -197,7 +197,7 @@ static bool deliver(struct sim *s, struct sim_event *ev)
         kinds[ev->kind].run(s, ev, false);
     } else if (ev->kind == SIM_EV_TIMER && !sim_timer_due(s, ev)) {
         delivered = false;
-    } else if (l->proc->paused) {
+    } else if (l->proc->paused || (l->proc->host->hang != 0 && sim_event_hangs(l, ev))) {
         ev->next = NULL;
         *l->proc->parked_tail = ev;
         l->proc->parked_tail = &ev->next;

@@ -69,6 +69,13 @@ void sim_host_readdress(struct sim_host *h, const char *address);
 /* A name that leads to h (NULL: to no host), and whose look-up takes that long. */
 void sim_name_point(struct sim *s, const char *name, struct sim_host *h, uint64_t lookup_ns);
 void sim_host_set_disk(struct sim_host *h, const struct sim_disk *d);
+enum sim_hang { SIM_HANG_WRITES = 1, SIM_HANG_READS = 2, SIM_HANG_LOOP = 4 };
+#define SIM_ALL_LANES UINT64_MAX
+/* Makes a host hang without an error, until a call with `what` 0 resumes it. `what` has bits of
+ * enum sim_hang, and `lanes` a bit for each affected loop. Hung writes hold the SYNC and BULK queues,
+ * and hung reads the READ queue. A loop that calls a hung blocking file function stops after that
+ * turn. SIM_HANG_LOOP stops the loops themselves. The hang outlasts restarts, and spares clients. */
+void sim_host_hang(struct sim_host *h, unsigned what, uint64_t lanes);
 /* Its loops say that they never rest (env_rested_ns()): else that they always do, as work takes no time here. */
 void sim_host_set_busy(struct sim_host *h, bool busy);
 #define SIM_WALL_START_MS 1767225600000ll /* ms since 1970 at the start of every world (2026-01-01 00:00 UTC) */

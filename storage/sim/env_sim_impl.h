@@ -336,6 +336,7 @@ void sim_connected_run(struct sim *s, struct sim_event *ev, bool live);
 void sim_accept_run(struct sim *s, struct sim_event *ev, bool live);
 void sim_net_process_died(struct sim_process *p, enum sim_crash how);
 void sim_net_host_back(struct sim_host *h);
+void sim_lane_disconnect(struct env *lane);
 void sim_net_close(struct sim *s);
 uint64_t sim_net_delay(struct sim *s, const struct sim_host *from, const struct sim_host *to);
 void sim_link_release(struct sim *s, struct sim_link *l); /* freed if nothing refers to it any more */
@@ -379,6 +380,8 @@ struct sim_host {
     struct sim_process *proc; /* the one that sim_process_start() started, while it lives */
     bool off;                 /* power cut, no process started since */
     bool busy;
+    unsigned hang; /* enum sim_hang */
+    uint64_t hang_lanes;
     struct sim_listener *listeners, *listeners_last;
     uint16_t next_port;
     bool *cut_to; /* by host id */
@@ -392,6 +395,7 @@ struct sim_host {
 struct sim_queue {
     struct env_io *first, **last;
     uint64_t busy_until;
+    uint64_t submitted, completed;
 };
 
 struct sim_timer {
@@ -416,6 +420,8 @@ struct sim_loop {
     void *arg;
     struct env_task *defer, **defer_tail;
     bool defer_event, stopped;
+    bool in_job;
+    unsigned blocked_by; /* enum sim_hang: the blocking calls that the loop waits for */
     uint64_t starts; /* a message waits until main ran */
     struct sim_rng rng;
     struct sim_queue queues[ENV_QUEUES];
@@ -474,6 +480,13 @@ uint64_t sim_host_true_ns(const struct sim_host *h, uint64_t ns);
 uint64_t sim_host_wall_ms(const struct sim_host *h);
 struct sim_host *sim_host_find(struct sim *s, const char *name);
 
+/* env_sim_hang.c */
+/* Notes a call of a blocking file function. Returns the caller's loop. */
+struct sim_loop *sim_blocking_call(struct env *e, enum sim_hang kind);
+/* Returns true if the event must wait until the host's hang ends. */
+bool sim_event_hangs(const struct sim_loop *l, const struct sim_event *ev);
+bool sim_queue_busy(struct env *e, enum env_queue q, uint64_t *completed);
+
 /* env_sim_timer.c */
 /* False: nothing to deliver now (stopped, or moved to a later time, for which an event was pushed). */
 bool sim_timer_due(struct sim *s, struct sim_event *ev);
@@ -487,6 +500,7 @@ void sim_timer_close(struct env_timer *user);
 void sim_turn_begin(struct sim_loop *l, struct sim_loop **saved);
 void sim_turn_end(struct sim_loop *l, struct sim_loop *saved);
 void sim_process_free_all(struct sim *s);
+void sim_process_unpark(struct sim_process *p); /* delivers its parked events again */
 void sim_defer_run(struct sim *s, struct sim_event *ev, bool live);
 void sim_post_run(struct sim *s, struct sim_event *ev, bool live);
 void sim_lane_run(struct sim *s, struct sim_event *ev, bool live);

@@ -69,7 +69,7 @@ static int open_inode(struct sim_loop *l, const char *path, unsigned flags, stru
 
 int sim_file_open(struct env *e, const char *path, unsigned flags, struct env_file **out)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, flags & ENV_OPEN_WRITE ? SIM_HANG_WRITES : SIM_HANG_READS);
     struct sim_inode *n;
     int rv = open_inode(l, path, flags, &n);
     if (rv == 0) {
@@ -80,7 +80,7 @@ int sim_file_open(struct env *e, const char *path, unsigned flags, struct env_fi
 
 int sim_lock(struct env *e, const char *path, struct env_file **out)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, SIM_HANG_WRITES);
     struct sim_inode *n;
     int rv = open_inode(l, path, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE, &n);
     if (rv != 0) {
@@ -182,23 +182,23 @@ int64_t sim_file_allocated(struct env *e, struct env_file *f)
 
 ssize_t sim_file_pread(struct env *e, struct env_file *f, void *buf, size_t n, uint64_t pos)
 {
-    return dying(sim_loop_of(e)) ? -EIO : read_part(f, buf, n, pos);
+    return dying(sim_blocking_call(e, SIM_HANG_READS)) ? -EIO : read_part(f, buf, n, pos);
 }
 
 int sim_file_pwrite(struct env *e, struct env_file *f, const void *buf, size_t n, uint64_t pos)
 {
-    if (dying(sim_loop_of(e))) {
+    if (dying(sim_blocking_call(e, SIM_HANG_WRITES))) {
         return -EIO;
     }
     int rv = write_part(f, buf, n, pos);
     return rv != 0 ? rv : write_failed(f);
 }
 
-int sim_file_sync(struct env *e, struct env_file *f) { return dying(sim_loop_of(e)) ? -EIO : sync_file(f); }
+int sim_file_sync(struct env *e, struct env_file *f) { return dying(sim_blocking_call(e, SIM_HANG_WRITES)) ? -EIO : sync_file(f); }
 
 int sim_file_truncate(struct env *e, struct env_file *f, uint64_t size)
 {
-    if (dying(sim_loop_of(e))) {
+    if (dying(sim_blocking_call(e, SIM_HANG_WRITES))) {
         return -EIO;
     }
     if ((f->flags & ENV_OPEN_WRITE) == 0) {
@@ -209,7 +209,7 @@ int sim_file_truncate(struct env *e, struct env_file *f, uint64_t size)
 
 int sim_file_punch(struct env *e, struct env_file *f, uint64_t pos, uint64_t len)
 {
-    if (dying(sim_loop_of(e))) {
+    if (dying(sim_blocking_call(e, SIM_HANG_WRITES))) {
         return -EIO;
     }
     return (f->flags & ENV_OPEN_WRITE) == 0 ? -EBADF : sim_inode_punch(f->inode, pos, len);
@@ -219,7 +219,7 @@ int sim_file_punch(struct env *e, struct env_file *f, uint64_t pos, uint64_t len
 
 int sim_mkdir(struct env *e, const char *path)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, SIM_HANG_WRITES);
     char normal[SIM_PATH_MAX];
     int rv = dying(l) ? -EIO : sim_path_normal(normal, path);
     if (rv != 0 || normal[0] == '\0') {
@@ -234,24 +234,24 @@ int sim_mkdir(struct env *e, const char *path)
 
 int sim_dir_list(struct env *e, const char *path, env_dir_cb cb, void *arg)
 {
-    return sim_store_list(store_of(sim_loop_of(e)), path, false, cb, arg);
+    return sim_store_list(store_of(sim_blocking_call(e, SIM_HANG_READS)), path, false, cb, arg);
 }
 
 int sim_dir_sync(struct env *e, const char *path)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, SIM_HANG_WRITES);
     return dying(l) ? -EIO : sim_store_dir_sync(store_of(l), path);
 }
 
 int sim_rename(struct env *e, const char *from, const char *to)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, SIM_HANG_WRITES);
     return dying(l) ? -EIO : sim_store_rename(store_of(l), from, to);
 }
 
 int sim_unlink(struct env *e, const char *path)
 {
-    struct sim_loop *l = sim_loop_of(e);
+    struct sim_loop *l = sim_blocking_call(e, SIM_HANG_WRITES);
     return dying(l) ? -EIO : sim_store_unlink(store_of(l), path);
 }
 
@@ -264,14 +264,14 @@ uint64_t sim_store_room(const struct sim_store *d)
 uint64_t sim_disk_capacity(struct env *e, const char *path)
 {
     (void)path;
-    const struct sim_store *d = store_of(sim_loop_of(e));
+    const struct sim_store *d = store_of(sim_blocking_call(e, SIM_HANG_READS));
     return d->opt.capacity != 0 ? d->opt.capacity : (uint64_t)1 << 40;
 }
 
 int sim_disk_free(struct env *e, const char *path, uint64_t *bytes)
 {
     (void)path;
-    const struct sim_store *d = store_of(sim_loop_of(e));
+    const struct sim_store *d = store_of(sim_blocking_call(e, SIM_HANG_READS));
     *bytes = sim_store_room(d) + d->opt.denied;
     return 0;
 }
@@ -311,6 +311,7 @@ void sim_io_submit(struct env *e, enum env_queue q, struct env_io *io)
         return; /* never happens, never calls back */
     }
     io->file->in_flight++;
+    queue->submitted++;
     *queue->last = io;
     queue->last = &io->next;
     queue->busy_until = max_u64(queue->busy_until, l->sim->now) + latency(l->sim, &store_of(l)->opt, io->op);
@@ -390,6 +391,7 @@ void sim_io_run(struct sim *s, struct sim_event *ev, bool live)
     struct sim_queue *q = io->impl;
     sluice_assert(q->first == io);
     queue_pop(q);
+    q->completed++;
     io->status = io_execute(io);
     if (io->op == ENV_IO_WRITE_SYNC) {
         env_point(io->env, POINT_DISK_SYNCED);
@@ -461,6 +463,7 @@ void sim_job_submit(struct env *e, enum env_queue q, struct env_job *j)
     const struct sim_disk *o = &store_of(l)->opt;
     uint64_t work = max_u64(queue->busy_until, s->now) + sim_rng_in(&s->rng, q == ENV_QUEUE_READ || q == ENV_QUEUE_OPEN ? o->read_ns : o->write_ns);
     queue->busy_until = work + sim_rng_below(&s->rng, 5000);
+    queue->submitted++;
     sim_event_push(s, work, SIM_EV_JOB_WORK, l, j, q);
     sim_event_push(s, queue->busy_until, SIM_EV_JOB_DONE, l, j, q);
 }
@@ -470,7 +473,9 @@ void sim_job_work_run(struct sim *s, struct sim_event *ev, bool live)
     (void)s;
     struct env_job *j = ev->a;
     if (live) {
+        ev->loop->in_job = true;
         j->work(j);
+        ev->loop->in_job = false;
     }
 }
 
@@ -479,6 +484,7 @@ void sim_job_done_run(struct sim *s, struct sim_event *ev, bool live)
     (void)s;
     struct env_job *j = ev->a;
     if (live) {
+        ev->loop->queues[ev->u].completed++;
         j->cb(j);
     }
 }

@@ -407,6 +407,30 @@ void sim_net_process_died(struct sim_process *p, enum sim_crash how)
     }
 }
 
+void sim_lane_disconnect(struct env *lane)
+{
+    const struct sim_loop *loop = container_of(lane, struct sim_loop, env);
+    struct sim *s = loop->sim;
+    for (struct sim_listener *l = loop->proc->host->listeners; l != NULL; l = l->next) {
+        while (l->loop == loop && l->head != NULL) {
+            struct sim_end *e = l->head;
+            l->head = e->next_waiting;
+            l->tail = --l->n_waiting > 0 ? l->tail : NULL;
+            end_abandon(e, false);
+        }
+    }
+    for (struct sim_end *e = loop->proc->ends; e != NULL; e = e->next) {
+        bool accepted = e->loop == loop && e == &e->link->end[1];
+        if (accepted && e->state == SIM_END_OPEN && !e->link->broken) {
+            e->link->broken = true;
+            sim_end_reset_at(s, e, s->now);
+            if (e->peer->state != SIM_END_CLOSED) {
+                sim_end_reset_at(s, e->peer, s->now + sim_net_delay(s, e->host, e->peer->host));
+            }
+        }
+    }
+}
+
 void sim_net_host_back(struct sim_host *h)
 {
     for (struct sim_link *l = h->sim->links; l != NULL; l = l->next) {

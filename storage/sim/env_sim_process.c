@@ -142,9 +142,14 @@ void sim_process_pause(struct sim_host *h, bool paused)
         return;
     }
     p->paused = paused;
-    if (paused) {
-        return;
+    if (!paused) {
+        sim_process_unpark(p);
     }
+}
+
+void sim_process_unpark(struct sim_process *p)
+{
+    struct sim_host *h = p->host;
     struct sim_event *ev = p->parked;
     p->parked = NULL;
     p->parked_tail = &p->parked;
@@ -443,6 +448,8 @@ static const struct env_ops sim_ops = {
     .lock = sim_lock,
     .disk_size = sim_disk_capacity,
     .disk_free = sim_disk_free,
+    .queue_busy = sim_queue_busy,
+    .lane_disconnect = sim_lane_disconnect,
     .usage = sim_usage,
     .io_submit = sim_io_submit,
     .job_submit = sim_job_submit,

@@ -1,0 +1,91 @@
+/* node_ready.c: decides whether a node is ready. To add a reason, write a check and list it in
+ * `checks`. */
+#include "proto/base.h"
+#include "proto/util/err.h"
+#include "server/node/node_impl.h"
+
+/* Returns true if a replica on this node is in contact with a majority of its shard. */
+static bool has_available_shard(const struct node *n)
+{
+    for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
+        for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
+            if (n->replicas[lane][i].opened && n->replicas[lane][i].leader != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool check_certificate(struct node *n, char reason[ERR_MAX])
+{
+    return !node_tls_expired(n) ||
+           err_fail(reason, "the node's certificate has expired, so no client or node can "
+                            "connect: renew the file that the setting tls-cert names");
+}
+
+static bool check_keys(struct node *n, char reason[ERR_MAX])
+{
+    return keys_open(n->keys, reason);
+}
+
+/* A change of the controller's leader harms no record, so a short one goes unnoticed. */
+static bool check_controller(struct node *n, char reason[ERR_MAX])
+{
+    if (!controller_alone(n->controller)) {
+        return true;
+    }
+    if (!has_available_shard(n)) {
+        return err_fail(reason, "the controller has had no leader for several seconds: this node "
+                                "is cut off, or too few other nodes are running");
+    }
+    err_set(reason, "the controller has no leader: only shards with a majority are served, and "
+                    "nothing can be created or changed; do not stop any more nodes");
+    return true;
+}
+
+/* A full disk still serves reads. It may also be what a node that is not ready waits for. */
+static bool check_disk_space(struct node *n, char reason[ERR_MAX])
+{
+    node_disk_why(n, reason);
+    return true;
+}
+
+static bool check_listed_peers(struct node *n, char reason[ERR_MAX])
+{
+    if (!node_lists_no_peers(n, reason)) {
+        reason[0] = '\0';
+    }
+    return true;
+}
+
+/* A check returns false with a reason if the node is not ready. It may also return true with a
+ * reason, which is a warning. Only the checks marked `always` run after one has failed; the others
+ * may assume a running node with a controller and a map. */
+static const struct {
+    bool (*run)(struct node *n, char reason[ERR_MAX]);
+    bool always;
+} checks[] = {
+    {.run = node_is_running},
+    {.run = check_certificate},
+    {.run = check_controller},
+    {.run = check_keys},
+    {.run = check_disk_space, .always = true},
+    {.run = check_listed_peers},
+};
+
+bool node_ready(struct node *n, char why[ERR_MAX])
+{
+    bool ready = true;
+    why[0] = '\0';
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
+        char reason[ERR_MAX] = "";
+        if (ready || checks[i].always) {
+            ready = checks[i].run(n, reason) && ready;
+        }
+        if (reason[0] != '\0') {
+            err_append(why, "%s%s", why[0] != '\0' ? "; " : "", reason);
+        }
+    }
+    return ready;
+}
