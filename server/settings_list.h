@@ -112,7 +112,7 @@
     X(TEXT, vault_ca, "vault-ca", "", 0, 0, NODE, \
       "PEM file with the CA certificates used to verify the external KMS. If empty, the " \
       "system's CA certificates are used.") \
-    X(NUMBER, vault_grace_s, "vault-grace-s", 3600, 10, 604800, CLUSTER, \
+    X(NUMBER, vault_grace_s, "vault-grace-s", 3600, 10, 604800, NODE, \
       "How long the node keeps using its unlocked keys while the token or the external KMS is " \
       "unavailable.") \
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
