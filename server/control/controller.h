@@ -43,6 +43,11 @@ struct store_usage {
 /* The callee frees `all`. `error` names a shard that cannot be restored, or is "". */
 typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n, const char *error);
 
+/* Disk space of a node's journals, in bytes. */
+struct journal_usage {
+    uint64_t segments, pool;
+};
+
 struct controller_options {
     struct node_shared *node;
     struct env *env;
@@ -71,6 +76,7 @@ struct controller_options {
     bool (*disk_full)(void *arg);            /* this node had better lead nothing */
     bool (*caught_up)(void *arg);            /* all replicas have been current since the start */
     uint64_t (*flush_ms)(void *arg);         /* what even the quickest flush took lately, of the slowest lane */
+    struct journal_usage (*journal_usage)(void *arg); /* of all lanes */
     void (*usage)(void *arg, usage_counted done, void *done_arg); /* asks the lanes; done is called later, exactly once */
     void (*chronicle)(void *arg, chronicle_measured done, void *done_arg); /* the same; the lanes forget what they give */
     /* Queries the lanes, and calls `done` later, exactly once. */
@@ -98,6 +104,7 @@ struct replica_status {
     unsigned n_peers;
     bool changing;           /* leader only: what peers shows is not committed yet */
     uint64_t write_bytes_per_s;
+    uint64_t local_bytes;    /* of its records on this node's disk */
     bool opened, closed, expired, oversize; /* shard.h */
     uint64_t next_offset, log_time_ms; /* if closed */
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
@@ -156,6 +163,12 @@ void controller_peer_lost(struct controller *c, uint32_t node);
 struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, leaderless, under_replicated, nodes, nodes_alive; bool is_leader;
                           uint64_t streams_below_wanted, shards_pending, nodes_stalled; };
 void controller_stats(const struct controller *c, struct controller_stats *out);
+/* Moves of replicas. The gauges are valid only on the controller's leader. */
+struct placement_stats {
+    uint64_t started, cancelled; /* by this process */
+    uint64_t running, queued, blocked, blocked_bytes;
+};
+void controller_placement_stats(const struct controller *c, struct placement_stats *out);
 /* The state of the object store. Only the controller's leader sets `failing`. */
 struct store_stats {
     uint64_t configured, paused, fenced, failing, backup_configured;

@@ -60,6 +60,11 @@ struct actual_node {
     uint64_t heard_ms, up_since_ms; /* heard_ms 0: never since this leader began */
     uint64_t incarnation, map_version, disk_free;
     uint64_t disk_size;         /* 0: unknown */
+    bool reports_space;         /* older programs omit the next two fields and replicas' sizes */
+    uint64_t disk_reserve;
+    struct journal_usage journals;
+    uint64_t copy_progress_ms;  /* when a replica that joins here last grew */
+    uint64_t unfit_since_ms;    /* since when it can take no replicas; 0: it can */
     uint64_t made_ns;           /* of the newest report, by the node's clock */
     uint64_t flush_ms, disk_slow_until_ms, disk_full_until_ms; /* reconciler_fitness.c */
     bool disk_full, keys_closed, keys_unfit, complete, stopping;
@@ -98,6 +103,16 @@ struct actual_group {
     uint64_t load;              /* bytes per second that are written, over about a minute; reconciler_balance.c */
     bool load_known;
     uint64_t balanced_ms;       /* when it got another preferred leader because of it */
+    uint64_t long_load;         /* like `load`, over about a quarter of an hour */
+    uint64_t bytes;             /* of the leader's replica, on its disk */
+    bool size_known;
+    bool leader_pinned;         /* by `shard transfer`, while the feature level cannot record it */
+    struct {
+        uint64_t raft_id, bytes, match_index; /* of the joining replica */
+        uint64_t progress_ms;                 /* when one of them last changed */
+        uint64_t avoid, avoid_until_ms;       /* indexes of the nodes to which a copy failed */
+        uint8_t reason;                       /* enum planner_reason, plus 1; 0: unknown */
+    } copy;
     /* work in progress */
     bool ordered;               /* an order is on its way */
     uint64_t order_after_ms;    /* none before this time: reports need to show what the last one did */
@@ -114,6 +129,8 @@ struct reconciler {
     uint64_t scaling_ms;                          /* when the load of streams on demand is looked at next */
     bool scaling_due;                             /* in this pass */
     struct id_table events;                       /* stream_events.h */
+    struct planner *view;                         /* placement_view_of_pass(); may be NULL */
+    struct move_state *moves;                     /* placement/reconciler_moves.c; may be NULL */
     uint64_t idle_ms;                             /* 0: the last pass left something to do; else when the next is due without a cause */
     char notes[NOTES_MAX][NOTE_LEN];
     unsigned n_notes;

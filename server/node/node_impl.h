@@ -65,6 +65,7 @@ struct node {
     unsigned not_caught_up[LANES_MAX]; /* replicas that have not caught up since the start, or join anew and do not vote yet; without later ones */
     struct links_clocks clocks;
     uint64_t flush_ms[LANES_MAX];      /* journal_pace_ns() of each lane, as last told */
+    struct journal_usage journal_usage[LANES_MAX]; /* as last reported */
     enum journal_trouble disk_trouble[LANES_MAX]; /* journal_trouble() of each lane, as last told */
     unsigned lost_copies[LANES_MAX];   /* replicas lost by damage of which there is no other */
     bool told[LANES_MAX];              /* the lane sent its part after it got a map */

@@ -78,6 +78,7 @@ struct map_shard {
     struct map_replica replicas[REPLICAS_MAX];
     unsigned n_replicas;
     uint32_t preferred_leader; /* node id */
+    bool leader_pinned;        /* an operator chose it, so balancing leaves it alone */
     uint32_t generation;       /* highest generation ever issued for this group */
     struct shard_origin origin;
     /* Valid if the stream has partitions and the shard is not `coming` (map_partitions.h). */

@@ -258,7 +258,7 @@ static void decode_body(struct controller_entry *e, struct cursor *c)
     case CONTROLLER_REPLICA:
         e->group = cursor_u64(c);
         e->op = cursor_u8(c);
-        c->bad |= e->op > REPLICA_OP_KEEP;
+        c->bad |= e->op > REPLICA_OP_UNPIN;
         e->replica_node = cursor_u32(c);
         e->replica_generation = cursor_u32(c);
         e->to_node = cursor_u32(c);

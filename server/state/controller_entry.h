@@ -89,7 +89,7 @@
  *   NODE_KAFKA         u32 node | text host | u16 port
  *
  * Feature level 15: `reserve` (reserve.h) may be other than 0. LEVEL, and an ACCESS that deletes,
- * also change policies (deleted_principals.h). REPLICA has the ops DROP and KEEP. The `u32 replicas`
+ * also change policies (deleted_principals.h). REPLICA has the ops from DROP on. The `u32 replicas`
  * of STREAM_CREATE becomes u16 replicas | u16 wanted replicas (0: none are recorded).
  *
  *   STREAM_REPLICAS    16 B stream id | u8 replicas | u8 wanted (0: the reconciler's own change)
@@ -117,7 +117,7 @@
 enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 15 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
 enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10, FEATURE_LEVEL_STORE = 11 };
-enum { FEATURE_LEVEL_REPLICA_COUNT = 15 };
+enum { FEATURE_LEVEL_REPLICA_COUNT = 15, FEATURE_LEVEL_PINNED_LEADERS = 15 };
 enum { FEATURE_LEVEL_BACKUP = 12, FEATURE_LEVEL_LARGE_IMAGES = 15 };
 enum { ADOPT_IMAGE_MAX = 512 << 20, ADOPT_SMALL_IMAGE_MAX = 15 << 20 /* below level 15 */ };
 enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
@@ -152,9 +152,11 @@ enum replica_op {
     REPLICA_OP_JOINED = 2,  /* (node, generation) votes now; what it replaces is leaving */
     REPLICA_OP_GONE = 3,    /* (node, generation), which was leaving, is out of the configuration */
     /* From level 15. DROP: (node, generation) leaves without a replacement, if the stream's count of
-     * replicas remains. It may still be joining, which cancels a move. */
+     * replicas remains. One that is still joining may always leave, which cancels its copy. */
     REPLICA_OP_DROP = 4,
-    REPLICA_OP_KEEP = 5     /* (node, generation), which was leaving, stays */
+    REPLICA_OP_KEEP = 5,    /* (node, generation), which was leaving, stays */
+    REPLICA_OP_PIN = 6,     /* an operator makes (node, generation) the preferred leader */
+    REPLICA_OP_UNPIN = 7    /* releases the pinned leaders of all shards; the group is 0 */
 };
 
 enum reshard_step {

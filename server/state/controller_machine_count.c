@@ -60,8 +60,8 @@ static const struct map_stream *find_stream_of(const struct controller_machine *
  * already vote (F44). */
 static int drop_replica(const struct map_stream *stream, struct map_shard *s, struct map_replica *r)
 {
-    unsigned remaining = replica_count_settled(s) - !r->joining;
-    if (r->leaving || is_being_replaced(s, r) || remaining < stream->replicas) {
+    bool needed = !r->joining && replica_count_settled(s) <= stream->replicas;
+    if (r->leaving || is_being_replaced(s, r) || needed) {
         return SLUICE_E_CONFLICT;
     }
     /* A founding member that starts late must not take the others for the first configuration. */
@@ -73,6 +73,7 @@ static int drop_replica(const struct map_stream *stream, struct map_shard *s, st
     for (unsigned i = 0; s->preferred_leader == r->node && i < s->n_replicas; i++) {
         if (!s->replicas[i].joining && !s->replicas[i].leaving) {
             s->preferred_leader = s->replicas[i].node;
+            s->leader_pinned = false;
         }
     }
     return SLUICE_E_OK;

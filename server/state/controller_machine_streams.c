@@ -332,6 +332,7 @@ static void replica_renew(struct map_shard *s, struct map_replica *r, uint32_t n
 {
     if (s->preferred_leader == r->node) {
         s->preferred_leader = node;
+        s->leader_pinned = s->leader_pinned && node == r->node;
     }
     r->node = node;
     r->generation = ++s->generation;
@@ -386,6 +387,7 @@ static int replica_joined(struct map_shard *s, const struct controller_entry *e)
             old->leaving = true;
             if (s->preferred_leader == old->node) {
                 s->preferred_leader = new->node;
+                s->leader_pinned = false;
             }
         }
         new->replaces_node = new->replaces_generation = 0;
@@ -393,8 +395,36 @@ static int replica_joined(struct map_shard *s, const struct controller_entry *e)
     return SLUICE_E_OK;
 }
 
+static int pin_leader(struct map_shard *s, const struct controller_entry *e)
+{
+    const struct map_replica *to = replica(s, e->replica_node, e->replica_generation);
+    if (to == NULL || to->leaving || to->joining) {
+        return SLUICE_E_CONFLICT;
+    }
+    s->preferred_leader = to->node;
+    s->leader_pinned = true;
+    return SLUICE_E_OK;
+}
+
+static void unpin_leaders(struct controller_machine *m)
+{
+    for (unsigned i = 0; i < m->n_streams; i++) {
+        for (unsigned k = 0; k < m->streams[i]->n_shards; k++) {
+            m->streams[i]->shards[k].leader_pinned = false;
+        }
+    }
+}
+
 void machine_replica(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
+    if (e->op >= REPLICA_OP_PIN && m->level < FEATURE_LEVEL_PINNED_LEADERS) {
+        r->code = SLUICE_E_NOT_SUPPORTED;
+        return;
+    }
+    if (e->op == REPLICA_OP_UNPIN) {
+        unpin_leaders(m);
+        return;
+    }
     struct map_shard *s = id_table_get(&m->groups, e->group);
     if (s == NULL) {
         r->code = SLUICE_E_NOT_FOUND;
@@ -413,6 +443,11 @@ void machine_replica(struct controller_machine *m, const struct controller_entry
     case REPLICA_OP_DROP:
     case REPLICA_OP_KEEP:
         r->code = machine_replica_count_op(m, s, e);
+        break;
+    case REPLICA_OP_PIN:
+        r->code = pin_leader(s, e);
+        break;
+    case REPLICA_OP_UNPIN:
         break;
     case REPLICA_OP_GONE: {
         struct map_replica *old = replica(s, e->replica_node, e->replica_generation);
@@ -435,6 +470,7 @@ void machine_preferred(struct controller_machine *m, const struct controller_ent
         return;
     }
     s->preferred_leader = e->replica_node;
+    s->leader_pinned = false;
 }
 
 void machine_renew_replicas(struct controller_machine *m, uint32_t node)

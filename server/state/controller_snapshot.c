@@ -28,7 +28,7 @@
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
  *   resource: map_resource.h
  *   From level 15, a stream's `u32 replicas` is u16 replicas | u16 wanted replicas, and a replica
- *   has the flag 8 (doubtful).
+ *   has the flag 8 (doubtful). A shard has the flag 16 (its leader is pinned).
  *
  * Versions 2, 3, 4, 5, 6, 7 and 8 are written at feature levels 1, 2, 3, 4 and 5, 6 and 7, 8, and from 9 on of the cluster: a program that does not know the next level may be the one to read it (rule F37), and what the next version
  * has more is empty then.
@@ -45,7 +45,7 @@
 
 enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
-enum { FLAG_COMING = 1, FLAG_OPENED = 2, FLAG_CLOSED = 4, FLAG_ENDED = 8 };
+enum { FLAG_COMING = 1, FLAG_OPENED = 2, FLAG_CLOSED = 4, FLAG_ENDED = 8, FLAG_PINNED = 16 };
 
 static void encode_numbers(const uint32_t *numbers, unsigned n, struct out_buffer *out)
 {
@@ -63,7 +63,8 @@ static void encode_shard(const struct map_shard *s, struct out_buffer *out)
     out_bytes(out, s->last.b, 16);
     encode_numbers(s->parents, s->n_parents, out);
     encode_numbers(s->children, s->n_children, out);
-    out_u8(out, (uint8_t)((s->coming ? FLAG_COMING : 0) | (s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) | (s->ended ? FLAG_ENDED : 0)));
+    out_u8(out, (uint8_t)((s->coming ? FLAG_COMING : 0) | (s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) | (s->ended ? FLAG_ENDED : 0) |
+                          (s->leader_pinned ? FLAG_PINNED : 0)));
     out_u64(out, s->ended_offset);
     out_u64(out, s->ended_ms);
     out_u64(out, s->reshard);
@@ -316,10 +317,11 @@ static void decode_life(struct map_shard *s, struct cursor *c)
     s->opened = flags & FLAG_OPENED;
     s->closed = flags & FLAG_CLOSED;
     s->ended = flags & FLAG_ENDED;
+    s->leader_pinned = flags & FLAG_PINNED;
     s->ended_offset = cursor_u64(c);
     s->ended_ms = cursor_u64(c);
     s->reshard = cursor_u64(c);
-    c->bad |= flags > 15 || (s->ended && !s->closed) || (s->coming && (s->closed || s->opened || s->reshard == 0));
+    c->bad |= flags > 31 || (s->ended && !s->closed) || (s->coming && (s->closed || s->opened || s->reshard == 0));
 }
 
 static void decode_shard(struct map_shard *s, uint8_t version, uint32_t number, uint64_t next_group, struct cursor *c)

@@ -178,6 +178,7 @@ static void place_shards(struct controller_machine *m, struct map_stream *s,
         shard->n_replicas = s->replicas;
         shard->generation = 1;
         shard->preferred_leader = nodes[0];
+        shard->leader_pinned = false;
     }
 }
 

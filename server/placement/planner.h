@@ -1,0 +1,235 @@
+/* planner.h: chooses the nodes for replicas, shard leaders and the controller's voters. It is a
+ * pure function of its input: it has no clock and does no I/O. README.md has the rules.
+ *
+ * The caller fills a struct planner with nodes and shards, and calls planner_prepare(). Nodes are
+ * identified by their index in `nodes`, and a set of nodes is a bit mask of such indexes. Functions
+ * that take a planner without `const` add their decision to its totals, so that later decisions
+ * take it into account. */
+#ifndef SLUICE_PLACEMENT_PLANNER_H
+#define SLUICE_PLACEMENT_PLANNER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "server/limits.h"
+
+enum { PLANNER_NONE = UINT8_MAX }; /* no node */
+
+/* Limits on a node's fill, in percent of its capacity, including the copies in flight. */
+enum {
+    PLANNER_FILL_TEMPORARY = 75, /* for a replica that stands in for one of a lost zone */
+    PLANNER_FILL_LIMIT = 85,     /* for repair, draining and balance */
+    PLANNER_FILL_TIGHT = 92,     /* for a move that restores zone spread, from a node as full */
+    PLANNER_FILL_CANCEL = 95     /* copies in flight are cancelled above it */
+};
+
+enum {
+    PLANNER_COPIES_MAX = 8,       /* replicas that are copied at a time */
+    PLANNER_BALANCE_MOVES_MAX = 2 /* those of them that are not needed for repair or a drain */
+};
+
+/* ---- input ---- */
+
+struct planner_node {
+    uint32_t id;
+    uint8_t zone;  /* below NODES_MAX; a node without a zone has a number of its own */
+    bool member;   /* it has joined, and is neither draining nor removed; it may be down */
+    bool draining; /* its replicas must move */
+    bool up;
+    bool lost;    /* it has been down for so long that its replicas must be rebuilt */
+    bool fit;     /* it is up and can take a replica now: not stopping, stalled or locked */
+    bool failing; /* it has not been fit for so long that copies to it should be given up */
+    bool full;    /* it refuses records */
+    bool leads;   /* it is fit, and may lead shards */
+    bool settled; /* it has been up long enough to be trusted with the replicas that it has */
+    uint64_t unreachable; /* the nodes to which it has no working link */
+    bool disk_known;      /* otherwise its space is not limited */
+    uint64_t available;   /* bytes that it can still write, without its reserve */
+    uint64_t stored;      /* bytes of its journals; 0 if unknown */
+};
+
+enum planner_role { PLANNER_VOTING, PLANNER_JOINING, PLANNER_LEAVING };
+
+struct planner_replica {
+    uint8_t node;
+    uint8_t role;     /* enum planner_role */
+    uint8_t replaces; /* JOINING: the node whose replica leaves afterwards, or PLANNER_NONE */
+    bool empty;       /* its log is lost, and it is about to join again */
+    bool finishing;   /* JOINING: it has caught up, so it is too late to cancel it */
+    bool stuck;       /* JOINING: its copy makes no progress */
+};
+
+struct planner_shard {
+    uint64_t group;
+    uint64_t bytes;     /* of one replica, on local disk */
+    uint64_t copied;    /* bytes that the joining replica on `copying` has already */
+    uint64_t avoid;     /* the nodes to which a copy of this shard failed recently */
+    uint32_t stream;    /* identifies the stream; a stream's shards must be adjacent */
+    uint32_t load;      /* KiB/s written during about the last minute; balances leaders */
+    uint32_t long_load; /* KiB/s over a longer time; balances replicas */
+    struct planner_replica replicas[REPLICAS_MAX];
+    uint8_t n_replicas;
+    uint8_t wanted;  /* the number of replicas that it should have */
+    uint8_t leader;  /* the preferred one, or PLANNER_NONE */
+    uint8_t copying; /* the node that `copied` refers to */
+    bool size_known; /* otherwise planner_prepare() estimates `bytes` */
+    bool led;        /* it has a leader, without which its replicas cannot change */
+    bool closed;     /* it was split or merged, so its load is historical */
+    bool pinned;     /* an operator chose the leader: balance moves neither it nor its replica */
+    bool leader_stays, replicas_stay; /* balance must leave them alone for now */
+};
+
+/* What a node holds once the moves in flight have finished. */
+struct planner_total {
+    uint64_t capacity; /* bytes that its journals can grow to */
+    uint64_t incoming; /* bytes that copies to it have yet to write */
+    uint64_t bytes, load, leader_load;
+    uint32_t replicas, leaders;
+};
+
+struct planner {
+    struct planner_node nodes[NODES_MAX];
+    unsigned n_nodes;
+    struct planner_shard *shards; /* the caller's */
+    unsigned n_shards;
+    /* Set by planner_prepare(). */
+    struct planner_total totals[NODES_MAX];
+    uint64_t zones[NODES_MAX]; /* the nodes of each zone */
+};
+
+void planner_prepare(struct planner *p);
+/* Returns the index of the node with this id, or PLANNER_NONE. */
+unsigned planner_find_node(const struct planner *p, uint32_t id);
+/* Returns the number of nodes on which new shards can be placed, including those that are down. */
+unsigned planner_count_members(const struct planner *p);
+
+static inline uint64_t planner_bit(unsigned node)
+{
+    return (uint64_t)1 << node;
+}
+
+/* ---- decisions ---- */
+
+/* The values are those of RebalanceMove.Reason in the native protocol. */
+enum planner_reason {
+    PLANNER_LEADER_LOAD,  /* more is written to the shards that the source leads */
+    PLANNER_LEADER_COUNT, /* the source leads more shards */
+    PLANNER_ZONES,        /* the shard has another replica in the source's zone */
+    PLANNER_COUNT,        /* the source has more replicas */
+    PLANNER_FILL,         /* the source's disk is fuller */
+    PLANNER_LOAD,         /* more is written to the source's replicas */
+    PLANNER_REPAIR,       /* the source is lost */
+    PLANNER_DRAIN,        /* the source is draining */
+    PLANNER_MISSING       /* the shard has too few replicas; there is no source */
+};
+
+enum planner_status {
+    PLANNER_START,   /* the move may start now */
+    PLANNER_QUEUED,  /* it waits for other copies to finish */
+    PLANNER_RUNNING, /* it is in flight, and should go on */
+    PLANNER_BLOCKED, /* it has no target; `cause` tells why */
+    PLANNER_CANCEL   /* it is in flight, and should be cancelled; `cause` tells why */
+};
+
+enum planner_cause {
+    PLANNER_NO_CAUSE,
+    /* Of blocked moves. */
+    PLANNER_NO_NODE,      /* every eligible node has a replica of the shard */
+    PLANNER_NO_SPACE,     /* every possible target would exceed its fill limit */
+    PLANNER_ZONE_LOST,    /* the same, by PLANNER_FILL_TEMPORARY */
+    PLANNER_TARGET_UNFIT, /* the possible targets are down, stalled or cut off, or failed lately */
+    PLANNER_NO_LEADER,
+    /* Of cancelled moves. */
+    PLANNER_NOT_NEEDED, /* the source is healthy, and the move would improve nothing */
+    PLANNER_TARGET_FULL,
+    PLANNER_TARGET_FAILING,
+    PLANNER_TARGET_DRAINS,
+    PLANNER_NO_PROGRESS,
+    PLANNER_CAUSES
+};
+
+struct planner_move {
+    uint32_t shard;   /* index in planner.shards */
+    uint8_t from, to; /* each may be PLANNER_NONE */
+    uint8_t instead;  /* PLANNER_CANCEL: another possible target, or PLANNER_NONE */
+    enum planner_reason reason;
+    enum planner_status status;
+    enum planner_cause cause;
+};
+
+/* Return phrases that complete "because ...". */
+const char *planner_reason_text(enum planner_reason reason);
+const char *planner_cause_text(enum planner_cause cause);
+
+/* ---- single choices ---- */
+
+/* Places `n` new shards of one stream. `out` receives `replicas` node ids for each, the preferred
+ * leader first. Equal nodes take turns, starting at `rotation`. Nodes that are down are used only
+ * if too few are up. Returns false if there are fewer members than `replicas`. */
+bool planner_place(struct planner *p, unsigned n, unsigned replicas, uint32_t rotation,
+                   uint32_t *out);
+/* Chooses the node for one more replica of the shard. Returns PLANNER_NONE and sets *cause if there
+ * is none. planner_repair() makes this choice for every shard with fewer replicas than `wanted`. */
+unsigned planner_choose_addition(struct planner *p, const struct planner_shard *s,
+                                 enum planner_cause *cause);
+/* Chooses the replica to drop from a shard that has too many, and returns its node. It prefers a
+ * replica that is joining, then one that is empty, down or draining, then one that shares its zone,
+ * then a follower on the busiest node. Returns PLANNER_NONE while a replica is being replaced. */
+unsigned planner_choose_drop(struct planner *p, const struct planner_shard *s);
+/* Chooses the leader among `candidates`. Returns PLANNER_NONE if the set is empty. */
+unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t rotation);
+
+/* ---- repair and draining ---- */
+
+struct planner_plan {
+    /* First the moves in flight, then the needed ones, the most endangered shard first. */
+    struct planner_move *moves;
+    size_t n_moves, capacity;
+    unsigned balancing; /* running moves that are not needed for repair or a drain */
+    unsigned repairing; /* other moves that can make progress, without those of drains */
+    uint8_t draining;   /* a node whose drain can make progress, or PLANNER_NONE */
+};
+
+/* Reviews the moves in flight, and finds a target for every replica that is missing or is on a lost
+ * or draining node. With `can_cancel` false, moves that should be cancelled still count as taking
+ * their space. The caller frees the plan with planner_plan_free(). */
+void planner_repair(const struct planner *p, bool can_cancel, struct planner_plan *out);
+void planner_plan_free(struct planner_plan *plan);
+
+/* What planner_repair() would make of the replicas on a set of nodes, if those were lost. */
+struct planner_rebuild {
+    uint32_t replicas;      /* on the lost nodes */
+    uint32_t without_node;  /* those for which no other node exists, whatever its space */
+    uint32_t without_space; /* those that fit on none of the possible nodes */
+    uint64_t bytes;         /* of all `replicas` */
+    uint64_t missing_bytes; /* of those `without_space` */
+};
+/* Considers only nodes and space, not whether the shards would keep a majority. */
+void planner_estimate_rebuild(const struct planner *p, uint64_t lost, struct planner_rebuild *out);
+
+/* ---- balance ---- */
+
+/* Find the best move of a leader or of a replica. They return false if none is worthwhile. Applying
+ * such moves repeatedly ends, and undoes none of them, while sizes and loads are constant. */
+bool planner_balance_leader(const struct planner *p, struct planner_move *out);
+bool planner_balance_replica(const struct planner *p, struct planner_move *out);
+/* Appends the moves to `plan` that would improve a shard's zone spread, but have no target. */
+void planner_find_blocked_spread(const struct planner *p, struct planner_plan *plan);
+/* Changes the shard and the totals as if a move that has a target had finished. */
+void planner_apply(struct planner *p, const struct planner_move *move);
+
+/* ---- the controller's voters ---- */
+
+struct planner_voters {
+    uint64_t current;  /* the voters */
+    uint64_t eligible; /* the nodes that may vote; it includes voters that are down only briefly */
+    uint64_t steady;   /* those of them that may take the place of a healthy voter */
+    unsigned leader;   /* keeps its vote if it is eligible */
+    unsigned size;     /* the number of voters wanted, if there are enough nodes */
+};
+/* Returns the voters that the controller should have next. It replaces at most one healthy voter,
+ * and only to improve the spread over zones. It reads only the planner's nodes. */
+uint64_t planner_choose_voters(const struct planner *p, const struct planner_voters *v);
+
+#endif
