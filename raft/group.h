@@ -166,7 +166,8 @@ uint64_t group_commit_index(const struct group *g);
 /* With the next entry that is applied here, or the present one if the sink asks within apply. Entries above the last durable snapshot count after a restart only when a quorum has said so. */
 void group_want_snapshot(struct group *g);
 uint64_t group_snapshot_index(const struct group *g); /* of the last durable one; 0: none */
-/* Milliseconds since anything came from a valid leader (0 on the leader itself while it has a quorum): for stale reads (F28). */
+/* Milliseconds since anything came from a valid leader, or since this replica last had all that the leader
+ * had committed, whichever is more (0 on the leader itself while it has a quorum): for stale reads (F28). */
 uint64_t group_contact_age_ms(const struct group *g);
 bool group_joined(const struct group *g);            /* false: a joining replica that has no configuration yet */
 

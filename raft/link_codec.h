@@ -17,8 +17,8 @@
 #include <sys/uio.h>
 
 enum link_type {
-    LINK_ALIVE = 1,          /* d = wall clock ms; a, b, c were a position once and are 0; payload: none, or where the sender reaches a third node: u32 node, u16 port, host. Peers of before ignore it */
-    LINK_APPEND = 2,         /* term, a = prev_log_index, b = prev_log_term, c = leader_commit; entries */
+    LINK_ALIVE = 1,          /* term = the sender's delay in ms (group_stall.h); d = wall clock ms; a, b, c were a position once and are 0; payload: none, or where the sender reaches a third node: u32 node, u16 port, host. Peers of before ignore it */
+    LINK_APPEND = 2,         /* term, a = prev_log_index, b = prev_log_term, c = leader_commit, at most the last entry sent; d = all of it (0 from older peers); entries */
     LINK_APPEND_RESULT = 3,  /* term, a = rejected, b = last_log_index */
     LINK_VOTE = 4,           /* term, a = candidate raft id, b = last_log_index, c = last_log_term, flags: LINK_DISRUPT, LINK_PREVOTE */
     LINK_VOTE_RESULT = 5,    /* term, flags: LINK_GRANTED, LINK_PREVOTE (the answer to a pre-vote), LINK_PREVOTE_KNOWN */

@@ -35,6 +35,8 @@ struct links;
  * monotonic one, in ms; 0: nothing. */
 struct links_clocks {
     uint64_t heard[256];
+    uint64_t delays[256]; /* atomic; node << 32 | the delay that it advertises (group_stall.h) */
+    uint32_t own_delay_ms; /* atomic */
     uint64_t up[(UINT16_MAX + 1) / 64]; /* atomic; a bit per node that is up on lane 0 */
     uint32_t relays[64]; /* atomic; node << 16 | the relay through which lane 0 reaches it, or 0 */
 };

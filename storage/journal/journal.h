@@ -206,6 +206,10 @@ bool journal_full(const struct journal *j);
 bool journal_crowded(const struct journal *j);
 /* True: nothing at all is left, also of what is kept for entries that free room. What is appended all the same waits until there is some. */
 bool journal_spent(const struct journal *j);
+/* The free and total bytes of the journal's file system, about a second old; the total may be 0
+ * for unknown. Unlike env_disk_free(), it does not block. */
+struct journal_disk { uint64_t free, size; };
+struct journal_disk journal_disk(const struct journal *j);
 /* Why this journal's node had better lead nothing. */
 enum journal_trouble { JOURNAL_WELL, JOURNAL_NO_SPACE, JOURNAL_NO_DESCRIPTOR };
 enum journal_trouble journal_trouble(const struct journal *j);

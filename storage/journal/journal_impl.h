@@ -299,6 +299,7 @@ struct journal {
     bool space_busy;
     struct segment_job space_job;
     uint64_t disk_free;           /* as of the last look */
+    uint64_t disk_size;
     uint64_t grown;               /* bytes by which files grew since */
     bool no_descriptor;           /* as of the last look: this process can open no file */
     uint64_t kept;                /* bytes of the file that gives what writes lack (reserve_file.h) */

@@ -398,6 +398,7 @@ static int recover(struct journal *j, struct recovery *r)
     e = e == 0 && !j->o.read_only ? env_dir_sync(j->env, parent) : e; /* or the folder itself may be gone after a power cut */
     e = e == 0 ? env_dir_list(j->env, j->dir, name_found, &r->names) : e;
     e = e == 0 ? env_disk_free(j->env, j->dir, &j->disk_free) : e;
+    j->disk_size = env_disk_size(j->env, j->dir);
     if (e != 0) {
         recovery_complain(r, "cannot use %s: %s", j->dir, strerror(-e));
         return e;

@@ -78,6 +78,11 @@ static bool waits_for_file(const struct journal *j)
            j->spare_short;
 }
 
+struct journal_disk journal_disk(const struct journal *j)
+{
+    return (struct journal_disk){.free = j->disk_free, .size = j->disk_size};
+}
+
 bool journal_awaits_disk(const struct journal *j, uint64_t *flushes)
 {
     *flushes = j->stats.flushes;
@@ -196,6 +201,7 @@ static void check_space_work(struct env_job *job)
     struct segment_job *s = container_of(job, struct segment_job, job);
     struct env *env = s->journal->env;
     s->status = env_disk_free(env, s->from, &s->free_bytes);
+    s->size = env_disk_size(env, s->from);
     s->number = lacks_descriptors(env, s->to);
 }
 
@@ -207,6 +213,7 @@ static void check_space_done(struct env_job *job)
     j->no_descriptor = s->number != 0;
     if (s->status == 0) {
         j->disk_free = s->free_bytes;
+        j->disk_size = s->size;
         /* Bytes written during the check may or may not be included in its result, so they stay
          * charged until the next check. */
         j->grown -= min_u64(j->grown, s->written);
