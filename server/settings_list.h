@@ -47,7 +47,8 @@
       "Join the running cluster listed in the cluster setting instead of forming a new one.") \
     X(NUMBER, lanes, "lanes", 0, 0, 64, NODE, \
       "Number of event-loop threads. With 0, the node starts one per available CPU, but no more " \
-      "than one per 256 MiB of memory-budget, or than an existing data directory already has.") \
+      "than an existing data directory already has, or for a new one, than one per 256 MiB of " \
+      "memory-budget.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
       "Start the node even though acknowledged records are missing, and accept their loss. The " \
       "log shows the value to use: \"LANE:POSITION\", or \"nodeID:NUMBER\" for a whole disk. " \
