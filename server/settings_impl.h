@@ -25,6 +25,8 @@ const struct setting *setting_find(const char *name);
 /* Returns the name of the setting closest to a misspelled name, or NULL if none is close. */
 const char *setting_meant(const char *name);
 int setting_refuse_unknown(const char *name, char err[256]);
+/* Formats a number as it can be written in a file, a size in the largest unit that divides it. */
+const char *setting_format_number(const struct setting *t, uint64_t v, char text[32]);
 
 /* Applies a configuration file to `s`. Returns 0, with `err` empty or holding a warning that the
  * file is empty; SLUICE_E_INVALID, with file, line and reason in `err`; or -EIO after a transient

@@ -132,6 +132,8 @@ bool controller_alone(const struct controller *c);
 /* What this node knows of the cluster is not older than its start: a leader has told the rest, or none was heard for so long that what the disk remembers must do (rule F36). map_changed is called anew
  * when it becomes true, and it stays so. */
 bool controller_current(const struct controller *c);
+/* Returns true if an operator holds the feature level (proto/level_hold.h). */
+bool controller_holds_level(struct controller *c);
 
 /* Whose request it is. action, resource: what an endpoint calls it, for the audit log; NULL: named by its kind and message, by which it is decided in any case. All valid during the call. */
 struct control_as {

@@ -270,7 +270,7 @@ struct controller {
     struct reconciler rec;
     struct health_space *space;      /* health/health_space.c; NULL until it is needed */
     struct store_control *store;     /* store_control_impl.h */
-    struct config_control *config;   /* config/config_impl.h */
+    struct config_control *config;   /* config/config_leader.c */
     bool closing;
     unsigned closing_left;
     unsigned async;                  /* orders and changes of the own group that will call back: closing waits for them */
@@ -353,6 +353,10 @@ unsigned controller_features(const struct controller *c); /* what this node's pr
 /* On the leader: 0, or why entries of that level cannot be proposed: NOT_READY (in a moment) or NOT_SUPPORTED with the reason. */
 int controller_level_missing(struct controller *c, unsigned level, char *why, size_t size);
 void controller_features_step(struct controller *c);
+/* Returns true if a hold withholds `level`, and then explains that in `err`. */
+bool controller_level_withheld(struct controller *c, unsigned level, char *err, size_t size);
+/* Sets the reply's fields about the feature level. */
+void controller_fill_level(struct controller *c, Sluice__ClusterStatusReply *reply);
 
 /* controller_requests.c: on the leader. */
 void call_lead(struct call *call);

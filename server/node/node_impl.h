@@ -101,6 +101,8 @@ void node_lane_closed(struct node *n);
 void node_hand_out_keys(struct node *n);
 /* Every lane gets the users and policies of the node's map, if they are others than before. */
 void node_hand_out_access(struct node *n);
+/* Like node_hand_out_access(), after a change of the settings on which authorization depends. */
+void node_rebuild_access(struct node *n);
 
 /* ---- node_form.c: from the identity to running lanes ---- */
 int node_form_start(struct node *n, char err[256]);

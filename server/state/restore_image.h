@@ -42,6 +42,8 @@ void restore_image_raise_level(struct controller_machine *image);
  * materials, in order, encrypted with that root. */
 void restore_image_set_root(struct controller_machine *image, const struct cluster_keys *current,
                             const struct key_material *materials);
+/* Gives the image the settings that the cluster adopts. With NULL, the cluster keeps its own. */
+void restore_image_set_config(struct controller_machine *image, const uint8_t *bytes, uint32_t n);
 /* Creates or replaces an object, or removes it if `n` is 0. Returns 0 or an error code. */
 int restore_image_put(struct controller_machine *image, enum access_type type, const char *account,
                       const char *name, const void *body, size_t n);
