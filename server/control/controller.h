@@ -105,6 +105,7 @@ struct replica_status {
     bool changing;           /* leader only: what peers shows is not committed yet */
     uint64_t write_bytes_per_s;
     uint64_t local_bytes;    /* of its records on this node's disk */
+    bool copying;            /* the map lists it as joining */
     bool opened, closed, expired, oversize; /* shard.h */
     uint64_t next_offset, log_time_ms; /* if closed */
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
