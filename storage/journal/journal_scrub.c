@@ -17,7 +17,7 @@ struct scrub {
     struct pack_reader reader;
     uint64_t budget, read;
     uint32_t pos, end;           /* what is left of the segment */
-    uint64_t salt;
+    uint64_t number, salt;
     struct hole_map *holes;      /* as they are now: more are punched on the same queue, behind this */
     uint8_t *buf;
     size_t cap;
@@ -72,6 +72,9 @@ static uint32_t check_block(struct scrub *s, bool note, bool *good)
 static void work(struct env_job *job)
 {
     struct scrub *s = container_of(job, struct scrub, job);
+    if (scan_open_direct(s->journal, s->number, &s->reader.file) != 0) {
+        return; /* no descriptor, for example; the next step starts at the same position */
+    }
     const struct pack_table *table = s->reader.table;
     if (table != NULL && s->pos == JF_DATA) {
         struct pack_table *stored = pack_table_new(table->salt, table->position, table->size);
@@ -89,13 +92,13 @@ static void work(struct env_job *job)
         s->pos += length;
         s->read += length;
     }
+    env_file_close(s->journal->env, s->reader.file);
 }
 
 /* ---- on the loop ---- */
 
 static void scrub_free(struct scrub *s)
 {
-    env_file_close(s->journal->env, s->reader.file);
     pack_reader_clear(&s->reader);
     free(s->holes);
     free(s->buf);
@@ -177,10 +180,7 @@ void scrub_tick(struct journal *j)
     }
     struct scrub *s = xcalloc(1, sizeof *s);
     s->reader = (struct pack_reader){.env = j->env, .table = segment->packed, .check_copies = true};
-    if (scan_open_direct(j, segment->number, &s->reader.file) != 0) {
-        free(s); /* no descriptor, say: again in a second */
-        return;
-    }
+    s->number = segment->number;
     s->journal = j;
     s->segment = segment;
     s->budget = j->o.scrub_rate;

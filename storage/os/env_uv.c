@@ -293,6 +293,8 @@ static const struct env_ops ops = {
     .unlink = env_uv_unlink,
     .lock = env_uv_lock,
     .disk_size = env_uv_disk_size,
+    .queue_busy = env_uv_queue_busy,
+    .lane_disconnect = env_uv_lane_disconnect,
     .disk_free = env_uv_disk_free,
     .usage = env_uv_usage,
     .io_submit = env_uv_io_submit,
@@ -354,6 +356,7 @@ static void close_env(struct env_uv *e)
     env_uv_names_close(e);
     env_uv_timers_close(e);
     pthread_mutex_destroy(&e->inbox_mutex);
+    pthread_mutex_destroy(&e->incoming_mutex);
     free(e->inbox_done.v);
     free(e->done.v);
     free(e->read_buf);
@@ -390,6 +393,7 @@ static int open_env(struct env_uv **out)
     e->timer_fd = -1;
     e->statm = -1;
     pthread_mutex_init(&e->inbox_mutex, NULL);
+    pthread_mutex_init(&e->incoming_mutex, NULL);
     env_uv_helpers_init(e);
     uv_prepare_init(&e->loop, &e->prepare);
     uv_prepare_start(&e->prepare, before_poll);

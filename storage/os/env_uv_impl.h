@@ -13,6 +13,7 @@
 
 #include <netinet/in.h>
 #include <pthread.h>
+#include <sys/queue.h>
 #include <uv.h>
 
 /* A request of a helper's queue. */
@@ -33,6 +34,8 @@ struct uv_helper {
     struct env_uv *e;
     enum env_queue queue;
     bool started; /* the loop's own */
+    uint64_t submitted; /* the loop's own */
+    uint64_t completed; /* atomic; written by the thread */
     pthread_t thread;
     pthread_mutex_t mutex; /* guards what follows */
     pthread_cond_t cond;
@@ -42,6 +45,14 @@ struct uv_helper {
 };
 
 struct uv_timer; /* env_uv_timer.c */
+
+/* A listening or accepted socket; see env_uv_disconnect.c. */
+struct uv_incoming {
+    LIST_ENTRY(uv_incoming) others;
+    int fd;
+    bool listens, broken;
+    bool listed; /* the loop's own */
+};
 
 /* The process that may use a loop; see env_uv_fork.c. */
 struct uv_owner {
@@ -97,6 +108,9 @@ struct env_uv {
 
     struct uv_helper helpers[ENV_QUEUES];
 
+    pthread_mutex_t incoming_mutex;
+    LIST_HEAD(, uv_incoming) incoming;
+
     /* env_uv_names.c */
     struct uv_name *names;
     struct uv_desk *desk;
@@ -149,6 +163,13 @@ void env_uv_helpers_stop(struct env_uv *e); /* finishes what is queued, joins th
 void env_uv_helpers_deliver(struct env_uv *e, struct uv_items *done);
 void env_uv_io_submit(struct env *env, enum env_queue q, struct env_io *io);
 void env_uv_job_submit(struct env *env, enum env_queue q, struct env_job *j);
+bool env_uv_queue_busy(struct env *env, enum env_queue q, uint64_t *completed);
+
+/* env_uv_disconnect.c */
+void env_uv_incoming_add(struct env_uv *e, struct uv_incoming *socket, int fd, bool listens);
+/* Must precede the closing of the descriptor. Does nothing for a zeroed `socket`. */
+void env_uv_incoming_remove(struct env_uv *e, struct uv_incoming *socket);
+void env_uv_lane_disconnect(struct env *lane);
 
 /* env_uv_file.c */
 void env_uv_io_execute(struct env_io *io); /* on a helper thread: does it, sets status and n_done */

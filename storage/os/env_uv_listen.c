@@ -32,6 +32,7 @@ struct door {
     struct listener *of;
     uv_poll_t poll;
     int fd;
+    struct uv_incoming incoming;
 };
 
 struct listener {
@@ -241,7 +242,9 @@ static bool elsewhere(int rc)
 static void close_doors(struct listener *ls)
 {
     while (ls->n_doors > 0) {
-        close(ls->doors[--ls->n_doors].fd);
+        struct door *door = &ls->doors[--ls->n_doors];
+        env_uv_incoming_remove(ls->e, &door->incoming);
+        close(door->fd);
     }
 }
 
@@ -341,6 +344,9 @@ int env_uv_listen(struct env *env, struct env_listener *l, const char *host, uin
     if (rc != 0) {
         listener_end(ls);
         return rc;
+    }
+    for (unsigned i = 0; i < ls->n_doors; i++) {
+        env_uv_incoming_add(ls->e, &ls->doors[i].incoming, ls->doors[i].fd, true);
     }
     l->impl = ls;
     watch(ls);

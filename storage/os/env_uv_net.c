@@ -28,6 +28,7 @@ struct conn {
     struct env_conn *conn; /* NULL: abandoned, or given up before the caller knew of it */
     uv_tcp_t tcp;
     struct uv_dial *dial; /* while it connects */
+    struct uv_incoming incoming;
     bool connected;
     bool closing;    /* env_conn_close() was called */
     bool want_read;
@@ -343,6 +344,7 @@ static void close_handles(struct conn *c)
         env_uv_dial_end(c->dial);
         c->dial = NULL;
     }
+    env_uv_incoming_remove(c->e, &c->incoming);
     uv_close((uv_handle_t *)&c->tcp, tcp_closed);
 }
 
@@ -404,6 +406,7 @@ int env_uv_conn_take(struct env *env, struct env_conn *conn, int fd)
         give_up(c);
         return rc;
     }
+    env_uv_incoming_add(c->e, &c->incoming, fd, false);
     conn->impl = c;
     return 0;
 }

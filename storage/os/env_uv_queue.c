@@ -56,6 +56,7 @@ static void *helper_main(void *arg)
             } else {
                 env_uv_io_execute(batch.v[i].req);
             }
+            __atomic_fetch_add(&h->completed, 1, __ATOMIC_RELAXED);
             hand_back(h->e, batch.v[i]);
         }
         batch.n = 0;
@@ -85,6 +86,7 @@ static void submit(struct env_uv *e, enum env_queue q, struct uv_item item)
     if (!h->started) {
         helper_start(h);
     }
+    h->submitted++;
     pthread_mutex_lock(&h->mutex);
     env_uv_items_push(&h->todo, item);
     bool wake = h->waiting;
@@ -106,6 +108,13 @@ void env_uv_job_submit(struct env *env, enum env_queue q, struct env_job *j)
 {
     j->env = env;
     submit(env_uv_of(env), q, (struct uv_item){.req = j, .is_job = true});
+}
+
+bool env_uv_queue_busy(struct env *env, enum env_queue q, uint64_t *completed)
+{
+    const struct uv_helper *h = &env_uv_of(env)->helpers[q];
+    *completed = __atomic_load_n(&h->completed, __ATOMIC_RELAXED);
+    return *completed != h->submitted;
 }
 
 void env_uv_helpers_deliver(struct env_uv *e, struct uv_items *done)
