@@ -33,18 +33,11 @@ uint64_t group_next_index(const struct group *g) { return group_log_last(&g->log
 uint64_t group_commit_index(const struct group *g) { return g->raft.commit_index; }
 bool group_joined(const struct group *g) { return g->raft.configuration.n > 0 && group_server(g, g->raft_id, NULL) != NULL; }
 
-void group_misses(struct group *g, uint64_t index)
-{
-    g->lacks_ms = g->raft.commit_index < g->lacks_to ? g->lacks_ms : group_now(g);
-    g->lacks_to = max_u64(g->lacks_to, index);
-}
-
 uint64_t group_contact_age_ms(const struct group *g)
 {
     uint64_t now = group_now(g);
     if (!group_leads(g)) {
-        uint64_t old = g->raft.commit_index < g->lacks_to ? now - g->lacks_ms : 0; /* it hears of the leader, but what it has is old */
-        return max_u64(old, g->contact_ms == 0 ? now - g->opened_ms : now - g->contact_ms);
+        return max_u64(group_lag_ms(g), g->contact_ms == 0 ? now - g->opened_ms : now - g->contact_ms);
     }
     /* The leader's own: how long ago a quorum was last heard. */
     bool self;

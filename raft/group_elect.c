@@ -242,6 +242,11 @@ void group_run_election(struct group *g)
         elect_at(g, now + STORING_MS);
         return;
     }
+    unsigned deferral_ms = group_defer_campaign(g);
+    if (deferral_ms != 0) {
+        elect_at(g, now + deferral_ms);
+        return;
+    }
     unsigned up, voters, rank = rank_of(g, &up, &voters);
     if (up <= voters / 2) {
         elect_at(g, now + 50 + rank * 5); /* nobody there to vote; an arriving link hastens it */

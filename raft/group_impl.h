@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "raft/group.h"
+#include "raft/group_stall.h"
 #include "storage/journal/journal_index.h"
 
 /* The shim reads and writes fields of libraft 0.15.0's structs. */
@@ -255,7 +256,10 @@ struct group {
 
     /* elections */
     uint64_t elect_at_ms, contact_ms;
-    uint64_t lacks_to, lacks_ms;              /* follower: what is committed up to here did not come in when it was sent, as the disk is full; since when */
+    uint64_t leader_commit;                   /* the commit index that a leader sent last */
+    uint64_t lacks_to, lacks_ms, current_ms;  /* group_track_lag(); lacks_to 0: it has all commits */
+    uint64_t transfer_term;                   /* in which a withdrawal last began a transfer */
+    unsigned deferrals;                       /* of campaigns, because the node is withdrawn */
     unsigned elect_tries, vote_rounds;
     uint64_t tail_found;                      /* the last entry that was recovered at the start */
     uint64_t vote_term, vote_ms, opened_ms;   /* in which term our own vote is durable, since when: the requests for votes left then */
@@ -317,6 +321,7 @@ struct groups {
     bool led;                      /* a group here has had a leader */
     uint32_t doubted;              /* the node that lacks what it had acknowledged to us, and went on; 0: none */
     struct seed_pace pace;
+    struct groups_withdrawal withdrawal;
     TAILQ_HEAD(, seed_answer) answers_due; /* to replicas that lack data: they wait for their turn */
     unsigned answers_read;         /* and are being read or sent */
     LIST_HEAD(, mend_answer) mend_answers; /* on their way */
@@ -434,6 +439,15 @@ void group_check_contact(struct group *g);
 void group_peer_up(struct group *g);                /* a link came up: an election may succeed now */
 bool group_sole_hold(struct group *g);              /* R12: true: no tick now */
 
+/* group_stall.c */
+/* Returns for how many ms a campaign should wait, because other nodes are fitter; or 0. */
+unsigned group_defer_campaign(struct group *g);
+/* Returns true if so many messages wait for a hung disk that further small ones are dropped. */
+bool group_holds_too_many(const struct group *g);
+void group_track_lag(struct group *g, uint64_t now);
+/* Returns how long ago the leader's commit index was what this replica has applied. */
+uint64_t group_lag_ms(const struct group *g);
+
 /* group_conf.c */
 int group_conf_decode(const void *data, size_t n, struct raft_configuration *out); /* bounded; 0 or SLUICE_E_PROTOCOL */
 /* libraft leaves the padding behind a configuration that it encoded as malloc() gave it: these zero it, so that none of our memory goes to disk or peers. */
@@ -468,7 +482,6 @@ bool group_install_was_torn(const struct recovered_group *rec, const struct snap
 void group_make_room(struct group *g, uint64_t first);
 /* The leader's disk takes records, and those of a majority. */
 bool group_has_room(const struct group *g);
-void group_misses(struct group *g, uint64_t index); /* what is committed up to there does not come in now */
 bool group_is_batch(const void *entry, size_t len); /* of a shard: records; else it is the machine's own entry */
 bool group_holds_much(const struct group *g);       /* of the memory for logs, which is short: more than its share */
 void group_install_seeded(struct group *g);         /* every batch is durable here: the put goes on */

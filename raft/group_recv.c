@@ -106,6 +106,9 @@ static void receive_append(struct group *g, struct link_message *m)
     if (!append_well_formed(m) || impossible_leader(g, m)) {
         return;
     }
+    if (m->term >= g->raft.current_term) {
+        g->leader_commit = max_u64(m->c, m->d);
+    }
     uint64_t dropped = first_dropped(g, m);
     if (dropped != 0 && group_keeps_tail(g, dropped)) {
         return;
@@ -117,7 +120,6 @@ static void receive_append(struct group *g, struct link_message *m)
         return; /* the leader repeats it */
     }
     if (m->n_entries > 0 && finds_no_room(g, m)) {
-        group_misses(g, m->c);
         return; /* likewise: the leader's disk may be larger than ours, or emptier */
     }
     struct raft_message msg = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = m->from};

@@ -169,6 +169,9 @@ void group_post(struct group *g, uint64_t to, struct link_message *m, uint64_t n
         links_post(g->gs->links, node, m);
         return;
     }
+    if (group_holds_too_many(g)) {
+        return; /* like a lost message */
+    }
     struct outgoing *o = xcalloc(1, sizeof *o);
     o->g = g;
     o->send.message = *m;
@@ -236,7 +239,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
     }
     uint64_t prev = first - 1;
     struct link_message m = {.type = LINK_APPEND, .flags = group_has_room(g) ? 0 : LINK_FULL, .term = a->term, .a = prev, .b = prev == a->prev_log_index ? a->prev_log_term : e[-1].term,
-                             .c = min_u64(a->leader_commit, prev + n), .n_entries = n, .payload_len = (uint32_t)bytes};
+                             .c = min_u64(a->leader_commit, prev + n), .d = a->leader_commit, .n_entries = n, .payload_len = (uint32_t)bytes};
     struct iovec *parts;
     struct link_entry *table;
     struct outgoing *o = new_outgoing(g, to, &m, n, &parts, &table);
@@ -255,7 +258,7 @@ static uint64_t send_fragment(struct group *g, const struct raft_append_entries 
 
 static void send_heartbeat(struct group *g, struct peer *p, uint64_t term, uint64_t prev, uint64_t prev_term, uint64_t commit)
 {
-    struct link_message m = {.type = LINK_APPEND, .term = term, .a = prev, .b = prev_term, .c = min_u64(commit, prev)};
+    struct link_message m = {.type = LINK_APPEND, .term = term, .a = prev, .b = prev_term, .c = min_u64(commit, prev), .d = commit};
     p->commit_told = m.c;
     group_post(g, p->id, &m, g->term_end);
 }
@@ -336,7 +339,8 @@ void group_send_commit(struct group *g)
         uint64_t match = progress->match_index, term = group_log_term(&g->log, match);
         uint64_t commit = min_u64(g->raft.commit_index, match);
         if (term != 0 && p->commit_told < commit) {
-            struct link_message m = {.type = LINK_APPEND, .flags = LINK_QUIET, .term = g->raft.current_term, .a = match, .b = term, .c = commit};
+            struct link_message m = {.type = LINK_APPEND, .flags = LINK_QUIET, .term = g->raft.current_term, .a = match, .b = term, .c = commit,
+                                     .d = g->raft.commit_index};
             p->commit_told = commit;
             group_post(g, p->id, &m, g->term_end);
         }

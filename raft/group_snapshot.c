@@ -285,7 +285,7 @@ int io_snapshot_put(struct raft_io *io, unsigned keep_entries, struct raft_io_sn
     g->put_bytes = bytes;
     g->put_len = len;
     g->put_first = g->put_next = 0;
-    group_misses(g, s->index);
+    g->leader_commit = max_u64(g->leader_commit, s->index);
     if (g->sink.range != NULL && g->sink.range(g->sink.arg, m.data.base, (uint32_t)m.data.len, &g->put_first, &g->put_next) != 0) {
         g->put_first = g->put_next = 0; /* checked when it arrived */
     }

@@ -209,6 +209,7 @@ static void tick_group(struct groups *gs, unsigned at, uint64_t now)
     if (g->state != GROUP_RUNNING || !g->started) {
         return;
     }
+    group_track_lag(g, now);
     uint64_t rest = group_beat(g, now);
     if (rest != 0) {
         gs->slots[at].due_ms = rest;

@@ -375,6 +375,7 @@ void links_send_alive(struct links_peer *p)
     struct links *l = p->links;
     uint8_t passed[LINKS_PASS_MAX];
     struct link_message m = {.type = LINK_ALIVE, .from = l->o.node_id, .to = p->node, .d = env_wall_ms(l->o.env), .payload = passed};
+    m.term = links_own_delay(l);
     m.payload_len = links_pass(p, passed);
     links_post(l, p->node, &m);
 }
@@ -490,6 +491,7 @@ static void receive_alive(struct links_peer *p, const struct link_message *m)
 {
     p->clock_offset_ms = (int64_t)(m->d - env_now_ms(p->links->o.env));
     p->clock_known = true;
+    links_note_delay(p, m->term);
     if (p->links->o.clocks != NULL) {
         __atomic_store_n(place_of_clock(p->links->o.clocks, p->node), (uint64_t)p->node << 48 | ((uint64_t)p->clock_offset_ms & 0xffffffffffffu), __ATOMIC_RELAXED);
     }

@@ -142,6 +142,9 @@ void links_drop_partials(struct links_peer *p);
 enum { LINKS_PASS_MAX = 6 + ADDRESS_HOST_MAX };
 uint32_t links_pass(struct links_peer *to, uint8_t out[LINKS_PASS_MAX]);
 void links_take_passed(struct links *l, const void *payload, uint32_t n);
+/* group_stall.c: the delay that liveness records carry. */
+uint64_t links_own_delay(const struct links *l);
+void links_note_delay(const struct links_peer *p, uint64_t delay_ms);
 /* Re-evaluates whether the peer is up and tells it. */
 void links_judge(struct links_peer *p, bool by_reset);
 
