@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: "The continuous backup is behind, so a restore would lose more than the last two minutes."
           description: "Run 'sluice store describe' to see the reason."
+      - alert: SluiceNodeStalled
+        expr: sluice_stalled > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node runs, but its disk, a lane or its map makes no progress."
+          description: "Check /health/ready for the reason, and the kernel log for disk errors."
       - alert: SluicePeersUnlisted
         expr: sluice_peers_unlisted > 0
         for: 1h

@@ -12,6 +12,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
 #include "server/control/streams/streams.h"
+#include "server/lane/stall.h"
 #include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -308,11 +309,16 @@ static bool forward(struct call *call, uint64_t timeout_ms)
 static bool only_leader_knows(uint8_t kind) { return kind == FRAME_CLUSTER_STATUS || kind == FRAME_STREAM_LOAD || kind == FRAME_REBALANCE || kind == FRAME_USAGE
     || kind == FRAME_STORE_DESCRIBE || kind == FRAME_LOG_GROUP_LIST; }
 
+static bool is_withdrawn(const struct controller *c)
+{
+    return stall_get(c->o.node->stalls).withdrawn;
+}
+
 static void call_step(struct call *call)
 {
     struct controller *c = call->c;
     if (call->read) {
-        bool ask = !call->was_forwarded && !call->asked_leader && !controller_ready(c) && (only_leader_knows(call->kind) || !read_known(call) || wants_last_change(call) || leader_knows_better(call));
+        bool ask = !call->was_forwarded && !call->asked_leader && !controller_ready(c) && (only_leader_knows(call->kind) || !read_known(call) || wants_last_change(call) || leader_knows_better(call) || is_withdrawn(c));
         call->asked_leader = call->asked_leader || ask;
         if (!ask || !forward(call, 1000)) {
             answer_read(call);
@@ -414,6 +420,10 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
         why = not_allowed[0] != '\0' ? not_allowed : NULL;
     }
     char unusable[ERR_MAX];
+    if (code == SLUICE_E_OK && !call->read && !forwarded && is_withdrawn(c)) {
+        code = SLUICE_E_STALE; /* the reply would wait for the audit log */
+        why = "this node is stalled: send the request to another node";
+    }
     bool frees = kind == FRAME_STREAM_DELETE || kind == FRAME_STREAM_UPDATE; /* streams, or what has expired under a shorter retention */
     if (code == SLUICE_E_OK && !call->read && !forwarded && !audit_usable(c->o.audit, unusable) &&
         !((frees || call_revokes(call)) && audit_usable_to_free(c->o.audit))) {

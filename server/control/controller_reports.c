@@ -16,6 +16,8 @@
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/keys/keys.h"
+#include "server/lane/lane.h"
+#include "server/lane/stall.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
 enum { REPORT_RUNNING = 0, REPORT_JOINING = 1, REPORT_LOST = 2 };
@@ -110,7 +112,7 @@ struct report {
     size_t n_progress;
     struct heat_message { Sluice__ShardHeat heat; Sluice__HotKey keys[REPLICA_HOT_KEYS], *list[REPLICA_HOT_KEYS]; } *heats;
     size_t n_heats;
-    char address[80];
+    char address[80], stall_reason[STALL_REASON_MAX];
     uint8_t vault[VAULT_PAIRS][CRYPT_PUBLIC];
     ProtobufCBinaryData vault_list[VAULT_PAIRS];
 };
@@ -228,8 +230,12 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     snprintf(x->address, sizeof x->address, "%.79s", s->listen);
     m->address = x->address;
     m->reach = (char *)(uintptr_t)reach(c);
-    env_disk_free(c->o.env, s->data, &m->disk_free);
-    m->disk_size = env_disk_size(c->o.env, s->data);
+    struct journal_disk disk = journal_disk(c->o.node->lanes[0]->journal);
+    m->disk_free = disk.free;
+    m->disk_size = disk.size;
+    struct stall stall = stall_get(c->o.node->stalls);
+    m->stalled = stall.withdrawn;
+    m->stall_reason = stall_describe(stall, x->stall_reason);
     m->vault = x->vault_list;
     m->n_vault = keys_vault(c->o.keys, x->vault);
     for (unsigned i = 0; i < m->n_vault; i++) {
@@ -571,6 +577,9 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     if (!was_up || n->incarnation != m->incarnation) {
         n->up_since_ms = now;
         n->complete = false;
+    }
+    if (m->stalled && !n->stalled) {
+        log_warn(c->o.log, "a node is stalled: counting it as down", "stalled=%u", n->id);
     }
     if (m->stalled != n->stalled) {
         *(m->stalled ? &n->stalled_since_ms : &n->up_since_ms) = now;

@@ -18,7 +18,7 @@ static bool alive(const struct controller *c, uint32_t node)
     if (node == c->self) {
         return true;
     }
-    return links_peer_up(groups_links(c->o.groups), node) && (!controller_ready(c) || node_up(c, node) || node_down_ms(c, node) < FIRST_REPORT_MS);
+    return links_peer_up(groups_links(c->o.groups), node) && (!controller_ready(c) || node_up(c, node) || (!node_reports(c, node) && node_down_ms(c, node) < FIRST_REPORT_MS));
 }
 
 bool controller_majority(const struct controller *c, const struct cluster_map *map)
@@ -86,6 +86,10 @@ static void add_nodes(const struct controller *c, const struct cluster_map *map,
         }
         info->version = (char *)(info->id == c->self ? SLUICE_VERSION : n != NULL ? n->version : "");
         info->disk_free = n != NULL && !dead ? n->disk_free : 0;
+        if (n != NULL && node_reports(c, info->id)) {
+            info->stalled = n->stalled;
+            info->stall_reason = (char *)n->stall_reason;
+        }
         info->disk_full = n != NULL && !dead && n->disk_full;
     }
 }
@@ -192,6 +196,7 @@ void controller_stats(const struct controller *c, struct controller_stats *out)
     for (unsigned i = 0; i < map->n_nodes; i++) {
         const struct map_node *n = &map->nodes[i];
         out->nodes += n->state != NODE_REMOVED;
+        out->nodes_stalled += c->leading && node_reports(c, n->id) && !node_up(c, n->id);
         out->nodes_alive += n->state == NODE_ALIVE && alive(c, n->id);
     }
 }

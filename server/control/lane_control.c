@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "server/control/controller.h"
 #include "server/lane/lane.h"
+#include "server/lane/stall.h"
 
 struct lane_control {
     struct lane *from;
@@ -59,13 +60,27 @@ static void ask(struct lane *zero, void *arg)
     node_control(zero->node, r->kind, 0, r->message, r->len, false, &as, answered, r);
 }
 
+static void refuse(struct lane_control *r)
+{
+    Sluice__Error e = SLUICE__ERROR__INIT;
+    e.code = SLUICE_E_STALE;
+    e.message = (char *)STALL_BLOCKED_TEXT;
+    size_t len = 0;
+    void *frame = frame_encode(FRAME_ERROR, 0, &e, 0, &len);
+    answered(r, frame, len);
+}
+
 struct lane_control *lane_control(struct lane *l, uint8_t kind, const void *message, size_t len, const struct control_as *as, lane_control_done done, void *arg)
 {
     struct lane_control *r = xcalloc(1, sizeof *r);
     *r = (struct lane_control){.from = l, .caller = *as->caller, .action = copy_of(as->action), .resource = copy_of(as->resource), .kind = kind,
                                .message = xmalloc(len + 1), .len = len, .done = done, .arg = arg};
     memcpy(r->message, message, len);
-    lane_run(l->node->lanes[0], ask, r);
+    if (lane_avoids(l, 0)) {
+        refuse(r);
+    } else {
+        lane_run(l->node->lanes[0], ask, r);
+    }
     return r;
 }
 

@@ -232,6 +232,25 @@ static bool precedes_authentication(int api_key)
            api_key == KAFKA_API_SASL_AUTHENTICATE;
 }
 
+/* A withdrawn node may have an outdated map, and makes no changes. Only a closed connection makes a
+ * client send these requests to another broker. */
+static bool needs_healthy_node(int api_key)
+{
+    switch (api_key) {
+    case KAFKA_API_METADATA:
+    case KAFKA_API_FIND_COORDINATOR:
+    case KAFKA_API_DESCRIBE_CLUSTER:
+    case KAFKA_API_CREATE_TOPICS:
+    case KAFKA_API_DELETE_TOPICS:
+    case KAFKA_API_CREATE_PARTITIONS:
+    case KAFKA_API_ALTER_CONFIGS:
+    case KAFKA_API_INCREMENTAL_ALTER_CONFIGS:
+        return true;
+    default:
+        return false;
+    }
+}
+
 /* Returns true if the handler may run. Otherwise the connection is draining. */
 static bool prepare_call(struct kafka_exchange *x)
 {
@@ -256,6 +275,11 @@ static bool prepare_call(struct kafka_exchange *x)
         return false;
     }
     if (!precedes_authentication(h->api_key) && !kafka_authenticate(c)) {
+        return false;
+    }
+    if (x->call.lane->withdrawn && needs_healthy_node(h->api_key)) {
+        kafka_connection_log(c, "the node is stalled; another broker must serve the request");
+        kafka_connection_drain(c);
         return false;
     }
     apply_header(x);

@@ -86,7 +86,7 @@ static void handle_error(struct kafka_control *c, const Sluice__Error *error)
     int code = error != NULL && error->code != 0 ? (int)error->code : SLUICE_E_INTERNAL;
     c->unknown |= sluice_error_outcome(code) == SLUICE_UNKNOWN;
     bool outdated = code == SLUICE_E_CONFLICT && c->kind == FRAME_STREAM_UPDATE;
-    if (sluice_error_retry(code) != SLUICE_RETRY_NEVER && !outdated &&
+    if (sluice_error_retry(code) != SLUICE_RETRY_NEVER && !outdated && code != SLUICE_E_STALE &&
         code != SLUICE_E_SHUTTING_DOWN && env_now_ms(c->call->lane->env) < c->deadline_ms) {
         env_timer_start_ms(&c->timer, RETRY_DELAY_MS);
     } else {

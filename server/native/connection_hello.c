@@ -15,6 +15,7 @@
 #include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
 #include "server/keys/seal.h"
+#include "server/lane/stall.h"
 #include "server/native/connection.h"
 #include "server/state/controller_entry.h"
 #include "sluice.pb-c.h"
@@ -464,6 +465,10 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
     }
     c->reader.payload_max = FRAME_PAYLOAD_MAX;
     c->to_lane = m->to_lane % l->node->n_lanes;
+    if (lane_avoids(l, c->to_lane)) {
+        connection_refuse(c, SLUICE_E_NOT_READY, correlation, STALL_BLOCKED_TEXT);
+        return;
+    }
     struct hello_check *h = xcalloc(1, sizeof *h);
     *h = (struct hello_check){ .conn = c, .home = l, .to = l->node->lanes[c->to_lane], .node = m->node_id, .lane = m->lane, .incarnation = m->incarnation, .life = m->life,
                                .prior_end = m->prior_end, .born = m->born, .went_on = m->went_on, .correlation = correlation };

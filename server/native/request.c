@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "server/access/ticket.h"
+#include "server/lane/stall.h"
 #include "server/native/connection.h"
 #include "server/native/local_request.h"
 #include "server/shard/shard.h"
@@ -134,6 +135,18 @@ static void arrived(struct env_msg *m)
     run_here(container_of(m, struct request, msg));
 }
 
+static inline void hand_over(struct request *r, struct lane *to)
+{
+    struct lane *l = r->at;
+    if (lane_avoids(l, to->number)) {
+        request_error(r, SLUICE_E_STALE, STALL_BLOCKED_TEXT, 0, 0);
+        return;
+    }
+    r->at = to;
+    l->metrics.handed_over_total++;
+    env_post(to->env, &r->msg, arrived);
+}
+
 static void no_replica_here(struct request *r)
 {
     struct lane *l = r->at;
@@ -158,9 +171,7 @@ static void no_replica_here(struct request *r)
         if (to == l) {
             run_here(r);
         } else {
-            r->at = to;
-            l->metrics.handed_over_total++;
-            env_post(to->env, &r->msg, arrived);
+            hand_over(r, to);
         }
         return;
     }
@@ -197,9 +208,7 @@ void request_to_shard(struct request *r, void (*run)(struct shard *s, struct req
         run_here(r);
         return;
     }
-    r->at = to;
-    l->metrics.handed_over_total++;
-    env_post(to->env, &r->msg, arrived);
+    hand_over(r, to);
 }
 
 /* ---- out ---- */

@@ -6,6 +6,7 @@
 #include "server/access/delegation.h"
 #include "server/control/controller.h"
 #include "server/lane/lane.h"
+#include "server/lane/stall.h"
 #include "server/shard/request.h"
 
 static void answered(void *arg, void *frame, size_t len)
@@ -44,6 +45,10 @@ void request_control(struct request *r, const struct frame *f)
     struct lane *zero = r->home->node->lanes[0];
     if (r->home == zero) {
         pass_to_controller(r, f->message, f->message_len);
+        return;
+    }
+    if (lane_avoids(r->home, 0)) {
+        request_error(r, SLUICE_E_STALE, STALL_BLOCKED_TEXT, 0, 0);
         return;
     }
     r->message = malloc(f->message_len + 1);

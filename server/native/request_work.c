@@ -3,6 +3,7 @@
 
 #include "proto/base.h"
 #include "proto/unpack.h"
+#include "server/lane/stall.h"
 #include "server/native/connection.h"
 #include "server/work/work.h"
 #include "sluice.pb-c.h"
@@ -131,6 +132,8 @@ static void forward_to_lane_zero(struct request *r, const struct frame *f,
 {
     if (m == NULL) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed message from a worker", 0, 0);
+    } else if (lane_avoids(r->home, 0)) {
+        request_error(r, SLUICE_E_STALE, STALL_BLOCKED_TEXT, 0, 0);
     } else if (request_message_allowed(r, m) && request_keep_message(r, f)) {
         r->conn->works = true;
         r->at = r->home->node->lanes[0];

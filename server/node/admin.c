@@ -160,7 +160,9 @@ static void on_request(void *arg, struct http_request *r)
     } else if (!http_view_is(r->method, "GET") && !http_view_is(r->method, "HEAD")) {
         answer_text(r, 405, "Method Not Allowed");
     } else if (http_view_is(r->path, "/health/live")) {
-        answer_text(r, 200, "live");
+        char why[ERR_MAX];
+        bool live = a->o.live == NULL || a->o.live(a->o.arg, why);
+        answer_text(r, live ? 200 : 503, live ? "live" : why);
     } else if (http_view_is(r->path, "/health/ready")) {
         char why[ERR_MAX] = "";
         bool ready = a->o.ready(a->o.arg, why);

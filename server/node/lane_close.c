@@ -8,6 +8,7 @@
 #include "server/kafka/front.h"
 #include "server/kafka/compaction/compactor.h"
 #include "server/native/connection.h"
+#include "server/node/lane_watch.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
@@ -38,7 +39,8 @@ void lane_stop(struct lane *l)
 void lane_close_step(struct lane *l)
 {
     if (!l->closing || l->drained || l->n_shards > 0 || l->n_connections > 0 || l->kinesis != NULL ||
-        l->kafka != NULL || l->front_scope != NULL) {
+        l->kafka != NULL || l->front_scope != NULL || l->watch != NULL ||
+        (l->number == 0 && lane_node(l)->peers_save != NULL)) {
         return;
     }
     l->drained = true;
@@ -55,6 +57,7 @@ static void drain_here(struct lane *l, void *arg)
     lane_audit_tick(l);
     env_timer_close(&l->tick);
     env_timer_close(&l->status_timer);
+    lane_watch_close(l);
     if (l->listening) {
         env_listener_close(&l->listener);
         l->listening = false;

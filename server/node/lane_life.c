@@ -18,6 +18,7 @@
 #include "server/kafka/compaction/compactor.h"
 #include "server/kafka/groups/coordinator.h"
 #include "server/native/connection.h"
+#include "server/node/lane_watch.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
@@ -254,6 +255,7 @@ static void tick(struct env_timer *t)
     env_timer_start_ms(&l->tick, LANE_TICK_MS);
     l->ticks++;
     look_how_busy(l);
+    lane_watch_tick(l);
     bool retention = l->ticks % (LANE_RETENTION_MS / LANE_TICK_MS) == 0;
     tick_stirred(l);
     if (l->work != NULL) {
@@ -420,6 +422,7 @@ static void serve_here(struct lane *l, void *arg)
     }
     lane_open_recovered(l);
     l->serving = true;
+    lane_watch_open(l);
     env_timer_start_ms(&l->tick, LANE_TICK_MS);
     if (!l->listening && l->number < n->shared.n_serving) {
         uint16_t port = n->shared.port;

@@ -107,6 +107,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "Incarnation number of the node, which increases with every start.") \
     X(peers_unlisted, "peers_unlisted", "gauge", \
       "1 if the cluster has other nodes but this node's cluster setting names none, otherwise 0.") \
+    X(stalled, "stalled", "gauge", \
+      "1 if the node's disk, a lane or its cluster map has made no progress for stall-ms.") \
+    X(stall_s, "stall_seconds", "gauge", "Duration of the current stall, otherwise 0.") \
+    X(stalls, "stalls_total", "counter", "Number of times that the node has stalled.") \
     X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data directory.") \
     X(vault_open, "vault_open", "gauge", \
       "1 if the node can use the cluster's own key, otherwise 0.") \
@@ -153,6 +157,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "Size of the usage ledger. Above 32 MiB, hourly totals are rolled up into daily totals " \
       "early.") \
     X(nodes, "nodes", "gauge", "Nodes in the cluster.") \
+    X(nodes_stalled, "nodes_stalled", "gauge", \
+      "Nodes that count as down because they are stalled. Only on the controller's leader.") \
     X(nodes_alive, "nodes_alive", "gauge", \
       "Nodes that are up. Accurate only on the controller's leader.")
 

@@ -37,7 +37,7 @@ struct node_metrics {
     uint64_t incarnation, uptime_ms, disk_free, map_version;
     uint64_t peers_unlisted;
     uint64_t settings_differing, feature_level, feature_level_held;
-    uint64_t stalled, stalls, stall_ms, nodes_stalled;
+    uint64_t stalled, stalls, stall_s, nodes_stalled;
     struct env_usage process;
     const struct memory_stats *memory; /* server/node/memory_stats.h; may be NULL */
     uint64_t usage_bytes, chronicle_bytes;

@@ -190,6 +190,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
     groups_use_heap();
     struct node *n = xcalloc(1, sizeof *n);
     n->shared.env = env;
+    n->shared.stalls = &n->stalls;
     n->shared.settings = *settings;
     n->shared.log = (struct log){ .env = env, .node = (uint32_t)settings->node_id, .json = strcmp(settings->log_format, "json") == 0 };
     log_level_parse(settings->log_level, &n->shared.log.level);
@@ -339,7 +340,8 @@ static bool is_up(const struct node *n, char why[ERR_MAX])
     default:
         return err_fail(why, "stopping");
     }
-    if (lane_removed(n->shared.lanes[0], why)) {
+    char for_clients[ERR_MAX]; /* filled in any case */
+    if (lane_removed(n->shared.lanes[0], for_clients)) {
         return err_fail(why,
                         "node %u was removed from the cluster: stop it. To add it again, run "
                         "'sluice node add', then start it with an empty data directory",
@@ -481,6 +483,7 @@ static void finish_stop(struct node *n)
         }
         lane_free(n->shared.lanes[i]);
         free(n->replicas[i]);
+        free(n->last_counters[i]);
     }
     if (n->formation != NULL) {
         formation_close(n->formation);

@@ -11,6 +11,11 @@ static bool admin_ready(void *arg, char err[ERR_MAX])
     return node_ready(arg, err);
 }
 
+static bool admin_live(void *arg, char err[ERR_MAX])
+{
+    return node_live(arg, err);
+}
+
 static void admin_gather(void *arg, void (*done)(void *darg, const struct node_metrics *sum),
                          void *darg)
 {
@@ -77,6 +82,7 @@ int node_admin_open(struct node *n, char err[256])
                               .host = host,
                               .arg = n,
                               .ready = admin_ready,
+                              .live = admin_live,
                               .gather = admin_gather,
                               .may_read = may_read_metrics};
     o.tls = n->admin_tls;

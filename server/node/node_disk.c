@@ -14,6 +14,17 @@ static enum journal_trouble first_disk_error(const struct node *n)
     return error;
 }
 
+uint64_t node_disk_free(const struct node *n)
+{
+    const struct journal *journal = n->shared.lanes[0]->journal;
+    if (journal != NULL) {
+        return journal_disk(journal).free;
+    }
+    uint64_t bytes = 0; /* the lane does not serve, so it may block */
+    env_disk_free(n->shared.env, n->shared.settings.data, &bytes);
+    return bytes;
+}
+
 bool node_disk_full(const struct node *n)
 {
     return first_disk_error(n) != JOURNAL_WELL;
@@ -22,16 +33,14 @@ bool node_disk_full(const struct node *n)
 bool node_disk_why(const struct node *n, char err[ERR_MAX])
 {
     enum journal_trouble error = first_disk_error(n);
-    uint64_t left = 0;
     if (error == JOURNAL_NO_DESCRIPTOR) {
         err_set(err, "this process cannot open more files or accept connections: raise its file "
                      "descriptor limit (LimitNOFILE, ulimit -n)");
     } else if (error == JOURNAL_NO_SPACE) {
-        env_disk_free(n->shared.env, n->shared.settings.data, &left);
         err_set(err,
                 "records are refused because the disk of %.80s is full (%llu MiB free, "
                 "disk-reserve %llu MiB): delete streams, lower their retention, or free space",
-                n->shared.settings.data, (unsigned long long)left >> 20,
+                n->shared.settings.data, (unsigned long long)node_disk_free(n) >> 20,
                 (unsigned long long)n->shared.settings.disk_reserve >> 20);
     }
     return error != JOURNAL_WELL;

@@ -12,6 +12,7 @@
 #include "server/control/peer_client.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
+#include "server/lane/stall.h"
 #include "server/node/lane_lifecycle.h"
 #include "server/log.h"
 #include "server/node/admin.h"
@@ -64,6 +65,7 @@ struct node {
     unsigned n_replicas[LANES_MAX];
     unsigned not_caught_up[LANES_MAX]; /* replicas that have not caught up since the start, or join anew and do not vote yet; without later ones */
     struct links_clocks clocks;
+    struct stall_board stalls;         /* any lane; see shared.stalls */
     uint64_t flush_ms[LANES_MAX];      /* journal_pace_ns() of each lane, as last told */
     struct journal_usage journal_usage[LANES_MAX]; /* as last reported */
     enum journal_trouble disk_trouble[LANES_MAX]; /* journal_trouble() of each lane, as last told */
@@ -116,6 +118,13 @@ void node_peers_keep(struct node *n); /* on lane 0, now and then: writes what ha
 void node_report_losses(struct node *n);
 /* True, and why, if this node waits for others that have them. */
 bool node_misses_records(const struct node *n, char why[ERR_MAX]);
+
+/* ---- node_disk.c ---- */
+uint64_t node_disk_free(const struct node *n); /* in bytes */
+
+/* ---- node_ready.c ---- */
+/* Returns false with the reason if only a restart is likely to help. */
+bool node_live(const struct node *n, char why[ERR_MAX]);
 
 /* ---- node_admin.c ---- */
 /* Opens the admin port if the node has one. Returns 0, or -errno and fills err. */

@@ -21,6 +21,7 @@ struct gather {
 
 struct part {
     struct gather *gather;
+    unsigned lane;
     struct lane_metrics metrics;
     struct journal_stats journal;
     struct groups_stats groups;
@@ -35,6 +36,9 @@ struct part {
     bool full, has_kinesis, has_kafka;
 };
 
+/* A blocked lane is represented by its last counters, so that the sums do not fall. */
+struct lane_counters { struct part part; };
+
 static void add_node(struct gather *g)
 {
     struct node *n = g->node;
@@ -47,7 +51,11 @@ static void add_node(struct gather *g)
     m->uptime_ms = env_now_ms(n->shared.env) - n->started_ms;
     m->map_version = n->map != NULL ? n->map->version : 0;
     m->ready = node_ready(n, why);
-    env_disk_free(n->shared.env, n->shared.settings.data, &m->disk_free);
+    m->disk_free = node_disk_free(n);
+    struct stall stall = stall_get(&n->stalls);
+    m->stalled = stall.cause != STALL_NONE;
+    m->stall_s = stall.ms / 1000;
+    m->stalls = atomic_load(&n->stalls.stalls);
     env_usage(n->shared.env, &m->process);
     m->has_certificate = n->shared.tls != NULL;
     m->certificate_left_s = node_tls_left_s(n);
@@ -86,6 +94,7 @@ static void add_node(struct gather *g)
         m->under_replicated = s.under_replicated;
         m->nodes = s.nodes;
         m->nodes_alive = s.nodes_alive;
+        m->nodes_stalled = s.nodes_stalled;
         m->controller_leader = s.is_leader;
         m->by_stream = controller_stream_stats(n->controller, &m->n_by_stream);
     }
@@ -126,11 +135,23 @@ static void add_cloudwatch(struct node_metrics *m, struct part *p)
     free(p->cloudwatch);
 }
 
+static void keep_counters(struct node *n, const struct part *p)
+{
+    if (n->last_counters[p->lane] == NULL) {
+        n->last_counters[p->lane] = xmalloc(sizeof(struct lane_counters));
+    }
+    n->last_counters[p->lane]->part = (struct part){
+        .metrics = p->metrics, .journal = p->journal, .groups = p->groups, .links = p->links,
+        .kinesis = p->kinesis, .kafka = p->kafka, .full = p->full, .has_kinesis = p->has_kinesis,
+        .has_kafka = p->has_kafka};
+}
+
 static void part_back(struct lane *zero, void *arg)
 {
     (void)zero;
     struct part *p = arg;
     struct gather *g = p->gather;
+    keep_counters(g->node, p);
     if (p->full) {
         metrics_add(&g->sum, &p->metrics, &p->journal, &p->groups, &p->links);
     } else {
@@ -187,7 +208,13 @@ void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct no
     g->left = n->shared.n_lanes;
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         struct part *p = xcalloc(1, sizeof *p);
+        struct lane *zero = n->shared.lanes[0];
+        bool blocked = (zero->blocked_lanes >> i & 1) != 0;
+        if (blocked && n->last_counters[i] != NULL) {
+            *p = n->last_counters[i]->part;
+        }
         p->gather = g;
-        lane_run(n->shared.lanes[i], part_here, p);
+        p->lane = i;
+        lane_run(blocked ? zero : n->shared.lanes[i], blocked ? part_back : part_here, p);
     }
 }

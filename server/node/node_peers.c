@@ -5,6 +5,7 @@
  * The format is that of the setting `cluster`. The file is only a hint, tried after the configured
  * list: it may be missing, outdated or damaged, and it is not synced. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "server/node/node_impl.h"
@@ -48,6 +49,32 @@ static int save_peers(const struct node *n)
     return rc == 0 ? env_rename(n->shared.env, new_name, name) : rc;
 }
 
+/* node.peers_text does not change while the file is being written. */
+struct peers_save {
+    struct env_job job;
+    struct node *node;
+    int rc;
+};
+
+static void save_in_helper(struct env_job *job)
+{
+    struct peers_save *save = container_of(job, struct peers_save, job);
+    save->rc = save_peers(save->node);
+}
+
+static void on_peers_saved(struct env_job *job)
+{
+    struct peers_save *save = container_of(job, struct peers_save, job);
+    struct node *n = save->node;
+    if (save->rc != 0) {
+        log_warn(&n->shared.log, "cannot save the addresses of the other nodes",
+                 "file=\"%s/peers\" reason=\"%s\"", n->shared.settings.data, strerror(-save->rc));
+    }
+    free(save);
+    n->peers_save = NULL;
+    lane_close_step(n->shared.lanes[0]);
+}
+
 void node_peers_keep(struct node *n)
 {
     char text[NODE_PEERS_MAX] = "";
@@ -62,13 +89,12 @@ void node_peers_keep(struct node *n)
                                     at.host, at.port);
         }
     }
-    if (len == 0 || strcmp(text, n->peers_text) == 0) {
+    if (len == 0 || n->peers_save != NULL || strcmp(text, n->peers_text) == 0) {
         return;
     }
     memcpy(n->peers_text, text, sizeof text);
-    int rc = save_peers(n);
-    if (rc != 0) {
-        log_warn(&n->shared.log, "cannot save the addresses of the other nodes",
-                 "file=\"%s/peers\" reason=\"%s\"", n->shared.settings.data, strerror(-rc));
-    }
+    n->peers_save = xcalloc(1, sizeof *n->peers_save);
+    n->peers_save->node = n;
+    env_job_submit(n->shared.env, ENV_QUEUE_BULK, &n->peers_save->job, save_in_helper,
+                   on_peers_saved);
 }

@@ -4,6 +4,8 @@
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"
 
+enum { BLOCKED_MAX_MS = 60000 };
+
 /* Returns true if a replica on this node is in contact with a majority of its shard. */
 static bool has_available_shard(const struct node *n)
 {
@@ -15,6 +17,17 @@ static bool has_available_shard(const struct node *n)
         }
     }
     return false;
+}
+
+/* A stall is only a warning while no other node could serve the clients better. */
+static bool check_progress(struct node *n, char reason[ERR_MAX])
+{
+    struct stall stall = stall_get(&n->stalls);
+    char cause[STALL_REASON_MAX];
+    if (stall.cause != STALL_NONE) {
+        err_set(reason, "the node is stalled: %s", stall_describe(stall, cause));
+    }
+    return !stall.withdrawn;
 }
 
 static bool check_certificate(struct node *n, char reason[ERR_MAX])
@@ -66,11 +79,9 @@ static const struct {
     bool (*run)(struct node *n, char reason[ERR_MAX]);
     bool always;
 } checks[] = {
-    {.run = node_is_running},
-    {.run = check_certificate},
-    {.run = check_controller},
-    {.run = check_keys},
-    {.run = check_disk_space, .always = true},
+    {.run = node_is_running},    {.run = check_progress, .always = true},
+    {.run = check_certificate},  {.run = check_controller},
+    {.run = check_keys},         {.run = check_disk_space, .always = true},
     {.run = check_listed_peers},
 };
 
@@ -88,4 +99,21 @@ bool node_ready(struct node *n, char why[ERR_MAX])
         }
     }
     return ready;
+}
+
+/* A restart does not repair a disk, and a process that waits for one cannot even be killed. */
+bool node_live(const struct node *n, char why[ERR_MAX])
+{
+    struct stall stall = stall_get(&n->stalls);
+    for (unsigned i = 0; i < n->shared.n_lanes; i++) {
+        const atomic_uint *waits_ms = n->stalls.lanes[i].waits_ms;
+        bool runs = (n->shared.lanes[0]->blocked_lanes >> i & 1) == 0;
+        if (runs && max_u64(atomic_load(&waits_ms[STALL_WRITE]),
+                            atomic_load(&waits_ms[STALL_READ])) >= n->shared.settings.stall_ms) {
+            return true;
+        }
+    }
+    char cause[STALL_REASON_MAX];
+    return stall.cause != STALL_LOOP || stall.ms < BLOCKED_MAX_MS ||
+           err_fail(why, "%s", stall_describe(stall, cause));
 }

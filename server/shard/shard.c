@@ -400,8 +400,12 @@ bool shard_answer_if_stale(struct shard *s, struct request *r)
         request_error(r, SLUICE_E_STALE, "this replica is still joining the shard", raft_id_node(group_leader(s->group)), 0);
         return true;
     }
-    if (group_contact_age_ms(s->group) > SHARD_STALE_MS) {
-        request_error(r, SLUICE_E_STALE, NULL, raft_id_node(group_leader(s->group)), 0);
+    if (s->lane->withdrawn || group_contact_age_ms(s->group) > SHARD_STALE_MS) {
+        uint32_t leader = raft_id_node(group_leader(s->group));
+        const char *why = s->lane->withdrawn ? "this node is stalled"
+                          : leader != 0      ? "this replica is far behind the shard's leader"
+                                             : NULL;
+        request_error(r, SLUICE_E_STALE, why, leader, 0);
         return true;
     }
     return false;

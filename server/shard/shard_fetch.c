@@ -14,6 +14,7 @@
 #include "sluice.pb-c.h"
 
 enum { TIP_SLACK_MS = 1000 };
+enum { RECHECK_MS = 1000 }; /* a replica can become stale while a fetch waits (F28) */
 
 static void step(struct shard *s, struct request *r, bool may_wait);
 
@@ -44,13 +45,25 @@ static void end_timer(struct request *r)
     }
 }
 
+/* Counted from the arrival, so that being woken and finding nothing does not lengthen it. */
+static uint64_t wait_left_ms(const struct shard *s, const struct request *r)
+{
+    uint64_t passed_ms = (env_now_ns(s->lane->env) - r->arrived_ns) / 1000000;
+    return r->u.fetch.wait_ms > passed_ms ? r->u.fetch.wait_ms - passed_ms : 0;
+}
+
 static void wait_over(struct env_timer *t)
 {
     struct request *r = container_of(t, struct request, u.fetch.timer);
     struct shard *s = r->shard_at;
+    uint64_t left_ms = wait_left_ms(s, r);
+    if (left_ms > 0 && s->leading) {
+        env_timer_start_ms(t, min_u64(left_ms, RECHECK_MS));
+        return;
+    }
     stop_waiting(s, r);
-    r->u.fetch.wait_ms = 0;
-    step(s, r, false);
+    r->u.fetch.wait_ms = left_ms > 0 ? r->u.fetch.wait_ms : 0;
+    step(s, r, left_ms > 0);
 }
 
 static bool start_waiting(struct shard *s, struct request *r)
@@ -62,9 +75,7 @@ static bool start_waiting(struct shard *s, struct request *r)
         }
         f->timer_ready = true;
     }
-    /* Counted from the arrival, so that being woken and finding nothing does not lengthen it. */
-    uint64_t passed_ms = (env_now_ns(s->lane->env) - r->arrived_ns) / 1000000;
-    env_timer_start_ms(&f->timer, f->wait_ms > passed_ms ? f->wait_ms - passed_ms : 0);
+    env_timer_start_ms(&f->timer, min_u64(wait_left_ms(s, r), RECHECK_MS));
     f->waiting = true;
     f->batches.claim.turn = false; /* it had its turn */
     LIST_INSERT_HEAD(&s->waiters, r, u.fetch.waiters);

@@ -88,6 +88,21 @@ tests:
               summary: "An object is missing or damaged in the object store, so some records cannot be read."
               description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
 
+  # A short stall raises no alert, and a hung disk names its node.
+  - interval: 15s
+    input_series:
+      - {series: 'sluice_stalled{job="a",instance="1"}', values: '0x3 1x2 0x20'}
+      - {series: 'sluice_stalled{job="a",instance="2"}', values: '0x7 1x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceNodeStalled}
+      - eval_time: 4m
+        alertname: SluiceNodeStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: "2"}
+            exp_annotations:
+              summary: "The node runs, but its disk, a lane or its map makes no progress."
+              description: "Check /health/ready for the reason, and the kernel log for disk errors."
+
   # The first node of a grown cluster still has its original settings.
   - interval: 1m
     input_series:

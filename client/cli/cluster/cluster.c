@@ -13,11 +13,12 @@ static const char *state_text(int state)
 static json_t *node_json(const Sluice__NodeInfo *n)
 {
     char kafka[KAFKA_ADDRESS_SIZE];
-    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:s*}",
+    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:s*, s:b}",
                      "node", (json_int_t)n->id, "address", n->address, "zone", n->zone, "state",
                      state_text((int)n->state), "leaders", (int)n->leaders, "replicas", (int)n->replicas, "kinesis", n->kinesis, "admin", n->admin,
                      "version", n->version, "drain", n->drain,
-                     "kafka", n->kafka_port != 0 ? kafka_address_text(n, kafka) : NULL);
+                     "kafka", n->kafka_port != 0 ? kafka_address_text(n, kafka) : NULL,
+                     "stalled", n->stalled);
 }
 
 static json_t *nodes_json(const Sluice__ClusterStatusReply *r)
@@ -41,7 +42,7 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
     for (size_t i = 0; i < r->n_nodes; i++) {
         const Sluice__NodeInfo *n = r->nodes[i];
         cli_table_cell(&t, "%u", n->id);
-        cli_table_cell(&t, "%s", state_text((int)n->state));
+        cli_table_cell(&t, "%s", n->stalled ? "stalled" : state_text((int)n->state));
         cli_table_cell(&t, "%s", n->address);
         cli_table_cell(&t, "%s", n->zone[0] != '\0' ? n->zone : "-");
         cli_table_cell(&t, "%u", n->leaders);

@@ -115,7 +115,7 @@ static void failed(struct native *n, const Sluice__Error *e)
     uint64_t passed_ms = env_now_ms(n->call->k->env) - n->began_ms, left_ms = CALL_NATIVE_MS - min_u64(passed_ms, CALL_NATIVE_MS);
     bool unknown = sluice_error_outcome(code) == SLUICE_UNKNOWN;
     n->unknown = n->unknown || unknown;
-    bool again = sluice_error_retry(code) != SLUICE_RETRY_NEVER && code != SLUICE_E_SHUTTING_DOWN && left_ms > (code == SLUICE_E_NO_CONTROLLER ? LEADERLESS_MS : REST_MS);
+    bool again = sluice_error_retry(code) != SLUICE_RETRY_NEVER && code != SLUICE_E_SHUTTING_DOWN && code != SLUICE_E_STALE && left_ms > (code == SLUICE_E_NO_CONTROLLER ? LEADERLESS_MS : REST_MS);
     if (again) {
         n->state = RESTS;
         env_timer_start_ms(&n->timer, REST_MS);

@@ -6,11 +6,16 @@
  * nothing. Nodes report what even their quickest flush took lately. One that takes DISK_SLOW_MS and many times as long as the others' is slow: its leaderships go to replicas on
  * quicker disks, and for DISK_GRACE_MS after it was last seen slow none comes back. If all disks are slow nothing is moved: it would not help.
  * A leader whose disk is full refuses all records, which is worse than any slowness: its leaderships go too, unless the others' disks are full as well. Beside
- * full disks none is slow: better slowly than not at all. */
+ * full disks none is slow: better slowly than not at all.
+ *
+ * A stalled node (lane/stall.h) gives up its leaderships by itself, since the controller may be
+ * stalled with it. It is not up, so it gets none back and its replicas are replaced in time. */
+#include "raft/group_stall.h"
 #include "server/control/placement/placement_impl.h"
 #include "server/log.h"
 
 enum { DISK_SLOW_MS = 50, DISK_SLOW_TIMES = 4, DISK_GRACE_MS = 30000, CAUGHT_UP_ENTRIES = 256 };
+enum { DISK_WAITING_MS = 1000 }; /* from here on, a report may describe an unfinished flush */
 
 static bool worse(const struct actual_node *a, const struct actual_node *b) { return a->disk_full != b->disk_full ? a->disk_full : a->flush_ms > b->flush_ms; }
 
@@ -55,6 +60,17 @@ static void judge_keys(struct controller *c)
     }
 }
 
+static void note_stall(struct controller *c, const struct actual_node *a)
+{
+    if (a->stalled && !node_up(c, a->id)) {
+        reconciler_note(c, "node %u is stalled: %s; its replicas are replaced after %llu s", a->id,
+                        a->stall_reason, (unsigned long long)c->settings->replace_after_s);
+    } else {
+        reconciler_note(c, "node %u is stalled, and no other node can take over: %s", a->id,
+                        a->stall_reason);
+    }
+}
+
 void fitness_judge(struct controller *c)
 {
     uint64_t now = controller_now(c);
@@ -63,6 +79,10 @@ void fitness_judge(struct controller *c)
         struct actual_node *a = &c->actual_nodes[i];
         const struct actual_node *usual = usual_disk(c, a);
         unsigned long long flush_ms = a->flush_ms, usual_ms = usual != NULL ? usual->flush_ms : 0;
+        if (usual != NULL && flush_ms >= DISK_WAITING_MS) {
+            /* An idle disk may hang as well, and has no flush to show for it. */
+            usual_ms = max_u64(usual_ms, groups_node_delay_ms(c->o.groups, usual->id));
+        }
         bool others_have_room = usual != NULL && !usual->disk_full;
         if (others_have_room && a->disk_full) {
             if (a->disk_full_until_ms <= now) {
@@ -77,6 +97,10 @@ void fitness_judge(struct controller *c)
             }
             a->disk_slow_until_ms = now + DISK_GRACE_MS;
         }
+        bool stalls = a->stall_reason[0] != '\0' && node_reports(c, a->id);
+        if (stalls) {
+            note_stall(c, a);
+        }
         if (a->disk_full_until_ms > now) {
             reconciler_note(c, "node %u is excluded from leadership: its disk %s", a->id,
                             a->disk_full ? "is full, or it cannot open files (see its log)"
@@ -86,7 +110,7 @@ void fitness_judge(struct controller *c)
                             "node %u is rejecting records: its disk is full%s. Delete streams, "
                             "lower their retention, or free space",
                             a->id, usual != NULL ? ", as are those of other nodes" : "");
-        } else if (a->disk_slow_until_ms > now) {
+        } else if (a->disk_slow_until_ms > now && !stalls) {
             reconciler_note(c,
                             "node %u is excluded from leadership while its disk is slow (a flush "
                             "takes %llu ms, compared with %llu ms on other nodes)",
@@ -98,7 +122,7 @@ void fitness_judge(struct controller *c)
 bool unfit_to_lead(const struct controller *c, uint32_t node)
 {
     const struct actual_node *a = actual_node(c, node);
-    return a != NULL && (a->keys_unfit || max_u64(a->disk_slow_until_ms, a->disk_full_until_ms) > controller_now(c));
+    return a != NULL && (a->keys_unfit || a->stalled || max_u64(a->disk_slow_until_ms, a->disk_full_until_ms) > controller_now(c));
 }
 
 void fitness_move_controller(struct controller *c, const struct cluster_map *map, const struct group_peer *peers, unsigned n_peers)

@@ -184,7 +184,7 @@ static bool renew_replicas(struct controller *c, const struct map_shard *s, cons
             continue;
         }
         uint64_t down = node_down_ms(c, r->node);
-        bool dead = (n->state == NODE_DEAD && down > c->settings->replace_after_s * 1000) || (n->state == NODE_DRAINING && down > NODE_STOPPED_MS);
+        bool dead = down > c->settings->replace_after_s * 1000 || (n->state == NODE_DRAINING && down > NODE_STOPPED_MS);
         bool drain = n->state == NODE_DRAINING && down == 0 && !r->joining;
         if (!dead && !drain) {
             continue;

@@ -50,7 +50,9 @@ static bool led(const struct controller *c, const struct map_stream *s, const ui
 static bool may_go_without(struct controller *c, const struct map_stream *s,
                            const struct map_reshard *x, uint32_t node)
 {
-    bool disconnected = node != c->self && !links_peer_up(groups_links(c->o.groups), node);
+    bool stalled = node_reports(c, node) && !node_up(c, node);
+    bool disconnected =
+        stalled || (node != c->self && !links_peer_up(groups_links(c->o.groups), node));
     for (unsigned i = 0; i < s->n_partitions && disconnected; i++) {
         if (s->partitions[i].wanted) {
             return true;

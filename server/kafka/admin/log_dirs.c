@@ -144,10 +144,10 @@ static void mark_unavailable_replicas(struct kafka_call *call)
 static void describe_disk(const struct lane *l, struct kafka_describe_log_dirs_response_result *out)
 {
     out->log_dir = l->node->settings.data;
-    uint64_t size = env_disk_size(l->env, out->log_dir), available;
-    if (size != 0 && env_disk_free(l->env, out->log_dir, &available) == 0) {
-        out->total_bytes = (int64_t)size;
-        out->usable_bytes = (int64_t)available;
+    struct journal_disk disk = journal_disk(l->journal);
+    if (disk.size != 0) {
+        out->total_bytes = (int64_t)disk.size;
+        out->usable_bytes = (int64_t)disk.free;
     }
 }
 
