@@ -16,7 +16,6 @@
 #include "server/log.h"
 #include "server/state/access_state.h"
 #include "server/state/controller_machine.h"
-#include "server/state/placement.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -68,7 +67,6 @@ struct actual_node {
     uint64_t made_ns;           /* of the newest report, by the node's clock */
     uint64_t flush_ms, disk_slow_until_ms, disk_full_until_ms; /* reconciler_fitness.c */
     bool disk_full, keys_closed, keys_unfit, complete, stopping;
-    bool disk_tight;            /* reconciler_balance.c */
     Sluice__Report__Phase phase;
     /* The node makes no progress while another does (lane/stall.h). node_up() is then false. */
     bool stalled;
@@ -119,7 +117,7 @@ struct actual_group {
 };
 
 struct reconciler {
-    unsigned proposals, orders, joins, transfers; /* in flight */
+    unsigned proposals, orders, transfers;        /* in flight */
     bool group_change;                            /* of the controller group itself */
     uint64_t group_change_after_ms, next_ms, balance_ms;
     bool balance_asked;                           /* somebody wants it now, and not all is even yet */
@@ -364,10 +362,8 @@ bool call_conflicts(const struct call *call); /* CONFLICT means: made from what 
 /* Proposes; `applied` goes on with what came of it, unless the call is retried or over. */
 /* Returns false if nothing was proposed; the call is then retried or has failed. */
 bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r));
-/* The nodes as placement sees them. up_only: only those that report. Returns how many are usable. */
-unsigned controller_placement(struct controller *c, struct placement_node *out, bool up_only);
-/* Fills in e->replicas and e->placement, which the caller frees. Returns false if no node takes
- * replicas. Nodes that are down count only if too few are up. */
+/* placement/placement_view.c: fills in e->replicas and e->placement, which the caller frees.
+ * Returns false if no node takes replicas. Nodes that are down count only if too few are up. */
 bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e);
 
 /* controller_describe.c */

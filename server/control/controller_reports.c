@@ -5,6 +5,7 @@
  * A new leader knows nothing and asks for complete reports. */
 #include "server/control/controller_impl.h"
 #include "server/control/formation/formation.h"
+#include "server/control/placement/placement.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 
@@ -63,7 +64,7 @@ static void refresh_own(struct controller *c)
     }
 }
 
-static bool worth_telling(const struct replica_status *r) { return r->role == GROUP_LEADER || r->lost || !r->joined; }
+static bool worth_telling(const struct replica_status *r) { return r->role == GROUP_LEADER || r->lost || !r->joined || r->copying; }
 
 /* Progress is told while someone may wait for it: a member that does not vote yet, a leader that is not where it should be or has to go, a child that is not decided about. */
 static bool progress_matters(const struct controller *c, const struct replica_status *r)
@@ -91,12 +92,21 @@ static uint64_t heat_word(const struct controller *c, const struct replica_statu
     return steps | (uint64_t)r->heat->full << 15 | (uint64_t)r->heat->n_keys << 16 | when << 32;
 }
 
+/* A leader's size is reported when it has changed by a sixteenth, and a copy's with every change. */
+static uint64_t size_word(const struct replica_status *r)
+{
+    enum { GRAIN_BITS = 16, KEPT_BITS = 5 };
+    uint64_t grains = r->local_bytes >> GRAIN_BITS;
+    int dropped = 64 - __builtin_clzll(grains | 1) - KEPT_BITS;
+    return r->role != GROUP_LEADER ? r->local_bytes : dropped > 0 ? grains >> dropped << dropped : grains;
+}
+
 static uintptr_t status_hash(const struct controller *c, const struct replica_status *r)
 {
     bool progress = progress_matters(c, r);
-    uint64_t words[14 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
-                                                   r->expired, r->damage, heat_word(c, r), r->changing, r->oversize};
-    unsigned n = 14;
+    uint64_t words[15 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
+                                                   r->expired, r->damage, heat_word(c, r), r->changing, r->oversize, size_word(r)};
+    unsigned n = 15;
     for (unsigned i = 0; i < r->n_peers && i < REPLICAS_MAX + 2; i++) {
         words[n++] = r->peers[i].raft_id;
         words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0));
@@ -113,6 +123,7 @@ struct report {
     struct heat_message { Sluice__ShardHeat heat; Sluice__HotKey keys[REPLICA_HOT_KEYS], *list[REPLICA_HOT_KEYS]; } *heats;
     size_t n_heats;
     char address[80], stall_reason[STALL_REASON_MAX];
+    Sluice__DiskSpace space;
     uint8_t vault[VAULT_PAIRS][CRYPT_PUBLIC];
     ProtobufCBinaryData vault_list[VAULT_PAIRS];
 };
@@ -130,6 +141,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->ready = r->ready;
     m->state = r->lost ? REPORT_LOST : !r->joined ? REPORT_JOINING : REPORT_RUNNING;
     m->write_bytes_per_s = r->write_bytes_per_s;
+    m->local_bytes = r->local_bytes;
     m->opened = r->opened;
     m->closed = r->closed;
     m->next_offset = r->next_offset;
@@ -236,6 +248,12 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     struct stall stall = stall_get(c->o.node->stalls);
     m->stalled = stall.withdrawn;
     m->stall_reason = stall_describe(stall, x->stall_reason);
+    const struct journal_usage journals = c->o.journal_usage(c->o.arg);
+    sluice__disk_space__init(&x->space);
+    x->space.reserve = s->disk_reserve;
+    x->space.journal_bytes = journals.segments;
+    x->space.pool_bytes = journals.pool;
+    m->space = &x->space;
     m->vault = x->vault_list;
     m->n_vault = keys_vault(c->o.keys, x->vault);
     for (unsigned i = 0; i < m->n_vault; i++) {
@@ -354,6 +372,7 @@ void reports_lead(struct controller *c)
     c->rec.idle_ms = 0;
     c->rec.n_notes = 0;
     c->rec.balance_asked = false;
+    placement_forget_plan(c);
     stream_events_forget(&c->rec.events, NULL);
     c->keys_after_ms = c->root_wait_ms = c->keys_closed_ms = 0;
     c->keys_closed_why = NULL;
@@ -363,6 +382,7 @@ void reports_close(struct controller *c)
 {
     forget_groups(c);
     stream_events_forget(&c->rec.events, NULL);
+    placement_close(c);
     free(c->own);
     free(c->hints);
     free(c->hints_received);
@@ -507,6 +527,7 @@ static void take_replica(struct controller *c, uint32_t node, const Sluice__Repl
         a->leader_raft_id = 0;
         a->ready = false;
     }
+    placement_record_size(c, a, r);
 }
 
 /* True: the node tells something else than the map has. What is empty stays as it was. */
@@ -594,6 +615,10 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     n->stopping = m->stopping;
     n->disk_free = m->disk_free;
     n->disk_size = m->disk_size;
+    n->reports_space = m->space != NULL;
+    n->disk_reserve = m->space != NULL ? m->space->reserve : 0;
+    n->journals.segments = m->space != NULL ? m->space->journal_bytes : 0;
+    n->journals.pool = m->space != NULL ? m->space->pool_bytes : 0;
     n->flush_ms = m->flush_ms;
     n->disk_full = m->disk_full;
     n->keys_closed = m->keys_closed;

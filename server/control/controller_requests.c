@@ -8,6 +8,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/placement/placement.h"
 #include "server/control/streams/streams.h"
+#include "server/state/replica_count.h"
 #include "server/tiering/control/store_control.h"
 
 #include <stdlib.h>
@@ -57,47 +58,6 @@ bool call_propose(struct call *call, struct controller_entry *e, void (*applied)
     return code == SLUICE_E_OK;
 }
 
-unsigned controller_placement(struct controller *c, struct placement_node *out, bool up_only)
-{
-    const struct cluster_map *map = controller_fresh_map(c);
-    unsigned usable = 0;
-    for (unsigned i = 0; i < map->n_nodes; i++) {
-        const struct map_node *n = &map->nodes[i];
-        out[i] = (struct placement_node){.id = n->id, .zone = n->zone};
-        out[i].usable = up_only ? node_takes_replicas(c, n) : n->state == NODE_ALIVE || n->state == NODE_DEAD;
-        usable += out[i].usable;
-    }
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            const struct map_shard *s = &map->streams[i].shards[k];
-            for (unsigned n = 0; n < map->n_nodes; n++) {
-                out[n].leaders += s->preferred_leader == out[n].id;
-                out[n].replicas += cluster_map_replica(s, out[n].id) != NULL;
-            }
-        }
-    }
-    return usable;
-}
-
-bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
-{
-    struct placement_node nodes[NODES_MAX];
-    unsigned usable = controller_placement(c, nodes, true);
-    if (usable < replicas) {
-        usable = controller_placement(c, nodes, false);
-    }
-    if (usable == 0) {
-        return false;
-    }
-    e->replicas = (uint32_t)min_u64(replicas, usable);
-    e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
-    for (uint32_t i = 0; i < e->shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, e->replicas, (uint32_t)c->map->next_group + i,
-                         &e->placement[i * e->replicas]);
-    }
-    return true;
-}
-
 static void create_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
@@ -145,22 +105,14 @@ static void lead_create(struct call *call)
         call_error(call, code, why);
         return;
     }
-    struct placement_node nodes[NODES_MAX];
-    unsigned usable = controller_placement(c, nodes, true);
-    unsigned all = 0;
-    for (unsigned i = 0; i < c->map->n_nodes; i++) {
-        all += c->map->nodes[i].state == NODE_ALIVE || c->map->nodes[i].state == NODE_DEAD;
-    }
+    unsigned all = replica_count_nodes(c->map);
     if (all == 0) {
         sluice__stream_create__free_unpacked(m, NULL);
         call_error(call, SLUICE_E_INVALID, "cannot place a new stream: every node is draining");
         return;
     }
     uint32_t replicas = m->replicas != 0 ? m->replicas : (uint32_t)min_u64(min_u64(c->settings->replicas, STREAM_REPLICAS_MAX), all);
-    if (usable < replicas) { /* nodes that are down now count too: they open their replicas when they come back */
-        usable = controller_placement(c, nodes, false);
-    }
-    if (usable < replicas) {
+    if (all < replicas) { /* nodes that are down now count too: they open their replicas when they come back */
         sluice__stream_create__free_unpacked(m, NULL);
         call_error(call, SLUICE_E_INVALID, "more replicas than there are nodes");
         return;
@@ -186,16 +138,11 @@ static void lead_create(struct call *call)
     env_random(c->o.env, e.stream_id, sizeof e.stream_id);
     snprintf(e.account, sizeof e.account, "%s", m->account);
     snprintf(e.name, sizeof e.name, "%s", m->name);
-    uint32_t *placement = xcalloc((size_t)m->shards * replicas, sizeof *placement);
-    uint32_t rotation = (uint32_t)c->map->next_group;
-    for (uint32_t i = 0; i < m->shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, replicas, rotation + i, &placement[i * replicas]);
-    }
-    e.placement = placement;
+    controller_place_shards(c, replicas, &e);
     call_propose(call, &e, create_applied);
     free(e.tags);
     topic_change_deinit(&e.topic);
-    free(placement);
+    free(e.placement);
     sluice__stream_create__free_unpacked(m, NULL);
 }
 
@@ -422,59 +369,6 @@ static void lead_node(struct call *call)
         call_error(call, SLUICE_E_IN_USE, call->reason);
     } else {
         call_propose(call, &e, node_applied);
-    }
-}
-
-static void transfer_done(void *arg, int code)
-{
-    struct call *call = arg;
-    call->pending--;
-    if (call->answered) {
-        call_retry(call, code);
-    } else if (code == SLUICE_E_OK) {
-        Sluice__Empty m = SLUICE__EMPTY__INIT;
-        call_answer(call, FRAME_TRANSFER_REPLY, &m);
-    } else {
-        call_error(call, code, NULL);
-    }
-}
-
-static void lead_transfer(struct call *call)
-{
-    struct controller *c = call->c;
-    Sluice__Transfer *m = sluice__transfer__unpack(unpack_memory(), call->len, call->message);
-    const struct map_stream *s = m != NULL && m->stream_id.len == 16 ? cluster_map_stream_by_id(controller_fresh_map(c), m->stream_id.data) : NULL;
-    uint32_t shard = m != NULL ? m->shard : 0;
-    uint32_t to = m != NULL ? m->to_node : 0;
-    if (m != NULL) {
-        sluice__transfer__free_unpacked(m, NULL);
-    }
-    const struct map_shard *of = s != NULL ? cluster_map_shard(s, shard) : NULL;
-    if (of == NULL) {
-        call_error(call, SLUICE_E_NOT_FOUND, NULL);
-        return;
-    }
-    const struct map_replica *r = to != 0 ? cluster_map_replica(of, to) : NULL;
-    if (to != 0 && (r == NULL || r->joining || r->leaving)) {
-        call_error(call, SLUICE_E_INVALID, "that node has no voting replica of the shard");
-        return;
-    }
-    struct actual_group *a = actual_group(c, of->group);
-    if (!group_led(c, a)) {
-        call_error(call, SLUICE_E_NOT_READY, NULL);
-        return;
-    }
-    if (to == a->leader) {
-        Sluice__Empty empty = SLUICE__EMPTY__INIT;
-        call_answer(call, FRAME_TRANSFER_REPLY, &empty);
-        return;
-    }
-    call->pending++;
-    call->state = CALL_ORDERED;
-    int code = controller_order(c, a->leader, a->group, SLUICE__REPLICA_ORDER__KIND__TRANSFER, r != NULL ? raft_id_make(to, r->generation) : 0, transfer_done, call);
-    if (code != SLUICE_E_OK) {
-        call->pending--;
-        call_error(call, code, NULL);
     }
 }
 

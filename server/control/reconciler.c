@@ -4,7 +4,7 @@
  *
  * Nodes: no report for a while -> DEAD; reports again -> ALIVE. JOINING -> ALIVE when its controller replica follows. Controller group: as many voters as
  * settings.controller_nodes and live nodes allow (odd), everybody else a standby. Streams: CREATING -> ACTIVE when every shard is led; DELETING -> gone.
- * Shards: reconciler_shard.c. Splits and merges: reconciler_reshard.c. Who has more to do than others: reconciler_balance.c. Keys: reconciler_keys.c. */
+ * Shards: reconciler_moves.c and reconciler_shard.c. Splits and merges: reconciler_reshard.c. Who has more to do than others: reconciler_balance.c. Keys: reconciler_keys.c. */
 #include "server/control/controller_impl.h"
 #include "server/control/formation/replacement.h"
 #include "server/control/jobs/jobs.h"
@@ -21,8 +21,7 @@
 #include "proto/util/err.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
-       ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,
-       VOTER_PATIENCE_MS = 10000 };
+       ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000 };
 
 void reconciler_note(struct controller *c, const char *format, ...)
 {
@@ -270,12 +269,6 @@ static bool reconcile_members(struct controller *c, const struct cluster_map *ma
     return false;
 }
 
-/* A node that may vote: one that is down for a moment keeps its place. */
-static bool may_vote(const struct controller *c, const struct map_node *n)
-{
-    return n != NULL && (n->state == NODE_ALIVE || (n->state == NODE_DEAD && node_down_ms(c, n->id) < VOTER_PATIENCE_MS));
-}
-
 bool controller_hand_over(struct controller *c, uint64_t raft_id)
 {
     c->async++;
@@ -286,72 +279,6 @@ bool controller_hand_over(struct controller *c, uint64_t raft_id)
     c->async--;
     c->rec.group_change = false;
     return false;
-}
-
-/* The leader is no wanted voter: one of those that are takes over. Any other could find that it is not wanted either, and hand over in turn for ever. */
-static void hand_over_to(struct controller *c, const struct cluster_map *map, const uint32_t *want, unsigned n)
-{
-    reconciler_note(c, "the controller's leader is transferring leadership before it stops voting");
-    if (c->rec.group_change || controller_now(c) < c->rec.group_change_after_ms) {
-        return;
-    }
-    for (unsigned i = 0; i < n; i++) {
-        bool voter;
-        const struct map_replica *m = member_of(map, want[i], &voter);
-        if (m == NULL || !voter || !node_up(c, want[i])) {
-            continue;
-        }
-        if (controller_hand_over(c, raft_id_make(m->node, m->generation))) {
-            return;
-        }
-    }
-}
-
-/* Wanted voters: those that vote and live stay, the leader before all; others come by lowest id. A dead voter is replaced only when a live node can take its place. */
-static void reconcile_voters(struct controller *c, const struct cluster_map *map)
-{
-    uint32_t want[REPLICAS_MAX];
-    unsigned n = 0;
-    unsigned live = 0;
-    for (unsigned i = 0; i < map->n_controller; i++) {
-        const struct map_node *node = cluster_map_node(map, map->controller[i].node);
-        live += may_vote(c, node);
-    }
-    unsigned size = (unsigned)min_u64(c->settings->controller_nodes, max_u64(live, 1));
-    size -= size % 2 == 0;
-    /* Fewer live nodes than voters: keep the configuration; a voter that is down for a while comes back. Shrinking would lose what it can still do. */
-    if (size < map->n_controller_voters && live < map->n_controller) {
-        return;
-    }
-    for (unsigned pass = 0; pass < 3 && n < size; pass++) {
-        for (unsigned i = 0; i < map->n_controller && n < size; i++) {
-            const struct map_node *node = cluster_map_node(map, map->controller[i].node);
-            bool voter = i < map->n_controller_voters;
-            if (may_vote(c, node) && pass == (!voter ? 2u : node->id != c->self ? 1u : 0u)) {
-                want[n++] = node->id;
-            }
-        }
-    }
-    unsigned kept = 0;
-    for (unsigned i = 0; i < n; i++) {
-        bool voter;
-        member_of(map, want[i], &voter);
-        kept += voter;
-    }
-    if (n == 0 || n % 2 == 0 || (kept == n && map->n_controller_voters == n)) {
-        return;
-    }
-    bool self_wanted = false;
-    for (unsigned i = 0; i < n; i++) {
-        self_wanted = self_wanted || want[i] == c->self;
-    }
-    if (!self_wanted) {
-        hand_over_to(c, map, want, n);
-        return;
-    }
-    struct controller_entry e = {.kind = CONTROLLER_VOTERS, .n_voters = n};
-    memcpy(e.voters, want, n * sizeof want[0]);
-    reconciler_propose(c, &e);
 }
 
 /* ---- streams and leaders ---- */
@@ -421,43 +348,43 @@ void reconciler_tick(struct controller *c)
     }
     const struct cluster_map *map = cluster_map_ref(controller_fresh_map(c)); /* entries applied during the pass may publish another */
     c->rec.n_notes = 0;
-    c->rec.joins = 0;
     struct group_peer peers[NODES_MAX * 2];
     unsigned n_peers = group_peers(c->group, peers, ARRAY_LEN(peers));
     replacement_note(c);
     reconcile_nodes(c, map, peers, n_peers);
     fitness_judge(c);
     fitness_move_controller(c, map, peers, n_peers);
-    reconcile_voters(c, map);
+    placement_begin_pass(c, map);
+    reconcile_voters(c, map, peers, n_peers);
     if (!c->rec.group_change && now >= c->rec.group_change_after_ms) {
         reconcile_members(c, map, peers, n_peers);
     }
     c->rec.scaling_due = now >= c->rec.scaling_ms;
     c->rec.scaling_ms = c->rec.scaling_due ? now + SCALING_MS : c->rec.scaling_ms;
-    struct placement_node nodes[NODES_MAX];
-    controller_placement(c, nodes, true);
+    reconcile_moves(c, map);
     unsigned unwell = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
         reconcile_stream(c, s);
-        reconcile_reshards(c, s, nodes, map->n_nodes);
-        reconcile_scaling(c, s, nodes, map->n_nodes);
+        reconcile_reshards(c, s);
+        reconcile_scaling(c, s);
         if (s->keying != 0 && s->status == STREAM_UPDATING) {
             reconcile_stream_key(c, map, s);
         }
         for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
             struct shard_look look;
-            reconcile_shard(c, &s->shards[k], nodes, map->n_nodes);
+            reconcile_shard(c, &s->shards[k]);
             controller_look(c, &s->shards[k], &look);
             unwell += look.leader == 0 || look.under_replicated;
         }
     }
     reconcile_jobs(c, map);
     reconcile_internal_streams(c, map);
-    reconcile_balance(c, map, unwell);
+    reconcile_balance(c, map);
+    placement_end_pass(c);
     forget_deleted(c, map);
     stream_events_forget(&c->rec.events, map);
-    bool busy = c->rec.n_notes + c->rec.joins + c->rec.orders + c->rec.proposals + unwell > 0 || c->rec.group_change;
+    bool busy = c->rec.n_notes + c->rec.orders + c->rec.proposals + unwell > 0 || c->rec.group_change;
     c->rec.idle_ms = busy ? 0 : now + IDLE_PASS_MS;
     cluster_map_unref((struct cluster_map *)map);
 }

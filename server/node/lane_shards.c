@@ -221,6 +221,7 @@ struct status_message {
     struct replica_status *status;
     unsigned n, not_caught_up, lost_copies;
     uint64_t flush_ms;
+    struct journal_usage journal;
     enum journal_trouble disk_trouble;
     bool has_map;
 };
@@ -229,6 +230,7 @@ static void status_arrived(struct env_msg *m)
 {
     struct status_message *s = container_of(m, struct status_message, msg);
     s->node->flush_ms[s->lane] = s->flush_ms;
+    s->node->journal_usage[s->lane] = s->journal;
     node_lane_disk(s->node, s->lane, s->disk_trouble);
     node_lane_status(s->node, s->lane, s->status, s->n, s->not_caught_up, s->lost_copies, s->has_map);
     free(s);
@@ -289,6 +291,7 @@ static void fill_status(struct shard *s, struct replica_status *st, struct repli
     uint64_t index;
     st->damage = group_damage(s->group, &index);
     st->write_bytes_per_s = s->write_bytes_per_s;
+    st->local_bytes = batch_log_bytes(s->batches);
     st->opened = s->state.opened;
     st->closed = s->state.closed;
     st->next_offset = s->state.next;
@@ -327,6 +330,9 @@ void lane_send_status(struct lane *l)
     struct status_message *m = xcalloc(1, sizeof *m);
     *m = (struct status_message){ .node = lane_node(l), .lane = l->number, .has_map = l->map != NULL, .flush_ms = journal_pace_ns(l->journal) / 1000000u,
                                   .disk_trouble = journal_trouble(l->journal) };
+    struct journal_stats journal;
+    journal_stats(l->journal, &journal);
+    m->journal = (struct journal_usage){.segments = journal.segment_bytes, .pool = journal.pool_bytes};
     size_t n_status = l->n_shards + n_past + 1;
     m->status = xcalloc(1, n_status * sizeof *m->status + count_written(l) * sizeof(struct replica_heat)); /* one block, so that they go together */
     struct replica_heat *heats = (struct replica_heat *)(void *)(m->status + n_status);
@@ -341,6 +347,7 @@ void lane_send_status(struct lane *l)
         l->status_settled = l->status_settled && settled(st);
         const struct map_shard *wanted = l->map != NULL ? cluster_map_shard_by_group(l->map, s->group_id) : NULL;
         const struct map_replica *mine = wanted != NULL ? cluster_map_replica(wanted, l->node->identity.node_id) : NULL;
+        st->copying = mine != NULL && mine->joining;
         if (st->damage == GROUP_ALL_COPIES_DAMAGED && wanted != NULL && wanted->n_replicas == 1) {
             m->lost_copies++; /* nobody else has it */
             continue;

@@ -112,6 +112,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(stall_s, "stall_seconds", "gauge", "Duration of the current stall, otherwise 0.") \
     X(stalls, "stalls_total", "counter", "Number of times that the node has stalled.") \
     X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data directory.") \
+    X(placement.started, "replica_moves_started_total", "counter", \
+      "Moves of replicas that this node started as the controller's leader.") \
+    X(placement.cancelled, "replica_moves_cancelled_total", "counter", \
+      "Moves of replicas that this node cancelled as the controller's leader.") \
     X(vault_open, "vault_open", "gauge", \
       "1 if the node can use the cluster's own key, otherwise 0.") \
     X(vault_calls, "vault_calls_total", "counter", \
@@ -497,6 +501,21 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                 "Shards in the cluster with too few live replicas. Reported only by the "
                 "controller's leader.",
                 m->under_replicated);
+        say_one(&t, "replica_moves_running", "gauge",
+                "Replicas being copied to a node. Reported only by the controller's leader.",
+                m->placement.running);
+        say_one(&t, "replica_moves_queued", "gauge",
+                "Planned moves for repair, draining or zone spread that wait for their turn. "
+                "Reported only by the controller's leader.",
+                m->placement.queued);
+        say_one(&t, "replica_moves_blocked", "gauge",
+                "Moves for repair, draining or zone spread that have no target or cannot finish. "
+                "Reported only by the controller's leader.",
+                m->placement.blocked);
+        say_one(&t, "replica_moves_blocked_bytes", "gauge",
+                "Size of the replicas whose moves are blocked. Reported only by the controller's "
+                "leader.",
+                m->placement.blocked_bytes);
     }
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.field);
     LANE_METRICS(X)

@@ -146,6 +146,17 @@ static uint64_t flush_ms(void *arg) { return node_flush_ms(arg); }
 static void usage(void *arg, usage_counted done, void *done_arg) { node_usage_gather(arg, done, done_arg); }
 static void chronicle(void *arg, chronicle_measured done, void *done_arg) { node_history_gather(arg, done, done_arg); }
 
+static struct journal_usage sum_journal_usage(void *arg)
+{
+    const struct node *n = arg;
+    struct journal_usage sum = {0};
+    for (unsigned i = 0; i < n->shared.n_lanes; i++) {
+        sum.segments += n->journal_usage[i].segments;
+        sum.pool += n->journal_usage[i].pool;
+    }
+    return sum;
+}
+
 static void open_controller(struct node *n)
 {
     const struct recovered_group *g = recovered_controller(n);
@@ -176,6 +187,7 @@ static void open_controller(struct node *n)
     struct controller_options o = {
         .node = &n->shared, .env = n->shared.env, .log = &n->shared.log, .groups = n->shared.lanes[0]->groups, .keys = n->keys, .audit = n->shared.audit, .administrator = n->administrator, .recovered = g, .join_incarnation = n->formed.join_incarnation,
         .controller_generation = n->formed.controller_generation, .arg = n, .map_changed = map_changed, .replicas = replicas, .order = order, .secure = node_tls_connect,
+        .journal_usage = sum_journal_usage,
         .where = where, .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage, .chronicle = chronicle,
         .store_usage = node_store_gather, .capture = node_capture
     };

@@ -85,6 +85,7 @@ static void add_node(struct gather *g)
         struct controller_stats s = { 0 };
         controller_stats(n->controller, &s);
         controller_store_stats(n->controller, &m->store);
+        controller_placement_stats(n->controller, &m->placement);
         m->streams = s.streams;
         m->shards = s.shards;
         m->reshards = s.reshards;

@@ -26,7 +26,8 @@ enum {
 
 enum {
     PLANNER_COPIES_MAX = 8,       /* replicas that are copied at a time */
-    PLANNER_BALANCE_MOVES_MAX = 2 /* those of them that are not needed for repair or a drain */
+    PLANNER_SPREAD_MOVES_MAX = 4, /* a move that improves zone spread starts only below this */
+    PLANNER_BALANCE_MOVES_MAX = 2 /* a move for balance starts only below this */
 };
 
 /* ---- input ---- */
@@ -43,7 +44,7 @@ struct planner_node {
     bool full;    /* it refuses records */
     bool leads;   /* it is fit, and may lead shards */
     bool settled; /* it has been up long enough to be trusted with the replicas that it has */
-    uint64_t unreachable; /* the nodes to which it has no working link */
+    uint64_t unreachable; /* the nodes that it reaches only through a relay */
     bool disk_known;      /* otherwise its space is not limited */
     uint64_t available;   /* bytes that it can still write, without its reserve */
     uint64_t stored;      /* bytes of its journals; 0 if unknown */
@@ -56,7 +57,8 @@ struct planner_replica {
     uint8_t role;     /* enum planner_role */
     uint8_t replaces; /* JOINING: the node whose replica leaves afterwards, or PLANNER_NONE */
     bool empty;       /* its log is lost, and it is about to join again */
-    bool finishing;   /* JOINING: it has caught up, so it is too late to cancel it */
+    bool behind;      /* VOTING: it lacks many records, and will copy them */
+    bool finishing;   /* JOINING: it votes already, so it is too late to cancel it */
     bool stuck;       /* JOINING: its copy makes no progress */
 };
 
@@ -84,6 +86,7 @@ struct planner_shard {
 struct planner_total {
     uint64_t capacity; /* bytes that its journals can grow to */
     uint64_t incoming; /* bytes that copies to it have yet to write */
+    uint64_t behind;   /* size of its replicas that are behind */
     uint64_t bytes, load, leader_load;
     uint32_t replicas, leaders;
 };
@@ -128,8 +131,8 @@ enum planner_status {
     PLANNER_START,   /* the move may start now */
     PLANNER_QUEUED,  /* it waits for other copies to finish */
     PLANNER_RUNNING, /* it is in flight, and should go on */
-    PLANNER_BLOCKED, /* it has no target; `cause` tells why */
-    PLANNER_CANCEL   /* it is in flight, and should be cancelled; `cause` tells why */
+    PLANNER_BLOCKED, /* it has no target, or is in flight and can neither finish nor be cancelled */
+    PLANNER_CANCEL   /* it is in flight, and should be cancelled */
 };
 
 enum planner_cause {
@@ -138,9 +141,9 @@ enum planner_cause {
     PLANNER_NO_NODE,      /* every eligible node has a replica of the shard */
     PLANNER_NO_SPACE,     /* every possible target would exceed its fill limit */
     PLANNER_ZONE_LOST,    /* the same, by PLANNER_FILL_TEMPORARY */
-    PLANNER_TARGET_UNFIT, /* the possible targets are down, stalled or cut off, or failed lately */
+    PLANNER_TARGET_UNFIT, /* the possible targets are down or stalled, or failed lately */
     PLANNER_NO_LEADER,
-    /* Of cancelled moves. */
+    /* Of moves in flight. */
     PLANNER_NOT_NEEDED, /* the source is healthy, and the move would improve nothing */
     PLANNER_TARGET_FULL,
     PLANNER_TARGET_FAILING,
@@ -155,7 +158,7 @@ struct planner_move {
     uint8_t instead;  /* PLANNER_CANCEL: another possible target, or PLANNER_NONE */
     enum planner_reason reason;
     enum planner_status status;
-    enum planner_cause cause;
+    enum planner_cause cause; /* of PLANNER_BLOCKED and PLANNER_CANCEL */
 };
 
 /* Return phrases that complete "because ...". */
@@ -175,26 +178,28 @@ unsigned planner_choose_addition(struct planner *p, const struct planner_shard *
                                  enum planner_cause *cause);
 /* Chooses the replica to drop from a shard that has too many, and returns its node. It prefers a
  * replica that is joining, then one that is empty, down or draining, then one that shares its zone,
- * then a follower on the busiest node. Returns PLANNER_NONE while a replica is being replaced. */
+ * then the one on the busiest node. Returns PLANNER_NONE while a replica is being replaced. */
 unsigned planner_choose_drop(struct planner *p, const struct planner_shard *s);
 /* Chooses the leader among `candidates`. Returns PLANNER_NONE if the set is empty. */
 unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t rotation);
 
-/* ---- repair and draining ---- */
+/* ---- repair, draining and zone spread ---- */
+
+struct planner_options {
+    bool cancel; /* otherwise a copy in flight can only be given another target */
+    bool spread; /* otherwise moves that only improve zone spread stay PLANNER_QUEUED */
+};
 
 struct planner_plan {
     /* First the moves in flight, then the needed ones, the most endangered shard first. */
     struct planner_move *moves;
     size_t n_moves, capacity;
-    unsigned balancing; /* running moves that are not needed for repair or a drain */
-    unsigned repairing; /* other moves that can make progress, without those of drains */
-    uint8_t draining;   /* a node whose drain can make progress, or PLANNER_NONE */
 };
 
-/* Reviews the moves in flight, and finds a target for every replica that is missing or is on a lost
- * or draining node. With `can_cancel` false, moves that should be cancelled still count as taking
- * their space. The caller frees the plan with planner_plan_free(). */
-void planner_repair(const struct planner *p, bool can_cancel, struct planner_plan *out);
+/* Reviews the moves in flight. Then it finds a target for every replica that is missing, is on a
+ * lost or draining node, or shares its zone needlessly. Free the plan with planner_plan_free(). */
+void planner_repair(const struct planner *p, struct planner_options options,
+                    struct planner_plan *out);
 void planner_plan_free(struct planner_plan *plan);
 
 /* What planner_repair() would make of the replicas on a set of nodes, if those were lost. */
@@ -214,14 +219,13 @@ void planner_estimate_rebuild(const struct planner *p, uint64_t lost, struct pla
  * such moves repeatedly ends, and undoes none of them, while sizes and loads are constant. */
 bool planner_balance_leader(const struct planner *p, struct planner_move *out);
 bool planner_balance_replica(const struct planner *p, struct planner_move *out);
-/* Appends the moves to `plan` that would improve a shard's zone spread, but have no target. */
-void planner_find_blocked_spread(const struct planner *p, struct planner_plan *plan);
 /* Changes the shard and the totals as if a move that has a target had finished. */
 void planner_apply(struct planner *p, const struct planner_move *move);
 
 /* ---- the controller's voters ---- */
 
 struct planner_voters {
+    uint64_t members;  /* of the controller's group */
     uint64_t current;  /* the voters */
     uint64_t eligible; /* the nodes that may vote; it includes voters that are down only briefly */
     uint64_t steady;   /* those of them that may take the place of a healthy voter */

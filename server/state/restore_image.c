@@ -164,12 +164,14 @@ static void replace_open_shards(struct map_stream *s, const struct restore_optio
 static void place_shards(struct controller_machine *m, struct map_stream *s,
                          const struct restore_options *plan)
 {
-    s->replicas = (uint32_t)min_u64(min_u64(s->replicas, STREAM_REPLICAS_MAX), plan->n_usable);
+    s->replicas = (uint32_t)min_u64(min_u64(s->replicas, STREAM_REPLICAS_MAX),
+                                    planner_count_members(plan->planner));
+    uint32_t *placement = xcalloc((size_t)s->n_shards * s->replicas + 1, sizeof *placement);
+    planner_place(plan->planner, s->n_shards, s->replicas, (uint32_t)m->next_group, placement);
     for (unsigned i = 0; i < s->n_shards; i++) {
         struct map_shard *shard = &s->shards[i];
-        uint32_t nodes[STREAM_REPLICAS_MAX] = {0};
+        const uint32_t *nodes = &placement[(size_t)i * s->replicas];
         shard->group = m->next_group++;
-        placement_choose(plan->nodes, plan->n_nodes, s->replicas, (uint32_t)shard->group, nodes);
         memset(shard->replicas, 0, sizeof shard->replicas);
         for (unsigned k = 0; k < s->replicas; k++) {
             shard->replicas[k] =
@@ -180,6 +182,7 @@ static void place_shards(struct controller_machine *m, struct map_stream *s,
         shard->preferred_leader = nodes[0];
         shard->leader_pinned = false;
     }
+    free(placement);
 }
 
 bool restore_image_prepare(struct controller_machine *image, const struct restore_options *plan)

@@ -5,9 +5,9 @@
 #ifndef SLUICE_RESTORE_IMAGE_H
 #define SLUICE_RESTORE_IMAGE_H
 
+#include "server/placement/planner.h"
 #include "server/state/backup_entry.h"
 #include "server/state/controller_machine.h"
-#include "server/state/placement.h"
 
 /* Shard numbers jump by this for each restore, past any that the lost cluster can have used. */
 enum { RESTORE_SHARD_JUMP = 10000 };
@@ -24,8 +24,7 @@ struct restore_options {
     bool whole;        /* of the whole cluster */
     uint32_t level;    /* the new cluster's feature level */
     uint64_t now_ms;
-    struct placement_node *nodes; /* at least one is usable */
-    unsigned n_nodes, n_usable;
+    struct planner *planner; /* has at least one member */
 };
 
 /* Returns an image with only this stream, which it takes over. */

@@ -13,14 +13,10 @@ static void read_content(const uint8_t *p, size_t n)
     if (backup_content_decode(p, n, &machine, &catalog) != NULL) {
         return;
     }
-    struct placement_node node = {.id = 1, .zone = "", .usable = true};
+    struct planner planner = {.nodes = {{.id = 1, .member = true}}, .n_nodes = 1};
     struct backup_table omitted = {0};
-    const struct restore_options plan = {.table = &catalog.table,
-                                         .omitted = &omitted,
-                                         .attempts = 1,
-                                         .nodes = &node,
-                                         .n_nodes = 1,
-                                         .n_usable = 1};
+    const struct restore_options plan = {
+        .table = &catalog.table, .omitted = &omitted, .attempts = 1, .planner = &planner};
     if (restore_image_prepare(machine, &plan)) {
         cluster_map_unref(controller_machine_map(machine));
     }

@@ -30,21 +30,35 @@ static const char *reason_text(const Sluice__RebalanceMove *m)
         return "the first node leads more shards";
     case REASON(ZONES):
         return "the shard has another replica in the first node's zone";
-    default:
+    case REASON(REPLICAS):
         return "the first node has more replicas";
+    case REASON(FILL):
+        return "the first node's disk is fuller";
+    case REASON(REPLICA_LOAD):
+        return "more is written to the first node's replicas";
+    case REASON(REPAIR):
+        return "the first node is or was down";
+    case REASON(DRAIN):
+        return "the first node is draining";
+    case REASON(MISSING):
+        return "the shard has too few replicas";
+    default:
+        return "unknown";
     }
 }
 
-static json_t *moves_json(const Sluice__RebalanceReply *r)
+static json_t *moves_json(Sluice__RebalanceMove *const *moves, size_t n)
 {
     json_t *all = json_array();
-    for (size_t i = 0; i < r->n_moves; i++) {
-        const Sluice__RebalanceMove *m = r->moves[i];
-        json_array_append_new(all, json_pack("{s:s, s:s, s:I, s:I, s:I, s:s}", "what",
-                                             is_leadership_move(m) ? "leadership" : "replica",
-                                             "stream", m->stream, "shard", (json_int_t)m->shard,
-                                             "from", (json_int_t)m->from, "to", (json_int_t)m->to,
-                                             "reason", reason_text(m)));
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__RebalanceMove *m = moves[i];
+        json_array_append_new(all,
+                              json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:I, s:s*}", "what",
+                                        is_leadership_move(m) ? "leadership" : "replica", "stream",
+                                        m->stream, "shard", (json_int_t)m->shard, "from",
+                                        (json_int_t)m->from, "to", (json_int_t)m->to, "reason",
+                                        reason_text(m), "bytes", (json_int_t)m->bytes, "blocked_by",
+                                        m->blocked_by[0] != '\0' ? m->blocked_by : NULL));
     }
     return all;
 }
@@ -59,15 +73,13 @@ static void print_hold_reason(const Sluice__RebalanceReply *r, Sluice__Rebalance
         printf("No %s moves are needed: the nodes are balanced.\n", what);
         break;
     case HOLD(DEAD):
-        printf("No %s moves while node %u is down.\n", what, r->node);
+        printf("No %s moves for balance while node %u is down.\n", what, r->node);
         break;
     case HOLD(DRAINS):
-        printf("No %s moves while node %u is draining.\n", what, r->node);
+        printf("No %s moves for balance while node %u is draining.\n", what, r->node);
         break;
     case HOLD(UNWELL):
-        printf(
-            "No %s moves while a shard lacks a leader or a replica; see 'sluice cluster status'.\n",
-            what);
+        printf("No %s moves for balance while replicas are being rebuilt.\n", what);
         break;
     case HOLD(OFF):
         printf("No automatic %s moves: the rebalance setting is false. Run 'sluice cluster "
@@ -87,22 +99,57 @@ static void print_hold_reason(const Sluice__RebalanceReply *r, Sluice__Rebalance
     }
 }
 
-static void print_moves(const Sluice__RebalanceReply *r)
+static void add_node_cell(struct cli_table *t, uint32_t node)
 {
-    static const char *const heads[] = {"TYPE", "STREAM", "SHARD", "FROM", "TO", "REASON"};
-    struct cli_table t = cli_table_begin(heads, ARRAY_LEN(heads));
-    for (size_t i = 0; i < r->n_moves; i++) {
-        const Sluice__RebalanceMove *m = r->moves[i];
+    if (node != 0) {
+        cli_table_cell(t, "%u", node);
+    } else {
+        cli_table_cell(t, "-");
+    }
+}
+
+static void print_moves(Sluice__RebalanceMove *const *moves, size_t n, bool blocked)
+{
+    static const char *const heads[] = {"TYPE", "STREAM", "SHARD",          "FROM",
+                                        "TO",   "REASON", "BLOCKED BECAUSE"};
+    struct cli_table t = cli_table_begin(heads, ARRAY_LEN(heads) - !blocked);
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__RebalanceMove *m = moves[i];
         cli_table_cell(&t, "%s", is_leadership_move(m) ? "leadership" : "replica");
         cli_table_cell(&t, "%s", m->stream);
         cli_table_cell(&t, "%u", m->shard);
-        cli_table_cell(&t, "%u", m->from);
-        cli_table_cell(&t, "%u", m->to);
+        add_node_cell(&t, m->from);
+        add_node_cell(&t, m->to);
         cli_table_cell(&t, "%s", reason_text(m));
+        if (blocked) {
+            cli_table_cell(&t, "%s", m->blocked_by);
+        }
     }
     cli_table_print(&t, stdout);
-    if (r->more) {
-        printf("More moves may follow.\n");
+}
+
+static void print_plan(const Sluice__RebalanceReply *r, bool dry_run)
+{
+    print_hold_reason(r, r->leaders, "leadership", r->leaders_wait_ms);
+    print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
+    if (r->pinned > 0) {
+        printf("Leaders pinned by 'sluice shard transfer': %u. A rebalance releases them.\n",
+               r->pinned);
+    }
+    if (r->n_moves > 0) {
+        printf(dry_run ? "These moves would be made, in order:\n\n"
+                       : "These moves will be made, in order ('sluice cluster rebalance "
+                         "--dry-run' shows those that remain):\n\n");
+        print_moves(r->moves, r->n_moves, false);
+        printf("%s", r->more ? "More moves may follow.\n" : "");
+    }
+    if (r->n_running > 0) {
+        printf("\nThese moves are in progress:\n\n");
+        print_moves(r->running, r->n_running, false);
+    }
+    if (r->n_blocked > 0) {
+        printf("\nThese moves are blocked (%zu of %u shown):\n\n", r->n_blocked, r->blocked_count);
+        print_moves(r->blocked, r->n_blocked, true);
     }
 }
 
@@ -116,21 +163,17 @@ static int run_rebalance(struct cli *c)
         return status;
     }
     if (c->json) {
-        cli_print_json(json_pack("{s:b, s:s, s:s, s:I, s:I, s:o, s:b}", "dry_run", m.dry_run,
-                                 "leaderships_held_by", hold_name(r->leaders), "replicas_held_by",
-                                 hold_name(r->replicas), "node", (json_int_t)r->node, "moving",
-                                 (json_int_t)r->moving, "moves", moves_json(r), "more", r->more));
+        cli_print_json(json_pack(
+            "{s:b, s:s, s:s, s:I, s:I, s:o, s:b, s:o, s:o, s:I, s:I}", "dry_run", m.dry_run,
+            "leaderships_held_by", hold_name(r->leaders), "replicas_held_by",
+            hold_name(r->replicas), "node", (json_int_t)r->node, "moving", (json_int_t)r->moving,
+            "moves", moves_json(r->moves, r->n_moves), "more", r->more, "running",
+            moves_json(r->running, r->n_running), "blocked", moves_json(r->blocked, r->n_blocked),
+            "blocked_count", (json_int_t)r->blocked_count, "pinned", (json_int_t)r->pinned));
         cli_free(r);
         return CLI_DONE;
     }
-    print_hold_reason(r, r->leaders, "leadership", r->leaders_wait_ms);
-    print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
-    if (r->n_moves > 0) {
-        printf(m.dry_run ? "These moves would be made, in order:\n\n"
-                         : "These moves will be made, in order ('sluice cluster rebalance "
-                           "--dry-run' shows those that remain):\n\n");
-        print_moves(r);
-    }
+    print_plan(r, m.dry_run);
     cli_free(r);
     return CLI_DONE;
 }
@@ -143,6 +186,8 @@ const struct cli_command cli_cluster_rebalance = {
     0,
     "Move replicas and leaders to less loaded nodes. The cluster normally rebalances "
     "automatically. This command starts rebalancing immediately, even if the rebalance setting is "
-    "false. At most two replicas move at a time, and none move while a node is draining or down.",
-    {{"dry-run", NULL, "show the planned moves and their reasons without making them"}},
+    "false, and releases the leaders that 'sluice shard transfer' pinned. Repairs and drains go "
+    "first.",
+    {{"dry-run", NULL,
+      "show the planned, running and blocked moves with their reasons, and change nothing"}},
     run_rebalance};

@@ -212,6 +212,7 @@ const struct cli_command cli_shard_transfer = {
     "STREAM SHARD",
     2,
     2,
-    "Transfer a shard's leadership to another replica.",
+    "Transfer a shard's leadership to another replica. It stays there until that node is drained "
+    "or you run 'sluice cluster rebalance'.",
     {{"to", "NODE", "node that becomes the leader (default: any replica)"}},
     transfer};

@@ -1,15 +1,24 @@
-/* controller_rebalance.c: serves REBALANCE, which starts rebalancing or previews it.
- * state/balance_plan.c decides what moves and what blocks a move; reconciler_balance.c acts on the
- * same plan. */
+/* Serves REBALANCE, which starts rebalancing or previews it. The reply has the planner's moves with
+ * their reasons, and what holds them back. */
 #include <stdlib.h>
 
 #include "proto/unpack.h"
 #include "server/control/placement/placement_impl.h"
 
 enum {
-    REPLY_MOVES_MAX = 50, /* maximum number of moves in a reply */
+    REPLY_MOVES_MAX = 50, /* in each list of a reply */
     /* limit on moves times shards: planning each move scans all shards and blocks the lane */
-    SHARD_VISITS_MAX = 400000
+    SHARD_VISITS_MAX = 200000
+};
+
+struct move_list {
+    Sluice__RebalanceMove moves[REPLY_MOVES_MAX], *pointers[REPLY_MOVES_MAX];
+    size_t n;
+};
+
+struct rebalance_reply {
+    Sluice__RebalanceReply message;
+    struct move_list planned, running, blocked;
 };
 
 bool rebalance_looks(const void *message, size_t len)
@@ -20,38 +29,131 @@ bool rebalance_looks(const void *message, size_t len)
     return dry_run;
 }
 
-static unsigned count_unhealthy_shards(const struct controller *c, const struct cluster_map *map)
+/* Returns false if the list is full. */
+static bool list_move(struct move_list *list, const struct cluster_map *map,
+                      const struct planner *p, const struct planner_move *move)
 {
-    unsigned unhealthy = 0;
-    for (unsigned i = 0; i < map->n_streams; i++) {
-        const struct map_stream *s = &map->streams[i];
-        for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
-            struct shard_look look;
-            controller_look(c, &s->shards[k], &look);
-            unhealthy += look.leader == 0 || look.under_replicated;
-        }
+    if (list->n == REPLY_MOVES_MAX) {
+        return false;
     }
-    return unhealthy;
+    const struct planner_shard *shard = &p->shards[move->shard];
+    const struct map_shard *s = cluster_map_shard_by_group(map, shard->group);
+    Sluice__RebalanceMove *m = &list->moves[list->n];
+    sluice__rebalance_move__init(m);
+    m->reason = (Sluice__RebalanceMove__Reason)move->reason;
+    m->stream = (char *)(uintptr_t)s->stream->name;
+    m->shard = s->shard;
+    m->from = placement_node_id(p, move->from);
+    m->to = placement_node_id(p, move->to);
+    m->bytes = shard->size_known && move->reason >= PLANNER_ZONES ? shard->bytes : 0;
+    m->blocked_by = (char *)(uintptr_t)planner_cause_text(move->cause);
+    list->pointers[list->n++] = m;
+    return true;
 }
 
-static void add_moves(struct balance_view *v, Sluice__RebalanceReply *reply,
-                      Sluice__RebalanceMove *infos)
+static void list_plan(struct rebalance_reply *reply, const struct cluster_map *map,
+                      const struct planner *p, const struct planner_plan *plan)
 {
-    unsigned max = (unsigned)min_u64(REPLY_MOVES_MAX, SHARD_VISITS_MAX / (v->in.n_shards + 1) + 1);
-    struct balance_move moves[REPLY_MOVES_MAX];
-    unsigned n = balance_preview(&v->in, &v->state, v->shards, moves, max);
-    for (unsigned i = 0; i < n; i++) {
-        const struct map_shard *s =
-            cluster_map_shard_by_group(v->map, v->shards[moves[i].shard].group);
-        sluice__rebalance_move__init(&infos[i]);
-        infos[i].reason = (Sluice__RebalanceMove__Reason)moves[i].reason;
-        infos[i].stream = (char *)(uintptr_t)s->stream->name;
-        infos[i].shard = s->shard;
-        infos[i].from = v->map->nodes[moves[i].from].id;
-        infos[i].to = v->map->nodes[moves[i].to].id;
-        reply->moves[reply->n_moves++] = &infos[i];
+    for (size_t i = 0; i < plan->n_moves; i++) {
+        const struct planner_move *move = &plan->moves[i];
+        if (move->status == PLANNER_BLOCKED) {
+            reply->message.blocked_count++;
+            list_move(&reply->blocked, map, p, move);
+        } else if (move->status == PLANNER_RUNNING) {
+            list_move(&reply->running, map, p, move);
+        } else if (move->status != PLANNER_CANCEL) {
+            list_move(&reply->planned, map, p, move);
+            reply->message.more = true; /* balance is planned only after these */
+        }
     }
-    reply->more = n == max;
+}
+
+/* Lists the moves that would balance the cluster, whatever delays them now, and applies them to the
+ * planner. */
+static void preview_balance(struct rebalance_reply *reply, const struct cluster_map *map,
+                            struct planner *p, const struct balance_state *state)
+{
+    const struct balance_state undelayed = {
+        .down = state->down, .drains = state->drains, .repairs = state->repairs};
+    unsigned rounds = SHARD_VISITS_MAX / (p->n_shards + 1) + 1;
+    struct planner_move move;
+    while (!reply->message.more &&
+           (balance_next_leader(p, &undelayed, &move) == BALANCE_HOLD(FREE) ||
+            balance_next_replica(p, &undelayed, &move) == BALANCE_HOLD(FREE))) {
+        reply->message.more = !list_move(&reply->planned, map, p, &move) || --rounds == 0;
+        planner_apply(p, &move);
+    }
+}
+
+/* Returns the view as a request leaves it. *pinned receives the number of leaders it releases. */
+static struct planner *build_requested_view(const struct controller *c,
+                                            const struct cluster_map *map, uint32_t *pinned)
+{
+    struct planner *p = placement_view_build(c, map);
+    for (unsigned i = 0; i < p->n_shards; i++) {
+        struct planner_shard *s = &p->shards[i];
+        *pinned += s->pinned;
+        s->pinned = false;
+        s->long_load = s->closed ? 0 : s->load;
+    }
+    planner_prepare(p);
+    return p;
+}
+
+static void send_plan(struct call *call)
+{
+    struct controller *c = call->c;
+    const struct cluster_map *map = controller_fresh_map(c);
+    struct rebalance_reply *reply = xcalloc(1, sizeof *reply);
+    Sluice__RebalanceReply *m = &reply->message;
+    sluice__rebalance_reply__init(m);
+    struct planner *p = build_requested_view(c, map, &m->pinned);
+    struct planner_plan plan;
+    planner_repair(p, moves_get_options(c), &plan);
+    const struct balance_state state = balance_get_state(c, p, &plan);
+    struct planner_move next;
+    m->leaders = balance_next_leader(p, &state, &next);
+    m->replicas = balance_next_replica(p, &state, &next);
+    m->node = state.down != 0 ? state.down : state.drains;
+    m->moving = state.moving;
+    m->leaders_wait_ms = state.leaders_wait_ms;
+    m->replicas_wait_ms = state.replicas_wait_ms;
+    list_plan(reply, map, p, &plan);
+    preview_balance(reply, map, p, &state);
+    m->moves = reply->planned.pointers;
+    m->n_moves = reply->planned.n;
+    m->running = reply->running.pointers;
+    m->n_running = reply->running.n;
+    m->blocked = reply->blocked.pointers;
+    m->n_blocked = reply->blocked.n;
+    call_answer(call, FRAME_REBALANCE_REPLY, m);
+    planner_plan_free(&plan);
+    placement_view_free(p);
+    free(reply);
+}
+
+static bool has_pinned_leaders(const struct cluster_map *map)
+{
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
+            if (map->streams[i].shards[k].leader_pinned) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void on_leaders_released(struct call *call, const struct controller_result *r)
+{
+    if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code, NULL);
+    } else if (!controller_ready(call->c)) {
+        call_retry(call, SLUICE_E_NOT_LEADER);
+    } else {
+        balance_ask(call->c);
+        send_plan(call);
+    }
 }
 
 void call_rebalance(struct call *call)
@@ -61,24 +163,13 @@ void call_rebalance(struct call *call)
         call_error(call, SLUICE_E_NO_CONTROLLER, NULL);
         return;
     }
+    if (!call->read && has_pinned_leaders(controller_fresh_map(c))) {
+        struct controller_entry e = {.kind = CONTROLLER_REPLICA, .op = REPLICA_OP_UNPIN};
+        call_propose(call, &e, on_leaders_released);
+        return;
+    }
     if (!call->read) {
         balance_ask(c);
     }
-    const struct cluster_map *map = controller_fresh_map(c);
-    struct balance_view v;
-    balance_look(c, map, count_unhealthy_shards(c, map), &v);
-    Sluice__RebalanceReply reply = SLUICE__REBALANCE_REPLY__INIT;
-    Sluice__RebalanceMove infos[REPLY_MOVES_MAX];
-    Sluice__RebalanceMove *list[REPLY_MOVES_MAX];
-    struct balance_move next;
-    reply.moves = list;
-    reply.leaders = (Sluice__RebalanceReply__Hold)balance_next_leader(&v.in, &v.state, &next);
-    reply.replicas = (Sluice__RebalanceReply__Hold)balance_next_replica(&v.in, &v.state, &next);
-    reply.node = v.state.dead != 0 ? v.state.dead : v.state.drains;
-    reply.moving = v.state.moving;
-    reply.leaders_wait_ms = v.state.leaders_wait_ms;
-    reply.replicas_wait_ms = v.state.replicas_wait_ms;
-    add_moves(&v, &reply, infos);
-    call_answer(call, FRAME_REBALANCE_REPLY, &reply);
-    free(v.shards);
+    send_plan(call);
 }

@@ -1,17 +1,34 @@
-/* Placement: repairs, drains and balances replicas and leaderships, on the controller's leader. */
+/* Placement: carries out the planner's decisions (server/placement/planner.h), on the controller's
+ * leader. */
 #ifndef SLUICE_CONTROL_PLACEMENT_H
 #define SLUICE_CONTROL_PLACEMENT_H
 
 #include "server/control/controller_impl.h"
 
-/* Takes the next step that brings a shard's replicas and leader to their desired state. */
-void reconcile_shard(struct controller *c, const struct map_shard *s, struct placement_node *nodes,
-                     unsigned n_nodes);
-/* Periodically moves a leadership or a replica to a less loaded node. `unwell` is the number of
- * shards that lack a leader or replicas. */
-void reconcile_balance(struct controller *c, const struct cluster_map *map, unsigned unwell);
-/* Serves REBALANCE. */
+/* A pass of the reconciler calls the reconcile_*() functions between these two. */
+void placement_begin_pass(struct controller *c, const struct cluster_map *map);
+void placement_end_pass(struct controller *c);
+/* Discards the last plan, when this node becomes the leader. */
+void placement_forget_plan(struct controller *c);
+void placement_close(struct controller *c);
+
+/* Proposes other voters for the controller, if the planner chooses some. */
+void reconcile_voters(struct controller *c, const struct cluster_map *map,
+                      const struct group_peer *peers, unsigned n_peers);
+/* Starts and cancels the moves for repair, drains and zone spread, and notes what is blocked. */
+void reconcile_moves(struct controller *c, const struct cluster_map *map);
+/* Takes the next step that brings a shard's members and leader in line with the map. */
+void reconcile_shard(struct controller *c, const struct map_shard *s);
+/* Periodically moves a leadership or a replica to a less loaded node. */
+void reconcile_balance(struct controller *c, const struct cluster_map *map);
+
+/* Records the size in a replica's report, and the progress of a copy. */
+void placement_record_size(struct controller *c, struct actual_group *a,
+                           const Sluice__ReplicaReport *r);
+
+/* Serve REBALANCE and TRANSFER. */
 void call_rebalance(struct call *call);
+void lead_transfer(struct call *call);
 /* Returns true if a REBALANCE request is only a preview. */
 bool rebalance_looks(const void *message, size_t len);
 

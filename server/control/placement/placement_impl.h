@@ -3,23 +3,101 @@
 #define SLUICE_CONTROL_PLACEMENT_IMPL_H
 
 #include "server/control/placement/placement.h"
-#include "server/state/balance_plan.h"
+#include "server/control/placement/placement_view.h"
+
+/* How long a node must have been up before balance moves leaderships, and replicas. */
+enum { LEADERS_STABLE_MS = 5000, REPLICAS_STABLE_MS = 20000 };
+
+/* Returns `normal_ms`, unless the setting test_balance_ms overrides it. */
+static inline uint64_t balance_interval_ms(const struct controller *c, uint64_t normal_ms)
+{
+    return c->settings->test_balance_ms != 0 ? c->settings->test_balance_ms : normal_ms;
+}
 
 /* Returns true if the node's keys are closed, or its disk is or recently was slow or full. */
 bool unfit_to_lead(const struct controller *c, uint32_t node);
 
-/* Starts balancing now, even with `rebalance = false`, and continues until the load is even. */
+/* ---- placement_view.c ---- */
+
+/* Describes only the nodes, which is enough to choose voters. */
+void placement_view_nodes(const struct controller *c, const struct cluster_map *map,
+                          struct planner *p);
+/* Returns the id of the node at an index, or 0 for PLANNER_NONE. */
+static inline uint32_t placement_node_id(const struct planner *p, unsigned node)
+{
+    return node != PLANNER_NONE ? p->nodes[node].id : 0;
+}
+/* Returns the shard's first joining replica, whose progress is watched, or NULL. */
+const struct map_replica *placement_watched_replica(const struct map_shard *s);
+
+/* ---- reconciler_moves.c, move_notes.c ---- */
+
+enum { MOVE_NOTES_MAX = PLANNER_CAUSES + 2 };
+
+/* A move of a drain that has no target, or cannot finish. */
+struct drain_obstacle {
+    uint32_t node;
+    uint64_t group;
+    enum planner_cause cause;
+};
+
+/* What remains of the last plan. */
+struct move_state {
+    bool in_pass;
+    uint64_t earliest_ms, latest_ms; /* for the next plan */
+    uint64_t map_version;
+    unsigned additions; /* running copies that replace no other replica */
+    struct placement_stats stats;
+    struct drain_obstacle drains[NODES_MAX]; /* the first one of each node */
+    unsigned n_drains;
+    char notes[MOVE_NOTES_MAX][NOTE_LEN];
+    unsigned n_notes;
+};
+
+/* Returns the planner's options for the cluster's feature level and settings. */
+struct planner_options moves_get_options(const struct controller *c);
+/* Proposes a move of a replica, and records it. */
+void moves_start(struct controller *c, const struct planner *p, const struct planner_move *move);
+/* Sets the gauges, the drains' obstacles and the notes from a plan. */
+void moves_summarize(struct controller *c, const struct planner *p,
+                     const struct planner_plan *plan);
+/* Returns what the operator can do about a blocked move. */
+const char *moves_get_remedy(enum planner_cause cause);
+
+/* ---- reconciler_shard.c ---- */
+
+/* Returns the replica that should take over from the shard's leader, or NULL if none is ready. */
+const struct map_replica *shard_choose_successor(const struct controller *c, struct planner *p,
+                                                 const struct map_shard *s,
+                                                 const struct actual_group *a);
+
+/* ---- reconciler_balance.c ---- */
+
+/* Starts balancing now, even with `rebalance = false`, and continues until the load is even. It
+ * also releases the pinned leaders that only this node knows. */
 void balance_ask(struct controller *c);
 
-/* The input of the balance planner. */
-struct balance_view {
-    const struct cluster_map *map; /* borrowed */
-    struct balance_node nodes[NODES_MAX];
-    struct balance_shard *shards; /* the caller frees it */
-    struct balance_input in;      /* points into the view */
-    struct balance_state state;
+/* What may hold back a move for balance. */
+struct balance_state {
+    bool off;        /* the setting rebalance is false: replicas move only on request */
+    uint32_t down;   /* a node with replicas that is down, but not yet lost; 0 if none */
+    uint32_t drains; /* a node whose drain makes progress; 0 if none */
+    bool repairs;    /* a repair makes progress */
+    bool spreads;    /* a move that improves zone spread is waiting, and goes first */
+    unsigned moving; /* shards with a move in progress */
+    uint64_t leaders_wait_ms, replicas_wait_ms; /* remaining wait after a node came up */
 };
-void balance_look(struct controller *c, const struct cluster_map *map, unsigned unwell,
-                  struct balance_view *v);
+struct balance_state balance_get_state(const struct controller *c, const struct planner *p,
+                                       const struct planner_plan *plan);
+
+#define BALANCE_HOLD(name) SLUICE__REBALANCE_REPLY__HOLD__##name
+/* Choose the next move, and return what holds it back. *out is valid for BALANCE_HOLD(FREE), unless
+ * `state->spreads` is set for a replica. */
+Sluice__RebalanceReply__Hold balance_next_leader(const struct planner *p,
+                                                 const struct balance_state *state,
+                                                 struct planner_move *out);
+Sluice__RebalanceReply__Hold balance_next_replica(const struct planner *p,
+                                                  const struct balance_state *state,
+                                                  struct planner_move *out);
 
 #endif

@@ -6,8 +6,8 @@
 #include "server/control/controller_impl.h"
 #include "server/placement/planner.h"
 
-/* Returns a prepared planner. Its nodes have the indexes of map->nodes, and its shards are in the
- * order of the map. It takes time in proportion to the replicas. */
+/* Returns a prepared planner. Its nodes have the indexes of map->nodes, and it omits streams
+ * that are being deleted. It takes time in proportion to the replicas. */
 struct planner *placement_view_build(const struct controller *c, const struct cluster_map *map);
 void placement_view_free(struct planner *p);
 

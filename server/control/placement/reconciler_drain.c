@@ -1,7 +1,7 @@
 /* Why a drain has not finished. If there are several causes, the first one in this order is
  * reported: too few other nodes for the replicas; a target node is down; its disk is full; a shard
- * has no leader; a copy is still in progress. */
-#include "server/control/placement/placement.h"
+ * has no leader; the planner has no target; a copy is still in progress. */
+#include "server/control/placement/placement_impl.h"
 
 #include "proto/util/err.h"
 
@@ -20,19 +20,56 @@ bool node_takes_replicas(const struct controller *c, const struct map_node *n)
     return n->state == NODE_ALIVE && node_up(c, n->id) && a != NULL && !a->stopping;
 }
 
-/* Returns the number of nodes that accept replicas. *free receives how many of them have no replica
- * of this shard yet. */
-static unsigned count_eligible_nodes(const struct controller *c, const struct cluster_map *map,
-                                     const struct map_shard *s, unsigned *free)
+static unsigned count_eligible_nodes(const struct controller *c, const struct cluster_map *map)
 {
     unsigned n = 0;
-    *free = 0;
     for (unsigned i = 0; i < map->n_nodes; i++) {
-        bool takes = node_takes_replicas(c, &map->nodes[i]);
-        n += takes;
-        *free += takes && cluster_map_replica(s, map->nodes[i].id) == NULL;
+        n += node_takes_replicas(c, &map->nodes[i]);
     }
     return n;
+}
+
+static unsigned count_eligible_holders(const struct controller *c, const struct cluster_map *map,
+                                       const struct map_shard *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct map_node *holder = cluster_map_node(map, s->replicas[i].node);
+        n += holder != NULL && node_takes_replicas(c, holder);
+    }
+    return n;
+}
+
+static void name_full_node(const struct controller *c, const struct cluster_map *map,
+                           const struct map_shard *s, char err[ERR_MAX])
+{
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        const struct map_node *n = &map->nodes[i];
+        if (node_takes_replicas(c, n) && actual_node(c, n->id)->disk_full &&
+            cluster_map_replica(s, n->id) == NULL) {
+            err_append(err, " (node %u has a full disk: free some space on it)", n->id);
+            return;
+        }
+    }
+}
+
+/* Explains the first of the node's moves that the last plan found blocked, if there is one. */
+static void explain_obstacle(const struct controller *c, const struct cluster_map *map,
+                             uint32_t node, char err[ERR_MAX])
+{
+    for (unsigned i = 0; c->rec.moves != NULL && i < c->rec.moves->n_drains; i++) {
+        const struct drain_obstacle *obstacle = &c->rec.moves->drains[i];
+        const struct map_shard *s = cluster_map_shard_by_group(map, obstacle->group);
+        if (obstacle->node == node && s != NULL && cluster_map_replica(s, node) != NULL) {
+            char stream[STREAM_TITLE_MAX];
+            err_set(err, "%s shard %u cannot move, because %s: %s",
+                    stream_title(s->stream->name, stream), s->shard,
+                    planner_cause_text(obstacle->cause), moves_get_remedy(obstacle->cause));
+            if (obstacle->cause == PLANNER_NO_SPACE) {
+                name_full_node(c, map, s, err);
+            }
+        }
+    }
 }
 
 /* Returns the joining replica that replaces the one on `node`, or NULL if there is none yet. */
@@ -48,13 +85,11 @@ static const struct map_replica *find_replacement(const struct map_shard *s, uin
 
 static enum drain_cause shard_drain_cause(const struct controller *c, const struct cluster_map *map,
                                           const struct map_shard *s, uint32_t node, uint32_t *to,
-                                          unsigned *others)
+                                          unsigned others)
 {
     const struct map_replica *next = find_replacement(s, node);
-    unsigned free;
     if (next == NULL) {
-        *others = count_eligible_nodes(c, map, s, &free);
-        if (free == 0 && *others < s->stream->replicas) {
+        if (others < s->stream->replicas && count_eligible_holders(c, map, s) == others) {
             return DRAIN_TOO_FEW_NODES;
         }
         return group_led(c, actual_group(c, s->group)) ? DRAIN_NOT_BLOCKED : DRAIN_NO_LEADER;
@@ -74,7 +109,7 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
 {
     enum drain_cause worst = DRAIN_NOT_BLOCKED;
     const struct map_shard *shard = NULL;
-    unsigned left = 0, others = 0;
+    unsigned left = 0, others = count_eligible_nodes(c, map);
     uint32_t to = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
         for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
@@ -84,15 +119,13 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
             }
             left++;
             uint32_t its_to = 0;
-            unsigned its_others = 0;
             enum drain_cause cause = worst != DRAIN_TOO_FEW_NODES
-                                         ? shard_drain_cause(c, map, s, node, &its_to, &its_others)
+                                         ? shard_drain_cause(c, map, s, node, &its_to, others)
                                          : DRAIN_NOT_BLOCKED;
             if (cause < worst) {
                 worst = cause;
                 shard = s;
                 to = its_to;
-                others = its_others;
             }
         }
     }
@@ -124,6 +157,9 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
         break;
     case DRAIN_NOT_BLOCKED:
         break;
+    }
+    if (worst >= DRAIN_COPYING) {
+        explain_obstacle(c, map, node, err);
     }
     return left;
 }

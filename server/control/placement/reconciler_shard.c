@@ -1,7 +1,7 @@
 /* One step for one shard. In this order, the first that applies:
  *   1. its group is led? else only a note
  *   2. the group's configuration follows the map: members that are in no map go; joining ones come: spare -> standby -> voter when caught up -> JOINED; leaving ones go -> GONE
- *   3. a replica whose log is lost joins anew on its node; one on a node that drains or is dead for long moves
+ *   3. a replica whose log is lost joins anew on its node (reconciler_moves.c moves replicas to other nodes)
  *   4. the preferred leader: chosen anew if its node drains or stops; moved back to it when it is up, ready, and at the end of the log, not within 10 s of an election;
  *      away from a node that is unfit at once (reconciler_fitness.c)
  * A node deletes a replica that the map does not have. So the map keeps each that may have acknowledged records, also on a dead node, until as many others vote as the
@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { CAUGHT_UP_ENTRIES = 64, HYSTERESIS_MS = 10000, UP_STABLE_MS = 3000, JOINS_MAX = 8, NODE_STOPPED_MS = 5000 };
+enum { CAUGHT_UP_ENTRIES = 64, HYSTERESIS_MS = 10000, UP_STABLE_MS = 3000, NOTE_REASON_MAX = 100 };
 
 static const struct group_peer *peer_of(const struct actual_group *a, uint64_t raft_id)
 {
@@ -64,8 +64,32 @@ static void propose_replica(struct controller *c, const struct map_shard *s, enu
     reconciler_propose(c, &e);
 }
 
-/* True: a step was taken, or one is awaited. */
-static bool follow_map(struct controller *c, const struct map_shard *s, struct actual_group *a)
+static void note_joining(struct controller *c, const struct map_shard *s,
+                         const struct actual_group *a, const struct map_replica *r,
+                         const struct group_peer *p)
+{
+    char title[STREAM_TITLE_MAX], reason[NOTE_REASON_MAX] = "";
+    if (r->joining && a->copy.reason != 0) {
+        int len = r->replaces_node == 0 ? 0
+                                        : snprintf(reason, sizeof reason,
+                                                   "; it moves from node %u", r->replaces_node);
+        snprintf(reason + len, sizeof reason - (size_t)len, ", because %s",
+                 planner_reason_text(r->replaces_node != 0 ? (enum planner_reason)(a->copy.reason - 1)
+                                                           : PLANNER_MISSING));
+    }
+    reconciler_note(c, "group %llu (%.60s shard %u): replica on node %u %s%s",
+                    (unsigned long long)s->group, stream_title(s->stream->name, title), s->shard,
+                    r->node,
+                    !node_up(c, r->node) ? "will join when the node is up"
+                    : p == NULL          ? "is being added"
+                    : p->standby         ? "is catching up"
+                                         : "is being seeded",
+                    reason);
+}
+
+/* Returns true if a step was taken. Sets *copying if a replica is catching up. */
+static bool follow_map(struct controller *c, const struct map_shard *s, struct actual_group *a,
+                       bool *copying)
 {
     for (unsigned i = 0; i < a->n_peers; i++) {
         uint64_t raft_id = a->peers[i].raft_id;
@@ -85,7 +109,6 @@ static bool follow_map(struct controller *c, const struct map_shard *s, struct a
         /* One that had joined may be out again: a leader that was not followed took it for a voter. */
         bool out = !r->leaving && a->n_peers > 0 && (p == NULL || !p->voter);
         if (r->joining || out) {
-            c->rec.joins++;
             if (is_lost(a, r)) {
                 continue; /* it will never catch up, though its node is up: it gets another generation */
             }
@@ -93,13 +116,8 @@ static bool follow_map(struct controller *c, const struct map_shard *s, struct a
                 propose_replica(c, s, REPLICA_OP_JOINED, r, 0);
                 return true;
             }
-            reconciler_note(c, "group %llu: replica on node %u %s", (unsigned long long)s->group,
-                            r->node,
-                            !node_up(c, r->node) ? "will join when the node is up"
-                            : p == NULL          ? "is being added"
-                            : p->standby         ? "is catching up"
-                                                 : "is being seeded");
-            if (!node_up(c, r->node) && p == NULL) {
+            note_joining(c, s, a, r, p);
+            if (!node_up(c, r->node)) {
                 continue;
             }
             if (p == NULL) {
@@ -108,13 +126,16 @@ static bool follow_map(struct controller *c, const struct map_shard *s, struct a
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY, raft_id);
             } else if (p->match_index + CAUGHT_UP_ENTRIES >= a->last_index) {
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER, raft_id);
+            } else {
+                *copying = true;
+                continue;
             }
-            return node_up(c, r->node);
+            return true;
         }
         if (r->leaving) {
             if (p == NULL) {
                 propose_replica(c, s, REPLICA_OP_GONE, r, 0);
-            } else if (!may_leave(s, a, r)) {
+            } else if (p->voter && !may_leave(s, a, r)) {
                 continue;
             } else if (raft_id == a->leader_raft_id) {
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__TRANSFER, 0);
@@ -137,76 +158,17 @@ static bool being_replaced(const struct map_shard *s, const struct map_replica *
     return false;
 }
 
-static uint32_t another_node(struct controller *c, const struct map_shard *s, const struct map_replica *leaves, struct placement_node *nodes, unsigned n_nodes)
+/* Lets a replica whose log is lost join again on its node. Returns true if a step was taken. */
+static bool renew_lost_replica(struct controller *c, const struct map_shard *s,
+                               const struct actual_group *a)
 {
-    /* The zone of the one that leaves counts as free, so it is left out; its node is not usable anyway unless it is the only choice. */
-    uint32_t have[REPLICAS_MAX];
-    unsigned n = 0;
-    for (unsigned i = 0; i < s->n_replicas; i++) {
-        if (&s->replicas[i] != leaves) {
-            have[n++] = s->replicas[i].node;
-        }
-    }
-    bool was = false;
-    for (unsigned i = 0; leaves != NULL && i < n_nodes; i++) {
-        if (nodes[i].id == leaves->node) {
-            was = nodes[i].usable;
-            nodes[i].usable = false;
-        }
-    }
-    uint32_t to = placement_add(nodes, n_nodes, have, n, (uint32_t)s->group);
-    for (unsigned i = 0; leaves != NULL && i < n_nodes; i++) {
-        if (nodes[i].id == leaves->node) {
-            nodes[i].usable = was;
-        }
-    }
-    (void)c;
-    return to;
-}
-
-/* True: a step was taken. */
-static bool renew_replicas(struct controller *c, const struct map_shard *s, const struct actual_group *a, struct placement_node *nodes, unsigned n_nodes)
-{
-    unsigned staying = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
-        const struct map_node *n = cluster_map_node(c->map, r->node);
-        staying += !r->leaving && r->replaces_node == 0;
-        if (r->leaving || n == NULL || being_replaced(s, r)) {
-            continue;
-        }
-        /* Not held up by the bound on joins: one that was lost while it joined counts there, and would wait for itself. */
-        if (is_lost(a, r) && (r->joining || c->rec.joins < JOINS_MAX)) {
+        /* One that was lost while it joined is among the additions, and would wait for itself. */
+        if (!r->leaving && is_lost(a, r) && !being_replaced(s, r) &&
+            (r->joining || c->rec.moves->additions < PLANNER_COPIES_MAX)) {
+            c->rec.moves->additions++;
             propose_replica(c, s, REPLICA_OP_REPLACE, r, r->node);
-            return true;
-        }
-        if (c->rec.joins >= JOINS_MAX) {
-            continue;
-        }
-        uint64_t down = node_down_ms(c, r->node);
-        bool dead = down > c->settings->replace_after_s * 1000 || (n->state == NODE_DRAINING && down > NODE_STOPPED_MS);
-        bool drain = n->state == NODE_DRAINING && down == 0 && !r->joining;
-        if (!dead && !drain) {
-            continue;
-        }
-        uint32_t to = another_node(c, s, r, nodes, n_nodes);
-        if (to == 0 && drain) {
-            continue; /* drain_look() says so once for all shards */
-        }
-        if (to == 0) {
-            reconciler_note(c, "group %llu: no node is available to replace the replica on node %u",
-                            (unsigned long long)s->group, r->node);
-            continue;
-        }
-        c->rec.joins++;
-        propose_replica(c, s, r->joining ? REPLICA_OP_REPLACE : REPLICA_OP_MOVE, r, to); /* one that joins has nothing that others lack */
-        return true;
-    }
-    if (staying < s->stream->replicas && c->rec.joins < JOINS_MAX) {
-        uint32_t to = another_node(c, s, NULL, nodes, n_nodes);
-        if (to != 0) {
-            c->rec.joins++;
-            propose_replica(c, s, REPLICA_OP_MOVE, NULL, to);
             return true;
         }
     }
@@ -220,50 +182,70 @@ static bool may_lead(const struct controller *c, const struct map_replica *r)
     return !r->joining && !r->leaving && n != NULL && n->state == NODE_ALIVE && node_up(c, r->node) && a != NULL && !a->stopping;
 }
 
-/* To a replica that has nearly all of the log, on a node that is fit to lead. */
-static void leave_unfit_node(struct controller *c, const struct map_shard *s, struct actual_group *a, struct placement_node *nodes, unsigned n_nodes)
+static uint64_t node_set(const struct planner *p, uint32_t id)
 {
-    uint32_t able[REPLICAS_MAX];
-    unsigned n = 0;
+    unsigned node = planner_find_node(p, id);
+    return node != PLANNER_NONE ? planner_bit(node) : 0;
+}
+
+const struct map_replica *shard_choose_successor(const struct controller *c, struct planner *planner,
+                                                 const struct map_shard *s,
+                                                 const struct actual_group *a)
+{
+    uint64_t able = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
         const struct group_peer *p = peer_of(a, raft_id_make(r->node, r->generation));
         if (r->node != a->leader && may_lead(c, r) && !unfit_to_lead(c, r->node) && p != NULL && p->voter && p->match_index + CAUGHT_UP_ENTRIES >= a->last_index) {
-            able[n++] = r->node;
+            able |= node_set(planner, r->node);
         }
     }
-    const struct map_replica *to = n > 0 ? cluster_map_replica(s, placement_leader(nodes, n_nodes, able, n, (uint32_t)s->group)) : NULL;
+    unsigned to = planner_choose_leader(planner, able, (uint32_t)s->group);
+    return to != PLANNER_NONE ? cluster_map_replica(s, planner->nodes[to].id) : NULL;
+}
+
+static void leave_unfit_node(struct controller *c, const struct map_shard *s, struct actual_group *a)
+{
+    const struct map_replica *to = shard_choose_successor(c, placement_view_of_pass(c), s, a);
     if (to != NULL) {
         reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__TRANSFER, raft_id_make(to->node, to->generation));
     }
 }
 
-static void move_leader(struct controller *c, const struct map_shard *s, struct actual_group *a, struct placement_node *nodes, unsigned n_nodes)
+static void replace_preferred_leader(struct controller *c, const struct map_shard *s,
+                                     struct actual_group *a)
+{
+    struct planner *planner = placement_view_of_pass(c);
+    uint64_t able = 0;
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        able |= may_lead(c, &s->replicas[i]) ? node_set(planner, s->replicas[i].node) : 0;
+    }
+    unsigned to = planner_choose_leader(planner, able, (uint32_t)s->group);
+    if (to != PLANNER_NONE) {
+        struct controller_entry e = {
+            .kind = CONTROLLER_PREFERRED, .group = s->group, .replica_node = planner->nodes[to].id};
+        reconciler_propose(c, &e);
+        a->leader_pinned = false;
+    }
+}
+
+/* While a replica is being copied, the leader moves only if it must. */
+static void move_leader(struct controller *c, const struct map_shard *s, struct actual_group *a,
+                        bool copying)
 {
     const struct map_replica *preferred = cluster_map_replica(s, s->preferred_leader);
     const struct map_node *n = cluster_map_node(c->map, s->preferred_leader);
     if (preferred == NULL || preferred->leaving || n == NULL || n->state == NODE_DRAINING || n->state == NODE_REMOVED) {
-        uint32_t able[REPLICAS_MAX];
-        unsigned k = 0;
-        for (unsigned i = 0; i < s->n_replicas; i++) {
-            if (may_lead(c, &s->replicas[i])) {
-                able[k++] = s->replicas[i].node;
-            }
-        }
-        uint32_t to = k > 0 ? placement_leader(nodes, n_nodes, able, k, (uint32_t)s->group) : 0;
-        if (to != 0) {
-            struct controller_entry e = {.kind = CONTROLLER_PREFERRED, .group = s->group, .replica_node = to};
-            reconciler_propose(c, &e);
-        }
+        replace_preferred_leader(c, s, a);
         return;
     }
     uint64_t now = controller_now(c);
     if (unfit_to_lead(c, a->leader)) {
-        leave_unfit_node(c, s, a, nodes, n_nodes);
+        leave_unfit_node(c, s, a);
         return;
     }
     const struct actual_node *up = actual_node(c, s->preferred_leader);
-    if (a->leader == s->preferred_leader || !may_lead(c, preferred) || unfit_to_lead(c, s->preferred_leader) || now < up->up_since_ms + UP_STABLE_MS || now < a->since_ms + HYSTERESIS_MS) {
+    if (copying || a->leader == s->preferred_leader || !may_lead(c, preferred) || unfit_to_lead(c, s->preferred_leader) || now < up->up_since_ms + UP_STABLE_MS || now < a->since_ms + HYSTERESIS_MS) {
         return;
     }
     uint64_t raft_id = raft_id_make(preferred->node, preferred->generation);
@@ -297,7 +279,7 @@ static bool tell_damage(struct controller *c, const struct map_shard *s)
     return damage != GROUP_SOUND;
 }
 
-void reconcile_shard(struct controller *c, const struct map_shard *s, struct placement_node *nodes, unsigned n_nodes)
+void reconcile_shard(struct controller *c, const struct map_shard *s)
 {
     struct actual_group *a = actual_group(c, s->group);
     unsigned live = 0;
@@ -317,13 +299,15 @@ void reconcile_shard(struct controller *c, const struct map_shard *s, struct pla
         return;
     }
     if (a->ordered || a->changing || controller_now(c) < a->order_after_ms) {
-        for (unsigned i = 0; i < s->n_replicas; i++) {
-            c->rec.joins += s->replicas[i].joining;
+        const struct map_replica *r = placement_watched_replica(s);
+        if (r != NULL) {
+            note_joining(c, s, a, r, peer_of(a, raft_id_make(r->node, r->generation)));
         }
         return;
     }
-    if (follow_map(c, s, a) || renew_replicas(c, s, a, nodes, n_nodes)) {
+    bool copying = false;
+    if (follow_map(c, s, a, &copying) || renew_lost_replica(c, s, a)) {
         return;
     }
-    move_leader(c, s, a, nodes, n_nodes);
+    move_leader(c, s, a, copying);
 }

@@ -135,25 +135,11 @@ static int check(const struct map_stream *s, const Sluice__StreamReshard *m, str
     }
 }
 
-bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e, struct placement_node *nodes, unsigned n_nodes)
+bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e)
 {
     e->kind = CONTROLLER_RESHARD_BEGIN;
-    e->replicas = s->replicas;
-    uint32_t children = reshard_children(e->n_parents);
-    e->placement = xcalloc((size_t)children * s->replicas, sizeof *e->placement);
-    for (uint32_t i = 0; i < children; i++) {
-        uint32_t rotation = (uint32_t)c->map->next_group + i;
-        uint32_t *out = &e->placement[i * s->replicas];
-        if (placement_choose(nodes, n_nodes, s->replicas, rotation, out) == s->replicas) {
-            continue;
-        }
-        struct placement_node all[NODES_MAX]; /* those that are down take their part when they come back; until then a majority has to do */
-        controller_placement(c, all, false);
-        if (placement_choose(all, n_nodes, s->replicas, rotation, out) != s->replicas) {
-            return false;
-        }
-    }
-    return true;
+    e->shards = reshard_children(e->n_parents);
+    return controller_place_shards(c, s->replicas, e) && e->replicas == s->replicas;
 }
 
 void lead_reshard(struct call *call)
@@ -178,10 +164,8 @@ void lead_reshard(struct call *call)
     if (!before && code == SLUICE_E_OK) {
         memcpy(e.request_id, m->request_id.data, 16);
         memcpy(e.stream_id, s->id, 16);
-        struct placement_node nodes[NODES_MAX];
         if (e.kind == CONTROLLER_RESHARD_BEGIN) {
-            controller_placement(c, nodes, true);
-            if (!reshard_place(c, s, &e, nodes, c->map->n_nodes)) {
+            if (!reshard_place(c, s, &e)) {
                 code = SLUICE_E_NOT_READY;
                 err_set(why, "there are fewer nodes than the stream has replicas: new shards "
                              "cannot be placed");

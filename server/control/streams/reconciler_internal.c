@@ -9,6 +9,7 @@
 #include "server/state/key_state.h"
 #include "server/state/map_compaction.h"
 #include "server/state/map_internal.h"
+#include "server/state/replica_count.h"
 
 enum { COPY_SHARDS_MAX = 8, FEATURE_LEVEL_QUERY_KEYS = 15 };
 
@@ -39,14 +40,8 @@ void reconciler_create_internal(struct controller *c, const char *account, const
         owner != NULL && internal_stream_find(name, NULL)->replicas == INTERNAL_REPLICAS_OF_OWNER;
     uint32_t replicas =
         as_owner ? owner->replicas : (uint32_t)min_u64(c->settings->replicas, STREAM_REPLICAS_MAX);
-    struct placement_node nodes[NODES_MAX];
-    unsigned usable = controller_placement(c, nodes, true);
-    if (usable < replicas) { /* too few nodes are up, so include those that are down */
-        usable = controller_placement(c, nodes, false);
-        replicas = (uint32_t)min_u64(replicas, usable);
-    }
     const char *err = "no node can accept new streams";
-    if (replicas == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
+    if (replica_count_nodes(c->map) == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
         controller_keys_missing(c, &err) != SLUICE_E_OK) {
         reconciler_note(c, "cannot create internal stream %.80s: %.100s", name,
                         c->map->n_streams >= CLUSTER_STREAMS_MAX ? "there are too many streams"
@@ -60,18 +55,13 @@ void reconciler_create_internal(struct controller *c, const char *account, const
         e->key_name = source->key_name;
         memcpy(e->key, source->key, sizeof e->key);
     }
-    uint32_t *placement = xcalloc((size_t)e->shards * replicas, sizeof *placement);
-    e->replicas = replicas;
-    e->placement = placement;
     env_random(c->o.env, e->stream_id, sizeof e->stream_id);
     snprintf(e->account, sizeof e->account, "%s", account);
     snprintf(e->name, sizeof e->name, "%.*s", NAME_MAX_LEN, name);
-    for (uint32_t i = 0; i < e->shards; i++) {
-        placement_choose(nodes, c->map->n_nodes, replicas, (uint32_t)c->map->next_group + i,
-                         &placement[i * replicas]);
+    if (controller_place_shards(c, replicas, e)) {
+        reconciler_propose(c, e);
+        free(e->placement);
     }
-    reconciler_propose(c, e);
-    free(placement);
 }
 
 static void create_copy(struct controller *c, const struct map_stream *source)
@@ -82,13 +72,12 @@ static void create_copy(struct controller *c, const struct map_stream *source)
                                  .topic = {.retention_ms = RETENTION_FOREVER_MS},
                                  .limits_off = true,
                                  .record_max = RECORD_MAX_MOST};
-    struct placement_node nodes[NODES_MAX];
     unsigned n_shards = e.shards;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
         n_shards += c->map->streams[i].n_shards;
     }
     /* The copy replaces the source's records, so it must not have fewer replicas. */
-    if (controller_placement(c, nodes, false) < source->replicas || n_shards > CLUSTER_SHARDS_MAX) {
+    if (replica_count_nodes(c->map) < source->replicas || n_shards > CLUSTER_SHARDS_MAX) {
         reconciler_note(c, "cannot compact stream %s: too few nodes or too many shards",
                         source->name);
         return;

@@ -30,13 +30,12 @@ static int compare_widest_first(const void *a, const void *b)
     return (x->shard > y->shard) - (x->shard < y->shard);
 }
 
-static bool propose_split(struct controller *c, const struct map_shard *shard,
-                          struct placement_node *nodes, unsigned n_nodes)
+static bool propose_split(struct controller *c, const struct map_shard *shard)
 {
     struct controller_entry e = {.n_parents = 1, .parents = {shard->shard}};
     memcpy(e.stream_id, shard->stream->id, sizeof e.stream_id);
     hash_middle(&shard->first, &shard->last, &e.at);
-    bool placed = reshard_place(c, shard->stream, &e, nodes, n_nodes);
+    bool placed = reshard_place(c, shard->stream, &e);
     e.kind = CONTROLLER_PARTITION_SPLIT;
     bool proposed = placed && reconciler_propose(c, &e);
     free(e.placement);
@@ -44,15 +43,13 @@ static bool propose_split(struct controller *c, const struct map_shard *shard,
 }
 
 /* A shard that is narrower than the widest one's children waits for the next round. */
-static void split_widest_shards(struct controller *c, const struct map_stream *s, unsigned count,
-                                struct placement_node *nodes, unsigned n_nodes)
+static void split_widest_shards(struct controller *c, const struct map_stream *s, unsigned count)
 {
     const struct map_shard **open = xmalloc(s->n_open * sizeof(void *));
     memcpy(open, s->open, s->n_open * sizeof(void *));
     qsort(open, s->n_open, sizeof(void *), compare_widest_first);
     for (unsigned i = 0; i < count && i < s->n_open && i < SPLITS_PER_ROUND; i++) {
-        if (range_width(open[i]) < range_width(open[0]) / 2 ||
-            !propose_split(c, open[i], nodes, n_nodes)) {
+        if (range_width(open[i]) < range_width(open[0]) / 2 || !propose_split(c, open[i])) {
             break;
         }
     }
@@ -75,8 +72,7 @@ static void supersede_earlier_shards(struct controller *c, const struct map_stre
     }
 }
 
-void reconcile_partitions(struct controller *c, const struct map_stream *s,
-                          struct placement_node *nodes, unsigned n_nodes)
+void reconcile_partitions(struct controller *c, const struct map_stream *s)
 {
     if (s->settings.retention_bytes != 0) {
         supersede_earlier_shards(c, s);
@@ -90,6 +86,6 @@ void reconcile_partitions(struct controller *c, const struct map_stream *s,
     reconciler_note(c, "stream %.40s: %u of its Kafka partitions wait for a shard%s", s->name,
                     needed, full ? ", but the shard limit is reached" : "");
     if (!full && s->status == STREAM_ACTIVE && s->n_reshards == 0) {
-        split_widest_shards(c, s, needed, nodes, n_nodes);
+        split_widest_shards(c, s, needed);
     }
 }

@@ -128,7 +128,7 @@ static void go_forward(struct controller *c, const struct map_stream *s, const s
     }
 }
 
-static void scale(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes)
+static void scale(struct controller *c, const struct map_stream *s)
 {
     struct reshard_step_plan plan[BEGINS_MAX];
     unsigned n = reshard_plan(s, s->target, plan, (unsigned)min_u64(BEGINS_MAX, RESHARDS_MAX - s->n_reshards));
@@ -136,7 +136,7 @@ static void scale(struct controller *c, const struct map_stream *s, struct place
         struct controller_entry e = {.n_parents = plan[i].n_parents, .at = plan[i].at, .target = s->target};
         memcpy(e.stream_id, s->id, 16);
         memcpy(e.parents, plan[i].parents, sizeof e.parents);
-        bool begun = reshard_place(c, s, &e, nodes, n_nodes) && reconciler_propose(c, &e);
+        bool begun = reshard_place(c, s, &e) && reconciler_propose(c, &e);
         free(e.placement);
         if (!begun) {
             reconciler_note(
@@ -172,7 +172,7 @@ static bool waits_for_merge_partner(struct controller *c, const struct map_shard
     return false;
 }
 
-void reconcile_reshards(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes)
+void reconcile_reshards(struct controller *c, const struct map_stream *s)
 {
     if (s->status == STREAM_DELETING) {
         return;
@@ -185,9 +185,9 @@ void reconcile_reshards(struct controller *c, const struct map_stream *s, struct
             prepare(c, s, x);
         }
     }
-    reconcile_partitions(c, s, nodes, n_nodes);
+    reconcile_partitions(c, s);
     if (s->target != 0) {
-        scale(c, s, nodes, n_nodes);
+        scale(c, s);
     }
     for (unsigned i = 0; i < s->n_shards; i++) {
         const struct map_shard *m = &s->shards[i];

@@ -190,8 +190,7 @@ static void report_capacity(struct controller *c, const struct map_stream *s, ui
 }
 
 static bool propose_scaling_step(struct controller *c, const struct map_stream *s,
-                                 const struct scaling_step *step, struct placement_node *nodes,
-                                 unsigned n_nodes)
+                                 const struct scaling_step *step)
 {
     static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
                                           "adjacent shards are idle"};
@@ -199,7 +198,7 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
         .n_parents = step->plan.n_parents, .at = step->plan.at, .reason = step->reason};
     memcpy(e.stream_id, s->id, 16);
     memcpy(e.parents, step->plan.parents, sizeof e.parents);
-    bool placed = reshard_place(c, s, &e, nodes, n_nodes);
+    bool placed = reshard_place(c, s, &e);
     e.kind = CONTROLLER_SCALE;
     bool begun = placed && reconciler_propose(c, &e);
     free(e.placement);
@@ -211,8 +210,7 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
     return begun;
 }
 
-void reconcile_scaling(struct controller *c, const struct map_stream *s,
-                       struct placement_node *nodes, unsigned n_nodes)
+void reconcile_scaling(struct controller *c, const struct map_stream *s)
 {
     if (!c->rec.scaling_due || s->status != STREAM_ACTIVE ||
         c->map->level < FEATURE_LEVEL_SCALING) {
@@ -228,7 +226,7 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s,
     report_hot_keys(c, &in);
     unsigned begun = 0;
     while (begun < plan.n_steps && s->n_reshards + begun < RESHARDS_MAX &&
-           propose_scaling_step(c, s, &plan.steps[begun], nodes, n_nodes)) {
+           propose_scaling_step(c, s, &plan.steps[begun])) {
         begun++;
     }
     if (plan.n_steps > 0) {

@@ -31,10 +31,12 @@ struct stream_events *stream_events_get_or_create(struct id_table *all, const st
 static void log_event(const struct log *log, const struct map_stream *s,
                       const struct stream_event *e)
 {
-    static const char *const reasons[] = {[BALANCE_LOAD] = "load",
-                                          [BALANCE_LEADERS] = "number",
-                                          [BALANCE_ZONES] = "zones",
-                                          [BALANCE_REPLICAS] = "number"};
+    static const char *const reasons[] = {
+        [PLANNER_LEADER_LOAD] = "load", [PLANNER_LEADER_COUNT] = "number",
+        [PLANNER_ZONES] = "zones",      [PLANNER_COUNT] = "number",
+        [PLANNER_FILL] = "fill",        [PLANNER_LOAD] = "load",
+        [PLANNER_REPAIR] = "repair",    [PLANNER_DRAIN] = "drain",
+        [PLANNER_MISSING] = "missing"};
     char hash[40];
     switch (e->kind) {
     case STREAM_EVENT_CAPACITY:
@@ -50,7 +52,7 @@ static void log_event(const struct log *log, const struct map_stream *s,
                  e->permille / 10);
         break;
     case STREAM_EVENT_REPLICA:
-        log_info(log, "moving a replica to a node with fewer replicas",
+        log_info(log, "moving a replica to another node",
                  "stream=%s shard=%u from=%u to=%u reason=%s", s->name, e->shard, e->from, e->to,
                  reasons[e->reason]);
         break;

@@ -9,7 +9,7 @@
 
 #include "proto/util/id_table.h"
 #include "server/log.h"
-#include "server/state/balance_plan.h"
+#include "server/placement/planner.h"
 #include "server/state/cluster_map.h"
 #include "server/state/map_scaling.h"
 
@@ -27,7 +27,7 @@ struct stream_event {
     uint64_t ms;                /* time of the event, by the clock of the controller's log */
     uint32_t shard;             /* the shard concerned; unused for CAPACITY */
     uint32_t from, to;          /* old and new value: MiB/s for CAPACITY, node ids for moves */
-    enum balance_reason reason; /* reason of a move */
+    enum planner_reason reason; /* reason of a move */
     struct hash128 key;         /* for HOT_KEY: the key's hash */
     /* for HOT_KEY: the partition key; "" if key names are not shown */
     char key_name[STREAM_EVENT_NAME];

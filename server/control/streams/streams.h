@@ -36,11 +36,9 @@ Sluice__StreamColumns *stream_columns_read(const struct map_stream *s);
 
 void lead_reshard(struct call *call);
 /* Takes one step for each split or merge of the stream, and removes its expired shards. */
-void reconcile_reshards(struct controller *c, const struct map_stream *s,
-                        struct placement_node *nodes, unsigned n_nodes);
+void reconcile_reshards(struct controller *c, const struct map_stream *s);
 /* Splits and merges the shards of an on-demand stream by their load. */
-void reconcile_scaling(struct controller *c, const struct map_stream *s,
-                       struct placement_node *nodes, unsigned n_nodes);
+void reconcile_scaling(struct controller *c, const struct map_stream *s);
 /* Serves STREAM_LOAD. */
 void call_load(struct call *call);
 /* Converts a shard's write load to a message, which points into `h`, and back. */
@@ -70,8 +68,7 @@ void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const st
 /* Returns true if no partition waits for a shard, and no split is in progress. */
 bool partitions_are_ready(const struct map_stream *s);
 /* Splits shards for the idle partitions that are wanted. */
-void reconcile_partitions(struct controller *c, const struct map_stream *s,
-                          struct placement_node *nodes, unsigned n_nodes);
+void reconcile_partitions(struct controller *c, const struct map_stream *s);
 
 /* ---- internal streams ---- */
 

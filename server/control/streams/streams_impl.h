@@ -7,8 +7,7 @@
 
 /* Chooses the nodes of the children of a RESHARD_BEGIN. Returns false if too few nodes are usable.
  * The caller frees e->placement in either case. */
-bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e,
-                   struct placement_node *nodes, unsigned n_nodes);
+bool reshard_place(struct controller *c, const struct map_stream *s, struct controller_entry *e);
 
 /* Returns true if `scaling-border` splits a shard in the middle of its range, whatever its load. */
 bool scaling_at_middle(const struct controller *c);

@@ -1,5 +1,7 @@
 /* controller_store_adopt.c: adapts a backup to this cluster, proposes it as an ADOPT entry, and
  * describes the result. */
+#include "server/control/placement/placement_view.h"
+#include "server/state/replica_count.h"
 #include "server/tiering/control/store_control_impl.h"
 
 #include <inttypes.h>
@@ -275,19 +277,18 @@ void store_adopt_reply(struct call *call, const struct controller_result *r)
 static int prepare_shards(struct controller *c, struct controller_machine *image,
                           struct restore_options plan)
 {
-    struct placement_node nodes[NODES_MAX];
-    plan.n_usable = controller_placement(c, nodes, false);
-    plan.nodes = nodes;
-    plan.n_nodes = c->map->n_nodes;
     plan.now_ms = controller_time(c);
-    if (plan.n_usable == 0) {
+    if (replica_count_nodes(controller_fresh_map(c)) == 0) {
         return SLUICE_E_NOT_READY;
     }
     plan.level = c->map->level;
     if (controller_machine_level(image) > plan.level) {
         return SLUICE_E_NOT_SUPPORTED; /* a node is older than the cluster of the backup */
     }
-    return restore_image_prepare(image, &plan) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
+    plan.planner = placement_view_build(c, c->map);
+    bool fits = restore_image_prepare(image, &plan);
+    placement_view_free(plan.planner);
+    return fits ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
 }
 
 /* Runs before the proposal, because the next leader cannot find these numbers in the log. */

@@ -45,13 +45,12 @@ static int close_backup(void **state)
 /* Restores onto nodes 8 and 9. Returns the stream. */
 static const struct map_stream *restore(struct backup *b, struct restore_options plan)
 {
-    struct placement_node nodes[] = {{.id = 8, .zone = "", .usable = true},
-                                     {.id = 9, .zone = "", .usable = true}};
+    struct planner planner = {.nodes = {{.id = 8, .member = true}, {.id = 9, .member = true}},
+                              .n_nodes = 2};
     plan.table = &b->catalog.table;
     plan.omitted = &b->omitted;
     plan.now_ms = 5000; /* this clock is behind the lost cluster's */
-    plan.nodes = nodes;
-    plan.n_nodes = plan.n_usable = 2;
+    plan.planner = &planner;
     assert_true(restore_image_prepare(b->machine, &plan));
     b->map = controller_machine_map(b->machine);
     return cluster_map_stream_by_id(b->map, STREAM_ID);

@@ -63,7 +63,7 @@ static void the_last_events_are_kept(void **state)
     assert_int_equal(written.lines, 25);
     assert_non_null(strstr(written.last, "stream=orders from_mibps=24 to_mibps=25"));
     const struct stream_event move = {
-        .kind = STREAM_EVENT_REPLICA, .shard = 3, .from = 1, .to = 4, .reason = BALANCE_ZONES};
+        .kind = STREAM_EVENT_REPLICA, .shard = 3, .from = 1, .to = 4, .reason = PLANNER_ZONES};
     stream_event_record(&all, &to, &s, &move);
     assert_non_null(strstr(written.last, "stream=orders shard=3 from=1 to=4 reason=zones"));
     stream_events_forget(&all, NULL);

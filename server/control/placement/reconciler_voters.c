@@ -1,0 +1,100 @@
+/* Writes the planner's choice of the controller's voters into the map. reconciler.c then changes
+ * the group one member at a time, and promotes before it demotes. */
+#include "server/control/placement/placement_impl.h"
+
+enum {
+    VOTER_GRACE_MS = 10000, /* a voter that is down keeps its place for this long */
+    VOTER_STEADY_MS = 3000, /* a node that replaces a healthy voter has been up for this long */
+    CAUGHT_UP_ENTRIES = 256
+};
+
+/* The controller's group as its leader sees it. The sets are of the map's nodes. */
+struct controller_members {
+    struct planner_voters voters;
+    uint64_t voting; /* by the group's configuration, which follows the map */
+    uint64_t raft_ids[NODES_MAX];
+};
+
+static void describe_member(const struct controller *c, const struct planner *p, unsigned node,
+                            const struct group_peer *peer, struct controller_members *out)
+{
+    const struct planner_node *n = &p->nodes[node];
+    uint64_t bit = planner_bit(node);
+    out->voters.members |= bit;
+    out->voters.eligible |= n->member && node_down_ms(c, n->id) < VOTER_GRACE_MS ? bit : 0;
+    if (peer == NULL) {
+        return;
+    }
+    out->voting |= peer->voter ? bit : 0;
+    bool current = peer->match_index + CAUGHT_UP_ENTRIES >= group_last_index(c->group);
+    if (n->fit && !n->full && peer->standby && current &&
+        controller_now(c) >= actual_node(c, n->id)->up_since_ms + VOTER_STEADY_MS) {
+        out->voters.steady |= bit;
+    }
+}
+
+static void describe_members(const struct controller *c, const struct cluster_map *map,
+                             const struct planner *p, const struct group_peer *peers,
+                             unsigned n_peers, struct controller_members *out)
+{
+    *out = (struct controller_members){.voters = {.leader = planner_find_node(p, c->self),
+                                                  .size = (unsigned)c->settings->controller_nodes}};
+    for (unsigned i = 0; i < map->n_controller; i++) {
+        const struct map_replica *member = &map->controller[i];
+        unsigned node = planner_find_node(p, member->node);
+        if (node == PLANNER_NONE) {
+            continue;
+        }
+        out->raft_ids[node] = raft_id_make(member->node, member->generation);
+        const struct group_peer *peer = NULL;
+        for (unsigned k = 0; k < n_peers && peer == NULL; k++) {
+            peer = peers[k].raft_id == out->raft_ids[node] ? &peers[k] : NULL;
+        }
+        out->voters.current |= i < map->n_controller_voters ? planner_bit(node) : 0;
+        describe_member(c, p, node, peer, out);
+    }
+    if (out->voting != out->voters.current || group_changing(c->group)) {
+        out->voters.steady = 0; /* one healthy voter is replaced at a time */
+    }
+}
+
+/* Only a wanted voter takes over, because any other would have to hand over in turn. */
+static void hand_over(struct controller *c, const struct planner *p,
+                      const struct controller_members *members, uint64_t successors)
+{
+    reconciler_note(c, "the controller's leader is transferring leadership before it stops voting");
+    if (c->rec.group_change || controller_now(c) < c->rec.group_change_after_ms) {
+        return;
+    }
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        if ((successors & planner_bit(i)) != 0 && p->nodes[i].up &&
+            controller_hand_over(c, members->raft_ids[i])) {
+            return;
+        }
+    }
+}
+
+void reconcile_voters(struct controller *c, const struct cluster_map *map,
+                      const struct group_peer *peers, unsigned n_peers)
+{
+    struct planner p;
+    struct controller_members members;
+    placement_view_nodes(c, map, &p);
+    describe_members(c, map, &p, peers, n_peers, &members);
+    uint64_t wanted = planner_choose_voters(&p, &members.voters);
+    unsigned self = members.voters.leader;
+    bool stays = self != PLANNER_NONE && (wanted & planner_bit(self)) != 0;
+    uint64_t successors = wanted & members.voters.eligible & members.voting;
+    if (!stays && successors != 0) {
+        hand_over(c, &p, &members, successors);
+    } else if (wanted != members.voters.current) {
+        struct controller_entry e = {.kind = CONTROLLER_VOTERS};
+        for (unsigned i = 0; i < p.n_nodes; i++) {
+            if ((wanted & planner_bit(i)) != 0) {
+                sluice_assert(e.n_voters < ARRAY_LEN(e.voters));
+                e.voters[e.n_voters++] = p.nodes[i].id;
+            }
+        }
+        reconciler_propose(c, &e);
+    }
+}

@@ -1,0 +1,210 @@
+/* Finds the best single move of a leader or a replica.
+ *
+ * A leader's move by load reduces the sum of the squared loads. A move by count does not increase
+ * that sum, and reduces the sum of the squared counts. A replica's move reduces the imbalance of
+ * planner_cost.c, and never crowds a zone. No sequence of moves can therefore cycle. */
+#include <string.h>
+
+#include "proto/base.h"
+#include "server/placement/planner_impl.h"
+
+/* ---- leaders ---- */
+
+/* A move by load must gain this percentage of the mean load, and at least so many KiB/s. */
+enum { LEADER_GAIN_PERCENT = 20, LEADER_GAIN_KIB = 64 };
+
+static uint64_t minimum_leader_gain(const struct planner *p)
+{
+    uint64_t load = 0;
+    unsigned n = 0;
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        load += p->nodes[i].leads ? p->totals[i].leader_load : 0;
+        n += p->nodes[i].leads;
+    }
+    return max_u64(n > 0 ? load / n * LEADER_GAIN_PERCENT / 100 : 0, LEADER_GAIN_KIB);
+}
+
+/* Returns the benefit of moving the shard's leadership to `to`, or 0 if it is not worthwhile. */
+static uint64_t weigh_leader_move(const struct planner *p, const struct planner_shard *s,
+                                  unsigned to, enum planner_reason reason, uint64_t minimum_gain)
+{
+    const struct planner_total *source = &p->totals[s->leader], *target = &p->totals[to];
+    uint64_t load = planner_round_load(s->load);
+    uint64_t gap = source->leader_load - min_u64(source->leader_load, target->leader_load);
+    if (reason == PLANNER_LEADER_LOAD) {
+        return !s->closed && gap >= load + minimum_gain ? load * (gap - load) : 0;
+    }
+    bool fewer = source->leaders >= target->leaders + 2;
+    return fewer && gap >= load ? source->leaders - target->leaders : 0;
+}
+
+static bool find_leader_move(const struct planner *p, enum planner_reason reason,
+                             struct planner_move *out)
+{
+    uint64_t minimum_gain = minimum_leader_gain(p);
+    uint64_t best = 0;
+    for (uint32_t i = 0; i < p->n_shards; i++) {
+        const struct planner_shard *s = &p->shards[i];
+        if (s->leader == PLANNER_NONE || s->leader_stays || s->pinned ||
+            !p->nodes[s->leader].leads) {
+            continue;
+        }
+        for (unsigned k = 0; k < s->n_replicas; k++) {
+            unsigned to = s->replicas[k].node;
+            bool eligible = s->replicas[k].role == PLANNER_VOTING && p->nodes[to].leads;
+            uint64_t benefit = eligible ? weigh_leader_move(p, s, to, reason, minimum_gain) : 0;
+            if (benefit > best) {
+                best = benefit;
+                *out = (struct planner_move){.shard = i,
+                                             .from = s->leader,
+                                             .to = (uint8_t)to,
+                                             .instead = PLANNER_NONE,
+                                             .reason = reason};
+            }
+        }
+    }
+    return best > 0;
+}
+
+bool planner_balance_leader(const struct planner *p, struct planner_move *out)
+{
+    return find_leader_move(p, PLANNER_LEADER_LOAD, out) ||
+           find_leader_move(p, PLANNER_LEADER_COUNT, out);
+}
+
+/* ---- replicas ---- */
+
+/* Moves whose gains are within this factor count as equal. The one that spreads its stream better
+ * wins, and then the one that leaves the leader in place. */
+static const double SIMILAR = 0.9;
+
+struct replica_search {
+    const struct planner *p;
+    struct planner_sets sets;
+    struct planner_scale scale;
+    struct planner_level levels[NODES_MAX];
+    /* Targets at least as good as any of the cluster, and of each zone. A replica that is not worth
+     * moving there needs no search. */
+    struct planner_level ideal, ideal_of_zone[NODES_MAX];
+    int of_stream[NODES_MAX]; /* each node's replicas of the current stream */
+    double top_gain;          /* 0 until a move is found */
+    double gain;              /* of `move` */
+    int preference;
+    struct planner_move move;
+};
+
+static struct planner_level find_ideal_target(const struct replica_search *x, uint64_t nodes)
+{
+    struct planner_level ideal = {0};
+    bool first = true;
+    FOR_EACH_NODE(node, nodes) {
+        const struct planner_level *l = &x->levels[node];
+        ideal.fill = first || l->fill < ideal.fill ? l->fill : ideal.fill;
+        ideal.load = first || l->load < ideal.load ? l->load : ideal.load;
+        ideal.count = first || l->count < ideal.count ? l->count : ideal.count;
+        if (first || l->fill_per_byte < ideal.fill_per_byte) {
+            ideal.fill_per_byte = l->fill_per_byte;
+        }
+        first = false;
+    }
+    return ideal;
+}
+
+/* Counts the replicas of the stream whose first shard is `first`. */
+static void count_stream(struct replica_search *x, uint32_t first)
+{
+    const struct planner *p = x->p;
+    memset(x->of_stream, 0, sizeof x->of_stream);
+    for (uint32_t i = first; i < p->n_shards && p->shards[i].stream == p->shards[first].stream;
+         i++) {
+        for (unsigned k = 0; k < p->shards[i].n_replicas; k++) {
+            x->of_stream[p->shards[i].replicas[k].node]++;
+        }
+    }
+}
+
+static bool is_competitive(const struct replica_search *x, double gain)
+{
+    return gain > 0 && gain >= x->top_gain * SIMILAR;
+}
+
+static void keep_if_better(struct replica_search *x, struct planner_move move, double gain)
+{
+    const struct planner_shard *s = &x->p->shards[move.shard];
+    int preference = 2 * (x->of_stream[move.from] - x->of_stream[move.to]);
+    preference += s->leader != move.from;
+    x->top_gain = gain > x->top_gain ? gain : x->top_gain;
+    if (!is_competitive(x, x->gain) || preference > x->preference ||
+        (preference == x->preference && gain > x->gain)) {
+        x->move = move;
+        x->gain = gain;
+        x->preference = preference;
+    }
+}
+
+static void consider_source(struct replica_search *x, uint32_t shard, uint64_t holders,
+                            unsigned from)
+{
+    const struct planner *p = x->p;
+    const struct planner_shard *s = &p->shards[shard];
+    uint64_t others = holders & ~planner_bit(from);
+    uint64_t targets = x->sets.takers & ~holders & ~s->avoid &
+                       ~planner_crowded_nodes(p, others, planner_count_in_zone(p, others, from));
+    if (targets == 0) {
+        return;
+    }
+    unsigned zone = p->nodes[from].zone;
+    const struct planner_level *ideal =
+        (targets & ~p->zones[zone]) == 0 ? &x->ideal_of_zone[zone] : &x->ideal;
+    struct planner_cost gain = planner_gain_to_remove(&x->scale, &x->levels[from], s);
+    double budget = planner_sum(gain) - planner_price_of_move(&x->scale, s);
+    if (!is_competitive(x, budget - planner_sum(planner_cost_to_add(&x->scale, ideal, s)))) {
+        return;
+    }
+    FOR_EACH_NODE(to, targets) {
+        struct planner_cost cost = planner_cost_to_add(&x->scale, &x->levels[to], s);
+        double net = budget - planner_sum(cost);
+        if (is_competitive(x, net) && (p->nodes[to].unreachable & others) == 0 &&
+            planner_admits(p, (unsigned)to, s->bytes, PLANNER_FILL_LIMIT)) {
+            const struct planner_move move = {.shard = shard,
+                                              .from = (uint8_t)from,
+                                              .to = (uint8_t)to,
+                                              .instead = PLANNER_NONE,
+                                              .reason = planner_main_reason(gain, cost)};
+            keep_if_better(x, move, net);
+        }
+    }
+}
+
+static void consider_shard(struct replica_search *x, uint32_t shard)
+{
+    const struct planner_shard *s = &x->p->shards[shard];
+    const struct planner_layout layout = planner_get_layout(s);
+    if (!planner_is_movable(s, &layout, &x->sets)) {
+        return;
+    }
+    FOR_EACH_NODE(from, layout.holders & ~(s->pinned ? planner_set_of(s->leader) : 0)) {
+        consider_source(x, shard, layout.holders, (unsigned)from);
+    }
+}
+
+bool planner_balance_replica(const struct planner *p, struct planner_move *out)
+{
+    struct replica_search x = {
+        .p = p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p)};
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        x.levels[i] = planner_get_level(p, &x.scale, i);
+    }
+    x.ideal = find_ideal_target(&x, x.sets.takers);
+    for (unsigned zone = 0; zone < NODES_MAX; zone++) {
+        x.ideal_of_zone[zone] = find_ideal_target(&x, x.sets.takers & p->zones[zone]);
+    }
+    for (uint32_t i = 0; i < p->n_shards; i++) {
+        if (i == 0 || p->shards[i - 1].stream != p->shards[i].stream) {
+            count_stream(&x, i);
+        }
+        consider_shard(&x, i);
+    }
+    *out = x.move;
+    return x.top_gain > 0;
+}

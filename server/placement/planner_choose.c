@@ -1,0 +1,219 @@
+/* Single choices: the nodes of new shards, the target or source of a move, and a leader. */
+#include "proto/base.h"
+#include "server/placement/planner_impl.h"
+
+/* How well a node suits a new replica. The fields are compared in order, and lower is better. */
+struct node_rank {
+    unsigned fault; /* enum node_fault */
+    unsigned in_zone;
+    bool above_limit;
+    bool relayed; /* its link to another replica has failed */
+    unsigned of_stream;
+    double cost;
+};
+
+enum node_fault { FAULT_NONE, FAULT_FULL, FAULT_UNFIT, FAULT_DOWN, FAULT_LOST };
+
+/* Costs that differ by a small part of one replica's count as equal, so that nodes take turns. */
+static double cost_tolerance(const struct planner_scale *scale)
+{
+    return 0.02 / (scale->count * scale->count);
+}
+
+/* Returns a negative number if `a` is better by the fields before the cost, or 0 if they tie. */
+static int compare_ranks(const struct node_rank *a, const struct node_rank *b)
+{
+    return a->fault != b->fault               ? (int)a->fault - (int)b->fault
+           : a->in_zone != b->in_zone         ? (int)a->in_zone - (int)b->in_zone
+           : a->above_limit != b->above_limit ? a->above_limit - b->above_limit
+           : a->relayed != b->relayed         ? a->relayed - b->relayed
+                                              : (int)a->of_stream - (int)b->of_stream;
+}
+
+struct best_node {
+    unsigned node;
+    struct node_rank rank;
+};
+
+/* Completes the node's rank, and keeps the node if it is the best so far. */
+static void consider_node(const struct planner *p, const struct planner_search *search,
+                          unsigned node, struct node_rank rank, struct best_node *best)
+{
+    rank.in_zone = planner_count_in_zone(p, search->others, node);
+    rank.relayed = (p->nodes[node].unreachable & search->others) != 0;
+    int order = best->node == PLANNER_NONE ? -1 : compare_ranks(&rank, &best->rank);
+    if (order > 0) {
+        return;
+    }
+    struct planner_level level = planner_get_level(p, search->scale, node);
+    rank.cost = planner_sum(planner_cost_to_add(search->scale, &level, search->shard));
+    if (order < 0 || rank.cost < best->rank.cost - cost_tolerance(search->scale)) {
+        *best = (struct best_node){.node = node, .rank = rank};
+    }
+}
+
+/* Returns the nodes that come before the one whose turn it is. */
+static uint64_t nodes_before_turn(const struct planner *p, uint64_t rotation)
+{
+    return p->n_nodes > 0 ? planner_bit((unsigned)(rotation % p->n_nodes)) - 1 : 0;
+}
+
+unsigned planner_find_target(const struct planner *p, const struct planner_search *search)
+{
+    struct best_node best = {.node = PLANNER_NONE};
+    uint64_t before = nodes_before_turn(p, search->shard->group);
+    uint64_t parts[] = {search->candidates & ~before, search->candidates & before};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        FOR_EACH_NODE(node, parts[i]) {
+            if (planner_admits(p, (unsigned)node, search->shard->bytes, search->fill_limit)) {
+                consider_node(p, search, (unsigned)node, (struct node_rank){0}, &best);
+            }
+        }
+    }
+    return best.node;
+}
+
+/* ---- leaders ---- */
+
+static unsigned choose_leader_in(struct planner *p, const uint8_t *nodes, unsigned n,
+                                 uint32_t rotation)
+{
+    unsigned best = PLANNER_NONE;
+    uint64_t best_rank = UINT64_MAX;
+    for (unsigned k = 0; k < n; k++) {
+        unsigned node = nodes[(k + rotation) % n];
+        uint64_t faults = (uint64_t)!p->nodes[node].leads + !p->nodes[node].up;
+        uint64_t rank = faults << 32 | p->totals[node].leaders;
+        if (rank < best_rank) {
+            best = node;
+            best_rank = rank;
+        }
+    }
+    if (best != PLANNER_NONE) {
+        p->totals[best].leaders++;
+    }
+    return best;
+}
+
+unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t rotation)
+{
+    uint8_t nodes[NODES_MAX];
+    unsigned n = 0;
+    FOR_EACH_NODE(node, candidates) {
+        nodes[n++] = (uint8_t)node;
+    }
+    return choose_leader_in(p, nodes, n, rotation);
+}
+
+/* ---- new shards ---- */
+
+static struct node_rank rank_for_new_shards(const struct planner *p, unsigned node)
+{
+    const struct planner_node *n = &p->nodes[node];
+    bool full = n->full || !planner_fits(p, node, 0, PLANNER_FILL_CANCEL);
+    return (struct node_rank){.fault = n->lost   ? FAULT_LOST
+                                       : !n->up  ? FAULT_DOWN
+                                       : !n->fit ? FAULT_UNFIT
+                                       : full    ? FAULT_FULL
+                                                 : FAULT_NONE,
+                              .above_limit = !planner_fits(p, node, 0, PLANNER_FILL_LIMIT)};
+}
+
+static void place_shard(struct planner *p, struct planner_search search,
+                        struct node_rank ranks[NODES_MAX], uint32_t rotation, uint32_t *out)
+{
+    unsigned replicas = search.shard->wanted;
+    uint8_t chosen[REPLICAS_MAX];
+    uint64_t before = nodes_before_turn(p, rotation);
+    for (unsigned k = 0; k < replicas; k++) {
+        struct best_node best = {.node = PLANNER_NONE};
+        uint64_t free = search.candidates & ~search.others;
+        FOR_EACH_NODE(node, free & ~before) {
+            consider_node(p, &search, (unsigned)node, ranks[node], &best);
+        }
+        FOR_EACH_NODE(node, free & before) {
+            consider_node(p, &search, (unsigned)node, ranks[node], &best);
+        }
+        sluice_assert(best.node != PLANNER_NONE);
+        chosen[k] = (uint8_t)best.node;
+        out[k] = p->nodes[best.node].id;
+        search.others |= planner_bit(best.node);
+        ranks[best.node].of_stream++;
+        planner_count_replica(p, search.shard, best.node);
+    }
+    unsigned leader = choose_leader_in(p, chosen, replicas, rotation);
+    for (unsigned k = 1; k < replicas; k++) {
+        if (chosen[k] == leader) {
+            out[k] = out[0];
+            out[0] = p->nodes[leader].id;
+        }
+    }
+}
+
+bool planner_place(struct planner *p, unsigned n, unsigned replicas, uint32_t rotation,
+                   uint32_t *out)
+{
+    sluice_assert(replicas <= REPLICAS_MAX);
+    const struct planner_scale scale = planner_get_scale(p);
+    const struct planner_shard empty = {.wanted = (uint8_t)replicas};
+    const struct planner_search search = {
+        .scale = &scale, .shard = &empty, .candidates = planner_classify_nodes(p).members};
+    if (replicas == 0 || planner_set_size(search.candidates) < replicas) {
+        return false;
+    }
+    struct node_rank ranks[NODES_MAX] = {0};
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        ranks[i] = rank_for_new_shards(p, i);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        place_shard(p, search, ranks, rotation + i, &out[(size_t)i * replicas]);
+    }
+    return true;
+}
+
+/* ---- sources ---- */
+
+unsigned planner_find_source(const struct planner *p, const struct planner_scale *scale,
+                             const struct planner_shard *s, uint64_t holders, uint64_t candidates)
+{
+    unsigned best = PLANNER_NONE;
+    unsigned best_rank = 0;
+    double best_gain = 0;
+    FOR_EACH_NODE(node, candidates) {
+        struct planner_level level = planner_get_level(p, scale, (unsigned)node);
+        bool leads = node == s->leader;
+        unsigned rank = 2 * planner_count_in_zone(p, holders, (unsigned)node);
+        rank += !(leads && s->pinned);
+        double gain = planner_sum(planner_gain_to_remove(scale, &level, s));
+        gain -= leads ? cost_tolerance(scale) : 0;
+        if (best == PLANNER_NONE || rank > best_rank || (rank == best_rank && gain > best_gain)) {
+            best = (unsigned)node;
+            best_rank = rank;
+            best_gain = gain;
+        }
+    }
+    return best;
+}
+
+unsigned planner_choose_drop(struct planner *p, const struct planner_shard *s)
+{
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        if (s->replicas[i].role == PLANNER_JOINING && s->replicas[i].replaces != PLANNER_NONE) {
+            return PLANNER_NONE;
+        }
+    }
+    const struct planner_layout layout = planner_get_layout(s);
+    const struct planner_sets sets = planner_classify_nodes(p);
+    const struct planner_scale scale = planner_get_scale(p);
+    const uint64_t preferred[] = {layout.joining, layout.empty,  sets.lost,
+                                  ~sets.up,       sets.draining, UINT64_MAX};
+    for (size_t i = 0; i < ARRAY_LEN(preferred); i++) {
+        unsigned node =
+            planner_find_source(p, &scale, s, layout.staying, layout.staying & preferred[i]);
+        if (node != PLANNER_NONE) {
+            planner_uncount_replica(p, s, node);
+            return node;
+        }
+    }
+    return PLANNER_NONE;
+}

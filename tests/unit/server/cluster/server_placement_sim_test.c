@@ -1,0 +1,590 @@
+/* Tests placement in simulated clusters with zones and small disks: repair, cancelled copies, the
+ * controller's voters, balance by size, and pinned leaders. SEEDS=n runs n seeds of each case. */
+#define CLUSTER_NODES 6
+#define node_up controller_node_up /* the fixture has a function of this name */
+#include "server/control/controller_impl.h"
+#undef node_up
+#include "tests/unit/server/cluster/server_cluster_fixture.h"
+
+enum { RECORD_BYTES = 128 << 10, MIB = 1 << 20, REPLACE_AFTER_S = 8 };
+
+/* Each case runs in a process of its own. */
+static struct {
+    const char *zones; /* a letter for each node, or NULL */
+    unsigned level, voters;
+    bool no_rebalance;
+} setup;
+
+static void tune(struct settings *s, unsigned node)
+{
+    if (setup.zones != NULL) {
+        snprintf(s->zone, sizeof s->zone, "%c", setup.zones[node]);
+    }
+    s->replace_after_s = REPLACE_AFTER_S;
+    s->test_balance_ms = 1000;
+    s->test_features = setup.level;
+    s->controller_nodes = setup.voters != 0 ? setup.voters : 3;
+    s->rebalance = !setup.no_rebalance;
+    s->segment_max = 256 << 10;
+    s->cache = MIB;
+}
+
+static void open_cluster(struct world *w, unsigned nodes)
+{
+    w->tune = tune;
+    world_open(w, nodes);
+    run_ms(w, 1500);
+}
+
+static void set_disk(struct world *w, unsigned node, uint64_t capacity, uint64_t read_ms)
+{
+    sim_host_set_disk(w->nodes[node].host,
+                      &(struct sim_disk){.sync_ns = {100000, 200000},
+                                         .write_ns = {10000, 50000},
+                                         .read_ns = {read_ms * MS + 10000, read_ms * MS + 50000},
+                                         .capacity = capacity});
+}
+
+#define AWAIT(w, seconds, condition) \
+    for (uint64_t end = now_ms(w) + (seconds)*1000ull; !(condition); run_ms(w, 50)) { \
+        CHECK(now_ms(w) < end); \
+    }
+
+/* ---- observing ---- */
+
+static unsigned find_controller(struct world *w)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        const struct node *n = w->nodes[i].node;
+        if (n != NULL && n->controller != NULL && controller_ready(n->controller)) {
+            return i;
+        }
+    }
+    return NO_NODE;
+}
+
+static struct controller *await_controller(struct world *w)
+{
+    AWAIT(w, 20, find_controller(w) != NO_NODE);
+    return w->nodes[find_controller(w)].node->controller;
+}
+
+/* The result is valid until the world runs. */
+static const struct map_stream *stream_now(struct world *w)
+{
+    return cluster_map_stream_by_id(await_controller(w)->map, w->stream_id);
+}
+
+static struct placement_stats moves_now(struct world *w)
+{
+    struct placement_stats stats;
+    controller_placement_stats(await_controller(w), &stats);
+    return stats;
+}
+
+static struct journal_usage reported_by(struct world *w, unsigned node)
+{
+    const struct actual_node *n = actual_node(await_controller(w), node + 1);
+    CHECK(n != NULL);
+    return n->journals;
+}
+
+static bool has_note(struct world *w, const char *text)
+{
+    const struct controller *c = await_controller(w);
+    for (unsigned i = 0; i < c->rec.n_notes; i++) {
+        if (strstr(c->rec.notes[i], text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static unsigned replicas_on(struct world *w, unsigned node)
+{
+    const struct map_stream *s = stream_now(w);
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        n += cluster_map_replica(&s->shards[i], node + 1) != NULL;
+    }
+    return n;
+}
+
+/* Returns true if every shard has three replicas at rest, on running nodes and in three zones. */
+static bool is_whole(struct world *w)
+{
+    const struct map_stream *s = stream_now(w);
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        unsigned zones = 0;
+        for (unsigned k = 0; k < s->shards[i].n_replicas; k++) {
+            const struct map_replica *r = &s->shards[i].replicas[k];
+            unsigned node = r->node - 1;
+            if (!r->joining && !r->leaving && w->nodes[node].node != NULL) {
+                zones |= 1u << (setup.zones != NULL ? (unsigned)(setup.zones[node] - 'a') : node);
+            }
+        }
+        if (s->shards[i].n_replicas != 3 || __builtin_popcount(zones) != 3) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- requests ---- */
+
+static const struct got *request(struct world *w, uint8_t kind, const void *m)
+{
+    struct client *c = dial(w, await_controller(w)->self - 1);
+    const struct got *g = client_await(c, client_send(c, kind, m, NULL, 0), 20000);
+    CHECK(g != NULL && g->kind != FRAME_ERROR);
+    env_conn_close(&c->conn);
+    return g;
+}
+
+static void drain(struct world *w, unsigned node)
+{
+    Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
+    m.kind = SLUICE__NODE_CHANGE__KIND__DRAIN;
+    m.node = node + 1;
+    request(w, FRAME_NODE_CHANGE, &m);
+}
+
+/* The reply is never freed. */
+static const Sluice__RebalanceReply *rebalance(struct world *w, bool dry_run)
+{
+    Sluice__Rebalance m = SLUICE__REBALANCE__INIT;
+    m.dry_run = dry_run;
+    const struct got *g = request(w, FRAME_REBALANCE, &m);
+    return sluice__rebalance_reply__unpack(NULL, g->len, g->message);
+}
+
+/* Returns the node that leads the shard and accepts records, or NO_NODE. */
+static unsigned leader_of(struct world *w, unsigned shard)
+{
+    w->group = stream_now(w)->shards[shard].group;
+    return leader(w);
+}
+
+/* Puts records until `n` are acknowledged. A leader may change meanwhile. */
+static void put_records(struct world *w, unsigned shard, unsigned n, uint32_t bytes)
+{
+    static const uint8_t data[RECORD_BYTES];
+    for (unsigned failures = 0; n > 0;) {
+        AWAIT(w, 20, leader_of(w, shard) != NO_NODE);
+        struct client *c = dial(w, leader_of(w, shard));
+        struct batch_builder b;
+        batch_builder_init(&b);
+        CHECK(batch_builder_add(&b, "k", 1, data, bytes, &stream_now(w)->shards[shard].first,
+                                true) == 0);
+        const struct batch_identity id = {.stream_id = w->stream_id, .shard = shard};
+        void *batch;
+        size_t len;
+        CHECK(batch_builder_finish(&b, &id, false, &batch, &len) == 0);
+        Sluice__Put m = SLUICE__PUT__INIT;
+        m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+        m.shard = shard;
+        while (n > 0 &&
+               decode(client_await(c, client_send(c, FRAME_PUT, &m, batch, (uint32_t)len), 5000))
+                       .code == 0) {
+            n--;
+        }
+        failures += n > 0;
+        CHECK(failures < 5);
+        free(batch);
+        batch_builder_deinit(&b);
+        env_conn_close(&c->conn);
+    }
+}
+
+static void fill_shards(struct world *w, unsigned shards, unsigned records)
+{
+    create_shards(w, 0, "s", shards, 3);
+    run_ms(w, 500);
+    for (unsigned i = 0; i < shards; i++) {
+        put_records(w, i, records, RECORD_BYTES);
+    }
+    run_ms(w, 3000);
+}
+
+static void run_seeds(void (*test_case)(struct world *w))
+{
+    const char *more = getenv("SEEDS");
+    for (uint64_t seed = 1; seed <= (more != NULL ? strtoull(more, NULL, 10) : 1); seed++) {
+        if (!story_holds(test_case, seed)) {
+            fail_msg("seed %llu", (unsigned long long)seed);
+        }
+    }
+}
+
+#define SEEDED(name) \
+    static void name##_case(struct world *w); \
+    static void name(void **state) \
+    { \
+        (void)state; \
+        run_seeds(name##_case); \
+    } \
+    static void name##_case(struct world *w)
+
+/* ---- space ---- */
+
+/* Shrinks every disk until it is `percent` full. Returns the sizes. */
+static const uint64_t *shrink_disks(struct world *w, unsigned percent)
+{
+    static uint64_t sizes[NODES];
+    for (unsigned i = 0; i < w->first; i++) {
+        sizes[i] = sim_disk_used(w->nodes[i].host) * 100 / percent;
+        set_disk(w, i, sizes[i], 0);
+    }
+    return sizes;
+}
+
+SEEDED(a_lost_zone_fills_no_disk_and_gets_its_replicas_back)
+{
+    setup.zones = "abcabc";
+    open_cluster(w, 6);
+    fill_shards(w, 12, 8);
+    const uint64_t *sizes = shrink_disks(w, 58);
+    node_down(w, 0, SIM_CRASH_KILL);
+    node_down(w, 3, SIM_CRASH_KILL);
+    AWAIT(w, 60, moves_now(w).started > 0 && moves_now(w).running == 0);
+    run_ms(w, 10000);
+    for (unsigned i = 0; i < 6; i++) {
+        CHECK(sim_disk_used(w->nodes[i].host) * 100 < sizes[i] * 85);
+    }
+    CHECK(moves_now(w).blocked > 0 && moves_now(w).blocked + moves_now(w).started == 12);
+    CHECK(has_note(w, "because a zone is down") && has_note(w, "Waiting: s shard "));
+    const Sluice__RebalanceReply *plan = rebalance(w, true);
+    CHECK(plan->n_blocked == moves_now(w).blocked && plan->blocked[0]->bytes >= MIB);
+    CHECK(plan->blocked[0]->reason == SLUICE__REBALANCE_MOVE__REASON__REPAIR);
+    for (unsigned i = 0; i < 12; i++) {
+        put_records(w, i, 1, 100);
+    }
+    node_up(w, 0);
+    node_up(w, 3);
+    AWAIT(w, 90, is_whole(w) && moves_now(w).blocked == 0);
+}
+
+SEEDED(a_drain_waits_for_space_and_then_continues)
+{
+    open_cluster(w, 4);
+    fill_shards(w, 4, 8);
+    shrink_disks(w, 80);
+    run_ms(w, 2000);
+    drain(w, 3);
+    run_ms(w, 5000);
+    CHECK(replicas_on(w, 3) == 3 && moves_now(w).blocked == 3);
+    CHECK(has_note(w, "cannot move, because no suitable node has enough free space"));
+    shrink_disks(w, 40);
+    AWAIT(w, 30, replicas_on(w, 3) == 0 && is_whole(w));
+}
+
+/* ---- cancelled copies ---- */
+
+struct copy {
+    unsigned source, target;
+};
+
+static void delay_reads(struct world *w, uint64_t ms)
+{
+    for (unsigned i = 0; i < w->first; i++) {
+        if (w->nodes[i].node != NULL) {
+            set_disk(w, i, 0, ms);
+        }
+    }
+}
+
+static unsigned find_target(struct world *w)
+{
+    const struct map_shard *s = &stream_now(w)->shards[0];
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        if (s->replicas[i].joining) {
+            return s->replicas[i].node - 1;
+        }
+    }
+    return NO_NODE;
+}
+
+/* Kills a node of the only shard, and returns once the slow copy that replaces it has begun. The
+ * controller keeps its leader, whose counters the cases read. */
+static struct copy begin_slow_repair(struct world *w)
+{
+    setup.no_rebalance = true;
+    setup.voters = 5;
+    open_cluster(w, 5);
+    fill_shards(w, 1, 96);
+    const struct map_shard *s = &stream_now(w)->shards[0];
+    struct copy copy = {.source = s->replicas[1].node - 1};
+    copy.source = copy.source != find_controller(w) ? copy.source : s->replicas[2].node - 1;
+    node_down(w, copy.source, SIM_CRASH_KILL);
+    delay_reads(w, 120);
+    AWAIT(w, 30, find_target(w) != NO_NODE);
+    copy.target = find_target(w);
+    uint64_t used = sim_disk_used(w->nodes[copy.target].host);
+    AWAIT(w, 30, sim_disk_used(w->nodes[copy.target].host) > used + 2 * MIB);
+    CHECK(has_note(w, "because the source is down") && rebalance(w, true)->n_running == 1);
+    return copy;
+}
+
+SEEDED(a_returning_node_cancels_its_replacement)
+{
+    const struct copy copy = begin_slow_repair(w);
+    AWAIT(w, 10, reported_by(w, copy.target).segments > 2ull * MIB);
+    node_up(w, copy.source);
+    AWAIT(w, 30, is_whole(w));
+    CHECK(replicas_on(w, copy.source) == 1 && replicas_on(w, copy.target) == 0);
+    CHECK(moves_now(w).started == 1 && moves_now(w).cancelled == 1);
+    delay_reads(w, 0);
+    AWAIT(w, 30, reported_by(w, copy.target).segments < MIB);
+    CHECK(sim_disk_used(w->nodes[copy.target].host) < reported_by(w, copy.target).pool + MIB);
+    put_records(w, 0, 1, 100);
+}
+
+static void check_other_target_finishes(struct world *w, struct copy copy)
+{
+    AWAIT(w, 60, replicas_on(w, copy.target) == 0);
+    delay_reads(w, 0);
+    AWAIT(w, 60, is_whole(w));
+    CHECK(replicas_on(w, copy.source) == 0 && replicas_on(w, copy.target) == 0);
+    put_records(w, 0, 1, 100);
+}
+
+static void fill_target(struct world *w)
+{
+    const struct copy copy = begin_slow_repair(w);
+    set_disk(w, copy.target, sim_disk_used(w->nodes[copy.target].host) + 4 * MIB, 0);
+    check_other_target_finishes(w, copy);
+}
+
+SEEDED(a_copy_leaves_a_target_that_would_fill)
+{
+    fill_target(w);
+}
+
+SEEDED(a_copy_leaves_a_target_that_would_fill_at_level_14)
+{
+    setup.level = 14;
+    fill_target(w);
+}
+
+SEEDED(a_copy_leaves_a_dead_target)
+{
+    const struct copy copy = begin_slow_repair(w);
+    node_down(w, copy.target, SIM_CRASH_KILL);
+    check_other_target_finishes(w, copy);
+}
+
+SEEDED(a_copy_leaves_a_draining_target)
+{
+    const struct copy copy = begin_slow_repair(w);
+    drain(w, copy.target);
+    check_other_target_finishes(w, copy);
+}
+
+/* The sources are so slow that every request for batches times out. */
+SEEDED(a_copy_without_progress_starts_again_elsewhere)
+{
+    const struct copy copy = begin_slow_repair(w);
+    delay_reads(w, 3000);
+    run_ms(w, 100000);
+    CHECK(moves_now(w).cancelled == 0);
+    check_other_target_finishes(w, copy);
+}
+
+/* ---- the controller's voters ---- */
+
+/* Returns the nodes that vote in the group itself, as a bit mask. */
+static unsigned voters_now(struct world *w)
+{
+    struct group_peer peers[NODES];
+    unsigned voters = 0;
+    for (unsigned n = group_peers(await_controller(w)->group, peers, NODES); n-- > 0;) {
+        voters |= peers[n].voter ? 1u << (raft_id_node(peers[n].raft_id) - 1) : 0;
+    }
+    return voters;
+}
+
+static bool voters_are_spread(struct world *w)
+{
+    unsigned voters = voters_now(w), zones = 0;
+    CHECK(__builtin_popcount(voters) >= 3);
+    for (unsigned i = 0; i < w->first; i++) {
+        zones |= (voters >> i & 1) << (setup.zones[i] - 'a');
+    }
+    return __builtin_popcount(voters) == 3 && zones == 7;
+}
+
+SEEDED(voters_return_to_their_zones)
+{
+    setup.zones = "aaabbc";
+    open_cluster(w, 6);
+    AWAIT(w, 20, voters_are_spread(w)); /* the first three nodes founded the group */
+    CHECK(voters_now(w) == (1u << find_controller(w) | 1u << 3 | 1u << 5));
+
+    node_down(w, 3, SIM_CRASH_KILL);
+    AWAIT(w, 20, (voters_now(w) & 1u << 3) == 0);
+    CHECK(voters_are_spread(w));
+    node_up(w, 3);
+
+    node_down(w, 5, SIM_CRASH_KILL); /* its zone has no other node */
+    AWAIT(w, 20, (voters_now(w) & 1u << 5) == 0);
+    node_up(w, 5);
+    AWAIT(w, 20, voters_are_spread(w));
+
+    unsigned drained = find_controller(w);
+    drain(w, drained);
+    AWAIT(w, 20, (voters_now(w) & 1u << drained) == 0 && voters_are_spread(w));
+    unsigned voters = voters_now(w);
+    run_ms(w, 15000);
+    CHECK(voters_now(w) == voters);
+
+    for (unsigned i = 0; i < 3; i++) {
+        node_down(w, i, SIM_CRASH_KILL);
+    }
+    create_shards(w, await_controller(w)->self - 1, "s", 1, 3);
+}
+
+SEEDED(the_only_voter_can_be_drained)
+{
+    setup.voters = 1;
+    open_cluster(w, 3);
+    drain(w, 0);
+    AWAIT(w, 20, voters_now(w) == 2);
+}
+
+/* ---- balance ---- */
+
+SEEDED(large_replicas_are_spread_although_counts_are_even)
+{
+    open_cluster(w, 6);
+    create_shards(w, 0, "s", 12, 1);
+    run_ms(w, 500);
+    unsigned large = 0;
+    for (unsigned i = 0; i < 12; i++) {
+        large |= (unsigned)(stream_now(w)->shards[i].replicas[0].node <= 2) << i;
+    }
+    for (unsigned i = 0; i < 12; i++) {
+        put_records(w, i, (large >> i & 1) * 16, RECORD_BYTES);
+    }
+    for (unsigned i = 0; i < 6; i++) {
+        set_disk(w, i, 10ull * MIB, 0);
+    }
+    run_ms(w, 30000);
+    unsigned holders = 0;
+    for (unsigned i = 0; i < 12; i++) {
+        holders |= (large >> i & 1) << stream_now(w)->shards[i].replicas[0].node;
+    }
+    CHECK(__builtin_popcount(large) == 4 && __builtin_popcount(holders) == 4);
+    uint64_t started = moves_now(w).started;
+    run_ms(w, 30000);
+    CHECK(moves_now(w).started == started && moves_now(w).cancelled == 0);
+}
+
+SEEDED(busy_replicas_are_spread_on_request)
+{
+    setup.no_rebalance = true;
+    open_cluster(w, 3);
+    create_shards(w, 0, "s", 6, 1);
+    run_ms(w, 500);
+    unsigned busy[2], n = 0;
+    for (unsigned i = 0; i < 6; i++) {
+        if (stream_now(w)->shards[i].replicas[0].node == 1) {
+            CHECK(n < 2);
+            busy[n++] = i;
+        }
+    }
+    CHECK(n == 2);
+    for (unsigned second = 0; second < 25; second++) {
+        put_records(w, busy[0], 6, RECORD_BYTES);
+        put_records(w, busy[1], 6, RECORD_BYTES);
+        run_ms(w, 900);
+    }
+    const Sluice__RebalanceReply *plan = rebalance(w, false);
+    CHECK(plan->n_moves > 0 && plan->moves[0]->from == 1);
+    CHECK(plan->moves[0]->reason == SLUICE__REBALANCE_MOVE__REASON__REPLICA_LOAD);
+    AWAIT(w, 30,
+          stream_now(w)->shards[busy[0]].replicas[0].node !=
+              stream_now(w)->shards[busy[1]].replicas[0].node);
+}
+
+/* ---- pinned leaders ---- */
+
+static unsigned count_led_by(struct world *w, unsigned node)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        n += leader_of(w, i) == node;
+    }
+    return n;
+}
+
+/* Makes a node other than the controller's leader lead all three shards, and returns it. */
+static unsigned pin_all_leaders(struct world *w)
+{
+    open_cluster(w, 3);
+    fill_shards(w, 3, 0);
+    unsigned node = (find_controller(w) + 1) % 3;
+    for (unsigned i = 0; i < 3; i++) {
+        Sluice__Transfer m = SLUICE__TRANSFER__INIT;
+        m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+        m.shard = i;
+        m.to_node = node + 1;
+        request(w, FRAME_TRANSFER, &m);
+    }
+    run_ms(w, 30000);
+    CHECK(count_led_by(w, node) == 3 && rebalance(w, true)->pinned == 3);
+    return node;
+}
+
+SEEDED(a_transfer_outlasts_restarts_until_a_rebalance)
+{
+    unsigned node = pin_all_leaders(w);
+    for (unsigned i = 0; i < 2; i++) {
+        unsigned restarted = i == 0 ? find_controller(w) : node;
+        node_down(w, restarted, SIM_CRASH_KILL);
+        run_ms(w, 5000);
+        node_up(w, restarted);
+        run_ms(w, 30000);
+        CHECK(count_led_by(w, node) == 3);
+    }
+    CHECK(rebalance(w, false)->n_moves == 2);
+    AWAIT(w, 30, count_led_by(w, node) == 1);
+}
+
+SEEDED(a_transfer_lasts_at_level_14)
+{
+    setup.level = 14;
+    unsigned node = pin_all_leaders(w);
+    CHECK(!stream_now(w)->shards[0].leader_pinned);
+    rebalance(w, false);
+    AWAIT(w, 30, count_led_by(w, node) == 1);
+}
+
+SEEDED(a_drain_ends_a_transfer)
+{
+    unsigned node = pin_all_leaders(w);
+    drain(w, node);
+    AWAIT(w, 30, count_led_by(w, node) == 0);
+    CHECK(rebalance(w, true)->pinned == 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_zone_fills_no_disk_and_gets_its_replicas_back),
+        cmocka_unit_test(a_drain_waits_for_space_and_then_continues),
+        cmocka_unit_test(a_returning_node_cancels_its_replacement),
+        cmocka_unit_test(a_copy_leaves_a_target_that_would_fill),
+        cmocka_unit_test(a_copy_leaves_a_target_that_would_fill_at_level_14),
+        cmocka_unit_test(a_copy_leaves_a_dead_target),
+        cmocka_unit_test(a_copy_leaves_a_draining_target),
+        cmocka_unit_test(a_copy_without_progress_starts_again_elsewhere),
+        cmocka_unit_test(voters_return_to_their_zones),
+        cmocka_unit_test(the_only_voter_can_be_drained),
+        cmocka_unit_test(large_replicas_are_spread_although_counts_are_even),
+        cmocka_unit_test(busy_replicas_are_spread_on_request),
+        cmocka_unit_test(a_transfer_outlasts_restarts_until_a_rebalance),
+        cmocka_unit_test(a_transfer_lasts_at_level_14),
+        cmocka_unit_test(a_drain_ends_a_transfer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
