@@ -269,7 +269,8 @@ static uint64_t update_rate(struct lease *l, uint64_t since_ns)
 {
     if (since_ns >= 100000000u) {
         uint64_t now = l->bytes * 1000000000u / since_ns;
-        l->bytes_per_s = l->bytes_per_s != 0 ? (3 * l->bytes_per_s + now) / 4 : now;
+        /* 0 means unknown, for which the cluster would keep an idle shard's last rate. */
+        l->bytes_per_s = l->bytes_per_s != 0 ? max_u64((3 * l->bytes_per_s + now) / 4, 1) : now;
         l->bytes = 0;
     }
     return l->bytes_per_s;

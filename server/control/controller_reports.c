@@ -78,18 +78,24 @@ static bool progress_matters(const struct controller *c, const struct replica_st
     return s != NULL && (s->coming || s->preferred_leader != c->self || c->o.disk_full(c->o.arg) || c->keys_told_closed);
 }
 
-/* Load is told when it has changed by a fifth or so, or the shard is full now, and while it matters again every few seconds, as where it halves moves. */
+/* Returns a number that changes when the rate changes by a fifth or so. It is 0 only for 0. */
+static uint64_t rate_step(uint64_t rate)
+{
+    unsigned shift = rate < 8 ? 0 : 61u - (unsigned)__builtin_clzll(rate);
+    return (uint64_t)shift * 4 + (rate >> shift);
+}
+
+/* Load is told when a rate has changed by a fifth or so or has ended, or the shard is full now, and while it matters again every few seconds, as where it halves moves. */
 static uint64_t heat_word(const struct controller *c, const struct replica_status *r)
 {
-    uint64_t steps = 0;
-    if (r->heat == NULL) {
+    const struct replica_heat *h = r->heat;
+    if (h == NULL) {
         return 0;
     }
-    for (uint32_t load = r->heat->load_permille; load > 4; load -= load / 5 + 1) {
-        steps++;
-    }
-    uint64_t when = steps > 0 && r->heat->load_permille > HEAT_TOLD_PERMILLE ? controller_now(c) / HEAT_TOLD_MS : 0;
-    return steps | (uint64_t)r->heat->full << 15 | (uint64_t)r->heat->n_keys << 16 | when << 32;
+    uint64_t when = h->load_permille > HEAT_TOLD_PERMILLE ? controller_now(c) / HEAT_TOLD_MS : 0;
+    return rate_step(h->bytes_per_s) | rate_step(h->records_per_s) << 8 |
+           rate_step(h->refused_bytes_per_s) << 16 | rate_step(h->refused_records_per_s) << 24 |
+           (uint64_t)1 << 32 | (uint64_t)h->full << 33 | (uint64_t)h->n_keys << 34 | when << 40;
 }
 
 /* A leader's size is reported when it has changed by a sixteenth, and a copy's with every change. */

@@ -246,7 +246,7 @@ static bool fill_heat(const struct shard *s, struct replica_heat *h)
     *h = (struct replica_heat){.bytes_per_s = (uint64_t)rates.bytes_per_s, .records_per_s = (uint64_t)rates.records_per_s, .refused_bytes_per_s = (uint64_t)rates.refused_bytes_per_s,
                                .refused_records_per_s = (uint64_t)rates.refused_records_per_s, .observed_ms = rates.observed_ms, .full = rates.full, .load_permille = (uint32_t)fmin(rates.load * 1000, UINT32_MAX / 2),
                                .rest_permille = (uint32_t)fmin(rates.rest * 1000, UINT32_MAX / 2)};
-    if (h->load_permille == 0) {
+    if (h->load_permille == 0 || rates.idle) {
         return false;
     }
     h->has_half = heat_cuts(s->heat, 1, &h->half) == 1;

@@ -254,6 +254,7 @@ void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out)
         .records_per_s = h->all[RECORDS] * per_s,
         .refused_bytes_per_s = h->refused[BYTES] * per_s,
         .refused_records_per_s = h->refused[RECORDS] * per_s,
+        .idle = now_ms >= h->window_ms + HEAT_IDLE_MS,
         .observed_ms = observed,
     };
     uint32_t lately = refused_bits_at(h, now_ms / 1000) & ((1u << HEAT_FULL_WINDOW_S) - 1);

@@ -19,6 +19,7 @@
 
 enum {
     HEAT_HALF_LIFE_MS = 20000,
+    HEAT_IDLE_MS = 60000,      /* without a batch for this long, a shard is idle */
     HEAT_BUCKETS = 256,        /* histogram buckets of equal width over the shard's range */
     HEAT_KEYS = 16,            /* number of hot key candidates tracked */
     HEAT_KEY_NAME = 40,        /* bytes of a partition key that are kept, for display only */
@@ -54,6 +55,7 @@ struct heat_rates {
     double refused_bytes_per_s, refused_records_per_s; /* throttled part of that load */
     double load; /* fraction of the shard's limit, by bytes or records, whichever is higher */
     bool full;   /* the shard is saturated now, whatever the average load is */
+    bool idle;   /* the writes have ended, and the rates are only their remains */
     double rest; /* `load` without the hottest key */
     uint64_t observed_ms; /* length of the observation; it restarts on a new leader */
 };

@@ -195,7 +195,7 @@ static void collect_stream_stats(const struct controller *c, const struct map_st
         scaling_look_at(c, s->open[i], &is);
         out->hot_keys += scaling_held_by_key(&is);
         const struct actual_group *a = actual_group(c, s->open[i]->group);
-        if (a != NULL && a->heat != NULL) {
+        if (group_led(c, a) && a->heat != NULL) {
             const struct replica_heat *h = a->heat;
             out->bytes_per_s += h->bytes_per_s - min_u64(h->bytes_per_s, h->refused_bytes_per_s);
             out->records_per_s +=

@@ -80,7 +80,7 @@ static void measure_stream_load(struct controller *c, const struct map_stream *s
     uint64_t records = 0;
     for (unsigned i = 0; i < s->n_open; i++) {
         const struct actual_group *a = actual_group(c, s->open[i]->group);
-        if (a != NULL && a->heat != NULL) {
+        if (group_led(c, a) && a->heat != NULL) {
             uint32_t part = divisible_permille(a->heat);
             bytes += a->heat->bytes_per_s * part / 1000;
             records += a->heat->records_per_s * part / 1000;

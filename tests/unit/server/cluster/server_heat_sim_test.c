@@ -1,5 +1,5 @@
 /* Tests on simulated nodes that a shard's leader measures its write load, including throttled
- * batches and excluding duplicates. */
+ * batches and excluding duplicates, and that the controller's copy of the load stays current. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include <math.h>
@@ -86,11 +86,84 @@ STORY(refused_batches_are_load)
     CHECK(heat_keys(shard_on(w, 0)->heat, 0.5, key) == 1 && key[0].name[0] == '\0');
 }
 
+/* Returns the rates of the only stream, as the controller's leader has them. */
+static struct stream_stats reported_rates(struct world *w)
+{
+    for (unsigned i = 0; i < w->first; i++) {
+        size_t n = 0;
+        struct node *node = w->nodes[i].node;
+        struct stream_stats *all =
+            node != NULL ? controller_stream_stats(node->controller, &n) : NULL;
+        if (n > 0) {
+            struct stream_stats first = all[0];
+            free(all);
+            return first;
+        }
+    }
+    CHECK(!"the controller has a leader");
+    return (struct stream_stats){0};
+}
+
+/* Puts a batch of `count` records with `bytes` in total every 100 ms. */
+static void put_steadily(struct world *w, unsigned seconds, unsigned count, uint32_t bytes)
+{
+    struct client *c = dial(w, leader(w));
+    for (unsigned i = 0; i < seconds * 10; i++) {
+        CHECK(!c->ended);
+        c->n_got = 0;
+        put_send(c, NULL, 0, count, bytes / count);
+        run_ms(w, 100);
+    }
+    env_conn_close(&c->conn);
+}
+
+STORY(an_idle_stream_reports_no_writes)
+{
+    world_open(w, 1);
+    create_stream(w, 0, "s", 1);
+    put_steadily(w, 2, 1000, 10000);
+    run_ms(w, 6000);
+    CHECK(reported_rates(w).records_per_s > 0);
+    run_ms(w, 65000);
+    CHECK(reported_rates(w).records_per_s == 0 && reported_rates(w).bytes_per_s == 0);
+}
+
+/* The load stays at 5 % of the limit on bytes, while the records become fewer. */
+STORY(each_reported_rate_follows_the_writes)
+{
+    world_open(w, 1);
+    create_stream(w, 0, "s", 1);
+    put_steadily(w, 120, 4, 5000);
+    CHECK(reported_rates(w).records_per_s >= 30);
+    put_steadily(w, 180, 1, 5000);
+    CHECK(reported_rates(w).records_per_s <= 13);
+}
+
+STORY(a_stopped_node_reports_no_writes)
+{
+    world_open(w, 3);
+    create_stream(w, 0, "s", 1);
+    unsigned owner = leader(w);
+    if (controller_leader_node(w->nodes[0].node->controller) == owner + 1) {
+        cut_off(w, owner, true); /* another node becomes the controller's leader */
+        run_ms(w, 3000);
+        cut_off(w, owner, false);
+    }
+    put_steadily(w, 10, 10, 1000);
+    CHECK(reported_rates(w).records_per_s > 0);
+    node_down(w, owner, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    CHECK(reported_rates(w).records_per_s == 0);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leader_knows_the_load),
         cmocka_unit_test(refused_batches_are_load),
+        cmocka_unit_test(an_idle_stream_reports_no_writes),
+        cmocka_unit_test(each_reported_rate_follows_the_writes),
+        cmocka_unit_test(a_stopped_node_reports_no_writes),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
