@@ -99,7 +99,9 @@ void cli_help_all(FILE *to)
           "    1  failure\n"
           "    2  invalid arguments\n"
           "    3  failure with an unknown outcome: the request may have been applied\n"
-          "    4  the controller has no leader (cluster status, node list)\n"
+          "    4  the cluster's state is unknown (cluster status, cluster check, node list)\n"
+          "    5  the cluster is at risk or degraded, or nodes cannot stop (cluster check)\n"
+          "    6  some shards are unavailable (cluster check)\n"
           "  130  interrupted\n",
           to);
 }

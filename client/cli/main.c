@@ -48,7 +48,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
     &cli_audit_show, &cli_audit_verify,
     &cli_dev_command,
-    &cli_cluster_status, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
+    &cli_cluster_status, &cli_cluster_check, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
     &cli_node_list, &cli_node_add, &cli_node_drain, &cli_node_undrain, &cli_node_remove,
     &cli_store_set, &cli_store_describe, &cli_store_pause, &cli_store_resume, &cli_store_exclude,
     &cli_store_include, &cli_store_take_over,

@@ -12,7 +12,7 @@ struct overview_row {
 static const struct overview_row left_rows[] = {
     {NULL, "Cluster"},
     {"dev", "Run a local cluster"},
-    {"cluster", "Status, backup, restore"},
+    {"cluster", "Status, check, backup"},
     {"node", "Add, drain, remove nodes"},
     {"store", "Manage the object store"},
     {"health", "Check a node's readiness"},

@@ -3,6 +3,41 @@
 groups:
   - name: sluice
     rules:
+      - alert: SluiceClusterDown
+        expr: (count by (job) (up{job=~"(?i).*sluice.*"} == 0) or count by (job) (last_over_time(sluice_ready[1d]))) unless count by (job) (sluice_ready)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of the cluster responds to Prometheus."
+          description: "Start the nodes. If they are running, check the network and the scrape configuration."
+      - alert: SluiceMetricsAbsent
+        expr: absent(sluice_ready)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no metrics from any Sluice node, so no other alert can fire."
+          description: "Start the nodes, or add them to the scrape configuration."
+      - alert: SluiceTargetDown
+        expr: up == 0 and on (job) sluice_ready
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node or worker does not respond to Prometheus, so its alerts cannot fire."
+          description: "Start it. If it is running, check the network and the scrape's credentials."
+      - alert: SluiceNodeNotScraped
+        expr: max by (job) (sluice_nodes_alive) > count by (job) (sluice_ready)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "More nodes are running than Prometheus scrapes, so some alerts cannot fire."
+          description: "Add all nodes to the scrape configuration."
+      - alert: SluiceClusterDegraded
+        expr: max by (job) (sluice_health_status{status=~"degraded|unavailable|unknown"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has a fault, or its health is unknown."
+          description: "Run 'sluice cluster check' to see the findings."
       - alert: SluiceNodeNotReady
         expr: sluice_ready == 0
         for: 5m
@@ -15,7 +50,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The controller has no leader, so streams cannot be changed."
+          summary: "The controller has no leader, so streams cannot be changed. Shards may be unavailable too, but only the leader reports them."
           description: "Start the nodes that are down."
       - alert: SluiceNodeDown
         expr: max by (job) (sluice_nodes) - max by (job) (sluice_nodes_alive) > 0
@@ -38,6 +73,34 @@ groups:
         annotations:
           summary: "Some shards have too few live replicas."
           description: "Start the nodes that are down, or add nodes."
+      - alert: SluiceClusterUnavailable
+        expr: max by (job) (sluice_health_status{status="unavailable"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some shards cannot accept records."
+          description: "Run 'sluice cluster check' to see the reason."
+      - alert: SluiceClusterAtRisk
+        expr: max by (job, kind) (sluice_health_finding{severity="risk"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster would not survive the loss of a node or zone, or could not rebuild its replicas."
+          description: "Run 'sluice cluster check' to see what is at risk, and the remedy."
+      - alert: SluiceLinkFailed
+        expr: sluice_links_failed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Two running nodes cannot reach each other directly."
+          description: "Check the network. 'sluice cluster status' names the nodes."
+      - alert: SluiceNodeRestarts
+        expr: resets(sluice_uptime_seconds[30m]) >= 3
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node keeps restarting."
+          description: "Check the node's log and exit status."
       - alert: SluiceDiskFillsUp
         expr: sluice_disk_free_bytes < 5 * 1024^3 or predict_linear(sluice_disk_free_bytes[6h], 86400) < 0
         for: 30m

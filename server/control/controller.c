@@ -1,6 +1,7 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
 #include "server/control/formation/formation.h"
+#include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
@@ -383,6 +384,9 @@ static void on_tick(struct env_timer *t)
     controller_store_tick(c);
     if (controller_ready(c) && controller_machine_initialized(c->machine)) {
         reconciler_tick(c);
+        health_tick(c);
+    } else if (c->space != NULL) {
+        health_close(c);
     }
     calls_tick(c);
 }
@@ -475,6 +479,7 @@ static void free_if_closed(struct controller *c)
         return;
     }
     reports_close(c);
+    health_close(c);
     controller_access_close(c);
     controller_history_close(c);
     controller_store_free(c);

@@ -153,7 +153,7 @@ static bool read_known(const struct call *call)
     if (call->kind == FRAME_KEY_LIST) {
         return keys_known(call);
     }
-    if (call->kind == FRAME_IAM_READ) {
+    if (call->kind == FRAME_IAM_READ || call->kind == FRAME_CLUSTER_CHECK) {
         return false;
     }
     if (call->kind == FRAME_ACCESS_LIST) {
@@ -229,7 +229,7 @@ static void answer_read(struct call *call)
     struct controller *c = call->c;
     if (call->kind == FRAME_CLUSTER_STATUS) {
         call_status(call);
-    } else if (call->kind == FRAME_CLUSTER_CHECK) {
+    } else if (call->kind == FRAME_CLUSTER_CHECK && (call->confirmed || !controller_ready(c))) {
         health_serve_check(call);
     } else if (call->confirmed ||
                (read_known(call) && !wants_last_change(call) && !wants_fresh_stream(call))) {
@@ -372,7 +372,7 @@ static void leader_confirmed(struct group_fresh *f, int status)
         call_step(call);
     } else if (call->was_forwarded) {
         call_error(call, SLUICE_E_NOT_LEADER, NULL);
-    } else if (call->read && !read_known(call)) {
+    } else if (call->read && call->kind != FRAME_CLUSTER_CHECK && !read_known(call)) {
         call_error(call, SLUICE_E_NO_CONTROLLER, NULL);
     } else {
         call_retry(call, SLUICE_E_NO_CONTROLLER);

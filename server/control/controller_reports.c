@@ -240,6 +240,8 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     m->kafka_host = c->o.node->kafka_host;
     m->kafka_port = c->o.node->kafka_port;
     m->stopping = c->stopping;
+    m->phase = c->o.caught_up(c->o.arg) ? SLUICE__REPORT__PHASE__CAUGHT_UP
+                                        : SLUICE__REPORT__PHASE__CATCHING_UP;
     m->version = (char *)SLUICE_VERSION;
     m->features = controller_features(c);
     m->flush_ms = c->o.flush_ms(c->o.arg);
@@ -625,6 +627,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     n->disk_reserve = m->space != NULL ? m->space->reserve : 0;
     n->journals.segments = m->space != NULL ? m->space->journal_bytes : 0;
     n->journals.pool = m->space != NULL ? m->space->pool_bytes : 0;
+    n->phase = m->phase;
     n->flush_ms = m->flush_ms;
     n->disk_full = m->disk_full;
     n->keys_closed = m->keys_closed;

@@ -6,6 +6,7 @@
 
 #include "raft/links.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_status.h"
 #include "server/control/placement/placement.h"
 #include "server/tiering/control/store_control.h"
 #include "server/state/usage_ledger.h"
@@ -19,6 +20,11 @@ static bool alive(const struct controller *c, uint32_t node)
         return true;
     }
     return links_peer_up(groups_links(c->o.groups), node) && (!controller_ready(c) || node_up(c, node) || (!node_reports(c, node) && node_down_ms(c, node) < FIRST_REPORT_MS));
+}
+
+bool controller_node_alive(const struct controller *c, uint32_t node)
+{
+    return alive(c, node);
 }
 
 bool controller_majority(const struct controller *c, const struct cluster_map *map)

@@ -516,6 +516,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                 "Size of the replicas whose moves are blocked. Reported only by the controller's "
                 "leader.",
                 m->placement.blocked_bytes);
+        health_print_stats(&m->health, &t);
     }
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.field);
     LANE_METRICS(X)

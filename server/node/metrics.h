@@ -15,6 +15,7 @@
 #include "server/aws/endpoint/endpoint.h"
 #include "server/aws/query/metric_series.h"
 #include "server/control/controller.h"
+#include "server/control/health/health.h"
 #include "server/kafka/groups/stats.h"
 #include "server/kafka/metrics.h"
 #include "server/lane/lane_metrics.h"
@@ -48,6 +49,7 @@ struct node_metrics {
     uint64_t vault_open, vault_calls, vault_failures, keys, own_key_age_s, unlocked_bytes; /* keys_stats() */
     uint64_t audit_usable, audit_events, audit_denied, audit_unauthenticated, audit_suppressed, audit_failures, audit_bytes; /* audit_stats() */
     struct store_stats store;
+    struct health_stats health; /* only on the controller's leader */
     bool ready, controller_leader;
     struct application_stats *applications; /* of all lanes: those that this node leads */
     size_t n_applications, applications_max; /* max: so many have metrics of their own */

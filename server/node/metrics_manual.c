@@ -19,7 +19,8 @@ static const struct metric_advice {
      "Check /health/ready for the reason.", "SluiceNodeNotReady", "sluice_ready == 0", "5m",
      "critical"},
     {"controller_leader", "0 on all nodes for 1 minute",
-     "The controller has no leader, so streams cannot be changed.",
+     "The controller has no leader, so streams cannot be changed. Shards may be unavailable too, "
+     "but only the leader reports them.",
      "Start the nodes that are down.", "SluiceControllerWithoutLeader",
      "max by (job) (sluice_controller_leader) == 0", "1m", "critical"},
     {"nodes_alive", "below sluice_nodes for 10 minutes", "A node is down or draining.",
@@ -32,6 +33,19 @@ static const struct metric_advice {
     {"shards_under_replicated", "above 0 for 30 minutes", "Some shards have too few live replicas.",
      "Start the nodes that are down, or add nodes.", "SluiceShardsUnderReplicated",
      "max by (job) (sluice_shards_under_replicated) > 0", "30m", "warning"},
+    {"health_status", "`unavailable` for 1 minute", "Some shards cannot accept records.",
+     "Run 'sluice cluster check' to see the reason.", "SluiceClusterUnavailable",
+     "max by (job) (sluice_health_status{status=\"unavailable\"}) > 0", "1m", "critical"},
+    {"health_finding", "a `risk` for 30 minutes",
+     "The cluster would not survive the loss of a node or zone, or could not rebuild its replicas.",
+     "Run 'sluice cluster check' to see what is at risk, and the remedy.", "SluiceClusterAtRisk",
+     "max by (job, kind) (sluice_health_finding{severity=\"risk\"}) > 0", "30m", "warning"},
+    {"links_failed", "above 0 for 5 minutes", "Two running nodes cannot reach each other directly.",
+     "Check the network. 'sluice cluster status' names the nodes.", "SluiceLinkFailed",
+     "sluice_links_failed > 0", "5m", "warning"},
+    {"uptime_seconds", "reset three times in 30 minutes", "The node keeps restarting.",
+     "Check the node's log and exit status.", "SluiceNodeRestarts",
+     "resets(sluice_uptime_seconds[30m]) >= 3", "0m", "warning"},
     {"disk_free_bytes", "below 5 GiB, or full within a day",
      "The node's disk is nearly full. A node with a full disk rejects records.",
      "Lower the retention, delete streams or enlarge the disk.", "SluiceDiskFillsUp",
@@ -145,6 +159,30 @@ static const struct metric_advice {
     {"log_dropped_total", "increasing",
      "Log lines are being dropped because the log is not read fast enough.",
      "Check the program that collects the log.", NULL, NULL, NULL, NULL},
+};
+
+/* Alerting rules that belong to no single metric. Most are about metrics that are missing, which
+ * silences all other rules. A cluster is recognized by its job's name, or by a day of history. */
+static const struct metric_advice cluster_advice[] = {
+    {NULL, NULL, "No node of the cluster responds to Prometheus.",
+     "Start the nodes. If they are running, check the network and the scrape configuration.",
+     "SluiceClusterDown",
+     "(count by (job) (up{job=~\"(?i).*sluice.*\"} == 0) or "
+     "count by (job) (last_over_time(sluice_ready[1d]))) unless count by (job) (sluice_ready)",
+     "1m", "critical"},
+    {NULL, NULL, "Prometheus has no metrics from any Sluice node, so no other alert can fire.",
+     "Start the nodes, or add them to the scrape configuration.", "SluiceMetricsAbsent",
+     "absent(sluice_ready)", "10m", "critical"},
+    {NULL, NULL, "A node or worker does not respond to Prometheus, so its alerts cannot fire.",
+     "Start it. If it is running, check the network and the scrape's credentials.",
+     "SluiceTargetDown", "up == 0 and on (job) sluice_ready", "10m", "warning"},
+    {NULL, NULL, "More nodes are running than Prometheus scrapes, so some alerts cannot fire.",
+     "Add all nodes to the scrape configuration.", "SluiceNodeNotScraped",
+     "max by (job) (sluice_nodes_alive) > count by (job) (sluice_ready)", "30m", "warning"},
+    {NULL, NULL, "The cluster has a fault, or its health is unknown.",
+     "Run 'sluice cluster check' to see the findings.", "SluiceClusterDegraded",
+     "max by (job) (sluice_health_status{status=~\"degraded|unavailable|unknown\"}) > 0", "30m",
+     "warning"},
 };
 
 /* Alerting rules for sluice-worker, whose metrics are not in the node's table. */
@@ -264,6 +302,7 @@ static void print_rules(const struct metric_advice *v, size_t n)
 void metrics_manual_alerts(void)
 {
     puts("```yaml\ngroups:\n  - name: sluice\n    rules:");
+    print_rules(cluster_advice, ARRAY_LEN(cluster_advice));
     print_rules(node_advice, ARRAY_LEN(node_advice));
     print_rules(worker_advice, ARRAY_LEN(worker_advice));
     puts("```");

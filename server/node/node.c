@@ -440,6 +440,16 @@ static bool has_records(const struct node *n, char why[ERR_MAX])
     return lost + missing == 0;
 }
 
+bool node_caught_up(struct node *n)
+{
+    bool current = n->controller != NULL && controller_current(n->controller);
+    for (unsigned i = 0; i < n->shared.n_lanes; i++) {
+        current = current && n->told[i] && n->not_caught_up[i] == 0;
+    }
+    n->caught_up = n->caught_up || n->came_up || current;
+    return n->caught_up;
+}
+
 bool node_is_running(struct node *n, char why[ERR_MAX])
 {
     why[0] = 0;

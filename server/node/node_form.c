@@ -142,6 +142,7 @@ static void audit_start(struct node *n)
 
 static struct access *newest_access(void *arg) { return node_access(arg); }
 static bool disk_full(void *arg) { return node_disk_full(arg); }
+static bool caught_up(void *arg) { return node_caught_up(arg); }
 static uint64_t flush_ms(void *arg) { return node_flush_ms(arg); }
 static void usage(void *arg, usage_counted done, void *done_arg) { node_usage_gather(arg, done, done_arg); }
 static void chronicle(void *arg, chronicle_measured done, void *done_arg) { node_history_gather(arg, done, done_arg); }
@@ -189,6 +190,7 @@ static void open_controller(struct node *n)
         .controller_generation = n->formed.controller_generation, .arg = n, .map_changed = map_changed, .replicas = replicas, .order = order, .secure = node_tls_connect,
         .journal_usage = sum_journal_usage,
         .where = where, .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage, .chronicle = chronicle,
+        .caught_up = caught_up,
         .store_usage = node_store_gather, .capture = node_capture
     };
     n->phase = NODE_PHASE_RUNNING;

@@ -97,6 +97,9 @@ static void add_node(struct gather *g)
         m->nodes_alive = s.nodes_alive;
         m->nodes_stalled = s.nodes_stalled;
         m->controller_leader = s.is_leader;
+        if (s.is_leader) {
+            health_get_stats(n->controller, &m->health);
+        }
         m->by_stream = controller_stream_stats(n->controller, &m->n_by_stream);
     }
 }

@@ -325,7 +325,10 @@ async function soon(act, text) {
 await step("a node dies, and the page says so", async () => {
   await go(page, "#/");
   await see(page, "3 of 3");
+  await see(page, "Loss of any one node");
   await soon(() => kill(2), "node 2 is down");
+  await see(page, "The cluster is degraded");
+  await see(page, "would not survive the loss of one node (1 or 3)");
 });
 await step("the page's own node dies, and the page leads to another", async () => {
   await soon(() => kill(1), "which serves this page, is not responding");

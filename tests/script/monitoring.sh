@@ -12,6 +12,7 @@ trap 'rm -rf "$work"' EXIT
 "$root/deploy/monitoring/dashboard" --check || fail "the dashboard is old"
 promtool check rules --lint-fatal "$root/deploy/monitoring/sluice.rules.yml" || fail "the alert rules"
 promtool test rules "$root/tests/script/monitoring.yml" || fail "the alerts"
+promtool test rules "$root/tests/script/monitoring_outages.yml" || fail "the alerts in outages"
 
 # Convert each dashboard expression into a rule, with a value for each variable.
 python3 - "$root/deploy/monitoring/sluice.dashboard.json" >"$work/dashboard.yml" <<'PYTHON' || fail "the dashboard cannot be read"

@@ -1,8 +1,10 @@
 /* sluice cluster status, sluice node list|add|drain|undrain|remove */
 #include "client/cli/cli.h"
+#include "client/cli/cluster/check.h"
 #include "client/cli/cluster/kafka_addresses.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static const char *state_text(int state)
 {
@@ -100,15 +102,17 @@ static int cluster_status(struct cli *c)
     }
     char id[33];
     cli_hex(&r->cluster_id, id);
+    const char *health = from_leader(r) ? cli_check_get_status(c) : "unknown";
     if (c->json) {
         json_t *notes = json_array();
         for (size_t i = 0; i < r->n_notes; i++) {
             json_array_append_new(notes, json_string(r->notes[i]));
         }
         json_t *leader = r->controller_leader != 0 ? json_integer(r->controller_leader) : json_null();
-        cli_print_json(json_pack("{s:s, s:o, s:I, s:b, s:i, s:i, s:i, s:i, s:o, s:o}", "cluster", id, "controller_leader", leader, "answering_node",
+        cli_print_json(json_pack("{s:s, s:o, s:I, s:b, s:i, s:i, s:i, s:i, s:o, s:o, s:s}", "cluster", id, "controller_leader", leader, "answering_node",
                                  (json_int_t)r->answering_node, "from_leader", from_leader(r), "streams", (int)r->streams, "shards", (int)r->shards, "shards_without_leader",
-                                 (int)r->shards_without_leader, "under_replicated", (int)r->under_replicated, "nodes", nodes_json(r), "notes", notes));
+                                 (int)r->shards_without_leader, "under_replicated", (int)r->under_replicated, "nodes", nodes_json(r), "notes", notes,
+                                 "health", health));
     } else {
         printf("cluster             %s\ncontroller leader   ", id);
         if (r->controller_leader != 0) {
@@ -116,6 +120,8 @@ static int cluster_status(struct cli *c)
         } else {
             printf("none");
         }
+        printf("\nhealth              %s%s", health,
+               strcmp(health, "healthy") != 0 ? " (see 'sluice cluster check')" : "");
         printf("\nstreams             %u\nshards              %u (%u without a leader, %u under-replicated)\n\n", r->streams, r->shards,
                r->shards_without_leader, r->under_replicated);
         print_nodes(r);

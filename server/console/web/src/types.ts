@@ -13,6 +13,7 @@ export interface NodeInfo {
   drain: string;
   disk_free: number;
   disk_full: boolean;
+  stalled: boolean;
   bytes_per_s: number;
   records_per_s: number;
 }

@@ -2,6 +2,7 @@
 import { ApiError, call } from "../api";
 import { allStreams } from "../lists";
 import { cluster, consoleOf, subscribe } from "../cluster";
+import { type ClusterCheck, checkCard, checkVerdict, type Verdict } from "../cluster_check";
 import { type Child, h, update } from "../dom";
 import { events, timeline, type TimelineEvent } from "../events";
 import { bytes, number, plural } from "../format";
@@ -19,59 +20,44 @@ const STREAMS_MAX = 100; // in the charts
 // Streams checked for events and degraded shards; those with the most shards first.
 const INSPECTED_MAX = 20;
 const SHARDS_MAX = 500; // larger streams are skipped, as they are slow to describe
+const CHECK_TIMEOUT_MS = 3000;
 const DISK_LOW = 5 * 2 ** 30; // the threshold of the alert SluiceDiskFillsUp
-
-interface Verdict {
-  kind: "good" | "warn" | "bad";
-  text: string;
-  more: string;
-}
 
 const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 const names = (nodes: NodeInfo[]): string => nodes.map((n) => `node ${n.id}`).join(" and ");
 
-/** Returns the cluster's health summary, which names the most severe problem. */
-function evaluateHealth(s: ClusterStatus, stuck: number): Verdict {
+/** Returns the summary for a cluster without a controller leader, from this node's own view. */
+function describeLocalView(s: ClusterStatus): Verdict {
   const dead = s.nodes.filter((n) => n.state === "DEAD");
-  const full = s.nodes.filter((n) => n.disk_full);
-  const low = s.nodes.filter((n) => n.disk_free > 0 && n.disk_free < DISK_LOW);
-  const down =
-    dead.length > 0 ? capital(`${names(dead)} ${dead.length === 1 ? "is" : "are"} down`) : "";
   const without = s.shards_without_leader;
   const all = without > 1 && without === s.shards ? "All " : "";
   const waits =
     `${all}${plural(without, "shard has", "shards have")} no leader. ` +
     `Writes to ${without === 1 ? "it" : "them"} wait until one is elected.`;
-  const copies =
-    s.under_replicated > 0
-      ? `${plural(s.under_replicated, "shard is", "shards are")} under-replicated.`
-      : "";
-  if (s.controller_leader === 0) {
-    return {
-      kind: "bad",
-      text: down || "The controller has no leader",
-      more:
-        `${without > 0 ? waits : "Reads and writes still work."} ` +
-        "Streams, users and jobs cannot be changed until a majority of the nodes is up.",
-    };
-  }
-  if (without > 0) return { kind: "bad", text: down || "Some shards have no leader", more: waits };
-  if (full.length > 0)
-    return {
-      kind: "bad",
-      text: `The disk of ${names(full)} is full`,
-      more: "Writes to the shards that it leads are rejected.",
-    };
-  if (down)
-    return { kind: "warn", text: down, more: `The other nodes serve all shards. ${copies}` };
+  return {
+    kind: "bad",
+    text:
+      dead.length > 0
+        ? capital(`${names(dead)} ${dead.length === 1 ? "is" : "are"} down`)
+        : "The controller has no leader",
+    more:
+      `${without > 0 ? waits : "The health of the shards is unknown."} ` +
+      "Streams, users and jobs cannot be changed until a majority of the nodes is up.",
+  };
+}
+
+/** Returns the cluster's health summary, which names the most severe problem. */
+function evaluateHealth(s: ClusterStatus, check: ClusterCheck | null, stuck: number): Verdict {
+  if (s.controller_leader === 0) return describeLocalView(s);
+  const failed = checkVerdict(check);
+  if (failed) return failed;
+  const low = s.nodes.filter((n) => n.disk_free > 0 && n.disk_free < DISK_LOW);
   if (low.length > 0)
     return {
       kind: "warn",
       text: `The disk of ${names(low)} is almost full`,
       more: "Free up disk space or add a node.",
     };
-  if (s.under_replicated > 0)
-    return { kind: "warn", text: "Replication is in progress", more: copies };
   const healthy = "Every shard has a leader and all its replicas.";
   return stuck > 0
     ? {
@@ -104,7 +90,7 @@ const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<
   {
     name: "State",
     cell: (n) => [
-      tag(n.state.toLowerCase(), states[n.state] ?? ""),
+      n.stalled ? tag("stalled", "bad") : tag(n.state.toLowerCase(), states[n.state] ?? ""),
       n.id === s.controller_leader && [" ", tag("controller leader")],
       n.drain && h("div.quiet", {}, n.drain),
     ],
@@ -184,6 +170,8 @@ async function degraded(
 }
 
 interface Known {
+  /** Null if the latest request failed, and undefined before the first. */
+  check: ClusterCheck | null | undefined;
   stuck: StuckJob[];
   degraded: DegradedShards[];
 }
@@ -192,16 +180,18 @@ function body(
   s: ClusterStatus,
   own: number,
   nodeAction: NodeAction,
-  { stuck, degraded }: Known,
+  { check: latest, stuck, degraded }: Known,
   errors: Child,
 ): HTMLElement {
-  const v = evaluateHealth(s, stuck.length);
+  const check = cluster.lost || cluster.error ? null : (latest ?? null);
+  const v = evaluateHealth(s, check, stuck.length);
   const sum = (f: "bytes_per_s" | "records_per_s"): number =>
     s.nodes.reduce((n, x) => n + (x[f] ?? 0), 0);
   return h(
     "div",
     {},
     h(`div.verdict.${v.kind}`, { role: "status" }, h("b", {}, v.text), h("span", {}, v.more)),
+    check && checkCard(check),
     s.notes.length > 0 &&
       h(
         "section.card.spaced",
@@ -319,7 +309,7 @@ const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<Tim
 export function overview(where: Where): Page {
   const content = h("div", {}, h("p.quiet", {}, "Loading…"));
   const past = h("div");
-  const known: Known = { stuck: [], degraded: [] };
+  const known: Known = { check: undefined, stuck: [], degraded: [] };
   let scaled: TimelineEvent[] = [];
   const draw = (): void => {
     const newest = [...cluster.seen, ...scaled].sort((a, b) => b.ms - a.ms).slice(0, 12);
@@ -327,7 +317,7 @@ export function overview(where: Where): Page {
       past,
       newest.length > 0 && h("section.card", {}, h("h2", {}, "Recent events"), timeline(newest)),
     );
-    if (!cluster.status) return;
+    if (!cluster.status || known.check === undefined) return;
     known.stuck = stuckJobs(jobs);
     const errors = recordErrors(jobs);
     update(content, body(cluster.status, where.session.node, nodeAction, known, errors));
@@ -383,6 +373,19 @@ export function overview(where: Where): Page {
   const stops = [
     jobs.close,
     subscribe(draw),
+    poll(
+      1000,
+      async (signal) => {
+        const timeout = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]);
+        known.check = await call<ClusterCheck>("cluster_check", {}, timeout);
+        draw();
+      },
+      (e) => {
+        if (e === null) return;
+        known.check = null;
+        draw();
+      },
+    ),
     poll(
       5000,
       async (signal) => {

@@ -1,0 +1,10 @@
+/* check.h: what `sluice cluster status` shows of `sluice cluster check`. */
+#ifndef SLUICE_CLI_CLUSTER_CHECK_H
+#define SLUICE_CLI_CLUSTER_CHECK_H
+
+#include "client/cli/cli.h"
+
+/* Requests the cluster's health. Returns a status such as "healthy", or "unknown" on any error. */
+const char *cli_check_get_status(struct cli *c);
+
+#endif

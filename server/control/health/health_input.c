@@ -1,0 +1,232 @@
+/* health_input.c: describes the cluster for health_evaluate(), from the map and the reports. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "raft/links.h"
+#include "server/control/controller_links.h"
+#include "server/control/controller_status.h"
+#include "server/control/health/health_impl.h"
+#include "server/state/replica_count.h"
+
+enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS };
+
+/* ---- nodes ---- */
+
+static uint32_t fault_if(bool condition, enum health_kind kind)
+{
+    return (uint32_t)condition << kind;
+}
+
+/* Returns true if the latest report is recent, and from the process that is running now. */
+static bool is_report_current(const struct controller *c, const struct actual_node *n)
+{
+    uint64_t running =
+        n->id == c->self ? 0 : links_live_incarnation(groups_links(c->o.groups), n->id);
+    return n->complete && controller_now(c) - n->heard_ms < REPORT_STALE_MS &&
+           running <= n->incarnation;
+}
+
+static uint32_t node_faults(const struct controller *c, uint32_t id, bool leads)
+{
+    const struct actual_node *n = leads ? actual_node(c, id) : NULL;
+    if (n != NULL && node_reports(c, id) && (n->stalled || n->stall_reason[0] != '\0')) {
+        return fault_if(true, HEALTH_STALLED);
+    }
+    if (!controller_node_alive(c, id)) {
+        return fault_if(true, HEALTH_DOWN);
+    }
+    if (n == NULL || !is_report_current(c, n)) {
+        return fault_if(leads, HEALTH_UNREPORTED);
+    }
+    return fault_if(n->phase == SLUICE__REPORT__PHASE__UNREPORTED, HEALTH_OLD_VERSION) |
+           fault_if(n->phase == SLUICE__REPORT__PHASE__CATCHING_UP, HEALTH_CATCHING_UP) |
+           fault_if(n->stopping, HEALTH_STOPPING) | fault_if(n->disk_full, HEALTH_DISK_FULL) |
+           fault_if(n->keys_closed, HEALTH_KEYS_CLOSED);
+}
+
+/* Returns the position of the node's zone. As for placement, a node without a zone is a zone of its
+ * own. */
+static unsigned add_zone(struct health_input *in, const struct map_node *n)
+{
+    char name[sizeof in->zones[0].name];
+    if (n->zone[0] != '\0') {
+        snprintf(name, sizeof name, "%s", n->zone);
+    } else {
+        snprintf(name, sizeof name, "node %u", n->id);
+    }
+    for (unsigned i = 0; i < in->n_zones; i++) {
+        if (strcmp(in->zones[i].name, name) == 0) {
+            return i;
+        }
+    }
+    memcpy(in->zones[in->n_zones].name, name, sizeof name);
+    return in->n_zones++;
+}
+
+/* A node that was added and has never started is not part of the cluster yet. */
+static bool is_member(const struct controller *c, const struct map_node *n)
+{
+    return n->state != NODE_REMOVED &&
+           (n->state != NODE_JOINING || n->incarnation != 0 || actual_node(c, n->id) != NULL);
+}
+
+static void gather_nodes(const struct controller *c, const struct cluster_map *map,
+                         struct health_input *in)
+{
+    bool has_zones = false;
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        has_zones = has_zones || (is_member(c, &map->nodes[i]) && map->nodes[i].zone[0] != '\0');
+    }
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        const struct map_node *n = &map->nodes[i];
+        if (is_member(c, n)) {
+            struct health_node *to = &in->nodes[in->n_nodes++];
+            to->id = n->id;
+            to->zone = has_zones ? add_zone(in, n) : 0;
+            to->faults = node_faults(c, n->id, in->has_leader);
+            to->faults |= fault_if(to->faults == 0 && n->state == NODE_JOINING, HEALTH_CATCHING_UP);
+        }
+    }
+    for (unsigned i = 0; in->has_leader && i < in->n_nodes; i++) {
+        for (unsigned k = 0; k <= i; k++) {
+            if (k == i || controller_nodes_linked(c, in->nodes[i].id, in->nodes[k].id)) {
+                in->nodes[i].links |= health_bit(k);
+                in->nodes[k].links |= health_bit(i);
+            }
+        }
+    }
+}
+
+/* ---- groups ---- */
+
+struct health_gathering {
+    const struct controller *c;
+    struct health_input *in;
+    struct id_table nodes; /* id -> struct health_node */
+};
+
+/* Returns the node's position, or HEALTH_NO_LEADER_NODE if it is not a member. */
+static uint8_t position_of(const struct health_gathering *x, uint32_t id)
+{
+    const struct health_node *n = id != 0 ? id_table_get(&x->nodes, id) : NULL;
+    return n != NULL ? (uint8_t)(n - x->in->nodes) : HEALTH_NO_LEADER_NODE;
+}
+
+static void add_voter(const struct health_gathering *x, struct health_group *g, uint32_t id,
+                      bool responsive, bool behind)
+{
+    uint8_t position = position_of(x, id);
+    uint64_t node = position != HEALTH_NO_LEADER_NODE ? health_bit(position) : 0;
+    g->n_voters++;
+    g->voters |= node;
+    g->responsive |= responsive ? node : 0;
+    g->current |= responsive && !behind ? node : 0;
+}
+
+static void gather_controller(const struct health_gathering *x, struct health_group *g)
+{
+    const struct controller *c = x->c;
+    uint64_t possible = min_u64(c->settings->controller_nodes, x->in->n_nodes);
+    *g = (struct health_group){.leader = position_of(x, c->self),
+                               .wanted = (uint8_t)(possible - (possible % 2 == 0))};
+    struct group_peer peers[NODES_MAX * 2];
+    unsigned n = group_peers(c->group, peers, ARRAY_LEN(peers));
+    for (unsigned i = 0; i < n; i++) {
+        if (peers[i].voter) {
+            add_voter(x, g, raft_id_node(peers[i].raft_id), peers[i].recent, peers[i].behind);
+        }
+    }
+}
+
+/* Returns true if the map has this replica, and its node has not reported it as lost. */
+static bool is_intact(const struct map_shard *s, const struct actual_group *a, uint64_t raft_id)
+{
+    for (unsigned i = 0; i < LOST_MAX; i++) {
+        if (a->lost[i] == raft_id) {
+            return false;
+        }
+    }
+    const struct map_replica *r = cluster_map_replica(s, raft_id_node(raft_id));
+    return r != NULL && raft_id_make(r->node, r->generation) == raft_id;
+}
+
+/* The leader's configuration decides who votes. Without a leader, no replica is known to be
+ * current, except in a new shard, which has no records. */
+static void gather_shard(const struct health_gathering *x, const struct map_shard *s,
+                         struct health_group *g)
+{
+    const struct actual_group *a = actual_group(x->c, s->group);
+    bool led = group_led(x->c, a);
+    g->shard = s;
+    g->leader = led ? position_of(x, a->leader) : HEALTH_NO_LEADER_NODE;
+    g->forming = s->coming || s->stream->status == STREAM_CREATING;
+    if (led && !g->forming) {
+        for (const struct group_peer *p = a->peers; p < a->peers + a->n_peers; p++) {
+            if (p->voter) {
+                add_voter(x, g, raft_id_node(p->raft_id), p->recent && is_intact(s, a, p->raft_id),
+                          p->behind);
+            }
+        }
+    } else {
+        for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
+            if (!r->joining) {
+                add_voter(x, g, r->node, g->forming, false);
+            }
+        }
+    }
+    struct shard_look look;
+    controller_look(x->c, s, &look);
+    g->under_replicated = look.under_replicated;
+}
+
+static void gather_groups(const struct controller *c, const struct cluster_map *map,
+                          struct health_input *in)
+{
+    struct health_gathering x = {.c = c, .in = in};
+    for (unsigned i = 0; i < in->n_nodes; i++) {
+        id_table_put(&x.nodes, in->nodes[i].id, &in->nodes[i]);
+    }
+    struct health_group *groups = xcalloc(health_count_shards(map) + 1, sizeof *groups);
+    in->groups = groups;
+    gather_controller(&x, &groups[in->n_groups++]);
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        uint32_t wanted = replica_count_wanted(map, s, c->settings->replicas);
+        for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
+            groups[in->n_groups].wanted = (uint8_t)wanted;
+            gather_shard(&x, &s->shards[k], &groups[in->n_groups++]);
+        }
+    }
+    id_table_deinit(&x.nodes);
+}
+
+size_t health_count_shards(const struct cluster_map *map)
+{
+    size_t n = 0;
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        n += map->streams[i].n_shards;
+    }
+    return n;
+}
+
+struct health_input *health_input_gather(struct controller *c, bool leads)
+{
+    struct health_input *in = xcalloc(1, sizeof *in);
+    const struct cluster_map *map = leads ? controller_fresh_map(c) : c->map;
+    if (map == NULL) {
+        return in;
+    }
+    in->has_leader = leads;
+    gather_nodes(c, map, in);
+    if (leads) {
+        gather_groups(c, map, in);
+        health_space_fill(c, map, in);
+    }
+    return in;
+}
+
+void health_input_free(struct health_input *in)
+{
+    free((void *)in->groups);
+    free(in);
+}

@@ -1,0 +1,47 @@
+/* health_metrics.c: the cluster's health as Prometheus metrics. */
+#include "proto/util/strbuf.h"
+#include "server/control/health/health_impl.h"
+
+void health_get_stats(struct controller *c, struct health_stats *out)
+{
+    bool leads = controller_ready(c) && c->map != NULL && controller_majority(c, c->map);
+    struct health_input *in = health_input_gather(c, leads);
+    struct health_report report;
+    health_evaluate(in, &report);
+    health_input_free(in);
+    *out = (struct health_stats){.status = report.status};
+    for (unsigned kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
+        out->findings |= (uint32_t)report.findings[kind].found << kind;
+    }
+}
+
+void health_print_stats(const struct health_stats *stats, struct strbuf *text)
+{
+    static const char *const statuses[] = {[HEALTH_STATUS(UNKNOWN)] = "unknown",
+                                           [HEALTH_STATUS(HEALTHY)] = "healthy",
+                                           [HEALTH_STATUS(AT_RISK)] = "at_risk",
+                                           [HEALTH_STATUS(DEGRADED)] = "degraded",
+                                           [HEALTH_STATUS(UNAVAILABLE)] = "unavailable"};
+    static const char *const severities[] = {[HEALTH_SEVERITY(NOTICE)] = "notice",
+                                             [HEALTH_SEVERITY(RISK)] = "risk",
+                                             [HEALTH_SEVERITY(DEGRADED)] = "degraded",
+                                             [HEALTH_SEVERITY(UNAVAILABLE)] = "unavailable",
+                                             [HEALTH_SEVERITY(UNKNOWN)] = "unknown"};
+    strbuf_puts(text, "# HELP sluice_health_status 1 for the status that 'sluice cluster check' "
+                      "shows, and 0 for the others. Reported only by the controller's leader.\n"
+                      "# TYPE sluice_health_status gauge\n");
+    for (unsigned status = 0; status < ARRAY_LEN(statuses); status++) {
+        strbuf_printf(text, "sluice_health_status{status=\"%s\"} %d\n", statuses[status],
+                      status == stats->status);
+    }
+    strbuf_puts(text, "# HELP sluice_health_finding 1 for each finding of 'sluice cluster check', "
+                      "otherwise 0. Reported only by the controller's leader.\n"
+                      "# TYPE sluice_health_finding gauge\n");
+    for (enum health_kind kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
+        if (kind != HEALTH_STOP_BLOCKED && kind != HEALTH_STOP_EXEMPT) {
+            strbuf_printf(text, "sluice_health_finding{kind=\"%s\",severity=\"%s\"} %u\n",
+                          health_kind_label(kind), severities[health_kind_severity(kind)],
+                          stats->findings >> kind & 1);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+/* health_rules.h: evaluates a cluster's health from a description of its nodes and Raft groups.
+ * The evaluation is pure: it has no I/O, state or allocations.
+ *
+ * A group survives a loss if the remaining voters that count include a majority in which every two
+ * have a direct link. A relay may be lost with the node, and a voter that alone reaches all others
+ * may lack their entries. A voter counts if its replica is current and its node has no fault.
+ *
+ * A group is exempt from a kind of loss if no placement of the replicas that it should have could
+ * survive it. Its failure is then a notice, so that deliberate choices raise no alert.
+ *
+ * Sets of nodes and zones are bit masks of their positions in the input. */
+#ifndef SLUICE_CONTROL_HEALTH_RULES_H
+#define SLUICE_CONTROL_HEALTH_RULES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "server/limits.h"
+#include "sluice.pb-c.h"
+
+#define HEALTH_STATUS(name) SLUICE__CLUSTER_CHECK_REPLY__STATUS__##name
+#define HEALTH_VERDICT(name) SLUICE__CLUSTER_CHECK_REPLY__VERDICT__##name
+#define HEALTH_SEVERITY(name) SLUICE__CHECK_FINDING__SEVERITY__##name
+
+/* The kinds of findings, in the order of the reply. Labels appear in JSON and in metrics. */
+#define HEALTH_KINDS(X) \
+    X(NO_LEADER, "no_controller_leader", UNKNOWN) \
+    X(UNREPORTED, "reports_missing", UNKNOWN) \
+    X(OLD_VERSION, "old_version", UNKNOWN) \
+    X(SPACE_PENDING, "estimate_pending", UNKNOWN) \
+    X(STOP_BLOCKED, "stop_loses_majority", BLOCKS_STOP) \
+    X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
+    X(DOWN, "node_down", DEGRADED) \
+    X(STALLED, "node_stalled", DEGRADED) \
+    X(DISK_FULL, "disk_full", DEGRADED) \
+    X(KEYS_CLOSED, "keys_closed", DEGRADED) \
+    X(STOPPING, "node_stopping", DEGRADED) \
+    X(CATCHING_UP, "node_catching_up", DEGRADED) \
+    X(LINK_FAILED, "link_failed", DEGRADED) \
+    X(BEHIND, "replicas_behind", DEGRADED) \
+    X(UNDER_REPLICATED, "under_replicated", DEGRADED) \
+    X(SETTINGS_DIFFER, "settings_differ", DEGRADED) \
+    X(NODE_QUORUM, "node_loses_majority", RISK) \
+    X(ZONE_QUORUM, "zone_loses_majority", RISK) \
+    X(NODE_SPACE, "node_lacks_space", RISK) \
+    X(ZONE_SPACE, "zone_lacks_space", RISK) \
+    X(STOP_EXEMPT, "stop_interrupts", NOTICE) \
+    X(NODE_EXEMPT, "few_replicas", NOTICE) \
+    X(ZONE_EXEMPT, "few_zones", NOTICE) \
+    X(LEVEL_HELD, "level_held", NOTICE)
+
+enum health_kind {
+#define X(name, label, severity) HEALTH_##name,
+    HEALTH_KINDS(X)
+#undef X
+        HEALTH_KIND_COUNT
+};
+
+enum { HEALTH_SAMPLES_MAX = 5, HEALTH_ZONE_SIZE = 32, HEALTH_NO_LEADER_NODE = UINT8_MAX };
+
+/* Whether the replicas of a lost node or zone could be rebuilt on the other nodes. */
+struct health_rebuild {
+    bool has_targets;     /* another node could take at least one of them, given the space */
+    uint64_t short_bytes; /* for which those nodes have no space */
+};
+
+struct health_node {
+    uint32_t id;
+    unsigned zone;   /* below n_zones, unless that is 0 */
+    uint32_t faults; /* 1 << kind, for the kinds that a node reports or suffers on its own */
+    uint64_t links;  /* the nodes with a direct link in both directions; includes itself */
+    struct health_rebuild rebuild;
+};
+
+struct health_zone {
+    char name[HEALTH_ZONE_SIZE];
+    struct health_rebuild rebuild;
+};
+
+struct map_shard;
+struct health_group {
+    const struct map_shard *shard; /* only copied to findings; NULL: the controller */
+    uint64_t voters;
+    uint64_t responsive; /* the voters that respond to the leader */
+    uint64_t current;    /* those of them that are not behind */
+    uint8_t n_voters;
+    uint8_t wanted; /* the voters that it should have, given enough nodes */
+    uint8_t leader; /* or HEALTH_NO_LEADER_NODE */
+    bool forming;   /* it is new, and needs no leader yet */
+    bool under_replicated;
+};
+
+struct health_input {
+    bool has_leader;    /* the description comes from the controller's leader */
+    bool space_pending; /* no `rebuild` is known yet */
+    bool level_held;
+    struct health_node nodes[NODES_MAX];
+    unsigned n_nodes;
+    struct health_zone zones[NODES_MAX];
+    unsigned n_zones;
+    const struct health_group *groups;
+    size_t n_groups;
+    uint64_t stop; /* the nodes to be stopped */
+};
+
+struct health_finding {
+    bool found, controller;
+    uint64_t nodes, zones;
+    uint64_t bytes; /* of the kinds about space: the largest shortage */
+    uint32_t n_shards;
+    const struct map_shard *samples[HEALTH_SAMPLES_MAX]; /* the first of the n_shards */
+};
+
+struct health_report {
+    Sluice__ClusterCheckReply__Status status;
+    Sluice__ClusterCheckReply__Verdict node_quorum, node_space, zone_quorum, zone_space, stop;
+    struct health_finding findings[HEALTH_KIND_COUNT];
+};
+
+/* Takes time in proportion to the groups' voters. With the status UNKNOWN, the report has only
+ * findings about nodes. */
+void health_evaluate(const struct health_input *in, struct health_report *out);
+
+const char *health_kind_label(enum health_kind kind);
+Sluice__CheckFinding__Severity health_kind_severity(enum health_kind kind);
+
+static inline uint64_t health_bit(unsigned position)
+{
+    return (uint64_t)1 << position;
+}
+
+#endif

@@ -1,0 +1,159 @@
+/* health_text.c: see health_text.h. */
+#include "server/control/health/health_text.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+#include "proto/base.h"
+#include "proto/util/strbuf.h"
+#include "proto/util/units.h"
+
+enum { LISTED_MAX = 8 };
+
+/* In a message, $N is all of the finding's nodes and $n any one of them, $z is any one of its
+ * zones, $G is its groups, $B is its bytes, and $i is "is" or "are" for its nodes. */
+static const struct {
+    const char *message, *remedy;
+} texts[HEALTH_KIND_COUNT] = {
+    [HEALTH_NO_LEADER] = {"The controller has no leader, or its leader does not respond.",
+                          "An election takes a few seconds. Otherwise start the nodes that are "
+                          "down, and check the network."},
+    [HEALTH_UNREPORTED] = {"The controller's leader has no current report from $N.",
+                           "Wait a few seconds, and check again."},
+    [HEALTH_OLD_VERSION] = {"$N $i running a version that does not report enough for this check.",
+                            "Finish the upgrade. Until then, wait for 'sluice health' on every "
+                            "node before you stop one."},
+    [HEALTH_SPACE_PENDING] = {"The controller's leader is still estimating the space for rebuilds.",
+                              "Wait a few seconds, and check again."},
+    [HEALTH_STOP_BLOCKED] = {"Stopping $N would leave $G without a working majority.",
+                             "Resolve the other findings first, or stop fewer nodes."},
+    [HEALTH_UNAVAILABLE] = {"There is no working leader with a majority for $G.",
+                            "Resolve the findings about nodes. If there are none, run 'sluice "
+                            "cluster status' for the reason."},
+    [HEALTH_DOWN] = {"$N $i down.", "Start each node, or drain and remove it."},
+    [HEALTH_STALLED] = {"$N $i stalled: the process responds, but makes no progress.",
+                        "Check the node's disk and its log."},
+    [HEALTH_DISK_FULL] = {"The disk is full on $N.",
+                          "Free space, lower the retention of streams, or add nodes."},
+    [HEALTH_KEYS_CLOSED] = {"$N cannot open the cluster's keys.",
+                            "Check the node's log, and its PKCS#11 token or external KMS."},
+    [HEALTH_STOPPING] = {"$N $i stopping.", "Start each node again."},
+    [HEALTH_CATCHING_UP] = {"$N $i catching up after a start.",
+                            "Wait. The node's /health/ready shows what remains."},
+    [HEALTH_LINK_FAILED] = {"Direct links have failed among $N.",
+                            "Check the network. 'sluice cluster status' names the links."},
+    [HEALTH_BEHIND] = {"Replicas of $G are behind or do not respond on $N.",
+                       "Wait for them to catch up. If they do not, check the node's log and disk."},
+    [HEALTH_UNDER_REPLICATED] = {"There are too few working replicas of $G.",
+                                 "Start the nodes that are down, or add nodes. 'sluice cluster "
+                                 "status' shows the repair."},
+    [HEALTH_SETTINGS_DIFFER] = {"Settings that must agree differ on $N.",
+                                "Run 'sluice cluster config' to see them, and correct the node's "
+                                "configuration."},
+    [HEALTH_NODE_QUORUM] = {"$G would not survive the loss of one node ($n).",
+                            "Stop no node until the other findings are resolved and all replicas "
+                            "are rebuilt."},
+    [HEALTH_ZONE_QUORUM] = {"$G would not survive the loss of one zone ($z).",
+                            "Resolve the other findings. Then run 'sluice cluster rebalance', or "
+                            "add nodes to small zones."},
+    [HEALTH_NODE_SPACE] = {"After the loss of one node ($n), the others would lack up to $B to "
+                           "rebuild its replicas.",
+                           "Add nodes, enlarge the disks, or lower the retention of streams."},
+    [HEALTH_ZONE_SPACE] = {"After the loss of one zone ($z), the others would lack up to $B to "
+                           "rebuild its replicas.",
+                           "Add nodes, enlarge the disks, or lower the retention of streams."},
+    [HEALTH_STOP_EXEMPT] = {"Stopping $N will interrupt $G, with fewer than three replicas.",
+                            "To avoid this, run at least three nodes, and give each stream at "
+                            "least three replicas."},
+    [HEALTH_NODE_EXEMPT] = {"With fewer than three replicas, $G cannot survive the loss of a node.",
+                            "If this is not intended, run at least three nodes, and give each "
+                            "stream at least three replicas."},
+    [HEALTH_ZONE_EXEMPT] = {"With so few zones or replicas, $G cannot survive the loss of one zone "
+                            "($z).",
+                            "If this is not intended, use at least three zones, and give each "
+                            "stream three or five replicas."},
+    [HEALTH_LEVEL_HELD] = {"The feature level is held, so newer features are unavailable.",
+                           "Release it once you no longer need to roll back the upgrade."},
+};
+
+/* Appends "1, 2 and 3" for nodes or "a, b or c" for zones, with at most LISTED_MAX entries. */
+static void add_list(struct strbuf *text, const struct health_input *in, uint64_t set, bool zones,
+                     const char *conjunction)
+{
+    for (unsigned listed = 0; set != 0; listed++) {
+        if (listed == LISTED_MAX) {
+            strbuf_printf(text, " %s %d more", conjunction, __builtin_popcountll(set));
+            return;
+        }
+        unsigned position = (unsigned)__builtin_ctzll(set);
+        set &= set - 1;
+        if (listed > 0 && set == 0) {
+            strbuf_printf(text, " %s ", conjunction);
+        } else if (listed > 0) {
+            strbuf_puts(text, ", ");
+        }
+        if (zones) {
+            strbuf_puts(text, in->zones[position].name);
+        } else {
+            strbuf_printf(text, "%" PRIu32, in->nodes[position].id);
+        }
+    }
+}
+
+static void add_groups(struct strbuf *text, const struct health_finding *f)
+{
+    if (f->controller) {
+        strbuf_puts(text, f->n_shards > 0 ? "the controller and " : "the controller");
+    }
+    if (f->n_shards > 0) {
+        strbuf_printf(text, "%" PRIu32 " shard%s", f->n_shards, f->n_shards == 1 ? "" : "s");
+    }
+}
+
+static void add_field(struct strbuf *text, const struct health_input *in,
+                      const struct health_finding *f, char field)
+{
+    bool several = __builtin_popcountll(f->nodes) > 1;
+    switch (field) {
+    case 'N':
+        strbuf_puts(text, several ? "nodes " : "node ");
+        add_list(text, in, f->nodes, false, "and");
+        break;
+    case 'n':
+        add_list(text, in, f->nodes, false, "or");
+        break;
+    case 'z':
+        add_list(text, in, f->zones, true, "or");
+        break;
+    case 'G':
+        add_groups(text, f);
+        break;
+    case 'B':
+        strbuf_printf(text, "%" PRIu64 " MiB", (f->bytes - 1) / UNITS_MIB + 1);
+        break;
+    default:
+        sluice_assert(field == 'i');
+        strbuf_puts(text, several ? "are" : "is");
+    }
+}
+
+char *health_text_message(const struct health_input *in, enum health_kind kind,
+                          const struct health_finding *f)
+{
+    struct strbuf text = {0};
+    for (const char *p = texts[kind].message; *p != '\0'; p++) {
+        if (*p == '$') {
+            add_field(&text, in, f, *++p);
+        } else {
+            strbuf_putc(&text, *p);
+        }
+    }
+    char *message = strbuf_detach(&text);
+    message[0] = (char)toupper((unsigned char)message[0]);
+    return message;
+}
+
+const char *health_text_remedy(enum health_kind kind)
+{
+    return texts[kind].remedy;
+}
