@@ -49,6 +49,8 @@ const struct cli_command *const cli_commands[] = {
     &cli_audit_show, &cli_audit_verify,
     &cli_dev_command,
     &cli_cluster_status, &cli_cluster_check, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
+    &cli_cluster_config, &cli_cluster_config_set, &cli_cluster_config_unset,
+    &cli_cluster_hold, &cli_cluster_release,
     &cli_node_list, &cli_node_add, &cli_node_drain, &cli_node_undrain, &cli_node_remove,
     &cli_store_set, &cli_store_describe, &cli_store_pause, &cli_store_resume, &cli_store_exclude,
     &cli_store_include, &cli_store_take_over,
@@ -95,13 +97,16 @@ static int command_words(const struct cli_command *k, char **words, int n)
 /* The command that the first words name; *used is how many. */
 static const struct cli_command *command_find(char **words, int n, int *used)
 {
+    const struct cli_command *longest = NULL;
+    *used = 0;
     for (const struct cli_command *const *k = cli_commands; *k != NULL; k++) {
-        *used = command_words(*k, words, n);
-        if (*used > 0) {
-            return *k;
+        int length = command_words(*k, words, n);
+        if (length > *used) {
+            *used = length;
+            longest = *k;
         }
     }
-    return NULL;
+    return longest;
 }
 
 static int option_index(const struct cli_command *k, const char *name, size_t len)
@@ -401,7 +406,7 @@ int main(int argc, char **argv)
         } else {
             words[n_words++] = argv[i];
             int used;
-            if (c.command == NULL && strcmp(words[0], "help") != 0) {
+            if (c.n_given == 0 && strcmp(words[0], "help") != 0) { /* a longer name may follow */
                 c.command = command_find(words, n_words, &used);
             }
         }

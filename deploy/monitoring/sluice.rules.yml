@@ -227,6 +227,13 @@ groups:
         annotations:
           summary: "The node's settings name no other node, so with an empty disk it would form a new cluster."
           description: "List all nodes in its cluster setting, and restart it."
+      - alert: SluiceSettingsDiffer
+        expr: sluice_settings_differing > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The node's files differ from the cluster in a setting that must be the same on all nodes."
+          description: "Run 'sluice cluster config', and give all nodes the same value."
       - alert: SluiceStoreFenced
         expr: max by (job) (sluice_store_fenced) > 0
         for: 0m

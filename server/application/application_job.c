@@ -119,15 +119,15 @@ static Sluice__JobStatus *compute_progress(struct application *a, bool shards)
     struct report_list reports = {0};
     Sluice__JobStatus *progress = NULL;
     if (kind != SLUICE__JOB_KIND__JOB_NONE && reports_load(s, &reports)) {
-        progress = job_progress_compute(&(struct job_progress_input){
-            .kind = kind,
-            .leases = a->leases,
-            .reports = reports.v,
-            .n_reports = reports.n,
-            .now_ms = application_now_ms(a),
-            .wall_ms = shard_time(s),
-            .still_ms = LEASE_STILL_MS / s->lane->node->settings.time_scale,
-            .shards = shards});
+        progress = job_progress_compute(
+            &(struct job_progress_input){.kind = kind,
+                                         .leases = a->leases,
+                                         .reports = reports.v,
+                                         .n_reports = reports.n,
+                                         .now_ms = application_now_ms(a),
+                                         .wall_ms = shard_time(s),
+                                         .still_ms = LEASE_STILL_MS / s->lane->settings.time_scale,
+                                         .shards = shards});
     }
     reports_free(&reports);
     return progress;
@@ -190,8 +190,7 @@ static void cleanup_schedule(struct application *a)
         }
         if (a->job_cleanup == NULL) {
             a->job_cleanup = xcalloc(1, sizeof *a->job_cleanup);
-            a->job_cleanup->due_ms =
-                env_now_ms(l->env) + CLEANUP_DELAY_MS / l->node->settings.time_scale;
+            a->job_cleanup->due_ms = env_now_ms(l->env) + CLEANUP_DELAY_MS / l->settings.time_scale;
         }
         struct job_cleanup *c = a->job_cleanup;
         if (c->n < CLEANUP_REPORTS_MAX) {

@@ -116,7 +116,8 @@ static void query_remote_node(struct lag_query *q, uint32_t node)
                                                 .timeout_ms = REPLY_TIMEOUT_MS};
     const struct node_shared *n = q->from->node;
     const struct caller self = {.kind = CALLER_NODE, .node = n->identity.node_id};
-    struct front_client *client = front_client_open_for_lane(q->from, &self, n->settings.account);
+    struct front_client *client =
+        front_client_open_for_lane(q->from, &self, q->from->settings.account);
     front_shard_call(client, &request, on_position_reply, q);
     front_client_close(client);
 }

@@ -136,7 +136,7 @@ static void fill_lease_details(const struct application *a, const struct applica
                                uint64_t now_ms, struct lease_message *out)
 {
     const struct leases *t = a->leases;
-    uint32_t parent, scale = a->shard->lane->node->settings.time_scale;
+    uint32_t parent, scale = a->shard->lane->settings.time_scale;
     if (lease_held(t, l, now_ms)) {
         out->lease.worker = l->worker->name;
     }

@@ -78,7 +78,7 @@ static uint8_t request_kind_by_name(const char *name)
 /* Sets an empty `account` to the caller's account, and an empty `request_id` to a random one. */
 static void fill_defaults(const struct console_call *k, ProtobufCMessage *m)
 {
-    const struct settings *s = &k->console->lane->node->settings;
+    const struct settings *s = &k->console->lane->settings;
     const ProtobufCFieldDescriptor *f =
         protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "account");
     if (f != NULL && f->type == PROTOBUF_C_TYPE_STRING) {

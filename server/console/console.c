@@ -276,8 +276,7 @@ bool console_check_input(struct console_call *k, const struct console_member *me
 
 const char *console_account(const struct console_call *k)
 {
-    return k->caller.account[0] != '\0' ? k->caller.account
-                                        : k->console->lane->node->settings.account;
+    return k->caller.account[0] != '\0' ? k->caller.account : k->console->lane->settings.account;
 }
 
 /* ---- requests ---- */

@@ -209,7 +209,7 @@ static int authorize_action(struct console *c, const struct caller *caller, cons
         .caller = caller,
         .action = action,
         .resource = "*",
-        .account = is_cluster_action(action) ? c->lane->node->settings.account : NULL,
+        .account = is_cluster_action(action) ? c->lane->settings.account : NULL,
         .now_ms = env_wall_ms(c->lane->env)};
     return caller_may_all(caller) ? 0 : access_allows(c->lane->access, &q, NULL, err);
 }
@@ -264,7 +264,7 @@ static json_t *allowed_actions(struct console *c, const struct caller *caller)
 
 static json_t *describe_session(struct console *c, const struct caller *caller)
 {
-    const struct settings *s = &c->lane->node->settings;
+    const struct settings *s = &c->lane->settings;
     return json_pack(
         "{s:s,s:s,s:b,s:b,s:b,s:s,s:i,s:s,s:b,s:o}", "user", caller->user, "account",
         caller->account[0] != '\0' ? caller->account : s->account, "auth", settings_auth(s),

@@ -1,5 +1,6 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
+#include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
 #include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
@@ -75,6 +76,7 @@ static void publish(struct env_task *t)
     set_peers(c, map);
     c->o.map_changed(c->o.arg, cluster_map_ref(map));
     controller_features_step(c); /* a cluster of one goes on at once */
+    config_step(c);
     controller_keys_step(c);
     controller_access_step(c);
     calls_map_changed(c);
@@ -218,6 +220,7 @@ static void look_at_role(struct controller *c)
         c->init_proposed = false;
         c->clocks.seen_ms = 0;
         reports_lead(c);
+        config_begin_leading(c);
     }
     c->leading = leading;
 }
@@ -372,6 +375,7 @@ static void on_tick(struct env_timer *t)
     if (controller_ready(c)) {
         propose_init(c);
         controller_features_step(c);
+        config_step(c);
         controller_keys_step(c);
         controller_access_step(c);
         policy_review_step(c);
@@ -403,7 +407,7 @@ int controller_open(struct controller **out, const struct controller_options *o,
     sluice_assert(n_first <= NODES_MAX);
     struct controller *c = xcalloc(1, sizeof *c);
     c->o = *o;
-    c->settings = &o->node->settings;
+    c->settings = o->settings != NULL ? o->settings : &o->node->settings;
     c->self = o->node->identity.node_id;
     c->heard_ms = env_now_ms(o->env);
     TAILQ_INIT(&c->calls);
@@ -453,6 +457,7 @@ int controller_open(struct controller **out, const struct controller_options *o,
         go.prefer_leader = c->first_nodes[0].id == c->self;
     }
     go.sink = (struct group_sink){.arg = c, .apply = sink_apply, .snapshot = sink_snapshot, .restore = sink_restore, .range = sink_range, .role = sink_role};
+    config_open(c);
     rc = group_open(o->groups, &go, &c->group);
     if (rc != 0) {
         goto fail_timer;
@@ -463,6 +468,7 @@ int controller_open(struct controller **out, const struct controller_options *o,
     return 0;
 
 fail_timer:
+    config_close(c);
     env_timer_close(&c->tick);
 fail_peers:
     peer_client_close(c->peers, NULL, NULL);
@@ -480,6 +486,7 @@ static void free_if_closed(struct controller *c)
     }
     reports_close(c);
     health_close(c);
+    config_close(c);
     controller_access_close(c);
     controller_history_close(c);
     controller_store_free(c);

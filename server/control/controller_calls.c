@@ -5,6 +5,7 @@
  * request id, so asking again is safe, until the deadline. The leader itself never retries what was forwarded: it answers at once why not, and the node that has the client tries again. */
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
+#include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/health/health.h"
 #include "server/control/iam/iam.h"
@@ -229,6 +230,8 @@ static void answer_read(struct call *call)
     struct controller *c = call->c;
     if (call->kind == FRAME_CLUSTER_STATUS) {
         call_status(call);
+    } else if (call->kind == FRAME_CONFIG_LIST) {
+        config_serve_list(call);
     } else if (call->kind == FRAME_CLUSTER_CHECK && (call->confirmed || !controller_ready(c))) {
         health_serve_check(call);
     } else if (call->confirmed ||
@@ -307,7 +310,7 @@ static bool forward(struct call *call, uint64_t timeout_ms)
 }
 
 static bool only_leader_knows(uint8_t kind) { return kind == FRAME_CLUSTER_STATUS || kind == FRAME_STREAM_LOAD || kind == FRAME_REBALANCE || kind == FRAME_USAGE
-    || kind == FRAME_STORE_DESCRIBE || kind == FRAME_LOG_GROUP_LIST; }
+    || kind == FRAME_CONFIG_LIST || kind == FRAME_STORE_DESCRIBE || kind == FRAME_LOG_GROUP_LIST; }
 
 static bool is_withdrawn(const struct controller *c)
 {
@@ -337,7 +340,10 @@ static void call_step(struct call *call)
         call_error(call, SLUICE_E_NOT_LEADER, NULL);
     } else if (call->level > controller_machine_level(c->machine) && controller_leader_node(c) != 0) {
         /* The leader may run an older program that passes over what it does not know. */
-        if (controller_now(c) - call->began_ms >= CALL_LEADERLESS_MS) {
+        bool late = controller_now(c) - call->began_ms >= CALL_LEADERLESS_MS;
+        if (late && controller_level_withheld(c, call->level, call->reason, sizeof call->reason)) {
+            call_error(call, SLUICE_E_NOT_SUPPORTED, call->reason);
+        } else if (late) {
             call_error(call, SLUICE_E_NOT_SUPPORTED,
                        "a node runs a version that does not support this, or has not reported its "
                        "version yet: all nodes must be upgraded first");
@@ -458,6 +464,7 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
     Sluice__Report *m = sluice__report__unpack(unpack_memory(), len, message);
     bool want_complete = false;
     int code = m == NULL ? SLUICE_E_PROTOCOL : reports_take(c, m, &want_complete);
+    uint32_t node = m != NULL ? m->node : 0;
     if (m != NULL) {
         sluice__report__free_unpacked(m, NULL);
     }
@@ -469,6 +476,8 @@ static void take_report(struct controller *c, uint64_t correlation, const void *
     r.map_version = c->map != NULL ? c->map->version : 0;
     r.want_complete = want_complete;
     controller_leaders_fill(c, &r);
+    struct config_check check;
+    r.config = config_check_node(c, node, &check);
     answer_simple(FRAME_REPORT_REPLY, correlation, &r, reply, arg);
 }
 

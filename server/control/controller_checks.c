@@ -1,6 +1,7 @@
 /* Checks and defaults of control requests, on the node that has the client: what is passed on is complete (request id, account). */
 #include "proto/internal_stream.h"
 #include "proto/aws_partition.h"
+#include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
@@ -431,6 +432,7 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
     case FRAME_LOG_GROUP_CHANGE: return check_log_group_change(call, message, why);
+    case FRAME_CONFIG_CHANGE: return config_check_change(call, message, why);
     case FRAME_STORE_CHANGE: return check_store_change(call, message, why);
     case FRAME_STORE_RESTORE: return check_store_restore(call, message, why);
     default: return SLUICE_E_OK;

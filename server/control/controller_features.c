@@ -7,6 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/level_hold.h"
+#include "server/control/config/config.h"
+#include "server/control/config/config_rules.h"
+
 enum { HEARD_PATIENCE_MS = 3000 }; /* so long after it began to lead a leader expects to be told by nodes that are up */
 
 unsigned controller_features(const struct controller *c) { return c->settings->test_features != 0 ? c->settings->test_features : FEATURE_LEVEL; }
@@ -26,10 +30,68 @@ static const struct map_node *one_below(struct controller *c, unsigned level)
     return NULL;
 }
 
+static bool has_hold_marker(const struct controller *c, const char *account)
+{
+    return access_state_find(c->map->access, ACCESS_POLICY, account, LEVEL_HOLD_POLICY) != NULL;
+}
+
+bool controller_holds_level(struct controller *c)
+{
+    /* Below FEATURE_LEVEL_CONFIG, a leader with a wrong `account` must still find the marker. */
+    const Sluice__ClusterSetting *accounts = config_find(config_view(c), "account");
+    bool held = c->map != NULL && has_hold_marker(c, c->settings->account);
+    for (size_t i = 0; c->map != NULL && accounts != NULL && i < accounts->n_nodes; i++) {
+        held = held || has_hold_marker(c, accounts->nodes[i]->value);
+    }
+    return held;
+}
+
+bool controller_level_withheld(struct controller *c, unsigned level, char *err, size_t size)
+{
+    unsigned current = controller_machine_level(c->machine);
+    if (current >= level || !controller_holds_level(c)) {
+        return false;
+    }
+    snprintf(err, size,
+             "this needs feature level %u, but the cluster is held at level %u: run 'sluice "
+             "cluster release' when you no longer need to roll back",
+             level, current);
+    return true;
+}
+
+void controller_fill_level(struct controller *c, Sluice__ClusterStatusReply *reply)
+{
+    static const char *const additions[] = {
+        [5] = "correction of a shard's clock",
+        [6] = "scaling of on-demand streams; usage",
+        [7] = "applications with leases and checkpoints",
+        [8] = "deliveries, functions and mappings; metric history",
+        [9] = "continuous queries",
+        [10] = "restoring backup files; dead-letter streams",
+        [11] = "the object store",
+        [12] = "the continuous backup",
+        [13] = "Kafka's protocol; record headers",
+        [14] = "log groups, roles and packed journals",
+        [15] = "cluster-wide settings; changing a stream's replica count; fencing of replaced "
+               "nodes; ending the grants of deleted users; lossless updates of queries"};
+    _Static_assert(ARRAY_LEN(additions) == FEATURE_LEVEL + 1, "describe the new level");
+    reply->feature_level = controller_machine_level(c->machine);
+    reply->feature_level_max = controller_features(c);
+    reply->feature_level_held = controller_holds_level(c);
+    if (reply->feature_level < reply->feature_level_max &&
+        additions[reply->feature_level + 1] != NULL) {
+        reply->withheld = (char **)(uintptr_t)&additions[reply->feature_level + 1];
+        reply->n_withheld = reply->feature_level_max - reply->feature_level;
+    }
+}
+
 int controller_level_missing(struct controller *c, unsigned level, char *why, size_t size)
 {
     if (controller_machine_level(c->machine) >= level) {
         return SLUICE_E_OK;
+    }
+    if (controller_level_withheld(c, level, why, size)) {
+        return SLUICE_E_NOT_SUPPORTED;
     }
     const struct map_node *n = one_below(c, level);
     const struct actual_node *a = n != NULL ? actual_node(c, n->id) : NULL;
@@ -73,7 +135,7 @@ void controller_features_step(struct controller *c)
     if (level >= controller_entry_level(CONTROLLER_TOKEN_KEY) && !controller_machine_has_token_key(c->machine)) {
         e.kind = CONTROLLER_TOKEN_KEY;
         env_random(c->o.env, e.token_key, sizeof e.token_key);
-    } else if (level >= e.level) {
+    } else if (level >= e.level || controller_holds_level(c)) {
         return;
     }
     c->feature_proposed = controller_propose(c, &e, proposed, c) == SLUICE_E_OK;

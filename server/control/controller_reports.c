@@ -4,6 +4,7 @@
  * what changed since the last report that arrived, unless it is complete. Sent at most each 200 ms when something changed, else each second as a sign of life.
  * A new leader knows nothing and asks for complete reports. */
 #include "server/control/controller_impl.h"
+#include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
 #include "server/control/placement/placement.h"
 #include "server/control/streams/stream_events.h"
@@ -244,6 +245,7 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
                                         : SLUICE__REPORT__PHASE__CATCHING_UP;
     m->version = (char *)SLUICE_VERSION;
     m->features = controller_features(c);
+    config_fill_report(c, m);
     m->flush_ms = c->o.flush_ms(c->o.arg);
     m->disk_full = c->o.disk_full(c->o.arg);
     m->keys_closed = c->keys_told_closed;
@@ -293,6 +295,9 @@ static void on_report(void *arg, int code, uint8_t kind, const void *message, si
     if (r != NULL) {
         c->current_from = c->current_from != 0 ? c->current_from : r->map_version;
         controller_leaders_receive(c, r);
+        if (r->config != NULL && c->o.config_checked != NULL) {
+            c->o.config_checked(c->o.arg, r->config);
+        }
         sluice__report_reply__free_unpacked(r, NULL);
     }
 }
@@ -637,6 +642,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     if (n->has_vault) {
         memcpy(n->vault, m->vault[0].data, sizeof n->vault);
     }
+    config_receive_report(c, m);
     c->report_serial++;
     c->hints_dirty = c->hints_dirty || m->n_replicas > 0 || m->complete;
     c->rec.stirred = c->rec.stirred || m->n_replicas > 0 || m->complete;

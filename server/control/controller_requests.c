@@ -1,5 +1,6 @@
 /* What each control request does on the controller's leader. */
 #include "server/control/backup/backup.h"
+#include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/formation/formation.h"
 #include "server/control/formation/replacement.h"
@@ -24,6 +25,7 @@ struct lead { struct call *call; void (*applied)(struct call *call, const struct
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
 bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
     || call->kind == FRAME_IAM_CHANGE
+    || call->kind == FRAME_CONFIG_CHANGE
     || call->kind == FRAME_LOG_GROUP_CHANGE
     || call->kind == FRAME_STORE_CHANGE || call->kind == FRAME_STORE_RESTORE; }
 
@@ -527,6 +529,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_REBALANCE:
         call_rebalance(call);
+        break;
+    case FRAME_CONFIG_CHANGE:
+        config_lead_change(call);
         break;
     case FRAME_BACKUP:
         lead_backup(call);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "raft/links.h"
+#include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_status.h"
 #include "server/control/placement/placement.h"
@@ -141,7 +142,7 @@ void call_status(struct call *call)
     reply.controller_leader = controller_leader_node(c);
     reply.cluster_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)c->o.node->identity.cluster_id};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
-    char *notes[NOTES_MAX + 2];
+    char *notes[NOTES_MAX + 3];
     const struct cluster_map *map = controller_ready(c) ? controller_fresh_map(c) : c->map;
     bool majority = map == NULL || controller_majority(c, map);
     if (map != NULL) {
@@ -173,8 +174,14 @@ void call_status(struct call *call)
     if (store_status_note(c, store_note)) {
         notes[reply.n_notes++] = store_note;
     }
+    struct config_status *config = xmalloc(sizeof *config);
+    if (config_fill_status(c, &reply, config)) {
+        notes[reply.n_notes++] = config->note;
+    }
+    controller_fill_level(c, &reply);
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);
+    free(config);
     free(nodes);
 }
 

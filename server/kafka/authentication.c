@@ -45,7 +45,7 @@ static void accept_caller(struct kafka_connection *c, const struct caller *calle
     c->caller = *caller;
     c->caller.secure = secure;
     caller_comes_from(&c->caller, c->peer);
-    memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->node->settings.account,
+    memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->settings.account,
            sizeof c->account);
     c->shards = front_client_open_for_lane(l, &c->caller, c->account);
     l->n_kafka_clients++;

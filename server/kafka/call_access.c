@@ -11,7 +11,7 @@ static bool format_arn(const struct kafka_call *call, enum kafka_resource on, co
         snprintf(arn, RIGHTS_ARN_MAX, "*");
         return true;
     }
-    const char *region = call->lane->node->settings.region;
+    const char *region = call->lane->settings.region;
     int len = snprintf(arn, RIGHTS_ARN_MAX, "arn:%s:kinesis:%s:%s:stream/%s", aws_partition(region),
                        region, call->account, name);
     return len < RIGHTS_ARN_MAX;

@@ -337,8 +337,8 @@ int keys_start(struct keys **out, const struct keys_options *o, char err[256])
     tell_pair(k);
     if (!o->settings->encryption) {
         log_warn(o->log,
-                 "encryption = false: in shards led by this node, records of streams without a KMS "
-                 "key are stored unencrypted on all replicas",
+                 "encryption = false: records of streams without a KMS key are stored unencrypted "
+                 "on all replicas",
                  NULL);
     }
     open_root(k);

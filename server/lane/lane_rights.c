@@ -8,7 +8,7 @@
 
 struct rights lane_rights(const struct lane *l)
 {
-    const struct settings *s = &l->node->settings;
+    const struct settings *s = &l->settings;
     return (struct rights){.access = l->access,
                            .map = l->map,
                            .region = s->region,

@@ -46,15 +46,15 @@ static void send_reply(struct connection *c, uint64_t correlation)
     }
     reply.node_id = n->identity.node_id;
     reply.frame_max = BATCH_BYTES_MAX;
-    reply.record_max = (uint32_t)n->settings.record_max;
+    reply.record_max = (uint32_t)c->lane->settings.record_max;
     reply.incarnation = n->identity.incarnation;
     reply.lanes = c->local ? 1 : n->n_serving; /* a local client cannot reach another lane */
     reply.lane = c->lane->number;
     reply.in_flight_max = (uint32_t)n->settings.requests_max;
     reply.features = FEATURE_LEVEL;
     reply.jobs = c->jobs;
-    reply.region = (char *)(uintptr_t)n->settings.region;
-    reply.account = (char *)(uintptr_t)n->settings.account;
+    reply.region = (char *)(uintptr_t)c->lane->settings.region;
+    reply.account = (char *)(uintptr_t)c->lane->settings.account;
     size_t len = 0;
     void *frame = frame_encode(FRAME_HELLO_REPLY, correlation, &reply, 0, &len);
     connection_send_frame(c, frame, len, frame == NULL);

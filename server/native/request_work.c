@@ -30,7 +30,7 @@ void request_default_account(const struct request *r, char **account)
     if ((*account)[0] == '\0') {
         /* protobuf's empty default is not allocated, so there is nothing to free */
         bool own = r->caller->kind == CALLER_USER || r->caller->job[0] != '\0';
-        *account = xstrdup(own ? r->caller->account : r->home->node->settings.account);
+        *account = xstrdup(own ? r->caller->account : r->home->settings.account);
     }
 }
 

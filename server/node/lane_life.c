@@ -19,6 +19,7 @@
 #include "server/kafka/groups/coordinator.h"
 #include "server/native/connection.h"
 #include "server/node/lane_watch.h"
+#include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
@@ -29,8 +30,7 @@ struct lane *lane_make(struct node *n, unsigned number)
     struct lane *l = xcalloc(1, sizeof *l);
     l->node = &n->shared;
     l->number = number;
-    l->settings = n->shared.settings;
-    l->settings.confirmed_time_scale = l->settings.time_scale;
+    l->settings = *node_config_settings(n);
     TAILQ_INIT(&l->silent);
     l->n_connections_max = (unsigned)(n->shared.settings.connections_max / n->shared.n_serving + 1);
     l->n_accept_max = l->n_connections_max + CONNECTION_RESERVE;

@@ -111,6 +111,11 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "1 if the node's disk, a lane or its cluster map has made no progress for stall-ms.") \
     X(stall_s, "stall_seconds", "gauge", "Duration of the current stall, otherwise 0.") \
     X(stalls, "stalls_total", "counter", "Number of times that the node has stalled.") \
+    X(settings_differing, "settings_differing", "gauge", \
+      "Settings of the cluster that have another value in this node's files.") \
+    X(feature_level, "feature_level", "gauge", "The cluster's feature level.") \
+    X(feature_level_held, "feature_level_held", "gauge", \
+      "1 if 'sluice cluster hold' keeps the cluster at its feature level, otherwise 0.") \
     X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data directory.") \
     X(placement.started, "replica_moves_started_total", "counter", \
       "Moves of replicas that this node started as the controller's leader.") \

@@ -15,6 +15,7 @@
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
 #include "server/shard/request.h"
+#include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "sluice.pb-c.h"
 
@@ -54,15 +55,20 @@ void node_hand_out_keys(struct node *n)
     }
 }
 
-static void renew_access(struct node *n)
+/* `reuse`: the unchanged parts of the previous policies are still valid. */
+static void renew_access(struct node *n, bool reuse)
 {
     struct access *old = n->access;
-    n->access = access_make(n->map->access, keys_keyring(n->keys), &(struct access_cluster){n->shared.settings.account, n->shared.settings.region, n->shared.settings.strict_keys}, old);
+    const struct settings *s = node_config_settings(n);
+    const struct access_cluster cluster = {s->account, s->region, s->strict_keys};
+    n->access = access_make(n->map->access, keys_keyring(n->keys), &cluster, reuse ? old : NULL);
     access_unref(old);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         lane_access(n->shared.lanes[i], access_ref(n->access));
     }
 }
+
+void node_rebuild_access(struct node *n) { renew_access(n, false); }
 
 void node_hand_out_access(struct node *n)
 {
@@ -70,7 +76,7 @@ void node_hand_out_access(struct node *n)
         return; /* who could log in when this node last ran may have been disabled since */
     }
     if (n->access == NULL || access_version(n->access) != (n->map->access != NULL ? n->map->access->version : 0)) {
-        renew_access(n);
+        renew_access(n, true);
     }
 }
 
@@ -87,13 +93,13 @@ static void keys_changed(void *arg)
         node_hand_out_keys(n);
     }
     if (n->access != NULL && access_follows(n->access, keys_keyring(n->keys))) {
-        renew_access(n); /* the secrets of access keys are sealed by the cluster's own */
+        renew_access(n, true); /* the secrets of access keys are sealed by the cluster's own */
     }
 }
 
 static int start_keys(struct node *n, char err[256])
 {
-    struct keys_options o = {.env = n->shared.env, .settings = &n->shared.settings, .log = &n->shared.log, .node = n->shared.identity.node_id, .arg = n, .changed = keys_changed, .heard = controller_heard};
+    struct keys_options o = {.env = n->shared.env, .settings = node_config_settings(n), .log = &n->shared.log, .node = n->shared.identity.node_id, .arg = n, .changed = keys_changed, .heard = controller_heard};
     return keys_start(&n->keys, &o, err);
 }
 
@@ -149,6 +155,7 @@ static void start_undo(struct node *n)
         }
         lane_free(n->shared.lanes[i]);
     }
+    node_config_close(n);
     identity_close(n->shared.env, &n->shared.identity);
     free(n);
 }
@@ -166,19 +173,6 @@ static void count_lanes(struct node *n)
                  "get no new ones",
                  "journals=%u lanes=%u", n->shared.n_lanes, n->shared.n_serving);
     }
-}
-
-/* ARNs name the region, and those that clients and policies have from before match nothing any more. */
-static void compare_region(struct node *n)
-{
-    char *before = n->shared.identity.region;
-    if (before[0] != '\0' && strcmp(before, n->shared.settings.region) != 0) {
-        log_warn(&n->shared.log, "the region was changed: ARNs with the old region no longer match",
-                 "region=%s before=%s todo=\"restore the region setting, or update the ARNs in "
-                 "policies and clients\"",
-                 n->shared.settings.region, before);
-    }
-    snprintf(before, sizeof n->shared.identity.region, "%.63s", n->shared.settings.region); /* the clean end saves it */
 }
 
 int node_start(struct env *env, const struct settings *settings, struct node **out, char err[256])
@@ -215,7 +209,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
         free(n);
         return rc;
     }
-    compare_region(n);
+    node_config_open(n);
     count_lanes(n);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         n->shared.lanes[i] = lane_make(n, i);
@@ -364,6 +358,9 @@ static bool knows_cluster(const struct node *n, char why[ERR_MAX])
             return err_fail(why, "lane %u has no cluster map yet", i);
         }
     }
+    if (!node_config_is_settled(n)) {
+        return err_fail(why, "comparing this node's settings with the cluster's");
+    }
     return true;
 }
 
@@ -372,7 +369,7 @@ static void tell_of_accounts(const struct node *n)
 {
     const char *other = NULL;
     for (unsigned i = 0; i < n->map->n_streams; i++) {
-        if (strcmp(n->map->streams[i].account, n->shared.settings.account) == 0) {
+        if (strcmp(n->map->streams[i].account, node_config_settings(n)->account) == 0) {
             return;
         }
         other = n->map->streams[i].account;
@@ -381,7 +378,7 @@ static void tell_of_accounts(const struct node *n)
         log_warn(
             &n->shared.log, "no stream belongs to this node's account: clients see none",
             "account=%s streams=%u of=%s todo=\"if the account setting was changed, restore it\"",
-            n->shared.settings.account, n->map->n_streams, other);
+            node_config_settings(n)->account, n->map->n_streams, other);
     }
 }
 
@@ -480,6 +477,9 @@ static void finish_stop(struct node *n)
         audit_close(a, audit_closed, n);
         return;
     }
+    if (node_config_wait_for_save(n, audit_closed)) {
+        return;
+    }
     n->phase = NODE_PHASE_DONE;
     n->shared.identity.end = IDENTITY_CLEAN;
     int rc = identity_save(n->shared.env, n->shared.settings.data, &n->shared.identity);
@@ -503,6 +503,7 @@ static void finish_stop(struct node *n)
     }
     node_tls_close(n);
     access_unref(n->access);
+    node_config_close(n);
     secret_free(n->administrator);
     identity_close(n->shared.env, &n->shared.identity); /* after the lanes: nothing writes any more */
     log_info(&n->shared.log, "stopped", NULL);

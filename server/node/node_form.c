@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "sluice.pb-c.h"
 
@@ -40,6 +41,7 @@ static void map_changed(void *arg, struct cluster_map *map)
     }
     n->map = map;
     keys_state(n->keys, map->keys); /* first: a stream's key is there before the stream */
+    node_config_follow_map(n);
     node_hand_out_access(n);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         lane_map(n->shared.lanes[i], cluster_map_ref(map));
@@ -191,6 +193,7 @@ static void open_controller(struct node *n)
         .journal_usage = sum_journal_usage,
         .where = where, .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage, .chronicle = chronicle,
         .caught_up = caught_up,
+        .settings = node_config_settings(n), .config_checked = node_config_receive_check,
         .store_usage = node_store_gather, .capture = node_capture
     };
     n->phase = NODE_PHASE_RUNNING;

@@ -8,6 +8,7 @@
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
 #include "server/kafka/front.h"
+#include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 
@@ -46,7 +47,9 @@ static void add_node(struct gather *g)
     char why[ERR_MAX];
     m->node_id = n->shared.identity.node_id;
     m->n_lanes = n->shared.n_serving;
-    m->applications_max = n->shared.settings.stream_metrics;
+    m->applications_max = node_config_settings(n)->stream_metrics;
+    m->settings_differing = node_config_count_differing(n);
+    m->feature_level = n->map != NULL ? n->map->level : 0;
     m->incarnation = n->shared.identity.incarnation;
     m->uptime_ms = env_now_ms(n->shared.env) - n->started_ms;
     m->map_version = n->map != NULL ? n->map->version : 0;
@@ -86,6 +89,7 @@ static void add_node(struct gather *g)
         controller_stats(n->controller, &s);
         controller_store_stats(n->controller, &m->store);
         controller_placement_stats(n->controller, &m->placement);
+        m->feature_level_held = controller_holds_level(n->controller);
         m->streams = s.streams;
         m->shards = s.shards;
         m->reshards = s.reshards;

@@ -27,20 +27,6 @@ static const char *unit_of(const char *name)
     return "";
 }
 
-/* Formats a value as it can be written in the configuration. Sizes use the largest unit that
- * divides them exactly. */
-static const char *value_text(const struct setting *t, uint64_t v, char text[32])
-{
-    static const char *const units[] = {"", "KiB", "MiB", "GiB", "TiB"};
-    unsigned i = 0;
-    while (t->type == TYPE_SIZE && v > 0 && v % 1024 == 0 && i + 1 < ARRAY_LEN(units)) {
-        v /= 1024;
-        i++;
-    }
-    snprintf(text, 32, "%llu%s", (unsigned long long)v, units[i]);
-    return text;
-}
-
 static void print_values(const struct setting *t)
 {
     char value[32], least[32], most[32];
@@ -53,8 +39,9 @@ static void print_values(const struct setting *t)
         printf("`%s` | true, false |", t->number_default != 0 ? "true" : "false");
         break;
     default:
-        printf("`%s`%s | %s to %s%s |", value_text(t, t->number_default, value), unit,
-               value_text(t, t->min, least), value_text(t, t->max, most), unit);
+        printf("`%s`%s | %s to %s%s |", setting_format_number(t, t->number_default, value), unit,
+               setting_format_number(t, t->min, least), setting_format_number(t, t->max, most),
+               unit);
     }
 }
 

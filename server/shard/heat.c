@@ -70,17 +70,25 @@ static u128 bucket_width(const struct heat *h)
 struct heat *heat_new(const struct heat_options *o)
 {
     sluice_assert(hash_compare(&o->first, &o->last) <= 0);
-    sluice_assert(o->limits.bytes_per_s > 0 && o->limits.records_per_s > 0);
     struct heat *h = xcalloc(1, sizeof *h);
     h->first = o->first;
     h->last = o->last;
-    h->limit_per_s[BYTES] = (double)o->limits.bytes_per_s;
-    h->limit_per_s[RECORDS] = (double)o->limits.records_per_s;
+    heat_configure(h, o->limits, o->names);
     h->since_ms = h->base_ms = h->window_ms = o->since_ms;
     h->unit = 1;
     h->sample_every = 1;
-    h->keep_names = o->names;
     return h;
+}
+
+void heat_configure(struct heat *h, struct write_limits limits, bool names)
+{
+    sluice_assert(limits.bytes_per_s > 0 && limits.records_per_s > 0);
+    h->limit_per_s[BYTES] = (double)limits.bytes_per_s;
+    h->limit_per_s[RECORDS] = (double)limits.records_per_s;
+    h->keep_names = names;
+    if (!names) {
+        memset(h->names, 0, sizeof h->names);
+    }
 }
 
 void heat_free(struct heat *h)

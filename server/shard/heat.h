@@ -41,6 +41,8 @@ struct heat_options {
 };
 struct heat *heat_new(const struct heat_options *o);
 void heat_free(struct heat *h);
+/* Changes the options `limits` and `names`. */
+void heat_configure(struct heat *h, struct write_limits limits, bool names);
 
 /* Begins accounting for a batch. Returns a sample buffer, owned by h, to pass to
  * batch_check_and_draw(), or NULL if this batch is not sampled. */

@@ -82,7 +82,7 @@ static void propose(struct shard *s, const struct shard_entry *e)
 
 static void fill_settings(const struct shard *s, const struct map_stream *stream, struct shard_settings *out)
 {
-    const struct settings *node = &s->lane->node->settings;
+    const struct settings *node = &s->lane->settings;
     *out = (struct shard_settings){
         .version = stream->settings.version,
         .retention_hours = stream->settings.retention_hours != 0 ? stream->settings.retention_hours : 24,
@@ -228,16 +228,17 @@ static bool has_parent(const struct map_shard *m)
 /* A closed shard is done with when its last record, and its end itself, are older than the retention. */
 static void look_whether_expired(struct shard *s, const struct map_shard *m, uint64_t now_ms)
 {
-    uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
+    uint64_t retention_ms =
+        settings_expiry_ms(&s->lane->settings, s->state.settings.retention_hours);
     if (shard_is_direct(s)) { /* its delivery has read it to the end, and has had time to say so */
         enum { SETTLED_HOURS = 1 };
-        retention_ms = settings_retention_ms(&s->lane->node->settings, SETTLED_HOURS);
+        retention_ms = settings_expiry_ms(&s->lane->settings, SETTLED_HOURS);
     } else if (s->state.settings.retention_hours == RETENTION_FOREVER_HOURS) {
         /* An empty shard links its children to its parents, whose records must be read first. */
         enum { EMPTY_HOURS = 24 };
         retention_ms = m == NULL || has_parent(m)
                            ? RETENTION_FOREVER_MS
-                           : settings_retention_ms(&s->lane->node->settings, EMPTY_HOURS);
+                           : settings_expiry_ms(&s->lane->settings, EMPTY_HOURS);
     }
     bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended && now_ms > m->ended_ms + retention_ms;
     if (expired != s->expired) {

@@ -117,7 +117,7 @@ static uint64_t get_versions_allowance(const struct shard *s, const struct put *
 bool shard_direct_full(struct shard *s, const struct put *put, char err[200])
 {
     bool code = s->direct == DIRECT_CODE;
-    uint64_t limit = code ? CODE_BYTES_MAX : s->lane->node->settings.direct_bytes;
+    uint64_t limit = code ? CODE_BYTES_MAX : s->lane->settings.direct_bytes;
     uint64_t allowance =
         code ? get_versions_allowance(s, put) : STATE_ALLOWANCE * s->direct_state_bytes;
     if (tier_needed_bytes(s) < limit + allowance || !is_subject_to_limit(s, put)) {

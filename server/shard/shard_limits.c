@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_settings.h"
 
 void shard_limits_init(struct shard *s)
 {
-    const struct settings *set = &s->lane->node->settings;
+    const struct settings *set = &s->lane->settings;
     uint64_t now = env_now_ms(s->lane->env);
     quota_init(&s->bytes, set->shard_bytes_per_s, 0, now);
     quota_init(&s->records, set->shard_records_per_s, 0, now);
@@ -16,9 +18,32 @@ void shard_limits_init(struct shard *s)
     quota_init(&s->read_payload, set->shard_read_bytes_per_s, 0, now);
 }
 
+void shard_apply_settings(struct lane *l, const struct settings *settings)
+{
+    const struct settings *old = &l->settings;
+    bool changed = old->shard_bytes_per_s != settings->shard_bytes_per_s ||
+                   old->shard_records_per_s != settings->shard_records_per_s ||
+                   old->shard_read_calls_per_s != settings->shard_read_calls_per_s ||
+                   old->shard_read_bytes_per_s != settings->shard_read_bytes_per_s ||
+                   old->push_bytes_per_s != settings->push_bytes_per_s ||
+                   old->hot_key_names != settings->hot_key_names;
+    l->settings = *settings;
+    if (!changed) {
+        return;
+    }
+    struct shard *s;
+    LIST_FOREACH (s, &l->shards, others) {
+        shard_limits_init(s);
+        shard_push_reset_limits(s);
+        if (s->heat != NULL) {
+            heat_configure(s->heat, settings_write_limits(settings), settings->hot_key_names);
+        }
+    }
+}
+
 bool shard_limited(const struct shard *s)
 {
-    return !s->state.settings.limits_off && strcmp(s->lane->node->settings.limits, "off") != 0;
+    return !s->state.settings.limits_off && strcmp(s->lane->settings.limits, "off") != 0;
 }
 
 static bool throttled(struct shard *s, struct request *r, const char *what, uint64_t rate, uint64_t wait_ms)

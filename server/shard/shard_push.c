@@ -16,6 +16,7 @@
 
 #include "proto/base.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_settings.h"
 #include "sluice.pb-c.h"
 
 /* A consumer's place at this shard. It stays when the subscription has ended: for the 5 s rule, the rate and the order of subscribers. */
@@ -297,6 +298,13 @@ static int may_take(const struct push_place *p, const struct subscribe *q, uint6
     return (int64_t)now - p->began_ms < SHARD_PUSH_IN_USE_MS ? SLUICE_E_IN_USE : 0;
 }
 
+void shard_push_reset_limits(struct shard *s)
+{
+    for (struct push_place *p = s->places; p != NULL; p = p->next) {
+        quota_init(&p->bytes, s->lane->settings.push_bytes_per_s, 0, env_now_ms(s->lane->env));
+    }
+}
+
 /* Who had it is told. */
 static struct push_place *take_place(struct shard *s, const struct subscribe *q, uint64_t now)
 {
@@ -304,7 +312,7 @@ static struct push_place *take_place(struct shard *s, const struct subscribe *q,
     if (p == NULL) {
         p = xcalloc(1, sizeof *p);
         p->consumer = q->consumer;
-        quota_init(&p->bytes, s->lane->node->settings.push_bytes_per_s, 0, now);
+        quota_init(&p->bytes, s->lane->settings.push_bytes_per_s, 0, now);
         p->next = s->places;
         s->places = p;
     } else if (p->holder != NULL) {

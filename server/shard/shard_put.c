@@ -165,7 +165,7 @@ int shard_must_seal(struct shard *s, const char **why)
     static const uint8_t none[16];
     /* A node can join, or change its setting, after `sluice store set` has checked it. */
     const struct lane_store *store = s->lane->store;
-    bool plain = !s->lane->node->settings.encryption && (store == NULL || store->plain);
+    bool plain = !s->lane->settings.encryption && (store == NULL || store->plain);
     if (plain && memcmp(s->state.settings.key, none, sizeof none) == 0) {
         return 0;
     }
@@ -249,7 +249,7 @@ static struct heat *heat_of(struct shard *s)
 {
     if (s->heat == NULL) {
         const struct shard_identity *i = &s->state.identity;
-        const struct settings *set = &s->lane->node->settings;
+        const struct settings *set = &s->lane->settings;
         s->heat = heat_new(&(struct heat_options){.first = i->first,
                                                   .last = i->last,
                                                   .limits = settings_write_limits(set),

@@ -6,6 +6,7 @@
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
 #include "server/state/key_draft.h"
+#include "server/state/map_config.h"
 #include "server/state/partition_chains.h"
 
 /* Versions and ids continue above any that the lost cluster can have issued. */
@@ -102,6 +103,10 @@ static void adopt_cluster(struct controller_machine *m, struct controller_machin
     m->keys = key_draft_end(&d);
     adopt_objects(&m->access, &image->access, m->index);
     adopt_objects(&m->jobs, &image->jobs, m->index);
+    if (image->config != NULL) {
+        map_config_unref(m->config);
+        m->config = map_config_new(m->index, image->config->bytes, image->config->n);
+    }
     free(m->accounts);
     m->accounts = image->accounts;
     m->n_accounts = image->n_accounts;

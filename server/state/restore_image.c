@@ -10,6 +10,7 @@
 #include "server/state/controller_machine_impl.h"
 #include "server/state/deleted_principals.h"
 #include "server/state/key_draft.h"
+#include "server/state/map_config.h"
 #include "server/state/partition_chains.h"
 
 struct controller_machine *restore_image_of_stream(struct map_stream *s)
@@ -239,6 +240,12 @@ void restore_image_set_root(struct controller_machine *image, const struct clust
     struct cluster_keys *keys = key_draft_end(&d);
     cluster_keys_unref(image->keys);
     image->keys = keys;
+}
+
+void restore_image_set_config(struct controller_machine *image, const uint8_t *bytes, uint32_t n)
+{
+    map_config_unref(image->config);
+    image->config = bytes != NULL ? map_config_new(1, bytes, n) : NULL;
 }
 
 int restore_image_put(struct controller_machine *image, enum access_type type, const char *account,

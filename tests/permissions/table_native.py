@@ -443,6 +443,14 @@ CLUSTER = [
     native("cluster_check", "sluice:GetClusterStatus *", lambda t: {}),
     native("rebalance", "sluice:Rebalance *", lambda t: {}),
     native("rebalance dry-run", "sluice:GetClusterStatus *", lambda t: {"dry_run": True}),
+    native("config_list", "sluice:GetClusterStatus *", lambda t: {}),
+    native(
+        "config_change",
+        "sluice:ChangeSettings *",
+        lambda t: {"name": "stream-metrics", "value": "99"},
+        cleanup=lambda t, _: t.native("config_change", name="stream-metrics", unset=True),
+        shared=True,
+    ),
     native(
         "transfer",
         "sluice:TransferShard *",

@@ -118,6 +118,21 @@ tests:
               summary: "The node's settings name no other node, so with an empty disk it would form a new cluster."
               description: "List all nodes in its cluster setting, and restart it."
 
+  # Node 1 keeps another value. Node 2 differs only during a rolling restart.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_settings_differing{job="a",instance="1"}', values: '2x70'}
+      - {series: 'sluice_settings_differing{job="a",instance="2"}', values: '1x20 0x50'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: SluiceSettingsDiffer}
+      - eval_time: 65m
+        alertname: SluiceSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: "1"}
+            exp_annotations:
+              summary: "The node's files differ from the cluster in a setting that must be the same on all nodes."
+              description: "Run 'sluice cluster config', and give all nodes the same value."
+
   # A fenced cluster raises one alert. In another, failures continue under a new controller leader.
   - interval: 1m
     input_series:

@@ -50,6 +50,10 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
         *name = *account = item->account->account;
         return "account";
     }
+    if (item->config != NULL && item->config->n_settings > 0) {
+        *name = item->config->settings[0]->name;
+        return "setting";
+    }
     if (item->code != NULL) {
         *name = item->code->function;
         *account = item->code->account;
@@ -87,6 +91,7 @@ static int fetch_pages(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__Ba
     Sluice__Backup m = SLUICE__BACKUP__INIT;
     m.to = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)to};
     m.freed_names = true;
+    m.config = true;
     do {
         Sluice__BackupReply *page;
         int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, err, ERR_MAX);

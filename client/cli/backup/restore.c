@@ -123,7 +123,8 @@ static bool is_user_data(const Sluice__BackupItem *item)
         ((o->type == SLUICE__BACKUP_OBJECT__TYPE__USER && strcmp(o->name, FIRST_USER) == 0) ||
          o->type == SLUICE__BACKUP_OBJECT__TYPE__POLICY ||
          o->type == SLUICE__BACKUP_OBJECT__TYPE__FREED_NAMES);
-    return !first && item->account == NULL && !(item->key != NULL && item->key->own);
+    return !first && item->account == NULL && item->config == NULL &&
+           !(item->key != NULL && item->key->own);
 }
 
 /* Returns true if the cluster has an item of the same name for each one of the backup. */
@@ -272,7 +273,8 @@ static void run_step(struct restore_context *r, struct restore_step *s, json_t *
     }
     const char *reason = err[0] != '\0' ? err : sluice_error_text(code);
     restore_plan_fail(&r->plan, s);
-    cli_error("%s %s of account %s was not restored: %s", s->kind, s->name, s->account, reason);
+    cli_error("%s %s%s%s was not restored: %s", s->kind, s->name,
+              s->account[0] != '\0' ? " of account " : "", s->account, reason);
     json_array_append_new(failures, json_pack("{s:s, s:s, s:s, s:s}", "kind", s->kind, "name",
                                               s->name, "account", s->account, "reason", reason));
 }

@@ -81,7 +81,7 @@ static bool add_step(struct restore_plan *p, Sluice__BackupItem *item)
     } else if (item->stream != NULL) {
         s->stage = RESTORE_STREAMS;
         return item->stream->stream != NULL;
-    } else if (item->account != NULL) {
+    } else if (item->account != NULL || item->config != NULL) {
         s->stage = RESTORE_ACCOUNTS;
     } else if (item->code != NULL) {
         s->stage = RESTORE_CODE;

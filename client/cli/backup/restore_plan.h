@@ -15,7 +15,7 @@ enum restore_stage {
     /* early, because private endpoints are unrestricted until they have their policies */
     RESTORE_ENDPOINTS,
     RESTORE_KEYS,
-    RESTORE_ACCOUNTS,
+    RESTORE_ACCOUNTS, /* and the cluster's settings */
     RESTORE_STREAMS,
     RESTORE_CONNECTIONS, /* before users: the only connection of its kind acts as the default */
     /* after streams: the users' programs might create streams that are still missing */

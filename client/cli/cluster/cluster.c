@@ -2,6 +2,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/check.h"
 #include "client/cli/cluster/kafka_addresses.h"
+#include "client/cli/cluster/level.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,10 +16,14 @@ static const char *state_text(int state)
 static json_t *node_json(const Sluice__NodeInfo *n)
 {
     char kafka[KAFKA_ADDRESS_SIZE];
-    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:s*, s:b}",
+    json_t *differing = json_array();
+    for (size_t i = 0; i < n->n_settings_differing; i++) {
+        json_array_append_new(differing, json_string(n->settings_differing[i]));
+    }
+    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:o, s:s*, s:b}",
                      "node", (json_int_t)n->id, "address", n->address, "zone", n->zone, "state",
                      state_text((int)n->state), "leaders", (int)n->leaders, "replicas", (int)n->replicas, "kinesis", n->kinesis, "admin", n->admin,
-                     "version", n->version, "drain", n->drain,
+                     "version", n->version, "drain", n->drain, "settings_differing", differing,
                      "kafka", n->kafka_port != 0 ? kafka_address_text(n, kafka) : NULL,
                      "stalled", n->stalled);
 }
@@ -109,10 +114,11 @@ static int cluster_status(struct cli *c)
             json_array_append_new(notes, json_string(r->notes[i]));
         }
         json_t *leader = r->controller_leader != 0 ? json_integer(r->controller_leader) : json_null();
-        cli_print_json(json_pack("{s:s, s:o, s:I, s:b, s:i, s:i, s:i, s:i, s:o, s:o, s:s}", "cluster", id, "controller_leader", leader, "answering_node",
+        json_t *all = json_pack("{s:s, s:o, s:I, s:b, s:i, s:i, s:i, s:i, s:o, s:o, s:s}", "cluster", id, "controller_leader", leader, "answering_node",
                                  (json_int_t)r->answering_node, "from_leader", from_leader(r), "streams", (int)r->streams, "shards", (int)r->shards, "shards_without_leader",
                                  (int)r->shards_without_leader, "under_replicated", (int)r->under_replicated, "nodes", nodes_json(r), "notes", notes,
-                                 "health", health));
+                                 "health", health);
+        cli_print_json(level_add_json(all, r));
     } else {
         printf("cluster             %s\ncontroller leader   ", id);
         if (r->controller_leader != 0) {
@@ -122,7 +128,9 @@ static int cluster_status(struct cli *c)
         }
         printf("\nhealth              %s%s", health,
                strcmp(health, "healthy") != 0 ? " (see 'sluice cluster check')" : "");
-        printf("\nstreams             %u\nshards              %u (%u without a leader, %u under-replicated)\n\n", r->streams, r->shards,
+        printf("\n");
+        level_print(r);
+        printf("streams             %u\nshards              %u (%u without a leader, %u under-replicated)\n\n", r->streams, r->shards,
                r->shards_without_leader, r->under_replicated);
         print_nodes(r);
         for (size_t i = 0; i < r->n_notes; i++) {

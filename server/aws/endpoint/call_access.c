@@ -23,7 +23,7 @@
 
 #define TEXT(t) (int)min_u64((t).n, 300), (t).n > 0 ? (t).p : ""
 
-const char *call_region(const struct call *c) { return c->k->lane->node->settings.region; }
+const char *call_region(const struct call *c) { return c->k->lane->settings.region; }
 static const char *partition_of(const struct call *c) { return aws_partition(call_region(c)); }
 static struct aws_text text_of(const char *s) { return (struct aws_text){s, strlen(s)}; }
 

@@ -69,7 +69,7 @@ void kinesis_run(struct call *c)
     if (c->op->input == NULL) {
         c->k->metrics.unsupported_calls_total++;
         call_fail(c, AWS_E_UnsupportedOperationException, "%s is not supported.", c->op->name);
-    } else if (per_s == 0 || strcmp(c->k->lane->node->settings.limits, "off") == 0) {
+    } else if (per_s == 0 || strcmp(c->k->lane->settings.limits, "off") == 0) {
         kinesis_run_now(c);
     } else if (c->k->lane->map == NULL || kinesis_allowed(c)) { /* who may not call takes no token from those who may */
         kinesis_rates_ask(c, kinesis_run_now);

@@ -35,7 +35,7 @@ static void end_step(struct kinesis *k)
 /* What is known of whoever calls before he has proved who he is. */
 static void meet(struct call *c, const struct kinesis_port *p, const struct http_request *r)
 {
-    const struct settings *s = &c->k->lane->node->settings;
+    const struct settings *s = &c->k->lane->settings;
     caller_comes_from(&c->caller, r->peer);
     memcpy(c->caller.endpoint, p->name, sizeof c->caller.endpoint);
     c->caller.secure = r->tls;
@@ -212,7 +212,11 @@ void kinesis_map(struct kinesis *k)
     }
 }
 
-void kinesis_access(struct kinesis *k) { kinesis_subscribers_map(k); }
+void kinesis_access(struct kinesis *k)
+{
+    signing_keys_clear(k->signing); /* the region may have changed */
+    kinesis_subscribers_map(k);
+}
 
 static void clients_closed(void *arg)
 {

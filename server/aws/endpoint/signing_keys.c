@@ -22,6 +22,13 @@ struct signing_keys {
 struct signing_keys *signing_keys_make(void) { return secret_alloc(sizeof(struct signing_keys)); }
 void signing_keys_free(struct signing_keys *s) { secret_free(s); }
 
+void signing_keys_clear(struct signing_keys *s)
+{
+    if (s != NULL) {
+        explicit_bzero(s, sizeof *s);
+    }
+}
+
 /* Around midnight both days are in use. */
 static unsigned place_of(const struct signing_scope *of)
 {

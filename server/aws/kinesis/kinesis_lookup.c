@@ -10,7 +10,7 @@
 
 #define TEXT(t) (int)min_u64((t).n, 512), (t).n > 0 ? (t).p : ""
 
-static struct aws_scope scope_of(const struct call *c) { return (struct aws_scope){.region = c->k->lane->node->settings.region, .account = c->account}; }
+static struct aws_scope scope_of(const struct call *c) { return (struct aws_scope){.region = c->k->lane->settings.region, .account = c->account}; }
 static struct aws_text text_of(const char *s) { return (struct aws_text){s, strlen(s)}; }
 
 void call_no_stream(struct call *c, struct aws_text name)
@@ -47,7 +47,7 @@ uint32_t stream_warm_now(const struct call *c, const struct map_stream *s)
     for (unsigned i = 0; i < s->n_reshards; i++) {
         ready -= s->reshards[i].decided && s->reshards[i].n_children == 2;
     }
-    uint64_t takes = ready * settings_write_limits(&c->k->lane->node->settings).bytes_per_s >> 20;
+    uint64_t takes = ready * settings_write_limits(&c->k->lane->settings).bytes_per_s >> 20;
     return (uint32_t)min_u64(s->warm_mibps, takes);
 }
 
@@ -187,14 +187,14 @@ bool call_stream_named(struct call *c, char out[NAME_MAX_LEN + 1])
 
 void call_stream_arn(const struct call *c, const struct map_stream *s, char out[AWS_ARN_SIZE])
 {
-    struct aws_arn arn = {.region = text_of(c->k->lane->node->settings.region), .account = text_of(s->account), .stream = text_of(s->name)};
+    struct aws_arn arn = {.region = text_of(c->k->lane->settings.region), .account = text_of(s->account), .stream = text_of(s->name)};
     arn.region.n = min_u64(arn.region.n, 64);
     aws_arn_format(out, &arn);
 }
 
 void call_consumer_arn(const struct call *c, const struct map_stream *s, const struct map_consumer *consumer, char out[AWS_ARN_SIZE])
 {
-    struct aws_arn arn = {.region = text_of(c->k->lane->node->settings.region), .account = text_of(s->account), .stream = text_of(s->name),
+    struct aws_arn arn = {.region = text_of(c->k->lane->settings.region), .account = text_of(s->account), .stream = text_of(s->name),
                           .consumer = text_of(consumer->name), .consumer_created_s = (int64_t)(consumer->created_ms / 1000)};
     arn.region.n = min_u64(arn.region.n, 64);
     aws_arn_format(out, &arn);

@@ -52,7 +52,7 @@ void kinesis_CreateStream(struct call *c)
                    "This request would exceed the shard limit for the account %s in %s. Current shard count for the account: %llu. Limit: %d. Number of additional shards that would have "
                    "resulted from this request: %lld. Refer to the AWS Service Limits page (https://docs.aws.amazon.com/general/latest/gr/aws_service_limits.html) for current "
                    "limits and how to request higher limits.",
-                   c->account, c->k->lane->node->settings.region, account_open_shards(c), ACCOUNT_SHARD_LIMIT, (long long)shards);
+                   c->account, c->k->lane->settings.region, account_open_shards(c), ACCOUNT_SHARD_LIMIT, (long long)shards);
         return;
     }
     if (!call_warm(c, on_demand, &warm)) {

@@ -12,6 +12,7 @@
 #include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/control/backup/backup.h"
+#include "server/control/config/config_rules.h"
 #include "server/control/keys/keys.h"
 #include "server/control/streams/streams.h"
 #include "server/keys/keys.h"
@@ -146,6 +147,25 @@ static void add_object(struct backup_page *p, const struct access_object *o)
     add_item(p, &item);
 }
 
+/* Adds the settings that commands have set. The others are in the nodes' files. */
+static void add_settings(struct backup_page *p, const struct cluster_map *map)
+{
+    Sluice__ClusterConfig *all = config_load(map->config);
+    for (size_t i = 0; i < all->n_settings; i++) {
+        Sluice__ClusterSetting setting = *all->settings[i], *list = &setting;
+        Sluice__ClusterConfig one = SLUICE__CLUSTER_CONFIG__INIT;
+        Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
+        setting.n_nodes = 0;
+        one.settings = &list;
+        one.n_settings = 1;
+        item.config = &one;
+        if (setting.source == SLUICE__CLUSTER_SETTING__SOURCE__COMMAND) {
+            add_item(p, &item);
+        }
+    }
+    config_free(all);
+}
+
 /* Adds item number i of the state. Items are numbered in the order keys, accounts, streams, access
  * objects, jobs. Returns false if i is past the end. */
 static bool add_item_at(struct backup_page *p, const struct cluster_map *map, uint32_t i)
@@ -186,6 +206,9 @@ static void send_page(struct call *call, const struct cluster_map *map, const Sl
     struct backup_page p = {.with_freed_names = m->freed_names};
     uint32_t at = m->from;
     bool more = true;
+    if (m->config && at == 0) {
+        add_settings(&p, map);
+    }
     while (more && p.bytes < PAGE_BYTES) {
         more = add_item_at(&p, map, at);
         at += more;

@@ -20,6 +20,7 @@
 #include "server/access/job_role.h"
 #include "server/access/managed_policy.h"
 #include "server/control/backup/backup_impl.h"
+#include "server/control/config/config.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
 #include "server/keys/environment.h"
@@ -455,7 +456,7 @@ static int restore_freed_names(struct restore *x, ProtobufCBinaryData names)
 {
     const struct cluster_map *map = x->call->c->map;
     if (map->level < FEATURE_LEVEL_FREED_NAMES) {
-        x->err = "the names of deleted users need feature level 15: upgrade all nodes first";
+        x->err = "the names of deleted users need feature level 15: see 'sluice cluster status'";
         return SLUICE_E_NOT_SUPPORTED;
     }
     struct controller_entry e = {.kind = CONTROLLER_ACCESS};
@@ -528,10 +529,24 @@ static int restore_stream_item(struct restore *x)
     return code;
 }
 
+static int restore_settings(struct restore *x)
+{
+    int code = controller_level_missing(x->call->c, FEATURE_LEVEL_CONFIG, x->text, sizeof x->text);
+    if (code != SLUICE_E_OK) {
+        x->err = code == SLUICE_E_NOT_SUPPORTED ? x->text : NULL;
+    } else if (!config_lead_restore(x->call, x->m->item->config, object_applied)) {
+        restore_reply(x->call, true);
+    }
+    return code;
+}
+
 static int restore_item(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupItem *item = x->m->item;
+    if (item != NULL && item->config != NULL) {
+        return restore_settings(x);
+    }
     if (item == NULL ||
         (item->key != NULL) + (item->object != NULL) + (item->stream != NULL) != 1) {
         return invalid(x, "specify exactly one key, stream or object of the backup");

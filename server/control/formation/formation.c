@@ -147,6 +147,7 @@ static void on_answer(void *arg, int code, uint8_t kind, const void *message, si
         return;
     }
     x->answered_ms = env_now_ms(f->o.env);
+    x->voters = m->voters;
     x->formed = m->formed && m->cluster_id.len == 16;
     f->heard_formed = f->heard_formed || x->formed;
     if (x->formed) {
@@ -257,6 +258,30 @@ static bool peers_disagree(struct formation *f, uint64_t now)
     return false;
 }
 
+static uint32_t count_first_voters(const struct formation *f)
+{
+    return (uint32_t)min_u64(f->o.settings->controller_nodes, f->n_first);
+}
+
+/* Returns true, and notes it, if a founder would open the controller's group with other voters.
+ * Two configurations could elect two leaders. */
+static bool voters_disagree(struct formation *f)
+{
+    for (unsigned i = 0; i < f->n_others; i++) {
+        const struct other *x = &f->others[i];
+        if (x->voters != 0 && x->voters != count_first_voters(f)) {
+            char note[160];
+            snprintf(note, sizeof note,
+                     "cannot form a cluster: nodes %u and %u differ in the setting "
+                     "controller-nodes; give them the same value",
+                     f->o.identity->node_id, x->node.id);
+            formation_note(f, note);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void decide(struct formation *f)
 {
     uint64_t now = env_now_ms(f->o.env);
@@ -283,6 +308,9 @@ static void decide(struct formation *f)
     }
     if (f->joining) {
         formation_join(f);
+        return;
+    }
+    if (!f->o.settings->join && voters_disagree(f)) {
         return;
     }
     if (is_proposer(f) && fresh == f->n_others) {
@@ -371,6 +399,7 @@ void formation_request(struct formation *f, uint64_t correlation, const void *me
         r.accepted = m->cluster_id.len == 16 && f->file.step != FORMATION_JOINED && memcmp(m->cluster_id.data, id->cluster_id, 16) == 0 && m->n_nodes > 1;
     }
     r.formed = id->formed;
+    r.voters = id->formed || f->o.settings->join ? 0 : count_first_voters(f);
     r.blank = !id->formed && f->file.step == FORMATION_BLANK;
     const uint8_t *cluster = id->formed ? id->cluster_id : f->file.cluster_id;
     r.cluster_id = (ProtobufCBinaryData){.len = r.blank ? 0 : 16, .data = (uint8_t *)cluster};

@@ -12,6 +12,7 @@ struct other {
     struct map_node node;
     bool asking, formed, accepted;
     uint64_t answered_ms;          /* 0: never */
+    uint32_t voters;               /* FormReply.voters */
     uint8_t cluster_id[16];        /* of its cluster if it is formed */
 };
 

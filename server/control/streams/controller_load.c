@@ -139,7 +139,7 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
         x->reply.paused_until_ms = s->scaling_paused_until_ms;
     }
     if (!s->settings.limits_off) {
-        const struct write_limits limits = settings_write_limits(&call->c->o.node->settings);
+        const struct write_limits limits = settings_write_limits(call->c->settings);
         x->reply.shard_bytes_per_s = limits.bytes_per_s;
         x->reply.shard_records_per_s = limits.records_per_s;
     }

@@ -35,7 +35,7 @@ static bool needs_pause(const struct lane *l, const struct map_stream *s)
 {
     return s->on_demand &&
            s->scaling_paused_until_ms <
-               env_wall_ms(l->env) + settings_retention_ms(&l->node->settings, SCALING_PAUSE_HOURS);
+               env_wall_ms(l->env) + settings_retention_ms(&l->settings, SCALING_PAUSE_HOURS);
 }
 
 void write_notice_send(struct lane *l, const struct caller *caller, const struct map_stream *s,

@@ -88,7 +88,7 @@ static void alter_resolved_topic(struct admin_item *item)
     const struct alter_mode *mode = batch->state;
     struct topic_values values;
     char err[ERR_MAX];
-    topic_values_load(&values, &item->call->lane->node->settings, item->topic.stream);
+    topic_values_load(&values, &item->call->lane->settings, item->topic.stream);
     int16_t error = mode->apply(item, &values, err);
     if (error == 0) {
         error = topic_values_check(&values, err);

@@ -68,7 +68,7 @@ uint32_t admin_replicas_max(const struct lane *l)
 
 uint32_t admin_replicas_default(const struct lane *l)
 {
-    return (uint32_t)min_u64(l->node->settings.replicas, admin_replicas_max(l));
+    return (uint32_t)min_u64(l->settings.replicas, admin_replicas_max(l));
 }
 
 void kafka_handle_describe_cluster(struct kafka_call *call)

@@ -41,7 +41,7 @@ static int16_t plan_topic(const struct lane *l,
                           const struct kafka_create_topics_request_creatable_topic *t,
                           struct new_topic *topic, char err[ERR_MAX])
 {
-    const struct settings *node = &l->node->settings;
+    const struct settings *node = &l->settings;
     Sluice__StreamCreate *m = &topic->message;
     m->shards =
         t->num_partitions > 0 ? (uint32_t)t->num_partitions : (uint32_t)node->kafka_partitions;

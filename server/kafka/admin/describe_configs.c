@@ -64,7 +64,7 @@ static void add_topic_settings(struct admin_item *item, const struct topic_value
 {
     const struct lane *l = item->call->lane;
     struct topic_values defaults;
-    topic_values_init(&defaults, &l->node->settings,
+    topic_values_init(&defaults, &l->settings,
                       values != NULL ? values->replicas : admin_replicas_default(l));
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
         struct topic_setting setting = topic_settings[id];
@@ -81,7 +81,7 @@ static void add_topic_settings(struct admin_item *item, const struct topic_value
 static void describe_topic_settings(struct admin_item *item)
 {
     struct topic_values values;
-    topic_values_load(&values, &item->call->lane->node->settings, item->topic.stream);
+    topic_values_load(&values, &item->call->lane->settings, item->topic.stream);
     reserve_entries(item, TOPIC_SETTINGS);
     add_topic_settings(item, &values);
     admin_item_finish(item, 0, NULL);
@@ -110,9 +110,10 @@ static void describe_broker_settings(struct admin_item *item, const char *name)
                           "a broker describes only itself: send the request to that broker");
         return;
     }
-    const char *partitions = kafka_call_printf(call, "%" PRIu64, node->settings.kafka_partitions);
+    const char *partitions =
+        kafka_call_printf(call, "%" PRIu64, call->lane->settings.kafka_partitions);
     const char *replicas = kafka_call_printf(call, "%u", admin_replicas_default(call->lane));
-    const char *creates = node->settings.kafka_auto_create ? "true" : "false";
+    const char *creates = call->lane->settings.kafka_auto_create ? "true" : "false";
     const struct topic_setting settings[] = {
         {"broker.id", .initial = id, .type = KAFKA_CONFIG_INT},
         {"node.id", .initial = id, .type = KAFKA_CONFIG_INT},

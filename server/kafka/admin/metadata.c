@@ -243,8 +243,7 @@ static void create_missing_topics(struct kafka_call *call, void *user)
 {
     const struct kafka_metadata_request *request = call->request;
     struct kafka_topic *topics = user, *missing[AUTOMATIC_CREATIONS_MAX];
-    bool enabled =
-        request->allow_auto_topic_creation && call->lane->node->settings.kafka_auto_create;
+    bool enabled = request->allow_auto_topic_creation && call->lane->settings.kafka_auto_create;
     size_t n = 0;
     for (int32_t i = 0; enabled && i < request->n_topics && n < ARRAY_LEN(missing); i++) {
         if (topics[i].error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION &&

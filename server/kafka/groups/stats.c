@@ -43,8 +43,7 @@ struct kafka_group_stats kafka_group_stats_collect(const struct lane *l)
             max_u64(100 * t->bytes / KAFKA_GROUPS_BYTES_MAX, 100 * t->groups.n / KAFKA_GROUPS_MAX);
         stats.fullest_percent = max_u64(stats.fullest_percent, percent);
         stats.groups += t->groups.n;
-        for (size_t i = 0; i < t->groups.n && stats.n_samples < l->node->settings.stream_metrics;
-             i++) {
+        for (size_t i = 0; i < t->groups.n && stats.n_samples < l->settings.stream_metrics; i++) {
             const struct kafka_group_sample sample = sample_group(t->groups.at[i]);
             out_bytes(&samples, &sample, sizeof sample);
             stats.n_samples++;

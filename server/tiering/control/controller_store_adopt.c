@@ -1,5 +1,6 @@
 /* controller_store_adopt.c: adapts a backup to this cluster, proposes it as an ADOPT entry, and
  * describes the result. */
+#include "server/control/config/config.h"
 #include "server/control/placement/placement_view.h"
 #include "server/state/replica_count.h"
 #include "server/tiering/control/store_control_impl.h"
@@ -328,7 +329,7 @@ static void propose_image(struct call *call, const struct controller_machine *im
     } else if (bytes.len > ADOPT_SMALL_IMAGE_MAX &&
                call->c->map->level < FEATURE_LEVEL_LARGE_IMAGES) {
         call_error(call, SLUICE_E_TOO_LARGE,
-                   "the backup's metadata exceeds 15 MiB: upgrade all nodes first");
+                   "the backup's metadata exceeds 15 MiB, which needs feature level 15");
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
         send_description(call, map, recovery_ms, omitted);
@@ -370,11 +371,15 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
     controller_fresh_map(call->c);
     int code = adapt_cluster(call, a);
     code = code != SLUICE_E_OK ? code : prepare_shards(call->c, a->machine, plan);
-    if (code != SLUICE_E_OK) {
-        char err[ERR_MAX];
+    char err[ERR_MAX];
+    if (code == SLUICE_E_NOT_SUPPORTED &&
+        controller_level_withheld(call->c, controller_machine_level(a->machine), err, sizeof err)) {
+        call_error(call, code, err);
+    } else if (code != SLUICE_E_OK) {
         err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
         call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
     } else {
+        config_prepare_image(call->c, a->machine);
         propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted);
     }
     backup_table_deinit(&omitted);

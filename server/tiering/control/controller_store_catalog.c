@@ -39,7 +39,7 @@ bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
 
 static bool is_kept(struct controller *c, const struct deleted_stream *d)
 {
-    uint64_t keep_ms = settings_retention_ms(c->settings, c->store->config.m->keep_deleted_hours);
+    uint64_t keep_ms = settings_expiry_ms(c->settings, c->store->config.m->keep_deleted_hours);
     return controller_time(c) < d->deleted_ms + keep_ms &&
            cluster_map_stream_by_id(c->map, d->stream->id) == NULL;
 }

@@ -88,7 +88,7 @@ static void send_outcome(struct store_peer_probe *p, const char *error)
 {
     Sluice__StoreProbeReply m = SLUICE__STORE_PROBE_REPLY__INIT;
     m.error = (char *)(uintptr_t)error;
-    m.plain = !p->c->settings->encryption;
+    m.plain = !p->c->settings->encryption || !p->c->o.node->settings.encryption;
     send_reply(p, &m);
 }
 

@@ -346,7 +346,8 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
     c->store->setup = x;
     char err[ERR_MAX];
-    check_encryption(x, c->self, !take_over && !c->settings->encryption);
+    bool encrypts = c->settings->encryption && c->o.node->settings.encryption;
+    check_encryption(x, c->self, !take_over && !encrypts);
     x->objects = store_control_open(c, next, err);
     if (x->objects == NULL || x->code != SLUICE_E_OK) {
         refuse(x, SLUICE_E_INVALID, c->self, x->objects == NULL ? err : "");

@@ -54,7 +54,7 @@ bool tier_may_write(const struct shard *s)
 
 uint64_t tier_hour_ms(const struct lane *l)
 {
-    return settings_retention_ms(&l->node->settings, 1);
+    return settings_retention_ms(&l->settings, 1);
 }
 
 void tier_log_failure(struct lane *l, const char *message, const char *name, const char *reason)
@@ -82,7 +82,7 @@ bool tier_hold_trims(struct shard *s)
     bool held = b->trim_limit_until_ms != 0;
     b->trim_limit = held ? b->trim_limit : s->direct_done;
     b->trim_limit_until_ms =
-        env_now_ms(s->lane->env) + HOLD_ROUNDS * backup_round_ms(&s->lane->node->settings);
+        env_now_ms(s->lane->env) + HOLD_ROUNDS * backup_round_ms(&s->lane->settings);
     return held;
 }
 

@@ -68,7 +68,7 @@ static uint64_t release_limit(struct shard *s)
 {
     const struct lane *l = s->lane;
     uint64_t released = s->state.manifest.released, limit = released;
-    uint64_t local_ms = settings_retention_ms(&l->node->settings, l->store->local_hours);
+    uint64_t local_ms = settings_expiry_ms(&l->settings, l->store->local_hours);
     uint64_t now = shard_expiry_time(s);
     if (now > local_ms && l->store->local_hours < s->state.settings.retention_hours) {
         limit = batch_log_older_than(s->batches, now - local_ms);

@@ -47,7 +47,7 @@ void lane_store_update(struct lane *l)
     s->local_hours = s->config->m->local_hours;
     s->backs_up = store_config_backs_up(s->config->m);
     s->plain = s->config->m->plain;
-    if (was_plain && !s->plain && !l->node->settings.encryption && l->number == 0) {
+    if (was_plain && !s->plain && !l->settings.encryption && l->number == 0) {
         log_warn(&l->log,
                  "ignoring encryption = false, because the object store was set without "
                  "--plain",

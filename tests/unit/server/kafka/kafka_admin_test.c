@@ -43,9 +43,9 @@ static void one_broker(struct settings *s, unsigned node)
 {
     if (node == 0) {
         kafka_on(s, node);
-        s->kafka_auto_create = false;
-        s->kafka_partitions = 6;
     }
+    s->kafka_auto_create = false;
+    s->kafka_partitions = 6;
 }
 
 STORY(one_broker_serves_the_shards_of_all_nodes)
