@@ -7,7 +7,7 @@
 static void on_timer(struct env_timer *t);
 static void on_finish(struct env_task *t);
 
-static struct links_peer *links_peer_find(const struct links *l, uint32_t node)
+struct links_peer *links_peer_find(const struct links *l, uint32_t node)
 {
     for (unsigned i = 0; i < l->n_peers; i++) {
         if (l->peers[i]->node == node) {
@@ -65,7 +65,9 @@ void links_close(struct links *l)
 {
     l->closing = true;
     env_timer_close(&l->timer);
+    links_forget_tunnels(l);
     for (unsigned i = 0; i < l->n_peers; i++) {
+        links_trial_end(l->peers[i]);
         links_peer_disconnect(l->peers[i], false);
         env_timer_close(&l->peers[i]->retry);
     }
@@ -101,6 +103,9 @@ void links_peer_at(struct links *l, uint32_t node, enum address_source source, c
         p = peer_add(l, node);
     }
     bool moved = addresses_set(&p->addresses, source, host, port);
+    if (moved && p->trial != NULL && p->trial->relay == 0) {
+        links_trial_end(p);
+    }
     if (moved && p->state != LINKS_READY) {
         p->backoff_ms = LINKS_BACKOFF_MIN_MS;
         links_peer_disconnect(p, false);
@@ -113,7 +118,7 @@ void links_peer_at(struct links *l, uint32_t node, enum address_source source, c
 bool links_where(const struct links *l, uint32_t node, struct address *out)
 {
     const struct links_peer *p = links_peer_find(l, node);
-    bool known = p != NULL && p->state == LINKS_READY;
+    bool known = p != NULL && p->state == LINKS_READY && p->conn->relay == 0;
     if (known) {
         *out = *addresses_current(&p->addresses);
     }
@@ -135,6 +140,7 @@ void links_remove_peer(struct links *l, uint32_t node)
     for (unsigned i = 0; i < l->n_peers; i++) {
         struct links_peer *p = l->peers[i];
         if (p->node == node) {
+            links_trial_end(p);
             links_peer_disconnect(p, false);
             p->heard_ns = 0;
             links_judge(p, true);
@@ -376,6 +382,7 @@ void links_send_alive(struct links_peer *p)
     uint8_t passed[LINKS_PASS_MAX];
     struct link_message m = {.type = LINK_ALIVE, .from = l->o.node_id, .to = p->node, .d = env_wall_ms(l->o.env), .payload = passed};
     m.term = links_own_delay(l);
+    m.flags = p->heard_ns == 0 && l->o.relays ? LINK_UNHEARD : 0;
     m.payload_len = links_pass(p, passed);
     links_post(l, p->node, &m);
 }
@@ -409,6 +416,7 @@ static void on_timer(struct env_timer *t)
             }
         }
     }
+    links_paths_tick(l);
 }
 
 void links_fence(struct links *l, uint32_t node, uint64_t incarnation)
@@ -420,6 +428,7 @@ void links_fence(struct links *l, uint32_t node, uint64_t incarnation)
     p->min_incarnation = incarnation;
     if (p->incarnation != 0) {
         p->incoming = 0;
+        p->path.report.len = 0;
         p->heard_ns = 0;
         links_drop_partials(p);
         links_judge(p, true);
@@ -439,6 +448,7 @@ void links_set_incarnation(struct links *l, uint64_t incarnation)
 {
     l->o.incarnation = l->o.born = incarnation;
     for (unsigned i = 0; i < l->n_peers; i++) {
+        links_trial_end(l->peers[i]);
         links_peer_disconnect(l->peers[i], true);
     }
 }
@@ -523,6 +533,11 @@ static int receive_records(struct links_peer *p, uint32_t lane, void **owned, si
         } else if (m.type == LINK_ALIVE) {
             receive_alive(p, &m);
             links_take_passed(l, m.payload, m.payload_len);
+            if (lane == l->o.lane) { /* the peer's other lanes never receive from this one */
+                p->path.unheard = (m.flags & LINK_UNHEARD) != 0;
+            }
+        } else if (m.type == LINK_PATHS) {
+            links_receive_paths(p, &m);
         } else {
             if (pos == n && m.payload_len >= n - n / 8) {
                 m.payload_owned = *owned;
@@ -558,4 +573,8 @@ int links_receive(struct links *l, const struct links_origin *from, void *payloa
     return rv;
 }
 
-void links_stats(const struct links *l, struct links_stats *out) { *out = l->stats; }
+void links_stats(const struct links *l, struct links_stats *out)
+{
+    *out = l->stats;
+    out->failed = links_count_failed(l);
+}

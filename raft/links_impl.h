@@ -19,6 +19,8 @@ enum {
     LINKS_BACKOFF_MIN_MS = 20, LINKS_BACKOFF_MAX_MS = 500, LINKS_BACKOFF_REFUSED_MS = 2000,
     LINKS_HELLO_MS = 1000,              /* patience with the look-up of a name, then with connecting, then with the hello */
     LINKS_HANDSHAKE_MS = 5000,          /* the limit with TLS, once the socket is connected */
+    LINKS_RELAYS_MAX = 4,               /* on one path */
+    LINKS_PATH_SIZE = 3,                /* an entry of LINK_PATHS */
     LINKS_MEMORY_MAX = 64 * 64          /* peers' lanes remembered: as many as nodes and lanes there may be */
 };
 
@@ -49,7 +51,38 @@ struct links_conn {
     struct link_sends orphans;     /* sends that end when the connection has closed */
     struct env_write hello;
     struct iovec hello_iov;
-    bool connected;
+    uint32_t relay;                /* the last relay on its path; 0: it is direct */
+    uint64_t began_ns;             /* connecting, then the hello */
+};
+
+/* The payload of a LINK_PATHS record. */
+struct links_report {
+    uint8_t bytes[LINKS_PATH_SIZE * 128];
+    uint32_t len;
+};
+
+/* How a peer is reached (links_paths.c). */
+struct links_path {
+    enum link_path state;          /* at the last tick */
+    uint64_t since_ms, epoch;      /* when that state began; the connection at the last tick */
+    bool unheard;                  /* the peer reports that it receives nothing from this lane */
+    bool was_relayed;              /* the last established connection was a tunnel */
+    uint64_t connected_ms;         /* when that connection was established */
+    uint64_t penalty_until_ms;     /* grows with each loss of a direct connection */
+    uint64_t returned_ms;          /* when a direct connection last followed a tunnel; 0: never */
+    uint64_t hold_ms, hold_until_ms; /* the direct link is not tried while a new tunnel is held */
+    uint64_t tried_ms;             /* when the last trial began */
+    uint32_t last_tried, attempts; /* the relay of the last tunnel trial; the number of those */
+    uint32_t shared_relay;         /* lane 0: its entry in links_clocks.relays */
+    uint64_t report_due_ms;
+    struct links_report report;    /* the last one received */
+};
+
+/* One tunnel: to `node`, through `relay`. */
+struct links_hop {
+    uint32_t node, relay;
+    unsigned depth;                /* the number of tunnels that it carries */
+    bool retires;                  /* it is reset when the direct link works again */
 };
 
 enum links_state { LINKS_IDLE, LINKS_CONNECTING, LINKS_HELLO, LINKS_READY };
@@ -65,7 +98,8 @@ struct links_peer {
     struct links_conn *conn;
     struct env_timer retry;        /* next attempt; or the patience with the present one */
     unsigned backoff_ms;
-    uint64_t began_ns;             /* connecting, then the hello */
+    struct links_conn *trial;      /* by another path; replaces `conn` if its hello is accepted */
+    struct links_path path;
     uint64_t epoch;
     uint32_t lanes;                /* of the peer, by its last hello reply */
     uint64_t reached_incarnation;  /* of the process that accepted the connection */
@@ -74,7 +108,7 @@ struct links_peer {
     struct link_sends bulk;
     uint64_t bulk_bytes;
     struct link_sends large;       /* sent on LINK_CHANNEL_LARGE */
-    bool accepts_large;
+    bool accepts_large, accepts_paths;
     uint32_t counts[LINKS_COUNTERS];
     struct links_frame *spare;
     struct env_task pump;
@@ -116,10 +150,14 @@ struct links {
     unsigned n_memory, n_due;      /* in all; not written down yet */
     uint64_t ride_after_ms;
     unsigned conns;
+    struct links_report report;    /* lane 0: the last one sent */
+    struct links_hop next_hop;     /* from links_tunnel_attach() to the env_connect() after it */
+    LIST_HEAD(, links_tunnel) tunnels; /* those that retire */
     bool closing;
     struct links_stats stats;
 };
 
+struct links_peer *links_peer_find(const struct links *l, uint32_t node);
 /* (Re)connects now. */
 void links_peer_connect(struct links_peer *p);
 /* Gives up the present connection; ends everything queued. retry: try again after the backoff; true: at once, by an address that was not tried yet. */
@@ -147,6 +185,32 @@ uint64_t links_own_delay(const struct links *l);
 void links_note_delay(const struct links_peer *p, uint64_t delay_ms);
 /* Re-evaluates whether the peer is up and tells it. */
 void links_judge(struct links_peer *p, bool by_reset);
+
+/* Opens p->trial through the relay, or directly if that is 0. A failed trial ends by itself. */
+void links_trial_start(struct links_peer *p, uint32_t relay);
+bool links_trial_expired(const struct links_peer *p);
+void links_trial_end(struct links_peer *p); /* if there is one */
+
+/* links_paths.c */
+void links_paths_tick(struct links *l);
+void links_receive_paths(struct links_peer *p, const struct link_message *m);
+/* Notes that a new connection to the peer is established. */
+void links_path_connected(struct links_peer *p);
+/* On lane 0, publishes the relay of the peer's current connection to all lanes. */
+void links_share_relay(struct links_peer *p);
+/* Returns the relay through which lane 0 reaches the node, or 0. */
+uint32_t links_relay_of(const struct links *l, uint32_t node);
+/* Returns for how long the direct link to the node has worked without interruption. */
+uint64_t links_direct_ms(const struct links *l, uint32_t node);
+unsigned links_count_failed(const struct links *l);
+
+/* links_tunnel.c */
+/* Makes the env_connect() that follows use the hop, unless hop.relay is 0. */
+void links_tunnel_attach(struct links *l, struct env_conn *c, struct links_hop hop);
+/* Resets the tunnels of links_route() that are no longer needed. Runs once per tick. */
+void links_retire_tunnels(struct links *l);
+/* Leaves those tunnels to their owners, which may outlive the links. */
+void links_forget_tunnels(struct links *l);
 
 static inline unsigned links_counter(uint64_t group) { return (unsigned)((group * 0x9e3779b97f4a7c15u) >> 56); }
 

@@ -17,7 +17,7 @@ static bool is_loopback(const struct address *a)
 static bool worth_passing(const struct links_peer *p, const struct links_peer *to)
 {
     const struct address *at = &p->addresses.of[ADDRESS_REACHED];
-    return p != to && p->state == LINKS_READY && at->port != 0 &&
+    return p != to && p->state == LINKS_READY && p->conn->relay == 0 && at->port != 0 &&
            (!is_loopback(at) || is_loopback(&to->addresses.of[ADDRESS_REACHED]));
 }
 

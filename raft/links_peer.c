@@ -4,6 +4,7 @@
  *   any --error, refusal, impatience, silence--> IDLE, and again after a backoff
  *
  * What fails before READY goes on with the next address at once (addresses.h); the backoff comes when all were tried.
+ * A trial connection (links_paths.c) takes the same steps in parallel, and leads straight to READY.
  *
  * At the end of a turn the pump turns what is queued into frames: first all small records, then bulk records up to 256 KiB a frame; it stops while the
  * connection has 256 KiB unsent, so that small messages never wait behind more than that. */
@@ -291,11 +292,52 @@ void links_peer_wake(struct links_peer *p)
 
 /* ---- the connection ---- */
 
+/* Closes the current connection, if there is one, and ends everything queued. */
+static void release_conn(struct links_peer *p)
+{
+    struct links_conn *c = p->conn;
+    p->state = LINKS_IDLE;
+    p->quick = false;
+    p->small_len = 0;
+    if (c != NULL) {
+        p->conn = NULL;
+        c->peer = NULL;
+        while (has_queued_records(p)) {
+            struct link_send *s = STAILQ_EMPTY(&p->bulk) ? pop_large(p) : pop_bulk(p);
+            STAILQ_INSERT_TAIL(&c->orphans, s, next);
+        }
+        env_conn_close(&c->conn);
+    }
+}
+
+void links_trial_end(struct links_peer *p)
+{
+    struct links_conn *c = p->trial;
+    if (c != NULL) {
+        if (c->relay == 0 && p->state == LINKS_READY && p->conn->relay != 0) {
+            addresses_next(&p->addresses);
+        }
+        p->trial = NULL;
+        c->peer = NULL;
+        env_conn_close(&c->conn);
+    }
+}
+
+static void conn_failed(struct links_conn *c)
+{
+    if (c == c->peer->trial) {
+        links_trial_end(c->peer);
+    } else {
+        links_peer_disconnect(c->peer, true);
+    }
+}
+
 /* Refused for good: by the peer, or, if it has moved, by whatever is there now. */
 static void refused(struct links_peer *p, int code, const char *why)
 {
     struct links *l = p->links;
     uint32_t node = p->node;
+    links_trial_end(p);
     if (links_peer_disconnect(p, true) && code != SLUICE_E_OLDER_COPY) {
         return;
     }
@@ -306,11 +348,14 @@ static void refused(struct links_peer *p, int code, const char *why)
     }
 }
 
-static void conn_refused(struct links_peer *p, const struct frame *f)
+static void conn_refused(struct links_conn *c, const struct frame *f)
 {
+    struct links_peer *p = c->peer;
     Sluice__Error *e = sluice__error__unpack(unpack_memory(), f->message_len, f->message);
     int code = e != NULL ? (int)e->code : SLUICE_E_PROTOCOL;
-    if (code == SLUICE_E_REFUSED || code == SLUICE_E_WRONG_CLUSTER || code == SLUICE_E_OLDER_COPY) {
+    if (c == p->trial && code != SLUICE_E_OLDER_COPY) {
+        links_trial_end(p);
+    } else if (code == SLUICE_E_REFUSED || code == SLUICE_E_WRONG_CLUSTER || code == SLUICE_E_OLDER_COPY) {
         refused(p, e->removed ? SLUICE_E_NOT_FOUND : code, e->message);
     } else {
         links_peer_disconnect(p, true);
@@ -320,16 +365,28 @@ static void conn_refused(struct links_peer *p, const struct frame *f)
     }
 }
 
-static void conn_hello_reply(struct links_peer *p, const struct frame *f)
+static void conn_hello_reply(struct links_conn *c, const struct frame *f)
 {
+    struct links_peer *p = c->peer;
     struct links *l = p->links;
     Sluice__HelloReply *r = sluice__hello_reply__unpack(unpack_memory(), f->message_len, f->message);
     bool ok = r != NULL && r->node_id == p->node && r->cluster_id.len == 16 && memcmp(r->cluster_id.data, l->o.cluster_id, 16) == 0;
     bool other_cluster = r != NULL && !ok && r->node_id == p->node && r->cluster_id.len == 16;
+    if (c == p->trial && (!ok || r->incarnation < p->min_incarnation)) {
+        sluice__hello_reply__free_unpacked(r, NULL);
+        links_trial_end(p);
+        return;
+    }
+    if (c == p->trial) {
+        release_conn(p);
+        p->conn = c;
+        p->trial = NULL;
+    }
     if (r != NULL) {
         p->lanes = r->lanes;
         p->reached_incarnation = r->incarnation;
         p->accepts_large = r->features >= LINK_LARGE_FEATURE_LEVEL;
+        p->accepts_paths = r->features >= LINK_RELAY_FEATURE_LEVEL;
         sluice__hello_reply__free_unpacked(r, NULL);
     }
     if (!ok) {
@@ -343,12 +400,15 @@ static void conn_hello_reply(struct links_peer *p, const struct frame *f)
         return;
     }
     env_timer_stop(&p->retry);
-    addresses_reached(&p->addresses);
+    if (c->relay == 0) {
+        addresses_reached(&p->addresses);
+    }
     p->state = LINKS_READY;
     p->backoff_ms = LINKS_BACKOFF_MIN_MS;
     p->epoch++;
     p->sent_ns = 0;
     p->alive_turn = 0;
+    links_path_connected(p);
     /* The first liveness record goes at once: the peer learns that we are there. */
     links_send_alive(p);
     links_judge(p, false);
@@ -368,19 +428,20 @@ static void conn_read(struct env_conn *ec, void *data, ssize_t n)
         return;
     }
     if (n <= 0) {
-        links_peer_disconnect(c->peer, true);
+        conn_failed(c);
         return;
     }
     frame_reader_fed(&c->reader, (size_t)n);
     struct frame f;
     int rv;
     while (c->peer != NULL && (rv = frame_reader_next(&c->reader, &f)) != 0) {
-        if (rv > 0 && f.kind == FRAME_HELLO_REPLY && c->peer->state == LINKS_HELLO) {
-            conn_hello_reply(c->peer, &f);
+        if (rv > 0 && f.kind == FRAME_HELLO_REPLY &&
+            (c == c->peer->trial || c->peer->state == LINKS_HELLO)) {
+            conn_hello_reply(c, &f);
         } else if (rv > 0 && f.kind == FRAME_ERROR) {
-            conn_refused(c->peer, &f);
+            conn_refused(c, &f);
         } else {
-            links_peer_disconnect(c->peer, true);
+            conn_failed(c);
         }
     }
 }
@@ -400,7 +461,7 @@ static void conn_connected(struct env_conn *ec, int status)
         return;
     }
     if (status != 0) {
-        links_peer_disconnect(p, true);
+        conn_failed(c);
         return;
     }
     struct links *l = p->links;
@@ -425,18 +486,20 @@ static void conn_connected(struct env_conn *ec, int status)
     hello.target = addresses_confirmed(&p->addresses) ? SLUICE__HELLO__TARGET__MEMBER
                                                       : SLUICE__HELLO__TARGET__UNCONFIRMED;
     hello.features = 1;
+    hello.relayed = c->relay != 0;
     size_t n;
     void *bytes = frame_encode(FRAME_HELLO, 1, &hello, 0, &n);
     if (bytes == NULL) {
-        links_peer_disconnect(p, true);
+        conn_failed(c);
         return;
     }
     c->hello_iov = (struct iovec){bytes, n};
     c->hello.iov = &c->hello_iov;
     c->hello.n_iov = 1;
-    c->connected = true;
-    p->state = LINKS_HELLO;
-    p->began_ns = env_now_ns(l->o.env);
+    if (c != p->trial) {
+        p->state = LINKS_HELLO;
+    }
+    c->began_ns = env_now_ns(l->o.env);
     env_conn_write(&c->conn, &c->hello, on_hello_written);
     env_conn_read(&c->conn, true);
 }
@@ -461,16 +524,25 @@ static void conn_closed(struct env_conn *ec)
 
 static const struct env_conn_ops conn_ops = {.connected = conn_connected, .buffer = conn_buffer, .read = conn_read, .closed = conn_closed};
 
+/* Returns the time that is left for connecting, or for the hello. */
+static uint64_t handshake_left_ns(const struct links_conn *c)
+{
+    /* An overloaded peer delays TLS handshakes for as long as its clients wait, a second by
+     * default. A link that gave up as early as they do would never get its turn. */
+    bool patient = c->relay != 0 || tls_conn_reached(&c->conn);
+    uint64_t limit_ms = patient ? LINKS_HANDSHAKE_MS : LINKS_HELLO_MS;
+    return env_conn_left_ns(&c->conn, c->began_ns, limit_ms * 1000000u);
+}
+
+bool links_trial_expired(const struct links_peer *p) { return handshake_left_ns(p->trial) == 0; }
+
 static void on_retry(struct env_timer *t)
 {
     struct links_peer *p = container_of(t, struct links_peer, retry);
     if (p->state == LINKS_IDLE) {
         links_peer_connect(p);
     } else if (p->state != LINKS_READY) {
-        /* An overloaded peer delays TLS handshakes for as long as its clients wait, a second by
-         * default. A link that gave up as early as they do would never get its turn. */
-        uint64_t limit_ms = tls_conn_reached(&p->conn->conn) ? LINKS_HANDSHAKE_MS : LINKS_HELLO_MS;
-        uint64_t left_ns = env_conn_left_ns(&p->conn->conn, p->began_ns, limit_ms * 1000000u);
+        uint64_t left_ns = handshake_left_ns(p->conn);
         if (left_ns > 0) {
             start_timer(p, (unsigned)(left_ns / 1000000u) + 1);
         } else {
@@ -499,56 +571,64 @@ static void try_later(struct links_peer *p, bool more)
     }
 }
 
-void links_peer_connect(struct links_peer *p)
+/* Starts connecting, through the relay unless it is 0. Returns NULL if that fails at once. */
+static struct links_conn *open_conn(struct links_peer *p, uint32_t relay)
 {
     struct links *l = p->links;
-    if (p->state != LINKS_IDLE || l->closing) {
-        return;
-    }
     struct links_conn *c = xcalloc(1, sizeof *c);
     c->peer = p;
     c->links = l;
+    c->relay = relay;
+    c->began_ns = env_now_ns(l->o.env);
     STAILQ_INIT(&c->orphans);
     c->conn.ops = &conn_ops;
     frame_reader_init(&c->reader, 64 << 10, 0);
     if (l->o.secure != NULL) {
         l->o.secure(l->o.arg, &c->conn, p->node);
     }
+    links_tunnel_attach(l, &c->conn, (struct links_hop){.node = p->node, .relay = relay});
     const struct address *at = addresses_current(&p->addresses);
     int rv = env_connect(l->o.env, &c->conn, at->host, at->port);
     if (rv != 0) {
         frame_reader_deinit(&c->reader);
         free(c);
+        return NULL;
+    }
+    l->conns++;
+    return c;
+}
+
+void links_trial_start(struct links_peer *p, uint32_t relay)
+{
+    p->trial = open_conn(p, relay);
+    if (p->trial == NULL && relay == 0) {
+        addresses_next(&p->addresses);
+    }
+}
+
+void links_peer_connect(struct links_peer *p)
+{
+    if (p->state != LINKS_IDLE || p->links->closing) {
+        return;
+    }
+    p->conn = open_conn(p, 0);
+    if (p->conn == NULL) {
         try_later(p, addresses_next(&p->addresses));
         return;
     }
-    l->conns++;
-    p->conn = c;
     p->state = LINKS_CONNECTING;
-    p->began_ns = env_now_ns(l->o.env);
     start_timer(p, LINKS_HELLO_MS);
 }
 
 bool links_peer_disconnect(struct links_peer *p, bool retry)
 {
     struct links *l = p->links;
-    struct links_conn *c = p->conn;
     bool more = retry && (p->state == LINKS_CONNECTING || p->state == LINKS_HELLO) && addresses_next(&p->addresses);
     if (p->state == LINKS_READY) {
         l->stats.reconnects++;
     }
-    p->state = LINKS_IDLE;
-    p->quick = false;
-    p->small_len = 0;
-    if (c != NULL) {
-        p->conn = NULL;
-        c->peer = NULL;
-        while (has_queued_records(p)) {
-            struct link_send *s = STAILQ_EMPTY(&p->bulk) ? pop_large(p) : pop_bulk(p);
-            STAILQ_INSERT_TAIL(&c->orphans, s, next);
-        }
-        env_conn_close(&c->conn);
-    }
+    release_conn(p);
+    links_share_relay(p);
     if (retry && !l->closing) {
         try_later(p, more);
     } else if (p->retry.env != NULL) {

@@ -134,13 +134,20 @@ static void nudge(struct controller *c)
 }
 
 bool controller_current(const struct controller *c) { return c->current; }
-bool controller_alone(const struct controller *c) { return controller_leader_node(c) == 0 && controller_now(c) - c->heard_ms >= CONTROLLER_ALONE_MS; }
+/* A leader's messages may still arrive when this node can no longer send to it. */
+static bool reaches_leader(const struct controller *c)
+{
+    uint32_t leader = controller_leader_node(c);
+    return leader == c->self || links_peer_up(groups_links(c->o.groups), leader);
+}
+
+bool controller_alone(const struct controller *c) { return !reaches_leader(c) && controller_now(c) - c->heard_ms >= CONTROLLER_ALONE_MS; }
 
 /* A leader is heard some moments before all that it has to tell: its answer to the first report says how far that goes. */
 static void look_whether_current(struct controller *c)
 {
     uint64_t now = controller_now(c);
-    if (controller_leader_node(c) != 0) {
+    if (reaches_leader(c)) {
         c->heard_ms = now;
     }
     bool told = controller_ready(c) || (c->current_from != 0 && c->map != NULL && c->map->version >= c->current_from);

@@ -4,12 +4,19 @@
 #include "raft/links_paths.h"
 #include "server/control/controller_impl.h"
 
-enum { NOTE_PAIRS_MAX = 8 };
+enum { NOTE_PAIRS_MAX = 8, REROUTE_MS = 7000 };
 
 bool controller_nodes_linked(const struct controller *c, uint32_t a, uint32_t b)
 {
-    uint32_t peer = a == c->self ? b : b == c->self ? a : 0;
-    return a == b || !node_up(c, peer) || links_peer_up(groups_links(c->o.groups), peer);
+    return !links_pair_failed(groups_links(c->o.groups), a, b);
+}
+
+uint64_t controller_dead_after_ms(const struct controller *c, uint32_t node)
+{
+    const struct links *links = groups_links(c->o.groups);
+    bool rerouting = links_reached_by_peer(links, node) &&
+                     (!links_peer_up(links, node) || links_pair_failed(links, c->self, node));
+    return c->settings->silence_ms + REPORT_LATE_MS + (rerouting ? REROUTE_MS : 0);
 }
 
 bool controller_links_note(const struct controller *c, char note[ERR_MAX])

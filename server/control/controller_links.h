@@ -20,6 +20,9 @@ struct controller;
 /* Returns false if both nodes are up and the direct link between them has failed in either
  * direction. Otherwise returns true, also if one of them is down. */
 bool controller_nodes_linked(const struct controller *c, uint32_t a, uint32_t b);
+/* Returns for how long a node may send no report before it is marked DEAD. That is longer while
+ * another node reaches it, because its reports are about to resume through a relay. */
+uint64_t controller_dead_after_ms(const struct controller *c, uint32_t node);
 /* Writes a note for `cluster status` that names the failed links. Returns false if none has. */
 bool controller_links_note(const struct controller *c, char note[ERR_MAX]);
 

@@ -7,6 +7,7 @@
 #include "raft/links.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
 #include "server/control/placement/placement.h"
 #include "server/tiering/control/store_control.h"
@@ -142,7 +143,7 @@ void call_status(struct call *call)
     reply.controller_leader = controller_leader_node(c);
     reply.cluster_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)c->o.node->identity.cluster_id};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
-    char *notes[NOTES_MAX + 3];
+    char *notes[NOTES_MAX + 4];
     const struct cluster_map *map = controller_ready(c) ? controller_fresh_map(c) : c->map;
     bool majority = map == NULL || controller_majority(c, map);
     if (map != NULL) {
@@ -179,6 +180,10 @@ void call_status(struct call *call)
         notes[reply.n_notes++] = config->note;
     }
     controller_fill_level(c, &reply);
+    char links_note[ERR_MAX];
+    if (controller_links_note(c, links_note)) {
+        notes[reply.n_notes++] = links_note;
+    }
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);
     free(config);

@@ -6,6 +6,7 @@
  * settings.controller_nodes and live nodes allow (odd), everybody else a standby. Streams: CREATING -> ACTIVE when every shard is led; DELETING -> gone.
  * Shards: reconciler_moves.c and reconciler_shard.c. Splits and merges: reconciler_reshard.c. Who has more to do than others: reconciler_balance.c. Keys: reconciler_keys.c. */
 #include "server/control/controller_impl.h"
+#include "server/control/controller_links.h"
 #include "server/control/formation/replacement.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
@@ -169,7 +170,7 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
         const struct map_node *n = &map->nodes[i];
         bool up = node_reports(c, n->id);
         uint64_t down = node_down_ms(c, n->id);
-        if (n->state == NODE_ALIVE && !up && down > c->settings->silence_ms + REPORT_LATE_MS) {
+        if (n->state == NODE_ALIVE && !up && down > controller_dead_after_ms(c, n->id)) {
             propose_state(c, n->id, NODE_DEAD);
         } else if (n->state == NODE_DEAD && up) {
             propose_state(c, n->id, NODE_ALIVE);

@@ -2,8 +2,10 @@
 #include <stdlib.h>
 
 #include "client/lib/job_client.h"
+#include "raft/links_paths.h"
 #include "server/front/front_impl.h"
 #include "server/front/pipe.h"
+#include "storage/tls/env_tls_conn.h"
 
 /* ---- connections ---- */
 
@@ -29,16 +31,41 @@ static void list_endpoints(const struct lane *l, char *list, size_t size)
     }
 }
 
-static bool attach_if_local(void *lane, struct env_conn *conn, uint32_t node, const char *host,
-                            uint16_t port)
+/* Returns the node that has this address in the map, or 0. */
+static uint32_t find_node_at(const struct lane *l, const char *host, uint16_t port)
+{
+    for (unsigned i = 0; l->map != NULL && i < l->map->n_nodes; i++) {
+        const struct map_node *n = &l->map->nodes[i];
+        if (n->state != NODE_REMOVED && n->port == port && strcmp(n->host, host) == 0) {
+            return n->id;
+        }
+    }
+    return 0;
+}
+
+static bool attach_if_relayed(struct lane *l, struct env_conn *conn, uint32_t node)
+{
+    if (l->groups == NULL || l->closing || !links_is_relayed(groups_links(l->groups), node)) {
+        return false;
+    }
+    if (l->node->tls != NULL) {
+        tls_conn_connect(conn, l->node->tls, NULL, node);
+    }
+    links_route(groups_links(l->groups), conn, node);
+    return true;
+}
+
+static bool attach_transport(void *lane, struct env_conn *conn, uint32_t node, const char *host,
+                             uint16_t port)
 {
     struct lane *l = lane;
     const struct node_shared *n = l->node;
     bool local = node == n->identity.node_id || (port == n->port && strcmp(host, n->host) == 0);
     if (local) {
         front_pipe_attach(conn, l);
+        return true;
     }
-    return local;
+    return attach_if_relayed(l, conn, node != 0 ? node : find_node_at(l, host, port));
 }
 
 static int open_connections(struct lane *l, bool for_node, struct sluice_client **out)
@@ -51,7 +78,7 @@ static int open_connections(struct lane *l, bool for_node, struct sluice_client 
                                             .in_order = true,
                                             .tls = l->node->tls,
                                             .user = l};
-    int code = client_open_in_node(l->env, &o, !for_node, attach_if_local, out);
+    int code = client_open_in_node(l->env, &o, !for_node, attach_transport, out);
     free(list);
     return code;
 }

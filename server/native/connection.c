@@ -346,6 +346,7 @@ void connection_maybe_free(struct connection *c)
     frame_reader_deinit(&c->reader);
     id_table_deinit(&c->subscriptions);
     free(c->rights);
+    free(c->relay);
     free(c);
     if (l->closing) {
         lane_close_step(l);
@@ -363,6 +364,8 @@ void connection_close(struct connection *c)
         forget_reads(c);
     } else if (c->state == CONNECTION_PEER_LINK || c->state == CONNECTION_PEER_CONTROL) {
         l->metrics.peer_connections--;
+    } else if (c->state == CONNECTION_RELAY) {
+        connection_relay_close(c);
     }
     if (c->works) {
         work_connection_closed(l, c->id);
@@ -390,6 +393,7 @@ static bool may_take(const struct connection *c)
     case CONNECTION_HELLO:
     case CONNECTION_PEER_LINK: return !c->close_when_sent; /* links have windows of their own */
     case CONNECTION_CHECKING:
+    case CONNECTION_RELAY:
     case CONNECTION_CLOSING: return false;
     case CONNECTION_PEER_CONTROL:
     case CONNECTION_CLIENT: break;
@@ -595,7 +599,8 @@ static void judge_again(struct lane *l, uint64_t now)
 /* What it may do no longer is refused from now on; a node that only asks to be added goes on. */
 static bool of_removed(const struct connection *c)
 {
-    bool may_do_more = c->state == CONNECTION_CLIENT || c->state == CONNECTION_PEER_LINK || (c->state == CONNECTION_PEER_CONTROL && c->formed);
+    bool may_do_more = c->state == CONNECTION_CLIENT || c->state == CONNECTION_PEER_LINK || c->state == CONNECTION_RELAY ||
+                       (c->state == CONNECTION_PEER_CONTROL && c->formed);
     return may_do_more && c->caller.kind == CALLER_NODE && lane_node_removed(c->lane, c->caller.node);
 }
 
@@ -638,6 +643,7 @@ void connections_tick(struct lane *l)
             break;
         case CONNECTION_PEER_CONTROL: over = idle > CONNECTION_IDLE_MS; break;
         case CONNECTION_PEER_LINK: over = idle > CONNECTION_PEER_IDLE_MS; break;
+        case CONNECTION_RELAY: over = connection_relay_expired(c, idle); break;
         case CONNECTION_CLOSING: break;
         }
         if (over || ticket_over(c) || of_removed(c) || (c->close_when_sent && idle > CONNECTION_HELLO_MS)) {

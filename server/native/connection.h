@@ -1,6 +1,6 @@
 /* connection.h: one accepted connection of the native protocol.
  *
- * States: HELLO (nothing but a FRAME_HELLO is taken, 5 s) -> CLIENT | PEER_LINK (its FRAME_LINK payloads go to the lane it named) | PEER_CONTROL
+ * States: HELLO (nothing but a FRAME_HELLO is taken, 5 s) -> CLIENT | PEER_LINK (its FRAME_LINK payloads go to the lane it named) | PEER_CONTROL | RELAY
  * -> CLOSING (waits for its requests and for env's closed).
  *
  * It is read only while all of this holds: unanswered requests below requests_max and REQUEST_BYTES_MAX, unsent answers below UNSENT_MAX, the lane's memory bound not
@@ -34,7 +34,7 @@ enum {
     CONNECTION_SUBSCRIPTIONS_MAX = 10000 /* of one connection: an endpoint has those of all its clients on one */
 };
 
-enum connection_state { CONNECTION_HELLO, CONNECTION_CHECKING, CONNECTION_CLIENT, CONNECTION_PEER_LINK, CONNECTION_PEER_CONTROL, CONNECTION_CLOSING };
+enum connection_state { CONNECTION_HELLO, CONNECTION_CHECKING, CONNECTION_CLIENT, CONNECTION_PEER_LINK, CONNECTION_PEER_CONTROL, CONNECTION_RELAY, CONNECTION_CLOSING };
 
 struct connection {
     struct env_conn conn;
@@ -100,6 +100,12 @@ void connection_refuse(struct connection *c, int code, uint64_t correlation, con
 void connection_close(struct connection *c);
 /* connection_hello.c: the first frame. */
 void connection_hello(struct connection *c, const struct frame *f);
+void connection_send_hello_reply(struct connection *c, uint64_t correlation);
+/* connection_relay.c: connects an authenticated peer to another node, or refuses it. */
+void connection_relay_open(struct connection *c, uint32_t node, uint64_t correlation);
+/* Returns true if a relayed connection has been silent for too long. */
+bool connection_relay_expired(const struct connection *c, uint64_t idle_ms);
+void connection_relay_close(struct connection *c);
 /* Passes a FRAME_LINK to the lane that the peer named in its hello. */
 void connection_receive_link(struct connection *c, struct frame *f);
 /* Refuses a peer whose incarnation is fenced. On a link, this makes the peer exit. */

@@ -29,13 +29,13 @@ struct hello_check {
     struct lane *home, *to;
     uint32_t node, lane;
     uint64_t incarnation, life, prior_end, born, correlation;
-    bool went_on;
+    bool went_on, relayed;
     struct address told, seen; /* where it listens, as it says; and with the address that it called from */
     int code;
     char why[ERR_MAX];
 };
 
-static void send_reply(struct connection *c, uint64_t correlation)
+void connection_send_hello_reply(struct connection *c, uint64_t correlation)
 {
     const struct node_shared *n = c->lane->node;
     Sluice__HelloReply reply = SLUICE__HELLO_REPLY__INIT;
@@ -113,7 +113,10 @@ static void check_peer(struct hello_check *h)
         if (h->told.port != 0) {
             links_peer_at(links, h->node, ADDRESS_ADVERTISED, h->told.host, h->told.port);
         }
-        links_peer_at(links, h->node, ADDRESS_SEEN, h->seen.host, h->seen.port);
+        /* A relay's address only serves to add the peer, which is then reached by relay, too. */
+        if (!h->relayed || !links_has_peer(links, h->node)) {
+            links_peer_at(links, h->node, ADDRESS_SEEN, h->seen.host, h->seen.port);
+        }
     }
     links_remember(links, &(struct links_memory){ .node = h->node, .lane = h->lane, .incarnation = h->incarnation, .life = h->life, .position = renewed ? 0 : position }, false);
     links_incoming(links, h->node, h->incarnation, true);
@@ -129,7 +132,7 @@ static void finish_peer(struct hello_check *h)
         } else {
             c->state = CONNECTION_PEER_LINK;
             c->lane->metrics.peer_connections++;
-            send_reply(c, h->correlation);
+            connection_send_hello_reply(c, h->correlation);
         }
     } else if (c->state != CONNECTION_CLOSING) {
         connection_refuse(c, h->code, h->correlation, h->why);
@@ -352,7 +355,7 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     c->reader.message_max = c->front ? FRAME_MESSAGE_MAX : CLIENT_MESSAGE_MAX;
     c->reader.payload_max = BATCH_BYTES_MAX;
     c->reader.payload_room = BATCH_SEAL_BYTES; /* a put is sealed where it lies */
-    send_reply(c, correlation);
+    connection_send_hello_reply(c, correlation);
 }
 
 /* With TLS a node is who its certificate says, whatever the HELLO says. */
@@ -444,11 +447,15 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
     c->peer_lane = m->lane;
     bool removed = lane_node_removed(l, m->node_id);
     c->formed = named && id->formed && !removed;
+    if (m->role == SLUICE__HELLO__ROLE__RELAY) {
+        connection_relay_open(c, m->relay_to, correlation);
+        return;
+    }
     c->reader.message_max = FRAME_MESSAGE_MAX;
     if (m->to_lane == PEER_CONTROL_LANE) {
         c->state = CONNECTION_PEER_CONTROL;
         l->metrics.peer_connections++;
-        send_reply(c, correlation);
+        connection_send_hello_reply(c, correlation);
         return;
     }
     if (removed) {
@@ -471,7 +478,7 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
     }
     struct hello_check *h = xcalloc(1, sizeof *h);
     *h = (struct hello_check){ .conn = c, .home = l, .to = l->node->lanes[c->to_lane], .node = m->node_id, .lane = m->lane, .incarnation = m->incarnation, .life = m->life,
-                               .prior_end = m->prior_end, .born = m->born, .went_on = m->went_on, .correlation = correlation };
+                               .prior_end = m->prior_end, .born = m->born, .went_on = m->went_on, .relayed = m->relayed, .correlation = correlation };
     note_addresses(h, c, m->address);
     if (h->to == l) {
         check_peer(h);
@@ -496,7 +503,7 @@ void connection_hello(struct connection *c, const struct frame *f)
         snprintf(why, sizeof why, "this node supports protocol version %d, the caller %u to %u",
                  FRAME_VERSION, m->version_min, m->version_max);
         connection_refuse(c, SLUICE_E_VERSION, f->correlation, why);
-    } else if (m->role == SLUICE__HELLO__ROLE__PEER) {
+    } else if (m->role == SLUICE__HELLO__ROLE__PEER || m->role == SLUICE__HELLO__ROLE__RELAY) {
         hello_peer(c, m, f->correlation);
     } else if (m->role == SLUICE__HELLO__ROLE__CLIENT) {
         hello_client(c, m, f->correlation);

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "raft/links_paths.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "sluice.pb-c.h"
@@ -15,6 +16,16 @@ static bool where(void *arg, uint32_t node, struct address *out)
 {
     const struct lane *zero = ((struct node *)arg)->shared.lanes[0];
     return zero->groups != NULL && !zero->closing && links_where(groups_links(zero->groups), node, out);
+}
+
+/* Prepares a connection of lane 0 to another node: TLS, and a relay if the link has failed. */
+static void prepare_connection(void *arg, struct env_conn *c, uint32_t node)
+{
+    const struct lane *zero = ((struct node *)arg)->shared.lanes[0];
+    node_tls_connect(arg, c, node);
+    if (zero->groups != NULL && !zero->closing) {
+        links_route(groups_links(zero->groups), c, node);
+    }
 }
 
 /* ---- controller ---- */
@@ -189,7 +200,7 @@ static void open_controller(struct node *n)
     }
     struct controller_options o = {
         .node = &n->shared, .env = n->shared.env, .log = &n->shared.log, .groups = n->shared.lanes[0]->groups, .keys = n->keys, .audit = n->shared.audit, .administrator = n->administrator, .recovered = g, .join_incarnation = n->formed.join_incarnation,
-        .controller_generation = n->formed.controller_generation, .arg = n, .map_changed = map_changed, .replicas = replicas, .order = order, .secure = node_tls_connect,
+        .controller_generation = n->formed.controller_generation, .arg = n, .map_changed = map_changed, .replicas = replicas, .order = order, .secure = prepare_connection,
         .journal_usage = sum_journal_usage,
         .where = where, .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage, .chronicle = chronicle,
         .caught_up = caught_up,
@@ -362,7 +373,7 @@ static void note(void *arg, const char *text)
 
 int node_form_start(struct node *n, char err[256])
 {
-    struct peer_client_options po = { .env = n->shared.env, .node_id = n->shared.identity.node_id, .incarnation = n->shared.identity.incarnation, .arg = n, .secure = node_tls_connect, .where = where };
+    struct peer_client_options po = { .env = n->shared.env, .node_id = n->shared.identity.node_id, .incarnation = n->shared.identity.incarnation, .arg = n, .secure = prepare_connection, .where = where };
     memcpy(po.cluster_id, n->shared.identity.cluster_id, 16);
     int rc = peer_client_open(&n->peers, &po);
     if (rc != 0) {

@@ -424,6 +424,12 @@ STREAMS = [
 CLUSTER = [
     native("hello", "", lambda t: {}, own_account=True),
     native("hello as-node", "", lambda t: {"role": "PEER", "node_id": 4}, closed="REFUSED"),
+    native(
+        "hello as-relayed-node",
+        "",
+        lambda t: {"role": "RELAY", "node_id": 4, "relay_to": 2},
+        closed="REFUSED",
+    ),
     native("hello as-front", "", lambda t: {"front": True}, closed=DENIED),
     native("ping", "", lambda t: {}, own_account=True),
     native("account", "kinesis:DescribeAccountSettings *", lambda t: {"account": t.account}),

@@ -182,6 +182,9 @@ static void make_settings(struct world *w, struct world_node *n)
         tiering_settings(n);
     }
     s->test_disable_raft = w->options.disable_raft;
+    if ((p->faults & FAULT_MOVE) != 0 && w->options.seed % 2 == 0) {
+        s->test_disable_raft |= GROUP_RELAYS; /* a relay would hide a failure to find an address */
+    }
     s->test_disable_journal |= w->options.disable_journal;
     s->test_disable_server = w->options.disable_server;
     s->test_seal_watch = nonces_watch(w->nonces);

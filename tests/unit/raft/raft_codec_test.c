@@ -164,6 +164,22 @@ static void golden_large_chunk(void **state)
     assert_true(m.b == 32 << 20 && m.b + m.payload_len == m.c);
 }
 
+static void golden_paths(void **state)
+{
+    (void)state;
+    uint8_t bytes[128];
+    size_t n = golden_read("link_paths", bytes, sizeof bytes);
+    struct link_message m;
+    assert_int_equal(link_record_decode(&m, bytes, n, table), n);
+    assert_true(m.type == LINK_PATHS && m.from == 1 && m.to == 2 && m.payload_len == 15);
+    const uint8_t *entry = m.payload;
+    const enum link_path expected[] = {LINK_PATH_DIRECT, LINK_PATH_RELAYED, LINK_PATH_DOWN,
+                                       LINK_PATH_DIRECT_OLD, LINK_PATH_UNKNOWN};
+    for (unsigned i = 0; i < ARRAY_LEN(expected); i++, entry += 3) {
+        assert_true(get_u16(entry) == i + 2 && entry[2] == expected[i]);
+    }
+}
+
 /* What libraft leaves of malloc()'s memory behind a configuration goes neither to disk nor to peers. */
 static void padding_is_zero(void **state)
 {
@@ -195,6 +211,6 @@ static void padding_is_zero(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(round_trip), cmocka_unit_test(known_checksums), cmocka_unit_test(refuses), cmocka_unit_test(golden), cmocka_unit_test(padding_is_zero),
-                                       cmocka_unit_test(golden_large_chunk)};
+                                       cmocka_unit_test(golden_large_chunk), cmocka_unit_test(golden_paths)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,6 +53,7 @@ struct world {
     uint8_t stream_id[16];
     uint64_t group;
     uint64_t seed;
+    bool without_relays; /* set before world_open(): cut() then really separates two nodes */
 };
 
 #define CHECK(cond) \
@@ -115,6 +116,7 @@ static inline void node_main(struct env *env, void *arg)
     s.segment_max = 1 << 20;
     s.pool_max = 0;
     s.disk_reserve = 0;
+    s.test_disable_raft = t->w->without_relays ? GROUP_RELAYS : 0;
     if (t->w->tune != NULL) {
         t->w->tune(&s, t->at);
     }

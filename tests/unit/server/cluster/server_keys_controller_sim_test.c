@@ -315,6 +315,7 @@ STORY(a_stream_changes_its_key)
 STORY(a_leader_that_has_not_heard_of_the_key)
 {
     char id[37];
+    w->without_relays = true;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     put_some(w, 5);

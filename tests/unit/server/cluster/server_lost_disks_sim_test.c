@@ -230,6 +230,7 @@ STORY(a_first_member_may_come_late)
 /* The leader has removed a member but not replicated the change when its disk is lost. */
 STORY(what_a_lost_leader_removed_is_still_there)
 {
+    w->without_relays = true;
     struct shard_roles r = away_from_controller(w);
     move_until_joined(w, &r);
     cut(w, r.leader, r.follower, true);
@@ -251,6 +252,7 @@ STORY(what_a_lost_leader_removed_is_still_there)
 /* The successor loses its disk as soon as it is a voter, and later another replica does too. */
 STORY(a_replica_stays_when_its_successor_is_lost)
 {
+    w->without_relays = true;
     struct shard_roles r = away_from_controller(w);
     move_until_joined(w, &r);
     cut(w, r.leader, r.other, true); /* keeps the old replica from being removed */

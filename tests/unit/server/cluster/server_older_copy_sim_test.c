@@ -137,6 +137,7 @@ STORY(what_one_lane_wrote_down_another_knows)
 /* What was acknowledged by a disk that is gone is not asked of the new one: its first life was never seen here, and the map is not there yet. */
 STORY(a_new_disk_is_not_an_older_copy)
 {
+    w->without_relays = true;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     put_some(w, 60);

@@ -144,6 +144,7 @@ SEEDED(a_connected_process_exits_when_it_is_replaced)
  * the new one. Their open connections must end all the same. */
 SEEDED(a_process_that_the_controller_cannot_reach_is_fenced)
 {
+    w->without_relays = true;
     open_cluster(w);
     unsigned controller = controller_leader_node(w->nodes[0].node->controller) - 1;
     CHECK(controller != OLD);
