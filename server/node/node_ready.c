@@ -2,16 +2,20 @@
  * `checks`. */
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "raft/links_paths.h"
 #include "server/node/node_impl.h"
 
-enum { BLOCKED_MAX_MS = 60000 };
+enum { BLOCKED_MAX_MS = 60000, ISOLATED_MAX_MS = 5000 };
 
 /* Returns true if a replica on this node is in contact with a majority of its shard. */
 static bool has_available_shard(const struct node *n)
 {
+    const struct links *links = groups_links(n->shared.lanes[0]->groups);
     for (unsigned lane = 0; lane < n->shared.n_lanes; lane++) {
         for (unsigned i = 0; i < n->n_replicas[lane]; i++) {
-            if (n->replicas[lane][i].opened && n->replicas[lane][i].leader != 0) {
+            uint32_t leader = raft_id_node(n->replicas[lane][i].leader);
+            if (n->replicas[lane][i].opened &&
+                (leader == n->shared.identity.node_id || links_peer_up(links, leader))) {
                 return true;
             }
         }
@@ -57,6 +61,15 @@ static bool check_controller(struct node *n, char reason[ERR_MAX])
     return true;
 }
 
+/* The controller's only voter remains its leader when it is cut off. */
+static bool check_peers(struct node *n, char reason[ERR_MAX])
+{
+    return links_isolated_ms(groups_links(n->shared.lanes[0]->groups)) < ISOLATED_MAX_MS ||
+           n->map->n_streams == 0 || has_available_shard(n) ||
+           err_fail(reason, "this node has reached no other node for several seconds, and can "
+                            "serve no shard alone: check the network and the other nodes");
+}
+
 /* A full disk still serves reads. It may also be what a node that is not ready waits for. */
 static bool check_disk_space(struct node *n, char reason[ERR_MAX])
 {
@@ -79,10 +92,10 @@ static const struct {
     bool (*run)(struct node *n, char reason[ERR_MAX]);
     bool always;
 } checks[] = {
-    {.run = node_is_running},    {.run = check_progress, .always = true},
-    {.run = check_certificate},  {.run = check_controller},
-    {.run = check_keys},         {.run = check_disk_space, .always = true},
-    {.run = check_listed_peers},
+    {.run = node_is_running},   {.run = check_progress, .always = true},
+    {.run = check_certificate}, {.run = check_controller},
+    {.run = check_keys},        {.run = check_disk_space, .always = true},
+    {.run = check_peers},       {.run = check_listed_peers},
 };
 
 bool node_ready(struct node *n, char why[ERR_MAX])
