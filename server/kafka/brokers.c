@@ -4,6 +4,8 @@
 #include "raft/group.h"
 #include "raft/links.h"
 
+enum { REMOTE_CHOICE_MS = 2000 };
+
 static bool is_unreachable(const struct lane *l, uint32_t node)
 {
     const struct links *links = groups_links(l->groups);
@@ -34,4 +36,28 @@ bool kafka_node_is_offline(const struct lane *l, const struct map_node *node)
 bool kafka_node_is_broker(const struct lane *l, const struct map_node *node)
 {
     return !kafka_node_is_offline(l, node) && node->kafka_port != 0;
+}
+
+const struct map_node *kafka_find_remote_broker(const struct lane *l, const struct map_shard *shard)
+{
+    const struct map_replica *replicas = shard != NULL ? shard->replicas : l->map->controller;
+    unsigned n = shard != NULL ? shard->n_replicas : l->map->n_controller_voters;
+    const struct map_node *remote[ARRAY_LEN(l->map->controller)];
+    unsigned voters = 0, reached = 0, n_remote = 0;
+    for (const struct map_replica *replica = replicas; replica < replicas + n; replica++) {
+        const struct map_node *node = cluster_map_node(l->map, replica->node);
+        if (replica->joining || node == NULL || node->state == NODE_REMOVED) {
+            continue;
+        }
+        voters++;
+        if (!is_unreachable(l, node->id)) {
+            reached++;
+        } else if (node->kafka_port != 0) {
+            remote[n_remote++] = node;
+        }
+    }
+    if (n_remote == 0 || reached > voters / 2 || (shard == NULL && reaches_majority(l))) {
+        return NULL;
+    }
+    return remote[env_now_ms(l->env) / REMOTE_CHOICE_MS % n_remote];
 }

@@ -9,5 +9,11 @@
 bool kafka_node_is_offline(const struct lane *l, const struct map_node *node);
 /* Returns true if the node has a Kafka port and is not offline. */
 bool kafka_node_is_broker(const struct lane *l, const struct map_node *node);
+/* If this node reaches no majority of the shard's replicas, returns one with a Kafka port that it
+ * does not reach: a majority can only be on that side, and clients may still get there. Otherwise
+ * returns NULL. The choice changes over time, because that node may be down. A NULL shard means
+ * the controller's voters, and counts only if most nodes are unreachable, too. */
+const struct map_node *kafka_find_remote_broker(const struct lane *l,
+                                                const struct map_shard *shard);
 
 #endif

@@ -29,6 +29,20 @@ static int32_t cluster_operations(const struct kafka_call *call)
            (creates ? KAFKA_MAY_CREATE : 0) | (describes ? KAFKA_MAY_DESCRIBE : 0);
 }
 
+void admin_add_broker(struct kafka_metadata_response *response, const struct map_node *node)
+{
+    for (int32_t i = 0; i < response->n_brokers; i++) {
+        if (response->brokers[i].node_id == (int32_t)node->id) {
+            return;
+        }
+    }
+    response->brokers[response->n_brokers++] =
+        (struct kafka_metadata_response_broker){.node_id = (int32_t)node->id,
+                                                .host = node->kafka_host,
+                                                .port = node->kafka_port,
+                                                .rack = node->zone[0] != '\0' ? node->zone : NULL};
+}
+
 void admin_describe_brokers(struct kafka_call *call, bool with_operations,
                             struct kafka_metadata_response *response)
 {
@@ -41,15 +55,16 @@ void admin_describe_brokers(struct kafka_call *call, bool with_operations,
         if (!kafka_node_is_broker(call->lane, node)) {
             continue;
         }
-        response->brokers[response->n_brokers++] = (struct kafka_metadata_response_broker){
-            .node_id = (int32_t)node->id,
-            .host = node->kafka_host,
-            .port = node->kafka_port,
-            .rack = node->zone[0] != '\0' ? node->zone : NULL};
+        admin_add_broker(response, node);
         /* Every broker forwards to the controller, and this one is known to be running. */
         if (is_self || response->controller_id < 0) {
             response->controller_id = (int32_t)node->id;
         }
+    }
+    const struct map_node *remote = kafka_find_remote_broker(call->lane, NULL);
+    if (remote != NULL) {
+        admin_add_broker(response, remote);
+        response->controller_id = (int32_t)remote->id;
     }
     response->cluster_id = format_cluster_id(call);
     if (with_operations) {

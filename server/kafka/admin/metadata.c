@@ -11,14 +11,9 @@ enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing t
 
 /* ---- partitions ---- */
 
-static bool is_broker(const struct kafka_metadata_response *response, int32_t node)
+static bool is_broker(const struct lane *l, int32_t node)
 {
-    for (int32_t i = 0; i < response->n_brokers; i++) {
-        if (response->brokers[i].node_id == node) {
-            return true;
-        }
-    }
-    return false;
+    return kafka_node_is_broker(l, cluster_map_node(l->map, (uint32_t)node));
 }
 
 static void add_replica(const struct lane *l, const struct map_replica *replica,
@@ -54,11 +49,18 @@ static void add_replicas(const struct lane *l, const struct map_shard *shard,
 static int32_t choose_broker(const struct kafka_call *call, const struct map_shard *shard,
                              const struct kafka_metadata_response_partition *partition)
 {
-    const struct kafka_metadata_response *response = call->response;
+    struct kafka_metadata_response *response = call->response;
+    const struct map_node *remote =
+        shard != NULL ? kafka_find_remote_broker(call->lane, shard) : NULL;
+    if (remote != NULL) {
+        admin_add_broker(response, remote);
+        return (int32_t)remote->id;
+    }
     int32_t node = shard != NULL ? (int32_t)lane_shard_leader(call->lane, shard) : -1;
-    for (int32_t i = 0; !is_broker(response, node); i++) {
+    for (int32_t i = 0; !is_broker(call->lane, node); i++) {
         if (i == partition->n_isr_nodes) {
-            return response->controller_id;
+            int32_t own = (int32_t)call->lane->node->identity.node_id;
+            return is_broker(call->lane, own) ? own : response->controller_id;
         }
         node = partition->isr_nodes[i];
     }

@@ -21,6 +21,16 @@ static const struct map_node *find_leading_broker(const struct lane *l, const st
 
 /* ---- FindCoordinator ---- */
 
+/* Returns the broker for the groups of a stream, which may not exist yet, or NULL. */
+static const struct map_node *choose_coordinator(const struct lane *l, const struct map_stream *s)
+{
+    const struct map_node *own = cluster_map_node(l->map, l->node->identity.node_id);
+    const struct map_node *node =
+        kafka_find_remote_broker(l, s != NULL && s->n_shards > 0 ? s->shards : NULL);
+    node = node != NULL ? node : find_leading_broker(l, s);
+    return node == NULL && kafka_node_is_broker(l, own) ? own : node;
+}
+
 static int16_t find_coordinator(struct kafka_call *call,
                                 struct kafka_find_coordinator_response_coordinator *out)
 {
@@ -44,12 +54,9 @@ static int16_t find_coordinator(struct kafka_call *call,
         out->error_message = "the caller needs sluice:UseApplication on the group";
         return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
     }
-    const struct map_node *node = find_leading_broker(
+    const struct map_node *node = choose_coordinator(
         l, kafka_group_stream(l->map, call->account, kafka_group_slot(out->key)));
     if (node == NULL) {
-        node = cluster_map_node(l->map, l->node->identity.node_id);
-    }
-    if (!kafka_node_is_broker(l, node)) {
         return KAFKA_E_COORDINATOR_NOT_AVAILABLE;
     }
     out->node_id = (int32_t)node->id;

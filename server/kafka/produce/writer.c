@@ -6,6 +6,7 @@
 #include "server/control/streams/write_notice.h"
 #include "server/front/front.h"
 #include "server/kafka/produce/budget.h"
+#include "server/kafka/brokers.h"
 #include "server/kafka/produce/producers.h"
 #include "server/kafka/produce/target.h"
 #include "server/kafka/shard_error.h"
@@ -272,6 +273,14 @@ static uint64_t retry_delay_ms(const struct kafka_attempt *a)
     return min_u64(max_u64(ms, RETRY_MIN_MS), RETRY_MAX_MS);
 }
 
+/* Returns true if the shard can only get a leader that this node does not reach. */
+static bool is_cut_off(const struct kafka_write *write)
+{
+    const struct lane *l = write->call->lane;
+    const struct map_shard *shard = cluster_map_shard_by_group(l->map, write->attempt.group);
+    return shard != NULL && kafka_find_remote_broker(l, shard) != NULL;
+}
+
 /* Returns true if the first write was surely not stored, has time left, and was not overtaken. */
 static bool may_retry(const struct kafka_writer *w, const struct kafka_write *first)
 {
@@ -285,6 +294,9 @@ static bool may_retry(const struct kafka_writer *w, const struct kafka_write *fi
     }
     uint64_t deadline_ms = send_deadline_ms(first);
     if (first->attempt.code != SLUICE_E_THROTTLED && first->wants_response) {
+        if (is_cut_off(first)) {
+            return false;
+        }
         deadline_ms = min_u64(deadline_ms, first->arrived_ms + FAILOVER_HOLD_MS);
     }
     return now_ms(first) + retry_delay_ms(&first->attempt) < deadline_ms;
