@@ -4,7 +4,7 @@
 #include "server/kafka/connection.h"
 #include "server/kafka/protocol/fields.h"
 #include "server/state/key_state.h"
-#include "tests/unit/certificates.h"
+#include "tests/unit/server/cluster/server_tls_fixture.h"
 #include "tests/unit/server/kafka/kafka_produce_fixture.h"
 
 #define ACCOUNT "000000000000"
@@ -22,37 +22,9 @@ static struct tls_context *client_tls;
 
 /* ---- the cluster ---- */
 
-static void write_pem(struct env *env, const char *path, X509 *certificate, EVP_PKEY *key)
-{
-    char *text;
-    size_t len;
-    FILE *memory = open_memstream(&text, &len);
-    CHECK(key != NULL ? PEM_write_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL)
-                      : PEM_write_X509(memory, certificate));
-    fclose(memory);
-    struct env_file *file;
-    CHECK(env_file_open(env, path, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file) == 0);
-    CHECK(env_file_pwrite(env, file, text, len, 0) == 0);
-    env_file_close(env, file);
-}
-
-static void do_nothing(struct env *env, void *arg)
-{
-    (void)env;
-    (void)arg;
-}
-
 static void secure_node(struct settings *s, unsigned node)
 {
-    char names[64];
-    snprintf(names, sizeof names, "URI:sluice:node:%u,DNS:n%u", node + 1, node + 1);
-    const struct certificate_options options = {
-        .by = &authority, .names = names, .uses = "serverAuth,clientAuth"};
-    struct certificate own = certificate_make("node", &options);
-    struct env *env = sim_client_start(world->nodes[node].host, do_nothing, NULL);
-    write_pem(env, strcpy(s->tls_ca, "ca.pem"), authority.x, NULL);
-    write_pem(env, strcpy(s->tls_cert, "node.pem"), own.x, NULL);
-    write_pem(env, strcpy(s->tls_key, "node.key"), NULL, own.key);
+    give_node_certificate(world, node, &authority, s);
     kafka_on(s, node);
     s->strict_keys = true;
     s->rebalance = false;
