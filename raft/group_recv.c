@@ -160,7 +160,9 @@ static void receive_append(struct group *g, struct link_message *m)
         }
         a->entries = entries;
         a->n_entries = n;
-        if (a->term >= g->raft.current_term && !group_installing(g)) {
+        /* libraft truncates nothing if it rejects the request, so the change stays in the log. */
+        bool matches = group_log_term(&g->log, prev) == prev_term;
+        if (a->term >= g->raft.current_term && !group_installing(g) && matches) {
             for (uint32_t i = 0; i < n; i++) {
                 uint64_t term = group_log_term(&g->log, prev + 1 + i);
                 if (term == 0) {

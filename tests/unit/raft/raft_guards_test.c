@@ -109,6 +109,51 @@ static void deliver(void *arg)
     group_receive(p->g, p->from_node, &p->m);
 }
 
+static void add_spare(void *g)
+{
+    CHECK(group_change(g, GROUP_ADD_SPARE, raft_id_make(9, 1), NULL, NULL) == 0);
+}
+
+/* A request that conflicts with a change, but does not match the entry before it, truncates
+ * nothing. This log can still win an election and commit the change, so it must stay in effect. */
+STORY(a_rejected_request_rolls_no_change_back)
+{
+    struct world *w = world_new(35, 3, 1);
+    world_start(w);
+    struct group *g = leader_of(w);
+    run_ms(w, 1000);
+    unsigned self = raft_id_node(group_raft_id(g)) - 1, other = (self + 1) % 3;
+    for (unsigned i = 0; i < 3; i++) {
+        sim_cut(w->sim, w->nodes[self].host, w->nodes[i].host, i != self);
+    }
+    CHECK(node_put(w, self, 1, 1, 100, NULL) == 0);
+    sim_call(w->nodes[self].env, sim_now_ns(w->sim), add_spare, g);
+    run_ms(w, 50);
+    const uint64_t change = group_last_index(g), term = group_term(g) + 1;
+    struct group_peer peers[5];
+    CHECK(group_changing(g) && group_peers(g, peers, 5) == 4);
+
+    static const uint8_t bytes[8];
+    struct link_entry entry = {.term = term, .len = sizeof bytes, .type = RAFT_BARRIER};
+    struct posted_message p = {g,
+                               other + 1,
+                               {.type = LINK_APPEND,
+                                .group = 1,
+                                .from = raft_id_make(other + 1, 1),
+                                .to = group_raft_id(g),
+                                .term = term,
+                                .a = change - 1,
+                                .b = term,
+                                .entries = &entry,
+                                .n_entries = 1,
+                                .payload = bytes,
+                                .payload_len = sizeof bytes}};
+    sim_call(w->nodes[self].env, sim_now_ns(w->sim), deliver, &p);
+    run_ms(w, 5);
+    CHECK(group_term(g) == term && group_last_index(g) == change);
+    CHECK(group_changing(g) && group_peers(g, peers, 5) == 4);
+}
+
 /* Each incarnation of a replica has its own id (F5). A message for an earlier incarnation may reach
  * the next one, which has neither voted in that term nor stored the entries that the message builds
  * on. It must be ignored. */
@@ -357,6 +402,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_waits_for_its_own_entry),
         cmocka_unit_test(one_change_and_one_hand_over_at_a_time),
+        cmocka_unit_test(a_rejected_request_rolls_no_change_back),
         cmocka_unit_test(messages_for_another_life_are_not_taken),
         cmocka_unit_test(a_new_replica_waits_for_its_first_records),
         cmocka_unit_test(a_hand_over_gives_no_second_vote),
