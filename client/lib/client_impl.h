@@ -84,6 +84,8 @@ struct node {
     char address[NODE_ADDRESS_MAX];
     uint16_t port;
     uint32_t id; /* 0: not known yet */
+    uint64_t incarnation; /* from the hello; 0: not known */
+    bool replaced;        /* a map has a later incarnation of the node at another address */
     bool given;  /* one of the client's endpoints: it keeps its address */
     enum node_state state;
     struct wire *wire; /* CONNECTING, HELLO, READY */
@@ -147,6 +149,10 @@ struct node *node_make(struct sluice_client *c, const char *host, uint16_t port)
 void node_readdress(struct node *n, const char *host, uint16_t port);
 /* The node that the cluster tells by number (0: not known) and address: found, added, or moved to there. NULL if the address cannot be read. */
 struct node *node_told(struct sluice_client *c, uint32_t id, const char *address);
+/* Notes that a map has this incarnation of the node at this address. node_by_id() then avoids
+ * earlier incarnations at other addresses. */
+void node_set_current(const struct node *current, uint64_t incarnation);
+/* Returns the best address that is known for the node, or NULL. */
 struct node *node_by_id(struct sluice_client *c, uint32_t id);
 void node_add(struct sluice_client *c, const char *host, uint16_t port);
 /* Next of all nodes in turn that is usable, else NULL. */

@@ -43,6 +43,8 @@ bool hello_taken(struct node *n, const struct answer *a)
     if (ok) {
         client_check_cluster_id(n, reply->cluster_id);
         n->id = reply->node_id;
+        n->incarnation = reply->incarnation;
+        n->replaced = false;
         n->in_flight_max = reply->in_flight_max;
         n->n_lanes = reply->lanes;
         n->lane = reply->lane;

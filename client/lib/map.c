@@ -200,7 +200,10 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const Sluice__NodeInfo *ni = reply->nodes[i];
         if (ni->state != SLUICE__NODE_INFO__STATE__REMOVED && ni->address[0] != '\0') {
-            node_told(s->client, ni->id, ni->address);
+            const struct node *n = node_told(s->client, ni->id, ni->address);
+            if (n != NULL) {
+                node_set_current(n, ni->incarnation);
+            }
         }
     }
     return NULL;

@@ -96,17 +96,37 @@ struct node *node_told(struct sluice_client *c, uint32_t id, const char *address
     return sluice_endpoints_each(address, told_one, &m) == 0 ? m.node : NULL;
 }
 
+void node_set_current(const struct node *current, uint64_t incarnation)
+{
+    for (struct node *n = current->client->nodes; n != NULL; n = n->next) {
+        if (n->id == current->id) {
+            n->replaced = n != current && n->incarnation != 0 && n->incarnation < incarnation;
+        }
+    }
+}
+
+/* Returns true if n should be used rather than `best`, an earlier address of the same node. Neither
+ * is connected to the node's current process. */
+static bool is_better_address(const struct node *n, const struct node *best)
+{
+    if (best == NULL || best->state == NODE_READY) {
+        return true;
+    }
+    if (n->state == NODE_BACKOFF) { /* failed addresses take turns: any of them may work again */
+        return best->state == NODE_BACKOFF && n->attempted_ns < best->attempted_ns;
+    }
+    return n->state != NODE_READY;
+}
+
 struct node *node_by_id(struct sluice_client *c, uint32_t id)
 {
     struct node *best = NULL;
     for (struct node *n = c->owner->nodes; id != 0 && n != NULL; n = n->next) {
-        /* A connected one first: the same node may be known by two addresses. Else the latest told. */
-        if (n->id == id && (best == NULL || n->state == NODE_READY ||
-                            (best->state != NODE_READY && n->state != NODE_BACKOFF))) {
+        if (n->id == id && n->state == NODE_READY && !n->replaced) {
+            return n;
+        }
+        if (n->id == id && is_better_address(n, best)) {
             best = n;
-            if (n->state == NODE_READY) {
-                break;
-            }
         }
     }
     return best;

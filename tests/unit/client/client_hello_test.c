@@ -107,6 +107,35 @@ static void test_a_node_that_moves_takes_one_place(void **state)
     fake_close(f);
 }
 
+static void test_a_replaced_node_is_found_at_its_other_address(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    struct sluice_client *c = fake_client(f, NULL);
+    struct node *old = c->nodes;
+    old->id = 7;
+    struct node *new = node_told(c, 7, "10.0.0.1:4570");
+
+    old->state = new->state = NODE_BACKOFF; /* both have failed, so they take turns */
+    old->attempted_ns = 2;
+    new->attempted_ns = 1;
+    assert_ptr_equal(node_by_id(c, 7), new);
+    new->attempted_ns = 3;
+    assert_ptr_equal(node_by_id(c, 7), old);
+
+    old->state = NODE_READY; /* the old process still runs */
+    old->incarnation = 4;
+    node_set_current(new, 4);
+    assert_ptr_equal(node_by_id(c, 7), old);
+    node_set_current(new, 5);
+    assert_ptr_equal(node_by_id(c, 7), new);
+
+    old->state = NODE_IDLE;
+    sluice_client_close(c, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -114,6 +143,7 @@ int main(void)
         cmocka_unit_test(test_a_removed_node_is_passed_by), cmocka_unit_test(test_only_removed_nodes_are_known), cmocka_unit_test(test_none_is_left),
         cmocka_unit_test(test_each_node_is_asked_twice),
         cmocka_unit_test(test_a_node_that_moves_takes_one_place),
+        cmocka_unit_test(test_a_replaced_node_is_found_at_its_other_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
