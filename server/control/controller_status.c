@@ -154,7 +154,8 @@ void call_status(struct call *call)
         reply.n_nodes = nodes->n;
         reply.nodes = nodes->list;
     }
-    if (!majority || (reply.controller_leader != 0 && !alive(c, reply.controller_leader))) {
+    bool elected = reply.controller_leader == c->self && !c->leading; /* its map may be old */
+    if (!majority || elected || (reply.controller_leader != 0 && !alive(c, reply.controller_leader))) {
         reply.controller_leader = 0; /* it leads no more, though its time has not run out yet */
     }
     if (c->leading && majority) {
