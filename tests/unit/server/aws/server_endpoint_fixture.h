@@ -2,6 +2,7 @@
 #ifndef SLUICE_SERVER_ENDPOINT_FIXTURE_H
 #define SLUICE_SERVER_ENDPOINT_FIXTURE_H
 
+#include "tests/unit/server/aws/endpoint_request.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 /* One HTTP/1.1 request on a connection of its own, and all that came back. */
@@ -57,10 +58,7 @@ static inline struct call *call_begin(struct world *w, unsigned node, const char
     c->w = w;
     c->conn.ops = &ops;
     c->conn.user = c;
-    int n = snprintf(c->request, sizeof c->request,
-                     "POST / HTTP/1.1\r\nHost: n1\r\nConnection: close\r\nContent-Type: application/x-amz-json-1.1\r\nX-Amz-Target: %s%s\r\nX-Amz-Date: 20260101T000000Z\r\n"
-                     "Authorization: AWS4-HMAC-SHA256 Credential=any/20260101/us-east-1/kinesis/aws4_request, SignedHeaders=host;x-amz-date, Signature=%064d\r\n"
-                     "Content-Length: %zu\r\n\r\n%s", strchr(operation, '.') != NULL ? "" : "Kinesis_20131202.", operation, 0, strlen(body), body);
+    int n = endpoint_request(c->request, sizeof c->request, operation, body);
     CHECK(n > 0 && (size_t)n < sizeof c->request);
     c->iov = (struct iovec){.iov_base = c->request, .iov_len = (size_t)n};
     char host[8];

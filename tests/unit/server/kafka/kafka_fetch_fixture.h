@@ -8,55 +8,6 @@
 enum { LATEST = -1, EARLIEST = -2, HIGHEST = -3, RETRIES_MAX = 300 };
 #define RETRIABLE KAFKA_E_NOT_LEADER_OR_FOLLOWER
 
-struct fetched_record {
-    int64_t offset, timestamp_ms;
-    struct kafka_bytes fields;
-};
-
-struct fetched {
-    int error;
-    int64_t start, end;
-    int64_t next; /* after the last batch; -1 if there is none */
-    struct fetched_record *records;
-    size_t n;
-};
-
-static inline void decode_fetched_batch(struct cursor *c, struct fetched *f)
-{
-    const uint8_t *h = cursor_take(c, BATCH_HEADER);
-    CHECK(h != NULL && h[16] == 2);
-    size_t len = 12 + be32toh(get_u32(h + 8)), count = be32toh(get_u32(h + 57));
-    int64_t base = (int64_t)be64toh(get_u64(h));
-    CHECK(len <= BATCH_HEADER + c->left && base >= f->next);
-    CHECK(crc32c(0, h + 21, len - 21) == be32toh(get_u32(h + 17)));
-    f->next = base + be32toh(get_u32(h + 23)) + 1;
-    f->records = xrealloc(f->records, (f->n + count + 1) * sizeof *f->records);
-    while (count-- > 0) {
-        struct cursor r = {.left = unzigzag(cursor_varint(c))};
-        r.p = cursor_take(c, r.left);
-        CHECK(r.p != NULL && cursor_u8(&r) == 0);
-        int64_t time_ms = (int64_t)(be64toh(get_u64(h + 27)) + unzigzag(cursor_varint(&r)));
-        int64_t offset = base + (int64_t)unzigzag(cursor_varint(&r));
-        CHECK(offset < f->next && time_ms <= (int64_t)be64toh(get_u64(h + 35)));
-        f->records[f->n++] = (struct fetched_record){offset, time_ms, {r.p, r.left}};
-    }
-    CHECK(c->p == h + len);
-}
-
-static inline struct fetched fetched_of(const struct kafka_fetch_response *r, int i)
-{
-    CHECK(r != NULL);
-    const struct kafka_fetch_response_partition_data *p = &r->responses->partitions[i];
-    struct fetched f = {
-        .error = p->error_code, .start = p->log_start_offset, .end = p->high_watermark, .next = -1};
-    CHECK(p->records.data != NULL && p->last_stable_offset == p->high_watermark);
-    for (struct cursor c = {.p = p->records.data, .left = p->records.len}; c.left > 0;) {
-        decode_fetched_batch(&c, &f);
-    }
-    CHECK(f.next <= f.end);
-    return f;
-}
-
 /* Returns a request for the partitions 0 to n - 1, at offset 0. */
 static inline struct kafka_fetch_request *fetch_request(struct kafka_client *c, int n, int wait_ms)
 {

@@ -3,54 +3,13 @@
 #define SLUICE_KAFKA_PRODUCE_FIXTURE_H
 
 #include "tests/unit/server/kafka/kafka_fixture.h"
-
-#include <zstd.h>
-
-#include "proto/crc32c.h"
-#include "proto/util/varint.h"
-
-enum { PRODUCE_VERSION = 9, FETCH_VERSION = 12, BATCH_HEADER = 61, ZSTD_ATTRIBUTE = 4 };
+#include "tests/unit/server/kafka/kafka_batches.h"
 
 /* The tests identify a record by its timestamp. */
 struct test_record {
     int64_t timestamp_ms;
     struct kafka_bytes fields; /* the encoded key, value and headers */
 };
-
-struct test_batch {
-    struct out_buffer records;
-    uint32_t count, sequence;
-    int64_t producer; /* 0: not idempotent */
-    uint16_t epoch;
-    int32_t partition, timeout_ms; /* 0: 30 s */
-    bool no_acks, zstd, corrupt;
-};
-
-/* Appends a key, a value or a part of a header. NULL is null. */
-static inline void out_field(struct out_buffer *o, const void *data, size_t len)
-{
-    out_varint(o, zigzag(data != NULL ? len : UINT64_MAX));
-    out_bytes(o, data, data != NULL ? len : 0);
-}
-
-static inline struct kafka_bytes fields_of(const char *key, const void *value, size_t len)
-{
-    struct out_buffer o = {0};
-    out_field(&o, key, key != NULL ? strlen(key) : 0);
-    out_field(&o, value, len);
-    out_u8(&o, 0);
-    return (struct kafka_bytes){o.data, o.len};
-}
-
-static inline void add_record(struct test_batch *b, int64_t timestamp_ms, struct kafka_bytes fields)
-{
-    uint8_t head[1 + 2 * VARINT_BYTES_MAX] = {0};
-    size_t n = 1 + varint_write(head + 1, zigzag((uint64_t)timestamp_ms));
-    n += varint_write(head + n, zigzag(b->count++));
-    out_varint(&b->records, zigzag(n + fields.len));
-    out_bytes(&b->records, head, n);
-    out_bytes(&b->records, fields.data, fields.len);
-}
 
 /* Returns a batch whose timestamps count up from `first`. */
 static inline struct test_batch numbered(int64_t first, uint32_t count)
@@ -68,28 +27,6 @@ static inline struct test_batch sequenced(struct test_batch b, int64_t producer,
     b.producer = producer;
     b.sequence = sequence & INT32_MAX;
     return b;
-}
-
-static inline struct kafka_bytes encode_batch(struct test_batch b)
-{
-    size_t len = b.records.len, capacity = ZSTD_compressBound(len);
-    uint8_t *p = xcalloc(1, BATCH_HEADER + capacity);
-    if (b.zstd) {
-        len = ZSTD_compress(p + BATCH_HEADER, capacity, b.records.data, len, 1);
-    } else if (b.records.data != NULL) {
-        memcpy(p + BATCH_HEADER, b.records.data, len);
-    }
-    len += BATCH_HEADER;
-    put_u32(p + 8, htobe32((uint32_t)len - 12));
-    p[16] = 2;
-    p[22] = b.zstd ? ZSTD_ATTRIBUTE : 0;
-    put_u32(p + 23, htobe32(b.count - 1));
-    put_u64(p + 43, htobe64((uint64_t)(b.producer != 0 ? b.producer : -1)));
-    put_u16(p + 51, htobe16(b.epoch));
-    put_u32(p + 53, htobe32(b.sequence));
-    put_u32(p + 57, htobe32(b.count));
-    put_u32(p + 17, htobe32(crc32c(0, p + 21, len - 21) + b.corrupt));
-    return (struct kafka_bytes){p, len};
 }
 
 /* Returns a request that has the batch `copies` times. */
