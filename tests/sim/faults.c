@@ -12,7 +12,14 @@
 
 static uint64_t pick(struct world *w, uint64_t n) { return sim_random(w->sim) % n; }
 
-static struct world_node *any_node(struct world *w) { return &w->nodes[pick(w, w->n_nodes)]; }
+static struct world_node *any_node(struct world *w)
+{
+    struct world_node *n;
+    do {
+        n = &w->nodes[pick(w, w->n_nodes)];
+    } while (n->idle);
+    return n;
+}
 
 static void restart_soon(struct world *w, struct world_node *n)
 {
@@ -36,6 +43,14 @@ static void stop_node(void *arg)
     struct world_node *n = arg;
     if (n->node != NULL) {
         node_stop(n->node, stopped, node_env(n->node));
+    }
+}
+
+void faults_stop_node(struct world *w, struct world_node *n)
+{
+    if (n->up && !n->paused && n->node != NULL) {
+        restart_soon(w, n);
+        sim_call(node_env(n->node), sim_now_ns(w->sim), stop_node, n);
     }
 }
 
@@ -91,8 +106,8 @@ static void clock_fault(struct world *w, struct world_node *n)
 
 static void disk_fault(struct world *w, enum fault_kind kind)
 {
-    struct sim_disk d = world_disk(w);
     struct world_node *n = any_node(w);
+    struct sim_disk d = world_node_disk(n);
     switch (kind) {
     case FAULT_SLOW_DISK:
         d.slow_ppm = 50000 + (unsigned)pick(w, 200000);
@@ -243,10 +258,7 @@ static void strike(struct world *w)
         clock_fault(w, n);
         break;
     case FAULT_STOP:
-        if (n->up && !n->paused && n->node != NULL) {
-            restart_soon(w, n);
-            sim_call(node_env(n->node), sim_now_ns(w->sim), stop_node, n);
-        }
+        faults_stop_node(w, n);
         break;
     case FAULT_WIPE:
         wipe(w);
@@ -308,8 +320,9 @@ static void mend_some(struct world *w)
         sim_set_net(w->sim, &w->calm);
         break;
     case 2: {
-        struct sim_disk d = world_disk(w);
-        sim_host_set_disk(any_node(w)->host, &d);
+        struct world_node *n = any_node(w);
+        struct sim_disk d = world_node_disk(n);
+        sim_host_set_disk(n->host, &d);
         break;
     }
     default: {
@@ -357,10 +370,12 @@ static void tick(void *arg)
         sim_at(w->sim, sim_now_ns(w->sim) + 200 * MS, tick, w);
         return;
     }
-    for (unsigned i = 0; i < 2 && sim_now_ns(w->sim) >= w->quiet_until; i++) {
+    for (unsigned i = 0; i < 2 && sim_now_ns(w->sim) >= w->quiet_until && !w->suspended; i++) {
         strike(w);
     }
-    mend_some(w);
+    if (!w->suspended) {
+        mend_some(w);
+    }
     restart_due(w, false);
     const struct world_profile *p = w->options.profile;
     uint64_t ms = p->tick_ms != 0 ? p->tick_ms + pick(w, p->tick_spread_ms + 1) : 20 + pick(w, 400);
@@ -402,11 +417,17 @@ void faults_expire(struct world *w)
 void faults_heal(struct world *w)
 {
     w->healing = true;
+    faults_repair(w);
+}
+
+void faults_repair(struct world *w)
+{
     all_links(w, false);
     sim_set_net(w->sim, &w->calm);
     for (unsigned i = 0; i < w->n_nodes; i++) {
         struct world_node *n = &w->nodes[i];
-        struct sim_disk d = world_disk(w);
+        struct sim_disk d = world_node_disk(n);
+        n->unpowered = false;
         sim_host_set_disk(n->host, &d);
         sim_host_set_clock(n->host, w->ahead_ms, 0);
         if (n->paused) {

@@ -130,13 +130,14 @@ static bool shard_agrees(struct world *w, const struct final_read *reads, uint32
     if (map == NULL) {
         return world_stream(w) != NULL; /* a split that was undone had this number */
     }
+    wanted = w->options.profile->operated ? map->stream->replicas : wanted;
     if (map->n_replicas != wanted) {
         return false;
     }
     uint64_t top = 0;
     for (unsigned i = 0; i < w->n_nodes; i++) {
         const struct final_read *f = &reads[i * numbers + shard];
-        if (f->done && !f->failed && is_member(map, i + 1)) {
+        if (f->done && !f->failed && is_member(map, w->nodes[i].number)) {
             at_top = f->trim + f->n > top ? 1 : at_top + (f->trim + f->n == top);
             top = max_u64(top, f->trim + f->n);
         }
@@ -153,10 +154,10 @@ static bool ends_told(const struct world *w)
         const struct map_shard *m = &stream->shards[k];
         uint64_t end = UINT64_MAX;
         for (unsigned i = 0; i < w->n_nodes; i++) {
-            const struct node *n = is_member(m, i + 1) ? w->nodes[i].node : NULL;
+            const struct node *n = is_member(m, w->nodes[i].number) ? w->nodes[i].node : NULL;
             struct lane *l = n != NULL && n->phase == NODE_PHASE_RUNNING ? lane_for_group(n->shared.lanes[0], m->group) : NULL;
             const struct shard *s = l != NULL && !l->closing ? shard_find(l, m->group) : NULL;
-            if (is_member(m, i + 1) && (s == NULL || s->phase != SHARD_RUNNING || (end != UINT64_MAX && s->state.next != end))) {
+            if (is_member(m, w->nodes[i].number) && (s == NULL || s->phase != SHARD_RUNNING || (end != UINT64_MAX && s->state.next != end))) {
                 return false;
             }
             end = s != NULL ? s->state.next : end;
@@ -190,7 +191,7 @@ static bool read_finals(struct world *w, struct final_read *reads, uint32_t numb
             free(f->records);
             const struct map_shard *m = newest_shard(w, s);
             *f = (struct final_read){.world = w, .node = &w->nodes[i], .shard = s, .group = m != NULL ? m->group : 0};
-            if (m == NULL && world_stream(w) != NULL) {
+            if ((m == NULL && world_stream(w) != NULL) || w->nodes[i].idle) {
                 continue;
             }
             if (w->nodes[i].node == NULL) { /* a planned stop was still going on */

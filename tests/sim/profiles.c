@@ -90,6 +90,13 @@ static const struct world_profile profiles[] = {
      .nodes = 4, .shards = 2, .seconds = 45, .tick_ms = 400, .tick_spread_ms = 2000,
      .restart_ms = 1500, .snapshot_bytes = 4 << 10, .trailing_bytes = 1 << 10, .reshard_ms = 12000,
      .retention_hours = 8760, .subscribers = true, .consumers = true, .tiering = true},
+    {.name = "operator", .share = 60,
+     .text = "an operator adds, drains, replaces and clones nodes in three zones, amid faults",
+     .faults = DEATHS | FAULT_POWER_ALL | APART | FAULT_STOP | FAULT_PAUSE | FAULT_NET |
+               FAULT_SLOW_DISK,
+     .nodes = WORLD_NODES_MAX, .shards = 3, .seconds = 90, .operations = 20, .tick_ms = 200,
+     .tick_spread_ms = 1200, .restart_ms = 2500, .snapshot_bytes = 4 << 10,
+     .trailing_bytes = 1 << 10, .reshard_ms = 40000, .balance_ms = 2000, .operated = true},
 };
 
 const struct world_profile *profile_find(const char *name)

@@ -8,6 +8,7 @@
 #include "tests/sim/keys.h"
 #include "tests/sim/loads.h"
 #include "tests/sim/nonces.h"
+#include "tests/sim/operator/operator.h"
 #include "tests/sim/points.h"
 #include "tests/sim/starve.h"
 #include "tests/sim/tiering.h"
@@ -38,7 +39,8 @@ const struct cluster_map *world_map(const struct world *w)
 {
     const struct cluster_map *newest = NULL;
     for (unsigned i = 0; i < w->n_nodes; i++) {
-        const struct cluster_map *m = w->nodes[i].node != NULL ? w->nodes[i].node->map : NULL;
+        const struct world_node *n = &w->nodes[i];
+        const struct cluster_map *m = n->node != NULL && !n->foreign ? n->node->map : NULL;
         newest = m != NULL && (newest == NULL || m->version > newest->version) ? m : newest;
     }
     return newest;
@@ -79,8 +81,18 @@ struct sim_disk world_disk(const struct world *w)
     return d;
 }
 
+struct sim_disk world_node_disk(const struct world_node *n)
+{
+    struct sim_disk d = world_disk(n->world);
+    d.capacity = n->disk_bytes != 0 ? n->disk_bytes : d.capacity;
+    return d;
+}
+
 void world_start_node(struct world *w, struct world_node *n)
 {
+    if (n->idle || n->unpowered) {
+        return;
+    }
     if (n->refused) {
         sim_disk_wipe(n->host);
         n->old = n->refused = false;
@@ -126,6 +138,11 @@ static void on_exit_of(void *arg, struct sim_host *host, int code, const char *w
         }
         n->up = false;
         n->node = NULL;
+        if (n->expendable && code == ENV_EXIT_IDENTITY) {
+            n->idle = true;
+            n->number = 0;
+            return;
+        }
         n->refused = n->old && code == ENV_EXIT_IDENTITY;
         bool planned = code == 0 || n->refused || (code == ENV_EXIT_DISK && n->expect_exit) || (code == ENV_EXIT_DAMAGE && n->damaged) || (code == ENV_EXIT_MEMORY && starve_struck(n));
         if (!planned) {
@@ -144,7 +161,15 @@ static void on_log(void *arg, struct sim_host *host, const char *line, size_t n)
     fprintf(stderr, "%10.3f %s %.*s\n", (double)sim_now_ns(w->sim) / 1e9, sim_host_name(host), (int)n, line);
 }
 
-static void make_settings(struct world *w, struct world_node *n)
+static void on_turn(void *arg, struct sim_host *host, bool begins)
+{
+    if (begins) {
+        membership_sample(arg, host);
+    }
+    starve_turn(arg, host, begins);
+}
+
+void world_make_settings(struct world *w, struct world_node *n)
 {
     struct settings *s = &n->settings;
     settings_defaults(s);
@@ -251,7 +276,7 @@ static void print_groups(struct world *w)
 {
     for (unsigned i = 0; i < w->n_nodes; i++) {
         const struct node *n = w->nodes[i].up ? w->nodes[i].node : NULL;
-        fprintf(stderr, "node %u: %s, phase %d\n", i + 1, n != NULL ? "up" : "down", n != NULL ? (int)n->phase : -1);
+        fprintf(stderr, "node %u: %s, phase %d\n", w->nodes[i].number, n != NULL ? "up" : "down", n != NULL ? (int)n->phase : -1);
         for (unsigned k = 0; n != NULL && n->controller != NULL && controller_ready(n->controller) && k < n->controller->rec.n_notes; k++) {
             fprintf(stderr, "  its controller: %s\n", n->controller->rec.notes[k]);
         }
@@ -297,7 +322,7 @@ void run_seed(const struct world_options *o, struct world_result *r)
         .disk = world_disk(w),
         .log = o->verbose ? on_log : NULL,
         .exited = on_exit_of,
-        .turn = o->profile->memory ? starve_turn : NULL,
+        .turn = on_turn,
         .arg = w,
     };
     w->sim = sim_open(&so);
@@ -321,8 +346,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
     if (o->profile->tiering) {
         tiering_open(w);
     }
-    for (unsigned i = 0; i < w->n_nodes; i++) {
-        make_settings(w, &w->nodes[i]);
+    struct operation *operation = o->profile->operated ? operator_install(w) : NULL;
+    for (unsigned i = 0; i < w->n_nodes && operation == NULL; i++) {
+        world_make_settings(w, &w->nodes[i]);
         world_start_node(w, &w->nodes[i]);
     }
     w->workload = workload_start(w);
@@ -344,6 +370,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
     uint64_t end = sim_now_ns(w->sim) + seconds * SECOND;
     if (o->faults != 0) {
         faults_begin(w, end);
+    }
+    if (operation != NULL && !operator_run(operation, end)) {
+        goto out;
     }
     uint64_t step = o->profile->queued_max != 0 ? 10 * MS : SECOND;
     while (sim_now_ns(w->sim) < end) {
@@ -396,10 +425,10 @@ void run_seed(const struct world_options *o, struct world_result *r)
     if (o->profile->tiering) {
         tiering_check(w);
     }
+out:
     if (r->anomalies > 0 && o->verbose) {
         print_groups(w);
     }
-out:
     r->trace_hash = sim_trace_hash(w->sim);
     r->events = sim_events(w->sim);
     r->simulated_ns = sim_now_ns(w->sim);

@@ -9,7 +9,7 @@
 #include "storage/sim/env_sim.h"
 #include "tests/check/check.h"
 
-enum { WORLD_NODES_MAX = 5 };
+enum { WORLD_NODES_MAX = 9 };
 
 /* Kinds of faults; each seed draws which are on (swarm testing). */
 enum fault_kind {
@@ -68,6 +68,7 @@ struct world_profile {
     bool consumers;                       /* workers of an application share the shards */
     bool copies;                          /* workers write what they make of the stream into another one (copies.c) */
     bool tiering;                         /* the cluster has an object store (tiering.h) */
+    bool operated;                        /* an operator changes the cluster (operator/) */
 };
 const struct world_profile *profile_find(const char *name); /* NULL: unknown */
 const struct world_profile *profile_at(size_t i);       /* NULL: there are no more */
@@ -111,6 +112,13 @@ struct world_node {
     bool old, refused;         /* its disk was put back to an older copy; that was refused, and it starts with an empty one */
     bool expect_exit;          /* a disk fault is on: exit 10 is planned */
     uint64_t restart_at;       /* ns; 0: no restart planned */
+    /* With an operator, this is a machine, and `number` is the ID of the node installed on it. */
+    uint64_t disk_bytes;       /* 0: as in the profile */
+    bool idle;                 /* no node is installed, and `number` is 0 */
+    bool unpowered;            /* nothing can start */
+    bool expendable;           /* it may exit with ENV_EXIT_IDENTITY, and is then idle */
+    bool copy;                 /* its disk is a copy of another machine's */
+    bool foreign;              /* it forms a cluster of its own */
 };
 
 struct world {
@@ -136,6 +144,8 @@ struct world {
     struct world_node *starved; /* whose allocation fails; NULL: nobody's */
     uint64_t orders_at;        /* ns; nodes that still drain after healing are put back to use then */
     unsigned drained;          /* number of the node that is drained, 0: none */
+    bool suspended;            /* random faults neither begin nor end */
+    uint64_t turns;            /* of all event loops */
     uint64_t rotten;           /* records damaged by rot.c */
 };
 
@@ -152,6 +162,10 @@ const struct cluster_map *world_map(const struct world *w);
 const struct map_stream *world_stream(const struct world *w);
 void world_crash_node(struct world *w, struct world_node *n, enum sim_crash how);
 struct sim_disk world_disk(const struct world *w); /* a healthy one */
+/* Returns the node's disk without faults. */
+struct sim_disk world_node_disk(const struct world_node *n);
+/* Resets the node's settings to those of the profile. */
+void world_make_settings(struct world *w, struct world_node *n);
 
 /* addresses.c */
 void addresses_begin(struct world *w);                          /* the clients' endpoints; once the hosts are there */
@@ -163,6 +177,10 @@ void world_judge(struct world *w);
 
 /* states.c: machines that applied the same entries must be in the same state. */
 void states_check(struct world *w);
+
+/* membership.c: checks now and then that each replica's membership matches its own log. Call it
+ * before each turn. It allocates nothing and causes no event. */
+void membership_sample(struct world *w, const struct sim_host *host);
 
 /* usage.c: nothing counts twice in the ledger of usage. */
 void usage_check(struct world *w);
@@ -178,6 +196,10 @@ void tail_lost(struct world *w, struct world_node *n);
 /* faults.c: strikes at random until `until_ns`, then heals everything. */
 void faults_begin(struct world *w, uint64_t until_ns);
 void faults_heal(struct world *w);
+/* Ends the faults that are in effect. Unlike faults_heal(), it allows new ones. */
+void faults_repair(struct world *w);
+/* Stops a running node as SIGTERM does, and starts it again soon. */
+void faults_stop_node(struct world *w, struct world_node *n);
 /* All records that were written before are older than their retention, by the clocks of all nodes. */
 void faults_expire(struct world *w);
 
