@@ -131,6 +131,17 @@ STORY(a_failed_link_is_shown_until_it_works_again)
     CHECK(log_counts_to(kafka_dial(w, 0), 6));
 }
 
+/* The sender's connection stays open, so only the peer's report reveals that it is useless. */
+STORY(a_fault_in_one_direction_is_seen_by_the_sender)
+{
+    world_open(w, 3);
+    run_ms(w, 2000);
+    sim_cut(w->sim, w->nodes[0].host, w->nodes[1].host, true);
+    run_ms(w, REROUTE_MS);
+    CHECK(links_is_relayed(links_of(w, 0), 2));
+    CHECK(all_lanes_reach(w, 0, 1) && all_lanes_reach(w, 1, 0));
+}
+
 static void run_without_failed_links(struct world *w, uint64_t ms)
 {
     for (uint64_t t = 0; t < ms; t += 100) {
@@ -406,6 +417,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_link_is_shown_until_it_works_again),
+        cmocka_unit_test(a_fault_in_one_direction_is_seen_by_the_sender),
         cmocka_unit_test(a_node_that_stops_or_stalls_is_no_failed_link),
         cmocka_unit_test(an_unstable_link_is_tried_less_and_less_often),
         cmocka_unit_test(another_relay_takes_over),
