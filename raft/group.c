@@ -279,7 +279,9 @@ static int may_propose(struct group *g, uint32_t len, bool records)
         if (group_holds_much(g)) {
             group_want_snapshot(g);
         }
-        return g->in_flight > 0 ? SLUICE_E_BUSY : g->gs->log_bytes + len > g->gs->o.memory_max + g->gs->o.memory_max / 8 ? SLUICE_E_MEMORY : 0;
+        uint64_t max = g->gs->o.memory_max; /* a batch may be larger than that (F24) */
+        bool fits = g->gs->log_bytes + min_u64(len, max / 8) <= max + max / 8;
+        return g->in_flight > 0 ? SLUICE_E_BUSY : fits ? 0 : SLUICE_E_MEMORY;
     }
     return 0;
 }

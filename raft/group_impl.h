@@ -36,7 +36,6 @@ enum {
     GROUP_COMMIT_MS = 5,                /* how long followers of an idle leader wait to hear of a commit */
     GROUP_RECLAIM_LOOKS = 512, GROUP_RECLAIM_NUDGES = 32, /* per turn of the timer while memory for logs is short */
     GROUP_CALM_S = 30, GROUP_CALM_BYTES = 64 << 10, /* so long, in seconds, no more than that was applied in any: the load is over */
-    GROUP_TRIM_BYTES = 32 << 20,        /* of logs that are dropped before the system gets their memory back */
     GROUP_SMALL_ENTRY = 64,             /* bytes: entries of the machine's own; no batch is so small */
     GROUP_SHARE_MIN = 4096,             /* bytes of log that a group may hold however many there are */
     GROUP_SNAPSHOT_ENTRIES = 16384,     /* entries between snapshots at most, however small */
@@ -310,7 +309,7 @@ struct groups {
     unsigned tick_ms;
     struct env_task later_task;
     struct group *later, *commits;
-    uint64_t log_bytes, log_most;  /* in memory; log_most: since memory was last given back */
+    uint64_t log_bytes;            /* in memory */
     uint64_t applied_bytes, applied_seen; /* of all groups, ever; and at the last look */
     unsigned calm_s;               /* for how many seconds hardly anything was applied */
     unsigned reclaim_at;           /* place in the table where the search for logs to drop goes on */

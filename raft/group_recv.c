@@ -101,6 +101,14 @@ static uint64_t first_dropped(const struct group *g, const struct link_message *
     return 0;
 }
 
+/* Returns true if the log's memory can be freed only after more entries arrive: those of earlier
+ * terms are committed by one of the leader's own term (F24). */
+static bool needs_entries_to_commit(const struct group *g, const struct link_message *m)
+{
+    uint64_t last = group_log_last(&g->log);
+    return last > m->c && group_log_term(&g->log, last) < m->term;
+}
+
 static void receive_append(struct group *g, struct link_message *m)
 {
     if (!append_well_formed(m) || impossible_leader(g, m)) {
@@ -113,7 +121,8 @@ static void receive_append(struct group *g, struct link_message *m)
     if (dropped != 0 && group_keeps_tail(g, dropped)) {
         return;
     }
-    if (m->n_entries > 0 && g->gs->log_bytes > g->gs->o.memory_max + g->gs->o.memory_max / 4) {
+    if (m->n_entries > 0 && g->gs->log_bytes > g->gs->o.memory_max + g->gs->o.memory_max / 4 &&
+        !needs_entries_to_commit(g, m)) {
         if (group_holds_much(g)) {
             group_want_snapshot(g);
         }

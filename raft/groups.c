@@ -2,12 +2,13 @@
 #include "group_impl.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/util/lower_bound.h"
+#include "raft/group_release.h"
+#include "raft/groups_removed.h"
 
 /* ---- the table: by group id ---- */
 
@@ -234,6 +235,7 @@ static void reclaim(struct groups *gs)
     for (unsigned nudged = 0; looks > 0 && nudged < GROUP_RECLAIM_NUDGES; looks--) {
         gs->reclaim_at = gs->reclaim_at < gs->n_groups ? gs->reclaim_at : 0;
         struct group *g = gs->slots[gs->reclaim_at++].g;
+        group_release_oldest(g);
         if (g->started && group_ready(g) && g->in_flight == 0 && g->put == NULL && g->sink.nudge != NULL && group_holds_much(g) && (short_of_it || group_all_have_all(g))) {
             g->sink.nudge(g->sink.arg);
             nudged++;
@@ -241,16 +243,11 @@ static void reclaim(struct groups *gs)
     }
 }
 
-/* Once a second. After a load its memory goes back to the system. */
+/* Once a second. */
 static void look_for_calm(struct groups *gs)
 {
     gs->calm_s = gs->applied_bytes - gs->applied_seen > GROUP_CALM_BYTES ? 0 : gs->calm_s + 1;
     gs->applied_seen = gs->applied_bytes;
-    gs->log_most = max_u64(gs->log_most, gs->log_bytes);
-    if (gs->calm_s >= GROUP_CALM_S && gs->log_most - gs->log_bytes >= GROUP_TRIM_BYTES) {
-        gs->log_most = gs->log_bytes;
-        malloc_trim(0);
-    }
 }
 
 static void on_tick(struct env_timer *t)
@@ -377,9 +374,7 @@ static void on_needs(void *arg, uint64_t id, struct journal_needs *out)
         out->offset_needed = g->trim_durable;
         return;
     }
-    for (unsigned i = 0; i < gs->n_removed; i++) {
-        out->removed |= gs->removed[i] == id;
-    }
+    out->removed = groups_is_removed(gs, id);
 }
 
 static bool same_place(const struct place *a, const struct place *b) { return a->segment == b->segment && a->pos == b->pos && a->len == b->len; }
@@ -434,7 +429,7 @@ int groups_open(struct groups **out, const struct groups_options *o)
     gs->tick_ms = gs->o.heartbeat_ms / 2;
     gs->collect_ms = gs->opened_ms = env_now_ms(o->env);
     struct links_options lo = {.env = o->env, .clocks = o->clocks, .node_id = o->node_id, .lane = o->lane, .lanes = o->lanes, .incarnation = o->incarnation, .life = o->life,
-                               .prior_end = o->prior_end, .born = o->born, .address = o->address, .liveness_ms = o->liveness_ms, .silence_ms = o->silence_ms, .arg = gs, .position = groups_position, .went_on = groups_went_on, .receive = on_receive,
+                               .prior_end = o->prior_end, .born = o->born, .address = o->address, .liveness_ms = o->liveness_ms, .silence_ms = o->silence_ms, .window_peer = o->window_bytes, .arg = gs, .position = groups_position, .went_on = groups_went_on, .receive = on_receive,
                                .peer_changed = on_peer_changed, .refused = on_refused, .secure = on_secure};
     lo.relays = o->clocks != NULL && (o->test_disable & GROUP_RELAYS) == 0;
     memcpy(lo.cluster_id, o->cluster_id, sizeof lo.cluster_id);

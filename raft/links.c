@@ -28,10 +28,9 @@ int links_open(struct links **out, const struct links_options *o)
     if (l->o.silence_ms == 0) {
         l->o.silence_ms = 800;
     }
-    if (l->o.window_peer == 0) {
-        l->o.window_peer = 4 << 20;
+    if (l->o.window_peer == 0 || l->o.window_peer > LINK_RECORD_MAX) {
+        l->o.window_peer = LINK_RECORD_MAX;
     }
-    l->o.window_peer = max_u64(l->o.window_peer, LINK_RECORD_MAX);
     l->table = xmalloc(LINK_ENTRIES_MAX * sizeof *l->table);
     STAILQ_INIT(&l->ended);
     int rv = env_timer_init(o->env, &l->timer, on_timer);
@@ -278,7 +277,8 @@ void links_send(struct links *l, uint32_t node, struct link_send *s)
         links_end_send(l, s, -EMSGSIZE);
     } else if (n >= LINKS_LARGE_MIN && p->accepts_large) {
         push_large(p, s, n);
-    } else if (p->bulk_bytes > 0 && p->bulk_bytes + n > l->o.window_peer) {
+    } else if (p->bulk_bytes >= l->o.window_peer ||
+               (p->bulk_bytes > 0 && p->bulk_bytes + n > LINK_RECORD_MAX)) {
         links_end_send(l, s, -EAGAIN);
     } else {
         push_bulk(p, s);
@@ -295,7 +295,7 @@ void links_post(struct links *l, uint32_t node, const struct link_message *m)
     size_t n = LINK_HEADER_SIZE + m->payload_len;
     if (p->counts[links_counter(m->group)] != 0 && m->group != 0) {
         /* Something of this group waits: the message must not overtake it. */
-        if (p->bulk_bytes + n > l->o.window_peer) {
+        if (p->bulk_bytes + n > LINK_RECORD_MAX) {
             return;
         }
         struct link_send *s = malloc(sizeof *s + sizeof(struct iovec) + m->payload_len);

@@ -62,6 +62,7 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
     e = e == 0 ? witness_init(j) : e;
     e = e == 0 ? journal_recover(j, r, err) : e;
     j->blocking = false;
+    j->recovered_segment = j->next_number - 1;
     if (e != 0) {
         journal_recovered_free(r);
         journal_close(j);

@@ -127,6 +127,9 @@ struct journal_truncate {
 struct journal_group {
     uint64_t group;
     uint64_t last_index;          /* of the newest entry appended; 0: none */
+    /* The segments that may have its truncates and state records, except that of its removal.
+     * first_segment is 0 if it was recovered: then they include all up to recovered_segment. */
+    uint64_t first_segment, last_segment;
     struct state_record state[STATE_SLOTS];
     struct journal_truncate *truncates; /* that may still matter to an entry somewhere */
     unsigned n_truncates, cap_truncates;
@@ -343,6 +346,7 @@ struct journal {
     uint32_t scrub_pos;            /* and where in it; 0: at its beginning */
 
     struct cache *cache;   /* of what was just written */
+    uint64_t recovered_segment; /* the active one when recovery ended */
     struct cache *passing; /* of what was read from the disk, small: new memory would cost more than another read from the page cache */
     LIST_HEAD(, disk_read) disk_reads; /* in flight, the newest first */
     struct journal_read *waiting, *waiting_tail; /* reads of places that are not durable yet */
@@ -478,6 +482,8 @@ void pool_name(struct journal *j, struct segment_job *job);
 void pool_tick(struct journal *j);
 
 /* journal_state.c */
+struct journal_group *group_find(const struct journal *j, uint64_t group); /* NULL: unknown */
+const struct segment_group *segment_group_find(const struct segment *s, uint64_t group);
 struct journal_group *group_get(struct journal *j, uint64_t group);   /* creates */
 /* Where the newest state record of d's group, kind (and note) is kept; NULL if d is not a state record. */
 struct state_record *state_of(struct journal *j, const struct jf_dirent *d);

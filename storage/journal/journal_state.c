@@ -9,7 +9,7 @@ static size_t group_at(const struct journal *j, uint64_t group)
     return LOWER_BOUND(i, j->n_groups, j->groups[i].group < group);
 }
 
-static struct journal_group *group_find(const struct journal *j, uint64_t group)
+struct journal_group *group_find(const struct journal *j, uint64_t group)
 {
     size_t i = group_at(j, group);
     return i < j->n_groups && j->groups[i].group == group ? &j->groups[i] : NULL;
@@ -26,6 +26,7 @@ struct journal_group *group_get(struct journal *j, uint64_t group)
         memmove(j->groups + i + 1, j->groups + i, (j->n_groups - i) * sizeof *j->groups);
         memset(&j->groups[i], 0, sizeof j->groups[i]);
         j->groups[i].group = group;
+        j->groups[i].first_segment = j->blocking ? 0 : j->next_number - 1;
         j->n_groups++;
     }
     return &j->groups[i];
@@ -110,6 +111,8 @@ void state_note(struct journal *j, struct segment *s, const struct jf_dirent *d,
     s->state_bytes += jf_record_length(d->len);
     if (d->kind == JOURNAL_GROUP && d->b == 1) {
         drop_removed(j, group_get(j, d->group));
+    } else if (d->kind != JOURNAL_NOTE) {
+        group_get(j, d->group)->last_segment = s->number;
     }
 }
 
@@ -127,6 +130,7 @@ static void truncate_place(struct journal *j, struct journal_truncate *t, struct
 void truncate_note(struct journal *j, struct segment *s, const struct jf_dirent *d)
 {
     struct journal_group *g = group_get(j, d->group);
+    g->last_segment = s->number;
     for (unsigned i = 0; i < g->n_truncates; i++) {
         if (g->truncates[i].jseq == d->jseq) {
             truncate_place(j, &g->truncates[i], s);
@@ -145,7 +149,7 @@ void truncate_note(struct journal *j, struct segment *s, const struct jf_dirent 
     }
 }
 
-static const struct segment_group *segment_group_find(const struct segment *s, uint64_t group)
+const struct segment_group *segment_group_find(const struct segment *s, uint64_t group)
 {
     size_t lo = LOWER_BOUND(i, s->n_groups, s->groups[i].group < group);
     return lo < s->n_groups && s->groups[lo].group == group ? &s->groups[lo] : NULL;

@@ -6,7 +6,8 @@
 #include "storage/journal/journal_impl.h"
 
 enum {
-    BURST_MS = 60000,    /* the pool should take the dense traffic of this time */
+    BURST_MS = 60000, /* the pool should take the dense traffic of this time */
+    DIRECTORY_BYTES_MIN = 2 << 20,
     MEMORY_MS = 1800000, /* time constant with which a burst is forgotten */
     WINDOW_MS = 30000,   /* segments shrink at most this often */
     SEGMENTS_PER_WINDOW = 2,
@@ -31,11 +32,21 @@ static uint64_t wanted_size(const struct journal *j)
     return min_u64(size, j->o.segment_max);
 }
 
+/* Returns true if the active segment's directory, `times` as large, would exceed its memory. The
+ * other half of index_bytes is for the previous segment's directory and the run cache. */
+static bool exceeds_index_memory(const struct journal *j, uint64_t times)
+{
+    return j->o.index_bytes != 0 && times * j->active->n_dir * sizeof(struct jf_dirent) >
+                                        max_u64(j->o.index_bytes / 2, DIRECTORY_BYTES_MIN);
+}
+
 void traffic_note_seal(struct journal *j)
 {
     uint64_t now = env_now_ms(j->env);
     bool fast = now - j->traffic.sealed_ms < FAST_FILL_MS && j->carry == NULL;
-    if (fast || wanted_size(j) > j->planned_size) {
+    if (exceeds_index_memory(j, 1)) {
+        j->planned_size = max_u64(j->planned_size / 2, j->o.segment_first);
+    } else if ((fast || wanted_size(j) > j->planned_size) && !exceeds_index_memory(j, 2)) {
         j->planned_size = min_u64(2 * j->planned_size, j->o.segment_max);
     }
     j->traffic.sealed_ms = now;
@@ -64,12 +75,13 @@ static void measure_tick(struct journal *j, uint64_t now)
     t->payload = j->stats.bytes_payload;
 }
 
-/* Ends an active segment that was sized for more traffic, so that it can be carried or packed. */
+/* Ends an active segment that was sized for more traffic, so that it can be carried or packed, or
+ * for larger records, so that its directory can be freed. */
 static void seal_oversized(struct journal *j)
 {
     const struct segment *s = j->active;
-    if (s->allocated > j->planned_size && s->n_dir > 0 && j->head == NULL && journal_space(j) &&
-        j->spare_state != SPARE_RUNNING) {
+    if ((s->allocated > j->planned_size || exceeds_index_memory(j, 1)) && s->n_dir > 0 &&
+        j->head == NULL && journal_space(j) && j->spare_state != SPARE_RUNNING) {
         j->traffic.sealed_ms = env_now_ms(j->env) - FAST_FILL_MS; /* it has not filled */
         segment_begin(j, 0);
         segment_put_manifest(j);
@@ -96,5 +108,7 @@ void traffic_tick(struct journal *j)
         spare_shrink(j);
         seal_oversized(j);
         segment_release_slack(j);
+    } else if (j->served && exceeds_index_memory(j, 1)) {
+        seal_oversized(j);
     }
 }

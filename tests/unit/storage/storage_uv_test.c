@@ -314,9 +314,44 @@ static void test_processors_by_quota(void **state)
     assert_true(env_uv_processors() >= 1);
 }
 
+static void test_memory_by_cgroup(void **state)
+{
+    (void)state;
+    char base[] = "/tmp/sluice-memory-XXXXXX", own[64], up[64], v1[64], file[64];
+    const uint64_t machine = 64ull << 30;
+    assert_non_null(mkdtemp(base));
+    snprintf(up, sizeof up, "%s/pods", base);
+    snprintf(own, sizeof own, "%s/pods/a", base);
+    snprintf(v1, sizeof v1, "%s/memory", base);
+    snprintf(file, sizeof file, "%s/cgroup", base);
+    assert_int_equal(mkdir(up, 0700) | mkdir(own, 0700) | mkdir(v1, 0700), 0);
+    assert_int_equal(env_uv_memory_limit(file, base, machine), machine); /* no such file */
+    write_text(base, "cgroup", "0::/pods/a\n");
+    write_text(own, "memory.max", "max\n");
+    write_text(own, "memory.high", "");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), machine);
+    write_text(own, "memory.max", "8589934592\n");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), 8ull << 30);
+    assert_int_equal(env_uv_memory_limit(file, base, 1 << 30), 1 << 30);
+    write_text(up, "memory.max", "6442450944\n");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), 6ull << 30);
+    write_text(own, "memory.high", "5368709120\n");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), 5ull << 30);
+    write_text(base, "cgroup", "2:cpu:/pods/a\nnonsense\n7:memory:/of/the/host\n0::/\n");
+    write_text(v1, "memory.limit_in_bytes", "9223372036854771712\n");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), machine);
+    write_text(v1, "memory.limit_in_bytes", "2147483648\n");
+    assert_int_equal(env_uv_memory_limit(file, base, machine), 2ull << 30);
+    char command[96];
+    snprintf(command, sizeof command, "rm -r '%s'", base);
+    assert_int_equal(system(command), 0);
+    assert_true(env_uv_memory() > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_processors_by_quota),cmocka_unit_test(test_real_disk), cmocka_unit_test(test_pool_of_others), cmocka_unit_test(test_out_of_descriptors)};
+        cmocka_unit_test(test_processors_by_quota),
+        cmocka_unit_test(test_memory_by_cgroup),cmocka_unit_test(test_real_disk), cmocka_unit_test(test_pool_of_others), cmocka_unit_test(test_out_of_descriptors)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
