@@ -22,6 +22,7 @@
 #include "server/lane/stall.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
+enum { SENT_DELETED_MAX = 1024 };
 enum { REPORT_RUNNING = 0, REPORT_JOINING = 1, REPORT_LOST = 2 };
 
 /* ---- sending ---- */
@@ -316,6 +317,8 @@ void reports_tick(struct controller *c)
         c->report_complete = true;
     }
     c->own_ms = now;
+    /* Only a complete report drops what was sent about deleted replicas. */
+    c->report_complete |= c->sent.n > 2 * (size_t)c->n_own + SENT_DELETED_MAX;
     bool news = c->own_changed || c->report_complete;
     if (!news && now - c->report_ms < REPORT_IDLE_MS) {
         return;

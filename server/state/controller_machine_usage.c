@@ -32,7 +32,12 @@ void machine_usage(struct controller_machine *m, const struct controller_entry *
 void machine_usage_time(struct controller_machine *m)
 {
     if (m->usage != NULL) {
+        uint64_t hour = m->usage->time_ms / usage_hour_ms(m->usage);
         usage_ledger_time(m->usage, m->time_ms);
+        if (m->level >= FEATURE_LEVEL_USAGE_LIMIT &&
+            m->usage->time_ms / usage_hour_ms(m->usage) != hour) {
+            usage_ledger_limit_deleted(m->usage);
+        }
     }
 }
 

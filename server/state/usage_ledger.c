@@ -206,6 +206,30 @@ void usage_ledger_time(struct usage_ledger *l, uint64_t now_ms)
     enforce_size_limit(l);
 }
 
+/* Drops the subjects that were deleted before before_ms. */
+static void drop_deleted(struct usage_ledger *l, uint64_t before_ms)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < l->n; i++) {
+        struct usage_subject *s = l->subjects[i];
+        if (s->ended_ms != 0 && s->ended_ms < before_ms) {
+            l->lost_day = max_u64(l->lost_day, s->ended_ms / usage_hour_ms(l) / DAY_HOURS + 1);
+            subject_free(s);
+        } else {
+            l->subjects[kept++] = s;
+        }
+    }
+    l->n = kept;
+}
+
+void usage_ledger_limit_deleted(struct usage_ledger *l)
+{
+    for (uint64_t hours = 2 * DAY_HOURS; hours > 0 && usage_ledger_bytes(l) > USAGE_BYTES_MAX;
+         hours--) {
+        drop_deleted(l, l->time_ms - min_u64(hours * usage_hour_ms(l), l->time_ms));
+    }
+}
+
 /* ---- streams ---- */
 
 static void subject_end(struct usage_ledger *l, struct usage_subject *s)

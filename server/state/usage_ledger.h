@@ -19,6 +19,7 @@ enum {
     USAGE_DAYS = 400, /* 13 months plus the current day */
     USAGE_BYTES_MAX = 32 << 20,
     USAGE_SCALE_MAX = 100000,
+    FEATURE_LEVEL_USAGE_LIMIT = 15, /* from which usage_ledger_limit_deleted() is called */
     USAGE_LATE_MS = 600000 /* how long a deleted stream or consumer still accepts reports */
 };
 
@@ -64,6 +65,9 @@ static inline uint64_t usage_hour_ms(const struct usage_ledger *l)
 
 /* Advances the ledger's clock to now_ms. Call it before any other update for that time. */
 void usage_ledger_time(struct usage_ledger *l, uint64_t now_ms);
+/* Drops the subjects that were deleted first, while the ledger exceeds USAGE_BYTES_MAX. Shortening
+ * the retention does not suffice if very many were deleted within two days. */
+void usage_ledger_limit_deleted(struct usage_ledger *l);
 /* Records a stream's current shards, mode, retention and consumers. `s` is NULL if the stream was
  * deleted. */
 void usage_ledger_stream(struct usage_ledger *l, const uint8_t id[16], const struct map_stream *s);

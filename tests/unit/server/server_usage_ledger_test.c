@@ -446,6 +446,31 @@ static void the_ledger_is_bounded(void **state)
     usage_ledger_free(l);
 }
 
+/* 75,000 streams are deleted in each of three hours, and the limit holds about 170,000. */
+static void many_deletions_in_a_day_are_bounded(void **state)
+{
+    (void)state;
+    enum { PER_HOUR = 75000 };
+    struct usage_ledger *l = usage_ledger_new(1, BEGIN);
+    struct map_stream s = {.name = "s", .account = "000000000000", .settings.retention_hours = 24};
+    for (uint32_t i = 0; i < 3 * PER_HOUR; i++) {
+        uint64_t created_ms = BEGIN + (uint64_t)(i / PER_HOUR) * HOUR + i % PER_HOUR;
+        usage_ledger_time(l, created_ms);
+        for (unsigned k = 0; k < 4; k++) {
+            s.id[k] = (uint8_t)(i >> (24 - 8 * k)); /* ascending, so that no subject is moved */
+        }
+        usage_ledger_stream(l, s.id, &s);
+        usage_ledger_time(l, created_ms + 1);
+        usage_ledger_stream(l, s.id, i > 0 ? NULL : &s);
+    }
+    usage_ledger_time(l, l->time_ms + 1);
+    usage_ledger_limit_deleted(l);
+    assert_int_equal(l->n, 1 + 2 * PER_HOUR);
+    assert_int_equal(l->subjects[0]->ended_ms, 0);
+    assert_int_equal(l->lost_day, BEGIN / HOUR / DAY + 1);
+    usage_ledger_free(l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -458,6 +483,7 @@ int main(void)
         cmocka_unit_test(deletions_have_their_golden_bytes),
         cmocka_unit_test(a_thousand_busy_streams_fit),
         cmocka_unit_test(the_ledger_is_bounded),
+        cmocka_unit_test(many_deletions_in_a_day_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
