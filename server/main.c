@@ -15,6 +15,7 @@
 #include "proto/util/heap.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
+#include "server/node/heap_trim.h"
 #include "server/node/manual.h"
 #include "server/node/node.h"
 #include "server/node/sandbox.h"
@@ -171,6 +172,7 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
         forbid_core_dumps();
     }
     settings->cores = env_uv_processors();
+    settings->memory_available = env_uv_memory();
     settings->files_max = raise_files_max();
     env_uv_set_spin(d->env, (unsigned)settings->spin_us);
     enum env_point point;
@@ -190,6 +192,7 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
         log_say(&d->log, LOG_ERROR, "%s", err);
         return start_status(rc);
     }
+    heap_trim_configure(d->node);
     char cipher[GCM_DESCRIPTION_MAX];
     gcm_vector_describe(cipher);
     log_say(&d->log, LOG_INFO, "AES-GCM uses %s", cipher);

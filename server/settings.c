@@ -15,6 +15,7 @@
 #include "server/private_endpoints.h"
 #include "server/limits.h"
 #include "server/log.h"
+#include "server/memory_budget.h"
 #include "storage/env.h"
 
 /* Defaults are text or numbers depending on the type: one macro each picks the fitting one. */
@@ -180,6 +181,7 @@ static int set_bare(struct settings *s, const struct setting *t, const char *val
         return SLUICE_E_INVALID;
     }
     *(uint64_t *)field = v;
+    memory_budget_note_setting(s, field);
     return 0;
 }
 
@@ -470,6 +472,7 @@ int settings_check(const struct settings *s, char err[256])
     enum env_point point;
     uint64_t passage;
     struct origin_span origin;
+    char reason[ERR_MAX];
     if (s->data[0] == 0) {
         snprintf(err, 256, "setting data: the path is empty");
     } else if (strlen(s->data) > 900) {
@@ -528,6 +531,8 @@ int settings_check(const struct settings *s, char err[256])
                  "setting crash-at: \"%.80s\" is not a crash point (NAME or NAME:N); "
                  "--list-crash-points lists them",
                  s->crash_at);
+    } else if (!memory_budget_check(s, reason)) {
+        snprintf(err, 256, "%.255s", reason);
     } else {
         int rc = check_tls(s, err);
         rc = rc == 0 ? check_kafka(s, err) : rc;

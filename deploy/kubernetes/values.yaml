@@ -25,8 +25,8 @@ serviceAccount:
   # {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/sluice"}
   annotations: {}
 
-# The node's default limits (the memory, cache and fetch-memory settings) add up to 1.25 GiB. With
-# an object store, store-cache adds 256 MiB.
+# The memory limit is the node's memory budget, from which it sizes its buffers and caches. A new
+# node starts at most one lane per 256 MiB. Without a limit, set memory-budget in `settings`.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}

@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: "Producers are waiting for a slow replica (backpressure)."
           description: "Compare the nodes' disk and network performance, or spread the load over more nodes."
+      - alert: SluiceMemoryLow
+        expr: process_resident_memory_bytes > 0.9 * sluice_memory_budget_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node has almost used up its memory, and may be killed."
+          description: "Compare sluice_memory_share_used_bytes with the limits, and give the node more memory."
       - alert: SluiceProcessorsBusy
         expr: sluice_lanes_busy > 0
         for: 30m

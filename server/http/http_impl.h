@@ -267,4 +267,19 @@ bool h2_start(struct conn *c);
 bool h2_done(struct conn *c);      /* nothing more is to come from either side */
 void h2_end(struct conn *c);       /* frees what h2_start() made */
 
+/* Adds `bytes`, which may be negative, to the memory that the server holds. */
+static inline void server_add_memory(struct http_server *s, int64_t bytes)
+{
+    s->counters.memory_bytes += (uint64_t)bytes;
+    if (s->o.shared_memory != NULL) {
+        *s->o.shared_memory += (uint64_t)bytes;
+    }
+}
+
+/* Returns the memory that counts against memory_max. */
+static inline uint64_t server_memory(const struct http_server *s)
+{
+    return s->o.shared_memory != NULL ? *s->o.shared_memory : s->counters.memory_bytes;
+}
+
 #endif

@@ -14,14 +14,14 @@ enum { BODY_FIRST_KNOWN = 1 << 20, BODY_FIRST_UNKNOWN = 16 << 10 }; /* what is k
 
 void server_charge(struct conn *c, size_t n)
 {
-    c->server->counters.memory_bytes += n;
+    server_add_memory(c->server, (int64_t)n);
     c->memory += n;
 }
 
 void server_uncharge(struct http_server *s, struct conn *c, size_t n)
 {
     sluice_assert(s->counters.memory_bytes >= n);
-    s->counters.memory_bytes -= n;
+    server_add_memory(s, -(int64_t)n);
     if (c != NULL) {
         sluice_assert(c->memory >= n);
         c->memory -= n;
@@ -108,7 +108,7 @@ bool request_admitted(struct conn *c, uint64_t body_bytes)
     const struct http_server *s = c->server;
     uint64_t need = body_bytes == UINT64_MAX ? 0 : body_bytes;
     /* One connection has at most half, so that it cannot keep the others out. */
-    return s->counters.memory_bytes + need < s->limits.memory_max && c->memory + need <= s->limits.memory_max / 2;
+    return server_memory(s) + need < s->limits.memory_max && c->memory + need <= s->limits.memory_max / 2;
 }
 
 int request_body_fits(struct request *r)
@@ -147,7 +147,7 @@ bool request_body_room(struct request *r, size_t n)
         return large_room(r, n);
     }
     const struct http_server *s = r->pub.server;
-    bool known = r->body_expected != UINT64_MAX, plenty = s->counters.memory_bytes < s->limits.memory_max / 4;
+    bool known = r->body_expected != UINT64_MAX, plenty = server_memory(s) < s->limits.memory_max / 4;
     /* What was only announced is not allocated beyond a first part: the rest grows with what comes. */
     size_t cap = r->body_cap > 0 ? r->body_cap * 2 : known && plenty ? BODY_FIRST_KNOWN : BODY_FIRST_UNKNOWN;
     cap = max_u64(cap, n);

@@ -17,7 +17,10 @@
 #include "server/kafka/front.h"
 #include "server/kafka/compaction/compactor.h"
 #include "server/kafka/groups/coordinator.h"
+#include "server/lane/node_memory.h"
 #include "server/native/connection.h"
+#include "server/node/heap_trim.h"
+#include "server/node/lane_forget.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -41,9 +44,8 @@ struct lane *lane_make(struct node *n, unsigned number)
         l->n_accept_max = files;
         l->n_connections_max = files - reserve;
     }
-    /* A quarter of the memory setting is for requests, half for Raft logs (groups_options.memory_max), the rest for indexes and slack. */
-    l->bytes_max = max_u64(lane_part(l, n->shared.settings.memory / 4), CONNECTION_REQUEST_BYTES_MAX);
-    fetch_room_init(&l->fetch_room, lane_part(l, n->shared.settings.fetch_memory));
+    l->bytes_max = lane_request_limit(l);
+    fetch_room_init(&l->fetch_room, lane_memory(l, MEMORY_FETCHES));
     return l;
 }
 
@@ -180,10 +182,10 @@ static void open_storage(struct lane *l)
     struct journal_options jo = {
         .env = l->env, .dir = dir, .node_id = n->shared.identity.node_id, .lane = l->number, .incarnation = n->shared.identity.incarnation,
         .segment_first = (uint32_t)s->segment_first, .segment_max = (uint32_t)s->segment_max, .pool_max = s->pool_max,
-        .flush_max = (uint32_t)s->flush_max, .reserve = s->disk_reserve, .cache_bytes = lane_part(l, s->cache), .scrub_rate = s->scrub_rate, .scrub_rest_ms = s->test_scrub_rest_ms,
+        .flush_max = (uint32_t)s->flush_max, .reserve = s->disk_reserve, .cache_bytes = lane_memory(l, MEMORY_CACHE), .scrub_rate = s->scrub_rate, .scrub_rest_ms = s->test_scrub_rest_ms,
         .after_io_error = n->shared.identity.last_end == IDENTITY_IO_ERROR, .io_error = note_io_error, .io_error_arg = l,
         .accept_loss = settings_accept_loss(s, l->number), .test_disable = s->test_disable_journal,
-        .reserve_at_open = true, .index = true
+        .reserve_at_open = true, .index = true, .index_bytes = lane_memory(l, MEMORY_INDEX)
     };
     memcpy(jo.cluster_id, n->shared.identity.cluster_id, 16);
     char err[256] = "";
@@ -203,7 +205,8 @@ static void open_storage(struct lane *l)
         .env = l->env, .journal = l->journal, .clocks = &n->clocks, .node_id = n->shared.identity.node_id, .lane = l->number, .lanes = n->shared.n_lanes, .incarnation = n->shared.identity.incarnation, .life = n->shared.identity.life,
         .prior_end = l->recovered->prior_end, .born = n->formed.join_incarnation, .address = n->address, .heartbeat_ms = (unsigned)s->heartbeat_ms, .election_ms = (unsigned)s->election_ms,
         .in_flight_bytes = (uint32_t)s->in_flight, .snapshot_bytes = s->snapshot_bytes,
-        .trailing_bytes = s->trailing_bytes, .lag_bytes = s->replica_lag, .seed_bytes_per_s = s->seed_rate, .memory_max = lane_part(l, s->memory / 2), .silence_ms = (unsigned)s->silence_ms, .test_disable = s->test_disable_raft,
+        .trailing_bytes = s->trailing_bytes, .lag_bytes = s->replica_lag, .seed_bytes_per_s = s->seed_rate, .memory_max = lane_log_limit(l), .silence_ms = (unsigned)s->silence_ms, .test_disable = s->test_disable_raft,
+        .window_bytes = lane_memory(l, MEMORY_LINKS),
         .recovered = l->recovered, .arg = l, .stray = stray, .peer_changed = peer_changed, .refused = refused, .secure = secure, .conflict = conflict
     };
     memcpy(go.cluster_id, n->shared.identity.cluster_id, 16);
@@ -266,6 +269,7 @@ static void tick(struct env_timer *t)
         LIST_FOREACH (s, &l->shards, others) {
             shard_retention_step(s);
         }
+        lane_forget_deleted(l);
     }
     tier_tick(l, retention);
     if (l->ticks % (APPLICATION_TICK_MS / LANE_TICK_MS) == 0 && !l->closing) {
@@ -282,6 +286,7 @@ static void tick(struct env_timer *t)
         lane_audit_tick(l);
         if (l->number == 0 && !l->closing) {
             node_peers_keep(lane_node(l));
+            heap_trim_tick(lane_node(l));
             node_warn_of_unlisted_peers(lane_node(l));
         }
     }

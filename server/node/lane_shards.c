@@ -123,10 +123,12 @@ static bool first_creation(const struct map_shard *m, const struct map_replica *
     return true;
 }
 
-/* True if a replica that the journal knows nothing of may have lived here under this very id, and the damage took every record of it (F5, F6). */
+/* Returns true if a replica that the journal does not know may have been here under this id (F5).
+ * Damage may have taken all its records (F6), or the map is from before the node's start, and the
+ * shard has been deleted and forgotten since (lane_forget.c). */
 static bool perhaps_forgotten(const struct lane *l, const struct map_shard *m)
 {
-    return l->gaps && (l->new_groups == 0 || m->group < l->new_groups);
+    return l->new_groups == 0 || (l->gaps && m->group < l->new_groups);
 }
 
 static void open_wanted(struct lane *l, const struct map_shard *m, const struct map_replica *mine, bool late)

@@ -29,7 +29,7 @@ static const struct {
     {ENV_EXIT_LOCKED, "Another process is using the data directory.", "Stop that process first."},
     {ENV_EXIT_FORMAT, "The data was written by a newer version.", "Install the newer version."},
     {ENV_EXIT_MEMORY, "The node ran out of memory or threads.",
-     "Raise the process's resource limits, or lower the memory and cache settings."},
+     "Raise the process's resource limits, or lower the setting memory-budget."},
 };
 
 void manual_wrap(const char *text, int indent)

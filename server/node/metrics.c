@@ -12,6 +12,7 @@
 #include "proto/util/strbuf.h"
 #include "server/aws/aws_error.h"
 #include "server/aws/aws_model.h"
+#include "server/node/memory_stats.h"
 
 static void add_histogram(struct metrics_histogram *sum, const struct metrics_histogram *h)
 {
@@ -484,6 +485,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     say_head(&t, "uptime_seconds", "gauge", "Seconds since this node started.");
     strbuf_printf(&t, "sluice_uptime_seconds %.3f\n", (double)m->uptime_ms / 1e3);
     say_process(&t, &m->process);
+    memory_stats_print(m->memory, &t);
     say_one(&t, "ready", "gauge",
             "1 if the node is serving requests (see /health/ready), otherwise 0.", m->ready);
     say_one(&t, "controller_leader", "gauge",

@@ -14,6 +14,7 @@
 #include "proto/util/err.h"
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
+#include "server/lane/node_memory.h"
 #include "server/shard/request.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -157,6 +158,7 @@ static void start_undo(struct node *n)
     }
     node_config_close(n);
     identity_close(n->shared.env, &n->shared.identity);
+    free(n->shared.memory);
     free(n);
 }
 
@@ -164,7 +166,7 @@ static void start_undo(struct node *n)
 static void count_lanes(struct node *n)
 {
     unsigned cores = (unsigned)max_u64(n->shared.settings.cores, 1), before = n->shared.identity.lanes;
-    unsigned wanted = n->shared.settings.lanes != 0 ? (unsigned)n->shared.settings.lanes : before != 0 && before < cores ? before : cores;
+    unsigned wanted = n->shared.settings.lanes != 0 ? (unsigned)n->shared.settings.lanes : before != 0 ? (unsigned)min_u64(before, cores) : memory_budget_lanes(&n->shared.settings);
     n->shared.n_serving = wanted < LANES_MAX ? wanted : LANES_MAX;
     n->shared.n_lanes = n->shared.n_serving > before ? n->shared.n_serving : before;
     if (n->shared.n_lanes > n->shared.n_serving) {
@@ -172,6 +174,18 @@ static void count_lanes(struct node *n)
                  "there are more journals than lanes: the extra journals keep their replicas but "
                  "get no new ones",
                  "journals=%u lanes=%u", n->shared.n_lanes, n->shared.n_serving);
+    }
+}
+
+static void divide_memory(struct node *n)
+{
+    n->shared.memory = xcalloc(1, sizeof *n->shared.memory);
+    n->shared.memory->budget = memory_budget_divide(&n->shared.settings);
+    log_info(&n->shared.log, "memory budget", "mib=%llu lanes=%u",
+             (unsigned long long)(n->shared.memory->budget.total >> 20), n->shared.n_lanes);
+    char warning[ERR_MAX];
+    if (memory_budget_warn(&n->shared.settings, n->shared.n_lanes, warning)) {
+        log_warn(&n->shared.log, "the node may run out of memory", "reason=\"%s\"", warning);
     }
 }
 
@@ -211,6 +225,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
     }
     node_config_open(n);
     count_lanes(n);
+    divide_memory(n);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         n->shared.lanes[i] = lane_make(n, i);
     }
@@ -509,6 +524,7 @@ static void finish_stop(struct node *n)
     log_info(&n->shared.log, "stopped", NULL);
     void (*done)(void *) = n->stop_done;
     void *arg = n->stop_arg;
+    free(n->shared.memory);
     free(n);
     if (done != NULL) {
         done(arg);

@@ -8,6 +8,7 @@
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
 #include "server/kafka/front.h"
+#include "server/node/memory_stats.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
@@ -15,6 +16,7 @@
 struct gather {
     struct node *node;
     struct node_metrics sum;
+    struct memory_stats memory;
     unsigned left;
     void (*done)(void *arg, const struct node_metrics *sum);
     void *arg;
@@ -34,6 +36,7 @@ struct part {
     struct metric_sum *cloudwatch;
     size_t n_cloudwatch;
     struct kafka_metrics kafka;
+    struct memory_stats memory;
     bool full, has_kinesis, has_kafka;
 };
 
@@ -111,6 +114,8 @@ static void add_node(struct gather *g)
 static void finish(struct gather *g)
 {
     add_node(g);
+    memory_stats_complete(&g->memory, g->node->shared.memory, &g->sum);
+    g->sum.memory = &g->memory;
     if (g->sum.n_applications > 0) {
         job_status_complete_stats(g->node->shared.lanes[0], g->sum.applications,
                                   g->sum.n_applications);
@@ -172,6 +177,7 @@ static void part_back(struct lane *zero, void *arg)
     if (p->has_kinesis) {
         metrics_add_kinesis(&g->sum, &p->kinesis);
     }
+    memory_stats_add(&g->memory, &p->memory);
     add_applications(&g->sum, p);
     kafka_group_stats_merge(&g->sum.kafka_groups, &p->kafka_groups);
     add_cloudwatch(&g->sum, p);
@@ -185,6 +191,7 @@ static void part_here(struct lane *l, void *arg)
 {
     struct part *p = arg;
     p->metrics = l->metrics;
+    p->memory = memory_stats_of_lane(l);
     p->full = l->serving;
     if (p->full) {
         journal_stats(l->journal, &p->journal);

@@ -19,6 +19,23 @@ tests:
           - exp_labels: {severity: warning, job: a}
             exp_annotations: {summary: "A node is down or draining.", description: "Start it, or remove it from the cluster."}
 
+  # One node stays near its memory budget; another only has a peak.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_memory_budget_bytes{instance="1"}', values: '1000x30'}
+      - {series: 'sluice_memory_budget_bytes{instance="2"}', values: '1000x30'}
+      - {series: 'process_resident_memory_bytes{instance="1"}', values: '890x9 910x20'}
+      - {series: 'process_resident_memory_bytes{instance="2"}', values: '500x9 950x5 500x15'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: SluiceMemoryLow}
+      - eval_time: 21m
+        alertname: SluiceMemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "1"}
+            exp_annotations:
+              summary: "The node has almost used up its memory, and may be killed."
+              description: "Compare sluice_memory_share_used_bytes with the limits, and give the node more memory."
+
   # A disk that will be full within a day, long before little is left.
   - interval: 5m
     input_series:

@@ -50,8 +50,6 @@ struct kinesis {
     struct signing_keys *signing;        /* signing_keys.h; NULL: auth = off, any credentials are taken */
     struct kinesis_rates *rates;         /* rate_limits.c: control-plane rates; lane 0 has the buckets of the node */
     LIST_HEAD(, subscriber) subscribers; /* kinesis_subscribe.c: SubscribeToShard calls */
-    uint64_t memory_max;                 /* of the HTTP servers: request bodies and unsent answers */
-    uint64_t get_bytes, get_awaited;     /* of GetRecords calls that are not answered yet (kinesis_get.c): held, and what their fetches may bring */
     struct aws_block_pool blocks;
     LIST_HEAD(, call) calls;
     struct metric_series *series;        /* server/aws/query: what PutMetricData brought; NULL: nothing yet */
@@ -108,7 +106,6 @@ struct call {
     void (*writable)(struct call *c);  /* of streaming answers (http.h), may be NULL */
 };
 
-uint64_t kinesis_http_memory(const struct kinesis *k); /* bytes that its HTTP servers hold */
 
 /* ---- endpoint.c: answers ---- */
 void call_hold(struct call *c);

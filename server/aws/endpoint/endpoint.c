@@ -7,10 +7,10 @@
 
 #include "proto/base.h"
 #include "server/aws/endpoint/large_request.h"
+#include "server/lane/node_memory.h"
 
 enum {
     BLOCKS_KEPT = 512,     /* of AWS_WRITER_BLOCK bytes: one full answer of GetRecords */
-    LANE_MEMORY_MIN = 64u << 20,
     SERVER_CONNECTIONS_MIN = 64
 };
 
@@ -144,7 +144,8 @@ static int port_open(struct kinesis *k, const char *name, const char *host, uint
     struct http_options http = {
         .env = k->env, .host = host, .port = *port, .share_port = n->n_serving > 1, .arg = p, .tls = n->kinesis_tls, .tls_only = n->kinesis_tls != NULL,
         .limits = {.body_max = CALL_BODY_MAX, .connections_max = at_least(s->connections_max / n->n_serving + 1, SERVER_CONNECTIONS_MIN),
-                   .memory_max = k->memory_max},
+                   .memory_max = node_memory_http_limit(n->memory)},
+        .shared_memory = &n->memory->http_bytes,
         .callbacks = {.request = on_request, .gone = on_gone, .large = on_large,
                       .large_end = kinesis_large_end, .writable = on_writable},
     };
@@ -169,7 +170,6 @@ static int ports_open(struct kinesis *k, const char *host, uint16_t *port)
     char err[256];
     int n = private_endpoints_parse(k->lane->node->settings.private_endpoints, others, err);
     sluice_assert(n >= 0); /* checked at the start */
-    k->memory_max = at_least(lane_part(k->lane, k->lane->node->settings.memory / 4) / (unsigned)(n + 1), LANE_MEMORY_MIN);
     int rc = host != NULL ? port_open(k, "", host, port) : 0;
     for (int i = 0; i < n && rc == 0; i++) {
         rc = port_open(k, others[i].name, others[i].host, &others[i].port);
@@ -247,15 +247,6 @@ void kinesis_close(struct kinesis *k, uint64_t grace_ms, void (*done)(void *arg)
     for (unsigned i = 0; i < k->n_ports; i++) {
         http_server_close(k->ports[i].http, grace_ms, http_closed, &k->ports[i]);
     }
-}
-
-uint64_t kinesis_http_memory(const struct kinesis *k)
-{
-    uint64_t bytes = 0;
-    for (unsigned i = 0; i < k->n_ports; i++) {
-        bytes += k->ports[i].http != NULL ? http_server_counters(k->ports[i].http)->memory_bytes : 0;
-    }
-    return bytes;
 }
 
 void kinesis_metrics(const struct kinesis *k, struct kinesis_metrics *out)

@@ -11,6 +11,7 @@
 #include "server/aws/kinesis/kinesis_get.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_text.h"
+#include "server/lane/node_memory.h"
 
 enum {
     GET_BYTES_MAX = 10 << 20,       /* keys and data of one answer */
@@ -31,7 +32,7 @@ struct get {
     char stream[NAME_MAX_LEN + 1];
     uint32_t limit, records, rounds;
     uint64_t next, bytes, began_ms;
-    uint64_t gathered, awaited;     /* bytes that count in k->get_bytes and k->get_awaited */
+    uint64_t gathered, awaited;     /* bytes that count in the node's get_bytes and get_awaited */
     bool full;                      /* Limit or the bytes are reached */
     uint64_t cut_ms;                /* full: arrival of the first record that was left over; 0: none was */
     void **kept;                    /* memory that the answer refers to */
@@ -56,29 +57,36 @@ void call_read_error(struct call *c, int code, const char *message, uint32_t sha
 static void gather(struct get *g, uint64_t bytes)
 {
     g->gathered += bytes;
-    g->k->get_bytes += bytes;
+    g->k->lane->node->memory->get_bytes += bytes;
 }
 
 static void give_back(struct get *g, uint64_t bytes)
 {
     g->gathered -= bytes;
-    g->k->get_bytes -= bytes;
+    g->k->lane->node->memory->get_bytes -= bytes;
 }
 
 /* What the fetch under way may bring. */
 static void await(struct get *g, uint64_t bytes)
 {
-    g->k->get_awaited += bytes - g->awaited;
+    g->k->lane->node->memory->get_awaited += bytes - g->awaited;
     g->awaited = bytes;
 }
 
-static uint64_t memory_in_use(const struct kinesis *k) { return k->get_bytes + kinesis_http_memory(k); }
-
-/* Half of the lane's memory for requests and answers is in use, or may soon be: calls get one small fetch. */
-static bool crowded(const struct kinesis *k) { return memory_in_use(k) + k->get_awaited > k->memory_max / 2; }
+/* Half of the node's memory for requests and responses is in use, or may soon be: calls get one
+ * small fetch. */
+static bool crowded(const struct kinesis *k)
+{
+    const struct node_memory *m = k->lane->node->memory;
+    return m->get_bytes + m->http_bytes + m->get_awaited > node_memory_http_limit(m) / 2;
+}
 
 /* Three quarters are in use: the rest is left to those that write or ask for little. */
-static bool full_up(const struct kinesis *k) { return memory_in_use(k) > k->memory_max / 4 * 3; }
+static bool full_up(const struct kinesis *k)
+{
+    const struct node_memory *m = k->lane->node->memory;
+    return m->get_bytes + m->http_bytes > node_memory_http_limit(m) / 4 * 3;
+}
 
 static void get_free(void *arg)
 {
@@ -106,7 +114,7 @@ static void get_leave(struct get *g)
     struct call *c = g->call;
     g->call = NULL;
     await(g, 0);
-    g->k->get_bytes -= g->gathered;
+    g->k->lane->node->memory->get_bytes -= g->gathered;
     c->user = NULL;
     c->abandoned = NULL;
     call_release(c);

@@ -7,11 +7,11 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/lane/node_memory.h"
 
 enum {
     PRODUCERS_MAX = 512,            /* of a lane */
     PRODUCER_BYTES_MAX = 16 << 20,  /* records that one of them holds; calls wait above it */
-    PUT_BYTES_MAX = 128 << 20,      /* of all calls that are being put; above it they are refused */
     PUT_MS = 10000,                 /* a record is delivered in that time, or told as failed; so long a call waits for room, too */
     IDLE_MS = 60000,
     TICK_MS = 1000
@@ -33,7 +33,6 @@ struct kinesis_producers {
     struct kinesis *k;
     LIST_HEAD(, stream_producer) list;
     unsigned n;
-    uint64_t bytes;
     struct env_timer timer;
 };
 
@@ -217,7 +216,8 @@ static struct caller producer_caller(const struct call *c, const struct map_stre
 bool put_producer_choose(struct put_call *p, const struct map_stream *s)
 {
     struct kinesis_producers *all = producers_of(p->call->k);
-    if (all->bytes + p->bytes > PUT_BYTES_MAX) {
+    const struct node_memory *memory = all->k->lane->node->memory;
+    if (memory->put_bytes + p->bytes > node_memory_put_limit(memory)) {
         return true;
     }
     const struct caller caller = producer_caller(p->call, s);
@@ -248,7 +248,7 @@ void put_producer_use(struct put_call *p)
     }
     sp->users++;
     sp->used_ms = env_now_ms(p->call->k->env);
-    all->bytes += p->bytes;
+    all->k->lane->node->memory->put_bytes += p->bytes;
     p->waits_since_ms = sp->used_ms;
     if (!TAILQ_EMPTY(&sp->waiting) || !put_feed(p, sp->producer)) {
         p->waiting = true;
@@ -264,6 +264,6 @@ void put_producer_leave(struct put_call *p)
         p->producer = NULL;
         sp->users--;
         sp->used_ms = env_now_ms(sp->k->env);
-        sp->k->producers->bytes -= p->bytes;
+        sp->k->lane->node->memory->put_bytes -= p->bytes;
     }
 }

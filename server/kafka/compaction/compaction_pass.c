@@ -4,6 +4,7 @@
 #include "client/lib/aggregate.h"
 #include "server/kafka/compaction/compactor_impl.h"
 #include "server/kafka/compaction/key_index.h"
+#include "server/lane/node_memory.h"
 
 enum {
     READ_BYTES = 256 << 10,
@@ -37,11 +38,26 @@ static struct copy_partition *new_partition(const struct compactor *c)
     return &c->pass->manifest.partitions[c->slot];
 }
 
+static bool allocate_keys(struct compactor *c)
+{
+    struct lane *l = c->lane;
+    bool ok = key_index_init(&c->pass->keys, c->goals[c->slot].dirty,
+                             lane_memory(l, MEMORY_COMPACTION), env_random_u64(l->env));
+    l->node->memory->compaction_bytes += key_index_bytes(&c->pass->keys);
+    return ok;
+}
+
+static void free_keys(struct compactor *c)
+{
+    c->lane->node->memory->compaction_bytes -= key_index_bytes(&c->pass->keys);
+    key_index_deinit(&c->pass->keys);
+}
+
 void compaction_pass_free(struct compactor *c)
 {
     if (c->pass != NULL) {
         copy_manifest_deinit(&c->pass->manifest);
-        key_index_deinit(&c->pass->keys);
+        free_keys(c);
         aggregate_reader_deinit(&c->pass->aggregate);
         batch_builder_deinit(&c->pass->builder);
         free(c->pass);
@@ -265,7 +281,7 @@ static void copy_records(struct compactor *c, const struct compactor_view *v)
     } else {
         new_partition(c)->position_limit = c->position;
         batch_builder_reset(&c->pass->builder);
-        key_index_deinit(&c->pass->keys);
+        free_keys(c);
         compactor_select(c, c->slot + 1);
         compactor_next(c, start_partition);
     }
@@ -299,15 +315,10 @@ static void on_keys_to_collect(struct partition_read *read, struct partition_rec
 static void collect_keys(struct compactor *c, const struct compactor_view *v)
 {
     (void)v;
-    struct lane *l = c->lane;
-    struct key_index *keys = &c->pass->keys;
     if (c->read.offset >= new_partition(c)->end) {
         c->read.offset = new_partition(c)->start;
         compactor_next(c, copy_records);
-    } else if (keys->capacity > 0 ||
-               key_index_init(keys, c->goals[c->slot].dirty,
-                              lane_part(l, l->node->settings.compaction_memory),
-                              env_random_u64(l->env))) {
+    } else if (c->pass->keys.capacity > 0 || allocate_keys(c)) {
         partition_read_start(&c->read, on_keys_to_collect);
     } else {
         compactor_retry(c, "allocate the table of keys", SLUICE_E_MEMORY);

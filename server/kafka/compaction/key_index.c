@@ -28,6 +28,11 @@ void key_index_deinit(struct key_index *t)
     *t = (struct key_index){0};
 }
 
+size_t key_index_bytes(const struct key_index *t)
+{
+    return t->capacity * sizeof *t->slots;
+}
+
 /* Returns the key's slot, or the empty one where it belongs. */
 static struct key_index_slot *find_slot(const struct key_index *t, const void *key, size_t len,
                                         uint8_t digest[CRYPT_HASH])

@@ -18,6 +18,7 @@ struct key_index {
 /* Makes space for `keys` keys of 32 bytes each, within `max_bytes`. Returns false on failure. */
 bool key_index_init(struct key_index *t, uint64_t keys, uint64_t max_bytes, uint64_t salt);
 void key_index_deinit(struct key_index *t);
+size_t key_index_bytes(const struct key_index *t);
 /* Sets a key's offset. Returns false, and changes nothing, if the key is new and the table full. */
 bool key_index_put(struct key_index *t, const void *key, size_t len, uint64_t offset);
 /* Returns true if the table has the key with a higher offset. */

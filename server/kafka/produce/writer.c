@@ -5,6 +5,7 @@
 #include "proto/md5.h"
 #include "server/control/streams/write_notice.h"
 #include "server/front/front.h"
+#include "server/kafka/connection.h"
 #include "server/kafka/produce/budget.h"
 #include "server/kafka/brokers.h"
 #include "server/kafka/produce/producers.h"
@@ -382,6 +383,13 @@ static void writers_free(void *state)
     kafka_budget_deinit(&all->budget);
     kafka_decompressor_reset(&all->decompressor);
     free(all);
+}
+
+uint64_t kafka_writers_memory(const struct lane *l)
+{
+    const struct kafka_writers *all =
+        l->kafka != NULL ? l->kafka->slots[KAFKA_SLOT_PRODUCE].state : NULL;
+    return all != NULL ? all->budget.held : 0;
 }
 
 static struct kafka_writers *writers_of(struct kafka_call *call)

@@ -39,5 +39,7 @@ struct kafka_write {
  * success the response has the offsets. A closed connection's unsent writes are refused, unless
  * they want no response. */
 void kafka_write_start(struct kafka_write *write);
+/* Returns the bytes of converted batches in flight. */
+uint64_t kafka_writers_memory(const struct lane *l);
 
 #endif

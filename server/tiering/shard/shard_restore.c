@@ -17,6 +17,7 @@ enum { RESTORES_MAX = 8 /* per lane; each holds a section and a piece */, RETRY_
 #define ITEM_VERSION_JUMP (1ull << 32)
 
 struct shard_restore {
+    uint64_t reserved; /* of the node's memory for transfers */
     struct object_request *request;
     bool loaded; /* `state` and `chain` are valid */
     struct shard_state state;
@@ -51,6 +52,7 @@ void shard_restore_stop(struct shard *s)
         shard_state_deinit(&x->state);
         tail_chain_deinit(&x->chain);
         free(x->batches);
+        transfer_release(s->lane->node->memory, x->reserved);
         free(x);
         s->tier->restore = NULL;
         s->lane->tier->restores--;
@@ -291,6 +293,19 @@ static void propose_end(struct shard *s, const struct map_shard *m, struct shard
     }
 }
 
+/* Returns false if a piece has to wait for memory. */
+static bool reserve_memory(struct lane *l, struct shard_restore *x, const struct tail_piece *piece)
+{
+    uint64_t bytes = l->node->settings.store_extent;
+    if (x->reserved > 0 || piece->place.len < TRANSFER_SMALL_BYTES) {
+        return true;
+    }
+    if (transfer_reserve(l->node->memory, l->number, TRANSFER_RESTORE, bytes, env_now_ms(l->env))) {
+        x->reserved = bytes;
+    }
+    return x->reserved > 0;
+}
+
 void shard_restore_step(struct shard *s, const struct map_shard *m)
 {
     struct shard_tier *t = shard_tier(s);
@@ -311,6 +326,9 @@ void shard_restore_step(struct shard *s, const struct map_shard *m)
         return;
     }
     const struct tail_piece *piece = find_piece(x);
+    if (x->loaded && piece != NULL && !reserve_memory(s->lane, x, piece)) {
+        return;
+    }
     if (!x->loaded || piece != NULL) {
         request_bytes(s, x->loaded ? &piece->place : &m->origin.section);
     } else {

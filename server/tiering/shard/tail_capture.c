@@ -15,6 +15,8 @@
 enum {
     READ_BYTES = 1 << 20,
     STEPS_PER_TURN = 4,
+    HELD_EXTENTS = 3, /* a piece, and a tail that was almost full before the previous piece */
+    MEMORY_RETRY_MS = 10,
     BACKLOG_EXTENTS = 6, /* a shard with more unstored data waits for its uploads */
     BACKLOG_MIN_BYTES = 4 << 20
 };
@@ -41,6 +43,7 @@ struct tail_capture {
     struct env_timer turn;
     /* The tail that is being assembled. */
     struct out_buffer tail;
+    uint64_t reserved; /* of the node's memory for transfers */
     uint64_t nonce;
     struct store_upload upload;
     /* The current shard. `snapshot` is NULL until it has begun. */
@@ -71,6 +74,7 @@ static void free_when_idle(struct tail_capture *x)
     free(x->snapshot);
     out_free(&x->builder.out);
     out_free(&x->tail);
+    transfer_release(x->lane->node->memory, x->reserved);
     free(x);
 }
 
@@ -215,10 +219,28 @@ static void on_read(struct batch_read *r)
     shard_unpin(s);
 }
 
-/* Returns false if the read completes later. */
+/* Returns false if the tail has to wait for memory before it grows. */
+static bool reserve_memory(struct tail_capture *x)
+{
+    struct lane *l = x->lane;
+    uint64_t bytes = HELD_EXTENTS * l->node->settings.store_extent;
+    if (x->reserved > 0 || x->tail.len + x->builder.out.len < TRANSFER_SMALL_BYTES) {
+        return true;
+    }
+    if (transfer_reserve(l->node->memory, l->number, TRANSFER_BACKUP, bytes, env_now_ms(l->env))) {
+        x->reserved = bytes;
+    }
+    return x->reserved > 0;
+}
+
+/* Returns false if the read completes or begins later. */
 static bool read_batches(struct tail_capture *x, struct shard *s)
 {
     uint64_t target = x->lane->node->settings.store_extent;
+    if (!reserve_memory(x)) {
+        env_timer_start_ms(&x->turn, MEMORY_RETRY_MS);
+        return false;
+    }
     if (x->builder.n == 0) {
         struct extent_shard shard = tier_shard_of(s);
         extent_builder_init(&x->builder, &shard, target);

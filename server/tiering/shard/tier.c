@@ -1,5 +1,6 @@
 /* tier.c: the life cycle of a lane's and a shard's tiering state; see tier.h. */
 #include "proto/base.h"
+#include "proto/util/heap.h"
 #include "server/tiering/shard/tier_impl.h"
 
 enum { BEHIND_HOURS = 2, HOLD_ROUNDS = 10, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
@@ -10,7 +11,7 @@ struct lane_tier *lane_tier(struct lane *l)
         const struct settings *settings = &l->node->settings;
         struct lane_tier *t = l->tier = xcalloc(1, sizeof *t);
         t->lane = l;
-        tier_cache_init(&t->cache, lane_part(l, settings->store_cache));
+        tier_cache_init(&t->cache, lane_memory(l, MEMORY_STORE_CACHE));
         TAILQ_INIT(&t->due);
         TAILQ_INIT(&t->scrubs);
         uint64_t rate = settings->store_rate;
@@ -168,7 +169,9 @@ static void review_shard(struct shard *s)
 static void free_spares(struct lane_tier *t)
 {
     while (t->n_spares > 0) {
-        out_free(&t->spares[--t->n_spares]);
+        const struct out_buffer *spare = &t->spares[--t->n_spares];
+        heap_free_pages(spare->data, spare->cap);
+        transfer_release(t->lane->node->memory, t->lane->node->settings.store_extent);
     }
 }
 
@@ -191,6 +194,10 @@ void tier_tick(struct lane *l, bool review)
         if (t->uploads == 0 && TAILQ_EMPTY(&t->due)) {
             free_spares(t);
         }
+    }
+    if (t->n_spares > 0 &&
+        transfer_others_wait(l->node->memory, l->number, TRANSFER_UPLOAD, env_now_ms(l->env))) {
+        free_spares(t);
     }
     tier_upload_pump(t);
     tier_scrub_step(t);

@@ -2,6 +2,7 @@
 #ifndef SLUICE_TIER_IMPL_H
 #define SLUICE_TIER_IMPL_H
 
+#include "server/lane/node_memory.h"
 #include "server/tiering/shard/extent.h"
 #include "server/shard/shard.h"
 #include "server/tiering/shard/tail.h"
@@ -56,7 +57,8 @@ struct lane_tier {
     /* Uploads. */
     TAILQ_HEAD(, shard_tier) due;
     unsigned uploads;
-    /* The buffers of finished extents. New ones would need the kernel to clear their pages. */
+    /* The buffers of finished extents, with their reserved memory. New ones would need the kernel
+     * to clear their pages. */
     struct out_buffer spares[TIER_UPLOADS_MAX];
     unsigned n_spares;
     struct quota rate;

@@ -33,7 +33,8 @@ struct tier_upload {
     bool abandoned; /* while a read of the journal was in flight */
     struct upload_source *source;
     uint64_t limit, salt;
-    size_t capacity; /* of an extent's buffer */
+    size_t capacity;   /* of an extent's buffer */
+    uint64_t reserved; /* of the node's memory for transfers */
     struct object_ref ref;
     struct object_request *request;
 };
@@ -56,6 +57,7 @@ static void free_upload(struct tier_upload *u)
 {
     struct shard *s = u->shard;
     free_source(u);
+    transfer_release(s->lane->node->memory, u->reserved);
     free(u);
     s->lane->tier->uploads--;
     shard_unpin(s);
@@ -152,13 +154,19 @@ static void submit(struct tier_upload *u, struct object_request *r, object_done_
     }
 }
 
-static void keep_buffer(const struct tier_upload *u, struct object_request *r)
+/* Passes an extent's buffer on to the lane's next upload, or its memory to those that wait. */
+static void pass_on_buffer(struct tier_upload *u, struct object_request *r)
 {
-    struct lane_tier *t = u->shard->lane->tier;
-    if (u->capacity > 0 && t->n_spares < TIER_UPLOADS_MAX) {
+    struct lane *l = u->shard->lane;
+    struct lane_tier *t = l->tier;
+    if (u->reserved > 0 && t->n_spares < TIER_UPLOADS_MAX &&
+        !transfer_others_wait(l->node->memory, l->number, TRANSFER_UPLOAD, env_now_ms(l->env))) {
         t->spares[t->n_spares++] = (struct out_buffer){.data = r->expected, .cap = u->capacity};
         r->expected = NULL;
+    } else {
+        transfer_release(l->node->memory, u->reserved);
     }
+    u->reserved = 0;
 }
 
 static void read_back_done(struct object_request *r)
@@ -175,7 +183,7 @@ static void read_back_done(struct object_request *r)
         s->lane->metrics.store_uploaded_bytes_total += r->expected_len;
         s->lane->tier->backoff_ms = 0;
         u->step = UPLOADED;
-        keep_buffer(u, r);
+        pass_on_buffer(u, r);
         shard_control_step(s);
     }
     object_request_free(r);
@@ -370,17 +378,24 @@ static void start_page(struct shard *s)
     tier_upload_review(s);
 }
 
-static void start_extent(struct shard *s)
+/* Returns false if the upload has to wait for memory. */
+static bool start_extent(struct shard *s)
 {
-    struct upload_source *source = xcalloc(1, sizeof *source);
-    if (env_timer_init(s->lane->env, &source->turn, next_turn) != 0) {
-        free(source);
-        return;
+    struct lane *l = s->lane;
+    struct lane_tier *t = l->tier;
+    uint64_t from = next_offset(s), target = l->node->settings.store_extent;
+    if (t->n_spares == 0 && !transfer_reserve(l->node->memory, l->number, TRANSFER_UPLOAD, target,
+                                              env_now_ms(l->env))) {
+        return false;
     }
-    uint64_t from = next_offset(s), target = s->lane->node->settings.store_extent;
+    struct upload_source *source = xcalloc(1, sizeof *source);
+    if (env_timer_init(l->env, &source->turn, next_turn) != 0) {
+        transfer_release(l->node->memory, t->n_spares == 0 ? target : 0);
+        free(source);
+        return false;
+    }
     struct extent_shard shard = tier_shard_of(s);
     extent_builder_init(&source->builder, &shard, target);
-    struct lane_tier *t = s->lane->tier;
     if (t->n_spares > 0) {
         source->builder.out = t->spares[--t->n_spares];
     }
@@ -388,9 +403,11 @@ static void start_extent(struct shard *s)
     source->read.offset = from;
     struct tier_upload *u = source->upload = new_upload(s);
     u->source = source;
+    u->reserved = target;
     u->limit = s->state.next;
     TAILQ_INSERT_TAIL(&s->tier->extents, u, others);
     env_timer_start_ns(&source->turn, 0);
+    return true;
 }
 
 static void discards_done(struct object_request *r)
@@ -427,8 +444,10 @@ void tier_upload_pump(struct lane_tier *t)
         s->tier->is_due = false;
         if (may_upload(s) && is_page_due(s)) {
             start_page(s);
-        } else if (may_upload(s) && is_extent_due(s)) {
-            start_extent(s);
+        } else if (may_upload(s) && is_extent_due(s) && !start_extent(s)) {
+            s->tier->is_due = true;
+            TAILQ_INSERT_HEAD(&t->due, s->tier, due);
+            return;
         }
     }
 }

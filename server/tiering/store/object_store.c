@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/heap.h"
 
 struct object_request *object_request_new(enum object_op op, const char *name)
 {
@@ -38,7 +39,7 @@ void object_request_free(struct object_request *r)
 {
     if (r != NULL) {
         free(r->data);
-        free(r->expected);
+        heap_free_pages(r->expected, r->expected_len);
         free(r->entries);
         free(r);
     }

@@ -130,9 +130,11 @@ struct world { struct sim *sim; struct sim_host *host; struct env *client; struc
 static inline void world_client(struct env *env, void *arg) { ((struct world *)arg)->client = env; }
 
 /* limits: what differs from the defaults. */
-static inline void world_open(struct world *w, const struct http_limits *limits)
+static inline void world_open_shared(struct world *w, const struct http_limits *limits,
+                                     _Atomic uint64_t *shared_memory)
 {
     memset(w, 0, sizeof *w);
+    w->app.o.shared_memory = shared_memory;
     struct sim_options o = {.seed = 1, .net = {.delay_ns = {20000, 50000}}};
     w->sim = sim_open(&o);
     w->host = sim_host_add(w->sim, "n1");
@@ -142,6 +144,11 @@ static inline void world_open(struct world *w, const struct http_limits *limits)
     w->app.o.server_name = "test";
     assert_int_equal(sim_process_start(w->host, app_main, &w->app), 0);
     sim_client_start(sim_host_add(w->sim, "c"), world_client, w);
+}
+
+static inline void world_open(struct world *w, const struct http_limits *limits)
+{
+    world_open_shared(w, limits, NULL);
 }
 
 static inline void run_ms(struct world *w, uint64_t ms) { sim_run_until(w->sim, sim_now_ns(w->sim) + ms * MS); }

@@ -322,6 +322,29 @@ static void big_answers_come_whole(void **state)
     world_close(&w);
 }
 
+/* The memory of other servers counts against the limit, too. */
+static void shared_memory_budget(void **state)
+{
+    (void)state;
+    struct world w;
+    _Atomic uint64_t shared = 6 << 20;
+    world_open_shared(&w, &(struct http_limits){.memory_max = 8 << 20, .body_max = 3 << 20},
+                      &shared);
+    struct peer *large = peer_open(&w), *small = peer_open(&w);
+    peer_text(large, "POST /hold HTTP/1.1\r\nHost: a\r\nContent-Length: 3145728\r\n\r\n");
+    peer_text(small, "POST /hold HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nbody");
+    run_ms(&w, 10);
+    assert_true(has(large->got, "HTTP/1.1 503 Service Unavailable\r\n"));
+    assert_int_equal(w.app.n_held, 1);
+    assert_true(shared >= (6 << 20) + 4);
+    world_call(&w, answer_held, &w.app);
+    run_ms(&w, 100);
+    assert_int_equal(shared, 6 << 20);
+    peer_close(large);
+    peer_close(small);
+    world_close(&w);
+}
+
 /* Bodies count against a budget; beyond it requests are refused at once, and taken again later. */
 static void memory_budget(void **state)
 {
@@ -532,7 +555,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_and_answers), cmocka_unit_test(any_pieces), cmocka_unit_test(pipelining), cmocka_unit_test(expect_continue), cmocka_unit_test(refusals),
-        cmocka_unit_test(endless_body), cmocka_unit_test(too_slow), cmocka_unit_test(never_reads), cmocka_unit_test(never_reads_when_memory_is_short), cmocka_unit_test(announced_chunk), cmocka_unit_test(big_answers_come_whole), cmocka_unit_test(memory_budget),
+        cmocka_unit_test(endless_body), cmocka_unit_test(too_slow), cmocka_unit_test(never_reads), cmocka_unit_test(never_reads_when_memory_is_short), cmocka_unit_test(announced_chunk), cmocka_unit_test(big_answers_come_whole), cmocka_unit_test(memory_budget), cmocka_unit_test(shared_memory_budget),
         cmocka_unit_test(streams), cmocka_unit_test(stalled_stream), cmocka_unit_test(gone_and_half_closed), cmocka_unit_test(connection_limit), cmocka_unit_test(orderly_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
