@@ -299,6 +299,12 @@ void links_paths_tick(struct links *l)
 
 /* ---- queries ---- */
 
+uint64_t links_down_ms(const struct links *l, uint32_t node)
+{
+    const struct links_peer *p = links_peer_find(l, node);
+    return p != NULL && p->path.state == LINK_PATH_DOWN ? now_ms(l) - p->path.since_ms : 0;
+}
+
 uint64_t links_isolated_ms(const struct links *l)
 {
     uint64_t shortest = l->n_peers > 0 ? UINT64_MAX : 0;

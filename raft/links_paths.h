@@ -13,6 +13,8 @@ bool links_is_relayed(const struct links *l, uint32_t node);
 /* Makes `c` use the node's relay, if it has one. Call it directly before env_connect(), after TLS
  * was set up. Such a connection is reset soon after the direct link works again. */
 void links_route(struct links *l, struct env_conn *c, uint32_t node);
+/* Returns for how long the peer has been down; 0 if it is up or unknown. */
+uint64_t links_down_ms(const struct links *l, uint32_t node);
 /* Returns for how long all peers have been down; 0 if one is up or there are none. */
 uint64_t links_isolated_ms(const struct links *l);
 

@@ -1,4 +1,5 @@
 /* A lane's connections, and the scopes that share them. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "client/lib/job_client.h"
@@ -6,6 +7,8 @@
 #include "server/front/front_impl.h"
 #include "server/front/pipe.h"
 #include "storage/tls/env_tls_conn.h"
+
+enum { UNREACHABLE_AFTER_MS = 2000 };
 
 /* ---- connections ---- */
 
@@ -55,6 +58,27 @@ static bool attach_if_relayed(struct lane *l, struct env_conn *conn, uint32_t no
     return true;
 }
 
+static int refuse_connect(struct env *env, struct env_conn *conn, const char *host, uint16_t port)
+{
+    (void)env;
+    (void)conn;
+    (void)host;
+    (void)port;
+    return -EHOSTUNREACH;
+}
+
+/* While the controller has no leader, a shard map may keep naming a leader that is cut off.
+ * Requests must not wait for a connection to it each time. */
+static bool refuse_if_unreachable(const struct lane *l, struct env_conn *conn, uint32_t node)
+{
+    static const struct env_layer refusing = {.connect = refuse_connect};
+    if (l->groups == NULL || links_down_ms(groups_links(l->groups), node) < UNREACHABLE_AFTER_MS) {
+        return false;
+    }
+    conn->layer = &refusing;
+    return true;
+}
+
 static bool attach_transport(void *lane, struct env_conn *conn, uint32_t node, const char *host,
                              uint16_t port)
 {
@@ -65,7 +89,8 @@ static bool attach_transport(void *lane, struct env_conn *conn, uint32_t node, c
         front_pipe_attach(conn, l);
         return true;
     }
-    return attach_if_relayed(l, conn, node != 0 ? node : find_node_at(l, host, port));
+    node = node != 0 ? node : find_node_at(l, host, port);
+    return refuse_if_unreachable(l, conn, node) || attach_if_relayed(l, conn, node);
 }
 
 static int open_connections(struct lane *l, bool for_node, struct sluice_client **out)

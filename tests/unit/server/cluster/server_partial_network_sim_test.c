@@ -8,7 +8,7 @@ enum {
     RECOVERY_MS = 10000,
     SETTLING_MS = 20000, /* the balancer returns a leadership 10 s after an election */
     STEADY_MS = 15000,
-    STEADY_STALL_MS = 2000
+    STEADY_STALL_MS = 1400 /* a probe's pause and no timeout */
 };
 
 static void run_seeds(void (*story)(struct world *w))
