@@ -43,6 +43,10 @@ check "the command waits" until_ok 10 grep -q '^waiting: ' "$work/waited"
 must "node 3 starts" "$cluster" start 3 --dir "$dir"
 check "the command then succeeds" wait "$waiting"
 
+must "the feature level is held" exits 0 "$sluice" cluster hold
+check "which passes" exits 0 "$sluice" cluster check --wait 60s
+check "with a notice about it" says 'notice: The feature level is held'
+
 must "a stream with one replica" exits 0 "$sluice" stream create scratch --shards 3 --replicas 1
 check "passes" exits 0 "$sluice" cluster check --wait 60s
 check "with a notice" says 'notice: With fewer than three replicas, 3 shards'

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "raft/links.h"
+#include "server/control/config/config.h"
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
 #include "server/control/health/health_impl.h"
@@ -43,6 +44,16 @@ static uint32_t node_faults(const struct controller *c, uint32_t id, bool leads)
            fault_if(n->phase == SLUICE__REPORT__PHASE__CATCHING_UP, HEALTH_CATCHING_UP) |
            fault_if(n->stopping, HEALTH_STOPPING) | fault_if(n->disk_full, HEALTH_DISK_FULL) |
            fault_if(n->keys_closed, HEALTH_KEYS_CLOSED);
+}
+
+static void gather_settings(struct controller *c, struct health_input *in)
+{
+    in->level_held = controller_holds_level(c);
+    for (struct health_node *n = in->nodes; n < in->nodes + in->n_nodes; n++) {
+        struct config_check buffer;
+        const Sluice__ConfigCheck *check = config_check_node(c, n->id, &buffer);
+        n->faults |= fault_if(check != NULL && check->n_differing > 0, HEALTH_SETTINGS_DIFFER);
+    }
 }
 
 /* Returns the position of the node's zone. As for placement, a node without a zone is a zone of its
@@ -219,6 +230,7 @@ struct health_input *health_input_gather(struct controller *c, bool leads)
     in->has_leader = leads;
     gather_nodes(c, map, in);
     if (leads) {
+        gather_settings(c, in);
         gather_groups(c, map, in);
         health_space_fill(c, map, in);
     }

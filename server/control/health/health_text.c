@@ -72,8 +72,8 @@ static const struct {
                             "($z).",
                             "If this is not intended, use at least three zones, and give each "
                             "stream three or five replicas."},
-    [HEALTH_LEVEL_HELD] = {"The feature level is held, so newer features are unavailable.",
-                           "Release it once you no longer need to roll back the upgrade."},
+    [HEALTH_LEVEL_HELD] = {"The feature level is held, so an upgrade enables no new features.",
+                           "Run 'sluice cluster release' once you no longer need to roll back."},
 };
 
 /* Appends "1, 2 and 3" for nodes or "a, b or c" for zones, with at most LISTED_MAX entries. */

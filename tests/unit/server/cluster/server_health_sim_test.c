@@ -193,6 +193,22 @@ STORY(a_single_node_is_healthy)
     CHECK(r.node_quorum == HEALTH_VERDICT(PARTLY) && r.kinds == 1u << HEALTH_NODE_EXEMPT);
 }
 
+/* The controller's leader reaches both ends of the link. */
+STORY(a_failed_link_forbids_stopping_the_third_node)
+{
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    await_status(w, 0, HEALTH_STATUS(HEALTHY));
+    unsigned middle = controller_node(w, 0);
+    cut(w, (middle + 1) % 3, (middle + 2) % 3, true);
+    run_ms(w, 5000);
+    struct check_result r = request_check(w, middle, middle + 1, NULL);
+    CHECK(r.status == HEALTH_STATUS(DEGRADED) && has_kind(r, HEALTH_LINK_FAILED));
+    CHECK(r.stop == HEALTH_VERDICT(NO));
+    node_down(w, middle, SIM_CRASH_KILL);
+    CHECK(!puts_continue(w));
+}
+
 static void set_disk(struct world *w, unsigned node, uint64_t sync_ms, uint64_t capacity)
 {
     sim_host_set_disk(w->nodes[node].host,
@@ -235,6 +251,22 @@ STORY(a_spare_node_without_space_is_a_risk)
     await_status(w, 0, HEALTH_STATUS(HEALTHY));
 }
 
+static void third_node_differs(struct settings *s, unsigned node)
+{
+    s->replace_after_s = node == 2 ? 100 : 300;
+}
+
+STORY(a_differing_setting_is_a_fault_that_blocks_no_stop)
+{
+    w->tune = third_node_differs;
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    run_ms(w, 5000);
+    struct check_result r = request_check(w, 0, 1, NULL);
+    CHECK(r.status == HEALTH_STATUS(DEGRADED) && r.kinds == 1u << HEALTH_SETTINGS_DIFFER);
+    CHECK(r.stop == HEALTH_VERDICT(YES));
+}
+
 /* With so many shards, the space is estimated in the background. */
 STORY(a_large_cluster_is_unknown_until_its_space_is_estimated)
 {
@@ -263,8 +295,10 @@ int main(void)
         cmocka_unit_test(any_zone_that_may_be_lost_can_be_killed),
         cmocka_unit_test(a_stream_with_one_replica_is_a_notice_until_its_node_is_down),
         cmocka_unit_test(a_single_node_is_healthy),
+        cmocka_unit_test(a_failed_link_forbids_stopping_the_third_node),
         cmocka_unit_test(a_node_with_a_hung_disk_does_not_count),
         cmocka_unit_test(a_spare_node_without_space_is_a_risk),
+        cmocka_unit_test(a_differing_setting_is_a_fault_that_blocks_no_stop),
         cmocka_unit_test(a_large_cluster_is_unknown_until_its_space_is_estimated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
