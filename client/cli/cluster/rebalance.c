@@ -37,7 +37,7 @@ static const char *reason_text(const Sluice__RebalanceMove *m)
     case REASON(REPLICA_LOAD):
         return "more is written to the first node's replicas";
     case REASON(REPAIR):
-        return "the first node is or was down";
+        return "the first node has failed";
     case REASON(DRAIN):
         return "the first node is draining";
     case REASON(MISSING):
@@ -131,7 +131,9 @@ static void print_moves(Sluice__RebalanceMove *const *moves, size_t n, bool bloc
 static void print_plan(const Sluice__RebalanceReply *r, bool dry_run)
 {
     print_hold_reason(r, r->leaders, "leadership", r->leaders_wait_ms);
-    print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
+    if (r->replicas != HOLD(EVEN) || r->blocked_count + r->n_running == 0) {
+        print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
+    }
     if (r->pinned > 0) {
         printf("Leaders pinned by 'sluice shard transfer': %u. A rebalance releases them.\n",
                r->pinned);

@@ -41,9 +41,17 @@ struct drain_obstacle {
     enum planner_cause cause;
 };
 
+/* The shards that requests have placed since the map last gained any. */
+struct pending_shards {
+    uint64_t next_group; /* of that map */
+    uint32_t n;
+    uint32_t replicas[NODES_MAX], leaders[NODES_MAX];
+};
+
 /* What remains of the last plan. */
 struct move_state {
     bool in_pass;
+    struct pending_shards pending;
     uint64_t earliest_ms, latest_ms; /* for the next plan */
     uint64_t map_version;
     unsigned additions; /* running copies that replace no other replica */

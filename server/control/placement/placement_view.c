@@ -31,6 +31,9 @@ static void describe_disk(const struct controller *c, const struct actual_node *
 {
     uint64_t reserve = a->reports_space ? a->disk_reserve : c->settings->disk_reserve;
     uint64_t writable = a->disk_free + a->journals.pool;
+    if (a->disk_size != 0) { /* the free space is measured less often than the journals */
+        writable = min_u64(writable, a->disk_size - min_u64(a->disk_size, a->journals.segments));
+    }
     out->disk_known = a->disk_free != 0 || a->disk_size != 0;
     out->available = writable - min_u64(writable, reserve);
     out->stored = a->journals.segments;
@@ -227,12 +230,17 @@ void placement_view_free(struct planner *p)
 
 /* ---- the view of a pass ---- */
 
-void placement_begin_pass(struct controller *c, const struct cluster_map *map)
+static struct move_state *get_state(struct controller *c)
 {
     if (c->rec.moves == NULL) {
         c->rec.moves = xcalloc(1, sizeof *c->rec.moves);
     }
-    c->rec.moves->in_pass = true;
+    return c->rec.moves;
+}
+
+void placement_begin_pass(struct controller *c, const struct cluster_map *map)
+{
+    get_state(c)->in_pass = true;
     for (unsigned i = 0; i < map->n_nodes; i++) {
         struct actual_node *a = actual_node(c, map->nodes[i].id);
         if (a != NULL && is_fit(c, a)) {
@@ -259,18 +267,48 @@ void placement_end_pass(struct controller *c)
     c->rec.moves->in_pass = false;
 }
 
+/* ---- new shards ---- */
+
+static bool place_entry(struct planner *p, uint32_t replicas, uint64_t rotation,
+                        struct controller_entry *e)
+{
+    e->replicas = (uint32_t)min_u64(replicas, planner_count_members(p));
+    if (e->replicas == 0) {
+        return false;
+    }
+    e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
+    return planner_place(p, e->shards, e->replicas, (uint32_t)rotation, e->placement);
+}
+
+/* Requests that arrive together see the same map, and would all choose the same nodes. Each
+ * therefore also counts the choices of those before it. */
+static bool place_for_request(struct controller *c, uint32_t replicas, struct controller_entry *e)
+{
+    const struct cluster_map *map = controller_fresh_map(c);
+    struct pending_shards *pending = &get_state(c)->pending;
+    if (pending->next_group != map->next_group) {
+        *pending = (struct pending_shards){.next_group = map->next_group};
+    }
+    struct planner *p = placement_view_build(c, map);
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        p->totals[i].replicas += pending->replicas[i];
+        p->totals[i].leaders += pending->leaders[i];
+    }
+    bool placed = place_entry(p, replicas, map->next_group + pending->n, e);
+    for (size_t i = 0; placed && i < (size_t)e->shards * e->replicas; i++) {
+        unsigned node = planner_find_node(p, e->placement[i]);
+        sluice_assert(node != PLANNER_NONE);
+        pending->replicas[node]++;
+        pending->leaders[node] += i % e->replicas == 0;
+    }
+    pending->n += e->shards;
+    placement_view_free(p);
+    return placed;
+}
+
 bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
 {
-    bool in_pass = c->rec.moves != NULL && c->rec.moves->in_pass;
-    struct planner *p =
-        in_pass ? placement_view_of_pass(c) : placement_view_build(c, controller_fresh_map(c));
-    e->replicas = (uint32_t)min_u64(replicas, planner_count_members(p));
-    if (e->replicas > 0) {
-        e->placement = xcalloc((size_t)e->shards * e->replicas, sizeof *e->placement);
-        planner_place(p, e->shards, e->replicas, (uint32_t)c->map->next_group, e->placement);
-    }
-    if (!in_pass) {
-        placement_view_free(p);
-    }
-    return e->replicas > 0;
+    return get_state(c)->in_pass
+               ? place_entry(placement_view_of_pass(c), replicas, c->map->next_group, e)
+               : place_for_request(c, replicas, e);
 }

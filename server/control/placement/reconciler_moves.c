@@ -214,7 +214,8 @@ void placement_forget_plan(struct controller *c)
     if (state != NULL) {
         struct placement_stats counters = {.started = state->stats.started,
                                            .cancelled = state->stats.cancelled};
-        *state = (struct move_state){.in_pass = state->in_pass, .stats = counters};
+        *state = (struct move_state){
+            .in_pass = state->in_pass, .pending = state->pending, .stats = counters};
     }
 }
 

@@ -453,6 +453,29 @@ SEEDED(the_only_voter_can_be_drained)
 
 /* ---- balance ---- */
 
+SEEDED(streams_that_are_created_together_get_different_nodes)
+{
+    setup.no_rebalance = true;
+    open_cluster(w, 6);
+    struct client *c = dial(w, find_controller(w));
+    for (unsigned i = 0; i < 12; i++) {
+        Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+        m.name = (char[]){(char)('a' + i), '\0'};
+        m.shards = 1;
+        client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0);
+    }
+    run_ms(w, 2000);
+    const struct cluster_map *map = await_controller(w)->map;
+    CHECK(map->n_streams == 12);
+    for (uint32_t node = 1; node <= 6; node++) {
+        unsigned held = 0;
+        for (unsigned i = 0; i < map->n_streams; i++) {
+            held += cluster_map_replica(&map->streams[i].shards[0], node) != NULL;
+        }
+        CHECK(held >= 5 && held <= 7);
+    }
+}
+
 SEEDED(large_replicas_are_spread_although_counts_are_even)
 {
     open_cluster(w, 6);
@@ -580,6 +603,7 @@ int main(void)
         cmocka_unit_test(a_copy_without_progress_starts_again_elsewhere),
         cmocka_unit_test(voters_return_to_their_zones),
         cmocka_unit_test(the_only_voter_can_be_drained),
+        cmocka_unit_test(streams_that_are_created_together_get_different_nodes),
         cmocka_unit_test(large_replicas_are_spread_although_counts_are_even),
         cmocka_unit_test(busy_replicas_are_spread_on_request),
         cmocka_unit_test(a_transfer_outlasts_restarts_until_a_rebalance),

@@ -57,7 +57,7 @@ STORY(replicas_that_come_after_a_start_are_not_waited_for)
         uint8_t id[16] = {(uint8_t)i, 8};
         Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
         m.name = name;
-        m.shards = 4;
+        m.shards = 1 + i; /* equal streams would pair the same nodes each time */
         m.replicas = 2;
         m.request_id = (ProtobufCBinaryData){.len = sizeof id, .data = id};
         client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0);
