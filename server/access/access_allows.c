@@ -216,8 +216,10 @@ static int check_role_limits(const struct access *a, const struct access_questio
     return SLUICE_E_OK;
 }
 
-/* Other accounts cannot keep the cluster's operators from limiting and metering their streams. */
-static const char *const oversight_actions[] = {"sluice:UpdateStreamLimits", "sluice:GetUsage"};
+/* Other accounts cannot keep the cluster's operators from limiting and metering their streams, or
+ * from shrinking the cluster. */
+static const char *const oversight_actions[] = {"sluice:UpdateStreamLimits", "sluice:GetUsage",
+                                                "sluice:UpdateStreamReplicas"};
 
 static bool is_oversight(const struct access *a, const struct access_question *q)
 {

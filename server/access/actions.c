@@ -187,6 +187,12 @@ static void stream_update(struct actions *a)
     need_if(a, m->warm && m->mode == 0, &warm); /* UpdateStreamMode may set it, too */
     need_if(a, m->distribution != 0, &distribution);
     need_if(a, m->columns != NULL, &columns);
+    if (m->replicas != 0) {
+        static const struct action_choice replicas = {
+            {{"sluice:UpdateStreamReplicas", ACTION_ON_STREAM}}};
+        need_if(a, true, &replicas);
+        detail(a, "%u replicas", m->replicas);
+    }
     need_if(a, m->encryption == SLUICE__STREAM_UPDATE__ENCRYPTION__START, &seal);
     need_if(a, m->encryption == SLUICE__STREAM_UPDATE__ENCRYPTION__STOP, &unseal);
     need_if(a, a->n == 0, &describe); /* changes nothing, but the answer describes the stream */

@@ -6,6 +6,7 @@
 #include "server/control/iam/iam.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 
@@ -202,6 +203,9 @@ static int check_update(struct call *call, void *message, const char **why)
     }
     if (m->topic != NULL || m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA) {
         call->level = FEATURE_LEVEL_KAFKA;
+    }
+    if (m->replicas != 0) {
+        return check_replicas(call, m, why);
     }
     if (m->columns != NULL) {
         return check_columns(call, m, why);

@@ -6,6 +6,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
@@ -182,6 +183,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     if (s != NULL) {
         controller_fill_stream(&info, call->c->map, s);
+        replicas_describe(call->c, call->c->map, s, &info);
         info.n_shards = fill_shards(call->c, s, &shards);
         info.shards = shards.list;
         const struct map_resource told = call_may_read(call, s, NULL);
@@ -246,6 +248,7 @@ static void read_list(struct call *call)
             break;
         }
         controller_fill_stream(&infos[reply.n_streams], map, s);
+        replicas_describe(call->c, map, s, &infos[reply.n_streams]);
         list[reply.n_streams] = &infos[reply.n_streams];
         reply.n_streams++;
     }

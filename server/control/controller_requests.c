@@ -8,6 +8,7 @@
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
 #include "server/state/replica_count.h"
 #include "server/tiering/control/store_control.h"
@@ -141,6 +142,7 @@ static void lead_create(struct call *call)
     snprintf(e.account, sizeof e.account, "%s", m->account);
     snprintf(e.name, sizeof e.name, "%s", m->name);
     controller_place_shards(c, replicas, &e);
+    replicas_record_wanted(c, &e, m->replicas);
     call_propose(call, &e, create_applied);
     free(e.tags);
     topic_change_deinit(&e.topic);
@@ -187,6 +189,8 @@ static void lead_update(struct call *call)
         call_error(call, SLUICE_E_INVALID, why);
     } else if (m->encryption != SLUICE__STREAM_UPDATE__ENCRYPTION__KEEP) {
         lead_encryption(call, m, s);
+    } else if (m->replicas != 0) {
+        lead_replicas(call, m, s);
     } else if (m->columns != NULL) {
         lead_columns(call, m, s);
     } else if (m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO && (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED : !s->on_demand)) {
@@ -363,6 +367,8 @@ static void lead_node(struct call *call)
         call_error(call, SLUICE_E_INVALID, why);
     } else if (n == NULL && e.kind == CONTROLLER_NODE_STATE) {
         call_error(call, SLUICE_E_NOT_FOUND, "no such node");
+    } else if (held > 0 && replicas_need_node(call->c->map, e.node.id, call->reason)) {
+        call_error(call, SLUICE_E_IN_USE, call->reason);
     } else if (held > 0) {
         snprintf(call->reason, sizeof call->reason,
                  "node %u still holds %u replicas: run 'sluice node drain %u' to move them to "

@@ -10,7 +10,9 @@
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/tiering/control/store_control.h"
+#include "server/state/replica_count.h"
 #include "server/state/usage_ledger.h"
 
 enum { FIRST_REPORT_MS = 2000 };
@@ -75,7 +77,9 @@ void controller_look(const struct controller *c, const struct map_shard *s, stru
     if (!led || out->live * 2 <= wanted) {
         out->leader = 0; /* the one that led finds no majority */
     }
-    out->under_replicated = out->degraded = whole < s->stream->replicas;
+    out->degraded = whole < s->stream->replicas;
+    out->under_replicated =
+        whole < replica_count_required(c->map, s->stream, c->settings->replicas);
 }
 
 static void add_nodes(const struct controller *c, const struct cluster_map *map, struct node_infos *nodes)
@@ -176,6 +180,10 @@ void call_status(struct call *call)
     if (store_status_note(c, store_note)) {
         notes[reply.n_notes++] = store_note;
     }
+    char replicas_note[ERR_MAX];
+    if (map != NULL && replicas_status_note(c, map, replicas_note)) {
+        notes[reply.n_notes++] = replicas_note;
+    }
     struct config_status *config = xmalloc(sizeof *config);
     if (config_fill_status(c, &reply, config)) {
         notes[reply.n_notes++] = config->note;
@@ -202,6 +210,9 @@ void controller_stats(const struct controller *c, struct controller_stats *out)
     out->chronicle_bytes = history_bytes(controller_machine_chronicle(c->machine));
     out->usage_bytes = usage != NULL ? usage_ledger_bytes(usage) : 0;
     out->streams = cluster_map_streams(map);
+    if (c->leading) {
+        replicas_add_stats(c, map, out);
+    }
     for (unsigned i = 0; i < map->n_streams; i++) {
         out->shards += map->streams[i].n_shards;
         out->reshards += map->streams[i].n_reshards;

@@ -11,6 +11,7 @@
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
 #include "server/control/placement/placement.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 
@@ -376,9 +377,10 @@ void reconciler_tick(struct controller *c)
             struct shard_look look;
             reconcile_shard(c, &s->shards[k]);
             controller_look(c, &s->shards[k], &look);
-            unwell += look.leader == 0 || look.under_replicated;
+            unwell += look.leader == 0 || look.degraded;
         }
     }
+    reconcile_replica_counts(c, map);
     reconcile_jobs(c, map);
     reconcile_internal_streams(c, map);
     reconcile_balance(c, map);

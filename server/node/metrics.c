@@ -523,6 +523,14 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                 "Size of the replicas whose moves are blocked. Reported only by the controller's "
                 "leader.",
                 m->placement.blocked_bytes);
+        say_one(&t, "streams_below_wanted_replicas", "gauge",
+                "Streams, including internal ones, that wait for more nodes to get the replicas "
+                "that they want. Reported only by the controller's leader.",
+                m->streams_below_wanted);
+        say_one(&t, "shards_changing_replicas", "gauge",
+                "Shards that are gaining or losing a replica. Reported only by the controller's "
+                "leader.",
+                m->shards_pending);
         health_print_stats(&m->health, &t);
     }
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.field);

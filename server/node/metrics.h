@@ -44,6 +44,7 @@ struct node_metrics {
     uint64_t usage_bytes, chronicle_bytes;
     uint64_t streams, shards, reshards, leaderless, under_replicated, nodes, nodes_alive; /* controller_stats(); the four last ones are told by the controller's leader only */
     struct placement_stats placement;
+    uint64_t streams_below_wanted, shards_pending; /* only on the controller's leader */
     uint64_t certificate_left_s; /* node_tls_left_s() */
     bool has_certificate;
     uint64_t vault_open, vault_calls, vault_failures, keys, own_key_age_s, unlocked_bytes; /* keys_stats() */

@@ -9,6 +9,7 @@
 #include "raft/links_paths.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
+#include "server/node/replica_orders.h"
 #include "sluice.pb-c.h"
 
 /* What the links of lane 0 have found out. */
@@ -106,12 +107,18 @@ static void order_here(struct lane *l, void *arg)
         switch (o->kind) {
         case SLUICE__REPLICA_ORDER__KIND__ADD_SPARE: rc = group_change(g, GROUP_ADD_SPARE, o->raft_id, order_done, o); break;
         case SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY: rc = group_change(g, GROUP_ASSIGN_STANDBY, o->raft_id, order_done, o); break;
-        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER: rc = group_change(g, GROUP_ASSIGN_VOTER, o->raft_id, order_done, o); break;
-        case SLUICE__REPLICA_ORDER__KIND__REMOVE: rc = group_change(g, GROUP_REMOVE, o->raft_id, order_done, o); break;
+        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER: rc = replica_order_change(g, GROUP_ASSIGN_VOTER, o->raft_id, order_done, o); break;
+        case SLUICE__REPLICA_ORDER__KIND__REMOVE: rc = replica_order_change(g, GROUP_REMOVE, o->raft_id, order_done, o); break;
         case SLUICE__REPLICA_ORDER__KIND__TRANSFER: rc = group_transfer(g, o->raft_id, order_done, o); break;
         case SLUICE__REPLICA_ORDER__KIND__CAMPAIGN:
             group_campaign(g);
             order_done(o, 0);
+            return;
+        case SLUICE__REPLICA_ORDER__KIND__DENY_VOTER:
+            order_done(o, replica_order_deny_voter(g, o->raft_id));
+            return;
+        case SLUICE__REPLICA_ORDER__KIND__CONTINUE_ALONE:
+            order_done(o, replica_order_continue_alone(l, g, o->raft_id));
             return;
         default: rc = SLUICE_E_NOT_SUPPORTED; break;
         }

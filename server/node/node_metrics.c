@@ -100,6 +100,8 @@ static void add_node(struct gather *g)
         m->chronicle_bytes = s.chronicle_bytes;
         m->leaderless = s.leaderless;
         m->under_replicated = s.under_replicated;
+        m->streams_below_wanted = s.streams_below_wanted;
+        m->shards_pending = s.shards_pending;
         m->nodes = s.nodes;
         m->nodes_alive = s.nodes_alive;
         m->nodes_stalled = s.nodes_stalled;

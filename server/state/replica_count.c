@@ -73,6 +73,11 @@ uint32_t replica_count_target(const struct cluster_map *map, const struct map_st
     return (uint32_t)max_u64(s->replicas, possible);
 }
 
+uint32_t replica_count_to_restore(const char *name, uint32_t replicas, uint32_t wanted)
+{
+    return wanted != 0 || internal_stream_find(name, NULL) != NULL ? wanted : replicas;
+}
+
 unsigned replica_count_settled(const struct map_shard *s)
 {
     unsigned n = 0;

@@ -23,6 +23,8 @@ uint32_t replica_count_required(const struct cluster_map *map, const struct map_
 /* Returns the value that s->replicas should have while `nodes_up` nodes accept replicas. */
 uint32_t replica_count_target(const struct cluster_map *map, const struct map_stream *s,
                               uint64_t setting, unsigned nodes_up);
+/* Returns the wanted count to record for a restored stream, from its counts in the backup. */
+uint32_t replica_count_to_restore(const char *name, uint32_t replicas, uint32_t wanted);
 
 /* Returns the number of the shard's replicas that are neither joining nor leaving. */
 unsigned replica_count_settled(const struct map_shard *s);

@@ -12,6 +12,7 @@
 #include "server/state/key_draft.h"
 #include "server/state/map_config.h"
 #include "server/state/partition_chains.h"
+#include "server/state/replica_count.h"
 
 struct controller_machine *restore_image_of_stream(struct map_stream *s)
 {
@@ -213,6 +214,11 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
         if (kind == NULL || kind->restore == INTERNAL_RESTORE_NEW_SHARDS) {
             replace_open_shards(s, plan);
         }
+        uint32_t replicas = (uint32_t)min_u64(s->replicas, STREAM_REPLICAS_MAX);
+        s->wanted_replicas = image->level >= FEATURE_LEVEL_REPLICA_COUNT
+                                 ? replica_count_to_restore(s->name, replicas, s->wanted_replicas)
+                                 : 0;
+        s->replicas = (uint32_t)max_u64(replicas, s->wanted_replicas);
         place_shards(image, s, plan);
         image->n_shards += s->n_shards;
     }

@@ -340,6 +340,7 @@ STREAMS = [
         "kinesis:UpdateStreamRecordDistributionStrategy",
         {"distribution": "BY_KEYS"},
     ),
+    update("replicas", "sluice:UpdateStreamReplicas", {"replicas": 1}, fresh="stream"),
     update(
         "columns",
         "sluice:UpdateStreamColumns",

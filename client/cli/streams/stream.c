@@ -2,6 +2,7 @@
 #include "client/cli/streams/app.h"
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/streams/stream_keys.h"
+#include "client/cli/streams/stream_replicas.h"
 #include "client/cli/streams/stream_topic.h"
 
 #include <stdlib.h>
@@ -31,6 +32,7 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
     json_object_set_new(j, "distribution",
                         json_string(s->spread ? "auto" : s->by_partition ? "kafka" : "keys"));
     stream_topic_add_json(j, s);
+    stream_replicas_add_json(j, s);
     json_object_set_new(j, "record_max", json_integer((json_int_t)s->record_max));
     json_object_set_new(j, "consumers", json_integer((json_int_t)s->consumers));
     json_object_set_new(j, "key", s->key[0] != '\0' ? json_string(s->key) : json_null());
@@ -62,7 +64,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
     cli_time_text(s->created_ms, created);
     uint64_t records;
     bool known = cli_records(s, &records);
-    char retention[UNITS_TEXT_MAX];
+    char retention[UNITS_TEXT_MAX], replicas[STREAM_REPLICAS_TEXT_MAX];
     unsigned open = 0, leaderless = 0;
     for (size_t i = 0; i < s->n_shards; i++) {
         const Sluice__ShardInfo *sh = s->shards[i];
@@ -70,13 +72,13 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
         leaderless += sh->open && sh->leader == 0;
     }
     printf("name        %s\nstatus      %s\nid          %s\ncreated     %s\nmode        "
-           "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %s\nlimits      %s\n"
+           "%s%s\nshards      %zu (%u open%s)\nreplicas    %s\nretention   %s\nlimits      %s\n"
            "records     %s%llu%s\nrecord max  %u KiB\nconsumers   %u\n",
            s->name, status_text((int)s->status), id, created,
            s->on_demand ? "on-demand" : "provisioned",
            s->spread ? ", distribution auto" : s->by_partition ? ", distribution kafka" : "",
            s->n_shards > 0 ? s->n_shards : s->shard_count, open,
-           leaderless > 0 ? ", some without a leader" : "", s->replicas,
+           leaderless > 0 ? ", some without a leader" : "", stream_replicas_text(s, replicas),
            stream_retention_text(s, retention),
            s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
            known ? "" : " (some shard leaders did not respond)", (s->record_max + 1023) / 1024,
@@ -290,8 +292,8 @@ const struct cli_command cli_stream_create = {
 static int update(struct cli *c)
 {
     struct stream_topic_options topic;
-    uint64_t shards, record_max, warm;
-    if (!stream_topic_parse(c, &topic) ||
+    uint64_t shards, record_max, warm, replicas;
+    if (!stream_topic_parse(c, &topic) || !cli_number(c, "replicas", 0, 1, 5, &replicas) ||
         !cli_number(c, "shards", 0, 1, 10000, &shards) ||
         !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) || !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
@@ -307,11 +309,11 @@ static int update(struct cli *c)
         return CLI_USAGE;
     }
     bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || topic.retention_hours != 0 || topic.topic != NULL || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
-    if (!settings && shards == 0) {
+    if (!settings && shards == 0 && replicas == 0) {
         return cli_usage(c, "nothing to change");
     }
-    if (cli_flag(c, "no-wait") && shards == 0) {
-        return cli_usage(c, "--no-wait requires --shards");
+    if (cli_flag(c, "no-wait") && shards == 0 && replicas == 0) {
+        return cli_usage(c, "--no-wait requires --shards or --replicas");
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -333,6 +335,12 @@ static int update(struct cli *c)
     }
     if (status == 0 && settings) {
         stream_topic_warn_unused(&topic, reply->stream);
+    }
+    if (status == 0 && replicas != 0) {
+        cli_free(reply);
+        reply = NULL;
+        status =
+            stream_replicas_change(c, m.name, (uint32_t)replicas, cli_flag(c, "no-wait"), &reply);
     }
     if (status == 0 && shards != 0) {
         cli_free(reply);
@@ -381,7 +389,8 @@ const struct cli_command cli_stream_update = {
      {"shards", "N",
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},
-     {"no-wait", NULL, "do not wait for the new shards"}},
+     {"replicas", "N", "new number of replicas per shard, 1 to 5"},
+     {"no-wait", NULL, "do not wait for the new shards or replicas"}},
     update};
 
 static int list(struct cli *c)

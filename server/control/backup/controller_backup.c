@@ -100,6 +100,7 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     Sluice__TopicSettings topic;
     struct tag_infos configs, tags, tags_of[CONSUMERS_MAX];
     controller_fill_stream(&info, map, s);
+    info.wanted_replicas = s->wanted_replicas;
     tags_fill(&tags, &s->resource, &info.n_tags, &info.tags);
     for (unsigned i = 0; i < s->n_consumers; i++) {
         const struct map_consumer *x = &s->consumers[i];

@@ -14,7 +14,9 @@
 #include "proto/log_group.h"
 #include "proto/internal_stream.h"
 #include "server/control/backup/backup_impl.h"
+#include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
+#include "server/state/replica_count.h"
 
 enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2, DEFAULT_RETENTION_HOURS = 24 };
 
@@ -43,9 +45,9 @@ static bool stream_is_valid(const Sluice__StreamInfo *s)
                               : kind->in_backup_file && (kind->type != INTERNAL_LOG_EVENTS ||
                                                          log_group_name_of(s) != NULL);
     bool named = known && account_ok(s->account) && s->id.len == 16;
-    bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX && s->replicas >= 1 &&
-                 s->replicas <= STREAM_REPLICAS_MAX && s->warm_mibps <= STREAM_SHARDS_MAX &&
-                 s->record_max <= RECORD_MAX_MOST;
+    bool sized = s->shard_count >= 1 && s->shard_count <= STREAM_SHARDS_MAX &&
+                 replica_count_is_valid(s->replicas, s->wanted_replicas) &&
+                 s->warm_mibps <= STREAM_SHARDS_MAX && s->record_max <= RECORD_MAX_MOST;
     bool keyed = s->key_id.len == (s->key[0] != '\0' ? 16 : 0) && strlen(s->key) <= KEY_NAME_BYTES;
     return named && sized && keyed && (s->on_demand ? !s->by_partition : !s->spread) &&
            (s->metrics & ~(uint32_t)METRICS_ALL) == 0;
@@ -124,13 +126,15 @@ static int propose_stream(struct restore *x, const uint8_t origin[16],
         .metrics_on = s->metrics,
         .policy = b->policy,
     };
-    if (!controller_place_shards(c, s->replicas, &e)) {
+    if (!controller_place_shards(c, (uint32_t)max_u64(s->replicas, s->wanted_replicas), &e)) {
         return refuse_stream(x, SLUICE_E_INVALID, "every node is draining: add or undrain one");
     }
     env_random(c->o.env, e.stream_id, sizeof e.stream_id);
     memcpy(e.origin, origin, sizeof e.origin);
     snprintf(e.account, sizeof e.account, "%s", s->account);
     snprintf(e.name, sizeof e.name, "%s", s->name);
+    replicas_record_wanted(c, &e,
+                           replica_count_to_restore(s->name, s->replicas, s->wanted_replicas));
     set_stream_key(c->map->keys, s, old_own_key, &e);
     entry_take_tags(&e, s->tags, s->n_tags);
     if (s->topic != NULL) {

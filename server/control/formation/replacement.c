@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "proto/util/err.h"
+#include "server/control/placement/stream_replicas.h"
 
 enum { NOTE_MS = 3000 }; /* a waiting node repeats its request several times a second */
 
@@ -13,28 +14,36 @@ static bool is_running(const struct controller *c, const Sluice__Form *m)
     return m->node == c->self || (running != 0 && running != m->incarnation);
 }
 
-/* Returns true if the shard could never elect a leader without the node's replica. */
-static bool shard_needs_node(const struct map_shard *s, uint32_t node)
+/* Returns true if the shard might never elect a leader without the node's replica. The group may or
+ * may not have removed the leaving replicas yet. */
+static bool shard_needs_node(const struct controller *c, const struct map_shard *s, uint32_t node)
 {
-    unsigned own = 0, others = 0;
+    unsigned own = 0, staying = 0, leaving = 0, staying_others = 0, leaving_others = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
-        if (!s->replicas[i].joining) {
-            own += s->replicas[i].node == node;
-            others += s->replicas[i].node != node;
+        const struct map_replica *r = &s->replicas[i];
+        own += !r->joining && r->node == node;
+        staying += !r->leaving && r->replaces_node == 0;
+        leaving += r->leaving;
+        if (!r->joining && r->node != node) {
+            staying_others += !r->leaving;
+            leaving_others += r->leaving && !r->doubtful;
         }
     }
-    return own > 0 && others <= s->stream->replicas / 2;
+    bool minority =
+        staying_others <= staying / 2 || staying_others + leaving_others <= (staying + leaving) / 2;
+    return own > 0 && minority && !survivor_can_continue(c, s, node);
 }
 
 /* Counts the shards that need the node, and points *example to the stream of one of them. */
-static unsigned count_dependent_shards(const struct cluster_map *map, uint32_t node,
+static unsigned count_dependent_shards(const struct controller *c, uint32_t node,
                                        const struct map_stream **example)
 {
+    const struct cluster_map *map = c->map;
     unsigned count = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
         for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
-            if (shard_needs_node(&s->shards[k], node)) {
+            if (shard_needs_node(c, &s->shards[k], node)) {
                 *example = s;
                 count++;
             }
@@ -45,20 +54,21 @@ static unsigned count_dependent_shards(const struct cluster_map *map, uint32_t n
 
 /* Returns true and fills `err` if the operator has yet to confirm a loss. The confirmation names
  * the node's next incarnation, so a forgotten setting confirms no later loss. */
-static bool needs_confirmation(const struct cluster_map *map, const struct map_node *n,
+static bool needs_confirmation(const struct controller *c, const struct map_node *n,
                                uint64_t confirmed, char err[ERR_MAX])
 {
     const struct map_stream *example = NULL;
-    unsigned shards = count_dependent_shards(map, n->id, &example);
+    unsigned shards = count_dependent_shards(c, n->id, &example);
     if (shards == 0 || confirmed == n->incarnation + 1) {
         return false;
     }
     char title[STREAM_TITLE_MAX];
-    err_set(err,
-            "without the previous disk of node %" PRIu32 ", %u shards (%.60s) would have no "
-            "majority and stop for good. Start that disk, or let other repairs finish. If it is "
-            "lost, restart the new node with --accept-loss node%" PRIu32 ":%" PRIu64,
-            n->id, shards, stream_title(example->name, title), n->id, n->incarnation + 1);
+    err_set(
+        err,
+        "without the previous disk of node %" PRIu32 ", %u shards (%.60s) would have no "
+        "majority and may stop for good. Start that disk, or let other repairs finish. If it is "
+        "lost, restart the new node with --accept-loss node%" PRIu32 ":%" PRIu64,
+        n->id, shards, stream_title(example->name, title), n->id, n->incarnation + 1);
     return true;
 }
 
@@ -76,7 +86,7 @@ int replacement_check(struct controller *c, const Sluice__Form *m, char err[ERR_
                 "another process is running as node %" PRIu32 ", and a second one with an empty "
                 "disk waits to replace it as soon as it is down: stop one of the two",
                 n->id);
-    } else if (!needs_confirmation(c->map, n, m->accept_loss, err)) {
+    } else if (!needs_confirmation(c, n, m->accept_loss, err)) {
         c->replacement.until_ms = 0;
         return SLUICE_E_OK;
     }

@@ -4,6 +4,7 @@
 #include "server/control/placement/placement_impl.h"
 
 #include "proto/util/err.h"
+#include "server/control/placement/stream_replicas.h"
 
 enum drain_cause {
     DRAIN_TOO_FEW_NODES,
@@ -130,14 +131,15 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
         }
     }
     err[0] = '\0';
-    char stream[STREAM_TITLE_MAX];
+    char stream[STREAM_TITLE_MAX], advice[REPLICAS_ADVICE_MAX];
     stream_title(shard != NULL ? shard->stream->name : "", stream);
     switch (worst) {
     case DRAIN_TOO_FEW_NODES:
         err_set(err,
                 "%s has %u replicas, but only %u other node%s can hold them: add a node "
-                "or start one, or keep this one ('sluice node undrain %u')",
-                stream, shard->stream->replicas, others, others == 1 ? "" : "s", node);
+                "or start one, keep this one ('sluice node undrain %u'), or %s",
+                stream, shard->stream->replicas, others, others == 1 ? "" : "s", node,
+                replicas_lowering_advice(map, shard->stream, others, advice));
         break;
     case DRAIN_TARGET_DOWN:
         err_set(err, "node %u, the target for a replica of %s, is down: start it", to, stream);

@@ -7,6 +7,7 @@
  * A node deletes a replica that the map does not have. So the map keeps each that may have acknowledged records, also on a dead node, until as many others vote as the
  * stream has replicas (rule F44): a second disk may be lost meanwhile, and a dead node may come back. */
 #include "server/control/placement/placement_impl.h"
+#include "server/control/placement/stream_replicas.h"
 
 #include <stdio.h>
 
@@ -291,6 +292,7 @@ void reconcile_shard(struct controller *c, const struct map_shard *s)
         if (tell_damage(c, s)) {
             return;
         }
+        reconcile_survivor(c, s);
         if (live * 2 <= s->n_replicas) {
             char title[STREAM_TITLE_MAX];
             reconciler_note(c, "group %llu (%s shard %u) has no leader: %u of %u replicas are up", (unsigned long long)s->group, stream_title(s->stream->name, title), s->shard, live,
@@ -306,7 +308,8 @@ void reconcile_shard(struct controller *c, const struct map_shard *s)
         return;
     }
     bool copying = false;
-    if (follow_map(c, s, a, &copying) || renew_lost_replica(c, s, a)) {
+    if (reconcile_surplus(c, s, a) || follow_map(c, s, a, &copying) ||
+        renew_lost_replica(c, s, a)) {
         return;
     }
     move_leader(c, s, a, copying);

@@ -50,6 +50,8 @@ export interface StreamInfo {
   status: string;
   retention_hours: number;
   replicas: number;
+  wanted_replicas: number;
+  shards_pending: number;
   created_ms: number;
   limits_off: boolean;
   on_demand: boolean;

@@ -1,6 +1,8 @@
 /* The continuous backup and its restore, in a simulated cluster. SEEDS=n runs more seeds. */
 #include "server_backup_fixture.h"
 
+#include "server/state/replica_count.h"
+
 #define KEY_CHANGE(name) SLUICE__KEY_CHANGE__KIND__##name
 
 static uint64_t count_batches_before(uint64_t time_ms)
@@ -123,6 +125,38 @@ static bool status_contains(struct world *w, const char *text)
 {
     const Sluice__Empty m = SLUICE__EMPTY__INIT;
     return reply_contains(ask(w, any_node(w), FRAME_CLUSTER_STATUS, &m), text);
+}
+
+static void tune_growing(struct settings *s, unsigned node)
+{
+    tier_tune(s, node);
+    s->join = node > 0;
+    snprintf(s->cluster, sizeof s->cluster, "%s", node > 0 ? "1=n1:4570,2=n2:4570,3=n3:4570" : "");
+}
+
+STORY(a_stream_restored_on_fewer_nodes_regains_its_replicas)
+{
+    backup_open(w);
+    put_batches(w, 100, 50);
+    await_recovery_point(w);
+    node_down(w, 2, SIM_CRASH_KILL);
+    sim_disk_wipe(w->nodes[2].host);
+    w->first = 2;
+    lose_cluster(w);
+    restore_cluster(w);
+    CHECK(current_stream(w)->replicas == 2 && current_stream(w)->wanted_replicas == 3);
+
+    w->tune = tune_growing;
+    w->first = 3;
+    node_up(w, 2);
+    for (unsigned i = 0;
+         current_stream(w)->replicas != 3 || replica_count_pending_shards(current_stream(w)) > 0;
+         i++) {
+        CHECK(i < 60);
+        run_ms(w, 500);
+    }
+    CHECK(shard_on(w, 2) != NULL && await_agreement(w, 5000));
+    check_all_readable(w, 2, 0);
 }
 
 STORY(a_truncated_state_is_refused_for_good)
@@ -579,6 +613,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_cluster_is_restored_twice),
         cmocka_unit_test(the_recovery_point_holds_at_any_moment),
+        cmocka_unit_test(a_stream_restored_on_fewer_nodes_regains_its_replicas),
         cmocka_unit_test(a_truncated_state_is_refused_for_good),
         cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
         cmocka_unit_test(a_drill_finds_a_missing_extent_without_a_reader),

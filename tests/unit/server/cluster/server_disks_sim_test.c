@@ -148,6 +148,21 @@ STORY(a_group_lost_without_a_trace_joins_anew)
     CHECK(await_agreement(w, 5000) && (uint32_t)shard_on(w, i)->raft_id == 1);
 }
 
+/* The other replica has every acknowledged record, but is no majority. */
+STORY(one_of_two_replicas_is_lost_to_damage)
+{
+    w->tune = roomy;
+    world_open(w, 3);
+    create_stream(w, 0, "s", 2);
+    put_some(w, 5);
+    unsigned i = await_leader(w, NO_NODE);
+    damage_and_restart(w, i, of_group);
+    run_ms(w, 15000);
+    put_some(w, 5);
+    CHECK(await_agreement(w, 5000) && shard_on(w, i)->state.next == 10);
+    CHECK(replica_of(w, i, i)->generation >= 2 && !replica_of(w, i, i)->joining);
+}
+
 /* F5: the journal still holds an older life of the replica; the records of the newer one, which has voted too, are gone. Neither id is used again. */
 STORY(an_older_life_on_the_disk_is_no_proof)
 {
@@ -498,6 +513,7 @@ STORY(the_largest_record_passes)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_of_two_replicas_is_lost_to_damage),
         cmocka_unit_test(an_empty_disk_does_not_vote), cmocka_unit_test(a_group_lost_without_a_trace_joins_anew), cmocka_unit_test(an_older_life_on_the_disk_is_no_proof), cmocka_unit_test(what_damage_left_is_not_the_successors),
         cmocka_unit_test(what_was_given_up_does_not_come_back), cmocka_unit_test(an_older_copy_is_refused),
         cmocka_unit_test(the_next_life_knows_how_the_last_one_ended), cmocka_unit_test(lanes_differ_and_change), cmocka_unit_test(the_largest_record_passes),

@@ -8,6 +8,7 @@
 #include "proto/log_group.h"
 #include "server/keys/query_tables.h"
 #include "server/state/access_state.h"
+#include "server/state/replica_count.h"
 
 #define ACCOUNT "000000000000"
 #define LOG_GROUP "/aws/lambda/f"
@@ -442,6 +443,68 @@ STORY(owner_replicas_and_deletion)
     }
 }
 
+static unsigned feature_level;
+
+static void tune_growing(struct settings *s, unsigned node)
+{
+    tune_cluster(s, node);
+    s->replicas = DEFAULT_REPLICAS;
+    s->test_features = feature_level;
+    s->join = node > 0;
+    snprintf(s->cluster, sizeof s->cluster, "%s", node > 0 ? "1=n1:4570,2=n2:4570,3=n3:4570" : "");
+}
+
+static void await_replicas(struct world *w, unsigned of_source)
+{
+    FOR_EACH_KIND(e)
+    {
+        unsigned expected = e->owner == SOURCE ? of_source : DEFAULT_REPLICAS;
+        for (unsigned i = 0; replica_count_settled(find_stream(w, e->name)->shards) != expected;
+             i++) {
+            EXPECT(e, i < 60);
+            run_ms(w, 1000);
+        }
+    }
+}
+
+/* Level 14 records no wanted counts. */
+STORY(every_kind_is_raised_after_an_upgraded_node_gets_peers)
+{
+    tier.world = w;
+    w->tune = tune_growing;
+    feature_level = 14;
+    kafka_world_open(w, 1);
+    add_owners(dial(w, 0), kafka_dial(w, 0));
+    FOR_EACH_KIND(e)
+    {
+        if (e->owner != SOURCE) { /* a single replica does not trust its clock this soon */
+            write_contents(w, e);
+        }
+    }
+    node_down(w, 0, SIM_CRASH_KILL);
+    feature_level = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        node_up(w, i);
+    }
+    w->first = 3;
+    run_ms(w, 5000);
+    await_replicas(w, 1);
+
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("orders");
+    m.replicas = 3;
+    must_succeed(dial(w, 0), FRAME_STREAM_UPDATE, &m);
+    await_replicas(w, 3);
+    write_contents(w, &expectations[INTERNAL_COMPACTED_COPY]);
+    FOR_EACH_KIND(e)
+    {
+        EXPECT(e, read_contents(w, e) == 0 && await_agreement(w, 5000));
+    }
+    m.replicas = 2;
+    must_succeed(dial(w, 0), FRAME_STREAM_UPDATE, &m);
+    await_replicas(w, 2);
+}
+
 STORY(permissions_are_those_on_the_owner)
 {
     struct user admin;
@@ -602,6 +665,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_has_a_complete_row),
         cmocka_unit_test(owner_replicas_and_deletion),
+        cmocka_unit_test(every_kind_is_raised_after_an_upgraded_node_gets_peers),
         cmocka_unit_test(permissions_are_those_on_the_owner),
         cmocka_unit_test(a_disabled_key_locks_what_was_derived),
         cmocka_unit_test(backup_and_restore),

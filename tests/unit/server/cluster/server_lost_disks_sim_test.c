@@ -14,9 +14,12 @@ struct shard_roles {
     unsigned leader, follower, leaves, comes, other;
 };
 
+static unsigned feature_level;
+
 static void tune(struct settings *s, unsigned node)
 {
     (void)node;
+    s->test_features = feature_level;
     s->controller_nodes = CLUSTER_NODES;
     s->rebalance = false;
     s->snapshot_bytes = 1; /* a node that catches up gets a snapshot, not old maps */
@@ -249,8 +252,13 @@ STORY(what_a_lost_leader_removed_is_still_there)
     check_served(w);
 }
 
+static bool has_generation(const struct map_replica *r, uint32_t generation)
+{
+    return r != NULL && r->generation == generation;
+}
+
 /* The successor loses its disk as soon as it is a voter, and later another replica does too. */
-STORY(a_replica_stays_when_its_successor_is_lost)
+static void lose_successor(struct world *w)
 {
     w->without_relays = true;
     struct shard_roles r = away_from_controller(w);
@@ -259,17 +267,30 @@ STORY(a_replica_stays_when_its_successor_is_lost)
     lose_disk(w, r.comes);
     node_up(w, r.comes);
     uint32_t generation = replica_on(w, r.other, r.comes)->generation;
-    for (unsigned i = 0; i < 2000 && replica_on(w, r.other, r.comes)->generation == generation;
+    for (unsigned i = 0; i < 2000 && has_generation(replica_on(w, r.other, r.comes), generation);
          i++) {
         run_ms(w, 10);
     }
-    CHECK(replica_on(w, r.other, r.comes)->generation > generation);
+    CHECK(!has_generation(replica_on(w, r.other, r.comes), generation));
     node_down(w, r.comes, SIM_CRASH_KILL);
     sim_reset_connections(w->sim, w->nodes[r.leader].host, w->nodes[r.other].host);
     cut(w, r.leader, r.other, false);
     run_ms(w, 10000);
     lose_disk(w, r.follower);
     check_served(w);
+}
+
+/* At level 14 the old replica waits as a leaving one, and the successor joins again. */
+STORY(a_replica_stays_when_its_successor_is_lost)
+{
+    feature_level = 14;
+    lose_successor(w);
+}
+
+STORY(a_replica_is_kept_in_place_of_its_lost_successor)
+{
+    lose_successor(w);
+    CHECK(shard_as_seen(w, await_leader(w, NO_NODE))->n_replicas >= 3);
 }
 
 int main(void)
@@ -279,6 +300,7 @@ int main(void)
         cmocka_unit_test(a_first_member_may_come_late),
         cmocka_unit_test(what_a_lost_leader_removed_is_still_there),
         cmocka_unit_test(a_replica_stays_when_its_successor_is_lost),
+        cmocka_unit_test(a_replica_is_kept_in_place_of_its_lost_successor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -155,14 +155,13 @@ async function degraded(
         { name, leaders: true },
         signal,
       );
+      const required = Math.max(stream.replicas, s.nodes.length > 1 ? stream.wanted_replicas : 0);
       const shardsWhere = (f: (x: ShardInfo) => boolean): number[] =>
         stream.shards.filter(f).map((x) => x.shard);
       return {
         stream: name,
         leaderless: shardsWhere((x) => !up.has(x.leader)),
-        underReplicated: shardsWhere(
-          (x) => x.replicas.filter((n) => up.has(n)).length < stream.replicas,
-        ),
+        underReplicated: shardsWhere((x) => x.replicas.filter((n) => up.has(n)).length < required),
       };
     }),
   );
@@ -287,7 +286,7 @@ function drainWarning(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): str
   return replicas <= others
     ? ""
     : `\n\nThe drain cannot finish: some streams have ${plural(replicas, "replica")}, and only ` +
-        `${plural(others, "other node")} can hold them. Add a node first.`;
+        `${plural(others, "other node")} can hold them. Add a node, or lower their replicas.`;
 }
 
 const largest = async (signal?: AbortSignal): Promise<StreamInfo[]> =>

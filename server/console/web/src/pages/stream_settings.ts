@@ -15,6 +15,14 @@ interface Consumer {
   created_ms: number;
 }
 
+function formatReplicas(s: StreamInfo): string {
+  const wanted =
+    s.wanted_replicas > s.replicas ? ` (${s.wanted_replicas} when enough nodes are up)` : "";
+  const pending =
+    s.shards_pending > 0 ? `, ${plural(s.shards_pending, "shard")} still changing` : "";
+  return `${s.replicas}${wanted}${pending}`;
+}
+
 export function settings(
   where: Where,
   name: string,
@@ -37,9 +45,10 @@ export function settings(
     );
 
   const draw = async (): Promise<void> => {
-    const [update, tags, remove] = await may(
+    const [update, replicate, tags, remove] = await may(
       where.session,
       { request: "stream_update", message: { name, retention_hours: 24, retention: "UP" } },
+      { request: "stream_update", message: { name, replicas: 1 } },
       { request: "resource_change", message: { stream: name, tags: [{ key: "a", value: "b" }] } },
       { request: "stream_delete", message: { name } },
     );
@@ -52,6 +61,12 @@ export function settings(
         ["ON_DEMAND", "On demand"],
       ].map(([v, t]) => h("option", { value: v }, t)),
     );
+    const count = h("input", { name: "replicas", type: "number", min: 1, max: 5, required: true });
+    const setReplicas = (): void => {
+      const replicas = Number(count.value);
+      const warning = "With one replica, the loss of one disk loses records. Continue?";
+      if (replicas > 1 || window.confirm(warning)) void change("stream_update", { name, replicas });
+    };
     const tag = h("input", { name: "tag", required: true, size: 12 });
     const value = h("input", { name: "value", size: 12 });
     fill(
@@ -69,6 +84,11 @@ export function settings(
             () => void change("stream_update", { name, mode: mode.value }),
             h("label", {}, "Capacity mode", mode),
           ),
+        ),
+      replicate &&
+        card(
+          "Replication",
+          form("Set replicas", setReplicas, h("label", {}, "Replicas per shard (1 to 5)", count)),
         ),
       tags &&
         card(
@@ -132,7 +152,7 @@ export function settings(
         ],
         ["Shard limits", s.limits_off ? "off" : "same as Kinesis"],
         ["Maximum record size", bytes(s.record_max)],
-        ["Replicas", String(s.replicas)],
+        ["Replicas", formatReplicas(s)],
         ["Encryption key", s.key || "the cluster key, if encryption at rest is on"],
         ["Record distribution", formatDistribution(s)],
       ];
