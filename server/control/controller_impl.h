@@ -127,7 +127,7 @@ struct reconciler {
     uint64_t scaling_ms;                          /* when the load of streams on demand is looked at next */
     bool scaling_due;                             /* in this pass */
     struct id_table events;                       /* stream_events.h */
-    struct planner *view;                         /* placement_view_of_pass(); may be NULL */
+    struct planner_cluster *view;                         /* placement_view_of_pass(); may be NULL */
     struct move_state *moves;                     /* placement/reconciler_moves.c; may be NULL */
     uint64_t idle_ms;                             /* 0: the last pass left something to do; else when the next is due without a cause */
     char notes[NOTES_MAX][NOTE_LEN];

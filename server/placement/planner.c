@@ -4,7 +4,7 @@
 #include "proto/base.h"
 #include "server/placement/planner_impl.h"
 
-unsigned planner_find_node(const struct planner *p, uint32_t id)
+unsigned planner_find_node(const struct planner_cluster *p, uint32_t id)
 {
     if (id - 1 < p->n_nodes && p->nodes[id - 1].id == id) {
         return id - 1; /* most clusters number their nodes from 1 */
@@ -17,7 +17,7 @@ unsigned planner_find_node(const struct planner *p, uint32_t id)
     return PLANNER_NONE;
 }
 
-struct planner_sets planner_classify_nodes(const struct planner *p)
+struct planner_sets planner_classify_nodes(const struct planner_cluster *p)
 {
     struct planner_sets sets = {0};
     for (unsigned i = 0; i < p->n_nodes; i++) {
@@ -31,7 +31,7 @@ struct planner_sets planner_classify_nodes(const struct planner *p)
     return sets;
 }
 
-unsigned planner_count_members(const struct planner *p)
+unsigned planner_count_members(const struct planner_cluster *p)
 {
     return planner_set_size(planner_classify_nodes(p).members);
 }
@@ -64,7 +64,7 @@ struct planner_layout planner_get_layout(const struct planner_shard *s)
     return layout;
 }
 
-uint64_t planner_crowded_nodes(const struct planner *p, uint64_t set, unsigned limit)
+uint64_t planner_crowded_nodes(const struct planner_cluster *p, uint64_t set, unsigned limit)
 {
     uint64_t crowded = 0;
     FOR_EACH_NODE(node, set) {
@@ -76,7 +76,7 @@ uint64_t planner_crowded_nodes(const struct planner *p, uint64_t set, unsigned l
 
 /* ---- totals ---- */
 
-void planner_count_replica(struct planner *p, const struct planner_shard *s, unsigned node)
+void planner_count_replica(struct planner_cluster *p, const struct planner_shard *s, unsigned node)
 {
     struct planner_total *total = &p->totals[node];
     total->replicas++;
@@ -85,7 +85,8 @@ void planner_count_replica(struct planner *p, const struct planner_shard *s, uns
 }
 
 /* A caller may describe the shard later than the totals, so the subtraction saturates. */
-void planner_uncount_replica(struct planner *p, const struct planner_shard *s, unsigned node)
+void planner_uncount_replica(struct planner_cluster *p, const struct planner_shard *s,
+                             unsigned node)
 {
     struct planner_total *total = &p->totals[node];
     total->replicas -= total->replicas > 0;
@@ -99,7 +100,7 @@ uint64_t planner_bytes_to_copy(const struct planner_shard *s, unsigned node)
 }
 
 /* Gives shards of unknown size the mean size of the others. */
-static void estimate_sizes(struct planner *p)
+static void estimate_sizes(struct planner_cluster *p)
 {
     uint64_t bytes = 0;
     unsigned known = 0;
@@ -114,7 +115,7 @@ static void estimate_sizes(struct planner *p)
     }
 }
 
-void planner_prepare(struct planner *p)
+void planner_prepare(struct planner_cluster *p)
 {
     memset(p->totals, 0, sizeof p->totals);
     memset(p->zones, 0, sizeof p->zones);
@@ -145,7 +146,7 @@ void planner_prepare(struct planner *p)
     }
 }
 
-bool planner_fits(const struct planner *p, unsigned node, uint64_t bytes, unsigned percent)
+bool planner_fits(const struct planner_cluster *p, unsigned node, uint64_t bytes, unsigned percent)
 {
     const struct planner_node *n = &p->nodes[node];
     const struct planner_total *total = &p->totals[node];
@@ -154,14 +155,15 @@ bool planner_fits(const struct planner *p, unsigned node, uint64_t bytes, unsign
 }
 
 /* How much a replica that is behind lacks is not known, so all of it counts. */
-bool planner_admits(const struct planner *p, unsigned node, uint64_t bytes, unsigned percent)
+bool planner_admits(const struct planner_cluster *p, unsigned node, uint64_t bytes,
+                    unsigned percent)
 {
     return planner_fits(p, node, p->totals[node].behind + bytes, percent);
 }
 
 /* ---- applying a move ---- */
 
-static void apply_leader(struct planner *p, struct planner_shard *s, unsigned to)
+static void apply_leader(struct planner_cluster *p, struct planner_shard *s, unsigned to)
 {
     uint64_t load = planner_round_load(s->load);
     p->totals[s->leader].leaders--;
@@ -171,7 +173,7 @@ static void apply_leader(struct planner *p, struct planner_shard *s, unsigned to
     s->leader = (uint8_t)to;
 }
 
-static void apply_removal(struct planner *p, struct planner_shard *s, unsigned node)
+static void apply_removal(struct planner_cluster *p, struct planner_shard *s, unsigned node)
 {
     for (unsigned i = 0; i < s->n_replicas; i++) {
         if (s->replicas[i].node == node) {
@@ -184,7 +186,7 @@ static void apply_removal(struct planner *p, struct planner_shard *s, unsigned n
     p->nodes[node].stored -= min_u64(p->nodes[node].stored, s->bytes);
 }
 
-void planner_apply(struct planner *p, const struct planner_move *move)
+void planner_apply(struct planner_cluster *p, const struct planner_move *move)
 {
     struct planner_shard *s = &p->shards[move->shard];
     if (move->from != PLANNER_NONE && s->leader == move->from) {

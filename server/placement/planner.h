@@ -1,10 +1,10 @@
 /* planner.h: chooses the nodes for replicas, shard leaders and the controller's voters. It is a
  * pure function of its input: it has no clock and does no I/O. README.md has the rules.
  *
- * The caller fills a struct planner with nodes and shards, and calls planner_prepare(). Nodes are
- * identified by their index in `nodes`, and a set of nodes is a bit mask of such indexes. Functions
- * that take a planner without `const` add their decision to its totals, so that later decisions
- * take it into account. */
+ * The caller fills a struct planner_cluster with nodes and shards, and calls planner_prepare().
+ * Nodes are identified by their index in `nodes`, and a set of nodes is a bit mask of such indexes.
+ * Functions that take the cluster without `const` add their decision to its totals, so that later
+ * decisions take it into account. */
 #ifndef SLUICE_PLACEMENT_PLANNER_H
 #define SLUICE_PLACEMENT_PLANNER_H
 
@@ -91,7 +91,7 @@ struct planner_total {
     uint32_t replicas, leaders;
 };
 
-struct planner {
+struct planner_cluster {
     struct planner_node nodes[NODES_MAX];
     unsigned n_nodes;
     struct planner_shard *shards; /* the caller's */
@@ -101,11 +101,11 @@ struct planner {
     uint64_t zones[NODES_MAX]; /* the nodes of each zone */
 };
 
-void planner_prepare(struct planner *p);
+void planner_prepare(struct planner_cluster *p);
 /* Returns the index of the node with this id, or PLANNER_NONE. */
-unsigned planner_find_node(const struct planner *p, uint32_t id);
+unsigned planner_find_node(const struct planner_cluster *p, uint32_t id);
 /* Returns the number of nodes on which new shards can be placed, including those that are down. */
-unsigned planner_count_members(const struct planner *p);
+unsigned planner_count_members(const struct planner_cluster *p);
 
 static inline uint64_t planner_bit(unsigned node)
 {
@@ -170,18 +170,18 @@ const char *planner_cause_text(enum planner_cause cause);
 /* Places `n` new shards of one stream. `out` receives `replicas` node ids for each, the preferred
  * leader first. Equal nodes take turns, starting at `rotation`. Nodes that are down are used only
  * if too few are up. Returns false if there are fewer members than `replicas`. */
-bool planner_place(struct planner *p, unsigned n, unsigned replicas, uint32_t rotation,
+bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint32_t rotation,
                    uint32_t *out);
 /* Chooses the node for one more replica of the shard. Returns PLANNER_NONE and sets *cause if there
  * is none. planner_repair() makes this choice for every shard with fewer replicas than `wanted`. */
-unsigned planner_choose_addition(struct planner *p, const struct planner_shard *s,
+unsigned planner_choose_addition(struct planner_cluster *p, const struct planner_shard *s,
                                  enum planner_cause *cause);
 /* Chooses the replica to drop from a shard that has too many, and returns its node. It prefers a
  * replica that is joining, then one that is empty, down or draining, then one that shares its zone,
  * then the one on the busiest node. Returns PLANNER_NONE while a replica is being replaced. */
-unsigned planner_choose_drop(struct planner *p, const struct planner_shard *s);
+unsigned planner_choose_drop(struct planner_cluster *p, const struct planner_shard *s);
 /* Chooses the leader among `candidates`. Returns PLANNER_NONE if the set is empty. */
-unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t rotation);
+unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint32_t rotation);
 
 /* ---- repair, draining and zone spread ---- */
 
@@ -198,7 +198,7 @@ struct planner_plan {
 
 /* Reviews the moves in flight. Then it finds a target for every replica that is missing, is on a
  * lost or draining node, or shares its zone needlessly. Free the plan with planner_plan_free(). */
-void planner_repair(const struct planner *p, struct planner_options options,
+void planner_repair(const struct planner_cluster *p, struct planner_options options,
                     struct planner_plan *out);
 void planner_plan_free(struct planner_plan *plan);
 
@@ -211,16 +211,17 @@ struct planner_rebuild {
     uint64_t missing_bytes; /* of those `without_space` */
 };
 /* Considers only nodes and space, not whether the shards would keep a majority. */
-void planner_estimate_rebuild(const struct planner *p, uint64_t lost, struct planner_rebuild *out);
+void planner_estimate_rebuild(const struct planner_cluster *p, uint64_t lost,
+                              struct planner_rebuild *out);
 
 /* ---- balance ---- */
 
 /* Find the best move of a leader or of a replica. They return false if none is worthwhile. Applying
  * such moves repeatedly ends, and undoes none of them, while sizes and loads are constant. */
-bool planner_balance_leader(const struct planner *p, struct planner_move *out);
-bool planner_balance_replica(const struct planner *p, struct planner_move *out);
+bool planner_balance_leader(const struct planner_cluster *p, struct planner_move *out);
+bool planner_balance_replica(const struct planner_cluster *p, struct planner_move *out);
 /* Changes the shard and the totals as if a move that has a target had finished. */
-void planner_apply(struct planner *p, const struct planner_move *move);
+void planner_apply(struct planner_cluster *p, const struct planner_move *move);
 
 /* ---- the controller's voters ---- */
 
@@ -234,6 +235,6 @@ struct planner_voters {
 };
 /* Returns the voters that the controller should have next. It replaces at most one healthy voter,
  * and only to improve the spread over zones. It reads only the planner's nodes. */
-uint64_t planner_choose_voters(const struct planner *p, const struct planner_voters *v);
+uint64_t planner_choose_voters(const struct planner_cluster *p, const struct planner_voters *v);
 
 #endif

@@ -13,7 +13,7 @@
 /* A move by load must gain this percentage of the mean load, and at least so many KiB/s. */
 enum { LEADER_GAIN_PERCENT = 20, LEADER_GAIN_KIB = 64 };
 
-static uint64_t minimum_leader_gain(const struct planner *p)
+static uint64_t minimum_leader_gain(const struct planner_cluster *p)
 {
     uint64_t load = 0;
     unsigned n = 0;
@@ -25,7 +25,7 @@ static uint64_t minimum_leader_gain(const struct planner *p)
 }
 
 /* Returns the benefit of moving the shard's leadership to `to`, or 0 if it is not worthwhile. */
-static uint64_t weigh_leader_move(const struct planner *p, const struct planner_shard *s,
+static uint64_t weigh_leader_move(const struct planner_cluster *p, const struct planner_shard *s,
                                   unsigned to, enum planner_reason reason, uint64_t minimum_gain)
 {
     const struct planner_total *source = &p->totals[s->leader], *target = &p->totals[to];
@@ -38,7 +38,7 @@ static uint64_t weigh_leader_move(const struct planner *p, const struct planner_
     return fewer && gap >= load ? source->leaders - target->leaders : 0;
 }
 
-static bool find_leader_move(const struct planner *p, enum planner_reason reason,
+static bool find_leader_move(const struct planner_cluster *p, enum planner_reason reason,
                              struct planner_move *out)
 {
     uint64_t minimum_gain = minimum_leader_gain(p);
@@ -66,7 +66,7 @@ static bool find_leader_move(const struct planner *p, enum planner_reason reason
     return best > 0;
 }
 
-bool planner_balance_leader(const struct planner *p, struct planner_move *out)
+bool planner_balance_leader(const struct planner_cluster *p, struct planner_move *out)
 {
     return find_leader_move(p, PLANNER_LEADER_LOAD, out) ||
            find_leader_move(p, PLANNER_LEADER_COUNT, out);
@@ -79,7 +79,7 @@ bool planner_balance_leader(const struct planner *p, struct planner_move *out)
 static const double SIMILAR = 0.9;
 
 struct replica_search {
-    const struct planner *p;
+    const struct planner_cluster *p;
     struct planner_sets sets;
     struct planner_scale scale;
     struct planner_level levels[NODES_MAX];
@@ -113,7 +113,7 @@ static struct planner_level find_ideal_target(const struct replica_search *x, ui
 /* Counts the replicas of the stream whose first shard is `first`. */
 static void count_stream(struct replica_search *x, uint32_t first)
 {
-    const struct planner *p = x->p;
+    const struct planner_cluster *p = x->p;
     memset(x->of_stream, 0, sizeof x->of_stream);
     for (uint32_t i = first; i < p->n_shards && p->shards[i].stream == p->shards[first].stream;
          i++) {
@@ -145,7 +145,7 @@ static void keep_if_better(struct replica_search *x, struct planner_move move, d
 static void consider_source(struct replica_search *x, uint32_t shard, uint64_t holders,
                             unsigned from)
 {
-    const struct planner *p = x->p;
+    const struct planner_cluster *p = x->p;
     const struct planner_shard *s = &p->shards[shard];
     uint64_t others = holders & ~planner_bit(from);
     uint64_t targets = x->sets.takers & ~holders & ~s->avoid &
@@ -188,7 +188,7 @@ static void consider_shard(struct replica_search *x, uint32_t shard)
     }
 }
 
-bool planner_balance_replica(const struct planner *p, struct planner_move *out)
+bool planner_balance_replica(const struct planner_cluster *p, struct planner_move *out)
 {
     struct replica_search x = {
         .p = p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p)};

@@ -36,7 +36,7 @@ struct best_node {
 };
 
 /* Completes the node's rank, and keeps the node if it is the best so far. */
-static void consider_node(const struct planner *p, const struct planner_search *search,
+static void consider_node(const struct planner_cluster *p, const struct planner_search *search,
                           unsigned node, struct node_rank rank, struct best_node *best)
 {
     rank.in_zone = planner_count_in_zone(p, search->others, node);
@@ -53,12 +53,12 @@ static void consider_node(const struct planner *p, const struct planner_search *
 }
 
 /* Returns the nodes that come before the one whose turn it is. */
-static uint64_t nodes_before_turn(const struct planner *p, uint64_t rotation)
+static uint64_t nodes_before_turn(const struct planner_cluster *p, uint64_t rotation)
 {
     return p->n_nodes > 0 ? planner_bit((unsigned)(rotation % p->n_nodes)) - 1 : 0;
 }
 
-unsigned planner_find_target(const struct planner *p, const struct planner_search *search)
+unsigned planner_find_target(const struct planner_cluster *p, const struct planner_search *search)
 {
     struct best_node best = {.node = PLANNER_NONE};
     uint64_t before = nodes_before_turn(p, search->shard->group);
@@ -75,7 +75,7 @@ unsigned planner_find_target(const struct planner *p, const struct planner_searc
 
 /* ---- leaders ---- */
 
-static unsigned choose_leader_in(struct planner *p, const uint8_t *nodes, unsigned n,
+static unsigned choose_leader_in(struct planner_cluster *p, const uint8_t *nodes, unsigned n,
                                  uint32_t rotation)
 {
     unsigned best = PLANNER_NONE;
@@ -95,7 +95,7 @@ static unsigned choose_leader_in(struct planner *p, const uint8_t *nodes, unsign
     return best;
 }
 
-unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t rotation)
+unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint32_t rotation)
 {
     uint8_t nodes[NODES_MAX];
     unsigned n = 0;
@@ -107,7 +107,7 @@ unsigned planner_choose_leader(struct planner *p, uint64_t candidates, uint32_t 
 
 /* ---- new shards ---- */
 
-static struct node_rank rank_for_new_shards(const struct planner *p, unsigned node)
+static struct node_rank rank_for_new_shards(const struct planner_cluster *p, unsigned node)
 {
     const struct planner_node *n = &p->nodes[node];
     bool full = n->full || !planner_fits(p, node, 0, PLANNER_FILL_CANCEL);
@@ -119,7 +119,7 @@ static struct node_rank rank_for_new_shards(const struct planner *p, unsigned no
                               .above_limit = !planner_fits(p, node, 0, PLANNER_FILL_LIMIT)};
 }
 
-static void place_shard(struct planner *p, struct planner_search search,
+static void place_shard(struct planner_cluster *p, struct planner_search search,
                         struct node_rank ranks[NODES_MAX], uint32_t rotation, uint32_t *out)
 {
     unsigned replicas = search.shard->wanted;
@@ -150,7 +150,7 @@ static void place_shard(struct planner *p, struct planner_search search,
     }
 }
 
-bool planner_place(struct planner *p, unsigned n, unsigned replicas, uint32_t rotation,
+bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uint32_t rotation,
                    uint32_t *out)
 {
     sluice_assert(replicas <= REPLICAS_MAX);
@@ -173,7 +173,7 @@ bool planner_place(struct planner *p, unsigned n, unsigned replicas, uint32_t ro
 
 /* ---- sources ---- */
 
-unsigned planner_find_source(const struct planner *p, const struct planner_scale *scale,
+unsigned planner_find_source(const struct planner_cluster *p, const struct planner_scale *scale,
                              const struct planner_shard *s, uint64_t holders, uint64_t candidates)
 {
     unsigned best = PLANNER_NONE;
@@ -195,7 +195,7 @@ unsigned planner_find_source(const struct planner *p, const struct planner_scale
     return best;
 }
 
-unsigned planner_choose_drop(struct planner *p, const struct planner_shard *s)
+unsigned planner_choose_drop(struct planner_cluster *p, const struct planner_shard *s)
 {
     for (unsigned i = 0; i < s->n_replicas; i++) {
         if (s->replicas[i].role == PLANNER_JOINING && s->replicas[i].replaces != PLANNER_NONE) {

@@ -21,7 +21,7 @@ static double larger(double a, double b)
     return a > b ? a : b;
 }
 
-struct planner_scale planner_get_scale(const struct planner *p)
+struct planner_scale planner_get_scale(const struct planner_cluster *p)
 {
     double nodes = 0, capacity = 0, bytes = 0, load = 0, count = 0;
     bool disks_known = true;
@@ -48,8 +48,8 @@ struct planner_scale planner_get_scale(const struct planner *p)
     return scale;
 }
 
-struct planner_level planner_get_level(const struct planner *p, const struct planner_scale *scale,
-                                       unsigned node)
+struct planner_level planner_get_level(const struct planner_cluster *p,
+                                       const struct planner_scale *scale, unsigned node)
 {
     const struct planner_total *total = &p->totals[node];
     bool known = scale->fill_weight > 0 && p->nodes[node].disk_known;

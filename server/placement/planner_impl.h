@@ -27,7 +27,7 @@ struct planner_sets {
     uint64_t members, up, lost, draining;
     uint64_t takers; /* members that can take a replica now, given the space */
 };
-struct planner_sets planner_classify_nodes(const struct planner *p);
+struct planner_sets planner_classify_nodes(const struct planner_cluster *p);
 
 /* The nodes of a shard's replicas. */
 struct planner_layout {
@@ -49,22 +49,25 @@ static inline uint64_t planner_round_load(uint32_t kib_per_s)
 }
 
 /* Add a replica of the shard to a node's totals, or subtract it. */
-void planner_count_replica(struct planner *p, const struct planner_shard *s, unsigned node);
-void planner_uncount_replica(struct planner *p, const struct planner_shard *s, unsigned node);
+void planner_count_replica(struct planner_cluster *p, const struct planner_shard *s, unsigned node);
+void planner_uncount_replica(struct planner_cluster *p, const struct planner_shard *s,
+                             unsigned node);
 /* Returns the bytes that the joining replica on `node` has yet to copy. */
 uint64_t planner_bytes_to_copy(const struct planner_shard *s, unsigned node);
 /* Returns true if the node stays within `percent` of its capacity with `bytes` more. */
-bool planner_fits(const struct planner *p, unsigned node, uint64_t bytes, unsigned percent);
+bool planner_fits(const struct planner_cluster *p, unsigned node, uint64_t bytes, unsigned percent);
 /* Like planner_fits(), for a new copy. It leaves space for the node's replicas to catch up. */
-bool planner_admits(const struct planner *p, unsigned node, uint64_t bytes, unsigned percent);
+bool planner_admits(const struct planner_cluster *p, unsigned node, uint64_t bytes,
+                    unsigned percent);
 
 /* Returns how many of the nodes in `set` are in the zone of `node`. */
-static inline unsigned planner_count_in_zone(const struct planner *p, uint64_t set, unsigned node)
+static inline unsigned planner_count_in_zone(const struct planner_cluster *p, uint64_t set,
+                                             unsigned node)
 {
     return planner_set_size(set & p->zones[p->nodes[node].zone]);
 }
 /* Returns the nodes whose zones have more than `limit` of the nodes in `set`. */
-uint64_t planner_crowded_nodes(const struct planner *p, uint64_t set, unsigned limit);
+uint64_t planner_crowded_nodes(const struct planner_cluster *p, uint64_t set, unsigned limit);
 
 /* ---- planner_cost.c: one measure of imbalance (README.md, "Balance") ---- */
 
@@ -75,14 +78,14 @@ struct planner_scale {
     double growth; /* bytes by which each replica is expected to grow */
     double load, count;
 };
-struct planner_scale planner_get_scale(const struct planner *p);
+struct planner_scale planner_get_scale(const struct planner_cluster *p);
 
 /* A node as the cost sees it. */
 struct planner_level {
     double fill, fill_per_byte, load, count;
 };
-struct planner_level planner_get_level(const struct planner *p, const struct planner_scale *scale,
-                                       unsigned node);
+struct planner_level planner_get_level(const struct planner_cluster *p,
+                                       const struct planner_scale *scale, unsigned node);
 
 struct planner_cost {
     double fill, load, count;
@@ -115,9 +118,9 @@ struct planner_search {
     unsigned fill_limit;
 };
 /* Returns the best candidate that has the space, or PLANNER_NONE. */
-unsigned planner_find_target(const struct planner *p, const struct planner_search *search);
+unsigned planner_find_target(const struct planner_cluster *p, const struct planner_search *search);
 /* Returns the candidate whose replica of the shard is best removed. `holders` count for zones. */
-unsigned planner_find_source(const struct planner *p, const struct planner_scale *scale,
+unsigned planner_find_source(const struct planner_cluster *p, const struct planner_scale *scale,
                              const struct planner_shard *s, uint64_t holders, uint64_t candidates);
 
 #endif

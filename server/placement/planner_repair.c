@@ -7,7 +7,7 @@
 #include "server/placement/planner_impl.h"
 
 struct repair {
-    struct planner p; /* a copy, which shares the shards */
+    struct planner_cluster p; /* a copy, which shares the shards */
     struct planner_sets sets;
     struct planner_scale scale;
     struct planner_options options;
@@ -17,7 +17,8 @@ struct repair {
     uint64_t guessing; /* the targets of such copies whose size is unknown */
 };
 
-static void repair_init(struct repair *r, const struct planner *p, struct planner_plan *plan)
+static void repair_init(struct repair *r, const struct planner_cluster *p,
+                        struct planner_plan *plan)
 {
     *r = (struct repair){
         .p = *p, .sets = planner_classify_nodes(p), .scale = planner_get_scale(p), .plan = plan};
@@ -42,8 +43,8 @@ void planner_plan_free(struct planner_plan *plan)
 
 /* Returns the part of `possible` in the zones that have the fewest of `others`. Zones with at most
  * `tolerated` of them always qualify. */
-static uint64_t keep_least_crowded(const struct planner *p, uint64_t possible, uint64_t others,
-                                   unsigned tolerated)
+static uint64_t keep_least_crowded(const struct planner_cluster *p, uint64_t possible,
+                                   uint64_t others, unsigned tolerated)
 {
     for (unsigned limit = tolerated; limit <= REPLICAS_MAX; limit++) {
         uint64_t roomy = possible & ~planner_crowded_nodes(p, others, limit);
@@ -83,7 +84,7 @@ static unsigned find_replacement(const struct repair *r, const struct planner_sh
                                  const struct planner_layout *layout, unsigned from,
                                  enum planner_cause *cause)
 {
-    const struct planner *p = &r->p;
+    const struct planner_cluster *p = &r->p;
     uint64_t possible = r->sets.members & ~r->sets.lost & ~layout->holders;
     struct planner_search search = {.shard = s,
                                     .others =
@@ -103,13 +104,13 @@ static unsigned find_replacement(const struct repair *r, const struct planner_sh
     return search_nodes(r, search, possible, cause);
 }
 
-static void reserve_target(struct planner *p, const struct planner_shard *s, unsigned to)
+static void reserve_target(struct planner_cluster *p, const struct planner_shard *s, unsigned to)
 {
     planner_count_replica(p, s, to);
     p->totals[to].incoming += s->bytes;
 }
 
-unsigned planner_choose_addition(struct planner *p, const struct planner_shard *s,
+unsigned planner_choose_addition(struct planner_cluster *p, const struct planner_shard *s,
                                  enum planner_cause *cause)
 {
     struct repair r;
@@ -129,7 +130,7 @@ unsigned planner_choose_addition(struct planner *p, const struct planner_shard *
 static bool explain_move(struct repair *r, const struct planner_shard *s,
                          const struct planner_layout *layout, struct planner_move *move)
 {
-    struct planner *p = &r->p;
+    struct planner_cluster *p = &r->p;
     if (move->from == PLANNER_NONE) {
         move->reason = PLANNER_MISSING;
         return true;
@@ -159,7 +160,7 @@ static bool explain_move(struct repair *r, const struct planner_shard *s,
 }
 
 /* Returns why a copy cannot finish, if it cannot. */
-static enum planner_cause find_obstacle(const struct planner *p,
+static enum planner_cause find_obstacle(const struct planner_cluster *p,
                                         const struct planner_replica *joining)
 {
     const struct planner_node *target = &p->nodes[joining->node];
@@ -395,7 +396,7 @@ static void plan_replacements(struct repair *r, struct need *need)
 
 static void plan_spread(struct repair *r, struct need *need)
 {
-    const struct planner *p = &r->p;
+    const struct planner_cluster *p = &r->p;
     const struct planner_shard *s = &p->shards[need->shard];
     uint64_t holders = planner_get_layout(s).holders;
     unsigned from = planner_find_source(p, &r->scale, s, holders, holders);
@@ -446,7 +447,7 @@ static void plan_moves(struct repair *r)
     free(needs);
 }
 
-void planner_repair(const struct planner *p, struct planner_options options,
+void planner_repair(const struct planner_cluster *p, struct planner_options options,
                     struct planner_plan *out)
 {
     struct repair r;
@@ -456,9 +457,10 @@ void planner_repair(const struct planner *p, struct planner_options options,
     plan_moves(&r);
 }
 
-void planner_estimate_rebuild(const struct planner *p, uint64_t lost, struct planner_rebuild *out)
+void planner_estimate_rebuild(const struct planner_cluster *p, uint64_t lost,
+                              struct planner_rebuild *out)
 {
-    struct planner after = *p;
+    struct planner_cluster after = *p;
     for (unsigned i = 0; i < after.n_nodes; i++) {
         struct planner_node *n = &after.nodes[i];
         n->up = n->fit = n->up && (lost & planner_bit(i)) == 0;

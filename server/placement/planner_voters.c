@@ -4,7 +4,8 @@
 
 /* Returns the candidate that should join `voters`: one that is up, then one in the zone with the
  * fewest of them, then a healthy one, then the first. Returns PLANNER_NONE if there is none. */
-static unsigned choose_new_voter(const struct planner *p, uint64_t voters, uint64_t candidates)
+static unsigned choose_new_voter(const struct planner_cluster *p, uint64_t voters,
+                                 uint64_t candidates)
 {
     unsigned best = PLANNER_NONE;
     unsigned best_rank = UINT32_MAX;
@@ -23,7 +24,8 @@ static unsigned choose_new_voter(const struct planner *p, uint64_t voters, uint6
 
 /* Returns the voter that is needed least: one that is down, then one in the zone with the most of
  * them, then the last. It is never the leader. Returns PLANNER_NONE if there is none. */
-static unsigned choose_spare_voter(const struct planner *p, uint64_t voters, unsigned leader)
+static unsigned choose_spare_voter(const struct planner_cluster *p, uint64_t voters,
+                                   unsigned leader)
 {
     unsigned best = PLANNER_NONE;
     unsigned best_rank = 0;
@@ -39,7 +41,7 @@ static unsigned choose_spare_voter(const struct planner *p, uint64_t voters, uns
     return best;
 }
 
-static uint64_t improve_spread(const struct planner *p, const struct planner_voters *v)
+static uint64_t improve_spread(const struct planner_cluster *p, const struct planner_voters *v)
 {
     unsigned out = choose_spare_voter(p, v->current, v->leader);
     if (out == PLANNER_NONE || (v->current & ~planner_classify_nodes(p).up) != 0) {
@@ -62,7 +64,7 @@ static unsigned choose_voter_count(const struct planner_voters *v)
     return absent ? (unsigned)max_u64(size, planner_set_size(v->current)) : size;
 }
 
-uint64_t planner_choose_voters(const struct planner *p, const struct planner_voters *v)
+uint64_t planner_choose_voters(const struct planner_cluster *p, const struct planner_voters *v)
 {
     unsigned size = choose_voter_count(v);
     if (size % 2 == 0) {

@@ -24,7 +24,7 @@ struct restore_options {
     bool whole;        /* of the whole cluster */
     uint32_t level;    /* the new cluster's feature level */
     uint64_t now_ms;
-    struct planner *planner; /* has at least one member */
+    struct planner_cluster *planner; /* has at least one member */
 };
 
 /* Returns an image with only this stream, which it takes over. */

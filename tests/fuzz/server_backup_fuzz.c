@@ -13,7 +13,7 @@ static void read_content(const uint8_t *p, size_t n)
     if (backup_content_decode(p, n, &machine, &catalog) != NULL) {
         return;
     }
-    struct planner planner = {.nodes = {{.id = 1, .member = true}}, .n_nodes = 1};
+    struct planner_cluster planner = {.nodes = {{.id = 1, .member = true}}, .n_nodes = 1};
     struct backup_table omitted = {0};
     const struct restore_options plan = {
         .table = &catalog.table, .omitted = &omitted, .attempts = 1, .planner = &planner};

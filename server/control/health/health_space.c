@@ -26,7 +26,7 @@ struct health_loss {
 struct health_round {
     struct health_loss losses[LOSSES_MAX];
     unsigned n_losses, n_estimated;
-    struct planner *planner; /* NULL unless the round is in progress */
+    struct planner_cluster *planner; /* NULL unless the round is in progress */
 };
 
 struct health_space {

@@ -31,7 +31,7 @@ bool rebalance_looks(const void *message, size_t len)
 
 /* Returns false if the list is full. */
 static bool list_move(struct move_list *list, const struct cluster_map *map,
-                      const struct planner *p, const struct planner_move *move)
+                      const struct planner_cluster *p, const struct planner_move *move)
 {
     if (list->n == REPLY_MOVES_MAX) {
         return false;
@@ -52,7 +52,7 @@ static bool list_move(struct move_list *list, const struct cluster_map *map,
 }
 
 static void list_plan(struct rebalance_reply *reply, const struct cluster_map *map,
-                      const struct planner *p, const struct planner_plan *plan)
+                      const struct planner_cluster *p, const struct planner_plan *plan)
 {
     for (size_t i = 0; i < plan->n_moves; i++) {
         const struct planner_move *move = &plan->moves[i];
@@ -71,7 +71,7 @@ static void list_plan(struct rebalance_reply *reply, const struct cluster_map *m
 /* Lists the moves that would balance the cluster, whatever delays them now, and applies them to the
  * planner. */
 static void preview_balance(struct rebalance_reply *reply, const struct cluster_map *map,
-                            struct planner *p, const struct balance_state *state)
+                            struct planner_cluster *p, const struct balance_state *state)
 {
     const struct balance_state undelayed = {
         .down = state->down, .drains = state->drains, .repairs = state->repairs};
@@ -86,10 +86,10 @@ static void preview_balance(struct rebalance_reply *reply, const struct cluster_
 }
 
 /* Returns the view as a request leaves it. *pinned receives the number of leaders it releases. */
-static struct planner *build_requested_view(const struct controller *c,
-                                            const struct cluster_map *map, uint32_t *pinned)
+static struct planner_cluster *build_requested_view(const struct controller *c,
+                                                    const struct cluster_map *map, uint32_t *pinned)
 {
-    struct planner *p = placement_view_build(c, map);
+    struct planner_cluster *p = placement_view_build(c, map);
     for (unsigned i = 0; i < p->n_shards; i++) {
         struct planner_shard *s = &p->shards[i];
         *pinned += s->pinned;
@@ -107,7 +107,7 @@ static void send_plan(struct call *call)
     struct rebalance_reply *reply = xcalloc(1, sizeof *reply);
     Sluice__RebalanceReply *m = &reply->message;
     sluice__rebalance_reply__init(m);
-    struct planner *p = build_requested_view(c, map, &m->pinned);
+    struct planner_cluster *p = build_requested_view(c, map, &m->pinned);
     struct planner_plan plan;
     planner_repair(p, moves_get_options(c), &plan);
     const struct balance_state state = balance_get_state(c, p, &plan);

@@ -114,7 +114,7 @@ void lead_transfer(struct call *call)
         return;
     }
     if (r == NULL) {
-        struct planner *p = placement_view_build(c, c->map);
+        struct planner_cluster *p = placement_view_build(c, c->map);
         r = shard_choose_successor(c, p, s, a);
         placement_view_free(p);
     }

@@ -40,8 +40,8 @@ static void add_note(struct move_state *state, const char *note)
     snprintf(state->notes[state->n_notes++], NOTE_LEN, "%.*s", NOTE_LEN - 1, note);
 }
 
-static void note_blocked(struct controller *c, const struct planner *p, enum planner_cause cause,
-                         const struct blocked_moves *blocked)
+static void note_blocked(struct controller *c, const struct planner_cluster *p,
+                         enum planner_cause cause, const struct blocked_moves *blocked)
 {
     char note[ERR_MAX];
     err_set(note, "%u replica%s (%llu MiB) cannot %s, because %s: %s. Waiting:", blocked->n,
@@ -62,7 +62,7 @@ static void note_blocked(struct controller *c, const struct planner *p, enum pla
     add_note(c->rec.moves, note);
 }
 
-static void record_drain_obstacle(struct move_state *state, const struct planner *p,
+static void record_drain_obstacle(struct move_state *state, const struct planner_cluster *p,
                                   const struct planner_move *move)
 {
     uint32_t node = p->nodes[move->from].id;
@@ -75,7 +75,7 @@ static void record_drain_obstacle(struct move_state *state, const struct planner
         .node = node, .group = p->shards[move->shard].group, .cause = move->cause};
 }
 
-static void count_blocked(struct move_state *state, const struct planner *p,
+static void count_blocked(struct move_state *state, const struct planner_cluster *p,
                           const struct planner_move *move, struct blocked_moves *blocked)
 {
     uint64_t bytes = p->shards[move->shard].bytes;
@@ -115,7 +115,8 @@ static void note_queued(struct controller *c, unsigned repairs, unsigned spreads
     }
 }
 
-void moves_summarize(struct controller *c, const struct planner *p, const struct planner_plan *plan)
+void moves_summarize(struct controller *c, const struct planner_cluster *p,
+                     const struct planner_plan *plan)
 {
     struct move_state *state = c->rec.moves;
     struct blocked_moves blocked[PLANNER_CAUSES] = {0};

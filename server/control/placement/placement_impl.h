@@ -21,9 +21,9 @@ bool unfit_to_lead(const struct controller *c, uint32_t node);
 
 /* Describes only the nodes, which is enough to choose voters. */
 void placement_view_nodes(const struct controller *c, const struct cluster_map *map,
-                          struct planner *p);
+                          struct planner_cluster *p);
 /* Returns the id of the node at an index, or 0 for PLANNER_NONE. */
-static inline uint32_t placement_node_id(const struct planner *p, unsigned node)
+static inline uint32_t placement_node_id(const struct planner_cluster *p, unsigned node)
 {
     return node != PLANNER_NONE ? p->nodes[node].id : 0;
 }
@@ -65,9 +65,10 @@ struct move_state {
 /* Returns the planner's options for the cluster's feature level and settings. */
 struct planner_options moves_get_options(const struct controller *c);
 /* Proposes a move of a replica, and records it. */
-void moves_start(struct controller *c, const struct planner *p, const struct planner_move *move);
+void moves_start(struct controller *c, const struct planner_cluster *p,
+                 const struct planner_move *move);
 /* Sets the gauges, the drains' obstacles and the notes from a plan. */
-void moves_summarize(struct controller *c, const struct planner *p,
+void moves_summarize(struct controller *c, const struct planner_cluster *p,
                      const struct planner_plan *plan);
 /* Returns what the operator can do about a blocked move. */
 const char *moves_get_remedy(enum planner_cause cause);
@@ -75,7 +76,8 @@ const char *moves_get_remedy(enum planner_cause cause);
 /* ---- reconciler_shard.c ---- */
 
 /* Returns the replica that should take over from the shard's leader, or NULL if none is ready. */
-const struct map_replica *shard_choose_successor(const struct controller *c, struct planner *p,
+const struct map_replica *shard_choose_successor(const struct controller *c,
+                                                 struct planner_cluster *p,
                                                  const struct map_shard *s,
                                                  const struct actual_group *a);
 
@@ -95,16 +97,16 @@ struct balance_state {
     unsigned moving; /* shards with a move in progress */
     uint64_t leaders_wait_ms, replicas_wait_ms; /* remaining wait after a node came up */
 };
-struct balance_state balance_get_state(const struct controller *c, const struct planner *p,
+struct balance_state balance_get_state(const struct controller *c, const struct planner_cluster *p,
                                        const struct planner_plan *plan);
 
 #define BALANCE_HOLD(name) SLUICE__REBALANCE_REPLY__HOLD__##name
 /* Choose the next move, and return what holds it back. *out is valid for BALANCE_HOLD(FREE), unless
  * `state->spreads` is set for a replica. */
-Sluice__RebalanceReply__Hold balance_next_leader(const struct planner *p,
+Sluice__RebalanceReply__Hold balance_next_leader(const struct planner_cluster *p,
                                                  const struct balance_state *state,
                                                  struct planner_move *out);
-Sluice__RebalanceReply__Hold balance_next_replica(const struct planner *p,
+Sluice__RebalanceReply__Hold balance_next_replica(const struct planner_cluster *p,
                                                   const struct balance_state *state,
                                                   struct planner_move *out);
 

@@ -68,7 +68,7 @@ static struct planner_node describe_node(const struct controller *c, const struc
 }
 
 void placement_view_nodes(const struct controller *c, const struct cluster_map *map,
-                          struct planner *p)
+                          struct planner_cluster *p)
 {
     p->n_nodes = map->n_nodes;
     p->shards = NULL;
@@ -137,7 +137,7 @@ static void describe_progress(const struct controller *c, const struct actual_gr
     }
 }
 
-static void describe_replicas(const struct controller *c, const struct planner *p,
+static void describe_replicas(const struct controller *c, const struct planner_cluster *p,
                               const struct map_shard *s, const struct actual_group *a,
                               struct planner_shard *out)
 {
@@ -168,7 +168,7 @@ static uint32_t to_kib(uint64_t bytes)
     return (uint32_t)min_u64(bytes >> 10, UINT32_MAX);
 }
 
-void placement_view_shard(const struct controller *c, const struct planner *p,
+void placement_view_shard(const struct controller *c, const struct planner_cluster *p,
                           const struct map_shard *s, struct planner_shard *out)
 {
     const struct map_stream *stream = s->stream;
@@ -199,9 +199,10 @@ void placement_view_shard(const struct controller *c, const struct planner *p,
     }
 }
 
-struct planner *placement_view_build(const struct controller *c, const struct cluster_map *map)
+struct planner_cluster *placement_view_build(const struct controller *c,
+                                             const struct cluster_map *map)
 {
-    struct planner *p = xmalloc(sizeof *p);
+    struct planner_cluster *p = xmalloc(sizeof *p);
     placement_view_nodes(c, map, p);
     size_t n = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
@@ -220,7 +221,7 @@ struct planner *placement_view_build(const struct controller *c, const struct cl
     return p;
 }
 
-void placement_view_free(struct planner *p)
+void placement_view_free(struct planner_cluster *p)
 {
     if (p != NULL) {
         free(p->shards);
@@ -251,7 +252,7 @@ void placement_begin_pass(struct controller *c, const struct cluster_map *map)
     }
 }
 
-struct planner *placement_view_of_pass(struct controller *c)
+struct planner_cluster *placement_view_of_pass(struct controller *c)
 {
     sluice_assert(c->rec.moves != NULL && c->rec.moves->in_pass);
     if (c->rec.view == NULL) {
@@ -269,7 +270,7 @@ void placement_end_pass(struct controller *c)
 
 /* ---- new shards ---- */
 
-static bool place_entry(struct planner *p, uint32_t replicas, uint64_t rotation,
+static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t rotation,
                         struct controller_entry *e)
 {
     e->replicas = (uint32_t)min_u64(replicas, planner_count_members(p));
@@ -289,7 +290,7 @@ static bool place_for_request(struct controller *c, uint32_t replicas, struct co
     if (pending->next_group != map->next_group) {
         *pending = (struct pending_shards){.next_group = map->next_group};
     }
-    struct planner *p = placement_view_build(c, map);
+    struct planner_cluster *p = placement_view_build(c, map);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         p->totals[i].replicas += pending->replicas[i];
         p->totals[i].leaders += pending->leaders[i];

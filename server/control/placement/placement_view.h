@@ -8,14 +8,15 @@
 
 /* Returns a prepared planner. Its nodes have the indexes of map->nodes, and it omits streams
  * that are being deleted. It takes time in proportion to the replicas. */
-struct planner *placement_view_build(const struct controller *c, const struct cluster_map *map);
-void placement_view_free(struct planner *p);
+struct planner_cluster *placement_view_build(const struct controller *c,
+                                             const struct cluster_map *map);
+void placement_view_free(struct planner_cluster *p);
 
 /* Returns the planner that the steps of the current pass of the reconciler share, so that each
  * sees the choices of the others. It is valid until the pass ends. */
-struct planner *placement_view_of_pass(struct controller *c);
+struct planner_cluster *placement_view_of_pass(struct controller *c);
 /* Describes one shard, for planner_choose_addition() and planner_choose_drop(). */
-void placement_view_shard(const struct controller *c, const struct planner *p,
+void placement_view_shard(const struct controller *c, const struct planner_cluster *p,
                           const struct map_shard *s, struct planner_shard *out);
 
 #endif

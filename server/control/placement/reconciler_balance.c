@@ -51,7 +51,7 @@ static void update_mean_loads(struct controller *c)
     }
 }
 
-static void examine_nodes(const struct controller *c, const struct planner *p,
+static void examine_nodes(const struct controller *c, const struct planner_cluster *p,
                           struct balance_state *state)
 {
     uint64_t up_ms = UINT64_MAX;
@@ -72,7 +72,7 @@ static void examine_nodes(const struct controller *c, const struct planner *p,
 }
 
 /* Returns true if a healthy shard only has to remove the replica that has moved. */
-static bool is_finishing_move(const struct planner *p, const struct planner_shard *s)
+static bool is_finishing_move(const struct planner_cluster *p, const struct planner_shard *s)
 {
     unsigned voting = 0, leaving = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
@@ -82,7 +82,7 @@ static bool is_finishing_move(const struct planner *p, const struct planner_shar
     return s->led && leaving > 0 && voting >= s->wanted;
 }
 
-struct balance_state balance_get_state(const struct controller *c, const struct planner *p,
+struct balance_state balance_get_state(const struct controller *c, const struct planner_cluster *p,
                                        const struct planner_plan *plan)
 {
     struct balance_state state = {.off = !c->settings->rebalance && !c->rec.balance_asked};
@@ -106,7 +106,7 @@ struct balance_state balance_get_state(const struct controller *c, const struct 
 
 /* ---- whether to move now ---- */
 
-Sluice__RebalanceReply__Hold balance_next_leader(const struct planner *p,
+Sluice__RebalanceReply__Hold balance_next_leader(const struct planner_cluster *p,
                                                  const struct balance_state *state,
                                                  struct planner_move *out)
 {
@@ -119,7 +119,7 @@ Sluice__RebalanceReply__Hold balance_next_leader(const struct planner *p,
     return state->leaders_wait_ms > 0 ? BALANCE_HOLD(SETTLES) : BALANCE_HOLD(FREE);
 }
 
-Sluice__RebalanceReply__Hold balance_next_replica(const struct planner *p,
+Sluice__RebalanceReply__Hold balance_next_replica(const struct planner_cluster *p,
                                                   const struct balance_state *state,
                                                   struct planner_move *out)
 {
@@ -140,7 +140,7 @@ Sluice__RebalanceReply__Hold balance_next_replica(const struct planner *p,
 
 /* ---- making moves ---- */
 
-static void move_leader(struct controller *c, const struct planner *p,
+static void move_leader(struct controller *c, const struct planner_cluster *p,
                         const struct planner_move *move)
 {
     const struct map_shard *s = cluster_map_shard_by_group(c->map, p->shards[move->shard].group);
@@ -166,7 +166,7 @@ static void move_leader(struct controller *c, const struct planner *p,
 }
 
 /* Makes at most one move. Returns true if none is needed. */
-static bool balance_once(struct controller *c, const struct planner *p,
+static bool balance_once(struct controller *c, const struct planner_cluster *p,
                          const struct balance_state *state)
 {
     struct planner_move move;
@@ -195,7 +195,7 @@ void reconcile_balance(struct controller *c, const struct cluster_map *map)
         return;
     }
     c->rec.balance_ms = now + balance_interval_ms(c, ROUND_MS);
-    const struct planner *p = placement_view_of_pass(c);
+    const struct planner_cluster *p = placement_view_of_pass(c);
     struct planner_plan plan;
     planner_repair(p, moves_get_options(c), &plan);
     const struct balance_state state = balance_get_state(c, p, &plan);

@@ -76,7 +76,8 @@ static void observe_copy(struct controller *c, const struct map_shard *s, struct
 
 /* ---- starting and cancelling ---- */
 
-void moves_start(struct controller *c, const struct planner *p, const struct planner_move *move)
+void moves_start(struct controller *c, const struct planner_cluster *p,
+                 const struct planner_move *move)
 {
     const struct map_shard *s = cluster_map_shard_by_group(c->map, p->shards[move->shard].group);
     if (s == NULL) {
@@ -115,8 +116,9 @@ void moves_start(struct controller *c, const struct planner *p, const struct pla
 /* DROP keeps the replica until the group has removed it, so it is safe even if an order is making
  * it a voter. Below its feature level, REPLACE deletes the replica at once, and must wait until the
  * reports show the outcome of every order. */
-static void cancel_move(struct controller *c, const struct planner *p, const struct map_shard *s,
-                        struct actual_group *a, const struct planner_move *move)
+static void cancel_move(struct controller *c, const struct planner_cluster *p,
+                        const struct map_shard *s, struct actual_group *a,
+                        const struct planner_move *move)
 {
     uint64_t now = controller_now(c);
     const struct map_replica *target = cluster_map_replica(s, p->nodes[move->to].id);
@@ -149,7 +151,7 @@ static void cancel_move(struct controller *c, const struct planner *p, const str
              placement_node_id(p, move->from), e.replica_node, planner_cause_text(move->cause));
 }
 
-static void carry_out(struct controller *c, const struct planner *p,
+static void carry_out(struct controller *c, const struct planner_cluster *p,
                       const struct planner_move *move)
 {
     if (move->status == PLANNER_START) {
@@ -181,7 +183,7 @@ struct planner_options moves_get_options(const struct controller *c)
 static void plan_and_move(struct controller *c, const struct cluster_map *map)
 {
     struct move_state *state = c->rec.moves;
-    const struct planner *p = placement_view_of_pass(c);
+    const struct planner_cluster *p = placement_view_of_pass(c);
     struct planner_plan plan;
     planner_repair(p, moves_get_options(c), &plan);
     moves_summarize(c, p, &plan);

@@ -120,7 +120,7 @@ static bool remove_useless_replica(struct controller *c, const struct map_shard 
 static const struct map_replica *choose_surplus(struct controller *c, const struct map_shard *s,
                                                 const struct actual_group *a)
 {
-    struct planner *p = placement_view_of_pass(c);
+    struct planner_cluster *p = placement_view_of_pass(c);
     struct planner_shard shard;
     placement_view_shard(c, p, s, &shard);
     for (unsigned i = 0; i < shard.n_replicas; i++) {

@@ -183,13 +183,13 @@ static bool may_lead(const struct controller *c, const struct map_replica *r)
     return !r->joining && !r->leaving && n != NULL && n->state == NODE_ALIVE && node_up(c, r->node) && a != NULL && !a->stopping;
 }
 
-static uint64_t node_set(const struct planner *p, uint32_t id)
+static uint64_t node_set(const struct planner_cluster *p, uint32_t id)
 {
     unsigned node = planner_find_node(p, id);
     return node != PLANNER_NONE ? planner_bit(node) : 0;
 }
 
-const struct map_replica *shard_choose_successor(const struct controller *c, struct planner *planner,
+const struct map_replica *shard_choose_successor(const struct controller *c, struct planner_cluster *planner,
                                                  const struct map_shard *s,
                                                  const struct actual_group *a)
 {
@@ -216,7 +216,7 @@ static void leave_unfit_node(struct controller *c, const struct map_shard *s, st
 static void replace_preferred_leader(struct controller *c, const struct map_shard *s,
                                      struct actual_group *a)
 {
-    struct planner *planner = placement_view_of_pass(c);
+    struct planner_cluster *planner = placement_view_of_pass(c);
     uint64_t able = 0;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         able |= may_lead(c, &s->replicas[i]) ? node_set(planner, s->replicas[i].node) : 0;

@@ -15,8 +15,9 @@ struct controller_members {
     uint64_t raft_ids[NODES_MAX];
 };
 
-static void describe_member(const struct controller *c, const struct planner *p, unsigned node,
-                            const struct group_peer *peer, struct controller_members *out)
+static void describe_member(const struct controller *c, const struct planner_cluster *p,
+                            unsigned node, const struct group_peer *peer,
+                            struct controller_members *out)
 {
     const struct planner_node *n = &p->nodes[node];
     uint64_t bit = planner_bit(node);
@@ -34,7 +35,7 @@ static void describe_member(const struct controller *c, const struct planner *p,
 }
 
 static void describe_members(const struct controller *c, const struct cluster_map *map,
-                             const struct planner *p, const struct group_peer *peers,
+                             const struct planner_cluster *p, const struct group_peer *peers,
                              unsigned n_peers, struct controller_members *out)
 {
     *out = (struct controller_members){.voters = {.leader = planner_find_node(p, c->self),
@@ -59,7 +60,7 @@ static void describe_members(const struct controller *c, const struct cluster_ma
 }
 
 /* Only a wanted voter takes over, because any other would have to hand over in turn. */
-static void hand_over(struct controller *c, const struct planner *p,
+static void hand_over(struct controller *c, const struct planner_cluster *p,
                       const struct controller_members *members, uint64_t successors)
 {
     reconciler_note(c, "the controller's leader is transferring leadership before it stops voting");
@@ -77,7 +78,7 @@ static void hand_over(struct controller *c, const struct planner *p,
 void reconcile_voters(struct controller *c, const struct cluster_map *map,
                       const struct group_peer *peers, unsigned n_peers)
 {
-    struct planner p;
+    struct planner_cluster p;
     struct controller_members members;
     placement_view_nodes(c, map, &p);
     describe_members(c, map, &p, peers, n_peers, &members);

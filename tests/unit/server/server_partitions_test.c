@@ -274,7 +274,7 @@ static void check_partitions(struct partition_world *w)
 static void check_restore(struct partition_world *w)
 {
     struct backup_table table = {0}, omitted = {0};
-    struct planner planner = {.nodes = {{.id = 1, .member = true}}, .n_nodes = 1};
+    struct planner_cluster planner = {.nodes = {{.id = 1, .member = true}}, .n_nodes = 1};
     const struct restore_options plan = {
         .table = &table, .omitted = &omitted, .attempts = 2, .planner = &planner};
     assert_true(restore_image_prepare(w->machine, &plan));

@@ -15,7 +15,7 @@ static struct planner_shard *add_busy_shard(struct model *m, const char *nodes, 
 static void equal_nodes_share_new_shards_evenly(void **state)
 {
     (void)state;
-    struct planner *p = prepare(new_model("---"));
+    struct planner_cluster *p = prepare(new_model("---"));
     for (uint32_t i = 0; i < 9; i++) {
         uint32_t out[3];
         assert_true(planner_place(p, 1, 3, i, out));
@@ -32,7 +32,7 @@ static void new_replicas_share_no_zone_while_zones_suffice(void **state)
     (void)state;
     struct model *m = new_model("aaabc");
     add_shards(m, 50, "34", 0);
-    struct planner *p = prepare(m);
+    struct planner_cluster *p = prepare(m);
     uint32_t out[30 * 3];
     assert_true(planner_place(p, 30, 3, 0, out));
     for (size_t i = 0; i < 30; i++) {

@@ -20,7 +20,7 @@
 #define GIB (1ull << 30)
 
 struct model {
-    struct planner p;
+    struct planner_cluster p;
     struct planner_shard shards[MODEL_SHARDS];
     uint64_t disks[NODES_MAX];
 };
@@ -147,7 +147,7 @@ static inline unsigned percent_full(struct model *m, unsigned node)
 }
 
 /* Derives the nodes' reports from their replicas. */
-static inline struct planner *prepare(struct model *m)
+static inline struct planner_cluster *prepare(struct model *m)
 {
     for (unsigned i = 0; i < m->p.n_nodes; i++) {
         struct planner_node *n = &m->p.nodes[i];
@@ -231,8 +231,8 @@ static inline unsigned repair_all(struct model *m)
 }
 
 /* Applies the moves of planner_balance_leader() or _replica() until there is none. */
-static inline unsigned settle(struct model *m,
-                              bool (*next)(const struct planner *p, struct planner_move *out))
+static inline unsigned settle(struct model *m, bool (*next)(const struct planner_cluster *p,
+                                                            struct planner_move *out))
 {
     struct planner_move move;
     unsigned moves = 0;

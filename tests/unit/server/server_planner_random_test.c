@@ -288,7 +288,7 @@ static void the_largest_cluster_is_placed_and_repaired(void **state)
         add_nodes(m, (char[]){(char)('a' + i % 4), '\0'});
     }
     static uint32_t nodes[AT_ONCE * 3];
-    struct planner *p = prepare(m);
+    struct planner_cluster *p = prepare(m);
     while (p->n_shards < MODEL_SHARDS) {
         assert_true(planner_place(p, AT_ONCE, 3, p->n_shards, nodes));
         for (unsigned i = 0; i < AT_ONCE * 3; i++) {

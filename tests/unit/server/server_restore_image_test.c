@@ -45,8 +45,8 @@ static int close_backup(void **state)
 /* Restores onto nodes 8 and 9. Returns the stream. */
 static const struct map_stream *restore(struct backup *b, struct restore_options plan)
 {
-    struct planner planner = {.nodes = {{.id = 8, .member = true}, {.id = 9, .member = true}},
-                              .n_nodes = 2};
+    struct planner_cluster planner = {
+        .nodes = {{.id = 8, .member = true}, {.id = 9, .member = true}}, .n_nodes = 2};
     plan.table = &b->catalog.table;
     plan.omitted = &b->omitted;
     plan.now_ms = 5000; /* this clock is behind the lost cluster's */
