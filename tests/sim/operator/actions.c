@@ -1,4 +1,5 @@
 /* actions.c: routine changes, as deploy/manual/operations.md describes them. */
+#include "server/state/controller_entry.h"
 #include "tests/sim/operator/operator_impl.h"
 #include "tests/sim/operator/probes.h"
 
@@ -17,6 +18,43 @@ static struct world_node *find_neighbor(const struct operation *op, const struct
         }
     }
     return NULL;
+}
+
+/* ---- replica counts ---- */
+
+static const char *const changed_streams[CHANGED_STREAMS] = {"s", PROBE_STREAM};
+
+unsigned action_wanted_replicas(const struct operation *op, const char *stream)
+{
+    for (unsigned i = 0; i < CHANGED_STREAMS; i++) {
+        if (op->wanted[i] != 0 && strcmp(stream, changed_streams[i]) == 0) {
+            return op->wanted[i];
+        }
+    }
+    return DEFAULT_REPLICAS;
+}
+
+static void set_replicas(struct operation *op, unsigned stream, unsigned count)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)changed_streams[stream];
+    m.replicas = count;
+    operator_log(op, "sets the replicas of %s to %u", m.name, count);
+    op->wanted[stream] = (unsigned)min_u64(count, action_wanted_replicas(op, m.name));
+    operator_insist(op, FRAME_STREAM_UPDATE, &m.base);
+    op->wanted[stream] = count;
+}
+
+/* A change may overtake the previous one. The last count survives the loss of a disk. */
+void action_change_replicas(struct operation *op)
+{
+    unsigned stream = operator_pick(op, CHANGED_STREAMS);
+    unsigned most = (unsigned)min_u64(count_members(op), STREAM_REPLICAS_MAX);
+    for (unsigned i = 0; i < 2; i++) {
+        set_replicas(op, stream, 1 + operator_pick(op, most));
+        operator_sleep(op, operator_pick(op, 8000));
+    }
+    set_replicas(op, stream, DEFAULT_REPLICAS + operator_pick(op, most - DEFAULT_REPLICAS + 1));
 }
 
 /* ---- adding and removing ---- */
@@ -77,6 +115,11 @@ void action_shrink(struct operation *op)
     } else if (machine_is_small(neighbor)) {
         n = neighbor;
     }
+    for (unsigned i = 0; i < CHANGED_STREAMS; i++) {
+        if (op->wanted[i] == count_members(op)) {
+            set_replicas(op, i, op->wanted[i] - 1);
+        }
+    }
     unsigned id = n->number;
     AWAIT(op, STEP_SECONDS, "the node to be drained and removed", continue_removal(op, id))
     op->draining = 0;
@@ -100,8 +143,10 @@ void action_cancel_drain(struct operation *op)
 
 void action_await_dispensable(struct operation *op, const struct world_node *n)
 {
-    (void)n;
-    operator_await_health(op);
+    op->stopping = n->number;
+    op->acted_at = operator_now(op);
+    AWAIT(op, STEP_SECONDS, "permission to stop the node", op->may_stop_at > op->acted_at)
+    op->stopping = 0;
 }
 
 void action_restart_node(struct operation *op, struct world_node *n)
@@ -118,10 +163,14 @@ void action_restart_node(struct operation *op, struct world_node *n)
     operator_await_ready(op, n);
 }
 
-/* As in an upgrade, only readiness decides when the next node is restarted. */
+/* Some operators wait only for each node's readiness, and others also for the cluster check. */
 void action_rolling_restart(struct operation *op)
 {
+    bool checks = operator_pick(op, 2) == 0;
     for (unsigned id = 1; id < IDS_MAX; id++) {
+        if (op->members[id] != NULL && checks) {
+            action_await_dispensable(op, op->members[id]);
+        }
         if (op->members[id] != NULL) {
             action_restart_node(op, op->members[id]);
         }

@@ -84,8 +84,9 @@ static bool has_converged(const struct operation *op, char err[ERR_MAX])
         }
     }
     for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        unsigned wanted = action_wanted_replicas(op, s->name);
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
-            if (!group_converged(op, m->group, m->replicas, m->n_replicas, s->replicas, err)) {
+            if (!group_converged(op, m->group, m->replicas, m->n_replicas, wanted, err)) {
                 return false;
             }
         }

@@ -1,6 +1,8 @@
 /* check_status.c: the cluster never reports itself as healthier than it is.
  *
- * A reply may repeat anything that was true at some time since DETECTION_MS before its request. */
+ * A reply may repeat anything that was true at some time since DETECTION_MS before its request.
+ * The shards may have been healthy between two samples, so the end of a process restarts that
+ * delay. */
 #include "tests/sim/operator/operator_impl.h"
 
 /* silence-ms + 2 s (server/control/README.md), and one sample of the truth. */
@@ -37,6 +39,10 @@ void check_status_reply(struct operation *op, uint64_t requested_at,
                         const Sluice__ClusterStatusReply *reply)
 {
     truth_sample(op);
+    if (reply->n_nodes == 0) {
+        operator_fail(op, ANOMALY_METADATA, "node %u reports that it leads an empty cluster",
+                      reply->answering_node);
+    }
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const Sluice__NodeInfo *node = reply->nodes[i];
         if (node->state == SLUICE__NODE_INFO__STATE__ALIVE &&
@@ -47,7 +53,7 @@ void check_status_reply(struct operation *op, uint64_t requested_at,
         }
     }
     /* A node counts as alive as soon as it connects, which is before its replicas run. */
-    if (!is_outdated(op->returned_at, requested_at)) {
+    if (!is_outdated(max_u64(op->returned_at, op->ended_at), requested_at)) {
         return;
     }
     struct shard_counts truth = count_unhealthy(op, requested_at);
@@ -58,5 +64,74 @@ void check_status_reply(struct operation *op, uint64_t requested_at,
                       "there are %u and %u, such as group %u",
                       reply->answering_node, reply->shards_without_leader, reply->under_replicated,
                       truth.leaderless, truth.under_replicated, (unsigned)truth.example);
+    }
+}
+
+/* ---- cluster check ---- */
+
+static void check_group_verdicts(struct operation *op, uint64_t requested_at, unsigned stop,
+                                 const Sluice__ClusterCheckReply *reply, uint64_t group)
+{
+    const Sluice__ClusterCheckReply__Verdict yes = SLUICE__CLUSTER_CHECK_REPLY__VERDICT__YES;
+    const struct group_truth *truth = &op->groups[group];
+    for (unsigned id = 1; id < IDS_MAX; id++) {
+        /* A stop concerns only the groups in which the node votes. */
+        bool votes = is_outdated(truth->bystander_at[id], requested_at);
+        bool claimed = reply->node_quorum == yes || (reply->stop == yes && id == stop && votes);
+        if (claimed && is_outdated(truth->spares_node_at[id], requested_at)) {
+            operator_fail(op, ANOMALY_METADATA,
+                          "node %u's check reports that group %u can do without node %u",
+                          reply->answering_node, (unsigned)group, id);
+        }
+    }
+    for (unsigned zone = 0; zone < ZONES && reply->zone_quorum == yes; zone++) {
+        if (is_outdated(truth->spares_zone_at[zone], requested_at)) {
+            operator_fail(op, ANOMALY_METADATA,
+                          "node %u's check reports that group %u can do without zone %c",
+                          reply->answering_node, (unsigned)group, 'a' + zone);
+        }
+    }
+}
+
+static bool member_is_down(const struct operation *op, const struct cluster_map *map,
+                           uint64_t requested_at)
+{
+    for (const struct map_node *n = map->nodes; n < map->nodes + map->n_nodes; n++) {
+        if ((n->state == NODE_ALIVE || n->state == NODE_DEAD) &&
+            is_outdated(op->running_at[n->id], requested_at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void check_verdicts(struct operation *op, uint64_t requested_at, unsigned stop,
+                    const Sluice__ClusterCheckReply *reply)
+{
+    const struct cluster_map *map = world_map(op->world);
+    if (map == NULL || reply->status == SLUICE__CLUSTER_CHECK_REPLY__STATUS__UNKNOWN) {
+        return;
+    }
+    truth_sample(op);
+    if (op->ended_at + DETECTION_MS * MS >= requested_at) {
+        return;
+    }
+    struct shard_counts truth = count_unhealthy(op, requested_at);
+    Sluice__ClusterCheckReply__Status best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__HEALTHY;
+    if (truth.leaderless > 0) {
+        best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__UNAVAILABLE;
+    } else if (truth.under_replicated > 0 || member_is_down(op, map, requested_at)) {
+        best = SLUICE__CLUSTER_CHECK_REPLY__STATUS__DEGRADED;
+    }
+    if (reply->status < best) {
+        operator_fail(op, ANOMALY_METADATA,
+                      "node %u's check has status %d instead of %d (group %u)",
+                      reply->answering_node, reply->status, best, (unsigned)truth.example);
+    }
+    check_group_verdicts(op, requested_at, stop, reply, CONTROLLER_GROUP);
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        for (unsigned i = 0; i < s->n_shards; i++) {
+            check_group_verdicts(op, requested_at, stop, reply, s->shards[i].group);
+        }
     }
 }

@@ -44,8 +44,9 @@ bool operator_wait(struct operation *op, uint64_t began, unsigned seconds, const
 {
     uint64_t now = operator_now(op), since = max_u64(began, op->calm_since);
     if (now > since && now - since > seconds * SECOND) {
-        operator_fail(op, ANOMALY_LIVENESS, "waited %u s without faults for %s; status:%s", seconds,
-                      what, op->status.notes);
+        operator_fail(op, ANOMALY_LIVENESS,
+                      "waited %u s without faults for %s; check: %s; status:%s", seconds, what,
+                      op->finding, op->status.notes);
     }
     if (op->world->result->anomalies > 0) {
         return false;
@@ -172,16 +173,50 @@ static void status_received(const struct sluice_result *r, void *user)
     }
 }
 
-static void poll_status(struct env_timer *t)
+static void check_received(const struct sluice_result *r, void *user)
+{
+    struct status_poll poll = *(struct status_poll *)user;
+    struct operation *op = poll.op;
+    const Sluice__ClusterCheckReply *reply = (const Sluice__ClusterCheckReply *)r->reply;
+    free(user);
+    if (r->code != 0 || reply->nodes < ZONES) { /* a single node, or a second cluster */
+        return;
+    }
+    check_verdicts(op, poll.requested_at, poll.stop, reply);
+    snprintf(op->finding, sizeof op->finding, "%s",
+             reply->n_findings > 0 ? reply->findings[0]->message : "");
+    if (poll.stop == op->stopping && reply->stop == SLUICE__CLUSTER_CHECK_REPLY__VERDICT__YES) {
+        op->may_stop_at = poll.requested_at;
+    }
+    if (reply->status == SLUICE__CLUSTER_CHECK_REPLY__STATUS__HEALTHY ||
+        reply->status == SLUICE__CLUSTER_CHECK_REPLY__STATUS__AT_RISK) {
+        op->check_passed_at = poll.requested_at;
+    }
+}
+
+static void send_poll(struct operation *op, enum frame_kind kind, const ProtobufCMessage *message,
+                      unsigned stop, sluice_call_cb received)
 {
     static const struct sluice_call_options options = {.timeout_ms = POLL_TIMEOUT_MS};
-    struct operation *op = container_of(t, struct operation, poll_timer);
     struct status_poll *poll = xmalloc(sizeof *poll);
-    *poll = (struct status_poll){.op = op, .requested_at = operator_now(op)};
-    Sluice__Empty m = SLUICE__EMPTY__INIT;
-    int code =
-        sluice_call(op->client, FRAME_CLUSTER_STATUS, &m.base, &options, status_received, poll);
-    sluice_assert(code == 0);
+    *poll = (struct status_poll){.op = op, .requested_at = operator_now(op), .stop = stop};
+    sluice_assert(sluice_call(op->client, kind, message, &options, received, poll) == 0);
+}
+
+static void poll_status(struct env_timer *t)
+{
+    struct operation *op = container_of(t, struct operation, poll_timer);
+    const Sluice__Empty status = SLUICE__EMPTY__INIT;
+    send_poll(op, FRAME_CLUSTER_STATUS, &status.base, 0, status_received);
+
+    uint32_t stop = op->stopping;
+    while (op->members[stop] == NULL) {
+        stop = operator_pick(op, IDS_MAX);
+    }
+    Sluice__ClusterCheck check = SLUICE__CLUSTER_CHECK__INIT;
+    check.stop_nodes = &stop;
+    check.n_stop_nodes = 1;
+    send_poll(op, FRAME_CLUSTER_CHECK, &check.base, stop, check_received);
     env_timer_start_ms(t, POLL_MS);
 }
 
@@ -203,7 +238,8 @@ static bool review_status(struct operation *op)
         operator_change_node(op, SLUICE__NODE_CHANGE__KIND__UNDRAIN, __builtin_ctz(view->draining));
         return false;
     }
-    return view->listed == members && view->alive == members && view->shards_healthy;
+    return view->listed == members && view->alive == members && view->shards_healthy &&
+           op->check_passed_at > op->acted_at;
 }
 
 void operator_await_health(struct operation *op)
@@ -238,6 +274,7 @@ static const struct operator_action {
     {"rolling restart", action_rolling_restart, BEFORE_OUTAGE},
     {"rebalance", action_rebalance, ANY_TIME},
     {"transfer leaders", action_transfer_leaders, ANY_TIME},
+    {"change replica counts", action_change_replicas, ANY_TIME},
     {"clone a disk", action_clone_disk, WITHOUT_OUTAGE},
     {"move a disk", action_move_disk, WITHOUT_OUTAGE},
 };
@@ -330,9 +367,6 @@ struct operation *operator_install(struct world *w)
     }
     truth_sample_periodically(op);
     sim_client_start(sim_host_add(w->sim, "operator"), client_main, op);
-    if (op->forgets_founder) {
-        grow_single_node(op);
-    }
     return op;
 }
 
@@ -341,6 +375,9 @@ bool operator_run(struct operation *op, uint64_t until_ns)
     op->probes = probes_start(op);
     if (op->probes == NULL) {
         return false;
+    }
+    if (op->forgets_founder) {
+        grow_single_node(op);
     }
     if (op->large_state) {
         contents_enlarge_state(op);

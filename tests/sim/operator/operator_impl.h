@@ -14,6 +14,8 @@ enum {
     ZONES = 3,
     IDS_MAX = 16,      /* node IDs are below this, so that a set of them is a bit mask */
     GROUPS_MAX = 1024, /* likewise, for arrays */
+    DEFAULT_REPLICAS = 3,
+    CHANGED_STREAMS = 2, /* the workload's and the probes' */
     NOTES_BYTES = 300,
     STEP_SECONDS = 90 /* without faults, for a step that has no limit of its own */
 };
@@ -45,6 +47,7 @@ struct group_truth {
     uint64_t led_at;        /* it has a leader */
     uint64_t replicated_at; /* as many replicas are running as its stream should have */
     uint64_t spares_node_at[IDS_MAX], spares_zone_at[ZONES]; /* a majority runs elsewhere */
+    uint64_t bystander_at[IDS_MAX];                          /* the node has no working voter */
 };
 
 struct operation {
@@ -60,8 +63,13 @@ struct operation {
     struct world_node *members[IDS_MAX]; /* by ID: the machine that should be that node */
     uint32_t removed;                    /* IDs that can be used again */
     unsigned draining;                   /* the node that should be draining; 0: none */
+    unsigned wanted[CHANGED_STREAMS];    /* replica counts; the lower one during a change */
     uint64_t acted_at;                   /* of the operator's last change */
     struct status_view status;
+    unsigned stopping;         /* the node that the operator wants to stop; 0: none */
+    uint64_t may_stop_at;      /* when the last check that allowed this was requested */
+    uint64_t check_passed_at;  /* when the last check that found nothing wrong was requested */
+    char finding[NOTES_BYTES]; /* the first one of the last check */
 
     const char *outage;      /* for messages */
     unsigned outages;        /* 1 from an outage's scheduling to its end, otherwise 0 */
@@ -73,7 +81,7 @@ struct operation {
     uint64_t fault_state;                /* a hash of all processes and faults */
     uint64_t disturbed_at;               /* when that last changed, or random faults were on */
     uint64_t processes[WORLD_NODES_MAX]; /* identifies the one that is running; 0: none */
-    uint64_t returned_at;                /* when a process last started or resumed */
+    uint64_t returned_at, ended_at; /* when a process last started or resumed; ended or paused */
     uint64_t running_at[IDS_MAX];
     struct group_truth groups[GROUPS_MAX];
     struct probes *probes;
@@ -152,6 +160,8 @@ void action_add_node(struct operation *op, struct world_node *n);
 /* Waits until the cluster reports that it can do without the node. */
 void action_await_dispensable(struct operation *op, const struct world_node *n);
 void action_restart_node(struct operation *op, struct world_node *n);
+/* Returns the number of replicas that the operator has requested for the stream. */
+unsigned action_wanted_replicas(const struct operation *op, const char *stream);
 void action_grow(struct operation *op);
 void action_shrink(struct operation *op);
 void action_cancel_drain(struct operation *op);

@@ -57,13 +57,8 @@ void action_replace_disk(struct operation *op)
 
 /* ---- the old process keeps running ---- */
 
-enum old_process_fault { OLD_PAUSED, OLD_ISOLATED, OLD_CUT_FROM_LEADER, OLD_PROCESS_FAULTS };
-
-static bool leads_controller(const struct world_node *n)
-{
-    const struct group *g = truth_replica(n, CONTROLLER_GROUP);
-    return g != NULL && group_role(g) == GROUP_LEADER;
-}
+/* A cut from the controller's leader alone would not do, because other nodes relay. */
+enum old_process_fault { OLD_PAUSED, OLD_ISOLATED, OLD_CANNOT_SEND, OLD_PROCESS_FAULTS };
 
 /* Makes the old process look dead to the controller's leader, or ends that. */
 static void set_old_process_fault(struct operation *op, struct world_node *old,
@@ -76,9 +71,9 @@ static void set_old_process_fault(struct operation *op, struct world_node *old,
     }
     FOR_EACH_MACHINE(op, n)
     {
-        if (n != old && (!on || fault == OLD_ISOLATED || leads_controller(n))) {
+        if (n != old) {
             sim_cut(op->world->sim, old->host, n->host, on);
-            sim_cut(op->world->sim, n->host, old->host, on);
+            sim_cut(op->world->sim, n->host, old->host, on && fault == OLD_ISOLATED);
         }
     }
 }
@@ -88,9 +83,8 @@ static void set_old_process_fault(struct operation *op, struct world_node *old,
 static bool hold_old_process(struct operation *op, struct world_node *old,
                              enum old_process_fault fault, bool done)
 {
-    bool leads = fault == OLD_CUT_FROM_LEADER && leads_controller(old);
     truth_sample(op); /* the process may have run since the last sample */
-    set_old_process_fault(op, old, leads ? OLD_ISOLATED : fault, !done);
+    set_old_process_fault(op, old, fault, !done);
     return done;
 }
 

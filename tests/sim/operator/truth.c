@@ -91,14 +91,16 @@ static bool all_connected(const struct replica_set *set, unsigned mask)
     return true;
 }
 
-/* Returns the replica with the highest term and then the longest log, or NULL. */
+/* Returns the replica with the highest term and then the highest commit index, or NULL. Of equals,
+ * the leader wins. */
 static const struct group *find_newest(const struct replica_set *set)
 {
     const struct group *best = NULL;
     for (unsigned i = 0; i < set->n; i++) {
         const struct group *g = set->replicas[i];
+        uint64_t progress = 2 * group_commit_index(g) + (group_role(g) == GROUP_LEADER);
         if (best == NULL || group_term(g) > group_term(best) ||
-            (group_term(g) == group_term(best) && group_last_index(g) > group_last_index(best))) {
+            (group_term(g) == group_term(best) && progress > 2 * group_commit_index(best))) {
             best = g;
         }
     }
@@ -165,6 +167,7 @@ static void sample_spares(struct group_truth *truth, const struct replica_set *s
         in_zone[machine_zone(set->machines[i])] += voters >> i & 1;
     }
     for (unsigned id = 0; id < IDS_MAX; id++) {
+        truth->bystander_at[id] = on_node[id] == 0 ? now : truth->bystander_at[id];
         truth->spares_node_at[id] =
             total - on_node[id] >= majority ? now : truth->spares_node_at[id];
     }
@@ -185,11 +188,13 @@ static void sample_group(struct operation *op, const struct cluster_map *map, ui
         sample_spares(truth, &set, 0, 0, now);
     }
     check_raft_ids(op, group);
+    /* A stalled node still leads the shards that no other node can take over. */
+    struct replica_set running = find_replicas(op, map, group, NULL);
+    for (unsigned i = 0; i < running.n; i++) {
+        truth->led_at = group_role(running.replicas[i]) == GROUP_LEADER ? now : truth->led_at;
+    }
     if (set.n == 0) {
         return;
-    }
-    for (unsigned i = 0; i < set.n; i++) {
-        truth->led_at = group_role(set.replicas[i]) == GROUP_LEADER ? now : truth->led_at;
     }
     unsigned majority, voters = find_voters(&set, find_newest(&set), &majority);
     if ((unsigned)__builtin_popcount(voters) >= wanted) {
@@ -219,14 +224,24 @@ static void sample_machine(struct operation *op, const struct world_node *n)
     char reason[ERR_MAX];
     bool runs = n->node != NULL && !n->paused;
     uint64_t process = runs ? node_identity(n->node)->life : 0;
-    if (runs && process != op->processes[i]) {
-        op->returned_at = operator_now(op);
+    if (process != op->processes[i]) {
+        op->returned_at = runs ? operator_now(op) : op->returned_at;
+        op->ended_at = op->processes[i] != 0 ? operator_now(op) : op->ended_at;
     }
     if (runs && !n->foreign) {
         op->running_at[n->number] = operator_now(op);
     }
     op->processes[i] = process;
     op->ready[i] = runs && node_ready(n->node, reason);
+}
+
+static unsigned count_joined(const struct cluster_map *map)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        count += map->nodes[i].state != NODE_JOINING;
+    }
+    return count;
 }
 
 void truth_sample(struct operation *op)
@@ -245,14 +260,13 @@ void truth_sample(struct operation *op)
         check_new_copies(op, map);
         sample_group(op, map, CONTROLLER_GROUP, 1);
         for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+            unsigned wanted = count_joined(map) > 1 ? action_wanted_replicas(op, s->name) : 1;
             for (unsigned i = 0; i < s->n_shards; i++) {
-                sample_group(op, map, s->shards[i].group, s->replicas);
+                sample_group(op, map, s->shards[i].group, wanted);
             }
         }
     }
-    if (op->probes != NULL && strstr(op->outage, "cut") != NULL) {
-        op->disturbed_at = now; /* a failed link still stops the fronts' clients */
-    } else if (op->probes != NULL) {
+    if (op->probes != NULL) {
         probes_check_progress(op->probes);
     }
 }
