@@ -61,6 +61,14 @@ static bool behind(const struct actual_group *a, const struct map_replica *r)
     return false;
 }
 
+/* A stalled node remains the controller's leader if no other voter can take over. */
+static bool leads_while_stalled(const struct controller *c, uint32_t node)
+{
+    bool leads = node == c->self && controller_ready(c);
+    const struct actual_node *n = leads ? actual_node(c, node) : NULL;
+    return n != NULL && n->stalled;
+}
+
 void controller_look(const struct controller *c, const struct map_shard *s, struct shard_look *out)
 {
     const struct actual_group *a = actual_group(c, s->group);
@@ -71,7 +79,7 @@ void controller_look(const struct controller *c, const struct map_shard *s, stru
         wanted += !r->joining && !r->leaving;
         bool live = !r->joining && !r->leaving && alive(c, r->node) && !lost(a, r);
         out->live += live;
-        whole += live && !behind(a, r);
+        whole += live && !behind(a, r) && !leads_while_stalled(c, r->node);
     }
     bool led = out->leader != 0 && alive(c, out->leader) && (!controller_ready(c) || group_led(c, a));
     if (!led || out->live * 2 <= wanted) {
