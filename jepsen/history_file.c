@@ -103,7 +103,8 @@ void history_session_add(struct history_session *s, uint64_t start, uint64_t end
     }
     s->end = end;
     history_records_add(&s->records, number, value);
-    if (s->records.len > GATHERED_MAX) {
+    /* A line covers about a second at most, so that its end shows when its records were read. */
+    if (s->records.len > GATHERED_MAX || end - s->start > 1000000000) {
         history_session_flush(s);
     }
 }

@@ -115,8 +115,13 @@ static bool struck(enum inject_kind kind, uint8_t class, int *error)
     uint64_t delay = __atomic_load_n(&r->delay_ns, __ATOMIC_RELAXED);
     uint32_t every = __atomic_load_n(&r->delay_every, __ATOMIC_RELAXED);
     if (delay != 0 && (every == 0 || number % every == 0)) {
-        struct timespec t = {.tv_sec = (time_t)(delay / 1000000000u), .tv_nsec = (long)(delay % 1000000000u)};
-        nanosleep(&t, NULL);
+        /* Sleeps in slices, so that a long delay ends when the rule is cleared. */
+        const uint64_t slice_ns = 250000000;
+        while (delay != 0 && __atomic_load_n(&r->delay_ns, __ATOMIC_RELAXED) != 0) {
+            uint64_t ns = delay < slice_ns ? delay : slice_ns;
+            nanosleep(&(struct timespec){.tv_nsec = (long)ns}, NULL);
+            delay -= ns;
+        }
     }
     /* The rule may have become another one while this call was delayed. */
     if (__atomic_load_n(&r->times, __ATOMIC_ACQUIRE) == 0 || !meant(r, class) || take(&r->skip) || !take(&r->times)) {

@@ -130,11 +130,8 @@ class Reader:
                 if m.error():
                     print(m.error(), file=sys.stderr)
                     continue
-                print(
-                    json.dumps(
-                        {'partition': m.partition(), 'offset': m.offset(), 'val': value_of(m)}
-                    )
-                )
+                line = {'partition': m.partition(), 'offset': m.offset(), 'val': value_of(m)}
+                print(json.dumps({**line, 'e': time.monotonic_ns()}))
                 self.next[m.partition()] = m.offset() + 1
             last_round = stopping.is_set()
             try:

@@ -28,6 +28,9 @@ MKFS = {'ext4': ['mkfs.ext4', '-q', '-F', '-E', 'lazy_itable_init=0,nodiscard'],
 LONG = ('--from', '1990-01-01T00:00:00Z', '--days', 36500)  # of certificates
 STALL_S = 0.25  # a sync that takes longer is a stall of the machine
 DISK_MIB = 512  # of each node's file system; the smallest that mkfs.xfs takes is 300; the file is sparse
+ZONES = ('a', 'b', 'c')
+DISK_FACTORS = (1, 2, 1, 3)  # the disk sizes in a cluster with zones, in turn
+SPARE_MACHINE = 128  # node N runs on machine N or on machine N + SPARE_MACHINE
 
 
 class HarnessError(Exception):
@@ -73,11 +76,13 @@ class Node:
     inject     inject.Control: disk and clock faults of the preloaded library, in force at once (jepsen/inject.h)
     """
 
-    def __init__(self, cluster, number, fs):
+    def __init__(self, cluster, number, fs, machine=None, zone=None):
         self.cluster, self.number, self.fs = cluster, number, fs
-        self.address = f'10.77.0.{number}'
-        self.netns = self.link = f'n{number}'
-        self.home = os.path.join(cluster.folder, f'node-{number}')
+        self.machine = machine or number
+        self.zone = zone or (ZONES[(number - 1) % len(ZONES)] if 'zones' in cluster.needs else None)
+        self.address = f'10.77.0.{self.machine}'
+        self.netns = self.link = f'n{self.machine}'
+        self.home = os.path.join(cluster.folder, f'node-{self.machine}')
         self.mount = os.path.join(self.home, 'disk')
         self.image = os.path.join(self.home, 'image')
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith('SLUICE_')}  # settings come from the file alone
@@ -96,13 +101,14 @@ class Node:
 
     def make(self):
         """Address and file system; the link is there."""
-        os.makedirs(self.mount)
+        os.makedirs(self.mount, exist_ok=True)
         command('ip', 'link', 'set', self.link, 'master', 'br0', 'up')
         command('ip', '-n', self.netns, 'address', 'add', f'{self.address}/24', 'dev', 'eth0')
         for interface in ('lo', 'eth0'):
             command('ip', '-n', self.netns, 'link', 'set', interface, 'up')
         with open(self.image, 'wb') as f:
-            f.truncate(self.cluster.disk_mib << 20)
+            factor = DISK_FACTORS[self.number % len(DISK_FACTORS)] if self.zone else 1
+            f.truncate(factor * self.cluster.disk_mib << 20)
         if 'faultblk' in self.cluster.needs:
             from .faultblk import Disk
             self.device = Disk(self.cluster.program('sluice-faultblk'), self.image, os.path.join(self.home, 'device'), self.cluster.seed + self.number)
@@ -119,6 +125,8 @@ class Node:
                     'kinesis': f'{self.address}:{KINESIS}', 'admin': f'{self.address}:{ADMIN}',
                     'cluster': ','.join(f'{n.number}={n.address}:{NATIVE}' for n in members), **({'join': 'true'} if join else {}),
                     'lanes': 1, 'limits': 'off', **self.cluster.credentials.settings(self), **self.cluster.settings}
+        if self.zone:
+            settings['zone'] = self.zone
         if settings.get('kafka') == 'on':
             settings['kafka'] = f'{self.address}:{KAFKA}'
         with open(os.path.join(self.home, 'config'), 'w', encoding='utf-8') as f:
@@ -331,7 +339,8 @@ class Credentials:
             return {}
         name = self.file(f'node-{node.number}')
         if not os.path.exists(f'{name}.pem'):
-            self.cert('node', self.folder, node.number, node.address, *LONG)
+            addresses = f'10.77.0.{node.number},10.77.0.{node.number + SPARE_MACHINE}'
+            self.cert('node', self.folder, node.number, addresses, *LONG)
         return {'tls': 'on', 'tls-cert': f'{name}.pem', 'tls-key': f'{name}.key', 'tls-ca': self.file('ca.pem'), 'tls-clients-ca': self.file('clients-ca.pem'),
                 'auth': 'on', 'administrator': self.file('administrator')}
 
@@ -391,14 +400,31 @@ class Cluster:
     def _link(self, node):
         command('ip', '-n', node.netns, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', node.link, 'netns', str(os.getpid()))
 
-    def add(self):
-        """A node more, which joins; returns it when it is ready. The wires of the switch are made at the start, so it has a plain link."""
-        node = Node(self, next(self._numbers), self.nodes[0].fs)
+    def _provision(self, node):
         command('ip', 'netns', 'add', node.netns)
         self._link(node)
         node.make()
         if node.inject:  # the others' clocks may have gone ahead for good
             node.inject.clock.advance(self.nodes[0].inject.clock.ahead_ns / 1e9)
+        return node
+
+    def provision_twin(self, node):
+        """Returns a stopped node with the same id and zone, on another machine with an empty disk."""
+        machine = node.machine ^ SPARE_MACHINE
+        twin = self._provision(Node(self, node.number, node.fs, machine, node.zone))
+        twin.configure([twin if n is node else n for n in self.nodes])
+        return twin
+
+    def decommission(self, node):
+        """Ends a node that is not in `nodes`, and frees its machine. Its log remains."""
+        node.kill()
+        node.unmount()
+        command('ip', 'link', 'delete', node.link)
+        command('ip', 'netns', 'delete', node.netns)
+
+    def add(self, zone=None):
+        """A node more, which joins; returns it when it is ready. The wires of the switch are made at the start, so it has a plain link."""
+        node = self._provision(Node(self, next(self._numbers), self.nodes[0].fs, zone=zone))
         node.configure([*self.nodes, node], join=True)
         node.start()
         self.nodes.append(node)

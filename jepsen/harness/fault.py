@@ -18,13 +18,13 @@ class Fault:
     name = ''          # as in --faults NAME[@TARGET]
     row = ''           # row of the fault matrix: 'A1'
     text = ''          # a sentence for --list
-    targets = ('leader', 'follower', 'minority', 'majority', 'all', 'controller')  # which of them make sense; the first is the default
+    targets: tuple[str, ...] = ('leader', 'follower', 'minority', 'majority', 'all', 'controller')  # which of them make sense; the first is the default
     seconds = (1, 8)   # how long it lasts, drawn from this range; (0, 0): over when strike() returns
     disturbs = True    # True: where it takes a leader or a majority away calls must be seen to fail, hang or move meanwhile, else the run was idle
-    keeps_majority = None  # True: shards must go on being written (liveness during the fault is judged); None: by the number of targets
+    keeps_majority: bool | None = None  # True: shards must go on being written (liveness during the fault is judged); None: by the number of targets
     loses = False      # True: its node may lose replicas, which come back from the others; so it never strikes while another such fault is on elsewhere
     what = 'processes ended'  # what seen() counts
-    needs = ()         # names of what the harness must have set up from the start: 'inject', 'switch', 'faultblk'
+    needs: tuple[str, ...] = () # names of what the harness must have set up from the start: 'inject', 'switch', 'faultblk', 'zones'
 
     def missing(self):
         """Why this machine cannot do it, as a sentence; None if it can. Changes nothing."""

@@ -42,7 +42,7 @@ class Cut(Fault):
 
     def table(self, cluster):
         """Each fault of each cluster has a table of its own, so that several can be in force at once and each ends by itself."""
-        return f'bridge cut_{cluster.nodes[0].link}_{self.name.replace("-", "_")}'
+        return f'bridge cut_{cluster.first[0].link}_{self.name.replace("-", "_")}'
 
     def drop(self, cluster, pairs):
         """From now on this fault drops these and nothing else; in one step."""

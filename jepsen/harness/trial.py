@@ -12,7 +12,9 @@ from .cluster import DISK_MIB, Cluster, HarnessError
 from .consumers import Consumers
 from .jobs import Deliveries
 from .kafka import KafkaClients
+from .progress import check_progress
 from .queries import Queries
+from .status import StatusMonitor
 from .tiering import Tiering
 
 VALID, ANOMALIES, USAGE, UNKNOWN, SKIPPED = 0, 1, 2, 3, 77
@@ -39,6 +41,7 @@ WORKLOADS = {
 WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering, 'W10': KafkaClients}
 SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'},
             'W10': {'kafka': 'on'}}
+OPERATED_SETTINGS = {'replace-after-s': 20}  # so that a lasting fault starts repairs
 
 
 class Workload:
@@ -91,6 +94,9 @@ def run(options, say):
     history = os.path.join(options.dir, 'clients.jsonl')
     needs = {need for item in options.items for need in item.fault.needs}
     settings = {**SETTINGS.get(options.workload, {}), **options.set}
+    operated = 'zones' in needs
+    if operated:
+        settings = {**OPERATED_SETTINGS, **settings}
     cluster = Cluster(options.dir, options.build, options.nodes, options.fs.split(','), settings, needs, options.seed, options.name, disk_mib=8192 if options.power_cuts else DISK_MIB)
     workers = None
     try:
@@ -101,6 +107,7 @@ def run(options, say):
         cluster.wait_healthy(60 * options.patience)
         time.sleep(1)
         cluster.follow_leaders()
+        monitor = StatusMonitor(cluster) if operated else None
         until = time.monotonic() + options.seconds
         for item in schedule.order(options.items, rng, until):
             workload.check()
@@ -111,6 +118,8 @@ def run(options, say):
                 cluster.wait_progress(60 * options.patience)
             else:
                 cluster.wait_healthy(60 * options.patience)
+                if monitor:
+                    monitor.wait_until_converged(120 * options.patience)
                 time.sleep(0.5)
         while time.monotonic() < until:
             workload.check()
@@ -133,6 +142,10 @@ def run(options, say):
     if workers:
         with open(history, 'ab') as f:
             f.writelines(workers.histories())
+    if monitor and drained:
+        limit_s = BOUNDS_S['--gap-gray'] * options.patience
+        wrong = '\n'.join(check_progress(options.dir, limit_s) + monitor.check(limit_s))
+        drained = not wrong
     return judge(options, cluster.stream, history, drained, wrong or workload.last_words())
 
 

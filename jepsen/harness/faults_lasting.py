@@ -1,0 +1,71 @@
+"""Partial faults in a cluster with three zones, which outlast every timeout (row O2).
+
+Each leaves every shard a connected majority. progress.py checks that all clients recover while the
+fault lasts, and status.py that the cluster reports it.
+"""
+
+import random
+
+from .cluster import Cluster, Node
+from .fault import Fault, fault
+from .faults_network import Cut, both_ways
+from .inject import Control
+
+LASTING_ROW = 'O2'
+FOREVER_S = 3600
+HUNG_CALLS = ('write', 'sync')
+
+
+class Lasting(Fault):
+    row = LASTING_ROW
+    targets = ('controller', 'leader', 'follower')
+    seconds = (40, 40)
+    disturbs = False
+    keeps_majority = True
+    needs: tuple[str, ...] = ('zones',)
+
+
+@fault
+class OneLink(Lasting, Cut):
+    name, text = 'one-link', 'the link between the target and one node of another zone is cut'
+
+    def pairs(self, cluster: Cluster, nodes: list[Node], rng: random.Random) -> set[object]:
+        other = rng.choice([n for n in cluster.nodes if n.zone != nodes[0].zone])
+        return set(both_ways([(nodes[0], other)]))
+
+
+@fault
+class LostZone(Lasting):
+    name, text = 'lost-zone', "all nodes of the target's zone are killed, and return at the end"
+
+    def strike(self, cluster: Cluster, nodes: list[Node], rng: random.Random) -> None:
+        nodes[:] = [n for n in cluster.nodes if n.zone == nodes[0].zone]
+        for node in nodes:
+            node.kill()
+
+    def heal(self, cluster: Cluster, nodes: list[Node]) -> None:
+        for node in nodes:
+            node.start()
+
+
+@fault
+class HungDisk(Lasting):
+    name, text = 'hung-disk', "no write or sync on the target's disk returns"
+    needs = ('zones', 'inject')
+    what = 'calls that hang'
+
+    def _count_calls(self) -> int:
+        return sum(getattr(self._control, call).calls for call in HUNG_CALLS)
+
+    def strike(self, cluster: Cluster, nodes: list[Node], rng: random.Random) -> None:
+        assert nodes[0].inject is not None
+        self._control: Control = nodes[0].inject
+        self._calls_before = self._count_calls()
+        for call in HUNG_CALLS:
+            self._control.slow(call, FOREVER_S)
+
+    def seen(self, cluster: Cluster, nodes: list[Node], since: int) -> dict[int, int]:
+        return {nodes[0].number: self._count_calls() - self._calls_before}
+
+    def heal(self, cluster: Cluster, nodes: list[Node]) -> None:
+        self._control.clear_disk()
