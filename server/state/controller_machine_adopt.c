@@ -38,10 +38,11 @@ static bool has_stream_like(const struct controller_machine *m, const struct map
 }
 
 static int check_streams(const struct controller_machine *m, const struct controller_machine *image,
-                         uint64_t index)
+                         bool whole)
 {
+    uint64_t index = whole ? image->index : m->index;
     if (m->n_streams + image->n_streams > CLUSTER_STREAMS_MAX ||
-        m->n_shards + image->n_shards > CLUSTER_SHARDS_MAX ||
+        m->n_shards + image->n_shards > restore_shard_limit(m->level, whole) ||
         m->resource_bytes + image->resource_bytes >
             reserve_limit(RESOURCES_BYTES_MAX, m->reserve)) {
         return SLUICE_E_TOO_LARGE;
@@ -144,7 +145,7 @@ void machine_adopt(struct controller_machine *m, const struct controller_entry *
     bool whole = e->owner != 0;
     r->code = whole ? check_cluster(m, e, image) : SLUICE_E_OK;
     if (r->code == SLUICE_E_OK) {
-        r->code = check_streams(m, image, whole ? image->index : m->index);
+        r->code = check_streams(m, image, whole);
     }
     if (r->code == SLUICE_E_OK) {
         if (whole) {

@@ -9,6 +9,17 @@
 enum { REQUESTS_REMEMBERED = 1024 };
 #define MACHINE_INDEX_MAX (1ull << 62)
 
+/* A restore adds a child to every open shard, so a full cluster must be able to exceed its limit
+ * until the parents expire. This allows three such restores within one retention period. */
+enum { RESTORED_SHARDS_MAX = 4 * CLUSTER_SHARDS_MAX, FEATURE_LEVEL_FULL_RESTORE = 15 };
+
+/* Returns the number of shards that a cluster may have after a restore. */
+static inline unsigned restore_shard_limit(unsigned level, bool whole_cluster)
+{
+    return whole_cluster && level >= FEATURE_LEVEL_FULL_RESTORE ? RESTORED_SHARDS_MAX
+                                                                : CLUSTER_SHARDS_MAX;
+}
+
 struct machine_member { uint32_t node, generation; bool voter, first; };
 struct machine_request { uint8_t request_id[16], stream_id[16]; int32_t code; };
 

@@ -552,7 +552,7 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
         decode_reshards(s, c);
     }
     uint32_t n = cursor_u32(c);
-    c->bad |= s->status > STREAM_DELETING || n == 0 || n > CLUSTER_SHARDS_MAX || (size_t)n * SHARD_BYTES_MIN > c->left;
+    c->bad |= s->status > STREAM_DELETING || n == 0 || n > RESTORED_SHARDS_MAX || (size_t)n * SHARD_BYTES_MIN > c->left;
     if (c->bad) {
         return s;
     }

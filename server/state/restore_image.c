@@ -224,7 +224,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
     }
     image->n_streams = n;
     backup_table_sort(plan->omitted);
-    return fits && image->n_shards <= CLUSTER_SHARDS_MAX;
+    return fits && image->n_shards <= restore_shard_limit(plan->level, plan->whole);
 }
 
 /* ---- keys, users and jobs ---- */

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "proto/base.h"
 #include "server/tiering/shard/tail.h"
 #include "server/state/restore_image.h"
 #include "server/tiering/store/backup_state.h"
@@ -73,6 +74,44 @@ static void open_shards_are_closed_and_get_unused_successors(void **state)
         assert_true(child->created_s > parent->created_s && !child->origin.restored);
         assert_int_equal(child->replicas[0].node + child->replicas[1].node, 8 + 9);
     }
+}
+
+/* Returns true if the backup can be restored after more than half of the shard limit is added. */
+static bool fits_with_many_shards(struct backup *b, unsigned level)
+{
+    enum { STREAMS = 40, SHARDS = 1000 };
+    for (unsigned i = 0; i < STREAMS; i++) {
+        struct map_stream *s = xmalloc(sizeof *s);
+        *s = (struct map_stream){.id = {9, (uint8_t)i},
+                                 .name = {'w', (char)('A' + i)},
+                                 .replicas = 1,
+                                 .shards = xcalloc(SHARDS, sizeof *s->shards),
+                                 .n_shards = SHARDS,
+                                 .next_shard = SHARDS};
+        for (unsigned k = 0; k < SHARDS; k++) {
+            s->shards[k].shard = k;
+            s->shards[k].group = (uint64_t)SHARDS * (i + 1) + k;
+        }
+        restore_image_add_stream(b->machine, s);
+    }
+    struct planner_cluster planner = {.nodes = {{.id = 8, .member = true}}, .n_nodes = 1};
+    const struct restore_options plan = {.table = &b->catalog.table,
+                                         .omitted = &b->omitted,
+                                         .planner = &planner,
+                                         .attempts = 1,
+                                         .whole = true,
+                                         .level = level};
+    return restore_image_prepare(b->machine, &plan);
+}
+
+static void the_successors_may_exceed_the_shard_limit(void **state)
+{
+    assert_true(fits_with_many_shards(*state, 15));
+}
+
+static void older_nodes_would_reject_them(void **state)
+{
+    assert_false(fits_with_many_shards(*state, 14));
 }
 
 /* T8 */
@@ -150,6 +189,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BACKUP_TEST(open_shards_are_closed_and_get_unused_successors),
+        BACKUP_TEST(the_successors_may_exceed_the_shard_limit),
+        BACKUP_TEST(older_nodes_would_reject_them),
         BACKUP_TEST(children_are_empty_without_the_end_of_their_parent),
         BACKUP_TEST(a_salvage_keeps_those_children),
         BACKUP_TEST(the_content_has_its_fields_and_no_prefix_decodes),
