@@ -155,6 +155,14 @@ static unsigned node_of(const struct compactor *c)
     return c->lane->node->identity.node_id - 1;
 }
 
+/* Returns the offset of the first record that a fetch from partition 0 receives. */
+static int64_t first_offset_from(struct kafka_client *c, int64_t offset)
+{
+    struct fetched f = fetch_at(c, 0, offset);
+    CHECK(f.records != NULL);
+    return f.records->offset;
+}
+
 STORY(k14_the_compactor_is_killed_at_each_step)
 {
     struct kafka_client *c = open_compacted(w, EAGER);
@@ -219,7 +227,7 @@ STORY(k14_lags_and_tombstones_follow_the_settings)
     read_once(c, &slow);
     CHECK(slow.table[9] != 0);
     run_ms(w, 32000);
-    CHECK(check_table(c, 0) == 20 && fetch_at(c, 0, 9).records->offset == 10);
+    CHECK(check_table(c, 0) == 20 && first_offset_from(c, 9) == 10);
     finish_table(c, &slow);
     await_records(c, 0, 19);
     struct fetched f = fetch_at(c, 0, 25);
@@ -307,7 +315,7 @@ STORY(large_records_and_those_without_a_key_are_kept)
     write_keys(c, 0, 1, 1, BATCH_RECORD_BYTES_MAX - 1);
     run_ms(w, 10000);
     CHECK(check_table(c, 0) == 21 && find_compactor(w)->manifest.partitions->n_index > 3);
-    CHECK(fetch_at(c, 0, 17).records->offset == 18 && offset_for(c, 0, TIME_BASE + 17) == 18);
+    CHECK(first_offset_from(c, 17) == 18 && offset_for(c, 0, TIME_BASE + 17) == 18);
     struct answer keyless = put_extended(w, &(struct extended_put){.bytes = 1});
     run_ms(w, 10000);
     struct fetched f = fetch_at(c, 0, model->n);
