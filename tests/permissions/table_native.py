@@ -195,6 +195,7 @@ METRIC = {"name": {"name_space": "victim", "metric": "m"}, "to_ms": 60000, "peri
 POSITIONS = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE", "AFTER_SEQUENCE", "AT_TIME", "AT_OFFSET"]
 POSITIONS += ["AT_TIMESTAMP"]
 REPLICA_ORDERS = ["ADD_SPARE", "ASSIGN_STANDBY", "ASSIGN_VOTER", "REMOVE", "TRANSFER", "CAMPAIGN"]
+REPLICA_ORDERS += ["DENY_VOTER", "CONTINUE_ALONE"]
 
 SHARDS = [
     native("put", f"{PUT} stream", put),
