@@ -6,7 +6,13 @@
 
 enum setting_type { TYPE_TEXT, TYPE_NUMBER, TYPE_SIZE, TYPE_BOOL };
 /* when a setting takes effect; see settings_list.h */
-enum setting_applies { APPLIES_NODE, APPLIES_FIRST, APPLIES_CLUSTER, APPLIES_STREAMS, APPLIES_FILES };
+enum setting_applies {
+    APPLIES_NODE,
+    APPLIES_FIRST,
+    APPLIES_CLUSTER,
+    APPLIES_STREAMS,
+    APPLIES_FILES
+};
 
 struct setting {
     const char *name;

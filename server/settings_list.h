@@ -198,8 +198,8 @@
     X(NUMBER, replace_after_s, "replace-after-s", 300, 1, 604800, CLUSTER, \
       "How long a node can be down before its replicas are rebuilt on other nodes.") \
     X(BOOL, rebalance, "rebalance", 1, 0, 1, CLUSTER, \
-      "Automatically move replicas from nodes that have many to nodes that have few, such as a " \
-      "new node.") \
+      "Automatically move replicas to spread them over zones, and to even out the nodes' disk " \
+      "usage and write load.") \
     X(NUMBER, connections_max, "connections-max", 10000, 1, 1000000, NODE, \
       "Maximum number of client connections to the node.") \
     X(NUMBER, requests_max, "requests-max", 1024, 1, 65536, NODE, \
