@@ -55,7 +55,7 @@ class Node:
 
 class Cluster:
     def __init__(self):
-        self.nodes = [Node(i) for i in range(1, 6)]
+        self.nodes = self.first = [Node(i) for i in range(1, 6)]
         self.switch = Switch(self.nodes, program=pathlib.Path(os.environ['SLUICE_BUILD']) / 'sluice-switch')
         ip('link', 'add', 'bridge', 'type', 'bridge')
         ip('link', 'set', 'bridge', 'up')
