@@ -41,9 +41,9 @@ check "the stream is read" exits 0 "$sluice" get orders
 check "  and has every record" same_lines "$work/lines" "$work/out"
 
 must "the cluster stops" exits 0 "$cluster" down --dir "$dir"
-must "a single node starts" cluster_up "$work/single" --nodes 1
+must "a single node starts" cluster_up "$work/single" --nodes 1 --workers 0
 must "the backup is restored" exits 0 "$sluice" cluster restore "$work/backup" \
     --passphrase-file "$work/phrase"
 check "the stream still wants three" exits 0 "$sluice" stream describe orders
-check "  and shows it" says '^replicas +1 \(3 when enough nodes are up\)$'
+check "  and shows it" says '^replication 1 \(3 when enough nodes are up\)$'
 check "a single node is not under-replicated" prints '.under_replicated == 0' cluster status

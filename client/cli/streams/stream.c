@@ -72,17 +72,20 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
         leaderless += sh->open && sh->leader == 0;
     }
     printf("name        %s\nstatus      %s\nid          %s\ncreated     %s\nmode        "
-           "%s%s\nshards      %zu (%u open%s)\nreplicas    %s\nretention   %s\nlimits      %s\n"
+           "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %s\nlimits      %s\n"
            "records     %s%llu%s\nrecord max  %u KiB\nconsumers   %u\n",
            s->name, status_text((int)s->status), id, created,
            s->on_demand ? "on-demand" : "provisioned",
            s->spread ? ", distribution auto" : s->by_partition ? ", distribution kafka" : "",
            s->n_shards > 0 ? s->n_shards : s->shard_count, open,
-           leaderless > 0 ? ", some without a leader" : "", stream_replicas_text(s, replicas),
+           leaderless > 0 ? ", some without a leader" : "", s->replicas,
            stream_retention_text(s, retention),
            s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
            known ? "" : " (some shard leaders did not respond)", (s->record_max + 1023) / 1024,
            s->consumers);
+    if (s->wanted_replicas > s->replicas || s->shards_pending > 0) {
+        printf("replication %s\n", stream_replicas_text(s, replicas));
+    }
     stream_topic_print(s);
     stream_compaction_print(compaction);
     json_decref(compaction);
