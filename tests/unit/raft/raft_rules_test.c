@@ -183,17 +183,26 @@ static bool late_ack(unsigned disable)
         run_ms(w, 3);
     }
     CHECK(w->done > done);
-    sim_cut(w->sim, w->nodes[y].host, w->nodes[slow].host, true);
+    /* The dead stay cut off: a healed connection could still deliver the entries that only they
+     * have. The survivors must elect a leader before the dead return. */
+    unsigned dead = 1u << y | 1u << z;
+    isolate(w, slow, false);
+    apart(w, dead, true);
     node_crash(w, (unsigned)y, SIM_CRASH_POWER);
     node_crash(w, z, SIM_CRASH_POWER);
-    apart(w, 1u << old | 1u << x, false);
     sim_set_net(w->sim, &(struct sim_net){.delay_ns = {MS, MS}});
-    run_ms(w, 3000);
+    /* This can take many rounds: two voters with stale logs give each other their pre-votes, and
+     * meanwhile ignore the only one that can win. */
+    int survivor = -1;
+    for (unsigned i = 0; i < 12 && survivor < 0; i++) {
+        survivor = await_other_leader(w, dead);
+    }
+    CHECK(survivor >= 0);
     for (unsigned i = 0; i < 10; i++) {
         world_put(w, 1, 100);
         run_ms(w, 20);
     }
-    sim_cut(w->sim, w->nodes[y].host, w->nodes[slow].host, false);
+    apart(w, dead, false);
     node_start(w, (unsigned)y);
     node_start(w, z);
     run_ms(w, 5000);
