@@ -75,9 +75,8 @@ static void check_group_verdicts(struct operation *op, uint64_t requested_at, un
     const Sluice__ClusterCheckReply__Verdict yes = SLUICE__CLUSTER_CHECK_REPLY__VERDICT__YES;
     const struct group_truth *truth = &op->groups[group];
     for (unsigned id = 1; id < IDS_MAX; id++) {
-        /* A stop concerns only the groups that work, and in which the node votes. */
-        bool votes = is_outdated(truth->bystander_at[id], requested_at) &&
-                     !is_outdated(truth->led_at, requested_at);
+        /* A stop concerns only the groups in which the node votes. */
+        bool votes = is_outdated(truth->bystander_at[id], requested_at);
         bool claimed = reply->node_quorum == yes || (reply->stop == yes && id == stop && votes);
         if (claimed && is_outdated(truth->spares_node_at[id], requested_at)) {
             operator_fail(op, ANOMALY_METADATA,

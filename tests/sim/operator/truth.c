@@ -91,25 +91,17 @@ static bool all_connected(const struct replica_set *set, unsigned mask)
     return true;
 }
 
-static bool is_newer(const struct group *a, const struct group *b)
-{
-    if (group_term(a) != group_term(b)) {
-        return group_term(a) > group_term(b);
-    }
-    if (group_commit_index(a) != group_commit_index(b)) {
-        return group_commit_index(a) > group_commit_index(b);
-    }
-    return group_role(b) != GROUP_LEADER &&
-           (group_role(a) == GROUP_LEADER || group_last_index(a) > group_last_index(b));
-}
-
-/* Returns the replica that has the group's latest configuration, or NULL. */
+/* Returns the replica with the highest term and then the highest commit index, or NULL. Of equals,
+ * the leader wins. */
 static const struct group *find_newest(const struct replica_set *set)
 {
     const struct group *best = NULL;
     for (unsigned i = 0; i < set->n; i++) {
-        if (best == NULL || is_newer(set->replicas[i], best)) {
-            best = set->replicas[i];
+        const struct group *g = set->replicas[i];
+        uint64_t progress = 2 * group_commit_index(g) + (group_role(g) == GROUP_LEADER);
+        if (best == NULL || group_term(g) > group_term(best) ||
+            (group_term(g) == group_term(best) && progress > 2 * group_commit_index(best))) {
+            best = g;
         }
     }
     return best;
@@ -263,9 +255,6 @@ void truth_sample(struct operation *op)
     if (fault_state != op->fault_state || !op->world->suspended) {
         op->fault_state = fault_state;
         op->disturbed_at = now;
-    }
-    if (op->hung != NULL && find_stalled(op) == NULL) {
-        op->ended_at = now; /* it opens no new replica, but need not have been noticed yet */
     }
     if (map != NULL) {
         check_new_copies(op, map);
