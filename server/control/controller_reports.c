@@ -87,7 +87,8 @@ static uint64_t rate_step(uint64_t rate)
     return (uint64_t)shift * 4 + (rate >> shift);
 }
 
-/* Load is told when a rate has changed by a fifth or so or has ended, or the shard is full now, and while it matters again every few seconds, as where it halves moves. */
+/* Load is reported when a rate changes by about a fifth or ends, or when the shard becomes full.
+ * A significant load is repeated every few seconds, because its split point moves. */
 static uint64_t heat_word(const struct controller *c, const struct replica_status *r)
 {
     const struct replica_heat *h = r->heat;

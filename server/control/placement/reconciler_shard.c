@@ -1,7 +1,7 @@
 /* One step for one shard. In this order, the first that applies:
  *   1. its group is led? else only a note
  *   2. the group's configuration follows the map: members that are in no map go; joining ones come: spare -> standby -> voter when caught up -> JOINED; leaving ones go -> GONE
- *   3. a replica whose log is lost joins anew on its node (reconciler_moves.c moves replicas to other nodes)
+ *   3. a replica whose log is lost rejoins on its node (reconciler_moves.c moves replicas)
  *   4. the preferred leader: chosen anew if its node drains or stops; moved back to it when it is up, ready, and at the end of the log, not within 10 s of an election;
  *      away from a node that is unfit at once (reconciler_fitness.c)
  * A node deletes a replica that the map does not have. So the map keeps each that may have acknowledged records, also on a dead node, until as many others vote as the
