@@ -153,9 +153,17 @@ static bool agrees(struct group *g, uint32_t from_node, uint64_t term, uint64_t 
            g->raft.commit_index >= commit && !group_installing(g) && g->term_end <= journal_durable(g->gs->o.journal);
 }
 
+/* The build zeroes local variables. For the answer's buffer, of which only the written part is
+ * sent, that would be most of the cost of a heartbeat. */
+#if __has_attribute(uninitialized)
+#define NOT_ZEROED __attribute__((uninitialized))
+#else
+#define NOT_ZEROED
+#endif
+
 void groups_beat_received(struct groups *gs, uint32_t from_node, const struct link_message *m)
 {
-    uint8_t answer[sizeof ((struct beat_out *)0)->bytes];
+    uint8_t answer[sizeof ((struct beat_out *)0)->bytes] NOT_ZEROED;
     uint32_t len = 0;
     uint64_t now = env_now_ms(gs->o.env);
     if (m->payload_len % BEAT_SIZE != 0 || m->payload_len > sizeof answer || m->from != from_node) {

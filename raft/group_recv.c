@@ -313,9 +313,12 @@ static void receive_vote_result(struct group *g, const struct link_message *m)
 
 void group_deliver_timeout_now(struct group *g)
 {
+    if (g->timeout_now_in.type == 0) {
+        return;
+    }
     struct link_message m = g->timeout_now_in;
     bool wait = (!STAILQ_EMPTY(&g->ops) && group_rule_on(g, GROUP_RULE_R5)) || (group_installing(g) && group_rule_on(g, GROUP_RULE_R6));
-    if (m.type == 0 || (wait && group_now(g) - g->timeout_now_ms < g->election_ms)) {
+    if (wait && group_now(g) - g->timeout_now_ms < g->election_ms) {
         return;
     }
     g->timeout_now_in.type = 0;

@@ -157,7 +157,6 @@ struct links {
     struct links_stats stats;
 };
 
-struct links_peer *links_peer_find(const struct links *l, uint32_t node);
 /* (Re)connects now. */
 void links_peer_connect(struct links_peer *p);
 /* Gives up the present connection; ends everything queued. retry: try again after the backoff; true: at once, by an address that was not tried yet. */
@@ -211,6 +210,16 @@ void links_tunnel_attach(struct links *l, struct env_conn *c, struct links_hop h
 void links_retire_tunnels(struct links *l);
 /* Leaves those tunnels to their owners, which may outlive the links. */
 void links_forget_tunnels(struct links *l);
+
+static inline struct links_peer *links_peer_find(const struct links *l, uint32_t node)
+{
+    for (unsigned i = 0; i < l->n_peers; i++) {
+        if (l->peers[i]->node == node) {
+            return l->peers[i];
+        }
+    }
+    return NULL;
+}
 
 static inline unsigned links_counter(uint64_t group) { return (unsigned)((group * 0x9e3779b97f4a7c15u) >> 56); }
 
