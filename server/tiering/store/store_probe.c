@@ -59,6 +59,13 @@ static uint8_t compute_byte(uint64_t nonce, uint32_t node, size_t position)
     return (uint8_t)((x ^ x >> 29) * 0xbf58476d1ce4e5b9u >> 56);
 }
 
+static void fill_object(uint8_t *data, uint64_t nonce, uint32_t node)
+{
+    for (size_t i = 0; i < PROBE_BYTES; i++) {
+        data[i] = compute_byte(nonce, node, i);
+    }
+}
+
 static bool has_bytes(const struct store_probe *p, const struct object_request *r, uint32_t node,
                       size_t len)
 {
@@ -83,9 +90,7 @@ static struct object_request *make_request(const struct store_probe *p)
     case STEP_PUT_AGAIN:
         r->op = OBJECT_PUT;
         r->data = xmalloc(r->len);
-        for (size_t i = 0; i < r->len; i++) {
-            r->data[i] = compute_byte(p->o.nonce + (p->step == STEP_PUT_AGAIN), p->o.node, i);
-        }
+        fill_object(r->data, p->o.nonce + (p->step == STEP_PUT_AGAIN), p->o.node);
         break;
     case STEP_READ_RANGE:
         r->offset = RANGE_FROM;
