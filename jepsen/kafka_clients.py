@@ -1,7 +1,8 @@
-"""W10's librdkafka clients: kafka_clients.py BOOTSTRAP TOPIC produce|consume NUMBER.
+"""W10's librdkafka clients: kafka_clients.py BOOTSTRAP TOPIC produce|consume NUMBER RATE.
 
-Each prints a JSON line per record until SIGTERM. A producer then waits for all outcomes, and a
-consumer reads to the end of every partition. harness/kafka.py checks the lines.
+A producer sends RATE records per second. Each client prints a JSON line per record until SIGTERM.
+A producer then waits for all outcomes, and a consumer reads to the end of every partition.
+harness/kafka.py checks the lines.
 """
 
 import functools
@@ -25,7 +26,7 @@ from confluent_kafka import (
 )
 
 VALUE_SHIFT = 40  # the producer's number is above it; sluice-workload's values are below
-BURST, BURST_PAUSE_S = 4, 0.02
+BURST = 4
 METADATA_S, DRAIN_S = 1, 60
 CODECS = ('none', 'lz4', 'zstd', 'gzip', 'snappy')
 CRC32C_POLYNOMIAL = 0x82F63B78
@@ -70,7 +71,7 @@ def report_outcome(value: int, start: int, error: KafkaError | None, m: Message)
     print(json.dumps({**line, 'partition': m.partition(), 'offset': m.offset()}))
 
 
-def produce(settings: dict[str, object], topic: str, number: int) -> None:
+def produce(settings: dict[str, object], topic: str, number: int, rate: float) -> None:
     producer = Producer(
         {
             **settings,
@@ -81,7 +82,7 @@ def produce(settings: dict[str, object], topic: str, number: int) -> None:
         }
     )
     rng, value = random.Random(number), number << VALUE_SHIFT
-    while not stopping.wait(rng.uniform(0, 2 * BURST_PAUSE_S)):
+    while not stopping.wait(rng.uniform(0, 2 * BURST / rate)):
         for _ in range(BURST):
             value += 1
             report = functools.partial(report_outcome, value, time.monotonic_ns())
@@ -143,7 +144,7 @@ class Reader:
 
 
 def main() -> None:
-    bootstrap, topic, role, number = sys.argv[1:]
+    bootstrap, topic, role, number, rate = sys.argv[1:]
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     settings: dict[str, object] = {
         'bootstrap.servers': bootstrap,
@@ -160,7 +161,7 @@ def main() -> None:
             'ssl.key.location': os.environ['SLUICE_KEY'],
         }
     if role == 'produce':
-        produce(settings, topic, int(number))
+        produce(settings, topic, int(number), float(rate))
     else:
         Reader(settings, topic).run()
 

@@ -6,6 +6,7 @@ Node and Cluster are what faults and workloads see. A Cluster lives in a world o
 
 Cluster.close() undoes everything and is safe to call at any moment and more than once; what a broken run leaves, the end of its world takes away.
 """
+import base64
 import ctypes
 import fcntl
 import itertools
@@ -201,8 +202,16 @@ class Node:
         except OSError:
             return False
 
+    def counter(self, name):
+        """Returns the value of a metric without labels."""
+        login = self.cluster.credentials
+        url = f'{login.scheme}://{self.address}:{ADMIN}/metrics'
+        request = urllib.request.Request(url, headers=login.headers)
+        with urllib.request.urlopen(request, timeout=20, context=login.context) as response:
+            return next(int(w[1]) for w in map(bytes.split, response) if w[:1] == [name.encode()])
+
     def wait_ready(self, timeout_s=180):
-        wait_until(f'node {self.number} is ready', self.is_ready, timeout_s)
+        wait_until(f'node {self.number} is ready', self.is_ready, timeout_s, 0.2 if self.zone else 0.03)
 
     def expect_exit(self, *codes):
         """From now on an exit with one of these codes is planned: no anomaly, and the node is started again. Without codes: no more."""
@@ -310,6 +319,7 @@ class Credentials:
         self.cluster, self.folder = cluster, os.path.join(cluster.folder, 'certs')
         self.plain = cluster.settings.get('tls') == 'off'
         self.scheme, self.context = 'http' if self.plain else 'https', None
+        self.headers = {}  # of requests for metrics
 
     def cert(self, *words):
         command(self.cluster.program('sluice'), 'cert', *words)
@@ -326,6 +336,7 @@ class Credentials:
         ca = self.file('ca.pem')
         os.environ.update(SLUICE_CA=ca, SLUICE_CERT=self.file('user-admin.pem'), SLUICE_KEY=self.file('user-admin.key'), AWS_CA_BUNDLE=ca, AWS_ACCESS_KEY_ID=key, AWS_SECRET_ACCESS_KEY=secret)
         self.context = ssl.create_default_context(cafile=ca)
+        self.headers['Authorization'] = 'Basic ' + base64.b64encode(f'{key}:{secret}'.encode()).decode()
 
     def make_user(self, name):
         self.cert('user', self.folder, name, *LONG)
@@ -444,7 +455,7 @@ class Cluster:
                 self.log(f'node {verb}: {error}')
                 return False
         wait_until(f'node {node.number} can be drained', lambda: asked('drain'), 60, 0.2)
-        wait_until(f'node {node.number} is empty', lambda: listed().get(node.number, {}).get('replicas') == 0, 120, 0.1)
+        wait_until(f'node {node.number} is empty', lambda: listed().get(node.number, {}).get('replicas') == 0, 120, 0.5)
         wait_until(f'node {node.number} can be removed', lambda: asked('remove') or listed().get(node.number, {'state': 'removed'})['state'] == 'removed', 60, 0.2)
         node.kill()
         self.nodes.remove(node)
@@ -468,7 +479,7 @@ class Cluster:
                 node.watch()
             time.sleep(0.02)
 
-    def follow_leaders(self):
+    def follow_leaders(self, pause_s=0.2):
         """From now on each change of a leader that can be seen stands in the history; shard -1 is the controller."""
         def follow():
             known = {}
@@ -478,7 +489,7 @@ class Cluster:
                     if leader and known.get(shard) != leader:
                         known[shard] = leader
                         self.event(op='leader', stream=self.stream, shard=shard, node=leader)
-                time.sleep(0.2)
+                time.sleep(pause_s)
         threading.Thread(target=follow, daemon=True).start()
 
     @property

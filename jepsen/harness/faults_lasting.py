@@ -6,6 +6,7 @@ fault lasts, and status.py that the cluster reports it.
 
 import random
 
+from . import disks
 from .cluster import Cluster, Node
 from .fault import Fault, fault
 from .faults_network import Cut, both_ways
@@ -13,16 +14,21 @@ from .inject import Control
 
 LASTING_ROW = 'O2'
 FOREVER_S = 3600
+RELAYED_MIN_BYTES = 20_000  # a few handshakes take less
 HUNG_CALLS = ('write', 'sync')
 
 
 class Lasting(Fault):
     row = LASTING_ROW
     targets = ('controller', 'leader', 'follower')
-    seconds = (40, 40)
+    seconds = (30, 30)
     disturbs = False
     keeps_majority = True
     needs: tuple[str, ...] = ('zones',)
+
+
+def count_relayed_bytes(cluster: Cluster) -> int:
+    return sum(node.counter('sluice_relayed_bytes_total') for node in cluster.nodes)
 
 
 @fault
@@ -32,6 +38,17 @@ class OneLink(Lasting, Cut):
     def pairs(self, cluster: Cluster, nodes: list[Node], rng: random.Random) -> set[object]:
         other = rng.choice([n for n in cluster.nodes if n.zone != nodes[0].zone])
         return set(both_ways([(nodes[0], other)]))
+
+    def strike(self, cluster: Cluster, nodes: list[Node], rng: random.Random) -> None:
+        self._relayed_before = count_relayed_bytes(cluster)
+        Cut.strike(self, cluster, nodes, rng)
+
+    def seen(self, cluster: Cluster, nodes: list[Node], since: int) -> dict[int, int]:
+        relayed = count_relayed_bytes(cluster) - self._relayed_before
+        cluster.log(f'{relayed} bytes were relayed')
+        if relayed < RELAYED_MIN_BYTES:
+            disks.wrong(cluster, nodes[0], f'only {relayed} bytes were relayed around its link')
+        return dict(Cut.seen(self, cluster, nodes, since))
 
 
 @fault

@@ -17,6 +17,8 @@ from .fault import FAULTS, Fault, fault
 
 BACKGROUND_FAULTS = ('kill', 'pause', 'isolate', 'power')
 BACKGROUND_LONGEST_S = 3
+# A drain has no other target in the zone, so it can only finish when the faults have ended.
+BACKGROUND_COUNT = 3
 STEP_TIMEOUT_S = 180
 
 
@@ -36,11 +38,13 @@ def run_until_accepted(cluster: Cluster, *words: object) -> None:
 
 @contextlib.contextmanager
 def background_faults(cluster: Cluster, victims: list[Node], seed: float) -> Iterator[None]:
-    """Injects short faults into the victims, one at a time. They must share a zone."""
+    """Injects a few short faults into the victims, one at a time. They must share a zone."""
     over, rng = threading.Event(), random.Random(seed)
 
     def inject() -> None:
-        while victims and not over.wait(rng.uniform(0.5, 4)):
+        for count in range(BACKGROUND_COUNT if victims else 0):
+            if over.wait(rng.uniform(0.5, 4) if count else rng.uniform(0, 0.5)):
+                return
             kind, nodes = FAULTS[rng.choice(BACKGROUND_FAULTS)], [rng.choice(victims)]
             struck = schedule.Struck(cluster, kind, 'follower', nodes, True)
             cluster.log(f'meanwhile {struck}')
@@ -61,7 +65,7 @@ def background_faults(cluster: Cluster, victims: list[Node], seed: float) -> Ite
 
 
 class Operation(Fault):
-    """Calls operate() for one node, while the other nodes of its zone fail repeatedly."""
+    """Calls operate() for one node, while the other nodes of its zone fail."""
 
     row = 'O1'
     targets = ('leader', 'controller', 'follower')
@@ -162,11 +166,12 @@ class Clone(Operation):
 
 def change_replicas(cluster: Cluster, count: int) -> None:
     def is_done() -> bool:
-        shards = cluster.shards()
-        return bool(shards) and all(len(shard['replicas']) == count for shard in shards)
+        stream = cluster.ask('stream', 'describe', cluster.stream)
+        return bool(stream) and (stream['replicas'], stream['shards_pending']) == (count, 0)
 
-    run_until_accepted(cluster, 'stream', 'update', cluster.stream, '--replicas', count)
-    wait_until(f'every shard has {count} replicas', is_done, STEP_TIMEOUT_S, 0.5)
+    update = 'stream', 'update', cluster.stream
+    run_until_accepted(cluster, *update, '--replicas', count, '--no-wait')
+    wait_until(f'every shard has {count} replicas', is_done, STEP_TIMEOUT_S, 1)
 
 
 @fault

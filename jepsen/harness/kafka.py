@@ -17,6 +17,7 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 INSTALL = [REPOSITORY / 'tests/kafka/install', 'python']
 PYTHON = REPOSITORY / 'build-kafka/python/bin/python'
 PRODUCERS, CONSUMERS = (9000, 9001, 9002), (9100,)  # client numbers in the history
+PRODUCER_SHARE = 0.2  # each producer's rate, relative to that of sluice-workload
 STOP_S = 90
 RETENTION = '365d'  # no shard may expire, even if the clocks jump
 PROBLEMS_SHOWN = 10
@@ -86,8 +87,9 @@ def check_consumer(reads: list[Line], partitions: Partitions) -> Iterator[str]:
 class KafkaClients:
     """Runs each client of kafka_clients.py in a process of its own."""
 
-    def __init__(self, cluster: Cluster, _seed: int) -> None:
+    def __init__(self, cluster: Cluster, rate: int) -> None:
         self.cluster = cluster
+        self._rate = rate * PRODUCER_SHARE
         cluster.sluice('stream', 'update', cluster.stream, '--retention', RETENTION)
         self._problems: list[str] = []
         self._puts: list[Line] = []
@@ -101,6 +103,7 @@ class KafkaClients:
         role = 'produce' if number in PRODUCERS else 'consume'
         program = REPOSITORY / 'jepsen/kafka_clients.py'
         words = [str(PYTHON), str(program), bootstrap, self.cluster.stream, role, str(number)]
+        words.append(str(self._rate))
         with (
             self._file(number, 'jsonl').open('w') as out,
             self._file(number, 'log').open('w') as log,

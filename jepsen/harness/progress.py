@@ -6,7 +6,7 @@ that one protocol has stopped.
 
 import collections
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from .faults_lasting import LASTING_ROW
@@ -38,13 +38,13 @@ def put_waits(puts: list[Line]) -> Iterator[tuple[str, Span]]:
 
 
 def read_waits(puts: list[Line], reads: list[Line]) -> Iterator[tuple[str, Span]]:
-    """An acknowledged record waits until a reader of each protocol has it."""
-    first_read: dict[str, dict[int, int]] = collections.defaultdict(dict)
+    """An acknowledged record waits until every reader has it."""
+    first_read: dict[tuple[str, int], dict[int, int]] = collections.defaultdict(dict)
     for read in sorted(reads, key=lambda read: read['e']):
-        for record in read.get('recs', ()):
+        for record in read['recs']:
             value = record[1] if isinstance(record, list) else record
-            first_read[read['via']].setdefault(value, read['e'])
-    for via, times in first_read.items():
+            first_read[read['via'], read['p']].setdefault(value, read['e'])
+    for (via, _), times in first_read.items():
         for put in puts:
             if put['r'] == 'ok':
                 yield f'a {via} read', (put['e'], times.get(put['val'], math.inf))
@@ -54,24 +54,36 @@ def overlap(span: Span, event: Line) -> float:
     return float(max(0, min(span[1], event['e']) - max(span[0], event['s'])))
 
 
-def check_progress(directory: str, limit_s: float) -> list[str]:
-    """Returns a message for each lasting fault and kind of client that waited too long."""
+def read_calls(directory: str) -> tuple[list[Line], list[Line]]:
+    """Returns the puts, and the reads that returned records."""
     history = list(read_lines(Path(directory, 'clients.jsonl')))
-    puts = [line for line in history if line['op'] == 'put']
-    reads = [line for line in history if line['op'] == 'read' and line['r'] == 'ok']
-    for path in (Path(directory, f'kafka-{number}.jsonl') for number in CONSUMERS):
-        lines = read_lines(path) if path.exists() else ()
-        reads += ({'via': 'kafka', 'e': line['e'], 'recs': [line['val']]} for line in lines)
-    waits = [*put_waits(puts), *read_waits(puts, reads)]
-    waits = [(client, span) for client, span in waits if span[1] - span[0] > limit_s * NS]
+    reads = [line for line in history if line['op'] == 'read' and line.get('recs')]
+    for number in CONSUMERS:
+        path = Path(directory, f'kafka-{number}.jsonl')
+        for line in read_lines(path) if path.exists() else ():
+            reads.append({'via': 'kafka', 'p': number, 'e': line['e'], 'recs': [line['val']]})
+    return [line for line in history if line['op'] == 'put'], reads
+
+
+def check_progress(directory: str, limit_s: float, report: Callable[[str], None]) -> list[str]:
+    """Returns a message for each lasting fault and kind of client that waited too long."""
+    puts, reads = read_calls(directory)
+    clients = {f'a {put["via"]} {call}' for put in puts for call in ('put', 'read')}
     stalls = read_events(directory, 'stall')
     problems: list[str] = []
     for fault in read_lasting_faults(directory):
-        longest: dict[str, float] = collections.defaultdict(float)
-        for client, (start, end) in waits:
-            span = max(start, fault['s']), min(end, fault['e'])
-            waited = span[1] - span[0] - sum(overlap(span, stall) for stall in stalls)
-            longest[client] = max(longest[client], waited / NS)
+        # One reader begins at the newest record, and so never receives the earliest ones.
+        recent = [put for put in puts if put['e'] > fault['s']]
+        longest: dict[str, float] = {}
+        for client, (start, end) in (*put_waits(recent), *read_waits(recent, reads)):
+            if start < fault['e']:
+                span = max(start, fault['s']), min(end, fault['e'])
+                waited = span[1] - span[0] - sum(overlap(span, stall) for stall in stalls)
+                longest[client] = max(longest.get(client, 0), waited / NS)
+        times = ', '.join(f'{client} {s:.1f} s' for client, s in sorted(longest.items()))
+        report(f'longest waits during {fault["kind"]}: {times}')
+        idle = sorted(clients - set(longest))
+        problems += (f'anomaly 21: {fault["kind"]} passed without {c}' for c in idle)
         problems += (
             f'anomaly 21: {client} waited {seconds:.1f} s during {fault["kind"]}'
             for client, seconds in longest.items()

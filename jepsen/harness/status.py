@@ -11,13 +11,28 @@ from .progress import NS, read_lasting_faults
 
 SAMPLE_PAUSE_S, CALL_TIMEOUT_S = 1, 10
 
+Sample = tuple[int, int, str]  # the start, end and verdict of a call
+
+
+def check_verdicts(samples: list[Sample], fault: Line, delay_s: float) -> list[str]:
+    # The fault's end is recorded after it has healed, so the last second is left out.
+    first, last = fault['s'] + delay_s * NS, fault['e'] - NS
+    late = [(start, verdict) for start, end, verdict in samples if start > first and end < last]
+    if healthy := [start for start, verdict in late if verdict == 'healthy']:
+        seconds = (healthy[0] - fault['s']) / NS
+        return [f'the cluster was healthy {seconds:.0f} s into {fault["kind"]}']
+    if all(verdict == 'unknown' for _, verdict in late):
+        return [f'the cluster gave no verdict during {fault["kind"]}']
+    return []
+
 
 class StatusMonitor:
     """Samples the verdict until the cluster is closed."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._healthy: list[tuple[int, int]] = []  # the start and end of calls that returned it
+        self._samples: list[Sample] = []
+        self._problems: list[str] = []
         threading.Thread(target=self._sample, daemon=True).start()
 
     def _query(self) -> Line:
@@ -32,38 +47,47 @@ class StatusMonitor:
     def _sample(self) -> None:
         previous = None
         while not self._cluster.closed:
-            start, status = time.monotonic_ns(), self._query()['status']
-            if status == 'healthy':
-                self._healthy.append((start, time.monotonic_ns()))
-            if status != previous:
-                self._cluster.log(f'the cluster is {status}')
-            previous = status
+            start, reply = time.monotonic_ns(), self._query()
+            self._samples.append((start, time.monotonic_ns(), reply['status']))
+            kinds = sorted({finding['kind'] for finding in reply.get('findings', ())})
+            text = f'the cluster is {reply["status"]} {kinds}'
+            if text != previous:
+                self._cluster.log(text)
+            previous = text
             time.sleep(SAMPLE_PAUSE_S)
 
     def _spans_all_zones(self, shard: Line) -> bool:
         nodes = [self._cluster.node(number) for number in shard['replicas']]
         return {node and node.zone for node in nodes} == set(ZONES)
 
+    def _await_sample(self) -> str:
+        """Returns the first verdict that is requested after this call."""
+        now = time.monotonic_ns()
+        while not self._samples or self._samples[-1][0] < now:
+            time.sleep(SAMPLE_PAUSE_S / 10)
+        return self._samples[-1][2]
+
     def wait_until_converged(self, timeout_s: float) -> None:
-        """Waits until the verdict is healthy, and every shard has a replica in every zone."""
+        """Waits until the verdict is healthy. Every shard must then have a replica in each zone."""
 
         def has_converged() -> bool:
-            shards = self._cluster.shards()
-            spread = bool(shards) and all(map(self._spans_all_zones, shards))
-            return spread and self._query()['status'] == 'healthy'
+            shards = self._await_sample() == 'healthy' and self._cluster.shards()
+            if not shards or self._await_sample() != 'healthy':
+                return False
+            self._problems += (
+                f'the cluster was healthy with shard {shard["shard"]} on {shard["replicas"]}'
+                for shard in shards
+                if not self._spans_all_zones(shard)
+            )
+            return True
 
         try:
-            wait_until('the cluster converges', has_converged, timeout_s, 0.5)
+            wait_until('the cluster converges', has_converged, timeout_s)
         except HarnessError as error:
             raise NotBack(f'{error}: {self._query()}') from None
 
     def check(self, delay_s: float) -> list[str]:
-        """Returns a message for each lasting fault that the verdict omitted after `delay_s`."""
-        problems = []
-        for fault in read_lasting_faults(self._cluster.folder):
-            late = [s for s, e in self._healthy if s > fault['s'] + delay_s * NS and e < fault['e']]
-            # The fault's end is recorded after it has healed, so the last second is left out.
-            if late and late[0] < fault['e'] - NS:
-                seconds = (late[0] - fault['s']) / NS
-                problems.append(f'the cluster was healthy {seconds:.0f} s into {fault["kind"]}')
-        return problems
+        """Returns a message for each wrong verdict. A lasting fault must show after `delay_s`."""
+        faults = read_lasting_faults(self._cluster.folder)
+        wrong = [text for f in faults for text in check_verdicts(self._samples, f, delay_s)]
+        return self._problems + wrong

@@ -38,10 +38,11 @@ WORKLOADS = {
     'W9': 'as W2, with reads from the trim horizon, while the records are tiered and backed up to an object store that hangs, fails and lies',
     'W10': 'as W2, every 3 s, with idempotent Kafka producers and a Kafka consumer on the stream',
 }
-WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering, 'W10': KafkaClients}
+WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering}
 SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'},
             'W10': {'kafka': 'on'}}
-OPERATED_SETTINGS = {'replace-after-s': 20}  # so that a lasting fault starts repairs
+OPERATED_SETTINGS = {'replace-after-s': 15}  # so that a lasting fault starts repairs
+RECOVERY_S = 10  # of clients and of the verdict during a lasting fault, whatever --patience is
 
 
 class Workload:
@@ -50,10 +51,12 @@ class Workload:
     def __init__(self, cluster, name, rate, seed, history, rotate_ms=1000):
         self.cluster, self.name, self.history = cluster, name, history
         self._log = open(os.path.join(cluster.folder, 'workload.log'), 'wb')
+        # An operator's run is long, and each of its steps also moves all closed shards.
+        reshard_s = 20 if 'zones' in cluster.needs else 3
         self.process = subprocess.Popen([cluster.program('sluice-workload'), 'run', '--workload', name, '--endpoints', cluster.endpoints, '--kinesis', cluster.kinesis_urls,
                                          '--stream', cluster.stream, '--shards', '12' if name == 'W3' else '8', '--rate', str(rate // 5 if name == 'W4' else rate), '--seed', str(seed), '--history', history,
                                          '--rotate', str(rotate_ms),
-                                         *(['--reshard', '3'] if name == 'W10' else [])],
+                                         *(['--reshard', str(reshard_s)] if name == 'W10' else [])],
                                         stdin=subprocess.DEVNULL, stdout=self._log, stderr=self._log)
 
     def wait_ready(self, timeout_s=180):
@@ -104,9 +107,11 @@ def run(options, say):
         workload = Workload(cluster, options.workload, options.rate, options.seed, history, max(1, round(1000 * options.seconds / options.rotations)) if options.rotations else 1000)
         workload.wait_ready()
         workers = WORKERS[options.workload](cluster, options.seed) if options.workload in WORKERS else None
+        if options.workload == 'W10':
+            workers = KafkaClients(cluster, options.rate)
         cluster.wait_healthy(60 * options.patience)
         time.sleep(1)
-        cluster.follow_leaders()
+        cluster.follow_leaders(2 if operated else 0.2)
         monitor = StatusMonitor(cluster) if operated else None
         until = time.monotonic() + options.seconds
         for item in schedule.order(options.items, rng, until):
@@ -143,8 +148,7 @@ def run(options, say):
         with open(history, 'ab') as f:
             f.writelines(workers.histories())
     if monitor and drained:
-        limit_s = BOUNDS_S['--gap-gray'] * options.patience
-        wrong = '\n'.join(check_progress(options.dir, limit_s) + monitor.check(limit_s))
+        wrong = '\n'.join(check_progress(options.dir, RECOVERY_S, say) + monitor.check(RECOVERY_S))
         drained = not wrong
     return judge(options, cluster.stream, history, drained, wrong or workload.last_words())
 
