@@ -213,10 +213,24 @@ void group_vote_refused(struct group *g, uint64_t to)
 }
 
 /* libraft gives its pre-vote to anybody, even while it asks for votes itself: with slow disks all would win pre-votes, and the rounds of votes would be split or ended
- * by the next one's higher term. One at a time: others wait until the one we favour has had its time. */
-bool group_ignores_prevote(const struct group *g, uint64_t from)
+ * by the next one's higher term. One at a time: others wait until the one we favour has had its time.
+ *
+ * A candidate with a longer log does not wait, because it refuses the favoured one. If every voter
+ * that is up is needed, that one can never win, and would take this pre-vote again and again. */
+bool group_ignores_prevote(const struct group *g, const struct link_message *request)
 {
-    return leaderless(g) && (round_open(g) || (g->promised_to != from && group_now(g) < promised_until(g)));
+    bool longer = request->c != g->promised_term ? request->c > g->promised_term
+                                                 : request->b > g->promised_index;
+    bool waits = g->promised_to != request->from && group_now(g) < promised_until(g) && !longer;
+    return leaderless(g) && (round_open(g) || waits);
+}
+
+void group_note_candidate(struct group *g, const struct link_message *request)
+{
+    if (g->promised_to == request->from) {
+        g->promised_term = (request->flags & LINK_PREVOTE) != 0 ? request->c : UINT64_MAX;
+        g->promised_index = request->b;
+    }
 }
 
 /* While there is no leader, group_run_election() alone says when the next round begins. */

@@ -263,6 +263,7 @@ struct group {
     uint64_t tail_found;                      /* the last entry that was recovered at the start */
     uint64_t vote_term, vote_ms, opened_ms;   /* in which term our own vote is durable, since when: the requests for votes left then */
     uint64_t promised_to, promised_ms;        /* whom we last gave a (pre-)vote, and when */
+    uint64_t promised_term, promised_index;   /* where that candidate's log ends; term UINT64_MAX: it has a real vote */
     bool campaigning;                         /* inside group_run_election() */
 
     /* what the sink was told */
@@ -432,7 +433,8 @@ bool group_storing(const struct group *g);          /* R7: a follower that must 
 void group_leader_lost(struct group *g, uint32_t node);
 void group_vote_given(struct group *g, uint64_t to, bool pre_vote);
 void group_vote_refused(struct group *g, uint64_t to);  /* not a pre-vote */
-bool group_ignores_prevote(const struct group *g, uint64_t from);
+bool group_ignores_prevote(const struct group *g, const struct link_message *request);
+void group_note_candidate(struct group *g, const struct link_message *request); /* after the reply */
 bool group_election_rests(const struct group *g);   /* no tick: libraft's own timer is not to end a round of votes */
 void group_check_contact(struct group *g);
 void group_peer_up(struct group *g);                /* a link came up: an election may succeed now */

@@ -277,7 +277,7 @@ static void receive_vote(struct group *g, const struct link_message *m)
     if (m->a != m->from || m->term == 0 || m->c > m->term) {
         return;
     }
-    if ((m->flags & LINK_PREVOTE) != 0 && group_ignores_prevote(g, m->from)) {
+    if ((m->flags & LINK_PREVOTE) != 0 && group_ignores_prevote(g, m)) {
         return;
     }
     char text[24];
@@ -395,6 +395,7 @@ void group_receive(struct group *g, uint32_t from_node, struct link_message *m)
         break;
     case LINK_VOTE:
         receive_vote(g, m);
+        group_note_candidate(g, m);
         break;
     case LINK_VOTE_RESULT:
         receive_vote_result(g, m);
