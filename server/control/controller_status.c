@@ -4,6 +4,7 @@
  * follows seconds later by the log. */
 #include <stdlib.h>
 
+#include "raft/group_stall.h"
 #include "raft/links.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
@@ -15,7 +16,7 @@
 #include "server/state/replica_count.h"
 #include "server/state/usage_ledger.h"
 
-enum { FIRST_REPORT_MS = 2000 };
+enum { FIRST_REPORT_MS = 2000, OPEN_DELAY_MS = 1000 };
 
 /* On the leader it must report as well; to one that leads since a moment nobody has reported yet. */
 static bool alive(const struct controller *c, uint32_t node)
@@ -61,6 +62,22 @@ static bool behind(const struct actual_group *a, const struct map_replica *r)
     return false;
 }
 
+/* A node that waits for its disk cannot open a new replica, long before it counts as stalled. Its
+ * replicas therefore count only if they respond to their leaders. */
+static bool may_be_unopened(const struct controller *c, const struct actual_group *a,
+                            const struct map_replica *r)
+{
+    if (!controller_ready(c) || groups_node_delay_ms(c->o.groups, r->node) < OPEN_DELAY_MS) {
+        return false;
+    }
+    for (unsigned i = 0; group_led(c, a) && i < a->n_peers; i++) {
+        if (a->peers[i].raft_id == raft_id_make(r->node, r->generation)) {
+            return !a->peers[i].recent;
+        }
+    }
+    return true;
+}
+
 /* A stalled node remains the controller's leader if no other voter can take over. */
 static bool leads_while_stalled(const struct controller *c, uint32_t node)
 {
@@ -79,7 +96,8 @@ void controller_look(const struct controller *c, const struct map_shard *s, stru
         wanted += !r->joining && !r->leaving;
         bool live = !r->joining && !r->leaving && alive(c, r->node) && !lost(a, r);
         out->live += live;
-        whole += live && !behind(a, r) && !leads_while_stalled(c, r->node);
+        whole += live && !behind(a, r) && !leads_while_stalled(c, r->node) &&
+                 !may_be_unopened(c, a, r);
     }
     bool led = out->leader != 0 && alive(c, out->leader) && (!controller_ready(c) || group_led(c, a));
     if (!led || out->live * 2 <= wanted) {

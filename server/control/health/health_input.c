@@ -124,11 +124,16 @@ static uint8_t position_of(const struct health_gathering *x, uint32_t id)
     return n != NULL ? (uint8_t)(n - x->in->nodes) : HEALTH_NO_LEADER_NODE;
 }
 
+static uint64_t node_set_of(const struct health_gathering *x, uint32_t id)
+{
+    uint8_t position = position_of(x, id);
+    return position != HEALTH_NO_LEADER_NODE ? health_bit(position) : 0;
+}
+
 static void add_voter(const struct health_gathering *x, struct health_group *g, uint32_t id,
                       bool responsive, bool behind)
 {
-    uint8_t position = position_of(x, id);
-    uint64_t node = position != HEALTH_NO_LEADER_NODE ? health_bit(position) : 0;
+    uint64_t node = node_set_of(x, id);
     g->n_voters++;
     g->voters |= node;
     g->responsive |= responsive ? node : 0;
@@ -183,6 +188,8 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
         for (const struct map_replica *r = s->replicas; r < s->replicas + s->n_replicas; r++) {
             if (!r->joining) {
                 add_voter(x, g, r->node, g->forming, false);
+            } else if (!led) {
+                g->voters |= node_set_of(x, r->node); /* the last leader may have promoted it */
             }
         }
     }
