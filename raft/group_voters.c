@@ -3,22 +3,6 @@
 
 #include "group_impl.h"
 
-bool group_change_keeps_quorum(const struct group *g, enum group_change_kind kind, uint64_t raft_id)
-{
-    if (kind != GROUP_ASSIGN_VOTER && kind != GROUP_REMOVE) {
-        return true;
-    }
-    unsigned voters = 0, connected = 0;
-    for (unsigned i = 0; i < g->raft.configuration.n; i++) {
-        const struct raft_server *s = &g->raft.configuration.servers[i];
-        if (s->id == raft_id ? kind == GROUP_ASSIGN_VOTER : s->role == RAFT_VOTER) {
-            voters++;
-            connected += s->id == g->raft_id || links_peer_up(g->gs->links, raft_id_node(s->id));
-        }
-    }
-    return connected > voters / 2;
-}
-
 /* libraft adopts a configuration only when its entry is stored. */
 static bool configuration_is_current(const struct group *g)
 {

@@ -5,10 +5,16 @@
 
 #include "raft/group.h"
 
-/* Returns false if most voters would be disconnected from this node after the change. The group
- * could then neither commit the change nor undo it. */
-bool group_change_keeps_quorum(const struct group *g, enum group_change_kind kind,
-                               uint64_t raft_id);
+struct group_voter_change {
+    enum group_change_kind kind;
+    uint64_t raft_id;
+    uint64_t stall_ms; /* after which a node reports that it is stalled */
+    void (*done)(void *arg, int status);
+    void *arg;
+};
+/* Like group_change(), but gives or takes a vote only after the resulting voters have stored a new
+ * entry (README.md, "Changes of voters"). Otherwise `done` receives SLUICE_E_NOT_READY. */
+int group_change_checked(struct group *g, const struct group_voter_change *change);
 
 /* Returns true if the replica runs, and nothing that it has received makes it a voter. */
 bool group_denies_vote(const struct group *g);

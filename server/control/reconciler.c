@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "proto/util/err.h"
+#include "raft/group_voters.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000 };
@@ -221,7 +222,12 @@ static bool change_controller(struct controller *c, enum group_change_kind kind,
 {
     c->async++;
     c->rec.group_change = true;
-    if (group_change(c->group, kind, raft_id, controller_changed, c) != 0) {
+    const struct group_voter_change change = {.kind = kind,
+                                              .raft_id = raft_id,
+                                              .stall_ms = c->settings->stall_ms,
+                                              .done = controller_changed,
+                                              .arg = c};
+    if (group_change_checked(c->group, &change) != 0) {
         c->async--;
         c->rec.group_change = false;
         c->rec.group_change_after_ms = controller_now(c) + CONTROLLER_CHANGE_PAUSE_MS;

@@ -106,9 +106,9 @@ static void order_here(struct lane *l, void *arg)
     } else {
         switch (o->kind) {
         case SLUICE__REPLICA_ORDER__KIND__ADD_SPARE: rc = group_change(g, GROUP_ADD_SPARE, o->raft_id, order_done, o); break;
-        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY: rc = group_change(g, GROUP_ASSIGN_STANDBY, o->raft_id, order_done, o); break;
-        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER: rc = replica_order_change(g, GROUP_ASSIGN_VOTER, o->raft_id, order_done, o); break;
-        case SLUICE__REPLICA_ORDER__KIND__REMOVE: rc = replica_order_change(g, GROUP_REMOVE, o->raft_id, order_done, o); break;
+        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY: rc = replica_order_change(l, g, GROUP_ASSIGN_STANDBY, o->raft_id, order_done, o); break;
+        case SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER: rc = replica_order_change(l, g, GROUP_ASSIGN_VOTER, o->raft_id, order_done, o); break;
+        case SLUICE__REPLICA_ORDER__KIND__REMOVE: rc = replica_order_change(l, g, GROUP_REMOVE, o->raft_id, order_done, o); break;
         case SLUICE__REPLICA_ORDER__KIND__TRANSFER: rc = group_transfer(g, o->raft_id, order_done, o); break;
         case SLUICE__REPLICA_ORDER__KIND__CAMPAIGN:
             group_campaign(g);

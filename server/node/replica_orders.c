@@ -8,11 +8,15 @@
 #include "raft/group_voters.h"
 #include "server/state/cluster_map.h"
 
-int replica_order_change(struct group *g, enum group_change_kind kind, uint64_t raft_id,
-                         void (*done)(void *arg, int status), void *arg)
+int replica_order_change(struct lane *l, struct group *g, enum group_change_kind kind,
+                         uint64_t raft_id, void (*done)(void *arg, int status), void *arg)
 {
-    return group_change_keeps_quorum(g, kind, raft_id) ? group_change(g, kind, raft_id, done, arg)
-                                                       : SLUICE_E_NOT_READY;
+    const struct group_voter_change change = {.kind = kind,
+                                              .raft_id = raft_id,
+                                              .stall_ms = l->node->settings.stall_ms,
+                                              .done = done,
+                                              .arg = arg};
+    return group_change_checked(g, &change);
 }
 
 int replica_order_deny_voter(const struct group *g, uint64_t argument)

@@ -6,9 +6,9 @@
 #include "raft/group.h"
 #include "server/lane/lane.h"
 
-/* Like group_change(), but refuses a change after which the connected voters are no majority. */
-int replica_order_change(struct group *g, enum group_change_kind kind, uint64_t raft_id,
-                         void (*done)(void *arg, int status), void *arg);
+/* Calls group_change_checked() with this node's settings. */
+int replica_order_change(struct lane *l, struct group *g, enum group_change_kind kind,
+                         uint64_t raft_id, void (*done)(void *arg, int status), void *arg);
 /* These serve the orders DENY_VOTER and CONTINUE_ALONE. `argument` is the order's raft_id. */
 int replica_order_deny_voter(const struct group *g, uint64_t argument);
 int replica_order_continue_alone(struct lane *l, struct group *g, uint64_t argument);

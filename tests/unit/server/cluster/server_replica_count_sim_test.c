@@ -1,17 +1,9 @@
 /* Changes of a stream's replica count, by request and as a cluster grows or shrinks. */
 #include "tests/unit/server/cluster/server_replicas_fixture.h"
 
-#include "server/node/replica_orders.h"
+#include "raft/group_voters.h"
 
 #define NODE_CHANGE(kind) SLUICE__NODE_CHANGE__KIND__##kind
-
-static const Sluice__ClusterStatusReply *cluster_status(struct world *w)
-{
-    const Sluice__Empty m = SLUICE__EMPTY__INIT;
-    const struct got *g = send_request(w, FRAME_CLUSTER_STATUS, &m);
-    CHECK(g->kind == FRAME_CLUSTER_STATUS_REPLY);
-    return sluice__cluster_status_reply__unpack(NULL, g->len, g->message);
-}
 
 static bool status_mentions(struct world *w, const char *words)
 {
@@ -155,6 +147,11 @@ SEEDED(a_leaving_replica_stays_if_another_one_dies, 4)
     CHECK(shard_on(w, leaving) != NULL && cluster_map_replica(mapped_shard(w), victim + 1) == NULL);
 }
 
+static void store_status(void *arg, int status)
+{
+    *(int *)arg = status;
+}
+
 STORY(a_leader_refuses_a_removal_that_costs_its_majority)
 {
     open_stream(w, 5, 3);
@@ -164,8 +161,14 @@ STORY(a_leader_refuses_a_removal_that_costs_its_majority)
     }
     node_down(w, dead, SIM_CRASH_KILL);
     run_ms(w, 50);
-    CHECK(replica_order_change(shard_on(w, first)->group, GROUP_REMOVE, shard_on(w, live)->raft_id,
-                               NULL, NULL) == SLUICE_E_NOT_READY);
+    int status = 0;
+    const struct group_voter_change change = {.kind = GROUP_REMOVE,
+                                              .raft_id = shard_on(w, live)->raft_id,
+                                              .done = store_status,
+                                              .arg = &status};
+    CHECK(group_change_checked(shard_on(w, first)->group, &change) == 0);
+    produce_for(w, 4000);
+    CHECK(status == SLUICE_E_NOT_READY);
     check_settles_at(w, 3);
 }
 

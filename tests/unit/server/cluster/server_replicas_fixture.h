@@ -98,6 +98,14 @@ static inline const struct got *send_request(struct world *w, uint8_t kind, cons
     return g;
 }
 
+static inline const Sluice__ClusterStatusReply *cluster_status(struct world *w)
+{
+    const Sluice__Empty m = SLUICE__EMPTY__INIT;
+    const struct got *g = send_request(w, FRAME_CLUSTER_STATUS, &m);
+    CHECK(g->kind == FRAME_CLUSTER_STATUS_REPLY);
+    return sluice__cluster_status_reply__unpack(NULL, g->len, g->message);
+}
+
 static inline int request_replicas(struct world *w, const char *name, uint32_t replicas)
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
