@@ -70,6 +70,15 @@ bool groups_have_fit_peer(const struct groups *gs, uint64_t fit_below_ms)
     return node != 0;
 }
 
+bool groups_liveness_is_outdated(const struct groups *gs)
+{
+    const struct links *l = gs->links;
+    uint64_t now = env_now_ns(l->o.env);
+    uint64_t detection_ns = ((uint64_t)l->o.silence_ms + 2 * (uint64_t)l->o.liveness_ms) * 1000000;
+    return l->n_peers > 0 && (now - l->tick_ns > detection_ns ||
+                              (l->resumed_ns != 0 && now - l->resumed_ns < detection_ns));
+}
+
 /* ---- withdrawal ---- */
 
 static bool is_fit_voter(const struct group *g, const struct raft_server *s)

@@ -15,6 +15,9 @@ uint64_t groups_node_delay_ms(const struct groups *gs, uint32_t node);
 /* Returns the longest delay of the peers that are up. */
 uint64_t groups_peer_delay_ms(const struct groups *gs);
 bool groups_have_fit_peer(const struct groups *gs, uint64_t fit_below_ms);
+/* Returns true if this loop was paused until recently. Frames that waited meanwhile make a peer
+ * seem up, although it may have stopped long ago. */
+bool groups_liveness_is_outdated(const struct groups *gs);
 
 struct groups_withdrawal {
     uint64_t fit_below_ms; /* 0: the node is not withdrawn */

@@ -384,6 +384,7 @@ static void on_timer(struct env_timer *t)
     uint64_t period = (uint64_t)l->o.liveness_ms * 1000000u, silence = (uint64_t)l->o.silence_ms * 1000000u;
     if (now - l->tick_ns > period + silence / 4) {
         l->late_ns = now; /* We slept: what the peers sent meanwhile may not have been read yet. */
+        l->resumed_ns = now - l->tick_ns > period + silence ? now : l->resumed_ns;
     }
     l->tick_ns = now;
     env_timer_start_ms(&l->timer, l->o.liveness_ms);

@@ -146,6 +146,7 @@ struct links {
     struct link_sends ended;
     struct link_entry *table;
     uint64_t tick_ns, late_ns;
+    uint64_t resumed_ns;           /* when a pause of more than silence_ms ended; 0: none */
     struct links_remembered *memory;
     unsigned n_memory, n_due;      /* in all; not written down yet */
     uint64_t ride_after_ms;

@@ -3,6 +3,7 @@
  * The normal course of a write on another node: NEW -> (normalized: request id, account) -> FORWARDED -> the leader: NEW -> CONFIRMING -> PROPOSED -> WAIT_ACTIVE -> answer in
  * FORWARD_REPLY -> answer. Retries: no leader known, connection lost, leader not heard any more (links.h), leadership lost, outcome unknown: every write carries a
  * request id, so asking again is safe, until the deadline. The leader itself never retries what was forwarded: it answers at once why not, and the node that has the client tries again. */
+#include "raft/group_stall.h"
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/control/config/config.h"
@@ -222,13 +223,25 @@ static bool wants_fresh_stream(const struct call *call)
     return fresh;
 }
 
+/* After a pause, the leader reports on other nodes only once it has had time to miss them. */
+static bool awaits_liveness(const struct call *call)
+{
+    const struct controller *c = call->c;
+    return (call->kind == FRAME_CLUSTER_STATUS || call->kind == FRAME_CLUSTER_CHECK) &&
+           c->leading && groups_liveness_is_outdated(c->o.groups) &&
+           controller_now(c) - call->began_ms < CALL_LEADERLESS_MS;
+}
+
 static void leader_confirmed(struct group_fresh *f, int status);
 
 /* "Not found" is said only by a leader that a quorum has just confirmed: what this node has not heard of may have been made a moment ago elsewhere. */
 static void answer_read(struct call *call)
 {
     struct controller *c = call->c;
-    if (call->kind == FRAME_CLUSTER_STATUS) {
+    if (awaits_liveness(call)) {
+        call->confirmed = false;
+        call_wait(call);
+    } else if (call->kind == FRAME_CLUSTER_STATUS) {
         call_status(call);
     } else if (call->kind == FRAME_CONFIG_LIST) {
         config_serve_list(call);

@@ -143,6 +143,24 @@ STORY(without_a_majority_the_health_is_unknown)
     CHECK(request_check(w, other, 0, NULL).status == HEALTH_STATUS(DEGRADED));
 }
 
+/* The leader resumes before the others can replace it, and reads the stopped node's last frames. */
+STORY(a_leader_that_was_paused_does_not_count_a_silent_node)
+{
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    await_status(w, 0, HEALTH_STATUS(HEALTHY));
+    unsigned paused = controller_node(w, 0), silent = (paused + 1) % 3;
+    sim_process_pause(w->nodes[paused].host, true);
+    run_ms(w, 400);
+    sim_process_pause(w->nodes[silent].host, true);
+    run_ms(w, 2000);
+    sim_process_pause(w->nodes[paused].host, false);
+    for (uint64_t end = now_ms(w) + 2000; now_ms(w) < end; run_ms(w, 20)) {
+        struct check_result r = request_check(w, paused, paused + 1, NULL);
+        CHECK(r.status != HEALTH_STATUS(HEALTHY) && r.stop != HEALTH_VERDICT(YES));
+    }
+}
+
 /* Nodes 1 and 4 are in zone a, and so on. */
 static void three_zones(struct settings *s, unsigned node)
 {
@@ -292,6 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rolling_restart_that_follows_the_check_keeps_puts_working),
         cmocka_unit_test(without_a_majority_the_health_is_unknown),
+        cmocka_unit_test(a_leader_that_was_paused_does_not_count_a_silent_node),
         cmocka_unit_test(any_zone_that_may_be_lost_can_be_killed),
         cmocka_unit_test(a_stream_with_one_replica_is_a_notice_until_its_node_is_down),
         cmocka_unit_test(a_single_node_is_healthy),
