@@ -236,16 +236,17 @@ STORY(what_a_lost_leader_removed_is_still_there)
     w->without_relays = true;
     struct shard_roles r = away_from_controller(w);
     move_until_joined(w, &r);
+    const struct group *g = shard_on(w, r.leader)->group;
+    struct group_peer peers[REPLICAS_MAX + 2];
+    for (uint64_t end = now_ms(w) + 2000; group_peers(g, peers, ARRAY_LEN(peers)) == 4;) {
+        CHECK(now_ms(w) < end);
+        sim_run_until(w->sim, sim_now_ns(w->sim) + MS / 20); /* faster than the network */
+    }
     cut(w, r.leader, r.follower, true);
     cut(w, r.leader, r.comes, true);
-    struct group_peer peers[REPLICAS_MAX + 2];
-    for (unsigned i = 0; group_peers(shard_on(w, r.leader)->group, peers, ARRAY_LEN(peers)) == 4;
-         i++) {
-        CHECK(i < 2000);
-        run_ms(w, 1);
-    }
     put_send(dial(w, r.leader), NULL, 0, 1, 50); /* an active shard is reported every second */
     run_ms(w, 1000);
+    CHECK(group_changing(g));
     hand_controller_over(w, r.other, r.leaves);
     run_ms(w, 700);
     lose_disk(w, r.leader);

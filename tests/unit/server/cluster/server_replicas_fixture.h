@@ -174,6 +174,10 @@ static inline void check_records_on(struct world *w, unsigned node)
     struct client *c = dial(w, node);
     for (uint64_t offset = 0; offset < run.acknowledged;) {
         const struct got *g = client_await(c, fetch_send(c, offset, 2000), 5000);
+        if (decode(g).code == SLUICE_E_STALE) { /* it has just handed over its leadership */
+            run_ms(w, 50);
+            g = client_await(c, fetch_send(c, offset, 2000), 5000);
+        }
         CHECK(decode(g).code == 0 && g->payload_len > 0);
         for (size_t at = 0; at < g->payload_len; at += get_u32(g->payload + at + 4), offset++) {
             uint8_t data[RECORD_BYTES];
