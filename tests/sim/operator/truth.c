@@ -194,6 +194,7 @@ static void sample_group(struct operation *op, const struct cluster_map *map, ui
         truth->led_at = group_role(running.replicas[i]) == GROUP_LEADER ? now : truth->led_at;
     }
     if (set.n == 0) {
+        sample_spares(truth, &set, 0, 1, now); /* no running node votes, and none is a majority */
         return;
     }
     unsigned majority, voters = find_voters(&set, find_newest(&set), &majority);
