@@ -201,6 +201,10 @@ static void left_entries(struct world *w, uint64_t after_ms)
     for (unsigned k = 0; k < 10000 && (shard_on(w, i) == NULL || (uint32_t)shard_on(w, i)->raft_id < 2); k++) {
         run_ms(w, 1);
     }
+    /* Until its first record is written, a restart rightly ends the new generation too. */
+    for (uint64_t flushes; journal_awaits_disk(shard_on(w, i)->lane->journal, &flushes);) {
+        run_ms(w, 1);
+    }
     run_ms(w, after_ms);
     node_down(w, i, SIM_CRASH_KILL);
     node_up(w, i);
