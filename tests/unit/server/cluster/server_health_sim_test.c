@@ -151,14 +151,17 @@ STORY(a_leader_that_was_paused_does_not_count_a_silent_node)
     await_status(w, 0, HEALTH_STATUS(HEALTHY));
     unsigned paused = controller_node(w, 0), silent = (paused + 1) % 3;
     sim_process_pause(w->nodes[paused].host, true);
-    run_ms(w, 400);
+    run_ms(w, 200);
     sim_process_pause(w->nodes[silent].host, true);
-    run_ms(w, 2000);
+    run_ms(w, 1000);
     sim_process_pause(w->nodes[paused].host, false);
-    for (uint64_t end = now_ms(w) + 2000; now_ms(w) < end; run_ms(w, 20)) {
-        struct check_result r = request_check(w, paused, paused + 1, NULL);
-        CHECK(r.status != HEALTH_STATUS(HEALTHY) && r.stop != HEALTH_VERDICT(YES));
-    }
+    const Sluice__Empty m = SLUICE__EMPTY__INIT;
+    struct client *c = dial(w, paused);
+    const struct got *g = client_await(c, client_send(c, FRAME_CLUSTER_STATUS, &m, NULL, 0), 5000);
+    CHECK(g != NULL && g->kind == FRAME_CLUSTER_STATUS_REPLY);
+    Sluice__ClusterStatusReply *r = sluice__cluster_status_reply__unpack(NULL, g->len, g->message);
+    CHECK(r->nodes[silent]->state == SLUICE__NODE_INFO__STATE__DEAD);
+    sluice__cluster_status_reply__free_unpacked(r, NULL);
 }
 
 /* Nodes 1 and 4 are in zone a, and so on. */
