@@ -20,6 +20,7 @@ BACKGROUND_LONGEST_S = 3
 # A drain has no other target in the zone, so it can only finish when the faults have ended.
 BACKGROUND_COUNT = 3
 STEP_TIMEOUT_S = 180
+MAP_DELAY_S = 2  # until every node has applied a change
 
 
 def run_until_accepted(cluster: Cluster, *words: object) -> None:
@@ -164,14 +165,26 @@ class Clone(Operation):
         expect_refusal(cluster, clone, 'the clone')
 
 
-def change_replicas(cluster: Cluster, count: int) -> None:
+def wait_for_replicas(cluster: Cluster, count: int) -> None:
     def is_done() -> bool:
         stream = cluster.ask('stream', 'describe', cluster.stream)
         return bool(stream) and (stream['replicas'], stream['shards_pending']) == (count, 0)
 
+    wait_until(f'every shard has {count} replicas', is_done, STEP_TIMEOUT_S, 1)
+
+
+def stop_moves(cluster: Cluster) -> None:
+    """Ends the moves for balance, so that each replica can be read where it is listed."""
+    run_until_accepted(cluster, 'cluster', 'config', 'set', 'rebalance', 'false')
+    time.sleep(MAP_DELAY_S)
+    wait_for_replicas(cluster, 3)
+    time.sleep(MAP_DELAY_S)
+
+
+def change_replicas(cluster: Cluster, count: int) -> None:
     update = 'stream', 'update', cluster.stream
     run_until_accepted(cluster, *update, '--replicas', count, '--no-wait')
-    wait_until(f'every shard has {count} replicas', is_done, STEP_TIMEOUT_S, 1)
+    wait_for_replicas(cluster, count)
 
 
 @fault

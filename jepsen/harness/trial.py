@@ -10,6 +10,7 @@ import time
 from . import page, schedule
 from .cluster import DISK_MIB, Cluster, HarnessError
 from .consumers import Consumers
+from .faults_operator import stop_moves
 from .jobs import Deliveries
 from .kafka import KafkaClients
 from .progress import check_progress
@@ -136,6 +137,8 @@ def run(options, say):
             workers.stop_producers()
         drained = workload.stop()
         wrong = workers.finish() if workers else ''
+        if operated:
+            stop_moves(cluster)
         drained = workload.read_replicas() and drained and not wrong
         if options.workload == 'W10':
             wrong = workers.check(history)
