@@ -328,6 +328,9 @@ void target_learn(struct target *t, struct stream *s, uint32_t shard, struct nod
     if (retry == SLUICE_RETRY_SAME && hint == NULL && a->code != SLUICE_E_NOT_READY) {
         return; /* the right node, only not now. One that knows no leader may be cut off: others are asked */
     }
+    if (t->failed != NULL && t->hint == n) {
+        stream_refresh(s); /* redirects can go in a circle, such as through a replaced process */
+    }
     t->failed = n;
     if (hint != NULL && hint != n) {
         node_vouched(hint);

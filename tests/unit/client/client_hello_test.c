@@ -136,6 +136,29 @@ static void test_a_replaced_node_is_found_at_its_other_address(void **state)
     fake_close(f);
 }
 
+/* Only a new map shows that one of the nodes in the circle has been replaced. */
+static void test_a_circle_of_redirects_refreshes_the_map(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    struct sluice_client *c = fake_client(f, NULL);
+    struct stream *s = stream_get(c, "s");
+    struct node *first = node_told(c, 7, "10.0.0.1:4570");
+    struct node *second = node_told(c, 8, "10.0.0.2:4570");
+    struct target t = {0};
+    struct answer redirect = {.code = SLUICE_E_NOT_LEADER, .leader_node = 8, .leader_address = ""};
+    target_learn(&t, s, 0, first, &redirect);
+    assert_true(t.hint == second && !s->refreshing);
+    redirect.leader_node = 7;
+    target_learn(&t, s, 0, second, &redirect);
+    assert_true(t.hint == first && s->refreshing);
+
+    stream_put(s);
+    sluice_client_close(c, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +167,7 @@ int main(void)
         cmocka_unit_test(test_each_node_is_asked_twice),
         cmocka_unit_test(test_a_node_that_moves_takes_one_place),
         cmocka_unit_test(test_a_replaced_node_is_found_at_its_other_address),
+        cmocka_unit_test(test_a_circle_of_redirects_refreshes_the_map),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
