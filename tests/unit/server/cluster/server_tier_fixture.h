@@ -5,6 +5,7 @@
 
 #include "server_cluster_fixture.h"
 
+#include "server/state/replica_count.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/sim/object_store_sim.h"
 
@@ -13,6 +14,7 @@ enum {
     RETENTION_HOURS = 100,
     RECORDS = 3, /* in a batch */
     RECORD_BYTES = 300,
+    LONE_START_MS = 300000, /* after its node's start, a sole replica does not trust its clock */
     BATCHES_MAX = 4000,
     OBJECTS_MAX = 4000
 };
@@ -68,6 +70,28 @@ static inline void set_retention(struct world *w, uint32_t hours)
     m.name = (char *)"s";
     m.retention_hours = hours;
     CHECK(decode(ask(w, await_leader(w, NO_NODE), FRAME_STREAM_UPDATE, &m)).code == 0);
+}
+
+static inline void set_replicas(struct world *w, uint32_t replicas)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = (char *)"s";
+    m.replicas = replicas;
+    CHECK(decode(ask(w, await_leader(w, NO_NODE), FRAME_STREAM_UPDATE, &m)).code == 0);
+}
+
+/* Returns true if every stream has this many replicas, by the map of every node. */
+static inline bool all_have_replicas(struct world *w, uint32_t replicas)
+{
+    for (unsigned node = 0; node < w->first; node++) {
+        const struct cluster_map *map = w->nodes[node].node->map;
+        for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+            if (s->replicas != replicas || replica_count_pending_shards(s) > 0) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 static inline void tier_open(struct world *w)

@@ -48,6 +48,52 @@ STORY(so_are_unencrypted_records)
     CHECK(store_has_plain_records());
 }
 
+static void change_count_under_load(struct world *w, uint32_t replicas)
+{
+    set_replicas(w, replicas);
+    for (unsigned i = 0; !all_have_replicas(w, replicas); i++) {
+        CHECK(i < 100);
+        put_batches(w, 2, 100);
+    }
+    run_ms(w, 1000);
+}
+
+/* In the end, only replicas remain that never had the first records on their disks. */
+STORY(released_records_survive_changes_of_the_replica_count)
+{
+    tier_open(w);
+    run_ms(w, LONE_START_MS);
+    put_batches(w, 100, 50);
+    await_released(w, end_offset());
+    change_count_under_load(w, 1);
+    unsigned first = await_leader(w, NO_NODE);
+    check_all_readable(w, first, 0);
+    await_released(w, end_offset());
+
+    set_faults(&(struct object_sim_faults){.fail_before_ppm = OBJECT_SIM_ALWAYS});
+    change_count_under_load(w, 3); /* needs nothing from the store */
+    set_faults(NULL);
+    CHECK(shard_local_bytes(shard_on(w, (first + 1) % 3)) < 100 * RECORDS * RECORD_BYTES);
+    run_ms(w, 5000);
+    check_every_replica(w);
+
+    node_down(w, first, SIM_CRASH_POWER);
+    run_ms(w, 4000);
+    set_replicas(w, 2);
+    run_ms(w, 5000);
+    node_up(w, first);
+    run_ms(w, 3000);
+    CHECK(all_have_replicas(w, 2) && shard_on(w, first) == NULL);
+    put_batches(w, 30, 50);
+    await_released(w, end_offset());
+    run_ms(w, 3 * HOUR_MS); /* unreferenced objects are deleted meanwhile */
+    for (unsigned i = 1; i < 3; i++) {
+        restart(w, (first + i) % 3, SIM_CRASH_KILL);
+        check_all_readable(w, (first + i) % 3, 0);
+    }
+    CHECK(object_sim_stats(tier.store)->overwrites == 0);
+}
+
 STORY(without_plain_a_later_setting_does_not_turn_encryption_off)
 {
     tier_open(w);
@@ -438,6 +484,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(released_records_are_read_from_every_replica),
         cmocka_unit_test(so_are_unencrypted_records),
+        cmocka_unit_test(released_records_survive_changes_of_the_replica_count),
         cmocka_unit_test(without_plain_a_later_setting_does_not_turn_encryption_off),
         cmocka_unit_test(time_searches_and_lag_cover_released_records),
         cmocka_unit_test(a_subscriber_gets_released_records),

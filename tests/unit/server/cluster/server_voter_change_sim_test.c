@@ -94,6 +94,80 @@ STORY(a_standby_with_a_hung_disk_is_not_promoted)
     check_settles_at(w, 2);
 }
 
+/* ---- the controller ---- */
+
+static void three_voters(struct settings *s, unsigned node)
+{
+    tune_replicas(s, node);
+    s->controller_nodes = 3;
+}
+
+static bool votes_in_controller(struct world *w, unsigned node)
+{
+    const struct lane *l = w->nodes[newest_node(w)].node->shared.lanes[0];
+    return find_member(groups_find(l->groups, CONTROLLER_GROUP), node).voter;
+}
+
+static unsigned count_controller_voters(struct world *w)
+{
+    unsigned voters = 0;
+    for (unsigned i = 0; i < NODES; i++) {
+        voters += votes_in_controller(w, i);
+    }
+    return voters;
+}
+
+static unsigned find_controller_follower(struct world *w, bool voter, unsigned except)
+{
+    for (unsigned i = 0;; i++) {
+        CHECK(i < NODES);
+        if (i != except && i != controller_node(w) && votes_in_controller(w, i) == voter) {
+            return i;
+        }
+    }
+}
+
+static void open_three_voters(struct world *w)
+{
+    w->tune = three_voters;
+    world_open(w, 5);
+    run_ms(w, 5000);
+    create_stream(w, 0, "s", 3);
+    CHECK(count_controller_voters(w) == 3);
+}
+
+/* The hung voter is the leader in every other seed. */
+SEEDED(a_controller_voter_with_a_hung_disk_is_replaced, 2)
+{
+    open_three_voters(w);
+    unsigned hung = w->seed % 2 ? controller_node(w) : find_controller_follower(w, true, NO_NODE);
+    hang_disk(w, hung, true);
+    uint64_t hung_ms = now_ms(w);
+    PRODUCE_UNTIL(w, !votes_in_controller(w, hung) && count_controller_voters(w) == 3)
+    CHECK(now_ms(w) - hung_ms < 25000); /* stall-ms, and 10 s of grace */
+    run_ms(w, 1000);
+    node_down(w, controller_node(w), SIM_CRASH_KILL);
+    run_ms(w, 3000);
+    CHECK(request_replicas(w, "s", 2) == 0);
+}
+
+/* Without the drained voter, the controller would depend on the hung one. */
+SEEDED(the_controller_survives_a_drain_just_after_a_disk_hangs, 2)
+{
+    open_three_voters(w);
+    unsigned drained = find_controller_follower(w, true, NO_NODE);
+    unsigned hung = find_controller_follower(w, w->seed % 2 == 0, drained);
+    hang_disk(w, hung, true);
+    CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__DRAIN, drained) == 0);
+    for (uint64_t end = now_ms(w) + 40000;
+         votes_in_controller(w, drained) || votes_in_controller(w, hung); run_ms(w, 500)) {
+        uint64_t requested_ms = now_ms(w);
+        CHECK(request_replicas(w, "s", 3) == 0);
+        CHECK(now_ms(w) - requested_ms < PAUSE_MAX_MS && now_ms(w) < end);
+    }
+    CHECK(count_controller_voters(w) == 3);
+}
+
 /* ---- what the cluster reports meanwhile ---- */
 
 STORY(a_replica_that_cannot_open_counts_as_missing)
@@ -144,6 +218,8 @@ int main(void)
         cmocka_unit_test(five_to_three_drops_the_hung_voter),
         cmocka_unit_test(two_to_one_revives_a_shard_with_a_hung_follower),
         cmocka_unit_test(a_standby_with_a_hung_disk_is_not_promoted),
+        cmocka_unit_test(a_controller_voter_with_a_hung_disk_is_replaced),
+        cmocka_unit_test(the_controller_survives_a_drain_just_after_a_disk_hangs),
         cmocka_unit_test(a_replica_that_cannot_open_counts_as_missing),
         cmocka_unit_test(a_joining_replica_without_a_leader_may_not_be_stopped),
     };

@@ -1,154 +1,8 @@
 /* K14: compaction keeps each key's newest value and offset. A model has all records written. */
-#include "tests/unit/server/kafka/kafka_fetch_fixture.h"
+#include "tests/unit/server/kafka/kafka_compaction_fixture.h"
 
 #include "client/lib/aggregate.h"
-#include "server/kafka/compaction/compactor_impl.h"
 #include "server/state/key_state.h"
-
-enum { KEYS = 100, PARTITIONS_MAX = 10, OFFSETS_MAX = 4000, TOMBSTONE = 0, TIME_BASE = 1000 };
-#define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name
-
-static struct model_partition {
-    struct {
-        int key;
-        bool tombstone;
-        struct kafka_bytes fields;
-    } records[OFFSETS_MAX];
-    int64_t n;
-    int64_t table[KEYS]; /* 1 + the offset of the key's value, or 0 */
-} model[PARTITIONS_MAX];
-
-struct table_reader {
-    int partition;
-    int64_t offset, records, table[KEYS];
-};
-
-/* Writes one batch with the keys [first, first + count), and values of `bytes` bytes. */
-static void write_keys(struct kafka_client *c, int partition, int first, int count, size_t bytes)
-{
-    struct model_partition *m = &model[partition];
-    struct test_batch b = {0};
-    for (int key = first; key < first + count; key++, m->n++) {
-        char name[16];
-        snprintf(name, sizeof name, key % 2 ? "%d" : "\xfe%d",
-                 key); /* not always a partition key */
-        void *value = bytes != TOMBSTONE ? memset(xmalloc(bytes), (int)m->n, bytes) : NULL;
-        CHECK(m->n < OFFSETS_MAX);
-        m->records[m->n].key = key;
-        m->records[m->n].tombstone = value == NULL;
-        m->records[m->n].fields = fields_of(name, value, bytes);
-        m->table[key] = value != NULL ? m->n + 1 : 0;
-        add_record(&b, TIME_BASE + m->n, m->records[m->n].fields);
-    }
-    write_to(c, partition, b);
-}
-
-/* Reads at most one batch, like a consumer with auto.offset.reset=none. */
-static void read_once(struct kafka_client *c, struct table_reader *r)
-{
-    const struct model_partition *m = &model[r->partition];
-    struct fetched f = fetch_once(c, r->partition, r->offset, 1);
-    CHECK(f.error == 0 || f.error == RETRIABLE);
-    for (size_t i = 0; i < f.n; i++, r->records++) {
-        int64_t offset = f.records[i].offset;
-        CHECK(offset >= r->offset && offset < m->n);
-        struct kafka_bytes actual = f.records[i].fields, written = m->records[offset].fields;
-        CHECK(actual.len == written.len && memcmp(actual.data, written.data, actual.len) == 0);
-        CHECK(f.records[i].timestamp_ms == TIME_BASE + offset);
-        r->table[m->records[offset].key] = m->records[offset].tombstone ? 0 : offset + 1;
-        r->offset = offset + 1;
-    }
-    r->offset = f.next >= 0 ? f.next : r->offset;
-    run_ms(c->w, f.next >= 0 ? 0 : 100);
-}
-
-/* Reads to the end, checks the table, and returns how many records the reader has seen. */
-static int64_t finish_table(struct kafka_client *c, struct table_reader *r)
-{
-    for (unsigned i = 0; r->offset < model[r->partition].n; i++) {
-        CHECK(i < RETRIES_MAX);
-        read_once(c, r);
-    }
-    CHECK(memcmp(r->table, model[r->partition].table, sizeof r->table) == 0);
-    return r->records;
-}
-
-static int64_t check_table(struct kafka_client *c, int partition)
-{
-    return finish_table(c, &(struct table_reader){.partition = partition});
-}
-
-static void await_records(struct kafka_client *c, int partition, int64_t records)
-{
-    for (unsigned i = 0; check_table(c, partition) != records; i++) {
-        CHECK(i < 30);
-        run_ms(c->w, 2000);
-    }
-}
-
-/* Changes the policy, and the settings in "name=value name=value". */
-static void request_settings(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
-                             const char *text)
-{
-    Sluice__Tag tags[4], *list[4];
-    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
-    for (char *rest = text != NULL ? xstrdup(text) : NULL; rest != NULL; topic.n_configs++) {
-        Sluice__Tag *tag = list[topic.n_configs] = &tags[topic.n_configs];
-        sluice__tag__init(tag);
-        tag->key = strsep(&rest, "=");
-        tag->value = strsep(&rest, " ");
-    }
-    topic.configs = list;
-    topic.cleanup = cleanup;
-    topic.retention_ms = 600000;
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    m.name = TEXT("s");
-    m.topic = &topic;
-    m.record_max = BATCH_RECORD_BYTES_MAX;
-    CHECK(request_code(admin, FRAME_STREAM_UPDATE, &m) == 0);
-}
-
-static void configure(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
-                      const char *text)
-{
-    request_settings(admin, cleanup, text);
-    run_ms(admin->w, 2000);
-}
-
-#define EAGER "min.compaction.lag.ms=0 min.cleanable.dirty.ratio=0"
-
-static struct kafka_client *open_compacted(struct world *w, const char *settings)
-{
-    struct kafka_client *c = open_topic(w, 3);
-    configure(dial(w, 0), CLEANUP(COMPACT), settings);
-    return c;
-}
-
-static const struct map_stream *copy_stream(struct world *w)
-{
-    return map_stream_copy(w->nodes[any_node(w)].node->map, current_stream(w));
-}
-
-/* Returns the newest compactor of a copy with one shard, or NULL. */
-static struct compactor *find_compactor(struct world *w)
-{
-    struct compactor *newest = NULL;
-    for (unsigned i = 0; i < w->first; i++) {
-        const struct lane_compaction *x = w->nodes[i].node->shared.lanes[0]->compaction;
-        struct compactor *c = x != NULL ? LIST_FIRST(&x->compactors) : NULL;
-        newest = c != NULL && (newest == NULL || c->term > newest->term) ? c : newest;
-    }
-    return newest;
-}
-
-static struct compactor *await_pass(struct world *w)
-{
-    for (unsigned ms = 0; find_compactor(w) == NULL || find_compactor(w)->pass == NULL; ms++) {
-        CHECK(ms < 30000);
-        run_ms(w, 1);
-    }
-    return find_compactor(w);
-}
 
 static unsigned node_of(const struct compactor *c)
 {
@@ -208,6 +62,39 @@ STORY(k14_a_deposed_compactor_changes_nothing)
         check_table(kafka_dial(w, victim), 0);
         run_ms(w, 3000);
         CHECK(check_table(c, 0) == 20);
+    }
+}
+
+/* Passes run throughout, and the copy must follow its source's count. */
+STORY(a_compacted_topic_changes_its_replica_count)
+{
+    static const uint32_t counts[] = {1, 3, 2, 1, 2, 3};
+    struct kafka_client *c = open_compacted(w, EAGER);
+    run_ms(w, LONE_START_MS);
+    write_keys(c, 0, 0, 20, 10);
+    write_keys(c, 0, 0, 10, 10);
+    await_records(c, 0, 20);
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
+        struct table_reader early = {0};
+        read_once(c, &early);
+        set_replicas(w, counts[i]);
+        for (int round = 0; !all_have_replicas(w, counts[i]); round++) {
+            CHECK(round < 100);
+            write_keys(c, 0, round % 15, 4, 10);
+            write_keys(c, 0, round % 7, 1, TOMBSTONE);
+            check_table(c, 0);
+            run_ms(w, 300);
+        }
+        CHECK(copy_stream(w)->shards->n_replicas == counts[i]);
+        await_records(c, 0, 20);
+        finish_table(c, &early);
+    }
+    for (unsigned node = 0; node < 3; node++) {
+        node_down(w, node, SIM_CRASH_POWER);
+        run_ms(w, 3000);
+        CHECK(check_table(kafka_dial(w, (node + 1) % 3), 0) == 20);
+        node_up(w, node);
+        run_ms(w, 3000);
     }
 }
 
@@ -668,6 +555,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(k14_the_compactor_is_killed_at_each_step),
         cmocka_unit_test(k14_a_deposed_compactor_changes_nothing),
+        cmocka_unit_test(a_compacted_topic_changes_its_replica_count),
         cmocka_unit_test(k14_lags_and_tombstones_follow_the_settings),
         cmocka_unit_test(k14_a_tombstone_is_not_removed_with_an_older_one),
         cmocka_unit_test(a_pass_is_due_at_exactly_the_dirty_ratio),
