@@ -5,7 +5,7 @@
 
 #include "storage/journal/journal_impl.h"
 
-enum { UNITS_KEPT = 4, META_KEPT = 1 << 20 };
+enum { UNITS_KEPT = 4, META_SMALL = 32 << 10, META_KEPT = 1 << 20 };
 
 /* ---- units ---- */
 
@@ -50,11 +50,18 @@ static void unit_free(struct unit *u)
     free(u);
 }
 
+/* Idle units take turns, so each would grow to the size of the largest footer or carried block. */
+static bool unit_is_oversized(const struct journal *j, const struct unit *u)
+{
+    return u->cap_meta > META_SMALL &&
+           (u->cap_meta > META_KEPT || u->kind == UNIT_FOOTER || j->traffic.quiet);
+}
+
 static void unit_retire(struct journal *j, struct unit *u)
 {
     free(u->owned);
     u->owned = NULL;
-    if (j->n_idle >= UNITS_KEPT || u->cap_meta > META_KEPT) {
+    if (j->n_idle >= UNITS_KEPT || unit_is_oversized(j, u)) {
         unit_free(u);
         return;
     }

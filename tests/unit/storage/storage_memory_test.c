@@ -137,6 +137,31 @@ static void directory_story(uint64_t seed)
     }
 }
 
+/* A footer takes 72 bytes for each record of its segment. */
+static void footer_story(uint64_t seed)
+{
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = 1 << 20;
+    world_start(w);
+    for (unsigned i = 0; i < 20000; i++) {
+        put_term(w, LASTING, i + 1, 0);
+        if (i % 50 == 0) {
+            world_run_ms(w, 20);
+        }
+    }
+    world_run_ms(w, 100);
+    CHECK(w->j->n_segments > 2 && w->j->idle != NULL);
+    for (const struct unit *u = w->j->idle; u != NULL; u = u->next) {
+        CHECK(u->cap_meta <= 32 << 10);
+    }
+}
+
+static void buffers_of_footers_are_not_kept(void **state)
+{
+    (void)state;
+    run_story(footer_story, 1);
+}
+
 static void small_records_get_small_segments(void **state)
 {
     (void)state;
@@ -148,6 +173,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(removed_groups_are_forgotten_for_good),
         cmocka_unit_test(small_records_get_small_segments),
+        cmocka_unit_test(buffers_of_footers_are_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
