@@ -13,6 +13,7 @@
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
+#include "server/control/read_freshness.h"
 #include "server/control/streams/streams.h"
 #include "server/lane/stall.h"
 #include "server/tiering/control/store_control.h"
@@ -173,8 +174,7 @@ static bool read_known(const struct call *call)
     return known;
 }
 
-/* Who changes a job reads it first, and is refused with a version that is over. So only a leader that a quorum has just confirmed tells a job that is asked for by its name. What this node has heard
- * is told when nobody has led for a while. */
+/* Returns true while a read must wait for a confirmed leader (read_freshness.h). */
 static bool wants_last_change(const struct call *call)
 {
     if (controller_now(call->c) - call->began_ms >= CALL_LEADERLESS_MS) {
@@ -184,7 +184,7 @@ static bool wants_last_change(const struct call *call)
         return true;
     }
     if (call->kind != FRAME_STREAM_DESCRIBE) {
-        return call->kind == FRAME_JOB_LIST && jobs_one(call);
+        return read_freshness_of(call) == READ_CONFIRMED;
     }
     /* The same applies to columns, which a statement can use right after their declaration. */
     Sluice__StreamDescribe *m =
@@ -198,7 +198,7 @@ static bool wants_last_change(const struct call *call)
 static bool leader_knows_better(const struct call *call)
 {
     if (call->kind != FRAME_STREAM_DESCRIBE || call->c->map == NULL) {
-        return false;
+        return read_freshness_of(call) == READ_FROM_LEADER;
     }
     Sluice__StreamDescribe *m = sluice__stream_describe__unpack(unpack_memory(), call->len, call->message);
     const struct map_stream *s = m->stream_id.len == 16 ? cluster_map_stream_by_id(call->c->map, m->stream_id.data) : cluster_map_stream(call->c->map, m->account, m->name);

@@ -202,14 +202,6 @@ bool jobs_known(const struct call *call)
     return known;
 }
 
-bool jobs_one(const struct call *call)
-{
-    Sluice__JobList *m = sluice__job_list__unpack(unpack_memory(), call->len, call->message);
-    bool one = m->name[0] != '\0';
-    sluice__job_list__free_unpacked(m, NULL);
-    return one;
-}
-
 /* Removes settings and tags. A caller who may list jobs but not describe them sees only name, state
  * and source. */
 static void hide_settings(Sluice__JobInfo *job)

@@ -16,8 +16,6 @@ void lead_connection(struct call *call);
 void read_jobs(struct call *call);
 /* Returns true if this node's map has the object that a read names. */
 bool jobs_known(const struct call *call);
-/* Returns true if a JOB_LIST names a single job. */
-bool jobs_one(const struct call *call);
 /* Adds a JobMetrics request to this node's measurements. */
 void record_job_metrics(struct call *call);
 
