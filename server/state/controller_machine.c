@@ -1,6 +1,7 @@
 /* The controller's state machine: nodes, the controller group's own members, remembered requests; streams and replicas are in
  * controller_machine_streams.c, tags, policies and consumers in controller_machine_meta.c, keys in controller_machine_keys.c, splits and merges in controller_machine_reshard.c, the snapshot in controller_snapshot.c. */
 #include "server/state/controller_machine_impl.h"
+#include "server/state/deleted_resources.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -404,8 +405,10 @@ int controller_machine_apply(struct controller_machine *m, uint64_t index, const
         return code;
     }
     m->index = m->index_base + index;
+    uint64_t previous_ms = m->time_ms;
     m->time_ms = max_u64(m->time_ms, e.now_ms);
     machine_usage_time(m);
+    deleted_resources_limit(m, previous_ms);
     if (!m->initialized && e.kind != CONTROLLER_INIT) {
         r->code = SLUICE_E_NOT_READY;
     } else if (controller_entry_level(e.kind) > m->level) {

@@ -5,6 +5,7 @@
 #include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "proto/util/varint.h"
+#include "server/state/history_evict.h"
 
 enum {
     SERIES_BYTES = 160,
@@ -148,20 +149,19 @@ static uint64_t written_at(const struct history_series *s)
     return s->tiers[1].n > 0 ? s->tiers[1].last : 0;
 }
 
-/* Removes the least recently written eighth of the series. */
-static void evict_series(struct metric_history *h)
+void history_evict(struct metric_history *h, const bool *eligible, uint32_t count)
 {
     uint64_t *times = xcalloc(h->n, sizeof *times);
     for (uint32_t i = 0; i < h->n; i++) {
-        times[i] = written_at(h->v[i]);
+        times[i] = eligible == NULL || eligible[i] ? written_at(h->v[i]) : UINT64_MAX;
     }
     qsort(times, h->n, sizeof *times, by_number);
-    uint32_t left = h->n / SLACK + 1;
+    uint32_t left = count;
     uint64_t until = times[left - 1];
     free(times);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < h->n; i++) {
-        if (left > 0 && written_at(h->v[i]) <= until) {
+        if (left > 0 && (eligible == NULL || eligible[i]) && written_at(h->v[i]) <= until) {
             series_free(h->v[i]);
             left--;
         } else {
@@ -182,7 +182,7 @@ static void enforce_limits(struct metric_history *h, uint64_t now_ms)
         limit = HISTORY_BYTES_MAX / SLACK * (SLACK - 1);
     }
     while (h->n > HISTORY_SERIES_MAX || history_bytes(h) > HISTORY_BYTES_MAX) {
-        evict_series(h);
+        history_evict(h, NULL, h->n / SLACK + 1);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
 #include "server/state/reshard_plan.h"
+#include "server/state/usage_merge.h"
 
 enum {
     DAY_HOURS = 24,
@@ -14,7 +15,7 @@ enum {
 
 /* ---- subjects ---- */
 
-static void subject_free(struct usage_subject *s)
+void usage_subject_free(struct usage_subject *s)
 {
     free(s->account);
     free(s->stream);
@@ -39,7 +40,7 @@ void usage_ledger_free(struct usage_ledger *l)
         return;
     }
     for (uint32_t i = 0; i < l->n; i++) {
-        subject_free(l->subjects[i]);
+        usage_subject_free(l->subjects[i]);
     }
     free(l->subjects);
     free(l);
@@ -52,7 +53,7 @@ uint32_t usage_ledger_search(const struct usage_ledger *l, const struct usage_ke
     return low;
 }
 
-static struct usage_subject *subject_get_or_add(struct usage_ledger *l, const struct usage_key *key)
+struct usage_subject *usage_subject_get_or_add(struct usage_ledger *l, const struct usage_key *key)
 {
     bool found;
     uint32_t at = usage_ledger_search(l, key, &found);
@@ -153,7 +154,7 @@ static void apply_retention(struct usage_ledger *l, uint64_t hours_days, uint64_
             s->n_heard = 0;
         }
         if (subject_is_expired(l, s)) {
-            subject_free(s);
+            usage_subject_free(s);
         } else {
             l->subjects[kept++] = s;
         }
@@ -212,9 +213,9 @@ static void drop_deleted(struct usage_ledger *l, uint64_t before_ms)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         struct usage_subject *s = l->subjects[i];
-        if (s->ended_ms != 0 && s->ended_ms < before_ms) {
+        if (s->ended_ms != 0 && s->ended_ms < before_ms && !usage_is_merged(s)) {
             l->lost_day = max_u64(l->lost_day, s->ended_ms / usage_hour_ms(l) / DAY_HOURS + 1);
-            subject_free(s);
+            usage_subject_free(s);
         } else {
             l->subjects[kept++] = s;
         }
@@ -246,7 +247,7 @@ static void subject_update(struct usage_ledger *l, const struct map_stream *stre
 {
     struct usage_key key = {.consumer = consumer != NULL ? consumer->id : 0};
     memcpy(key.stream, stream->id, sizeof key.stream);
-    struct usage_subject *s = subject_get_or_add(l, &key);
+    struct usage_subject *s = usage_subject_get_or_add(l, &key);
     if (s->stream == NULL) {
         s->account = xstrdup(stream->account);
         s->stream = xstrdup(stream->name);

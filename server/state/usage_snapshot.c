@@ -7,11 +7,13 @@
  *             | hourly series | daily series
  *             | u8 n | n * (u32 node | varint incarnation | a varint per counter)
  *             | with HAS_DELETED (feature level 14), varints of deleted records: in the current
- *               row, in the last row of each series, and from each of the n nodes */
+ *               row, in the last row of each series, and from each of the n nodes
+ *
+ * From feature level 15, a stream or consumer can be named USAGE_MERGED_NAME. */
 #include "proto/base.h"
 #include "server/limits.h"
 #include "server/state/controller_machine.h"
-#include "server/state/usage_ledger.h"
+#include "server/state/usage_merge.h"
 #include "proto/internal_stream.h"
 #include "proto/util/varint.h"
 
@@ -92,11 +94,16 @@ void usage_ledger_encode(const struct usage_ledger *l, struct out_buffer *out)
     }
 }
 
+static bool is_valid_name(const char *name)
+{
+    return stream_name_ok(name) || strcmp(name, USAGE_MERGED_NAME) == 0;
+}
+
 static char *decode_name(struct cursor *c, bool may_be_empty)
 {
     char name[NAME_MAX_LEN + 1];
     cursor_text(c, name, sizeof name);
-    c->bad |= !stream_name_ok(name) && (name[0] != '\0' || !may_be_empty);
+    c->bad |= !is_valid_name(name) && (name[0] != '\0' || !may_be_empty);
     return xstrdup(name);
 }
 
@@ -105,7 +112,7 @@ static char *decode_stream(struct cursor *c)
 {
     char name[NAME_MAX_LEN + 1];
     cursor_text(c, name, sizeof name);
-    c->bad |= !stream_name_ok(name) && internal_stream_validate(name) == NULL;
+    c->bad |= !is_valid_name(name) && internal_stream_validate(name) == NULL;
     return xstrdup(name);
 }
 

@@ -1,6 +1,9 @@
 /* usage_stored.c: see usage_stored.h. */
 #include "server/state/usage_stored.h"
 
+#include "proto/util/numbers.h"
+#include "server/state/usage_merge.h"
+
 enum { DAY = 24, WEEK = 7 * DAY };
 
 static uint64_t retention_hours(const struct usage_row *row)
@@ -45,6 +48,10 @@ static void append_row(struct usage_stored *s, const struct usage_row *row, unsi
 
 void usage_stored_begin(struct usage_stored *s, const struct usage_subject *view)
 {
+    if (usage_is_merged(view)) {
+        *s = (struct usage_stored){.merged = true};
+        return;
+    }
     const struct usage_series *days = &view->days;
     const struct usage_series *hours = &view->hours;
     *s = (struct usage_stored){.first = days->rows > 0 ? days->first * DAY : hours->first};
@@ -90,15 +97,21 @@ void usage_stored_add(const struct usage_stored *s, uint64_t hour, unsigned hour
                       const struct usage_row *row, uint64_t hour_ms, uint64_t *extended,
                       uint64_t *long_term)
 {
-    uint64_t exists_ms = row->n[USAGE_EXISTS_MS];
+    if (s->merged) {
+        *extended += row->n[USAGE_MERGED_EXTENDED];
+        *long_term += row->n[USAGE_MERGED_LONG_TERM];
+        return;
+    }
     uint64_t retention = retention_hours(row);
     uint64_t kib[2] = {0};
     for (unsigned i = 0; retention > DAY && i < hours; i++) {
         kib[0] += kib_in_age_range(s, hour + i, DAY, min_u64(retention, WEEK));
         kib[1] += kib_in_age_range(s, hour + i, WEEK, retention);
     }
-    /* fraction of the period in which the stream existed */
-    double part = (double)exists_ms / (double)(hours * hour_ms);
-    *extended += (uint64_t)((double)kib[0] * part + 0.5);
-    *long_term += (uint64_t)((double)kib[1] * part + 0.5);
+    /* The stream may have existed in only a part of the period. Merging stores the results in the
+     * replicated state, so they must not depend on the machine's floating point. */
+    number_u128 exists_ms = row->n[USAGE_EXISTS_MS], period_ms = (number_u128)hours * hour_ms;
+    sluice_assert(period_ms > 0);
+    *extended += (uint64_t)((kib[0] * exists_ms + period_ms / 2) / period_ms);
+    *long_term += (uint64_t)((kib[1] * exists_ms + period_ms / 2) / period_ms);
 }

@@ -17,6 +17,7 @@ struct usage_stored {
     /* n + 1 prefix sums; a daily row is spread evenly over its hours */
     struct usage_totals *sum;
     uint64_t oldest; /* index of the hour with the oldest record that is not removed */
+    bool merged;     /* the rows already have the estimates (usage_merge.h), and `sum` is NULL */
 };
 /* Builds the prefix sums from `view`, which must be a stream's subject, not a consumer's. */
 void usage_stored_begin(struct usage_stored *s, const struct usage_subject *view);
