@@ -28,10 +28,11 @@ from reports_client import Client, Topic, batch, error, field, unique_name
 SLUICE, DIR = os.environ["COMPAT_SLUICE"], Path(os.environ["COMPAT_DIR"])
 NATIVE, AWS = addresses("SLUICE_ENDPOINTS"), addresses("KINESIS_ENDPOINTS")
 ADMIN = addresses("ADMIN_ENDPOINTS")
+CODE = Path(os.environ["COMPAT_WORK"]) / "code"
 LINES = 30
 KIB = 1024
 # The allowed growth of a process from the third to the last quarter, and what each deleted stream
-# or consumer adds to that while the usage ledger is still growing.
+# or consumer adds to that in a run that is too short to reach the ledger's limit for them.
 NOISE_BYTES = 2048 * KIB
 LEDGER_ROW_BYTES = 1536 if os.environ["CHURN_TIME_SCALE"] == "1" else 0
 
@@ -43,17 +44,11 @@ stopping = threading.Event()
 
 
 def sluice(*arguments: str, data: str = "") -> str:
-    """Retries a failed command, because its node may not have the previous change yet."""
-    for _ in range(3):
-        command = [SLUICE, *arguments]
-        done = subprocess.run(
-            command, input=data, capture_output=True, text=True, timeout=120, check=False
-        )
-        if done.returncode == 0:
-            return done.stdout
-        print("retrying", *arguments, done.stderr.strip(), flush=True)
-        time.sleep(0.5)
-    raise AssertionError(f"{arguments} failed")
+    done = subprocess.run(
+        [SLUICE, *arguments], input=data, capture_output=True, text=True, timeout=120, check=False
+    )
+    assert done.returncode == 0, (arguments, done.stderr)
+    return done.stdout
 
 
 class Destination(mock_http.Handler):
@@ -157,6 +152,32 @@ def jobs(_: int) -> int:
     return 6
 
 
+def functions(_: int) -> int:
+    name = unique_name()
+    runtime = ["--runtime", "provided.al2023", "--handler", "none", "--timeout", "30s"]
+    sluice("function", "create", name, *runtime, "--folder", str(CODE))
+    assert name in sluice("function", "invoke", name, "--event", json.dumps(name))
+    wait_for("the function has a log group", 30, lambda: name in sluice("logs", "list"))
+    sluice("function", "delete", name)
+    sluice("logs", "delete", "/aws/lambda/" + name)  # as in AWS, it outlives the function
+    return 2
+
+
+def queries(_: int) -> int:
+    name = unique_name()
+    source, target = "s" + name, "t" + name
+    for stream in source, target:
+        sluice("stream", "create", stream, "--retention", "forever")
+    sluice("put", source, data='{"n": 21}\n')
+    statement = f"INSERT INTO {target} SELECT n * 2 AS n FROM {source}"
+    sluice("query", "create", name, "--start", "oldest", statement)
+    wait_for("the query has written its row", 30, lambda: "42" in sluice("get", target))
+    sluice("query", "delete", name)
+    for stream in source, target:
+        sluice("stream", "delete", stream)
+    return 3
+
+
 def users(_: int) -> int:
     name = unique_name()
     sluice("user", "create", name)
@@ -185,6 +206,8 @@ PERIODS_S = {
     streams: 4,
     users: 4,
     jobs: 8,
+    functions: 16,
+    queries: 16,
 }
 
 
@@ -236,6 +259,9 @@ def main() -> None:
     sluice("stream", "create", "lasting", "--retention", "1m")
     start = time.monotonic()
     rounds = [f for f in PERIODS_S if not chosen or f.__name__ in chosen]
+    if not os.environ["SLUICE_DUCKDB"]:
+        print("queries are omitted: run client/query/library build-duckdb first")
+        rounds = [f for f in rounds if f != queries]
     activities = [Activity(f) for f in rounds]
     memory, descriptors = {name: [] for name in pids}, {name: [] for name in pids}
     deleted = []

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Creates and deletes streams, groups, applications, users, jobs and connections on three nodes and
-# a worker, and requires flat memory in the second half.
+# Creates and deletes streams, groups, applications, users, connections and every kind of job on
+# three nodes and a worker, and requires flat memory in the second half.
 #
 # Usage: churn.sh [SECONDS [ACTIVITY...]]
 #   SECONDS   how long to run (default: 300)
@@ -13,9 +13,25 @@ if ! on_sluice; then
     exit 77
 fi
 seconds=${1:-300}
-# The usage ledger keeps deleted streams for 400 days. A long run lets those pass in its first
-# third. A short one cannot, and allows for the ledger's growth instead.
-export CHURN_TIME_SCALE=$((seconds >= 1800 ? 400 * 86400 * 3 / seconds : 1))
+# In a long run, nodes report their metrics twice a second, so that even short-lived streams enter
+# the metric history. No row of the usage ledger expires. A short run does not reach the ledger's
+# limit for deleted streams, and allows for its growth instead.
+export CHURN_TIME_SCALE=$((seconds >= 1800 ? 120 : 1))
+export SLUICE_DUCKDB=$repo/build-duckdb/libduckdb.so
+[ -f "$SLUICE_DUCKDB" ] || SLUICE_DUCKDB=
+mkdir "$work/code"
+cat >"$work/code/bootstrap" <<'END'
+#!/usr/bin/python3
+import os
+import urllib.request
+
+url = f"http://{os.environ['AWS_LAMBDA_RUNTIME_API']}/2018-06-01/runtime/invocation"
+while True:
+    event = urllib.request.urlopen(f"{url}/next")
+    request_id = event.headers["Lambda-Runtime-Aws-Request-Id"]
+    urllib.request.urlopen(f"{url}/{request_id}/response", event.read())
+END
+chmod +x "$work/code/bootstrap"
 # Small limits let caches, logs and the tables of producers fill in the first half.
 must "three nodes and a worker start" kafka_up_secure --workers 1 --set lanes=2 \
     --set memory-budget=256MiB --set producers-per-shard=256 --set limits=off \
