@@ -3,6 +3,7 @@
 
 #include "raft/group.h"
 #include "raft/links.h"
+#include "server/kafka/connection.h"
 
 enum { REMOTE_CHOICE_MS = 2000 };
 
@@ -36,6 +37,30 @@ bool kafka_node_is_offline(const struct lane *l, const struct map_node *node)
 bool kafka_node_is_broker(const struct lane *l, const struct map_node *node)
 {
     return !kafka_node_is_offline(l, node) && node->kafka_port != 0;
+}
+
+const struct map_node *kafka_find_substitute(const struct lane *l)
+{
+    for (unsigned i = 0; l->withdrawn && i < l->map->n_nodes; i++) {
+        const struct map_node *node = &l->map->nodes[i];
+        if (node->id != l->node->identity.node_id && kafka_node_is_broker(l, node)) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+bool kafka_node_takes_clients(const struct lane *l, const struct map_node *node)
+{
+    return kafka_node_is_broker(l, node) &&
+           (node->id != l->node->identity.node_id || kafka_find_substitute(l) == NULL);
+}
+
+void kafka_dismiss_if_withdrawn(const struct lane *l, struct kafka_connection *c)
+{
+    if (kafka_find_substitute(l) != NULL && c->dismissed_ms == 0) {
+        c->dismissed_ms = env_now_ms(l->env);
+    }
 }
 
 const struct map_node *kafka_find_remote_broker(const struct lane *l, const struct map_shard *shard)

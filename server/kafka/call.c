@@ -232,14 +232,11 @@ static bool precedes_authentication(int api_key)
            api_key == KAFKA_API_SASL_AUTHENTICATE;
 }
 
-/* A withdrawn node may have an outdated map, and makes no changes. Only a closed connection makes a
- * client send these requests to another broker. */
+/* A withdrawn node makes no changes. Only a closed connection makes a client send these requests to
+ * another broker. */
 static bool needs_healthy_node(int api_key)
 {
     switch (api_key) {
-    case KAFKA_API_METADATA:
-    case KAFKA_API_FIND_COORDINATOR:
-    case KAFKA_API_DESCRIBE_CLUSTER:
     case KAFKA_API_CREATE_TOPICS:
     case KAFKA_API_DELETE_TOPICS:
     case KAFKA_API_CREATE_PARTITIONS:

@@ -5,7 +5,10 @@
 #include "server/kafka/scram_cache.h"
 #include "server/native/connection.h"
 
-enum { STOP_GRACE_MS = 2000 };
+enum {
+    STOP_GRACE_MS = 2000,
+    DISMISSAL_GRACE_MS = 500 /* a client may drop a response that arrives with the end of input */
+};
 
 /* ---- admission ---- */
 
@@ -178,6 +181,10 @@ void kafka_front_tick(struct kafka_front *f)
             f->metrics.connections_timed_out_total++;
             kafka_connection_log(c, timeout);
             kafka_connection_close(c);
+        } else if (c->dismissed_ms != 0 && now - c->dismissed_ms >= DISMISSAL_GRACE_MS) {
+            c->dismissed_ms = 0;
+            kafka_connection_log(c, "the node is stalled, and has named other brokers");
+            kafka_connection_drain(c);
         } else if (c->parked) {
             kafka_connection_wake(c); /* a small request may fit before all are unparked */
         }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Freezes the file system of a shard's leader, on three real nodes. The node must withdraw, a reader
-# must continue, and the node must return after the thaw.
+# must continue, a Kafka client must find the others, and the node must return after the thaw.
 if [ "${1:-}" != inside ]; then
     unshare --net --mount true 2>/dev/null || { echo "no namespaces here"; exit 77; }
     exec unshare --net --mount "$0" inside
@@ -28,6 +28,7 @@ for n in 1 2 3; do
         { echo "no loop mounts here"; exit 77; }
     "$sluiced" --node-id $n --data "$work/disk-$n/data" --lanes 2 --disk-reserve 0 --pool-max 0 \
         --listen 127.0.0.1:4${n}70 --admin 127.0.0.1:4${n}71 --kinesis 127.0.0.1:4${n}72 \
+        --kafka 127.0.0.1:4${n}92 \
         --cluster 1=127.0.0.1:4170,2=127.0.0.1:4270,3=127.0.0.1:4370 2>"$work/log-$n" &
     started_pids+=($!)
 done
@@ -61,6 +62,10 @@ check "the status names the node" until_ok 10 status_has \
     ".under_replicated == 1 and [.nodes[] | select(.stalled) | .node] == [$victim]"
 check "also in its table" exits 0 "$sluice" cluster status
 check "as stalled" says "^$victim +stalled "
+if command -v kcat >/dev/null; then
+    check "a Kafka client needs no other address" until_prints 10 $'before\nduring' \
+        limited kcat -C -b "127.0.0.1:4${victim}92" -t orders -e -q
+fi
 
 thaw
 check "the node returns" until_ok 15 http_ready "127.0.0.1:4${victim}71"

@@ -52,7 +52,7 @@ void admin_describe_brokers(struct kafka_call *call, bool with_operations,
     response->controller_id = -1;
     for (const struct map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++) {
         bool is_self = node->id == call->lane->node->identity.node_id;
-        if (!kafka_node_is_broker(call->lane, node)) {
+        if (!kafka_node_takes_clients(call->lane, node)) {
             continue;
         }
         admin_add_broker(response, node);

@@ -13,7 +13,7 @@ enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing t
 
 static bool is_broker(const struct lane *l, int32_t node)
 {
-    return kafka_node_is_broker(l, cluster_map_node(l->map, (uint32_t)node));
+    return kafka_node_takes_clients(l, cluster_map_node(l->map, (uint32_t)node));
 }
 
 static void add_replica(const struct lane *l, const struct map_replica *replica,
@@ -140,12 +140,18 @@ static void describe_internal_topic(struct kafka_call *call,
     }
 }
 
-static void describe_all_topics(struct kafka_call *call)
+static void describe_brokers(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
+    admin_describe_brokers(call, request->include_cluster_authorized_operations, call->response);
+    kafka_dismiss_if_withdrawn(call->lane, call->connection);
+}
+
+static void describe_all_topics(struct kafka_call *call)
+{
     struct kafka_metadata_response *response = call->response;
     const struct cluster_map *map = call->lane->map;
-    admin_describe_brokers(call, request->include_cluster_authorized_operations, response);
+    describe_brokers(call);
     KAFKA_ARRAY(call, response, topics, map->n_streams + 1);
     int32_t n = 0;
     for (unsigned i = 0; i < map->n_streams && !kafka_call_is_full(call); i++) {
@@ -230,7 +236,7 @@ static void describe_requested_topics(struct kafka_call *call)
     for (size_t i = 0; i < creations->n; i++) {
         note_creation(&creations->items[i]);
     }
-    admin_describe_brokers(call, request->include_cluster_authorized_operations, response);
+    describe_brokers(call);
     KAFKA_ARRAY(call, response, topics, request->n_topics);
     for (int32_t i = 0; i < request->n_topics && !kafka_call_is_full(call); i++) {
         if (creations->n > 0 && topics[i].error == 0) {
@@ -245,7 +251,8 @@ static void create_missing_topics(struct kafka_call *call, void *user)
 {
     const struct kafka_metadata_request *request = call->request;
     struct kafka_topic *topics = user, *missing[AUTOMATIC_CREATIONS_MAX];
-    bool enabled = request->allow_auto_topic_creation && call->lane->settings.kafka_auto_create;
+    bool enabled = request->allow_auto_topic_creation && call->lane->settings.kafka_auto_create &&
+                   !call->lane->withdrawn;
     size_t n = 0;
     for (int32_t i = 0; enabled && i < request->n_topics && n < ARRAY_LEN(missing); i++) {
         if (topics[i].error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION &&
@@ -278,6 +285,7 @@ void kafka_handle_metadata(struct kafka_call *call)
         bool by_id = memcmp(request->topics[i].topic_id, no_id, sizeof no_id) != 0;
         topics[i].name = by_id ? NULL : request->topics[i].name;
         memcpy(topics[i].id, request->topics[i].topic_id, sizeof topics[i].id);
+        topics[i].fresh = call->lane->withdrawn;
     }
     kafka_topics_lookup(call, topics, n, KAFKA_TOPIC_DESCRIBE, create_missing_topics, topics);
 }

@@ -28,7 +28,8 @@ static const struct map_node *choose_coordinator(const struct lane *l, const str
     const struct map_node *node =
         kafka_find_remote_broker(l, s != NULL && s->n_shards > 0 ? s->shards : NULL);
     node = node != NULL ? node : find_leading_broker(l, s);
-    return node == NULL && kafka_node_is_broker(l, own) ? own : node;
+    node = node == NULL && kafka_node_is_broker(l, own) ? own : node;
+    return node == own && kafka_find_substitute(l) != NULL ? kafka_find_substitute(l) : node;
 }
 
 static int16_t find_coordinator(struct kafka_call *call,

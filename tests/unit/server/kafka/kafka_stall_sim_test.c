@@ -133,15 +133,15 @@ static void run_story(struct world *w, bool hits_coordinator)
     begin_stall(w, victim);
     run_users(w, PRODUCER, HANG_MS);
     CHECK(leader(w) != victim);
-    struct kafka_client *c = kafka_dial(w, victim);
-    CHECK(kafka_await(c, send_lookup(c, CONSUMER), 1000) == NULL && c->ended);
 
     sim_host_hang(w->nodes[victim].host, 0, 0);
     run_users(w, PRODUCER, 7000);
     run_users(w, CONSUMER, 1000);
     CHECK(users[CONSUMER].progress.count >= users[PRODUCER].progress.count);
-    c = kafka_dial(w, victim);
+    struct kafka_client *c = kafka_dial(w, victim);
     CHECK(kafka_await(c, send_lookup(c, CONSUMER), 1000) != NULL);
+    run_ms(w, 2000);
+    CHECK(!c->ended);
 }
 
 static void partition_story(struct world *w)
@@ -152,6 +152,78 @@ static void partition_story(struct world *w)
 static void coordinator_story(struct world *w)
 {
     run_story(w, true);
+}
+
+/* ---- clients that know only the stalled node ---- */
+
+/* Reconnects as a real client does, because a blocked lane may get the connection. */
+static const void *bootstrap(struct world *w, unsigned node, enum user_role role)
+{
+    const void *response = NULL;
+    for (unsigned i = 0; response == NULL; i++) {
+        CHECK(i < 10);
+        users[role].c = kafka_dial(w, node);
+        response = kafka_await(users[role].c, send_lookup(users[role].c, role), 2000);
+    }
+    return response;
+}
+
+/* Checks that the node names the two other brokers, and a little later closes the connection. */
+static const struct kafka_metadata_response_topic *bootstrap_topic(struct world *w, unsigned node)
+{
+    const struct kafka_metadata_response *r = bootstrap(w, node, CONSUMER);
+    int32_t id = (int32_t)node + 1;
+    CHECK(r->n_brokers == 2 && r->brokers[0].node_id != id && r->brokers[1].node_id != id);
+    CHECK(r->controller_id > 0 && r->controller_id != id);
+    for (int32_t i = 0; i < r->topics->n_partitions; i++) {
+        CHECK(r->topics->partitions[i].leader_id > 0 && r->topics->partitions[i].leader_id != id);
+    }
+    run_ms(w, 200);
+    CHECK(!users[CONSUMER].c->ended);
+    run_ms(w, 1500);
+    CHECK(users[CONSUMER].c->ended);
+    return r->topics;
+}
+
+static void add_partition(struct world *w, unsigned node)
+{
+    struct kafka_client *c = kafka_dial(w, node);
+    struct kafka_create_partitions_request q = {.timeout_ms = 5000};
+    KAFKA_ARRAY(c, &q, topics, 1)->name = "s";
+    q.topics->count = 2;
+    q.topics->n_assignments = -1;
+    const struct kafka_create_partitions_response *r = kafka_await(c, KAFKA_SEND(c, 3, &q), 10000);
+    CHECK(r != NULL && r->results->error_code == 0);
+}
+
+static void bootstrap_story(struct world *w)
+{
+    w->tune = tune;
+    kafka_world_open(w, 3);
+    create_on_lane_one(w, "s");
+    unsigned victim = choose_victim(w);
+    begin_stall(w, victim);
+    run_ms(w, 8000);
+    CHECK(is_withdrawn(w, victim));
+
+    bool can_confirm = stall_fault->what != SIM_HANG_LOOP || stall_fault->lanes != 1;
+    const struct kafka_metadata_response_topic *topic = bootstrap_topic(w, victim);
+    CHECK(can_confirm ? topic->n_partitions == 1 : topic->error_code != 0);
+    int32_t coordinator = broker_in(bootstrap(w, victim, COMMITTER), COMMITTER);
+    CHECK(coordinator > 0 && coordinator != (int32_t)victim + 1);
+
+    /* An outdated number of partitions would send keys to the wrong ones. */
+    add_partition(w, (victim + 1) % 3);
+    topic = bootstrap_topic(w, victim);
+    CHECK(topic->n_partitions == 2 ||
+          (topic->n_partitions == 0 && topic->error_code == KAFKA_E_LEADER_NOT_AVAILABLE));
+    sim_host_hang(w->nodes[victim].host, 0, 0);
+}
+
+static void a_stalled_node_names_other_brokers(void **state)
+{
+    (void)state;
+    run_with_each_fault(bootstrap_story);
 }
 
 static void clients_leave_a_stalled_replica(void **state)
@@ -169,6 +241,7 @@ static void clients_leave_a_stalled_coordinator(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(clients_leave_a_stalled_replica),
-                                       cmocka_unit_test(clients_leave_a_stalled_coordinator)};
+                                       cmocka_unit_test(clients_leave_a_stalled_coordinator),
+                                       cmocka_unit_test(a_stalled_node_names_other_brokers)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
