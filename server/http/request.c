@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "proto/base.h"
+#include "server/http/http_close.h"
 #include "server/http/http_impl.h"
 #include "storage/env_tls.h"
 
@@ -291,6 +292,19 @@ static struct request *owned(struct http_request *pub, bool streaming)
 
 /* Its connection is being closed and `gone` is on its way to others: what is answered now goes nowhere. */
 static bool closing(const struct request *r) { return r->conn == NULL || r->conn->state == CONN_CLOSING; }
+
+void http_close_after(struct http_request *pub)
+{
+    struct request *r = container_of(pub, struct request, pub);
+    if (closing(r)) {
+        return;
+    }
+    if (pub->version == HTTP_2) {
+        conn_stop(r->conn);
+    } else {
+        r->conn->h1.keep_alive = false;
+    }
+}
 
 static void check_head(const struct http_answer_head *head)
 {

@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "server/aws/endpoint/call.h"
+#include "server/aws/endpoint/call_dismiss.h"
 #include "sluice.pb-c.h"
 
 enum { REFRESHING_MAX = 16 }; /* per lane: whoever asks for what is not there, again and again, is a burden to this lane alone */
@@ -35,6 +36,7 @@ static void refreshed(struct call *c, const struct sluice_result *r)
 
 void call_refresh_begin(struct call *c, void (*done)(struct call *c, const struct sluice_result *r))
 {
+    call_dismiss_if_withdrawn(c);
     if (c->k->n_refreshing >= REFRESHING_MAX) {
         call_fail(c, AWS_E_ServiceUnavailable,
                   "The resource was not found on this node, and too many controller lookups are in "

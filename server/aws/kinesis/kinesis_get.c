@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/endpoint/call_dismiss.h"
 #include "server/aws/kinesis/kinesis_get.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_text.h"
@@ -261,7 +262,11 @@ static void get_answer(struct get *g, const struct sluice_fetched *f)
     struct call *c = g->call;
     struct aws_writer *w = &c->writer;
     const struct map_stream *s = cluster_map_stream_by_id(c->k->lane->map, g->it.stream);
-    bool ended = f->code == 0 && f->closed && g->next == f->next_offset && s != NULL && kinesis_children_known(s, f->children, f->n_children);
+    bool ended = f->code == 0 && f->closed && g->next == f->next_offset && s != NULL;
+    if (ended && !kinesis_children_known(s, f->children, f->n_children)) {
+        ended = false;
+        call_dismiss_if_withdrawn(c);
+    }
     char iterator[AWS_ITERATOR_SIZE];
     g->it.position = AWS_POSITION_OFFSET;
     g->it.at = g->next;

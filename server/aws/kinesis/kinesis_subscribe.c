@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/aws/aws_event.h"
+#include "server/aws/endpoint/call_dismiss.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_subscribe.h"
 #include "server/state/map_resource.h"
@@ -103,6 +104,8 @@ static void finish(struct subscriber *s)
         end_stream(s);
     } else if (kinesis_children_known(m, s->children, s->n_children)) {
         events_write_children(s, m);
+        end_stream(s);
+    } else if (call_dismiss_if_withdrawn(s->call)) {
         end_stream(s);
     } /* else with a newer map, or when the wait for it is over: then without a word, and the client asks again */
 }

@@ -127,6 +127,65 @@ static void kinesis_story(struct world *w)
     }
 }
 
+/* ---- shards that are newer than the stalled node's map ---- */
+
+/* Sends a request without "Connection: close", as SDKs do, and waits for 4 s. */
+static const struct call *call_keeping_alive(struct world *w, unsigned node, const char *operation,
+                                             const char *body)
+{
+    struct call *c = call_begin(w, node, operation, body);
+    strstr(c->request, "Connection: close")[0] = 'X';
+    run_ms(w, 4000);
+    return c;
+}
+
+/* An SDK reaches another node only if the connection ends. */
+static bool has_text_or_ended(const struct call *c, const char *text)
+{
+    return c->ended || memmem(c->answer, c->n, text, strlen(text)) != NULL;
+}
+
+static void split_story(struct world *w)
+{
+    w->tune = tune;
+    world_open(w, 3);
+    create_on_lane_one(w, "s");
+    open_users(w, 0);
+    unsigned victim = choose_victim(w);
+    begin_stall(w, victim);
+    run_ms(w, 8000);
+    char get[1100], subscribe[1200];
+    snprintf(get, sizeof get, "{\"ShardIterator\":\"%s\"}", users[0].iterator);
+    const struct call *c = call_keeping_alive(w, victim, "GetRecords", get);
+    CHECK(stall_fault->what == SIM_HANG_LOOP || (has_succeeded(c) && !c->ended));
+
+    call_at(w, (victim + 1) % 3, 200, "SplitShard",
+            "{\"StreamName\":\"s\",\"ShardToSplit\":\"0\",\"NewStartingHashKey\":\"1000\"}");
+    run_ms(w, 10000);
+    CHECK(strstr(call_at(w, (victim + 1) % 3, 200, "GetRecords", get), "ChildShards") != NULL);
+    CHECK(has_text_or_ended(call_keeping_alive(w, victim, "GetRecords", get), "ChildShards"));
+    c = call_keeping_alive(
+        w, victim, "GetShardIterator",
+        "{\"StreamName\":\"s\",\"ShardId\":\"1\",\"ShardIteratorType\":\"LATEST\"}");
+    CHECK(has_text_or_ended(c, "\"ShardIterator\""));
+    c = call_keeping_alive(w, victim, "PutRecord",
+                           "{\"StreamName\":\"s\",\"PartitionKey\":\"k\",\"Data\":\"\"}");
+    CHECK(has_text_or_ended(c, "SequenceNumber"));
+    snprintf(subscribe, sizeof subscribe,
+             "{\"ConsumerARN\":\"%s\",\"ShardId\":\"0\","
+             "\"StartingPosition\":{\"Type\":\"TRIM_HORIZON\"}}",
+             users[0].consumer);
+    c = call_keeping_alive(w, victim, "SubscribeToShard", subscribe);
+    CHECK(has_text_or_ended(c, "ParentShards"));
+    sim_host_hang(w->nodes[victim].host, 0, 0);
+}
+
+static void clients_leave_a_node_that_has_missed_a_split(void **state)
+{
+    (void)state;
+    run_with_each_fault(split_story);
+}
+
 static void clients_of_every_node_recover(void **state)
 {
     (void)state;
@@ -135,6 +194,8 @@ static void clients_of_every_node_recover(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(clients_of_every_node_recover)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(clients_of_every_node_recover),
+        cmocka_unit_test(clients_leave_a_node_that_has_missed_a_split)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* HTTP/2 in the simulated world: streams, both directions of flow control, and floods of every kind. */
 #include "tests/unit/server/http/server_http_h2_fixture.h"
 
+#include "server/http/http_close.h"
+
 static void answer_all_backwards(void *arg)
 {
     struct app *a = arg;
@@ -491,6 +493,34 @@ static void never_reads(void **state)
     world_close(&w);
 }
 
+static void close_after_first(void *arg)
+{
+    const struct app *a = arg;
+    http_close_after(a->held[0]);
+    http_close_after(a->held[0]);
+}
+
+static void one_connection_ends_after_its_open_streams(void **state)
+{
+    (void)state;
+    struct world w;
+    world_open(&w, NULL);
+    struct h2_client *h = h2_open(&w), *other = h2_open(&w);
+    int32_t first = h2_send(h, "GET", "/hold", NULL, 0, "", "");
+    int32_t second = h2_send(h, "GET", "/hold", NULL, 0, "", "");
+    run_ms(&w, 5);
+    world_call(&w, close_after_first, &w.app);
+    run_ms(&w, 10);
+    assert_true(h->goaway && !h->peer->ended);
+    world_call(&w, answer_all_backwards, &w.app);
+    run_ms(&w, 10);
+    assert_true(reply_of(h, first)->status == 200 && reply_of(h, second)->status == 200);
+    assert_true(h->peer->ended && !h->peer->failed && !other->goaway);
+    h2_close(h);
+    h2_close(other);
+    world_close(&w);
+}
+
 static void orderly_stop(void **state)
 {
     (void)state;
@@ -528,6 +558,7 @@ int main(void)
         cmocka_unit_test(requests_and_answers), cmocka_unit_test(answers_in_any_order), cmocka_unit_test(large_bodies_both_ways), cmocka_unit_test(streams),
         cmocka_unit_test(back_pressure), cmocka_unit_test(rapid_reset), cmocka_unit_test(resets_on_demand), cmocka_unit_test(continuation_flood), cmocka_unit_test(hpack_bomb),
         cmocka_unit_test(bad_hpack), cmocka_unit_test(control_floods), cmocka_unit_test(refusals), cmocka_unit_test(too_slow), cmocka_unit_test(never_reads),
+        cmocka_unit_test(one_connection_ends_after_its_open_streams),
         cmocka_unit_test(orderly_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
