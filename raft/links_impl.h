@@ -126,6 +126,7 @@ struct links_peer {
     bool up, heard_down;           /* heard_down: it spoke after it was found to be down */
     struct links_partial *partials; /* records that are arriving in chunks */
     uint64_t large_received_ms;
+    uint64_t moved_incarnation, moved_ms; /* the first hello from a new address (links_move.h) */
 
     int64_t clock_offset_ms;
     bool clock_known;

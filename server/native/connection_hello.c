@@ -9,6 +9,7 @@
 #include "proto/hello_proof.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "raft/links_move.h"
 #include "server/access/access.h"
 #include "server/access/ticket.h"
 #include "server/audit/audit.h"
@@ -106,6 +107,12 @@ static void check_peer(struct hello_check *h)
     if (running != 0 && running < h->incarnation && h->born <= running) {
         h->code = SLUICE_E_NOT_READY;
         err_set(h->why, "another process is still connected as node %u", h->node);
+        return;
+    }
+    if (known != 0 && known < h->incarnation && h->born <= known && !older &&
+        links_delay_move(links, h->node, h->incarnation, h->relayed ? &h->told : &h->seen)) {
+        h->code = SLUICE_E_NOT_READY;
+        err_set(h->why, "node %u has a new address: waiting for a process at the old one", h->node);
         return;
     }
     /* The setting `cluster` may name none of today's members. Who calls is answered, or there would never be a map here to tell the addresses. */

@@ -187,6 +187,39 @@ SEEDED(a_clone_of_a_running_node_is_not_admitted)
     CHECK(has_exited(w, NEW, "older disk copy") && is_ready(w, OLD) && await_agreement(w, 1000));
 }
 
+/* Node 2 has missed the original's last writes, and the clone reaches it first. */
+SEEDED(a_clone_does_not_make_a_returning_peer_fence_the_original)
+{
+    w->without_relays = true;
+    open_cluster(w);
+    node_down(w, 1, SIM_CRASH_KILL);
+    run_ms(w, 3000);
+    hosts[NEW].lanes = hosts[OLD].lanes;
+    sim_disk_restore(w->nodes[NEW].host, sim_disk_copy(w->nodes[OLD].host));
+    put_some(w, 10);
+    cut(w, OLD, 1, true);
+    cut(w, NEW, 0, true);
+    node_up(w, 1);
+    node_up(w, NEW);
+    run_ms(w, 700);
+    cut(w, OLD, 1, false);
+    run_ms(w, 4000);
+    cut(w, NEW, 0, false);
+    run_ms(w, 4000);
+    CHECK(has_exited(w, NEW, "older disk copy") && is_ready(w, OLD) && await_agreement(w, 1000));
+}
+
+SEEDED(a_disk_moves_to_another_machine)
+{
+    open_cluster(w);
+    node_down(w, OLD, SIM_CRASH_KILL);
+    hosts[NEW].lanes = hosts[OLD].lanes;
+    sim_disk_restore(w->nodes[NEW].host, sim_disk_copy(w->nodes[OLD].host));
+    node_up(w, NEW);
+    run_ms(w, 5000);
+    check_quorums(w, NEW);
+}
+
 /* Only node 2 can win the last election, on a lane that the replacement lacks. */
 STORY(a_replacement_with_fewer_lanes_completes_a_majority)
 {
@@ -460,6 +493,8 @@ int main(void)
         cmocka_unit_test(a_process_that_the_controller_cannot_reach_is_fenced),
         cmocka_unit_test(two_empty_disks_never_share_raft_ids),
         cmocka_unit_test(a_clone_of_a_running_node_is_not_admitted),
+        cmocka_unit_test(a_clone_does_not_make_a_returning_peer_fence_the_original),
+        cmocka_unit_test(a_disk_moves_to_another_machine),
         cmocka_unit_test(a_replacement_with_fewer_lanes_completes_a_majority),
         cmocka_unit_test(an_open_control_connection_is_fenced),
         cmocka_unit_test(a_node_without_its_journal_rejoins),
