@@ -26,6 +26,7 @@ enum {
 
 enum {
     PLANNER_COPIES_MAX = 8,       /* replicas that are copied at a time */
+    PLANNER_LONG_COPIES_MAX = 6,  /* large ones among them, unless they replace a lost replica */
     PLANNER_SPREAD_MOVES_MAX = 4, /* a move that improves zone spread starts only below this */
     PLANNER_BALANCE_MOVES_MAX = 2 /* a move for balance starts only below this */
 };

@@ -6,6 +6,8 @@
 #include "proto/base.h"
 #include "server/placement/planner_impl.h"
 
+enum { LONG_COPY_BYTES = 256 << 20 };
+
 struct repair {
     struct planner_cluster p; /* a copy, which shares the shards */
     struct planner_sets sets;
@@ -13,8 +15,9 @@ struct repair {
     struct planner_options options;
     bool estimate; /* only nodes and space matter */
     struct planner_plan *plan;
-    unsigned copies;   /* running or starting */
-    uint64_t guessing; /* the targets of such copies whose size is unknown */
+    unsigned copies;      /* running or starting */
+    unsigned long_copies; /* see is_long_copy() */
+    uint64_t guessing;    /* the targets of such copies whose size is unknown */
 };
 
 static void repair_init(struct repair *r, const struct planner_cluster *p,
@@ -205,10 +208,18 @@ static void release_target(struct repair *r, const struct planner_shard *s,
     }
 }
 
-static void count_copy(struct repair *r, const struct planner_shard *s, unsigned to)
+/* Returns true for a copy that a repair should not have to wait for. */
+static bool is_long_copy(const struct repair *r, const struct planner_move *move)
+{
+    return r->p.shards[move->shard].bytes >= LONG_COPY_BYTES &&
+           (planner_set_of(move->from) & r->sets.lost) == 0;
+}
+
+static void count_copy(struct repair *r, const struct planner_move *move)
 {
     r->copies++;
-    r->guessing |= s->size_known ? 0 : planner_bit(to);
+    r->long_copies += is_long_copy(r, move);
+    r->guessing |= r->p.shards[move->shard].size_known ? 0 : planner_bit(move->to);
 }
 
 static void review_move(struct repair *r, uint32_t shard, const struct planner_replica *joining)
@@ -238,7 +249,7 @@ static void review_move(struct repair *r, uint32_t shard, const struct planner_r
     if (move.status == PLANNER_CANCEL) {
         release_target(r, s, &move);
     } else if (move.status == PLANNER_RUNNING) {
-        count_copy(r, s, move.to);
+        count_copy(r, &move);
     }
     append_move(r->plan, &move);
 }
@@ -332,12 +343,15 @@ static void schedule_move(struct repair *r, struct need *need, struct planner_mo
         bool settled = r->p.nodes[move->to].settled;
         limit = r->options.spread && settled ? PLANNER_SPREAD_MOVES_MAX : 0;
     }
+    if (is_long_copy(r, move) && r->long_copies >= PLANNER_LONG_COPIES_MAX) {
+        limit = 0;
+    }
     /* Copies of unknown size go one at a time, so that the target's free space shows each. */
     bool guessing = !s->size_known && (r->guessing & planner_bit(move->to)) != 0;
     move->status = PLANNER_QUEUED;
     if (r->copies < limit && !need->busy && !guessing && s->n_replicas < REPLICAS_MAX) {
         move->status = PLANNER_START;
-        count_copy(r, s, move->to);
+        count_copy(r, move);
     }
     need->busy = true;
     reserve_target(&r->p, s, move->to);

@@ -153,6 +153,30 @@ static void copies_that_cannot_proceed_take_no_slot(void **state)
     assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), PLANNER_COPIES_MAX);
 }
 
+static void a_repair_does_not_wait_for_the_large_copies_of_a_drain(void **state)
+{
+    (void)state;
+    struct model *m = new_model("------");
+    add_shards(m, 10, "012", 2 * GIB);
+    add_shards(m, 3, "345", 2 * GIB);
+    set_draining(&m->p.nodes[0]);
+    set_down(&m->p.nodes[5]);
+    const struct planner_plan *plan = plan_of(m);
+    for (size_t i = 0; i < plan->n_moves; i++) {
+        if (plan->moves[i].status == PLANNER_START) {
+            begin_copy(&m->shards[plan->moves[i].shard], 0, plan->moves[i].to);
+        }
+    }
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 0);
+    set_lost(&m->p.nodes[5]);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), 2);
+
+    m = new_model("----");
+    add_shards(m, 10, "012", GIB / 100);
+    set_draining(&m->p.nodes[0]);
+    assert_int_equal(count_moves(plan_of(m), PLANNER_START, PLANNER_NO_CAUSE), PLANNER_COPIES_MAX);
+}
+
 /* ---- zone spread ---- */
 
 static void a_third_zone_gets_a_replica_of_each_shard(void **state)
@@ -343,6 +367,7 @@ int main(void)
         cmocka_unit_test(the_estimate_distinguishes_missing_nodes_from_missing_space),
         cmocka_unit_test(replicas_of_unknown_size_are_copied_one_at_a_time),
         cmocka_unit_test(copies_that_cannot_proceed_take_no_slot),
+        cmocka_unit_test(a_repair_does_not_wait_for_the_large_copies_of_a_drain),
         cmocka_unit_test(a_third_zone_gets_a_replica_of_each_shard),
         cmocka_unit_test(two_full_zones_exchange_their_surplus),
         cmocka_unit_test(a_repair_is_cancelled_when_its_source_has_returned),
