@@ -23,6 +23,12 @@ static const struct group_peer *peer_of(const struct actual_group *a, uint64_t r
     return NULL;
 }
 
+/* A busy shard always has many entries in flight, so no replica is ever near the end of its log. */
+static bool is_caught_up(const struct actual_group *a, const struct group_peer *p)
+{
+    return p->match_index + CAUGHT_UP_ENTRIES >= a->commit_index;
+}
+
 static bool wanted(const struct map_shard *s, uint64_t raft_id)
 {
     for (unsigned i = 0; i < s->n_replicas; i++) {
@@ -125,7 +131,7 @@ static bool follow_map(struct controller *c, const struct map_shard *s, struct a
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__ADD_SPARE, raft_id);
             } else if (!p->standby) {
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__ASSIGN_STANDBY, raft_id);
-            } else if (p->match_index + CAUGHT_UP_ENTRIES >= a->last_index) {
+            } else if (is_caught_up(a, p)) {
                 reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__ASSIGN_VOTER, raft_id);
             } else {
                 *copying = true;
@@ -197,7 +203,8 @@ const struct map_replica *shard_choose_successor(const struct controller *c, str
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
         const struct group_peer *p = peer_of(a, raft_id_make(r->node, r->generation));
-        if (r->node != a->leader && may_lead(c, r) && !unfit_to_lead(c, r->node) && p != NULL && p->voter && p->match_index + CAUGHT_UP_ENTRIES >= a->last_index) {
+        if (r->node != a->leader && may_lead(c, r) && !unfit_to_lead(c, r->node) && p != NULL &&
+            p->voter && is_caught_up(a, p)) {
             able |= node_set(planner, r->node);
         }
     }
@@ -251,7 +258,7 @@ static void move_leader(struct controller *c, const struct map_shard *s, struct 
     }
     uint64_t raft_id = raft_id_make(preferred->node, preferred->generation);
     const struct group_peer *p = peer_of(a, raft_id);
-    if (p != NULL && p->voter && p->match_index + CAUGHT_UP_ENTRIES >= a->last_index) {
+    if (p != NULL && p->voter && is_caught_up(a, p)) {
         reconciler_order(c, a, SLUICE__REPLICA_ORDER__KIND__TRANSFER, raft_id);
     }
 }

@@ -55,6 +55,46 @@ SEEDED(a_drain_waits_for_space_and_then_continues)
     AWAIT(w, 30, replicas_on(w, 3) == 0 && is_whole(w));
 }
 
+/* ---- busy shards ---- */
+
+/* Sends three puts every millisecond without waiting for replies, for 100 ms. */
+static void put_steadily(struct world *w)
+{
+    static struct client *c;
+    unsigned node = leader_of(w, 0);
+    if (node != NO_NODE && (c == NULL || c->node != node)) {
+        c = dial(w, node);
+    }
+    for (unsigned i = 0; i < 100; i++, run_ms(w, 1)) {
+        for (unsigned k = 0; k < 3; k++) {
+            put_send(c, NULL, 0, 1, 10);
+        }
+        while (c->n_got > 0) {
+            free(c->got[--c->n_got].message);
+        }
+    }
+}
+
+SEEDED(a_shard_with_many_puts_in_flight_is_drained)
+{
+    open_cluster(w, 4);
+    fill_shards(w, 1, 0);
+    for (unsigned i = 0; i < 4; i++) {
+        sim_host_set_disk(w->nodes[i].host, &(struct sim_disk){.sync_ns = {25 * MS, 35 * MS}});
+    }
+    unsigned node = leader_of(w, 0);
+    for (unsigned i = 0; replicas_on(w, node) > 0; i++) {
+        CHECK(i < 150);
+        put_steadily(w);
+        if (i == 3) {
+            Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
+            m.kind = SLUICE__NODE_CHANGE__KIND__DRAIN;
+            m.node = node + 1;
+            client_send(dial(w, node), FRAME_NODE_CHANGE, &m, NULL, 0);
+        }
+    }
+}
+
 /* ---- cancelled copies ---- */
 
 struct copy {
@@ -372,6 +412,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_zone_fills_no_disk_and_gets_its_replicas_back),
         cmocka_unit_test(a_drain_waits_for_space_and_then_continues),
+        cmocka_unit_test(a_shard_with_many_puts_in_flight_is_drained),
         cmocka_unit_test(a_returning_node_cancels_its_replacement),
         cmocka_unit_test(a_copy_leaves_a_target_that_would_fill),
         cmocka_unit_test(a_copy_leaves_a_target_that_would_fill_at_level_14),
