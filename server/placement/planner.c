@@ -27,6 +27,7 @@ struct planner_sets planner_classify_nodes(const struct planner_cluster *p)
         sets.lost |= n->lost ? planner_bit(i) : 0;
         sets.draining |= n->draining ? planner_bit(i) : 0;
         sets.takers |= n->member && n->fit && !n->full ? planner_bit(i) : 0;
+        sets.sound |= n->leads ? planner_bit(i) : 0;
     }
     return sets;
 }

@@ -178,8 +178,9 @@ bool planner_place(struct planner_cluster *p, unsigned n, unsigned replicas, uin
 unsigned planner_choose_addition(struct planner_cluster *p, const struct planner_shard *s,
                                  enum planner_cause *cause);
 /* Chooses the replica to drop from a shard that has too many, and returns its node. It prefers a
- * replica that is joining, then one that is empty, down or draining, then one that shares its zone,
- * then the one on the busiest node. Returns PLANNER_NONE while a replica is being replaced. */
+ * replica that is joining, then one that is empty, down or draining, then one that may not lead,
+ * then one that shares its zone, then the one on the busiest node. Returns PLANNER_NONE while a
+ * replica is being replaced. */
 unsigned planner_choose_drop(struct planner_cluster *p, const struct planner_shard *s);
 /* Chooses the leader among `candidates`. Returns PLANNER_NONE if the set is empty. */
 unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, uint32_t rotation);

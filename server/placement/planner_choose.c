@@ -205,8 +205,8 @@ unsigned planner_choose_drop(struct planner_cluster *p, const struct planner_sha
     const struct planner_layout layout = planner_get_layout(s);
     const struct planner_sets sets = planner_classify_nodes(p);
     const struct planner_scale scale = planner_get_scale(p);
-    const uint64_t preferred[] = {layout.joining, layout.empty,  sets.lost,
-                                  ~sets.up,       sets.draining, UINT64_MAX};
+    const uint64_t preferred[] = {layout.joining, layout.empty, sets.lost, ~sets.up,
+                                  sets.draining,  ~sets.sound,  UINT64_MAX};
     for (size_t i = 0; i < ARRAY_LEN(preferred); i++) {
         unsigned node =
             planner_find_source(p, &scale, s, layout.staying, layout.staying & preferred[i]);

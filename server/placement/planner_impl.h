@@ -26,6 +26,7 @@ static inline uint64_t planner_set_of(unsigned node)
 struct planner_sets {
     uint64_t members, up, lost, draining;
     uint64_t takers; /* members that can take a replica now, given the space */
+    uint64_t sound;  /* members without any fault: those that may lead */
 };
 struct planner_sets planner_classify_nodes(const struct planner_cluster *p);
 

@@ -90,12 +90,13 @@ static struct replica_census count_replicas(const struct controller *c, const st
 
 /* Since the replica was chosen, another one may have failed, or the count may have risen again. */
 static bool keep_leaving_replica(struct controller *c, const struct map_shard *s,
-                                 const struct actual_group *a)
+                                 const struct actual_group *a, bool even_if_draining)
 {
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
         const struct map_node *n = cluster_map_node(c->map, r->node);
-        if (r->leaving && n != NULL && n->state == NODE_ALIVE && is_healthy_voter(c, a, r)) {
+        bool may_stay = even_if_draining || (n != NULL && n->state == NODE_ALIVE);
+        if (r->leaving && may_stay && is_healthy_voter(c, a, r)) {
             return propose_op(c, s, REPLICA_OP_KEEP, r);
         }
     }
@@ -140,8 +141,10 @@ bool reconcile_surplus(struct controller *c, const struct map_shard *s, struct a
     }
     const struct replica_census n = count_replicas(c, s, a);
     if (n.leaving) {
-        return n.healthy < count &&
-               (keep_leaving_replica(c, s, a) || remove_useless_replica(c, s, a));
+        /* The others cannot commit a removal without a majority, so a failed one leaves first. */
+        bool wrong_order = n.settled > count && n.healthy <= n.settled / 2;
+        return (n.healthy < count || wrong_order) &&
+               (keep_leaving_replica(c, s, a, wrong_order) || remove_useless_replica(c, s, a));
     }
     const struct map_replica *r = n.staying > count ? choose_surplus(c, s, a) : NULL;
     if (r == NULL || n.settled - !r->joining < count) {

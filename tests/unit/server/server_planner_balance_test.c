@@ -261,6 +261,8 @@ static void the_replica_to_drop_is_the_least_useful(void **state)
     add_shards(m, 9, "2", GIB);
     struct planner_shard *s = add_shard(m, "0123", GIB);
     assert_int_equal(planner_choose_drop(prepare(m), s), 1);
+    m->p.nodes[2].leads = false;
+    assert_int_equal(planner_choose_drop(prepare(m), s), 2);
     set_down(&m->p.nodes[3]);
     assert_int_equal(planner_choose_drop(prepare(m), s), 3);
     struct planner_replica *joining = begin_copy(s, PLANNER_NONE, 4);
