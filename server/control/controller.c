@@ -6,6 +6,7 @@
 #include "server/control/iam/iam.h"
 #include "server/control/keys/keys.h"
 #include "server/control/metrics/metrics.h"
+#include "server/control/placement/node_history.h"
 #include "server/tiering/control/store_control.h"
 
 #include <stdio.h>
@@ -74,6 +75,7 @@ static void publish(struct env_task *t)
     env_point(c->o.env, POINT_MAP_NEW);
     c->map_told = true;
     set_peers(c, map);
+    node_history_observe_map(c, map);
     c->o.map_changed(c->o.arg, cluster_map_ref(map));
     controller_features_step(c); /* a cluster of one goes on at once */
     config_step(c);
@@ -565,4 +567,6 @@ void controller_stopping(struct controller *c)
 {
     c->stopping = true;
     c->own_changed = true;
+    c->own_ms = 0; /* a node may stop before its next tick, which would look like a crash */
+    reports_tick(c);
 }

@@ -6,6 +6,7 @@
 #include "server/control/controller_impl.h"
 #include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
+#include "server/control/placement/node_history.h"
 #include "server/control/placement/placement.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
@@ -419,7 +420,8 @@ bool node_up(const struct controller *c, uint32_t id)
     return id == c->self || (node_reports(c, id) && !actual_node(c, id)->stalled);
 }
 
-/* Counted from when this leader began, at the earliest: a new leader gives everybody time to report. */
+/* A new leader gives every node time to report. After that, it also counts the time in which a node
+ * was DEAD under earlier leaders, so that elections do not postpone its repair. */
 uint64_t node_down_ms(const struct controller *c, uint32_t id)
 {
     if (node_up(c, id)) {
@@ -428,6 +430,9 @@ uint64_t node_down_ms(const struct controller *c, uint32_t id)
     const struct actual_node *n = actual_node(c, id);
     uint64_t last_up = n == NULL ? 0 : n->stalled ? n->stalled_since_ms : n->heard_ms;
     uint64_t since = max_u64(c->leading_since_ms, last_up);
+    if (n == NULL && controller_now(c) > since + c->settings->silence_ms + REPORT_LATE_MS) {
+        since = min_u64(since, node_history_dead_since_ms(c, id));
+    }
     return controller_now(c) - since;
 }
 
@@ -612,6 +617,9 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     }
     uint64_t now = controller_now(c);
     bool was_up = n->heard_ms != 0 && node_reports(c, n->id);
+    if (!was_up || n->incarnation != m->incarnation || (n->stalled && !m->stalled)) {
+        node_history_count_return(c, n);
+    }
     if (!was_up || n->incarnation != m->incarnation) {
         n->up_since_ms = now;
         n->complete = false;

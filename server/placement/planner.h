@@ -45,6 +45,8 @@ struct planner_node {
     bool full;    /* it refuses records */
     bool leads;   /* it is fit, and may lead shards */
     bool settled; /* it has been up long enough to be trusted with the replicas that it has */
+    /* It is connected, but has yet to report to a new controller. It can take new shards. */
+    bool expected;
     uint64_t unreachable; /* the nodes that it reaches only through a relay */
     bool disk_known;      /* otherwise its space is not limited */
     uint64_t available;   /* bytes that it can still write, without its reserve */

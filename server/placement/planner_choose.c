@@ -82,7 +82,8 @@ static unsigned choose_leader_in(struct planner_cluster *p, const uint8_t *nodes
     uint64_t best_rank = UINT64_MAX;
     for (unsigned k = 0; k < n; k++) {
         unsigned node = nodes[(k + rotation) % n];
-        uint64_t faults = (uint64_t)!p->nodes[node].leads + !p->nodes[node].up;
+        const struct planner_node *candidate = &p->nodes[node];
+        uint64_t faults = candidate->expected ? 0 : (uint64_t)!candidate->leads + !candidate->up;
         uint64_t rank = faults << 32 | p->totals[node].leaders;
         if (rank < best_rank) {
             best = node;
@@ -110,6 +111,9 @@ unsigned planner_choose_leader(struct planner_cluster *p, uint64_t candidates, u
 static struct node_rank rank_for_new_shards(const struct planner_cluster *p, unsigned node)
 {
     const struct planner_node *n = &p->nodes[node];
+    if (n->expected) {
+        return (struct node_rank){.fault = FAULT_NONE};
+    }
     bool full = n->full || !planner_fits(p, node, 0, PLANNER_FILL_CANCEL);
     return (struct node_rank){.fault = n->lost   ? FAULT_LOST
                                        : !n->up  ? FAULT_DOWN

@@ -8,6 +8,7 @@
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
 #include "server/control/health/health_impl.h"
+#include "server/control/placement/node_history.h"
 #include "server/state/replica_count.h"
 
 enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS };
@@ -43,7 +44,8 @@ static uint32_t node_faults(const struct controller *c, uint32_t id, bool leads)
     return fault_if(n->phase == SLUICE__REPORT__PHASE__UNREPORTED, HEALTH_OLD_VERSION) |
            fault_if(n->phase == SLUICE__REPORT__PHASE__CATCHING_UP, HEALTH_CATCHING_UP) |
            fault_if(n->stopping, HEALTH_STOPPING) | fault_if(n->disk_full, HEALTH_DISK_FULL) |
-           fault_if(n->keys_closed, HEALTH_KEYS_CLOSED);
+           fault_if(n->keys_closed, HEALTH_KEYS_CLOSED) |
+           fault_if(node_is_unstable(c, n), HEALTH_UNSTABLE);
 }
 
 static void gather_settings(struct controller *c, struct health_input *in)

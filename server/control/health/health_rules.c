@@ -29,7 +29,7 @@ struct health_evaluation {
     struct health_report *out;
     uint64_t zone_nodes[NODES_MAX];
     uint64_t running;  /* nodes that are neither down nor stalled */
-    uint64_t settling; /* nodes that are stopping or catching up */
+    uint64_t settling; /* nodes that are stopping, catching up or unstable */
 };
 
 static unsigned count_bits(uint64_t set)
@@ -80,7 +80,8 @@ static void evaluate_nodes(struct health_evaluation *e)
         e->running |= health_bit(i);
     }
     e->running &= ~(nodes_with(e, HEALTH_DOWN) | nodes_with(e, HEALTH_STALLED));
-    e->settling = nodes_with(e, HEALTH_STOPPING) | nodes_with(e, HEALTH_CATCHING_UP);
+    e->settling = nodes_with(e, HEALTH_STOPPING) | nodes_with(e, HEALTH_CATCHING_UP) |
+                  nodes_with(e, HEALTH_UNSTABLE);
 }
 
 static void evaluate_links(struct health_evaluation *e)

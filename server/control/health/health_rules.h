@@ -33,6 +33,7 @@
     X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
     X(DOWN, "node_down", DEGRADED) \
     X(STALLED, "node_stalled", DEGRADED) \
+    X(UNSTABLE, "node_unstable", DEGRADED) \
     X(DISK_FULL, "disk_full", DEGRADED) \
     X(KEYS_CLOSED, "keys_closed", DEGRADED) \
     X(STOPPING, "node_stopping", DEGRADED) \

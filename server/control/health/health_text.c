@@ -33,6 +33,9 @@ static const struct {
     [HEALTH_DOWN] = {"$N $i down.", "Start each node, or drain and remove it."},
     [HEALTH_STALLED] = {"$N $i stalled: the process responds, but makes no progress.",
                         "Check the node's disk and its log."},
+    [HEALTH_UNSTABLE] = {"$N $i unstable, after several crashes or stalls in a row.",
+                         "Check the node's log and exit status. This ends within a minute of the "
+                         "last failure."},
     [HEALTH_DISK_FULL] = {"The disk is full on $N.",
                           "Free space, lower the retention of streams, or add nodes."},
     [HEALTH_KEYS_CLOSED] = {"$N cannot open the cluster's keys.",

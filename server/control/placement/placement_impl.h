@@ -14,7 +14,8 @@ static inline uint64_t balance_interval_ms(const struct controller *c, uint64_t 
     return c->settings->test_balance_ms != 0 ? c->settings->test_balance_ms : normal_ms;
 }
 
-/* Returns true if the node's keys are closed, or its disk is or recently was slow or full. */
+/* Returns true if the node's keys are closed, it keeps failing, or its disk is or recently was slow
+ * or full. */
 bool unfit_to_lead(const struct controller *c, uint32_t node);
 
 /* ---- placement_view.c ---- */
@@ -50,6 +51,7 @@ struct pending_shards {
 
 /* What remains of the last plan. */
 struct move_state {
+    struct node_history *history;
     bool in_pass;
     struct pending_shards pending;
     uint64_t earliest_ms, latest_ms; /* for the next plan */
@@ -62,6 +64,8 @@ struct move_state {
     unsigned n_notes;
 };
 
+/* Returns c->rec.moves, which it allocates on first use. */
+struct move_state *placement_get_state(struct controller *c);
 /* Returns the planner's options for the cluster's feature level and settings. */
 struct planner_options moves_get_options(const struct controller *c);
 /* Proposes a move of a replica, and records it. */

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "server/control/controller_links.h"
+#include "server/control/controller_status.h"
+#include "server/control/placement/node_history.h"
 #include "server/control/placement/placement_impl.h"
 
 enum {
@@ -40,9 +42,11 @@ static void describe_disk(const struct controller *c, const struct actual_node *
     out->full = a->disk_full;
 }
 
+/* The links show a crash seconds before the node's reports are overdue. */
 static bool is_fit(const struct controller *c, const struct actual_node *a)
 {
-    return a != NULL && node_up(c, a->id) && !a->stopping && !a->stalled && !a->keys_unfit;
+    return a != NULL && node_up(c, a->id) && controller_node_alive(c, a->id) && !a->stopping &&
+           !a->stalled && !a->keys_unfit && !node_is_unstable(c, a);
 }
 
 static struct planner_node describe_node(const struct controller *c, const struct map_node *n)
@@ -51,18 +55,21 @@ static struct planner_node describe_node(const struct controller *c, const struc
     uint64_t now = controller_now(c);
     uint64_t down_ms = node_down_ms(c, n->id);
     uint64_t replace_ms = c->settings->replace_after_s * 1000;
+    bool given_up = node_unstable_ms(c, a) > replace_ms;
     uint64_t unfit_ms = a != NULL && a->unfit_since_ms != 0 ? now - a->unfit_since_ms : 0;
     struct planner_node out = {.id = n->id,
                                .member = n->state == NODE_ALIVE || n->state == NODE_DEAD,
                                .draining = n->state == NODE_DRAINING,
-                               .up = node_up(c, n->id)};
-    out.lost = down_ms > (out.draining ? DRAINING_LOST_MS : replace_ms);
+                               .up = node_up(c, n->id) && !given_up};
+    out.lost = given_up || down_ms > (out.draining ? DRAINING_LOST_MS : replace_ms);
     out.fit = n->state == NODE_ALIVE && is_fit(c, a);
-    out.failing = max_u64(down_ms, unfit_ms) > min_u64(replace_ms, FAILING_MS);
+    out.expected = n->state == NODE_ALIVE && a == NULL && controller_node_alive(c, n->id);
+    out.failing = given_up || max_u64(down_ms, unfit_ms) > min_u64(replace_ms, FAILING_MS);
     if (a != NULL) {
         describe_disk(c, a, &out);
         out.leads = out.fit && !out.full && !unfit_to_lead(c, n->id);
-        out.settled = out.up && now >= a->up_since_ms + balance_interval_ms(c, REPLICAS_STABLE_MS);
+        out.settled = out.up && !node_is_unstable(c, a) &&
+                      now >= a->up_since_ms + balance_interval_ms(c, REPLICAS_STABLE_MS);
     }
     return out;
 }
@@ -231,7 +238,7 @@ void placement_view_free(struct planner_cluster *p)
 
 /* ---- the view of a pass ---- */
 
-static struct move_state *get_state(struct controller *c)
+struct move_state *placement_get_state(struct controller *c)
 {
     if (c->rec.moves == NULL) {
         c->rec.moves = xcalloc(1, sizeof *c->rec.moves);
@@ -241,7 +248,7 @@ static struct move_state *get_state(struct controller *c)
 
 void placement_begin_pass(struct controller *c, const struct cluster_map *map)
 {
-    get_state(c)->in_pass = true;
+    placement_get_state(c)->in_pass = true;
     for (unsigned i = 0; i < map->n_nodes; i++) {
         struct actual_node *a = actual_node(c, map->nodes[i].id);
         if (a != NULL && is_fit(c, a)) {
@@ -286,7 +293,7 @@ static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t r
 static bool place_for_request(struct controller *c, uint32_t replicas, struct controller_entry *e)
 {
     const struct cluster_map *map = controller_fresh_map(c);
-    struct pending_shards *pending = &get_state(c)->pending;
+    struct pending_shards *pending = &placement_get_state(c)->pending;
     if (pending->next_group != map->next_group) {
         *pending = (struct pending_shards){.next_group = map->next_group};
     }
@@ -309,7 +316,7 @@ static bool place_for_request(struct controller *c, uint32_t replicas, struct co
 
 bool controller_place_shards(struct controller *c, uint32_t replicas, struct controller_entry *e)
 {
-    return get_state(c)->in_pass
+    return placement_get_state(c)->in_pass
                ? place_entry(placement_view_of_pass(c), replicas, c->map->next_group, e)
                : place_for_request(c, replicas, e);
 }

@@ -11,6 +11,7 @@
  * A stalled node (lane/stall.h) gives up its leaderships by itself, since the controller may be
  * stalled with it. It is not up, so it gets none back and its replicas are replaced in time. */
 #include "raft/group_stall.h"
+#include "server/control/placement/node_history.h"
 #include "server/control/placement/placement_impl.h"
 #include "server/log.h"
 
@@ -75,6 +76,7 @@ void fitness_judge(struct controller *c)
 {
     uint64_t now = controller_now(c);
     judge_keys(c);
+    node_history_evaluate(c);
     for (unsigned i = 0; i < c->n_actual_nodes; i++) {
         struct actual_node *a = &c->actual_nodes[i];
         const struct actual_node *usual = usual_disk(c, a);
@@ -122,7 +124,8 @@ void fitness_judge(struct controller *c)
 bool unfit_to_lead(const struct controller *c, uint32_t node)
 {
     const struct actual_node *a = actual_node(c, node);
-    return a != NULL && (a->keys_unfit || a->stalled || max_u64(a->disk_slow_until_ms, a->disk_full_until_ms) > controller_now(c));
+    return a != NULL && (a->keys_unfit || a->stalled || node_is_unstable(c, a) ||
+                         max_u64(a->disk_slow_until_ms, a->disk_full_until_ms) > controller_now(c));
 }
 
 void fitness_move_controller(struct controller *c, const struct cluster_map *map, const struct group_peer *peers, unsigned n_peers)

@@ -216,13 +216,18 @@ void placement_forget_plan(struct controller *c)
     if (state != NULL) {
         struct placement_stats counters = {.started = state->stats.started,
                                            .cancelled = state->stats.cancelled};
-        *state = (struct move_state){
-            .in_pass = state->in_pass, .pending = state->pending, .stats = counters};
+        *state = (struct move_state){.history = state->history,
+                                     .in_pass = state->in_pass,
+                                     .pending = state->pending,
+                                     .stats = counters};
     }
 }
 
 void placement_close(struct controller *c)
 {
+    if (c->rec.moves != NULL) {
+        free(c->rec.moves->history);
+    }
     free(c->rec.moves);
     c->rec.moves = NULL;
 }

@@ -1,5 +1,8 @@
 /* Writes the planner's choice of the controller's voters into the map. reconciler.c then changes
  * the group one member at a time, and promotes before it demotes. */
+#include "proto/util/err.h"
+#include "server/control/controller_status.h"
+#include "server/control/placement/node_history.h"
 #include "server/control/placement/placement_impl.h"
 
 enum {
@@ -22,7 +25,9 @@ static void describe_member(const struct controller *c, const struct planner_clu
     const struct planner_node *n = &p->nodes[node];
     uint64_t bit = planner_bit(node);
     out->voters.members |= bit;
-    out->voters.eligible |= n->member && node_down_ms(c, n->id) < VOTER_GRACE_MS ? bit : 0;
+    bool reliable =
+        node_down_ms(c, n->id) < VOTER_GRACE_MS && !node_is_unstable(c, actual_node(c, n->id));
+    out->voters.eligible |= n->member && reliable ? bit : 0;
     if (peer == NULL) {
         return;
     }
