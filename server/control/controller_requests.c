@@ -375,7 +375,7 @@ static void lead_node(struct call *call)
                  "other nodes, and remove the node when 'sluice cluster status' shows none left",
                  e.node.id, held, e.node.id);
         call_error(call, SLUICE_E_IN_USE, call->reason);
-    } else {
+    } else if (e.node.state != NODE_REMOVED || !voters_delay_removal(call, e.node.id)) {
         call_propose(call, &e, node_applied);
     }
 }

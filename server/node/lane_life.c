@@ -249,6 +249,17 @@ static void look_how_busy(struct lane *l)
     l->rested_ns = rested;
 }
 
+/* The link to a removed node outlasts the map that removed it by up to a second. The node thus
+ * learns of its removal, and can answer the client that requested it. */
+static void unlink_removed_nodes(struct lane *l)
+{
+    for (unsigned i = 0; l->map != NULL && !l->closing && i < l->map->n_nodes; i++) {
+        if (l->map->nodes[i].state == NODE_REMOVED) {
+            links_remove_peer(groups_links(l->groups), l->map->nodes[i].id);
+        }
+    }
+}
+
 static void tick(struct env_timer *t)
 {
     struct lane *l = container_of(t, struct lane, tick);
@@ -280,6 +291,7 @@ static void tick(struct env_timer *t)
         shard_batches_tick(l);
         compaction_tick(l);
         connections_tick(l);
+        unlink_removed_nodes(l);
         if (l->kafka != NULL) {
             kafka_front_tick(l->kafka);
         }
@@ -473,11 +485,11 @@ static void map_here(struct lane *l, void *arg)
         if (n->id == l->node->identity.node_id) {
             continue;
         }
-        if (n->state == NODE_REMOVED) {
-            links_remove_peer(links, n->id);
-        } else {
+        if (n->state != NODE_REMOVED) {
             links_set_peer(links, n->id, n->host, n->port);
             links_fence(links, n->id, cluster_map_min_incarnation(map, n->id));
+        } else if (!links_peer_up(links, n->id)) {
+            links_remove_peer(links, n->id); /* otherwise see unlink_removed_nodes() */
         }
     }
     struct shard *s;

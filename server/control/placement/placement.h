@@ -15,6 +15,9 @@ void placement_close(struct controller *c);
 /* Proposes other voters for the controller, if the planner chooses some. */
 void reconcile_voters(struct controller *c, const struct cluster_map *map,
                       const struct group_peer *peers, unsigned n_peers);
+/* Has the node's vote in the controller withdrawn, so that it can be switched off once it is
+ * removed. Returns false if the removal may proceed. Otherwise the call waits, or was refused. */
+bool voters_delay_removal(struct call *call, uint32_t node);
 /* Starts and cancels the moves for repair, drains and zone spread, and notes what is blocked. */
 void reconcile_moves(struct controller *c, const struct cluster_map *map);
 /* Takes the next step that brings a shard's members and leader in line with the map. */

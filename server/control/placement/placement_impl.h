@@ -49,9 +49,16 @@ struct pending_shards {
     uint32_t replicas[NODES_MAX], leaders[NODES_MAX];
 };
 
+/* A node whose removal waits until it has no vote in the controller's group. */
+struct pending_removal {
+    uint32_t node;
+    uint64_t until_ms; /* the request renews it while it waits */
+};
+
 /* What remains of the last plan. */
 struct move_state {
     struct node_history *history;
+    struct pending_removal removal;
     bool in_pass;
     struct pending_shards pending;
     uint64_t earliest_ms, latest_ms; /* for the next plan */

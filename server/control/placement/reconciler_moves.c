@@ -217,6 +217,7 @@ void placement_forget_plan(struct controller *c)
         struct placement_stats counters = {.started = state->stats.started,
                                            .cancelled = state->stats.cancelled};
         *state = (struct move_state){.history = state->history,
+                                     .removal = state->removal,
                                      .in_pass = state->in_pass,
                                      .pending = state->pending,
                                      .stats = counters};

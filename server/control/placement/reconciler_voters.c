@@ -8,15 +8,24 @@
 enum {
     VOTER_GRACE_MS = 10000, /* a voter that is down keeps its place for this long */
     VOTER_STEADY_MS = 3000, /* a node that replaces a healthy voter has been up for this long */
-    CAUGHT_UP_ENTRIES = 256
+    CAUGHT_UP_ENTRIES = 256,
+    REMOVAL_KEPT_MS = 1000 /* after the request's last attempt */
 };
 
 /* The controller's group as its leader sees it. The sets are of the map's nodes. */
 struct controller_members {
     struct planner_voters voters;
+    uint64_t mapped; /* the map's voters, including one that is about to be removed */
     uint64_t voting; /* by the group's configuration, which follows the map */
     uint64_t raft_ids[NODES_MAX];
 };
+
+/* Returns the node whose removal is waiting, or 0. */
+static uint32_t find_pending_removal(const struct controller *c)
+{
+    const struct pending_removal *removal = &c->rec.moves->removal;
+    return controller_now(c) < removal->until_ms ? removal->node : 0;
+}
 
 static void describe_member(const struct controller *c, const struct planner_cluster *p,
                             unsigned node, const struct group_peer *peer,
@@ -56,8 +65,15 @@ static void describe_members(const struct controller *c, const struct cluster_ma
         for (unsigned k = 0; k < n_peers && peer == NULL; k++) {
             peer = peers[k].raft_id == out->raft_ids[node] ? &peers[k] : NULL;
         }
-        out->voters.current |= i < map->n_controller_voters ? planner_bit(node) : 0;
+        out->mapped |= i < map->n_controller_voters ? planner_bit(node) : 0;
         describe_member(c, p, node, peer, out);
+    }
+    out->voters.current = out->mapped;
+    unsigned removed = planner_find_node(p, find_pending_removal(c));
+    if (removed != PLANNER_NONE && out->mapped != planner_bit(removed)) {
+        out->voters.members &= ~planner_bit(removed);
+        out->voters.current &= ~planner_bit(removed);
+        out->voters.eligible &= ~planner_bit(removed);
     }
     if (out->voting != out->voters.current || group_changing(c->group)) {
         out->voters.steady = 0; /* one healthy voter is replaced at a time */
@@ -93,7 +109,7 @@ void reconcile_voters(struct controller *c, const struct cluster_map *map,
     uint64_t successors = wanted & members.voters.eligible & members.voting;
     if (!stays && successors != 0) {
         hand_over(c, &p, &members, successors);
-    } else if (wanted != members.voters.current) {
+    } else if (wanted != members.mapped) {
         struct controller_entry e = {.kind = CONTROLLER_VOTERS};
         for (unsigned i = 0; i < p.n_nodes; i++) {
             if ((wanted & planner_bit(i)) != 0) {
@@ -103,4 +119,66 @@ void reconcile_voters(struct controller *c, const struct cluster_map *map,
         }
         reconciler_propose(c, &e);
     }
+}
+
+/* ---- removing a node ---- */
+
+struct vote_census {
+    bool votes; /* the node that is to be removed */
+    unsigned others, others_up;
+    uint32_t down; /* one of the other voters */
+};
+
+static struct vote_census count_votes(const struct controller *c, uint32_t node)
+{
+    struct vote_census n = {0};
+    struct group_peer peers[NODES_MAX * 2];
+    for (unsigned i = group_peers(c->group, peers, ARRAY_LEN(peers)); i-- > 0;) {
+        uint32_t id = raft_id_node(peers[i].raft_id);
+        n.votes |= peers[i].voter && id == node;
+        if (peers[i].voter && id != node) {
+            bool up = controller_node_alive(c, id);
+            n.others++;
+            n.others_up += up;
+            n.down = up ? n.down : id;
+        }
+    }
+    for (unsigned i = 0; i < c->map->n_controller_voters; i++) {
+        n.votes |= c->map->controller[i].node == node;
+    }
+    return n;
+}
+
+bool voters_delay_removal(struct call *call, uint32_t node)
+{
+    struct controller *c = call->c;
+    struct pending_removal *removal = &placement_get_state(c)->removal;
+    const struct vote_census n = count_votes(c, node);
+    uint32_t pending = find_pending_removal(c);
+    uint64_t now = controller_now(c);
+    bool only_voter = c->map->n_controller_voters == 1 && c->map->controller[0].node == node;
+    if (only_voter || (!n.votes && !group_changing(c->group))) {
+        return false; /* the state machine refuses to remove the only voter */
+    }
+    if (n.votes && n.down != 0 && n.others_up <= n.others / 2) {
+        err_set(call->reason,
+                "cannot remove node %u: the controller needs its vote while node %u is down. Start "
+                "node %u, or remove it first",
+                node, n.down, n.down);
+        call_error(call, SLUICE_E_IN_USE, call->reason);
+    } else if (now >= call->deadline_ms) {
+        err_set(call->reason,
+                "cannot remove node %u yet, because it still votes in the controller: see 'sluice "
+                "cluster status', and try again",
+                node);
+        call_error(call, SLUICE_E_BUSY, call->reason);
+    } else {
+        const struct map_node *other = cluster_map_node(c->map, pending);
+        if (other == NULL || other->state == NODE_REMOVED || pending == node) {
+            *removal = (struct pending_removal){node, now + REMOVAL_KEPT_MS};
+        }
+        c->rec.idle_ms = 0;
+        call_wait(call);
+    }
+    return true;
 }

@@ -2,6 +2,14 @@
  * failure, replica counts that are lowered, and the removal of the controller's voters. */
 #include "tests/unit/server/cluster/server_placement_fixture.h"
 
+static const struct got *send_to(struct world *w, unsigned node, uint8_t kind, const void *m)
+{
+    struct client *c = dial(w, node);
+    const struct got *g = client_await(c, client_send(c, kind, m, NULL, 0), 20000);
+    CHECK(g != NULL);
+    return g;
+}
+
 /* ---- nodes that keep failing ---- */
 
 static void crash(struct world *w, unsigned node, uint64_t down_ms, uint64_t up_ms)
@@ -227,6 +235,74 @@ SEEDED(a_replica_that_dies_leaves_before_the_chosen_one)
     put_records(w, 0, 1, 100);
 }
 
+/* ---- removing the controller's voters ---- */
+
+static int remove_node(struct world *w, unsigned via, unsigned node)
+{
+    Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
+    m.kind = SLUICE__NODE_CHANGE__KIND__REMOVE;
+    m.node = node + 1;
+    return decode(send_to(w, via, FRAME_NODE_CHANGE, &m)).code;
+}
+
+/* Removes a node and switches it off at once. */
+static void retire(struct world *w, unsigned via, unsigned node)
+{
+    CHECK(remove_node(w, via, node) == 0);
+    node_down(w, node, SIM_CRASH_POWER);
+}
+
+static void check_controller_works(struct world *w)
+{
+    run_ms(w, 3000);
+    create_shards(w, await_controller(w)->self - 1, "s", 1, 1);
+}
+
+SEEDED(a_needed_voter_is_not_removed)
+{
+    open_cluster(w, 3);
+    unsigned first = find_controller(w), drained = (first + 1) % 3, dead = (first + 2) % 3;
+    drain(w, drained);
+    node_down(w, dead, SIM_CRASH_KILL);
+    run_ms(w, 100);
+    CHECK(remove_node(w, first, drained) == SLUICE_E_IN_USE);
+    retire(w, first, dead);
+    retire(w, first, drained);
+    check_controller_works(w);
+}
+
+static void shrink_to_one(struct world *w)
+{
+    open_cluster(w, 3);
+    unsigned first = find_controller(w);
+    drain(w, (first + 1) % 3);
+    drain(w, (first + 2) % 3);
+    retire(w, first, (first + 1) % 3);
+    retire(w, first, (first + 2) % 3);
+    check_controller_works(w);
+}
+
+SEEDED(removed_voters_can_be_switched_off_at_once)
+{
+    shrink_to_one(w);
+}
+
+SEEDED(removed_voters_can_be_switched_off_at_once_at_level_14)
+{
+    setup.level = 14;
+    shrink_to_one(w);
+}
+
+SEEDED(the_controllers_leader_removes_itself)
+{
+    open_cluster(w, 4);
+    for (unsigned i = 0; i < 2; i++) {
+        unsigned node = await_controller(w)->self - 1;
+        retire(w, node, node);
+    }
+    check_controller_works(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +315,10 @@ int main(void)
         cmocka_unit_test(a_new_controller_places_shards_before_all_nodes_report),
         cmocka_unit_test(the_replica_on_a_slow_disk_is_dropped),
         cmocka_unit_test(a_replica_that_dies_leaves_before_the_chosen_one),
+        cmocka_unit_test(a_needed_voter_is_not_removed),
+        cmocka_unit_test(removed_voters_can_be_switched_off_at_once),
+        cmocka_unit_test(removed_voters_can_be_switched_off_at_once_at_level_14),
+        cmocka_unit_test(the_controllers_leader_removes_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
