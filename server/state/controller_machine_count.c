@@ -10,7 +10,20 @@ static bool is_outdated(const struct map_stream *s, uint32_t replicas)
     if (map_stream_hidden(s)) {
         return s->wanted_replicas != 0 && replicas > s->wanted_replicas;
     }
-    return replicas <= s->replicas || replicas > s->wanted_replicas;
+    return replicas < replica_count_least(s) || replicas > s->wanted_replicas;
+}
+
+/* Applies the reconciler's count. */
+static void adjust_count(struct map_stream *s, uint32_t replicas)
+{
+    if (replicas < replica_count_least(s)) {
+        /* An internal stream follows the setting or its owner. */
+        s->wanted_replicas = s->wanted_replicas != 0 ? replicas : 0;
+        s->least_replicas = 0;
+    } else if (s->least_replicas == 0) {
+        s->least_replicas = (uint8_t)s->replicas;
+    }
+    s->replicas = replicas;
 }
 
 void machine_stream_replicas(struct controller_machine *m, const struct controller_entry *e,
@@ -23,14 +36,14 @@ void machine_stream_replicas(struct controller_machine *m, const struct controll
         return;
     }
     if (e->wanted_replicas != 0) {
+        s->replicas = e->replicas;
         s->wanted_replicas = e->wanted_replicas;
+        s->least_replicas = (uint8_t)e->wanted_replicas;
     } else if (is_outdated(s, e->replicas)) {
         r->code = SLUICE_E_CONFLICT;
-        return;
-    } else if (s->wanted_replicas != 0 && e->replicas < s->replicas) {
-        s->wanted_replicas = e->replicas;
+    } else {
+        adjust_count(s, e->replicas);
     }
-    s->replicas = e->replicas;
 }
 
 /* Returns true if `r` is the source of a move that is in progress. */

@@ -141,7 +141,8 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
     out_u8(out, (uint8_t)s->status);
     out_u64(out, s->created_ms);
     out_u16(out, (uint16_t)s->replicas);
-    out_u16(out, (uint16_t)s->wanted_replicas);
+    out_u8(out, (uint8_t)s->wanted_replicas);
+    out_u8(out, s->least_replicas);
     out_u8(out, s->on_demand);
     out_u64(out, s->settings.version);
     out_u32(out, s->settings.retention_hours);
@@ -526,7 +527,9 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     s->status = cursor_u8(c);
     s->created_ms = cursor_u64(c);
     s->replicas = cursor_u16(c);
-    s->wanted_replicas = cursor_u16(c);
+    s->wanted_replicas = cursor_u8(c);
+    s->least_replicas = cursor_u8(c);
+    c->bad |= s->least_replicas > STREAM_REPLICAS_MAX;
     c->bad |= s->wanted_replicas != 0 && !replica_count_is_valid(s->replicas, s->wanted_replicas);
     s->on_demand = cursor_bool(c);
     s->settings.version = cursor_u64(c);

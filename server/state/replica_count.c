@@ -20,14 +20,17 @@ unsigned replica_count_nodes(const struct cluster_map *map)
     return n;
 }
 
+static bool follows_owner(const struct map_stream *s)
+{
+    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
+    return kind != NULL && kind->replicas == INTERNAL_REPLICAS_OF_OWNER;
+}
+
 /* Returns the stream whose count an internal stream follows, or NULL. */
 static const struct map_stream *find_followed(const struct cluster_map *map,
                                               const struct map_stream *s)
 {
-    const struct internal_kind *kind = internal_stream_find(s->name, NULL);
-    return kind != NULL && kind->replicas == INTERNAL_REPLICAS_OF_OWNER
-               ? map_internal_owner(map, s->account, s->name)
-               : NULL;
+    return follows_owner(s) ? map_internal_owner(map, s->account, s->name) : NULL;
 }
 
 static bool follows_setting(const struct map_stream *s)
@@ -55,12 +58,48 @@ uint32_t replica_count_required(const struct cluster_map *map, const struct map_
     return wanted > s->replicas && replica_count_nodes(map) <= 1 ? s->replicas : wanted;
 }
 
+uint32_t replica_count_least(const struct map_stream *s)
+{
+    return s->least_replicas != 0 ? (uint32_t)min_u64(s->least_replicas, s->replicas) : s->replicas;
+}
+
+uint32_t replica_count_nodes_needed(const struct map_stream *s, uint64_t setting)
+{
+    if (follows_owner(s) || s->status == STREAM_DELETING) {
+        return 0;
+    }
+    uint32_t least = replica_count_least(s);
+    return follows_setting(s) ? (uint32_t)min_u64(least, setting) : least;
+}
+
+bool replica_count_all_up(const struct cluster_map *map, unsigned nodes_up)
+{
+    unsigned remaining = 0;
+    for (unsigned i = 0; i < map->n_nodes; i++) {
+        remaining += map->nodes[i].state != NODE_DRAINING && map->nodes[i].state != NODE_REMOVED;
+    }
+    return nodes_up > 0 && nodes_up == remaining;
+}
+
+bool replica_count_may_shrink(const struct cluster_map *map, uint64_t setting, unsigned nodes_up)
+{
+    bool possible = replica_count_all_up(map, nodes_up);
+    for (unsigned i = 0; possible && i < map->n_streams; i++) {
+        const struct map_stream *s = &map->streams[i];
+        possible = s->replicas <= nodes_up || replica_count_nodes_needed(s, setting) <= nodes_up;
+    }
+    return possible;
+}
+
 uint32_t replica_count_target(const struct cluster_map *map, const struct map_stream *s,
-                              uint64_t setting, unsigned nodes_up)
+                              uint64_t setting, unsigned nodes_up, bool may_shrink)
 {
     const struct map_stream *owner = find_followed(map, s);
     if (owner != NULL) {
         return owner->replicas;
+    }
+    if (may_shrink && s->replicas > nodes_up) {
+        return nodes_up;
     }
     if (follows_setting(s) && s->replicas > setting) {
         /* A lower setting removes no copies, unless a drain needs that. */

@@ -3,7 +3,10 @@
  * map_stream.replicas is the count that the stream has obtained: the reconciler brings every shard
  * to it. The wanted count is higher while the cluster has too few nodes. If none is recorded, an
  * ordinary stream wants what it has, and an internal stream what its kind specifies
- * (proto/internal_stream.h). `setting` is the value of the setting `replicas`. */
+ * (proto/internal_stream.h). `setting` is the value of the setting `replicas`.
+ *
+ * Replicas that the reconciler has added never block a drain. Otherwise a small cluster could not
+ * replace a machine by adding a node and draining another. */
 #ifndef SLUICE_STATE_REPLICA_COUNT_H
 #define SLUICE_STATE_REPLICA_COUNT_H
 
@@ -20,9 +23,20 @@ uint32_t replica_count_wanted(const struct cluster_map *map, const struct map_st
  * except on a single node, which is not expected to replicate. */
 uint32_t replica_count_required(const struct cluster_map *map, const struct map_stream *s,
                                 uint64_t setting);
+/* Returns the count that the stream had when it was created or restored, or that was requested for
+ * it since. It is never above s->replicas. */
+uint32_t replica_count_least(const struct map_stream *s);
+/* Returns the number of nodes that a drain must leave for the stream. It is 0 for a stream that
+ * follows another one. */
+uint32_t replica_count_nodes_needed(const struct map_stream *s, uint64_t setting);
+/* Returns true if the `nodes_up` nodes that accept replicas are all that are not draining. */
+bool replica_count_all_up(const struct cluster_map *map, unsigned nodes_up);
+/* Returns true if lower counts would let the drains finish: all remaining nodes are up, and no
+ * stream needs more. */
+bool replica_count_may_shrink(const struct cluster_map *map, uint64_t setting, unsigned nodes_up);
 /* Returns the value that s->replicas should have while `nodes_up` nodes accept replicas. */
 uint32_t replica_count_target(const struct cluster_map *map, const struct map_stream *s,
-                              uint64_t setting, unsigned nodes_up);
+                              uint64_t setting, unsigned nodes_up, bool may_shrink);
 /* Returns the wanted count to record for a restored stream, from its counts in the backup. */
 uint32_t replica_count_to_restore(const char *name, uint32_t replicas, uint32_t wanted);
 

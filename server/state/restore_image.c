@@ -219,6 +219,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
                                  ? replica_count_to_restore(s->name, replicas, s->wanted_replicas)
                                  : 0;
         s->replicas = (uint32_t)max_u64(replicas, s->wanted_replicas);
+        s->least_replicas = 0;
         place_shards(image, s, plan);
         image->n_shards += s->n_shards;
     }

@@ -136,7 +136,7 @@ bool replicas_need_node(const struct cluster_map *map, uint32_t node, char err[E
     unsigned others = replica_count_nodes(map) - counted;
     for (unsigned i = 0; i < map->n_streams && others > 0; i++) {
         const struct map_stream *s = &map->streams[i];
-        if (s->replicas > others) {
+        if (replica_count_nodes_needed(s, STREAM_REPLICAS_MAX) > others) {
             char title[STREAM_TITLE_MAX], advice[REPLICAS_ADVICE_MAX];
             err_set(err,
                     "cannot remove node %u: %s has %u replicas, but only %u node%s would remain. "

@@ -5,6 +5,7 @@
 
 #include "proto/util/err.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/state/replica_count.h"
 
 enum drain_cause {
     DRAIN_TOO_FEW_NODES,
@@ -19,15 +20,6 @@ bool node_takes_replicas(const struct controller *c, const struct map_node *n)
 {
     const struct actual_node *a = actual_node(c, n->id);
     return n->state == NODE_ALIVE && node_up(c, n->id) && a != NULL && !a->stopping;
-}
-
-static unsigned count_eligible_nodes(const struct controller *c, const struct cluster_map *map)
-{
-    unsigned n = 0;
-    for (unsigned i = 0; i < map->n_nodes; i++) {
-        n += node_takes_replicas(c, &map->nodes[i]);
-    }
-    return n;
 }
 
 static unsigned count_eligible_holders(const struct controller *c, const struct cluster_map *map,
@@ -54,14 +46,16 @@ static void name_full_node(const struct controller *c, const struct cluster_map 
     }
 }
 
-/* Explains the first of the node's moves that the last plan found blocked, if there is one. */
+/* Explains the first of the node's moves that the last plan found blocked, if there is one. A shard
+ * that is on every other node waits for a lower count instead. */
 static void explain_obstacle(const struct controller *c, const struct cluster_map *map,
                              uint32_t node, char err[ERR_MAX])
 {
     for (unsigned i = 0; c->rec.moves != NULL && i < c->rec.moves->n_drains; i++) {
         const struct drain_obstacle *obstacle = &c->rec.moves->drains[i];
         const struct map_shard *s = cluster_map_shard_by_group(map, obstacle->group);
-        if (obstacle->node == node && s != NULL && cluster_map_replica(s, node) != NULL) {
+        if (obstacle->node == node && s != NULL && cluster_map_replica(s, node) != NULL &&
+            obstacle->cause != PLANNER_NO_NODE) {
             char stream[STREAM_TITLE_MAX];
             err_set(err, "%s shard %u cannot move, because %s: %s",
                     stream_title(s->stream->name, stream), s->shard,
@@ -84,13 +78,23 @@ static const struct map_replica *find_replacement(const struct map_shard *s, uin
     return NULL;
 }
 
+/* Returns the number of other nodes that must be up before the stream can leave a draining one. */
+static uint32_t count_nodes_needed(const struct controller *c, const struct cluster_map *map,
+                                   const struct map_stream *s, unsigned others)
+{
+    uint32_t needed = replica_count_nodes_needed(s, c->settings->replicas);
+    return needed == 0 || replica_count_all_up(map, others) ? needed : s->replicas;
+}
+
 static enum drain_cause shard_drain_cause(const struct controller *c, const struct cluster_map *map,
                                           const struct map_shard *s, uint32_t node, uint32_t *to,
                                           unsigned others)
 {
     const struct map_replica *next = find_replacement(s, node);
     if (next == NULL) {
-        if (others < s->stream->replicas && count_eligible_holders(c, map, s) == others) {
+        if (others < s->stream->replicas &&
+            others < count_nodes_needed(c, map, s->stream, others) &&
+            count_eligible_holders(c, map, s) == others) {
             return DRAIN_TOO_FEW_NODES;
         }
         return group_led(c, actual_group(c, s->group)) ? DRAIN_NOT_BLOCKED : DRAIN_NO_LEADER;
@@ -110,7 +114,7 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
 {
     enum drain_cause worst = DRAIN_NOT_BLOCKED;
     const struct map_shard *shard = NULL;
-    unsigned left = 0, others = count_eligible_nodes(c, map);
+    unsigned left = 0, others = replicas_count_nodes_up(c, map);
     uint32_t to = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
         for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
@@ -131,6 +135,13 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
         }
     }
     err[0] = '\0';
+    if (left > 0 && others == 0) {
+        err_set(err,
+                "no other node can hold replicas: add a node or start one, or keep this one "
+                "('sluice node undrain %u')",
+                node);
+        return left;
+    }
     char stream[STREAM_TITLE_MAX], advice[REPLICAS_ADVICE_MAX];
     stream_title(shard != NULL ? shard->stream->name : "", stream);
     switch (worst) {

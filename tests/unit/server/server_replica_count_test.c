@@ -72,6 +72,7 @@ static int set_up(void **state)
     }
     assert_int_equal(at, n);
     machine = controller_machine_new();
+    last_index = 0;
     return apply_golden(INIT);
 }
 
@@ -161,6 +162,41 @@ static void the_reconciler_does_not_undo_a_request(void **state)
     assert_counts(1, 1);
 }
 
+static int apply_count(uint32_t replicas, uint32_t wanted)
+{
+    struct controller_entry e = {
+        .kind = CONTROLLER_STREAM_REPLICAS, .replicas = replicas, .wanted_replicas = wanted};
+    memcpy(e.stream_id, map->streams[0].id, sizeof e.stream_id);
+    return apply_entry(&e);
+}
+
+static void the_reconciler_removes_only_what_it_added(void **state)
+{
+    (void)state;
+    apply_through(RAISE);
+    assert_int_equal(apply_count(1, 0), SLUICE_E_CONFLICT);
+    assert_int_equal(apply_count(2, 0), 0);
+    assert_counts(2, 3);
+    assert_int_equal(apply_count(2, 3), 0);
+    assert_int_equal(apply_golden(RAISE), 0);
+    assert_int_equal(apply_count(2, 0), SLUICE_E_CONFLICT);
+    assert_counts(3, 3);
+}
+
+static void a_snapshot_has_the_least_count(void **state)
+{
+    (void)state;
+    uint8_t bytes[1024];
+    size_t n = golden_read("server_controller_fuzz.raised", bytes, sizeof bytes);
+    struct out_buffer out = {0};
+    apply_through(RAISE);
+    assert_int_equal(replica_count_least(&map->streams[0]), 2);
+    controller_machine_snapshot(machine, &out);
+    assert_int_equal(out.len, n - 1);
+    assert_memory_equal(out.data, bytes + 1, out.len);
+    out_free(&out);
+}
+
 static void only_a_surplus_replica_leaves(void **state)
 {
     (void)state;
@@ -210,6 +246,8 @@ int main(void)
         TEST(impossible_counts_are_malformed),
         TEST(level_14_accepts_none_of_it),
         TEST(the_reconciler_does_not_undo_a_request),
+        TEST(the_reconciler_removes_only_what_it_added),
+        TEST(a_snapshot_has_the_least_count),
         TEST(only_a_surplus_replica_leaves),
         TEST(a_drop_ends_the_first_configuration),
         TEST(a_lost_leaving_replica_casts_doubt_on_the_others),

@@ -339,6 +339,68 @@ STORY(shrinking_below_a_count_is_refused_with_the_remedy)
     CHECK(cluster_status(w)->under_replicated == 0);
 }
 
+static void drain_and_remove(struct world *w, unsigned node)
+{
+    char drained[32];
+    snprintf(drained, sizeof drained, "node %u is drained", node + 1);
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), node) == 0);
+    while (!status_mentions(w, drained)) {
+        CHECK(now_ms(w) < 120000 && !status_mentions(w, "add a node or start one"));
+        produce_for(w, 1);
+    }
+    node_down(w, node, SIM_CRASH_KILL);
+    produce_for(w, 4000);
+    CHECK(change_node(w, NODE_CHANGE(REMOVE), node) == 0);
+}
+
+/* The drain begins before, during or after the copies that the new node causes. */
+SEEDED(a_single_node_moves_to_another_machine, 4)
+{
+    create_one_of_each(w);
+    node_up(w, w->first++);
+    PRODUCE_UNTIL(w, stream_named(w, "s")->replicas == 2)
+    produce_for(w, pick(w, 2) == 0 ? pick(w, 500) : 3000);
+    drain_and_remove(w, 0);
+    check_settles_at(w, 1);
+    CHECK(has_replicas(w, "@app", 1) && stream_named(w, "s")->wanted_replicas == 3);
+}
+
+STORY(two_nodes_replace_a_machine)
+{
+    open_nodes(w, 1);
+    create_stream(w, 0, "early", 0);
+    node_up(w, w->first++);
+    run_ms(w, 3000);
+    create_stream(w, 0, "s", 0);
+    add_node(w);
+    PRODUCE_UNTIL(w, has_replicas(w, "early", 3) && has_replicas(w, "s", 3))
+    restart_nodes(w);
+    drain_and_remove(w, 0);
+    check_settles_at(w, 2);
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), 1) == 0);
+    produce_for(w, 3000);
+    CHECK(status_mentions(w, "stream s has 2 replicas, but only 1 other node"));
+    CHECK(has_replicas(w, "early", 2));
+}
+
+STORY(a_drain_that_cannot_finish_lowers_no_count)
+{
+    create_one_of_each(w);
+    add_node(w);
+    add_node(w);
+    PRODUCE_UNTIL(w, has_replicas(w, "@app", 3) && has_replicas(w, "s", 3))
+    node_down(w, 1, SIM_CRASH_KILL);
+    produce_for(w, 5000);
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), 2) == 0);
+    produce_for(w, 3000);
+    CHECK(has_replicas(w, "s", 3) && status_mentions(w, "add a node or start one"));
+    CHECK(request_replicas(w, "s", 3) == 0);
+    node_up(w, 1);
+    produce_for(w, 6000);
+    CHECK(has_replicas(w, "s", 3) && has_replicas(w, "@app", 3));
+    CHECK(status_mentions(w, "stream s has 3 replicas, but only 2 other nodes"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -354,6 +416,9 @@ int main(void)
         cmocka_unit_test(level_14_records_nothing_and_changes_nothing),
         cmocka_unit_test(a_count_waits_for_nodes_that_are_down),
         cmocka_unit_test(shrinking_below_a_count_is_refused_with_the_remedy),
+        cmocka_unit_test(a_single_node_moves_to_another_machine),
+        cmocka_unit_test(two_nodes_replace_a_machine),
+        cmocka_unit_test(a_drain_that_cannot_finish_lowers_no_count),
     };
     if (getenv("TEST") != NULL) {
         cmocka_set_test_filter(getenv("TEST"));

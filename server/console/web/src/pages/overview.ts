@@ -285,8 +285,10 @@ function drainWarning(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): str
   );
   return replicas <= others
     ? ""
-    : `\n\nThe drain cannot finish: some streams have ${plural(replicas, "replica")}, and only ` +
-        `${plural(others, "other node")} can hold them. Add a node, or lower their replicas.`;
+    : "\n\nWith the current replica counts, the drain cannot finish: some streams have " +
+        `${plural(replicas, "replica")}, and only ${plural(others, "other node")} can hold them. ` +
+        "If that is enough, it removes the replicas that streams gained as the cluster grew. " +
+        "Otherwise add a node, or lower the counts.";
 }
 
 const largest = async (signal?: AbortSignal): Promise<StreamInfo[]> =>
