@@ -197,7 +197,7 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
             char why[ERR_MAX];
             unsigned left = drain_look(c, map, n->id, why);
             if (left == 0) {
-                reconciler_note(c, "node %u is drained and may be removed (0 replicas)", n->id);
+                drain_note_empty(c, map, n->id, peers, n_peers);
             } else {
                 reconciler_note(c, "node %u is draining: %u replica%s left%s%s", n->id, left,
                                 left == 1 ? "" : "s", why[0] != '\0' ? "; " : "", why);

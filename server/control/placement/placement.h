@@ -47,5 +47,14 @@ bool node_takes_replicas(const struct controller *c, const struct map_node *n);
  * and the remedy, or to "". */
 unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
                     char reason[ERR_MAX]);
+/* Returns true if the node is draining and has no replicas left. */
+bool drain_is_empty(const struct cluster_map *map, uint32_t node);
+/* Returns true if the controller would lose its majority without the nodes whose drain is empty. */
+bool drain_holds_majority(const struct cluster_map *map, const struct group_peer *peers,
+                          unsigned n_peers);
+/* Adds the status note for a draining node without replicas. Scripts stop the node once it is
+ * "drained", so the note says that only when the controller can do without it. */
+void drain_note_empty(struct controller *c, const struct cluster_map *map, uint32_t node,
+                      const struct group_peer *peers, unsigned n_peers);
 
 #endif

@@ -176,3 +176,47 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
     }
     return left;
 }
+
+/* ---- the controller's voters ---- */
+
+bool drain_is_empty(const struct cluster_map *map, uint32_t node)
+{
+    const struct map_node *n = cluster_map_node(map, node);
+    bool empty = n != NULL && n->state == NODE_DRAINING;
+    for (unsigned i = 0; empty && i < map->n_streams; i++) {
+        for (unsigned k = 0; empty && k < map->streams[i].n_shards; k++) {
+            empty = cluster_map_replica(&map->streams[i].shards[k], node) == NULL;
+        }
+    }
+    return empty;
+}
+
+bool drain_holds_majority(const struct cluster_map *map, const struct group_peer *peers,
+                          unsigned n_peers)
+{
+    unsigned voters = 0, empty = 0;
+    for (unsigned i = 0; i < n_peers; i++) {
+        voters += peers[i].voter;
+        empty += peers[i].voter && drain_is_empty(map, raft_id_node(peers[i].raft_id));
+    }
+    unsigned mapped_empty = 0;
+    for (unsigned i = 0; i < map->n_controller_voters; i++) {
+        mapped_empty += drain_is_empty(map, map->controller[i].node);
+    }
+    return (empty > 0 && 2 * empty >= voters) || 2 * mapped_empty >= map->n_controller_voters;
+}
+
+void drain_note_empty(struct controller *c, const struct cluster_map *map, uint32_t node,
+                      const struct group_peer *peers, unsigned n_peers)
+{
+    if (replicas_count_nodes_up(c, map) == 0) {
+        reconciler_note(c,
+                        "node %u is draining: no other node can run the controller: add a node or "
+                        "start one, or keep this one ('sluice node undrain %u')",
+                        node, node);
+    } else if (drain_holds_majority(map, peers, n_peers)) {
+        reconciler_note(c, "node %u is draining: the controller is moving to other nodes", node);
+    } else {
+        reconciler_note(c, "node %u is drained and may be removed (0 replicas)", node);
+    }
+}

@@ -401,6 +401,33 @@ STORY(a_drain_that_cannot_finish_lowers_no_count)
     CHECK(status_mentions(w, "stream s has 3 replicas, but only 2 other nodes"));
 }
 
+/* The Helm chart stops the drained nodes first, and removes them afterward. */
+SEEDED(drained_nodes_can_be_stopped_together, 3)
+{
+    open_stream(w, 3, 1);
+    unsigned stays = pick(w, 3), first = (stays + 1) % 3, second = (stays + 2) % 3;
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), first) == 0);
+    PRODUCE_UNTIL(w, status_mentions(w, "is drained"))
+    CHECK(w->nodes[stays].node->map->n_controller_voters == 3);
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), second) == 0);
+    char drained[32];
+    snprintf(drained, sizeof drained, "node %u is drained", second + 1);
+    PRODUCE_UNTIL(w, status_mentions(w, drained))
+    node_down(w, first, SIM_CRASH_KILL);
+    node_down(w, second, SIM_CRASH_KILL);
+    check_settles_at(w, 1);
+    CHECK(change_node(w, NODE_CHANGE(REMOVE), first) == 0);
+    CHECK(change_node(w, NODE_CHANGE(REMOVE), second) == 0);
+}
+
+STORY(the_last_node_is_never_drained)
+{
+    open_nodes(w, 1);
+    CHECK(change_node(w, NODE_CHANGE(DRAIN), 0) == 0);
+    run_ms(w, 2000);
+    CHECK(!status_mentions(w, "is drained") && status_mentions(w, "no other node"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -419,6 +446,8 @@ int main(void)
         cmocka_unit_test(a_single_node_moves_to_another_machine),
         cmocka_unit_test(two_nodes_replace_a_machine),
         cmocka_unit_test(a_drain_that_cannot_finish_lowers_no_count),
+        cmocka_unit_test(drained_nodes_can_be_stopped_together),
+        cmocka_unit_test(the_last_node_is_never_drained),
     };
     if (getenv("TEST") != NULL) {
         cmocka_set_test_filter(getenv("TEST"));
