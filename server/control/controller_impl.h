@@ -70,6 +70,7 @@ struct actual_node {
     Sluice__Report__Phase phase;
     /* The node makes no progress while another does (lane/stall.h). node_up() is then false. */
     bool stalled;
+    bool contested;             /* see replacement_is_waiting() */
     uint64_t stalled_since_ms;
     char stall_reason[120];     /* "" if there is none; also set if no other node does better */
     uint32_t leaders;

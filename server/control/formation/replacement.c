@@ -81,7 +81,11 @@ int replacement_check(struct controller *c, const Sluice__Form *m, char err[ERR_
         n->incarnation == m->incarnation || c->map->level < FEATURE_LEVEL_FENCING) {
         return SLUICE_E_OK;
     }
-    if (is_running(c, m)) {
+    bool running = is_running(c, m), recent = controller_now(c) < c->replacement.until_ms;
+    for (struct actual_node *a = c->actual_nodes; a < c->actual_nodes + c->n_actual_nodes; a++) {
+        a->contested = a->id == m->node ? running : a->contested && recent;
+    }
+    if (running) {
         err_set(err,
                 "another process is running as node %" PRIu32 ", and a second one with an empty "
                 "disk waits to replace it as soon as it is down: stop one of the two",
@@ -93,6 +97,12 @@ int replacement_check(struct controller *c, const Sluice__Form *m, char err[ERR_
     c->replacement.until_ms = controller_now(c) + NOTE_MS;
     snprintf(c->replacement.note, sizeof c->replacement.note, "%.*s", NOTE_LEN - 1, err);
     return SLUICE_E_IN_USE;
+}
+
+bool replacement_is_waiting(const struct controller *c, uint32_t node)
+{
+    const struct actual_node *a = actual_node(c, node);
+    return a != NULL && a->contested && controller_now(c) < c->replacement.until_ms;
 }
 
 void replacement_note(struct controller *c)

@@ -7,6 +7,7 @@
 #include "server/control/config/config.h"
 #include "server/control/controller_links.h"
 #include "server/control/controller_status.h"
+#include "server/control/formation/replacement.h"
 #include "server/control/health/health_impl.h"
 #include "server/control/placement/node_history.h"
 #include "server/state/replica_count.h"
@@ -99,6 +100,7 @@ static void gather_nodes(const struct controller *c, const struct cluster_map *m
             to->zone = has_zones ? add_zone(in, n) : 0;
             to->faults = node_faults(c, n->id, in->has_leader);
             to->faults |= fault_if(to->faults == 0 && n->state == NODE_JOINING, HEALTH_CATCHING_UP);
+            to->faults |= fault_if(replacement_is_waiting(c, n->id), HEALTH_DUPLICATE);
         }
     }
     for (unsigned i = 0; in->has_leader && i < in->n_nodes; i++) {
@@ -200,6 +202,22 @@ static void gather_shard(const struct health_gathering *x, const struct map_shar
     g->under_replicated = look.under_replicated;
 }
 
+static void gather_streams(const struct health_gathering *x, const struct cluster_map *map,
+                           bool internal, struct health_group *groups)
+{
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        if (map_stream_hidden(s) != internal || s->status == STREAM_DELETING) {
+            continue;
+        }
+        uint32_t wanted = replica_count_wanted(map, s, x->c->settings->replicas);
+        for (unsigned k = 0; k < s->n_shards; k++) {
+            struct health_group *g = &groups[x->in->n_groups++];
+            g->wanted = (uint8_t)wanted;
+            gather_shard(x, &s->shards[k], g);
+        }
+    }
+}
+
 static void gather_groups(const struct controller *c, const struct cluster_map *map,
                           struct health_input *in)
 {
@@ -210,13 +228,9 @@ static void gather_groups(const struct controller *c, const struct cluster_map *
     struct health_group *groups = xcalloc(health_count_shards(map) + 1, sizeof *groups);
     in->groups = groups;
     gather_controller(&x, &groups[in->n_groups++]);
-    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
-        uint32_t wanted = replica_count_wanted(map, s, c->settings->replicas);
-        for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
-            groups[in->n_groups].wanted = (uint8_t)wanted;
-            gather_shard(&x, &s->shards[k], &groups[in->n_groups++]);
-        }
-    }
+    /* A finding names its first shards, which should be of streams that the operator knows. */
+    gather_streams(&x, map, false, groups);
+    gather_streams(&x, map, true, groups);
     id_table_deinit(&x.nodes);
 }
 

@@ -252,6 +252,8 @@ void health_evaluate(const struct health_input *in, struct health_report *out)
     out->node_quorum = quorum_verdict(out, true, HEALTH_NODE_QUORUM, HEALTH_NODE_EXEMPT);
     out->zone_quorum = quorum_verdict(out, in->n_zones > 1, HEALTH_ZONE_QUORUM, HEALTH_ZONE_EXEMPT);
     out->stop = quorum_verdict(out, in->stop != 0, HEALTH_STOP_BLOCKED, HEALTH_STOP_EXEMPT);
+    add_nodes(&out->findings[HEALTH_STOP_REPLACES], nodes_with(&e, HEALTH_DUPLICATE) & in->stop);
+    out->stop = out->findings[HEALTH_STOP_REPLACES].found ? HEALTH_VERDICT(NO) : out->stop;
     out->status = has_severity(out, HEALTH_SEVERITY(UNAVAILABLE)) ? HEALTH_STATUS(UNAVAILABLE)
                   : has_severity(out, HEALTH_SEVERITY(DEGRADED))  ? HEALTH_STATUS(DEGRADED)
                   : has_severity(out, HEALTH_SEVERITY(RISK))      ? HEALTH_STATUS(AT_RISK)

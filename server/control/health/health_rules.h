@@ -30,6 +30,7 @@
     X(OLD_VERSION, "old_version", UNKNOWN) \
     X(SPACE_PENDING, "estimate_pending", UNKNOWN) \
     X(STOP_BLOCKED, "stop_loses_majority", BLOCKS_STOP) \
+    X(STOP_REPLACES, "stop_replaces_node", BLOCKS_STOP) \
     X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
     X(DOWN, "node_down", DEGRADED) \
     X(STALLED, "node_stalled", DEGRADED) \
@@ -42,6 +43,7 @@
     X(BEHIND, "replicas_behind", DEGRADED) \
     X(UNDER_REPLICATED, "under_replicated", DEGRADED) \
     X(SETTINGS_DIFFER, "settings_differ", DEGRADED) \
+    X(DUPLICATE, "duplicate_node", DEGRADED) \
     X(NODE_QUORUM, "node_loses_majority", RISK) \
     X(ZONE_QUORUM, "zone_loses_majority", RISK) \
     X(NODE_SPACE, "node_lacks_space", RISK) \

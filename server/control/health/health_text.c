@@ -27,6 +27,8 @@ static const struct {
                               "Wait a few seconds, and check again."},
     [HEALTH_STOP_BLOCKED] = {"Stopping $N would leave $G without a working majority.",
                              "Resolve the other findings first, or stop fewer nodes."},
+    [HEALTH_STOP_REPLACES] = {"Stopping $N would let an empty disk replace it for good.",
+                              "Stop that process first, unless you intend this replacement."},
     [HEALTH_UNAVAILABLE] = {"There is no working leader with a majority for $G.",
                             "Resolve the findings about nodes. If there are none, run 'sluice "
                             "cluster status' for the reason."},
@@ -53,6 +55,8 @@ static const struct {
     [HEALTH_SETTINGS_DIFFER] = {"Settings that must agree differ on $N.",
                                 "Run 'sluice cluster config' to see them, and correct the node's "
                                 "configuration."},
+    [HEALTH_DUPLICATE] = {"A second process with an empty disk waits to replace $N.",
+                          "If its node ID is a mistake, stop it. Otherwise stop the old process."},
     [HEALTH_NODE_QUORUM] = {"$G would not survive the loss of one node ($n).",
                             "Stop no node until the other findings are resolved and all replicas "
                             "are rebuilt."},

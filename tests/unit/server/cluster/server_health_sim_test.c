@@ -288,6 +288,45 @@ STORY(a_differing_setting_is_a_fault_that_blocks_no_stop)
     CHECK(r.stop == HEALTH_VERDICT(YES));
 }
 
+static void fourth_host_claims_node_3(struct settings *s, unsigned node)
+{
+    if (node == 3) {
+        s->node_id = 3;
+        s->join = false;
+        snprintf(s->cluster, sizeof s->cluster, "1=n1:4570,2=n2:4570,3=n4:4570");
+    }
+}
+
+STORY(a_node_whose_stop_would_replace_it_cannot_be_stopped)
+{
+    w->tune = fourth_host_claims_node_3;
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    node_up(w, 3);
+    run_ms(w, 5000);
+    struct check_result r = request_check(w, 0, 3, NULL);
+    CHECK(r.status == HEALTH_STATUS(DEGRADED) && r.stop == HEALTH_VERDICT(NO));
+    CHECK(has_kind(r, HEALTH_DUPLICATE) && has_kind(r, HEALTH_STOP_REPLACES));
+    CHECK(request_check(w, 0, 2, NULL).stop == HEALTH_VERDICT(YES));
+    node_down(w, 3, SIM_CRASH_KILL);
+    await_status(w, 0, HEALTH_STATUS(HEALTHY));
+    CHECK(request_check(w, 0, 3, NULL).stop == HEALTH_VERDICT(YES));
+}
+
+STORY(a_finding_names_ordinary_streams_before_internal_ones)
+{
+    world_open(w, 1);
+    create_shards(w, 0, "@app", 1, 1);
+    create_stream(w, 0, "s", 1);
+    await_status(w, 0, HEALTH_STATUS(HEALTHY));
+    const Sluice__ClusterCheck m = SLUICE__CLUSTER_CHECK__INIT;
+    struct client *c = dial(w, 0);
+    const struct got *g = client_await(c, client_send(c, FRAME_CLUSTER_CHECK, &m, NULL, 0), 15000);
+    Sluice__ClusterCheckReply *r = sluice__cluster_check_reply__unpack(NULL, g->len, g->message);
+    CHECK(r->findings[0]->n_shards == 2 && strcmp(r->findings[0]->shards[0]->stream, "s") == 0);
+    sluice__cluster_check_reply__free_unpacked(r, NULL);
+}
+
 /* With so many shards, the space is estimated in the background. */
 STORY(a_large_cluster_is_unknown_until_its_space_is_estimated)
 {
@@ -321,6 +360,8 @@ int main(void)
         cmocka_unit_test(a_node_with_a_hung_disk_does_not_count),
         cmocka_unit_test(a_spare_node_without_space_is_a_risk),
         cmocka_unit_test(a_differing_setting_is_a_fault_that_blocks_no_stop),
+        cmocka_unit_test(a_node_whose_stop_would_replace_it_cannot_be_stopped),
+        cmocka_unit_test(a_finding_names_ordinary_streams_before_internal_ones),
         cmocka_unit_test(a_large_cluster_is_unknown_until_its_space_is_estimated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
