@@ -3,7 +3,11 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "proto/util/err.h"
+#include "server/control/controller_status.h"
 #include "server/control/placement/placement_impl.h"
+
+enum { TARGET_WAIT_MS = 5000 }; /* for a node that has just started */
 
 struct transfer {
     struct call *call;
@@ -94,6 +98,49 @@ static const struct map_shard *find_requested_shard(struct call *call, uint32_t 
     return s;
 }
 
+static bool is_behind(const struct actual_group *a, const struct map_replica *r)
+{
+    for (unsigned i = 0; i < a->n_peers; i++) {
+        if (a->peers[i].raft_id == raft_id_make(r->node, r->generation)) {
+            return a->peers[i].behind;
+        }
+    }
+    return false;
+}
+
+/* Refuses or delays a transfer to a replica that cannot lead, because every attempt would pause the
+ * shard's puts. Returns true if it did. */
+static bool hold_back_transfer(struct call *call, const struct actual_group *a,
+                               const struct map_replica *r)
+{
+    struct controller *c = call->c;
+    const struct actual_node *n = actual_node(c, r->node);
+    const char *reason;
+    bool temporary = false;
+    if (cluster_map_node(c->map, r->node)->state == NODE_DRAINING) {
+        reason = "it is draining";
+    } else if (!controller_node_alive(c, r->node) || !node_up(c, r->node)) {
+        reason = "it is down or stalled";
+        temporary = true;
+    } else if (n != NULL && n->disk_full) {
+        reason = "its disk is full";
+    } else if (is_behind(a, r)) {
+        reason = "its replica is behind";
+        temporary = true;
+    } else {
+        return false;
+    }
+    uint64_t deadline_ms = min_u64(call->began_ms + TARGET_WAIT_MS, call->deadline_ms);
+    if (temporary && controller_now(c) < deadline_ms) {
+        call_wait(call);
+    } else {
+        err_set(call->reason, "node %u cannot lead the shard, because %s: choose another node",
+                r->node, reason);
+        call_error(call, SLUICE_E_REFUSED, call->reason);
+    }
+    return true;
+}
+
 void lead_transfer(struct call *call)
 {
     struct controller *c = call->c;
@@ -111,6 +158,9 @@ void lead_transfer(struct call *call)
     const struct actual_group *a = actual_group(c, s->group);
     if (!group_led(c, a)) {
         call_error(call, SLUICE_E_NOT_READY, NULL);
+        return;
+    }
+    if (r != NULL && hold_back_transfer(call, a, r)) {
         return;
     }
     if (r == NULL) {
