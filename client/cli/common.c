@@ -199,6 +199,14 @@ static void ask(struct cli *c, enum frame_kind kind, const ProtobufCMessage *mes
     while (!a->done) {
         env_uv_run(c->env);
     }
+    /* An older node takes a request that it does not know for one between nodes. */
+    bool bare = a->message[0] == '\0' || strcmp(a->message, sluice_error_text(a->code)) == 0;
+    if ((a->code == SLUICE_E_REFUSED && strstr(a->message, "only nodes of the cluster") != NULL) ||
+        (a->code == SLUICE_E_NOT_SUPPORTED && bare)) {
+        a->code = SLUICE_E_NOT_SUPPORTED;
+        snprintf(a->message, sizeof a->message,
+                 "a node runs a version without this request: upgrade all nodes first");
+    }
 }
 
 int cli_ask(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message, const struct sluice_call_options *o, void *reply_out,

@@ -86,6 +86,10 @@ use 1
 list_files >"$work/files"
 
 # ---- under the hold ------------------------------------------------------------------------------
+check "the health of the old nodes is unknown" exits 4 "$new/sluice" cluster check --stop 1
+check "with the reason" says 'A node runs a version that does not have this check'
+check "the old nodes cannot change a setting" exits 1 "$new/sluice" cluster config set replicas 2
+check "with the remedy" says 'upgrade all nodes first'
 must "the new command holds the level of the old nodes" exits 0 "$new/sluice" cluster hold
 switch "$old_cluster" "$cluster"
 sluice=$new/sluice

@@ -272,6 +272,9 @@ static void print_text(const struct check_command *k, const Sluice__ClusterCheck
     for (size_t i = 0; i < r->n_findings; i++) {
         print_finding(r->findings[i]);
     }
+    if (!has_stops(k) && r->status == STATUS(HEALTHY) && exit_status(k) != CLI_DONE) {
+        printf("\nWith --strict, these notices fail the check.\n");
+    }
 }
 
 /* Prints the reply. If there is none, prints the status "unknown" with the error as a finding. */

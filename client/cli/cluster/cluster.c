@@ -126,7 +126,7 @@ static int cluster_status(struct cli *c)
         } else {
             printf("none");
         }
-        printf("\nhealth              %s%s", health,
+        printf("\nhealth              %s%s", strcmp(health, "at_risk") == 0 ? "at risk" : health,
                strcmp(health, "healthy") != 0 ? " (see 'sluice cluster check')" : "");
         printf("\n");
         level_print(r);

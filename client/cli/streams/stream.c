@@ -339,6 +339,7 @@ static int update(struct cli *c)
     if (status == 0 && settings) {
         stream_topic_warn_unused(&topic, reply->stream);
     }
+    const char *changed = status == 0 && settings ? "other settings were" : NULL;
     if (status == 0 && replicas != 0) {
         cli_free(reply);
         reply = NULL;
@@ -346,12 +347,16 @@ static int update(struct cli *c)
             stream_replicas_change(c, m.name, (uint32_t)replicas, cli_flag(c, "no-wait"), &reply);
     }
     if (status == 0 && shards != 0) {
+        changed = changed == NULL && replicas != 0 ? "replica count was" : changed;
         cli_free(reply);
         Sluice__StreamReshard to = SLUICE__STREAM_RESHARD__INIT;
         to.name = m.name;
         to.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
         to.target = (uint32_t)shards;
         status = cli_reshard(c, &to, cli_flag(c, "no-wait"), &reply);
+    }
+    if (status != 0 && changed != NULL) {
+        cli_error("the stream's %s changed before this error", changed);
     }
     if (status == 0) {
         if (c->json && reply != NULL && reply->stream != NULL) {
