@@ -281,12 +281,12 @@ const struct cli_command cli_stream_create = {
      {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
      {"retention", "DURATION", "how long records are retained, 1m to forever (default 24h)"},
      STREAM_TOPIC_OPTIONS,
-     {"replicas", "N", "replicas per shard (default: the nodes' replicas setting)"},
+     {"replicas", "N", "replicas per shard (default: the cluster's replicas setting)"},
      {"limits", "kinesis|off",
-      "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the nodes' limits "
+      "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the cluster's limits "
       "setting)"},
      {"record-max", "SIZE",
-      "maximum size of a record and its key, 1MiB to 10MiB (default: the nodes' record-max "
+      "maximum size of a record and its key, 1MiB to 10MiB (default: the cluster's record-max "
       "setting)"},
      {"tags", "KEY=VALUE,...", "tags to set"},
      {"no-wait", NULL, "do not wait for leaders"}},
