@@ -117,6 +117,7 @@ struct transfer_op {
     struct raft_transfer req;
     struct group *g;
     uint64_t target, started_ms;
+    uint64_t catch_up_until_ms; /* the target may take that long to store the entries in flight */
     void (*done)(void *arg, int status);
     void *arg;
 };
@@ -160,6 +161,22 @@ static uint64_t best_target(const struct group *g)
     return best;
 }
 
+/* Two flushes can be in flight, and the last entries wait for a third. The flushes of a stalled node
+ * say nothing about the target's. */
+static uint64_t catch_up_ms(const struct group *g)
+{
+    uint64_t flushes_ms = 3 * journal_flush_ns(g->gs->o.journal) / 1000000;
+    return g->gs->withdrawal.fit_below_ms != 0 ? 0 : min_u64(flushes_ms, g->election_ms / 2);
+}
+
+static bool target_catches_up(const struct group *g, const struct transfer_op *op)
+{
+    unsigned at;
+    return group_leads(g) && group_now(g) < op->catch_up_until_ms &&
+           group_server(g, op->target, &at) != NULL &&
+           g->raft.leader_state.progress[at].match_index < group_log_last(&g->log);
+}
+
 int group_transfer(struct group *g, uint64_t to, void (*done)(void *arg, int status), void *arg)
 {
     if (g->state != GROUP_RUNNING || !group_leads(g)) {
@@ -180,6 +197,7 @@ int group_transfer(struct group *g, uint64_t to, void (*done)(void *arg, int sta
     op->g = g;
     op->target = to;
     op->started_ms = group_now(g);
+    op->catch_up_until_ms = op->started_ms + catch_up_ms(g);
     op->done = done;
     op->arg = arg;
     env_point(g->gs->o.env, POINT_HANDOVER_BEGIN);
@@ -204,6 +222,10 @@ void group_transfer_tick(struct group *g)
         return;
     }
     uint64_t age = group_now(g) - op->started_ms, patience = group_leads(g) ? GROUP_TRANSFER_MS : 4 * GROUP_TRANSFER_MS;
+    if (age >= patience && target_catches_up(g, op)) {
+        op->started_ms = group_now(g);
+        age = 0;
+    }
     if (age < patience) {
         groups_schedule_election(g->gs, op->started_ms + patience);
         return;

@@ -23,10 +23,12 @@ static const struct group_peer *peer_of(const struct actual_group *a, uint64_t r
     return NULL;
 }
 
-/* A busy shard always has many entries in flight, so no replica is ever near the end of its log. */
+/* A busy shard always has many entries in flight, so no replica is ever near the end of its log.
+ * A replica that keeps pace may also be two flushes behind the fastest majority. */
 static bool is_caught_up(const struct actual_group *a, const struct group_peer *p)
 {
-    return p->match_index + CAUGHT_UP_ENTRIES >= a->commit_index;
+    uint64_t in_flight = a->last_index - min_u64(a->last_index, a->commit_index);
+    return p->match_index + CAUGHT_UP_ENTRIES + 2 * in_flight >= a->commit_index;
 }
 
 static bool wanted(const struct map_shard *s, uint64_t raft_id)

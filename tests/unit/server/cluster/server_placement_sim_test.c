@@ -57,35 +57,38 @@ SEEDED(a_drain_waits_for_space_and_then_continues)
 
 /* ---- busy shards ---- */
 
-/* Sends three puts every millisecond without waiting for replies, for 100 ms. */
-static void put_steadily(struct world *w)
+/* Sends puts every millisecond without waiting for replies, for 100 ms. Returns the client. */
+static struct client *put_steadily(struct world *w, struct client *c, unsigned per_ms)
 {
-    static struct client *c;
     unsigned node = leader_of(w, 0);
     if (node != NO_NODE && (c == NULL || c->node != node)) {
         c = dial(w, node);
     }
     for (unsigned i = 0; i < 100; i++, run_ms(w, 1)) {
-        for (unsigned k = 0; k < 3; k++) {
+        for (unsigned k = 0; k < per_ms; k++) {
             put_send(c, NULL, 0, 1, 10);
         }
         while (c->n_got > 0) {
             free(c->got[--c->n_got].message);
         }
     }
+    return c;
 }
 
-SEEDED(a_shard_with_many_puts_in_flight_is_drained)
+static void drain_busy_leader(struct world *w, uint64_t flush_ms, unsigned puts_per_ms,
+                              unsigned limit_s)
 {
+    const struct sim_disk disk = {.sync_ns = {(flush_ms - 5) * MS, (flush_ms + 5) * MS}};
+    struct client *c = NULL;
     open_cluster(w, 4);
     fill_shards(w, 1, 0);
     for (unsigned i = 0; i < 4; i++) {
-        sim_host_set_disk(w->nodes[i].host, &(struct sim_disk){.sync_ns = {25 * MS, 35 * MS}});
+        sim_host_set_disk(w->nodes[i].host, &disk);
     }
     unsigned node = leader_of(w, 0);
     for (unsigned i = 0; replicas_on(w, node) > 0; i++) {
-        CHECK(i < 150);
-        put_steadily(w);
+        CHECK(i < 10 * limit_s);
+        c = put_steadily(w, c, puts_per_ms);
         if (i == 3) {
             Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
             m.kind = SLUICE__NODE_CHANGE__KIND__DRAIN;
@@ -93,6 +96,16 @@ SEEDED(a_shard_with_many_puts_in_flight_is_drained)
             client_send(dial(w, node), FRAME_NODE_CHANGE, &m, NULL, 0);
         }
     }
+}
+
+SEEDED(a_shard_with_many_puts_in_flight_is_drained)
+{
+    drain_busy_leader(w, 30, 3, 15);
+}
+
+SEEDED(a_busy_leader_on_slow_disks_is_drained)
+{
+    drain_busy_leader(w, 120, 1, 30);
 }
 
 /* ---- cancelled copies ---- */
@@ -413,6 +426,7 @@ int main(void)
         cmocka_unit_test(a_lost_zone_fills_no_disk_and_gets_its_replicas_back),
         cmocka_unit_test(a_drain_waits_for_space_and_then_continues),
         cmocka_unit_test(a_shard_with_many_puts_in_flight_is_drained),
+        cmocka_unit_test(a_busy_leader_on_slow_disks_is_drained),
         cmocka_unit_test(a_returning_node_cancels_its_replacement),
         cmocka_unit_test(a_copy_leaves_a_target_that_would_fill),
         cmocka_unit_test(a_copy_leaves_a_target_that_would_fill_at_level_14),
