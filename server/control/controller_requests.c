@@ -351,7 +351,11 @@ static void lead_node(struct call *call)
         break;
     case SLUICE__NODE_CHANGE__KIND__UNDRAIN:
         e.node.state = NODE_ALIVE;
-        why = n != NULL && n->state != NODE_DRAINING ? "the node is not draining" : NULL;
+        if (n != NULL && n->state != NODE_DRAINING) {
+            why = "the node is not draining";
+        } else if (n != NULL && n->incarnation == 0 && actual_node(call->c, n->id) == NULL) {
+            why = "the node has never started: start it first, or remove it";
+        }
         break;
     case SLUICE__NODE_CHANGE__KIND__REMOVE:
         e.node.state = NODE_REMOVED;

@@ -161,8 +161,10 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
                 to, stream);
         break;
     case DRAIN_NO_LEADER:
-        err_set(err, "%s shard %u has no leader: start the nodes that hold its replicas", stream,
-                shard->shard);
+        err_set(err,
+                "%s shard %u has no leader: start the nodes that hold its replicas, or if they are "
+                "lost for good, delete the stream (and restore it from the backup)",
+                stream, shard->shard);
         break;
     case DRAIN_COPYING:
         err_set(err, "node %u is still copying %s shard %u; if this takes long, check its log", to,

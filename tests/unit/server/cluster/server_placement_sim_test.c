@@ -55,6 +55,23 @@ SEEDED(a_drain_waits_for_space_and_then_continues)
     AWAIT(w, 30, replicas_on(w, 3) == 0 && is_whole(w));
 }
 
+SEEDED(a_node_that_never_started_does_not_become_a_member)
+{
+    open_cluster(w, 3);
+    Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
+    m.kind = SLUICE__NODE_CHANGE__KIND__ADD;
+    m.node = 4;
+    m.address = (char *)"n4:4570";
+    request(w, FRAME_NODE_CHANGE, &m);
+    drain(w, 3);
+    m.kind = SLUICE__NODE_CHANGE__KIND__UNDRAIN;
+    struct client *c = dial(w, 0);
+    const struct got *reply = client_await(c, client_send(c, FRAME_NODE_CHANGE, &m, NULL, 0), 5000);
+    CHECK(decode(reply).code == SLUICE_E_INVALID);
+    m.kind = SLUICE__NODE_CHANGE__KIND__REMOVE;
+    request(w, FRAME_NODE_CHANGE, &m);
+}
+
 /* ---- busy shards ---- */
 
 /* Sends puts every millisecond without waiting for replies, for 100 ms. Returns the client. */
@@ -425,6 +442,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_zone_fills_no_disk_and_gets_its_replicas_back),
         cmocka_unit_test(a_drain_waits_for_space_and_then_continues),
+        cmocka_unit_test(a_node_that_never_started_does_not_become_a_member),
         cmocka_unit_test(a_shard_with_many_puts_in_flight_is_drained),
         cmocka_unit_test(a_busy_leader_on_slow_disks_is_drained),
         cmocka_unit_test(a_returning_node_cancels_its_replacement),
