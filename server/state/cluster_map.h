@@ -211,7 +211,7 @@ struct cluster_map {
     unsigned n_nodes;
     struct map_stream *streams; /* by (account, name) */
     unsigned n_streams;
-    struct map_replica controller[REPLICAS_MAX * 8]; /* members of the controller group: voters first */
+    struct map_replica controller[NODES_MAX]; /* members of the controller group: voters first */
     unsigned n_controller, n_controller_voters;
     struct map_account *accounts; /* those of which something is kept, by account */
     unsigned n_accounts;

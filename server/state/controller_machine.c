@@ -473,7 +473,7 @@ struct cluster_map *controller_machine_map(const struct controller_machine *m)
     for (unsigned pass = 0; pass < 2; pass++) { /* voters first */
         for (unsigned i = 0; i < m->n_members; i++) {
             const struct machine_member *x = &m->members[i];
-            if (x->voter == (pass == 0) && map->n_controller < ARRAY_LEN(map->controller)) {
+            if (x->voter == (pass == 0)) {
                 map->controller[map->n_controller++] = (struct map_replica){.node = x->node, .generation = x->generation, .first = x->first};
                 map->n_controller_voters += x->voter;
             }
