@@ -39,6 +39,7 @@ void controller_machine_free(struct controller_machine *m)
     usage_ledger_free(m->usage);
     metric_history_deinit(&m->chronicle);
     id_table_deinit(&m->groups);
+    id_table_deinit(&m->stream_ids);
     free(m);
 }
 

@@ -38,6 +38,7 @@ struct controller_machine {
     unsigned n_members;
     struct map_stream **streams;   /* by (account, name); shards malloc'ed, `open` unused */
     unsigned n_streams, cap_streams;
+    struct id_table stream_ids;    /* a hash of the id -> struct map_stream */
     uint64_t n_shards;
     struct id_table groups;        /* group -> struct map_shard */
     struct machine_request requests[REQUESTS_REMEMBERED]; /* a ring */

@@ -63,14 +63,12 @@ static unsigned position(const struct controller_machine *m, const char *account
     return low;
 }
 
+static uint64_t hash_stream_id(const uint8_t id[16]) { return get_u64(id) ^ get_u64(id + 8); }
+
 struct map_stream *machine_stream_by_id(const struct controller_machine *m, const uint8_t id[16])
 {
-    for (unsigned i = 0; i < m->n_streams; i++) {
-        if (memcmp(m->streams[i]->id, id, 16) == 0) {
-            return m->streams[i];
-        }
-    }
-    return NULL;
+    return ID_TABLE_FIND(&m->stream_ids, hash_stream_id(id), struct map_stream, s,
+                         memcmp(s->id, id, 16) == 0);
 }
 
 bool machine_stream_insert(struct controller_machine *m, struct map_stream *s)
@@ -92,6 +90,7 @@ bool machine_stream_insert(struct controller_machine *m, struct map_stream *s)
     }
     memmove(&m->streams[at + 1], &m->streams[at], (m->n_streams - at) * sizeof *m->streams);
     m->streams[at] = s;
+    id_table_add(&m->stream_ids, hash_stream_id(s->id), s);
     m->n_streams++;
     m->n_shards += s->n_shards;
     return true;
@@ -288,6 +287,7 @@ void machine_stream_delete(struct controller_machine *m, const struct controller
     m->n_shards -= s->n_shards;
     memmove(&m->streams[at], &m->streams[at + 1], (m->n_streams - at - 1) * sizeof *m->streams);
     m->n_streams--;
+    id_table_remove(&m->stream_ids, hash_stream_id(s->id), s);
     machine_stream_free(s);
 }
 
