@@ -66,6 +66,8 @@ uint8_t *store_control_make_entry(struct controller *c, const char *name, const 
                                               .body = bytes,
                                               .n = (uint32_t)n}};
     snprintf(e->access.name, sizeof e->access.name, "%s", name);
+    /* Jobs and connections share the limit, and may have reached it. */
+    e->reserve = reserve_at_level(c->map->level);
     return bytes;
 }
 
