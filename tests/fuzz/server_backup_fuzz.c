@@ -1,10 +1,12 @@
-/* What a restore reads. The first byte selects a state's content, a section, a header or a name.
- * The first two are given decrypted, so that authentication does not end every run. */
+/* What a restore reads. The first byte selects a state's content, a section, a header or a name,
+ * or else the entries that a node has captured. The first two are given decrypted, so that
+ * authentication does not end every run. */
 #include "fuzz.h"
 
 #include "server/tiering/shard/tail.h"
 #include "server/state/restore_image.h"
 #include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/capture_entries.h"
 
 static void read_content(const uint8_t *p, size_t n)
 {
@@ -60,10 +62,17 @@ static void read_name(const uint8_t *p, size_t n)
     free(text);
 }
 
+static void read_entries(const uint8_t *p, size_t n)
+{
+    struct backup_table table = {0};
+    capture_entries_decode(&table, p, n);
+    backup_table_deinit(&table);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const readers[])(const uint8_t *, size_t) = {read_content, read_section,
-                                                               read_header, read_name};
+    static void (*const readers[])(const uint8_t *, size_t) = {
+        read_content, read_section, read_header, read_name, read_entries};
     if (size > 0) {
         uint8_t *p = fuzz_copy(data + 1, size - 1);
         readers[data[0] % ARRAY_LEN(readers)](p, size - 1);

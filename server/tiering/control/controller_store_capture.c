@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "server/tiering/store/capture_entries.h"
 
 enum { CAPTURE_TIMEOUT_MS = 2 * OBJECT_TIMEOUT_MS };
 
@@ -38,7 +39,7 @@ static void on_peer_result(void *arg, int code, uint8_t kind, const void *messag
         code == SLUICE_E_OK && kind == FRAME_STORE_CAPTURE_REPLY
             ? sluice__store_capture_reply__unpack(unpack_memory(), len, message)
             : NULL;
-    bool ok = m != NULL && backup_table_decode(&captured, m->entries.data, m->entries.len);
+    bool ok = m != NULL && capture_entries_decode(&captured, m->entries.data, m->entries.len);
     store_round_add_captured(
         call->c, call->attempt, call->node, &captured,
         ok ? m->error : sluice_error_text(code != SLUICE_E_OK ? code : SLUICE_E_PROTOCOL));
@@ -78,10 +79,9 @@ static void send_reply(const struct capture_call *call, const struct backup_tabl
 {
     struct out_buffer entries = {0};
     Sluice__StoreCaptureReply m = SLUICE__STORE_CAPTURE_REPLY__INIT;
-    if (captured->n * BACKUP_ENTRY_SIZE > FRAME_MESSAGE_MAX - 2 * ERR_MAX) {
+    if (!capture_entries_encode(captured, controller_machine_level(call->c->machine),
+                                FRAME_MESSAGE_MAX - 2 * ERR_MAX, &entries)) {
         error = "the node leads too many shards";
-    } else {
-        backup_table_encode(captured, &entries);
     }
     m.entries = (ProtobufCBinaryData){.len = entries.len, .data = entries.data};
     m.error = (char *)(uintptr_t)error;

@@ -1,0 +1,21 @@
+/* capture_entries.h: the entries in a reply to STORE_CAPTURE. Pure.
+ *
+ *   plain      = entries (server/state/backup_entry.h)
+ *   compressed = 16 zero bytes | a Zstandard frame of the entries, with its content size
+ *
+ * No stream has the id zero. A frame holds 45,000 plain entries, and a node may lead more. */
+#ifndef SLUICE_CAPTURE_ENTRIES_H
+#define SLUICE_CAPTURE_ENTRIES_H
+
+#include "server/state/backup_entry.h"
+
+enum { FEATURE_LEVEL_COMPRESSED_CAPTURE = 15 };
+
+/* Fills the empty buffer with at most `max` bytes, compressed only if they must be and the feature
+ * level allows it. Returns false, with an empty buffer, if the entries do not fit. */
+bool capture_entries_encode(const struct backup_table *t, unsigned level, size_t max,
+                            struct out_buffer *out);
+/* Adds the entries of either form. Returns false if they are malformed. */
+bool capture_entries_decode(struct backup_table *t, const uint8_t *data, size_t len);
+
+#endif
