@@ -44,8 +44,36 @@ bool shard_is_restoring(const struct shard *s)
     return m != NULL && m->origin.restored;
 }
 
+static void leave_queue(struct shard_tier *t)
+{
+    if (t != NULL && t->restore_queued) {
+        TAILQ_REMOVE(&t->shard->lane->tier->queued_restores, t, restore_queue);
+        t->restore_queued = false;
+    }
+}
+
+/* The lane's tick passes over a queued shard. */
+static void join_queue(struct shard_tier *t)
+{
+    if (!t->restore_queued) {
+        TAILQ_INSERT_TAIL(&t->shard->lane->tier->queued_restores, t, restore_queue);
+        t->restore_queued = true;
+    }
+    t->shard->control_due = false;
+}
+
+void tier_restore_pump(struct lane_tier *t)
+{
+    while (t->restores < RESTORES_MAX && !TAILQ_EMPTY(&t->queued_restores)) {
+        struct shard_tier *next = TAILQ_FIRST(&t->queued_restores);
+        leave_queue(next);
+        shard_control_step(next->shard);
+    }
+}
+
 void shard_restore_stop(struct shard *s)
 {
+    leave_queue(s->tier);
     struct shard_restore *x = s->tier != NULL ? s->tier->restore : NULL;
     if (x != NULL) {
         object_request_cancel(x->request);
@@ -185,6 +213,7 @@ static void on_applied(struct group_propose *p, int status)
     free(proposal);
     if (status == 0) { /* otherwise the leadership has ended, and so has its restore */
         shard_control_step(s);
+        tier_restore_pump(s->lane->tier);
     }
 }
 
@@ -309,11 +338,15 @@ static bool reserve_memory(struct lane *l, struct shard_restore *x, const struct
 void shard_restore_step(struct shard *s, const struct map_shard *m)
 {
     struct shard_tier *t = shard_tier(s);
-    if (env_now_ms(s->lane->env) < t->restore_retry_ms ||
-        (t->restore == NULL && s->lane->tier->restores == RESTORES_MAX)) {
+    if (env_now_ms(s->lane->env) < t->restore_retry_ms) {
+        return;
+    }
+    if (t->restore == NULL && s->lane->tier->restores == RESTORES_MAX) {
+        join_queue(t);
         return;
     }
     if (t->restore == NULL) {
+        leave_queue(t);
         s->lane->tier->restores++;
         t->restore = xcalloc(1, sizeof *t->restore);
         shard_state_init(&t->restore->state);

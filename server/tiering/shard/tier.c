@@ -14,6 +14,7 @@ struct lane_tier *lane_tier(struct lane *l)
         tier_cache_init(&t->cache, lane_memory(l, MEMORY_STORE_CACHE));
         TAILQ_INIT(&t->due);
         TAILQ_INIT(&t->scrubs);
+        TAILQ_INIT(&t->queued_restores);
         uint64_t rate = settings->store_rate;
         quota_init(&t->rate, rate > 0 ? max_u64(lane_part(l, rate), 1) : 0, 0, env_now_ms(l->env));
     }
@@ -177,6 +178,9 @@ static void free_spares(struct lane_tier *t)
 
 void tier_tick(struct lane *l, bool review)
 {
+    if (l->tier != NULL) {
+        tier_restore_pump(l->tier);
+    }
     if (l->store == NULL) {
         return;
     }

@@ -75,6 +75,7 @@ struct lane_tier {
     uint64_t scrub_at_ms; /* no check begins before this time */
     struct tail_capture *capture;
     unsigned restores;
+    TAILQ_HEAD(, shard_tier) queued_restores;
 };
 
 /* What the continuous backup has of a shard, as far as this replica knows. */
@@ -124,6 +125,8 @@ struct shard_tier {
     struct shard_scrub scrub;
     struct shard_backup backup;
     struct shard_restore *restore;
+    TAILQ_ENTRY(shard_tier) restore_queue;
+    bool restore_queued;
     uint64_t restore_retry_ms;
     char *restore_error; /* the last failure since it made progress, or NULL */
 };
@@ -145,6 +148,11 @@ uint64_t tier_hour_ms(const struct lane *l);
 bool tier_hold_trims(struct shard *s);
 /* Logs a failed request, at a limited rate. */
 void tier_log_failure(struct lane *l, const char *message, const char *name, const char *reason);
+
+/* ---- shard_restore.c ---- */
+
+/* Starts the restores of queued shards, within the lane's limit. */
+void tier_restore_pump(struct lane_tier *t);
 
 /* ---- tier_cache.c ---- */
 
