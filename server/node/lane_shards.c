@@ -81,11 +81,19 @@ void lane_open_recovered(struct lane *l)
 
 /* ---- what should be here ---- */
 
+/* Returns true if the replica that was removed last is still closing. */
+static bool is_removing(struct lane *l)
+{
+    const struct shard *s = l->past != NULL ? shard_find(l, l->past->group) : NULL;
+    return s != NULL && s->phase == SHARD_CLOSING && s->remove;
+}
+
+/* Thousands of replicas may be removed at once, so only the last of them has the map examined. */
 static void shard_gone(struct lane *l)
 {
     if (l->closing) {
         lane_close_step(l);
-    } else {
+    } else if (!is_removing(l)) {
         lane_reconcile(l);
     }
 }
