@@ -74,6 +74,7 @@ static unsigned replicas(void *arg, struct replica_status *out, unsigned max)
 
 struct order {
     struct node *node;
+    struct lane *lane;
     uint64_t group, raft_id;
     int kind, code;
     void (*done)(void *darg, int code);
@@ -92,13 +93,14 @@ static void order_done(void *arg, int status)
 {
     struct order *o = arg;
     o->code = status;
-    lane_status_changed(lane_for_group(o->node->shared.lanes[0], o->group)); /* the next order waits for the report that shows what this one did */
+    lane_status_changed(o->lane); /* the next order waits for the report that shows what this one did */
     lane_run(o->node->shared.lanes[0], order_back, o);
 }
 
 static void order_here(struct lane *l, void *arg)
 {
     struct order *o = arg;
+    o->lane = l; /* lane 0's routes may not be read from this thread */
     struct group *g = l->closing ? NULL : groups_find(l->groups, o->group);
     int rc;
     if (g == NULL) {
