@@ -119,6 +119,7 @@ struct actual_group {
 
 struct reconciler {
     unsigned proposals, orders, transfers;        /* in flight */
+    struct order_queues *queued;                  /* reconciler_orders.c; may be NULL */
     bool group_change;                            /* of the controller group itself */
     uint64_t group_change_after_ms, next_ms, balance_ms;
     bool balance_asked;                           /* somebody wants it now, and not all is even yet */
@@ -250,6 +251,7 @@ struct controller {
     bool keys_told_closed;                            /* in the last report */
     uint64_t own_ms, report_ms;
     uint32_t reported_to;
+    unsigned report_from; /* the position in `own` at which the last full report ended */
     /* controller_leaders.c; each may be NULL */
     struct leader_hints *hints_received; /* from the controller's leader */
     struct leader_hints *hints;          /* as the lanes have them */
@@ -416,7 +418,7 @@ bool group_led(const struct controller *c, const struct actual_group *a);
 void reconciler_tick(struct controller *c);
 void reconciler_note(struct controller *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool reconciler_propose(struct controller *c, struct controller_entry *e);
-/* Asks the group's leader; at most one order per group. */
+/* Asks the group's leader, now or from a queue (reconciler_orders.h); at most one order per group. */
 bool reconciler_order(struct controller *c, struct actual_group *a, int kind, uint64_t raft_id);
 /* Like it, for TRANSFER requests: done is called exactly once, later. */
 int controller_order(struct controller *c, uint32_t leader_node, uint64_t group, int kind, uint64_t raft_id, void (*done)(void *arg, int code), void *arg);

@@ -2,12 +2,14 @@
  *
  * A report holds the groups this node leads (with their configuration and its progress), replicas that wait to join, and replicas whose logs are lost; of these only
  * what changed since the last report that arrived, unless it is complete. Sent at most each 200 ms when something changed, else each second as a sign of life.
- * A new leader knows nothing and asks for complete reports. */
+ * A new leader knows nothing and asks for complete reports. What does not fit into a frame follows
+ * in the next reports; the leader counts those groups as leaderless until then. */
 #include "server/control/controller_impl.h"
 #include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
 #include "server/control/placement/node_history.h"
 #include "server/control/placement/placement.h"
+#include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 
@@ -24,6 +26,7 @@
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
 enum { SENT_DELETED_MAX = 1024 };
+enum { REPLICAS_BYTES_MAX = FRAME_MESSAGE_MAX / 4 * 3, REPLICA_BYTES_MAX = 1024 };
 enum { REPORT_RUNNING = 0, REPORT_JOINING = 1, REPORT_LOST = 2 };
 
 /* ---- sending ---- */
@@ -132,6 +135,7 @@ struct report {
     size_t n_progress;
     struct heat_message { Sluice__ShardHeat heat; Sluice__HotKey keys[REPLICA_HOT_KEYS], *list[REPLICA_HOT_KEYS]; } *heats;
     size_t n_heats;
+    size_t bytes; /* of the replicas; counted only if they may exceed the limit */
     char address[80], stall_reason[STALL_REASON_MAX];
     Sluice__DiskSpace space;
     uint8_t vault[VAULT_PAIRS][CRYPT_PUBLIC];
@@ -212,7 +216,16 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     if (complete) {
         id_table_deinit(&c->sent);
     }
-    for (unsigned i = 0; i < n_own; i++) {
+    size_t measured = n_own > REPLICAS_BYTES_MAX / REPLICA_BYTES_MAX ? 0 : n_own;
+    for (unsigned k = 0; k < n_own; k++) {
+        unsigned i = (c->report_from + k) % n_own;
+        if (measured < x->message.n_replicas) {
+            x->bytes += sluice__replica_report__get_packed_size(x->list[measured++]);
+        }
+        if (x->bytes > REPLICAS_BYTES_MAX) {
+            c->report_from = i;
+            break;
+        }
         const struct replica_status *r = &c->own[i];
         if (r->group <= CONTROLLER_GROUP) {
             continue; /* the controller's leader sees its own group itself */
@@ -337,7 +350,7 @@ void reports_tick(struct controller *c)
         drop_report(&x);
         return;
     }
-    c->own_changed = false;
+    c->own_changed = x.bytes > REPLICAS_BYTES_MAX;
     c->report_ms = now;
     c->report_complete = false;
     if (leader == c->self) {
@@ -380,6 +393,7 @@ static void forget_groups(struct controller *c)
 
 void reports_lead(struct controller *c)
 {
+    orders_drop_queued(c);
     forget_groups(c);
     memset(c->actual_nodes, 0, sizeof c->actual_nodes);
     c->n_actual_nodes = 0;
@@ -398,6 +412,7 @@ void reports_lead(struct controller *c)
 
 void reports_close(struct controller *c)
 {
+    orders_drop_queued(c);
     forget_groups(c);
     stream_events_forget(&c->rec.events, NULL);
     placement_close(c);

@@ -21,7 +21,16 @@
 #include "proto/util/err.h"
 
 /* What to do when the proposal's end is known: each kind has its own. */
-struct lead { struct call *call; void (*applied)(struct call *call, const struct controller_result *r); };
+struct lead {
+    struct call *call;
+    void (*applied)(struct call *call, const struct controller_result *r);
+    bool deferred; /* `applied` runs at the end of the turn */
+    struct env_task task;
+    struct controller_result result;
+};
+
+/* Entries commit one by one, and a large map must not be built for each of a burst. */
+enum { DEFERRED_FROM_SHARDS = 1000 };
 
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
 bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
@@ -30,9 +39,24 @@ bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM
     || call->kind == FRAME_LOG_GROUP_CHANGE
     || call->kind == FRAME_STORE_CHANGE || call->kind == FRAME_STORE_RESTORE; }
 
+static void lead_done(void *arg, int code, const struct controller_result *r);
+
+static void finish_deferred(struct env_task *t)
+{
+    struct lead *l = container_of(t, struct lead, task);
+    const struct controller_result result = l->result;
+    l->deferred = false;
+    lead_done(l, result.code, &result);
+}
+
 static void lead_done(void *arg, int code, const struct controller_result *r)
 {
     struct lead *l = arg;
+    if (l->deferred && r != NULL && !l->call->c->closing) {
+        l->result = *r;
+        env_defer(l->call->c->o.env, &l->task, finish_deferred);
+        return;
+    }
     struct call *call = l->call;
     void (*applied)(struct call *, const struct controller_result *) = l->applied;
     free(l);
@@ -49,6 +73,9 @@ bool call_propose(struct call *call, struct controller_entry *e, void (*applied)
 {
     struct lead *l = xmalloc(sizeof *l);
     *l = (struct lead){.call = call, .applied = applied};
+    /* Changes of users and jobs come one at a time, and the next must not overtake `applied`. */
+    l->deferred = controller_machine_shards(call->c->machine) >= DEFERRED_FROM_SHARDS &&
+                  e->kind != CONTROLLER_ACCESS && e->kind != CONTROLLER_JOB;
     call->pending++;
     call->state = CALL_PROPOSED;
     e->reserve = call->reserve;

@@ -12,6 +12,7 @@
 #include "server/control/keys/keys.h"
 #include "server/control/placement/placement.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
 
@@ -23,8 +24,11 @@
 #include "proto/util/err.h"
 #include "raft/group_voters.h"
 
-enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
-       ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000 };
+enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256,
+       ORDER_TIMEOUT_MS = 60000 };
+/* A pass, and the map that follows its entries, take time for every shard. A large cluster
+ * therefore has fewer passes, and each does more. */
+enum { SHARDS_PER_PASS_MS = 200, SHARDS_PER_PROPOSAL = 16 };
 
 void reconciler_note(struct controller *c, const char *format, ...)
 {
@@ -49,7 +53,9 @@ static void proposed(void *arg, int code, const struct controller_result *r)
 
 bool reconciler_propose(struct controller *c, struct controller_entry *e)
 {
-    if (c->rec.proposals >= PROPOSALS_MAX || controller_propose(c, e, proposed, c) != 0) {
+    uint64_t limit =
+        max_u64(PROPOSALS_MAX, controller_machine_shards(c->machine) / SHARDS_PER_PROPOSAL);
+    if (c->rec.proposals >= limit || controller_propose(c, e, proposed, c) != 0) {
         return false;
     }
     c->rec.proposals++;
@@ -95,43 +101,6 @@ int controller_order(struct controller *c, uint32_t node, uint64_t group, int ki
         free(o);
     }
     return code;
-}
-
-/* Groups are forgotten when leadership moves; so the answer finds its group by id, and only the one that waits for it. */
-struct group_order { struct controller *c; uint64_t group; int kind; };
-
-static void group_ordered(void *arg, int code)
-{
-    struct group_order *o = arg;
-    struct controller *c = o->c;
-    c->rec.orders--;
-    c->rec.stirred = true;
-    c->rec.transfers -= o->kind == SLUICE__REPLICA_ORDER__KIND__TRANSFER;
-    struct actual_group *a = actual_group(c, o->group);
-    if (a != NULL) {
-        a->ordered = false;
-        a->order_after_ms = controller_now(c) + (code == SLUICE_E_OK ? ORDER_PAUSE_MS : ORDER_RETRY_MS);
-    }
-    free(o);
-}
-
-bool reconciler_order(struct controller *c, struct actual_group *a, int kind, uint64_t raft_id)
-{
-    enum { ORDERS_MAX = 16, TRANSFERS_MAX = 8 };
-    bool transfer = kind == SLUICE__REPLICA_ORDER__KIND__TRANSFER;
-    if (a->ordered || controller_now(c) < a->order_after_ms || c->rec.orders >= ORDERS_MAX || (transfer && c->rec.transfers >= TRANSFERS_MAX)) {
-        return false;
-    }
-    struct group_order *o = xmalloc(sizeof *o);
-    *o = (struct group_order){.c = c, .group = a->group, .kind = kind};
-    c->rec.orders++;
-    c->rec.transfers += transfer;
-    a->ordered = true;
-    if (controller_order(c, a->leader, a->group, kind, raft_id, group_ordered, o) != SLUICE_E_OK) {
-        group_ordered(o, SLUICE_E_NO_CONNECTION);
-        return false;
-    }
-    return true;
 }
 
 /* ---- nodes ---- */
@@ -354,6 +323,9 @@ void reconciler_tick(struct controller *c)
     if (idle(c, now)) {
         return;
     }
+    c->rec.next_ms =
+        now + max_u64(PASS_MS, controller_machine_shards(c->machine) / SHARDS_PER_PASS_MS);
+    orders_drop_queued(c);
     const struct cluster_map *map = cluster_map_ref(controller_fresh_map(c)); /* entries applied during the pass may publish another */
     c->rec.n_notes = 0;
     struct group_peer peers[NODES_MAX * 2];

@@ -55,12 +55,22 @@ struct pending_removal {
     uint64_t until_ms; /* the request renews it while it waits */
 };
 
+/* Views of all shards are this far apart, so that they take a small part of the loop. */
+enum { VIEW_SHARDS_PER_MS = 100 };
+
+/* The nodes and their totals, without the shards. */
+struct recent_totals {
+    struct planner_cluster view;
+    uint64_t map_version, until_ms;
+};
+
 /* What remains of the last plan. */
 struct move_state {
     struct node_history *history;
     struct pending_removal removal;
     bool in_pass;
     struct pending_shards pending;
+    struct recent_totals recent;
     uint64_t earliest_ms, latest_ms; /* for the next plan */
     uint64_t map_version;
     unsigned additions; /* running copies that replace no other replica */

@@ -288,6 +288,20 @@ static bool place_entry(struct planner_cluster *p, uint32_t replicas, uint64_t r
     return planner_place(p, e->shards, e->replicas, (uint32_t)rotation, e->placement);
 }
 
+static struct planner_cluster get_totals(struct controller *c, const struct cluster_map *map)
+{
+    struct recent_totals *recent = &placement_get_state(c)->recent;
+    if (recent->map_version != map->version || controller_now(c) >= recent->until_ms) {
+        struct planner_cluster *p = placement_view_build(c, map);
+        *recent = (struct recent_totals){*p, map->version,
+                                         controller_now(c) + p->n_shards / VIEW_SHARDS_PER_MS};
+        recent->view.shards = NULL;
+        recent->view.n_shards = 0;
+        placement_view_free(p);
+    }
+    return recent->view;
+}
+
 /* Requests that arrive together see the same map, and would all choose the same nodes. Each
  * therefore also counts the choices of those before it. */
 static bool place_for_request(struct controller *c, uint32_t replicas, struct controller_entry *e)
@@ -297,7 +311,7 @@ static bool place_for_request(struct controller *c, uint32_t replicas, struct co
     if (pending->next_group != map->next_group) {
         *pending = (struct pending_shards){.next_group = map->next_group};
     }
-    struct planner_cluster *p = placement_view_build(c, map);
+    struct planner_cluster totals = get_totals(c, map), *p = &totals;
     for (unsigned i = 0; i < p->n_nodes; i++) {
         p->totals[i].replicas += pending->replicas[i];
         p->totals[i].leaders += pending->leaders[i];
@@ -310,7 +324,6 @@ static bool place_for_request(struct controller *c, uint32_t replicas, struct co
         pending->leaders[node] += i % e->replicas == 0;
     }
     pending->n += e->shards;
-    placement_view_free(p);
     return placed;
 }
 

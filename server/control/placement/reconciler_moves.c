@@ -7,7 +7,6 @@
 
 enum {
     LARGE_COPY_PERCENT = 5,
-    SHARDS_PER_MS = 100,  /* plans are this far apart, so that they take a small part of the loop */
     QUIET_PLAN_MS = 1000, /* between plans while nothing moves and the map does not change */
     AVOID_MS = 300000     /* a shard is not copied again to a node where that failed */
 };
@@ -193,7 +192,7 @@ static void plan_and_move(struct controller *c, const struct cluster_map *map)
     planner_plan_free(&plan);
     uint64_t now = controller_now(c);
     state->map_version = map->version;
-    state->earliest_ms = now + p->n_shards / SHARDS_PER_MS;
+    state->earliest_ms = now + p->n_shards / VIEW_SHARDS_PER_MS;
     state->latest_ms = now + QUIET_PLAN_MS;
 }
 

@@ -5,8 +5,9 @@
 #include <stdlib.h>
 
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/reconciler_orders.h"
 
-enum { ATTEMPTS_MAX = 16, RETRY_MS = 2000 };
+enum { RETRY_MS = 2000 };
 
 struct survivor_attempt {
     struct controller *c;
@@ -109,7 +110,7 @@ void reconcile_survivor(struct controller *c, const struct map_shard *s)
     struct actual_group *a = actual_group(c, s->group);
     struct survivor_attempt plan = {.c = c, .group = s->group};
     bool waiting = a != NULL && (a->ordered || controller_now(c) < a->order_after_ms);
-    if (waiting || c->rec.orders >= ATTEMPTS_MAX || !plan_attempt(c, s, &plan)) {
+    if (waiting || !orders_admit_urgent(c) || !plan_attempt(c, s, &plan)) {
         return;
     }
     if (a == NULL) { /* followers do not report */
