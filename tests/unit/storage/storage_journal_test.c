@@ -313,10 +313,29 @@ static void story_carried_once(uint64_t seed)
     check_recovered(w);
 }
 
+/* A snapshot that fills a segment, as a full controller's does, stays where it is. */
+static void story_large_snapshot_rests(uint64_t seed)
+{
+    struct world *w = world_new(seed);
+    w->o.segment_first = w->o.segment_max = 256 << 10;
+    world_start(w);
+    put_group(w, 1, 9);
+    journal_append(w->j, &op_new(w, JOURNAL_SNAPSHOT, 1, 400 << 10)->a);
+    for (int i = 0; i < 100; i++) {
+        put_term(w, 1, 1 + (uint64_t)i, 1);
+        journal_collect(w->j);
+        world_run_ms(w, 50);
+    }
+    struct journal_stats stats;
+    journal_stats(w->j, &stats);
+    CHECK(stats.carried_bytes < 400 << 10);
+}
+
 static void test_carried_once(void **state)
 {
     (void)state;
     run_story(story_carried_once, 1);
+    run_story(story_large_snapshot_rests, 1);
 }
 
 static void test_kinds(void **state)
