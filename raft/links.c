@@ -309,6 +309,7 @@ void links_post(struct links *l, uint32_t node, const struct link_message *m)
             return;
         }
         size_t cap = p->small_cap * 2 > p->small_len + n ? p->small_cap * 2 : p->small_len + n + 1024;
+        cap = min_u64(cap, LINKS_SMALL_MAX); /* they go in one frame */
         p->small = xrealloc(p->small, cap);
         p->small_cap = cap;
     }

@@ -10,7 +10,7 @@
 enum {
     LINKS_FRAME_BYTES = 256 << 10,      /* a frame is closed when it reaches this */
     LINKS_UNSENT_MAX = 256 << 10,       /* bytes left with the connection: what a small message may have to wait behind */
-    LINKS_SMALL_MAX = 1 << 20,          /* small messages gathered; more are dropped (Raft repeats them) */
+    LINKS_SMALL_MAX = 12 << 20,         /* small messages of one turn, from up to 60,000 groups; more are dropped (Raft repeats them) */
     LINKS_CUT = LINKS_FRAME_BYTES,      /* longer records go in chunks, so that others need not wait behind them. That costs a second checksum and a copy, */
     LINKS_CUT_QUICK = 2 << 20,          /* so on a quick line the batches of a busy producer pass whole: */
     LINKS_QUICK_MS = 20, LINKS_QUICK_BYTES = 64 << 10, /* one that took the last frame, of at least so many bytes, in so little time */

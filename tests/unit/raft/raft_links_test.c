@@ -162,6 +162,17 @@ STORY(small_ones_overtake)
     CHECK(ends[1].small_at <= ends[1].big_at);
 }
 
+/* All groups of a lane may send a heartbeat, or confirm a read, in the same turn. */
+STORY(a_small_one_of_each_of_many_groups_arrives)
+{
+    struct world *w = two_ends(35);
+    for (uint64_t a = 1; a <= 60000; a++) {
+        links_post(ends[0].l, 2, &(struct link_message){.type = LINK_VOTE, .group = 2, .a = a});
+    }
+    run_ms(w, 1000);
+    CHECK(ends[1].bad == 0 && ends[1].received == 60000);
+}
+
 enum { LONG = 1500000 }; /* more than a socket takes at once */
 
 static uint64_t records_for(uint64_t a, bool stalls)
@@ -567,6 +578,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(chunks_of_chunks_are_refused), cmocka_unit_test(a_late_loop_accuses_nobody),
         cmocka_unit_test(the_last_records_memory_may_be_taken), cmocka_unit_test(last_words_of_a_peer),
         cmocka_unit_test(other_records_overtake_a_large_one),
+        cmocka_unit_test(a_small_one_of_each_of_many_groups_arrives),
         cmocka_unit_test(chunks_from_two_lanes_may_interleave),
         cmocka_unit_test(a_later_incarnation_fences_both_directions),
         cmocka_unit_test(a_slow_handshake_gets_more_time_than_an_unreachable_peer),
