@@ -147,14 +147,19 @@ static struct extras_sim *open_stream(struct world *w, uint32_t shards, bool by_
     return f;
 }
 
-/* Adds partitions by splits, and keeps putting records until they are open. */
-static void grow(struct extras_sim *f, uint32_t partitions)
+static void request_partitions(struct extras_sim *f, uint32_t partitions)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = stream;
     m.kind = SLUICE__STREAM_RESHARD__KIND__PARTITIONS;
     m.target = partitions;
     CHECK(sluice_call(f->client, FRAME_STREAM_RESHARD, &m.base, NULL, on_reply, f) == 0);
+}
+
+/* Adds partitions by splits, and keeps putting records until they are open. */
+static void grow(struct extras_sim *f, uint32_t partitions)
+{
+    request_partitions(f, partitions);
     for (unsigned i = 0; f->n_open < partitions; i++) {
         CHECK(i < 1000 && sluice_stream_describe(f->client, stream, on_reply, f) == 0);
         put_for(f, 10);
@@ -222,6 +227,28 @@ static void keys_follow_partitions(struct world *w)
         CHECK(f->partition_of_record[i] == hash % (grown ? AFTER : BEFORE));
     }
     CHECK(grown);
+}
+
+/* The producer learns of the splits only from the shards that refuse these records. */
+static void queued_records_keep_their_partition(struct world *w)
+{
+    enum { BEFORE = 1, AFTER = 4 };
+    struct extras_sim *f = open_stream(w, BEFORE, true);
+    struct sluice_client *own = f->client;
+    const struct sluice_client_options o = {.endpoints = "n1:4570,n2:4570,n3:4570"};
+    CHECK(sluice_client_open(w->env, &o, &f->client) == 0);
+    request_partitions(f, AFTER);
+    for (unsigned i = 0; f->n_open < AFTER; i++) {
+        CHECK(i < 200 && sluice_stream_describe(f->client, stream, on_reply, f) == 0);
+        run_ms(w, 50);
+    }
+    put_for(f, 1);
+    flush(f);
+    f->client = own;
+    read_shards(f, 0);
+    for (uint32_t i = 0; i < f->put; i++) {
+        CHECK(f->partition_of_record[i] == 0);
+    }
 }
 
 /* ---- raw batches ---- */
@@ -340,6 +367,7 @@ static void test_scenarios(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         assert_true(story_holds(extras_survive_splits, seed));
         assert_true(story_holds(keys_follow_partitions, seed));
+        assert_true(story_holds(queued_records_keep_their_partition, seed));
         assert_true(story_holds(raw_batches_have_extras_on_request, seed));
         assert_true(story_holds(older_cluster_refuses_extras, seed));
     }

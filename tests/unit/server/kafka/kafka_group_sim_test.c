@@ -142,6 +142,22 @@ STORY(k8_an_isolated_coordinator_acknowledges_nothing)
     CHECK(committed(c, "g", 0) == 3 && heartbeat(c, m) == 0);
 }
 
+STORY(k8_a_commit_waits_for_the_disks_of_a_majority)
+{
+    struct test_member m = join_alone(open_cluster(w), outsider("g"));
+    unsigned coordinator = select_coordinator(w);
+    struct kafka_client *c = kafka_dial(w, coordinator);
+    CHECK(commit(c, m, 1) == 0);
+    for (unsigned i = 1; i < 3; i++) {
+        sim_host_set_disk(w->nodes[(coordinator + i) % 3].host,
+                          &(struct sim_disk){.sync_ns = {400 * MS, 400 * MS}});
+    }
+    int32_t id = KAFKA_SEND(c, 9, commit_request(m, "t", 0, 2));
+    CHECK(kafka_await(c, id, 350) == NULL);
+    const struct kafka_offset_commit_response *r = kafka_await(c, id, 5000);
+    CHECK(r != NULL && commit_error(r) == 0);
+}
+
 STORY(k8_a_coordinator_returns_offsets_only_with_a_quorum)
 {
     CHECK(commit(open_cluster(w), outsider("g"), 1) == 0);
@@ -350,6 +366,7 @@ int main(void)
         cmocka_unit_test(k7_an_isolated_node_does_not_deny_an_offset),
         cmocka_unit_test(k8_a_paused_member_cannot_commit),
         cmocka_unit_test(k8_an_isolated_coordinator_acknowledges_nothing),
+        cmocka_unit_test(k8_a_commit_waits_for_the_disks_of_a_majority),
         cmocka_unit_test(k8_a_coordinator_returns_offsets_only_with_a_quorum),
         cmocka_unit_test(the_first_group_forms_while_a_node_is_down),
         cmocka_unit_test(members_continue_after_all_nodes_lose_power),
