@@ -164,7 +164,8 @@ static const char *danger_of_change(const char *name, const char *from, const ch
         return "it shortens the retention of all streams, and deletes their older records";
     }
     if (equal(name, "encryption") && equal(from, "true") && equal(to, "false")) {
-        return "new records of streams without a KMS key are then stored unencrypted";
+        return "new records of streams without a KMS key are then stored unencrypted, unless an "
+               "object store is set without --plain";
     }
     return NULL;
 }
