@@ -311,6 +311,15 @@ STORY(a_stream_changes_its_key)
     CHECK(encrypt_stream(c, SLUICE__STREAM_UPDATE__ENCRYPTION__START, id).code == SLUICE_E_KEY_DISABLED);
 }
 
+/* Bypasses the controller, which refuses a transfer to a node that it cannot reach. */
+static void elect_node(void *arg)
+{
+    const struct test_node *node = arg;
+    struct world *w = node->w;
+    uint64_t raft_id = shard_on(w, node->at)->raft_id;
+    CHECK(group_transfer(shard_on(w, leader(w))->group, raft_id, NULL, NULL) == 0);
+}
+
 /* A node that the controller does not reach follows the shard's log all the same, and comes to lead it. The stream's new key is none to it, but it does not call it gone. */
 STORY(a_leader_that_has_not_heard_of_the_key)
 {
@@ -336,8 +345,8 @@ STORY(a_leader_that_has_not_heard_of_the_key)
     CHECK(await_leader(w, NO_NODE) == near && usable(w, far, id) == SLUICE_E_KEY_NOT_FOUND);
     struct answer a = fetch(dial(w, far), 5, 0);
     CHECK(a.code == SLUICE_E_KEY_UNAVAILABLE);
-    m.to_node = far + 1;
-    CHECK(ask(c, FRAME_TRANSFER, &m).code == 0 && await_leader(w, near) == far);
+    sim_call(shard_on(w, near)->lane->env, sim_now_ns(w->sim), elect_node, &w->nodes[far]);
+    CHECK(await_leader(w, near) == far);
     struct producer p = {.id = {7}};
     CHECK(put(dial(w, far), &p, 0, 1).code == SLUICE_E_KEY_UNAVAILABLE);
     cut(w, controller_of(w), far, false);

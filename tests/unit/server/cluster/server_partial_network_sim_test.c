@@ -13,7 +13,8 @@ enum {
 
 static void run_seeds(void (*story)(struct world *w))
 {
-    uint64_t seeds = getenv("SEEDS") != NULL ? strtoull(getenv("SEEDS"), NULL, 10) : 1;
+    const char *more = getenv("SEEDS");
+    uint64_t seeds = more != NULL ? strtoull(more, NULL, 10) : 1;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         if (!story_holds(story, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);

@@ -106,7 +106,8 @@ static inline void check_progress(struct world *w, struct client_progress *p)
 /* Runs the story once for each fault, and SEEDS times if that variable is set. */
 static inline void run_with_each_fault(void (*story)(struct world *w))
 {
-    uint64_t seeds = getenv("SEEDS") != NULL ? strtoull(getenv("SEEDS"), NULL, 10) : 1;
+    const char *more = getenv("SEEDS");
+    uint64_t seeds = more != NULL ? strtoull(more, NULL, 10) : 1;
     unsigned failed = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         for (stall_fault = stall_faults; stall_fault < stall_faults + ARRAY_LEN(stall_faults);
