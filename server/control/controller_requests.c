@@ -341,6 +341,15 @@ static const struct map_node *other_at(const struct cluster_map *map, const stru
     return NULL;
 }
 
+enum { FEATURE_LEVEL_JOINING_AGAIN = 15 };
+
+/* A node that has never started must not become a member when it is undrained. */
+static bool must_join_again(const struct controller *c, const struct map_node *n)
+{
+    return c->map->level >= FEATURE_LEVEL_JOINING_AGAIN && n->incarnation == 0 &&
+           actual_node(c, n->id) == NULL;
+}
+
 static void lead_node(struct call *call)
 {
     Sluice__NodeChange *m = sluice__node_change__unpack(unpack_memory(), call->len, call->message);
@@ -377,12 +386,8 @@ static void lead_node(struct call *call)
         e.node.state = NODE_DRAINING;
         break;
     case SLUICE__NODE_CHANGE__KIND__UNDRAIN:
-        e.node.state = NODE_ALIVE;
-        if (n != NULL && n->state != NODE_DRAINING) {
-            why = "the node is not draining";
-        } else if (n != NULL && n->incarnation == 0 && actual_node(call->c, n->id) == NULL) {
-            why = "the node has never started: start it first, or remove it";
-        }
+        e.node.state = n != NULL && must_join_again(call->c, n) ? NODE_JOINING : NODE_ALIVE;
+        why = n != NULL && n->state != NODE_DRAINING ? "the node is not draining" : NULL;
         break;
     case SLUICE__NODE_CHANGE__KIND__REMOVE:
         e.node.state = NODE_REMOVED;

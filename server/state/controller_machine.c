@@ -151,7 +151,8 @@ static void apply_node_state(struct controller_machine *m, const struct controll
     if (e->node.state == n->state) {
         return;
     }
-    if (e->node.state == NODE_JOINING || (e->node.state == NODE_DEAD && n->state != NODE_ALIVE)) {
+    if ((e->node.state == NODE_JOINING && n->state != NODE_DRAINING) ||
+        (e->node.state == NODE_DEAD && n->state != NODE_ALIVE)) {
         r->code = SLUICE_E_CONFLICT;
         return;
     }

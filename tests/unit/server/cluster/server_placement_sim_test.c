@@ -65,9 +65,9 @@ SEEDED(a_node_that_never_started_does_not_become_a_member)
     request(w, FRAME_NODE_CHANGE, &m);
     drain(w, 3);
     m.kind = SLUICE__NODE_CHANGE__KIND__UNDRAIN;
-    struct client *c = dial(w, 0);
-    const struct got *reply = client_await(c, client_send(c, FRAME_NODE_CHANGE, &m, NULL, 0), 5000);
-    CHECK(decode(reply).code == SLUICE_E_INVALID);
+    request(w, FRAME_NODE_CHANGE, &m);
+    run_ms(w, 5000);
+    CHECK(cluster_map_node(w->nodes[0].node->map, 4)->state == NODE_JOINING);
     m.kind = SLUICE__NODE_CHANGE__KIND__REMOVE;
     request(w, FRAME_NODE_CHANGE, &m);
 }
