@@ -38,7 +38,8 @@ void health_print_stats(const struct health_stats *stats, struct strbuf *text)
                       "otherwise 0. Reported only by the controller's leader.\n"
                       "# TYPE sluice_health_finding gauge\n");
     for (enum health_kind kind = 0; kind < HEALTH_KIND_COUNT; kind++) {
-        if (kind != HEALTH_STOP_BLOCKED && kind != HEALTH_STOP_EXEMPT) {
+        if (health_kind_severity(kind) != HEALTH_SEVERITY(BLOCKS_STOP) &&
+            kind != HEALTH_STOP_EXEMPT) {
             strbuf_printf(text, "sluice_health_finding{kind=\"%s\",severity=\"%s\"} %u\n",
                           health_kind_label(kind), severities[health_kind_severity(kind)],
                           stats->findings >> kind & 1);
