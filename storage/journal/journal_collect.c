@@ -471,7 +471,7 @@ static bool is_worth_carrying(const struct journal *j, const struct segment *s)
         unsealed = false;
     }
     if (2 * s->state_bytes > max_u64(s->size, s->tail)) {
-        /* A large snapshot would fill the next segment too, and be carried for ever. */
+        /* A large snapshot would fill the next segment too, and be carried forever. */
         return all <= size / 8 * 7 && space_needs_copies(j, all) && space_for_copies(j, all);
     }
     /* Copies fill their segment to more than seven eighths: they are not copied again for the rest. */
