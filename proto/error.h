@@ -1,4 +1,4 @@
-/* error.h: the one list of error codes: enum, texts, wire values, and what a client may do. deploy/manual/errors.md comes from it, too.
+/* error.h: the one list of error codes: enum, texts, wire values, and what a client may do. deploy/manual/reference/errors.md comes from it, too.
  *
  * Outcome kinds: DONE; REJECTED (surely nothing happened); UNKNOWN (it may have happened: retry only with the same producer
  * sequence). `retry` tells whether the same request may succeed later: NEVER, SAME (same node, after a while), ELSEWHERE (another

@@ -1,5 +1,5 @@
 /* settings_list.h: the table of all settings. The parser, `sluiced --help` and
- * deploy/manual/settings.md are generated from it.
+ * deploy/manual/reference/settings.md are generated from it.
  *
  *   type     TEXT (string), NUMBER, SIZE (bytes, accepts KiB MiB GiB), BOOL
  *   applies  NODE: to the node, from its next start

@@ -487,7 +487,7 @@ static inline void env_warn(struct env *e, const char *text) { e->ops->warn(e, t
  * returns there, so callers stop touching the world after it. */
 static inline void env_fatal(struct env *e, int exit_code, const char *why) { e->ops->fatal(e, exit_code, why); }
 
-/* Exit codes of sluiced beyond 0, 1 and 2 (docs: deploy/manual/operations.md). */
+/* Exit codes of sluiced beyond 0, 1 and 2 (docs: deploy/manual/reference/errors.md). */
 enum env_exit {
     ENV_EXIT_DISK = 10,     /* a write or sync failed: never retried; restart recovers from what is really there */
     ENV_EXIT_IDENTITY = 11, /* the data folder belongs to another node or cluster, or is an older copy */

@@ -16,5 +16,5 @@ target_link_libraries(sluice-agent PRIVATE sluice_agent sluice_env_uv sluice_env
 install(TARGETS sluice-agent RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-agent)
 install(FILES sluice-agent.service DESTINATION lib/systemd/system COMPONENT sluice-agent)
 install(FILES sluice-agent.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT sluice-agent)
-install(FILES ${PROJECT_SOURCE_DIR}/deploy/manual/agent.md
+install(FILES ${PROJECT_SOURCE_DIR}/deploy/manual/clients/agent.md
     DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/sluice-agent COMPONENT sluice-agent)

@@ -1,5 +1,5 @@
 /* settings_list.h: the names, types and ranges of the configuration's settings: the Kinesis Agent's
- * and a few of Sluice's own. A unit test compares the list with deploy/manual/agent.md. */
+ * and a few of Sluice's own. A unit test compares the list with deploy/manual/clients/agent.md. */
 #ifndef SLUICE_AGENT_SETTINGS_LIST_H
 #define SLUICE_AGENT_SETTINGS_LIST_H
 

@@ -1,5 +1,5 @@
 /* help.c: prints the commands' help, for the terminal and as Markdown for
- * deploy/manual/commands.md. */
+ * deploy/manual/reference/commands.md. */
 #include "client/cli/cli.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* dead_letter.h: writes a job's failed records to its dead-letter stream.
  *
  * A dead letter is a JSON object with the original record and the reason for its failure
- * (deploy/manual/dead-letters.md). A record that does not fit into one dead letter is split into
+ * (deploy/manual/jobs/jobs.md). A record that does not fit into one dead letter is split into
  * parts. Writing is at least once: `sluice dead-letter` recognizes repeats by the record's
  * position. A job may count a record as failed, and checkpoint past it, only after a write of its
  * dead letter has succeeded. */

@@ -1,5 +1,5 @@
 /* console.h: the web console on each node's admin port, and its JSON API, which other programs may
- * also use (deploy/manual/api.md).
+ * also use (deploy/manual/reference/api.md).
  *
  *   GET  /             the pages, from console_files.c
  *   POST /api/session  sign in with {"access_key": ..., "secret": ...};

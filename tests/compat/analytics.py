@@ -632,7 +632,7 @@ def natively() -> None:
 def moved() -> None:
     """Copies an application from its description with the AWS CLI, as the manual shows."""
     manual = os.path.join(
-        os.path.dirname(os.path.abspath(__file__)), "../../deploy/manual/sql-kinesis.md"
+        os.path.dirname(os.path.abspath(__file__)), "../../deploy/manual/jobs/sql-kinesis.md"
     )
     with open(manual, encoding="utf-8") as page:
         program = re.findall(r"jq '(.*?)'", page.read(), re.S)[0]

@@ -11,7 +11,7 @@ must "the wheel needs nothing else" exits 0 "$work/venv/bin/pip" install --no-in
 dir=$work/cluster
 must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 cd "$work" || exit 1
-export PYTHONPATH=$compat:$PYTHONPATH SLUICE_CLUSTER="$cluster" SLUICE_CLUSTER_DIR=$dir SLUICE_PAGE=$repo/deploy/manual/python.md
+export PYTHONPATH=$compat:$PYTHONPATH SLUICE_CLUSTER="$cluster" SLUICE_CLUSTER_DIR=$dir SLUICE_PAGE=$repo/deploy/manual/clients/python.md
 program 200 "$work/venv/bin/python" "$compat/python_package.py"
 export SLUICE_PROGRAM=$sluice
 program 200 "$work/venv/bin/python" "$compat/python_producer.py"

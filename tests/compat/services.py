@@ -41,7 +41,7 @@ connection = http.client.HTTPSConnection(endpoints[0].removeprefix("https://"), 
 
 def read_page() -> dict[str, dict[str, bool]]:
     page = {}
-    for section in source.read("deploy/manual/aws-operations.md").split("\n### ")[1:]:
+    for section in source.read("deploy/manual/reference/aws-operations.md").split("\n### ")[1:]:
         rows = re.findall(r"\| `(\w+)` \| (\S+) \|", section)
         page[section.partition("\n")[0]] = {name: served != "no" for name, served in rows}
     return page

@@ -8,7 +8,7 @@ import { finish } from "../lib/checks.mjs";
 import { browser, env, go, must, nodes, open, see } from "./browser.mjs";
 import { eventually, formControls, run, same, sluice } from "./forms.mjs";
 
-const tutorial = readFileSync(new URL("../../deploy/manual/tutorial.md", import.meta.url), "utf8");
+const tutorial = readFileSync(new URL("../../deploy/manual/start/tutorial.md", import.meta.url), "utf8");
 
 /** Returns the groups of each match in the tutorial. There must be `count` matches. */
 function quotations(pattern, count) {

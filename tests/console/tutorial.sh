@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the pipeline of deploy/manual/tutorial.md in a browser, through the console of `sluice dev`
+# Builds the pipeline of deploy/manual/start/tutorial.md in a browser, through the console of `sluice dev`
 # alone. The names, statements, log lines and expected rows are read from that page.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/../stores/stores.bash"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs every `sh` block of deploy/manual/tutorial.md in one shell, as a reader does, and compares
+# Runs every `sh` block of deploy/manual/start/tutorial.md in one shell, as a reader does, and compares
 # the output with the `text` block that follows it, if there is one.
 #
 # The test has its own network and home directory. It must not change the machine, so apt-get only
@@ -37,7 +37,7 @@ awk -v dir="$work/blocks" '
     /^```sh$/ { file = sprintf("%s/%02d.sh", dir, ++n); next }
     /^```text$/ { file = sprintf("%s/%02d.text", dir, n); next }
     /^```/ { file = "" }
-    file != "" { print >file }' "$repo/deploy/manual/tutorial.md"
+    file != "" { print >file }' "$repo/deploy/manual/start/tutorial.md"
 
 # prints_expected BLOCK: ignores trailing whitespace and empty lines, which psql adds.
 prints_expected() {

@@ -1,5 +1,5 @@
 #!/bin/bash
-# `cmake --install` puts everything where a system expects it, and the programs of deploy/manual/c-library.md, consumers.md and transform.md compile and
+# `cmake --install` puts everything where a system expects it, and the programs of deploy/manual/clients/c-library.md, consumers.md and transform.md compile and
 # links against what was installed, without the source tree, and works. Usage: install.sh [BUILD FOLDER]
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -16,12 +16,12 @@ done
 "$dir/usr/bin/sluiced" --version >/dev/null || fail "the installed sluiced does not start"
 
 # program CHAPTER: the one that stands there
-program() { sed -n "/^## The $1 layer/,/^## /p" "$root/deploy/manual/c-library.md" | sed -n '/^```c$/,/^```$/p' | sed '1d;$d'; }
+program() { sed -n "/^## The $1 layer/,/^## /p" "$root/deploy/manual/clients/c-library.md" | sed -n '/^```c$/,/^```$/p' | sed '1d;$d'; }
 program blocking >"$dir/example.c"
 program asynchronous >"$dir/loop.c"
 program publisher >"$dir/threads.c"
-sed -n '/^```c$/,/^```$/p' "$root/deploy/manual/consumers.md" | sed '1d;$d' >"$dir/printer.c"
-sed -n '/^```c$/,/^```$/p' "$root/deploy/manual/transform.md" | sed '1d;$d' >"$dir/shouter.c"
+sed -n '/^```c$/,/^```$/p' "$root/deploy/manual/streams/consumers.md" | sed '1d;$d' >"$dir/printer.c"
+sed -n '/^```c$/,/^```$/p' "$root/deploy/manual/streams/transform.md" | sed '1d;$d' >"$dir/shouter.c"
 port=$((20000 + RANDOM % 10000))
 pc=$(dirname "$(find "$dir/usr" -name sluice.pc)")
 export PKG_CONFIG_PATH=$pc
@@ -36,7 +36,7 @@ done
 node=$!
 trap 'kill $node 2>/dev/null; wait $node; rm -rf "$dir"' EXIT
 out=$(unset "${!SLUICE_@}" && SLUICE_ENDPOINTS=127.0.0.1:$port timeout 30 "$dir/example" 2>&1)
-grep -q '^stored as [0-9]\{56\}$' <<<"$out" && grep -qx hello <<<"$out" || { fail "the program of deploy/manual/c-library.md says: $out"; cat "$dir/node.log"; }
+grep -q '^stored as [0-9]\{56\}$' <<<"$out" && grep -qx hello <<<"$out" || { fail "the program of deploy/manual/clients/c-library.md says: $out"; cat "$dir/node.log"; }
 out=$(unset "${!SLUICE_@}" && SLUICE_ENDPOINTS=127.0.0.1:$port timeout 30 "$dir/loop" 2>&1) && [ "$out" = "1000 of 1000 records are stored" ] || fail "the asynchronous program says: $out"
 export SLUICE_ENDPOINTS=127.0.0.1:$port
 out=$(timeout 30 "$dir/threads" 2>&1) && [ "$out" = "the last one is stored

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Uses the C library from another project. pkg-config, find_package(sluice) and FetchContent from a
 # git URL each produce a working program in C and C++, and the build of deploy/quickstart can be
-# installed directly. install.sh covers the C programs in deploy/manual/c-library.md.
+# installed directly. install.sh covers the C programs in deploy/manual/clients/c-library.md.
 # Usage: library.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
@@ -16,7 +16,7 @@ PKG_CONFIG_PATH=$(dirname "$(find "$work/usr" -name sluice.pc)")
 export PKG_CONFIG_PATH
 
 node_start
-sed -n '/^```cpp$/,/^```$/p' "$root/deploy/manual/c-library.md" | sed "1d;\$d" >"$work/read.cc"
+sed -n '/^```cpp$/,/^```$/p' "$root/deploy/manual/clients/c-library.md" | sed "1d;\$d" >"$work/read.cc"
 "$sluice" stream create greetings >/dev/null && echo hello | "$sluice" put greetings >/dev/null 2>&1
 works() { same "$1" hello "$(timeout 30 "$2" 2>&1)"; }
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # deploy/sluice.conf has exactly the settings that `sluiced --help` lists, with these defaults, and the Helm chart knows the names of all settings.
-# (manual.sh looks at deploy/manual/settings.md.)
+# (manual.sh looks at deploy/manual/reference/settings.md.)
 # Usage: settings_doc.sh [PATH OF sluiced]
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests `sluice transform` on a real node: the examples in deploy/manual/transform.md, and commands
+# Tests `sluice transform` on a real node: the examples in deploy/manual/streams/transform.md, and commands
 # that respond with too little, too much, late or not at all.
 # Usage: transform.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -26,7 +26,7 @@ transform() {
     written "$target"
 }
 # example NAME: prints the manual's example with this name
-example() { sed -n "s/^sluice transform $1 /&/p" "$root/deploy/manual/transform.md"; }
+example() { sed -n "s/^sluice transform $1 /&/p" "$root/deploy/manual/streams/transform.md"; }
 
 for s in orders:3 orders-copy:2 loud-orders:1 large-orders:1 many:1 late:1; do sluice stream create ${s%:*} --shards ${s#*:} >/dev/null; done
 for i in $(seq 200); do echo "{\"customer\":\"c$((i % 7))\",\"amount\":$i}"; done >"$work/orders"

@@ -5,7 +5,7 @@
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
 export SLUICE_DUCKDB PATH=$build:$PATH
-page=$repo/deploy/manual/queries.md
+page=$repo/deploy/manual/jobs/queries.md
 must "three nodes start" cluster_up "$work/cluster"
 cd "$work" || exit
 

@@ -1,7 +1,7 @@
 /* kinesis.h: translates Kinesis Data Analytics SQL applications into Sluice's query language.
  *
  * Each pump becomes an INSERT INTO on the same line, so that errors in the translation have the
- * user's line numbers. deploy/manual/sql-kinesis.md lists the mappings. */
+ * user's line numbers. deploy/manual/jobs/sql-kinesis.md lists the mappings. */
 #ifndef SLUICE_QUERY_KINESIS_H
 #define SLUICE_QUERY_KINESIS_H
 

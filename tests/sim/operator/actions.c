@@ -1,4 +1,4 @@
-/* actions.c: routine changes, as deploy/manual/operations.md describes them. */
+/* actions.c: routine changes, as deploy/manual/operations/operations.md describes them. */
 #include "server/state/controller_entry.h"
 #include "tests/sim/operator/operator_impl.h"
 #include "tests/sim/operator/probes.h"

@@ -191,7 +191,7 @@ static void test_the_manual_names_every_setting(void **state)
     (void)state;
     const struct agent_setting *const lists[] = {agent_settings_list, flow_settings_list};
     size_t n;
-    char *page = file_read(SLUICE_GOLDEN_DIR "/../../deploy/manual/agent.md", 1 << 20, &n);
+    char *page = file_read(SLUICE_GOLDEN_DIR "/../../deploy/manual/clients/agent.md", 1 << 20, &n);
     assert_non_null(page);
     page[n] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
@@ -199,7 +199,7 @@ static void test_the_manual_names_every_setting(void **state)
             char cell[100];
             snprintf(cell, sizeof cell, "`%s`", k->name);
             if (k->type != SETTING_IGNORED && strstr(page, cell) == NULL) {
-                fail_msg("deploy/manual/agent.md does not tell of %s", k->name);
+                fail_msg("deploy/manual/clients/agent.md does not tell of %s", k->name);
             }
         }
     }

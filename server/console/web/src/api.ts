@@ -1,4 +1,4 @@
-// The node's JSON API (deploy/manual/api.md).
+// The node's JSON API (deploy/manual/reference/api.md).
 
 export class ApiError extends Error {
   constructor(
