@@ -3,7 +3,7 @@ import os
 import shutil
 import time
 
-OWN_FAULT, FOREIGN, DAMAGED = 10, 11, 12  # exit statuses of a node because of its disk: see deploy/manual/operations/operations.md
+OWN_FAULT, FOREIGN, DAMAGED = 10, 11, 12  # exit statuses of a node because of its disk: see deploy/manual/reference/errors.md
 
 
 def data(node):
