@@ -1,7 +1,14 @@
 cmake_minimum_required(VERSION 3.25)
-project(sluice VERSION 0.2.0 LANGUAGES C)
 
-# Dependencies, all from Debian 12 or 13:
+# SLUICE_VERSION may end in "-dev". Debian and pkg-config spell that "~dev", which they sort before
+# the release.
+file(STRINGS proto/version.h SLUICE_VERSION REGEX "^#define SLUICE_VERSION ")
+string(REGEX MATCH "([0-9.]+)(-dev)?" SLUICE_VERSION "${SLUICE_VERSION}")
+project(sluice VERSION ${CMAKE_MATCH_1} LANGUAGES C)
+string(REPLACE - ~ SLUICE_PACKAGE_VERSION ${SLUICE_VERSION})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS proto/version.h)
+
+# Dependencies, which deploy/cmake/dependencies.cmake finds:
 #   libraft      consensus (fixed by the project's charter); used by raft/ alone
 #   libuv        event loop, sockets; used by storage/os alone
 #   protobuf-c   control messages of the wire protocol
@@ -30,8 +37,10 @@ option(SLUICE_CLI "build the sluice command (needs libarchive)" ON)
 option(SLUICE_WORKER "build sluice-worker (needs libpq, ICU, jq and others)" ON)
 option(SLUICE_AGENT "build sluice-agent (needs SQLite)" ON)
 option(SLUICE_SQL "build sluice-query (needs libedit)" ON)
-option(SLUICE_TESTS "build the tests" ON)
+option(SLUICE_TESTS "build the tests (needs cmocka)" ${SLUICE_FUZZ})
 option(SLUICE_WERROR "warnings are errors" OFF)
+set(SLUICE_DOWNLOADS "" CACHE PATH "directory with the pinned downloads (see deploy/downloads)")
+set(SLUICE_DEBIAN_MIRROR "" CACHE STRING "mirror of the pinned Debian packages (default: apt's)")
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
@@ -43,9 +52,10 @@ set(CMAKE_C_FLAGS_RELEASE "-O2 ${SLUICE_DEBUG_INFO}")
 set(CMAKE_C_FLAGS_DEBUG "-O1 -g")
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON) # for libraries outside the system's directories
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
-add_compile_definitions(_GNU_SOURCE SLUICE_VERSION="${PROJECT_VERSION}")
+add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Wwrite-strings
     -fno-strict-overflow -fno-omit-frame-pointer)
 if(SLUICE_WERROR)
@@ -56,6 +66,9 @@ endif()
 add_compile_options(-fstack-protector-strong)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU)
     add_compile_options(-ftrivial-auto-var-init=zero)
+    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15) # else {0} clears only a union's first member
+        add_compile_options(-fzero-init-padding-bits=all)
+    endif()
 endif()
 if(SLUICE_ASAN)
     add_compile_definitions(SLUICE_SANITIZED)
@@ -77,20 +90,11 @@ endif()
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=. -ffile-prefix-map=${PROJECT_BINARY_DIR}=.)
 add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code)
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl)
-pkg_check_modules(PROTOBUFC REQUIRED IMPORTED_TARGET libprotobuf-c)
+include(deploy/cmake/dependencies.cmake)
 
 # Dependencies point one way: proto <- storage <- raft <- server; client -> proto and storage's env library; server/aws/endpoint -> client.
 include(GNUInstallDirs)
 include_directories(${PROJECT_SOURCE_DIR})
-if(PROJECT_IS_TOP_LEVEL)
-    pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-endif()
 add_subdirectory(proto)
 add_subdirectory(storage)
 if(NOT PROJECT_IS_TOP_LEVEL) # part of another project (FetchContent): that one gets the library alone
@@ -98,15 +102,6 @@ if(NOT PROJECT_IS_TOP_LEVEL) # part of another project (FetchContent): that one 
     return()
 endif()
 
-include(raft/libraft.cmake)
-pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
-pkg_check_modules(P11KIT REQUIRED IMPORTED_TARGET p11-kit-1)
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
-pkg_check_modules(SECCOMP REQUIRED IMPORTED_TARGET libseccomp)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
-pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
-pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 add_subdirectory(proto/filter)
 add_subdirectory(proto/logs)
 add_subdirectory(raft)
@@ -118,8 +113,10 @@ if(NOT (SLUICE_CLI AND SLUICE_WORKER AND SLUICE_AGENT AND SLUICE_SQL))
     return()
 endif()
 add_subdirectory(deploy/debian)
-add_subdirectory(jepsen)
 if(SLUICE_TESTS)
+    add_subdirectory(jepsen)
     enable_testing()
     add_subdirectory(tests)
+else()
+    add_subdirectory(jepsen EXCLUDE_FROM_ALL)
 endif()

@@ -19,9 +19,6 @@ add_library(sluice_block STATIC query/engine/block.c)
 target_link_libraries(sluice_block PUBLIC sluice_proto)
 
 add_subdirectory(remote) # the node uses it for its object store
-if(SLUICE_CLI OR SLUICE_WORKER)
-    pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET GLOBAL libarchive)
-endif()
 if(SLUICE_CLI)
     add_subdirectory(cli)
 endif()

@@ -1,7 +1,6 @@
-find_program(PROTOC_C protoc-c REQUIRED)
 add_custom_command(
     OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h
-    COMMAND ${PROTOC_C} --c_out=${CMAKE_CURRENT_BINARY_DIR} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} sluice.proto
+    COMMAND ${SLUICE_PROTOC} --c_out=${CMAKE_CURRENT_BINARY_DIR} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} sluice.proto
     DEPENDS sluice.proto)
 file(GLOB PROTO_SOURCES CONFIGURE_DEPENDS *.c jobs/*.c util/*.c)
 add_library(sluice_proto STATIC ${PROTO_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c

@@ -2,13 +2,10 @@
 # Sets IPSEC_MB_OBJECT and IPSEC_MB_INCLUDE. Leaves them unset if Sluice must use OpenSSL instead.
 #
 # The version is pinned, because the routines are not in the library's header. If the system lacks
-# it, Debian 13's package is downloaded into the user's cache, which all build directories share.
+# it, Debian 13's package is used (deploy/cmake/downloads.cmake).
 option(SLUICE_IPSEC_MB "use the faster AES-GCM of ipsec-mb on x86-64 (may download it)"
     ${PROJECT_IS_TOP_LEVEL})
-set(version 2.0-1+b1)
-set(sha256 aa3e53b66b6471c4821ada3636337d8b7089887ccede5b8d7d91c50c643d031a)
-set(library usr/lib/x86_64-linux-gnu/libIPSec_MB.a)
-set(header usr/include/intel-ipsec-mb.h)
+set(version 2.0.0)
 
 set(output ${PROJECT_BINARY_DIR}/ipsec-mb)
 file(REMOVE ${output}/version) # deploy/archive and deploy/sbom check for it
@@ -16,31 +13,22 @@ if(NOT SLUICE_IPSEC_MB OR NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
     return()
 endif()
 
-set(root "")
-execute_process(COMMAND dpkg-query --show -f "\${Version}" libipsec-mb-dev
-    OUTPUT_VARIABLE installed ERROR_QUIET)
-if(NOT installed STREQUAL version OR NOT EXISTS /${library})
-    set(cache $ENV{HOME}/.cache/sluice)
-    if(IS_ABSOLUTE "$ENV{XDG_CACHE_HOME}")
-        set(cache $ENV{XDG_CACHE_HOME}/sluice)
-    endif()
-    execute_process(COMMAND mkdir -p ${cache} ERROR_QUIET)
-    execute_process(COMMAND test -O ${cache} -a -w ${cache} RESULT_VARIABLE unusable)
-    if(unusable)
-        set(cache ${output})
-    endif()
-    set(root ${cache}/ipsec-mb-${version})
-    file(LOCK ${root}.lock GUARD FILE)
-    if(NOT EXISTS ${root})
-        message(STATUS "Downloading ipsec-mb ${version}")
-        execute_process(COMMAND ${PROJECT_SOURCE_DIR}/deploy/fetch binary trixie
-            libipsec-mb-dev=${version} ${root} ${sha256})
-    endif()
+find_file(ipsec_mb_header intel-ipsec-mb.h NO_CACHE)
+find_library(ipsec_mb_library libIPSec_MB.a NO_CACHE)
+set(installed "")
+if(ipsec_mb_header AND ipsec_mb_library)
+    file(STRINGS ${ipsec_mb_header} installed REGEX "^#define IMB_VERSION_STR \"${version}\"")
 endif()
-if(NOT EXISTS ${root}/${library})
-    message(WARNING "ipsec-mb ${version} could not be downloaded, so this build encrypts with "
-        "OpenSSL, which may be slower. To skip the download, use -DSLUICE_IPSEC_MB=OFF.")
-    return()
+if(NOT installed)
+    sluice_unpack_packages(${output}/package error ipsec-mb)
+    if(error)
+        string(REPLACE "\n" "\n  " error "  ${error}")
+        message(WARNING "ipsec-mb ${version} is missing, so this build encrypts with OpenSSL, "
+            "which may be slower. To skip the download, use -DSLUICE_IPSEC_MB=OFF.\n${error}")
+        return()
+    endif()
+    set(ipsec_mb_header ${output}/package/usr/include/intel-ipsec-mb.h)
+    set(ipsec_mb_library ${output}/package/usr/lib/x86_64-linux-gnu/libIPSec_MB.a)
 endif()
 
 set(symbols "")
@@ -56,11 +44,11 @@ list(TRANSFORM symbols PREPEND --keep-global-symbol= OUTPUT_VARIABLE global)
 
 set(IPSEC_MB_INCLUDE ${output})
 set(IPSEC_MB_OBJECT ${output}/ipsec_mb.o)
-file(COPY ${root}/${header} DESTINATION ${output})
+file(COPY ${ipsec_mb_header} DESTINATION ${output})
 # The assembly supports control-flow protection, but lacks the note that declares it. Without that
 # note, the whole program would lose the protection.
 execute_process(COMMAND ${CMAKE_LINKER} -r -z ibt -z shstk ${required} -o ${output}/new.o
-    ${root}/${library} COMMAND_ERROR_IS_FATAL ANY)
+    ${ipsec_mb_library} COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND ${CMAKE_OBJCOPY} --strip-unneeded ${global} ${output}/new.o
     COMMAND_ERROR_IS_FATAL ANY)
 file(COPY_FILE ${output}/new.o ${IPSEC_MB_OBJECT} ONLY_IF_DIFFERENT)

@@ -1,35 +1,58 @@
-# Defines the target PkgConfig::RAFT. The rules in README.md are proven for libraft 0.15.0 only.
+# Finds libraft 0.15.0. README.md explains why no other version will do.
 #
-# If the system has another version, Debian 12's packages of 0.15.0 are downloaded into the build
-# directory. sluiced then links that copy statically, so that it can be installed without it.
-pkg_check_modules(RAFT QUIET IMPORTED_TARGET raft=0.15.0)
-if(RAFT_FOUND)
-    return()
-endif()
+# It is taken from the first of these that has it: a prefix in CMAKE_PREFIX_PATH, pkg-config, and
+# Debian 12's pinned packages, which are unpacked into the build directory. sluiced links the copy
+# of a prefix or of those packages statically, so that it can be installed without it.
 
-set(libraft-dev_x86_64 d0883ccee61281e1f406dcef1a6a296d6bd80f81abd725d24c704d7950ed4fcc)
-set(libraft2_x86_64 ec9e18c6fba3b79d9c0a223433b769e8235dfcdfd42543eb35f4da00ee440c5f)
-set(libraft-dev_aarch64 f9e6468465f90365b1039ea780ac4cd4705db83d708b58006afba1c9d4b4d305)
-set(libraft2_aarch64 e3bd65dafdeac1ee54239f060def3063651b2024ef9349235d542b5b0184c763)
+# Defines the target PkgConfig::RAFT if `prefix` has libraft 0.15.0. Only the version is read from
+# its raft.pc, because the paths there are wrong in a package that was unpacked but not installed.
+function(sluice_use_libraft_prefix prefix)
+    file(GLOB descriptions "${prefix}/lib*/pkgconfig/raft.pc"
+        "${prefix}/lib/${CMAKE_SYSTEM_PROCESSOR}-*/pkgconfig/raft.pc")
+    foreach(description ${descriptions})
+        file(STRINGS "${description}" version REGEX "^Version: *0\\.15\\.0 *$")
+        get_filename_component(directory "${description}/../.." ABSOLUTE)
+        file(GLOB static "${directory}/libraft.a")
+        file(GLOB shared "${directory}/libraft.so.2")
+        if(NOT version OR NOT EXISTS "${prefix}/include/raft.h" OR NOT (static OR shared))
+            continue()
+        endif()
+        add_library(PkgConfig::RAFT INTERFACE IMPORTED)
+        target_include_directories(PkgConfig::RAFT INTERFACE "${prefix}/include")
+        if(static AND shared)
+            # The archive is not position-independent, so the tests' shared library cannot use it.
+            target_link_libraries(PkgConfig::RAFT INTERFACE
+                "$<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,sluiced>,${static},${shared}>")
+        else()
+            target_link_libraries(PkgConfig::RAFT INTERFACE ${static} ${shared})
+        endif()
+        if(static)
+            file(WRITE "${PROJECT_BINARY_DIR}/libraft/version" "0.15.0\n") # for deploy/sbom
+        endif()
+        message(STATUS "Using libraft 0.15.0 from ${prefix}")
+        return()
+    endforeach()
+endfunction()
 
-set(libraft ${PROJECT_BINARY_DIR}/libraft)
-foreach(package libraft-dev libraft2)
-    set(sha256 ${${package}_${CMAKE_SYSTEM_PROCESSOR}})
-    if(sha256 AND NOT EXISTS ${libraft}/${package})
-        message(STATUS "Downloading ${package} 0.15.0")
-        execute_process(COMMAND ${PROJECT_SOURCE_DIR}/deploy/fetch binary bookworm
-            ${package}=0.15.0-1 ${libraft}/${package} ${sha256})
+# Defines the target PkgConfig::RAFT, or sets `error` to the reason why it cannot.
+function(sluice_find_libraft error)
+    set(${error} "" PARENT_SCOPE)
+    file(REMOVE "${PROJECT_BINARY_DIR}/libraft/version")
+    string(REPLACE ":" ";" prefixes "$ENV{CMAKE_PREFIX_PATH}")
+    foreach(prefix ${CMAKE_PREFIX_PATH} ${prefixes})
+        if(NOT TARGET PkgConfig::RAFT)
+            file(REAL_PATH "${prefix}" prefix)
+            sluice_use_libraft_prefix("${prefix}")
+        endif()
+    endforeach()
+    if(NOT TARGET PkgConfig::RAFT AND PKG_CONFIG_FOUND)
+        pkg_check_modules(RAFT QUIET IMPORTED_TARGET raft=0.15.0)
     endif()
-    if(NOT EXISTS ${libraft}/${package})
-        message(FATAL_ERROR "libraft 0.15.0 is not installed and could not be downloaded. "
-            "Install it, and add the directory of its raft.pc to PKG_CONFIG_PATH.")
+    if(NOT TARGET PkgConfig::RAFT)
+        sluice_unpack_packages("${PROJECT_BINARY_DIR}/libraft" failure libraft-dev libraft2)
+        set(${error} "${failure}" PARENT_SCOPE)
+        if(NOT failure)
+            sluice_use_libraft_prefix("${PROJECT_BINARY_DIR}/libraft/usr")
+        endif()
     endif()
-endforeach()
-
-file(GLOB static ${libraft}/libraft-dev/usr/lib/*/libraft.a)
-file(GLOB shared ${libraft}/libraft2/usr/lib/*/libraft.so.2)
-# The archive is not position-independent, so the tests' shared library cannot use it.
-add_library(PkgConfig::RAFT INTERFACE IMPORTED)
-target_include_directories(PkgConfig::RAFT INTERFACE ${libraft}/libraft-dev/usr/include)
-target_link_libraries(PkgConfig::RAFT INTERFACE
-    $<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,sluiced>,${static},${shared}>)
+endfunction()

@@ -16,6 +16,7 @@
 
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
+#include "proto/version.h"
 #include "sluice.pb-c.h"
 #include "storage/tls/env_tls_conn.h"
 

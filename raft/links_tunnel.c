@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "proto/version.h"
 #include "raft/links_impl.h"
 #include "raft/links_paths.h"
 #include "sluice.pb-c.h"

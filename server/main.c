@@ -13,6 +13,7 @@
 #include "proto/gcm_vector.h"
 #include "proto/util/err.h"
 #include "proto/util/heap.h"
+#include "proto/version.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
 #include "server/node/heap_trim.h"

@@ -1,4 +1,3 @@
-pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 if(CMAKE_C_COMPILER_ID STREQUAL "Clang")
     add_compile_options(-Wno-error) # clang's warnings are for the product; tests are held to gcc's
 endif()
@@ -18,7 +17,7 @@ target_link_libraries(sluice_tested PUBLIC PkgConfig::PROTOBUFC PkgConfig::CRYPT
 
 # One executable per file of tests/unit.
 file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS unit/*_test.c)
-set_source_files_properties(unit/server/server_vault_token_test.c PROPERTIES INCLUDE_DIRECTORIES "${P11KIT_INCLUDE_DIRS}")
+set_source_files_properties(unit/server/server_vault_token_test.c PROPERTIES INCLUDE_DIRECTORIES "$<TARGET_PROPERTY:PkgConfig::P11KIT,INTERFACE_INCLUDE_DIRECTORIES>")
 foreach(source ${UNIT_TESTS})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})

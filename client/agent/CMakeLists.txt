@@ -5,7 +5,6 @@
 #   zlib     reads logs that were compressed before the agent had read them
 file(GLOB AGENT_SOURCES CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM AGENT_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 add_library(sluice_agent STATIC ${AGENT_SOURCES})
 target_link_libraries(sluice_agent PUBLIC sluice_common PkgConfig::JANSSON PkgConfig::PCRE2
     PkgConfig::SQLITE PkgConfig::ZLIB)

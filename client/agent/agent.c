@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 
 enum {
     /* minimum interval between checkpoints; multiplied when there are many files */

@@ -19,6 +19,7 @@
 #include "client/agent/text.h"
 #include "proto/base.h"
 #include "proto/util/json_escape.h"
+#include "proto/version.h"
 
 static const char usage[] =
     "Follows log files and sends their lines to streams.\n\n"

@@ -9,6 +9,7 @@
 #include "client/common/moment.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
+#include "proto/version.h"
 
 int cli_error(const char *format, ...)
 {

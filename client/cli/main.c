@@ -14,6 +14,7 @@
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
 #include "proto/util/heap.h"
+#include "proto/version.h"
 
 const struct cli_command *const cli_commands[] = {
     &cli_stream_create, &cli_stream_update, &cli_stream_list, &cli_stream_describe, &cli_stream_delete, &cli_stream_tag, &cli_stream_policy, &cli_stream_columns, &cli_stream_encrypt, &cli_stream_explain, &cli_stream_metrics,

@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/sigv4.h"
 #include "proto/util/calendar.h"
+#include "proto/version.h"
 
 enum { HEX = 2 * KINESIS_SHA256 + 1, CANONICAL_MAX = 1024 };
 

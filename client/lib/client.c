@@ -4,6 +4,7 @@
 
 #include "client/lib/client_impl.h"
 #include "proto/util/backoff.h"
+#include "proto/version.h"
 #include "storage/env_tls.h"
 
 enum { PORT_DEFAULT = 4570 };

@@ -88,7 +88,8 @@ install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPON
     NAMELINK_COMPONENT libsluice-dev EXCLUDE_FROM_ALL)
 
 include(CMakePackageConfigHelpers)
-write_basic_package_version_file(sluice-config-version.cmake COMPATIBILITY SameMajorVersion)
+write_basic_package_version_file(sluice-config-version.cmake VERSION ${SLUICE_VERSION}
+    COMPATIBILITY SameMajorVersion)
 install(FILES lib/sluice-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/sluice-config-version.cmake
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)
 install(EXPORT sluice NAMESPACE sluice:: FILE sluice-targets.cmake

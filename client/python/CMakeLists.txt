@@ -1,8 +1,9 @@
 # The Python package's C extension: libsluice and a thin binding layer, in one module for the stable
 # ABI of CPython 3.10 and later.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 3.25)
 project(sluice-python LANGUAGES C)
 find_package(Python REQUIRED COMPONENTS Interpreter Development.Module)
+set(CMAKE_C_STANDARD 11)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 option(SLUICE_IPSEC_MB "use the faster AES-GCM of ipsec-mb" ON)
 add_subdirectory(../.. sluice EXCLUDE_FROM_ALL)
@@ -11,8 +12,7 @@ file(GLOB sources CONFIGURE_DEPENDS src/*.c)
 # The archive hides the symbols of record_extras.c, whose header is not installed.
 add_library(native MODULE ${sources} ../../proto/record_extras.c)
 set_target_properties(native PROPERTIES PREFIX "" OUTPUT_NAME _native SUFFIX .abi3.so)
-target_compile_definitions(native PRIVATE Py_LIMITED_API=0x030A0000
-    SLUICE_VERSION="${SKBUILD_PROJECT_VERSION}")
+target_compile_definitions(native PRIVATE Py_LIMITED_API=0x030A0000)
 target_include_directories(native PRIVATE ${Python_INCLUDE_DIRS})
 target_link_libraries(native PRIVATE sluice::sluice)
 target_compile_options(native PRIVATE -Wall -Wextra -Werror=implicit-function-declaration)

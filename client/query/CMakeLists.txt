@@ -2,7 +2,6 @@
 #   libedit     line editing, history and completion; BSD-licensed, unlike readline
 #   jansson     reads the parse trees that DuckDB returns as JSON
 #   libseccomp  restricts the system calls of the continuous query engine
-pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 file(GLOB QUERY_SOURCES CONFIGURE_DEPENDS */*.c)
 list(FILTER QUERY_SOURCES EXCLUDE REGEX "/query/engine/block\\.c$")
 add_library(sluice_query STATIC ${QUERY_SOURCES})
@@ -13,4 +12,7 @@ target_link_libraries(sluice-query PRIVATE sluice_query)
 install(TARGETS sluice-query RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-query)
 
 # Downloads DuckDB's library to where sluice-query finds it in the build directory.
-add_custom_target(duckdb COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library ${PROJECT_BINARY_DIR}/duckdb)
+add_custom_target(duckdb COMMAND ${CMAKE_COMMAND} -DDIRECTORY=${PROJECT_BINARY_DIR}/duckdb
+    -DMACHINE=${CMAKE_SYSTEM_PROCESSOR} -DSLUICE_DOWNLOADS=${SLUICE_DOWNLOADS}
+    -DNPM_CONFIG_REGISTRY=${NPM_CONFIG_REGISTRY} -P ${CMAKE_CURRENT_SOURCE_DIR}/library.cmake
+    VERBATIM)

@@ -2,7 +2,6 @@
 #   libcurl  proxies, TLS and connection reuse
 #   expat    the XML responses of S3 and STS
 #   jansson  the JSON responses of credential services
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 file(GLOB REMOTE_SOURCES CONFIGURE_DEPENDS *.c)
 add_library(sluice_remote STATIC ${REMOTE_SOURCES})
 target_link_libraries(sluice_remote PUBLIC sluice_proto PkgConfig::CURL

@@ -17,6 +17,7 @@
 #include "proto/error.h"
 #include "proto/util/str.h"
 #include "proto/util/strbuf.h"
+#include "proto/version.h"
 
 enum {
     CONNECT_MS = 5000,

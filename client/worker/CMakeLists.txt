@@ -7,17 +7,13 @@
 #   libmicrohttpd  serves Prometheus metrics on its own thread, and Lambda's runtime API on the
 #                  thread that invokes the function; it accepts runtime clients' chunked requests
 #   libpq          the official client for PostgreSQL, also used for Redshift
-pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
-pkg_check_modules(PQ REQUIRED IMPORTED_TARGET GLOBAL libpq)
-pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-i18n icu-uc)
-find_library(JQ_LIBRARY jq REQUIRED)
 file(GLOB WORKER_SOURCES CONFIGURE_DEPENDS *.c delivery/*.c functions/*.c queries/*.c)
 list(FILTER WORKER_SOURCES EXCLUDE REGEX "/worker/main\\.c$")
 add_library(sluice_worker STATIC ${WORKER_SOURCES})
 target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block
     sluice_log_target PkgConfig::JANSSON
     PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP
-    PkgConfig::MICROHTTPD PkgConfig::ZLIB ${JQ_LIBRARY} Threads::Threads)
+    PkgConfig::MICROHTTPD PkgConfig::ZLIB PkgConfig::JQ Threads::Threads)
 add_executable(sluice-worker main.c)
 target_link_libraries(sluice-worker PRIVATE sluice_worker)
 install(TARGETS sluice-worker RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)

@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "proto/util/ini.h"
+#include "proto/version.h"
 
 enum { FILE_MAX = 1 << 20, FUNCTION_IDLE_MS = 300000, SECONDS_MAX = 3600, STATEMENTS_MAX = 100 };
 

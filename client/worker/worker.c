@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/version.h"
 
 enum {
     PROCESSING_THREADS_MAX = 4096,

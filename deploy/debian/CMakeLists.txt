@@ -20,7 +20,7 @@ endif()
 
 # The version increases with every commit. A tree without git history, such as a release archive,
 # gets the plain project version.
-set(version ${PROJECT_VERSION})
+set(version ${SLUICE_PACKAGE_VERSION})
 set(date "Thu, 01 Jan 2026 00:00:00 +0000")
 if(DEFINED ENV{SOURCE_DATE_EPOCH})
     string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
@@ -66,7 +66,7 @@ endforeach()
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_DIRECTORY ${PROJECT_BINARY_DIR}/deb)
-set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
+set(CPACK_PACKAGE_VERSION ${SLUICE_VERSION})
 set(CPACK_PACKAGE_CONTACT ${SLUICE_MAINTAINER})
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON) # for /etc

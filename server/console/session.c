@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
 #include "server/console/credentials.h"

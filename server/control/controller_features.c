@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/level_hold.h"
+#include "proto/version.h"
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
 

@@ -20,6 +20,7 @@
 #include "proto/crc32c.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
 #include "server/lane/stall.h"

@@ -4,6 +4,7 @@
  * follows seconds later by the log. */
 #include <stdlib.h>
 
+#include "proto/version.h"
 #include "raft/group_stall.h"
 #include "raft/links.h"
 #include "server/control/config/config.h"

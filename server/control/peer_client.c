@@ -17,6 +17,7 @@
 #include "proto/list.h"
 #include "proto/unpack.h"
 #include "proto/util/backoff.h"
+#include "proto/version.h"
 #include "server/state/controller_entry.h"
 #include "sluice.pb-c.h"
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/lib/job_client.h"
+#include "proto/version.h"
 #include "raft/links_paths.h"
 #include "server/front/front_impl.h"
 #include "server/front/pipe.h"

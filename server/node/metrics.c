@@ -10,6 +10,7 @@
 #include "proto/job.h"
 #include "proto/requests.h"
 #include "proto/util/strbuf.h"
+#include "proto/version.h"
 #include "server/aws/aws_error.h"
 #include "server/aws/aws_model.h"
 #include "server/node/memory_stats.h"

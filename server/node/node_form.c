@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 #include "raft/links_paths.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"

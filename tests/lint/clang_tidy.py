@@ -35,7 +35,7 @@ def make_commands(units: list[str], build: Path) -> list[dict[str, object]]:
     """Headers, and sources that are built elsewhere, get the flags of all sources together."""
     known = read_build_flags(build)
     system = {flag for flags in known.values() for flag in flags if flag.startswith("/")}
-    fallback = ["-D_GNU_SOURCE", '-DSLUICE_VERSION="0"', '-DSLUICE_GOLDEN_DIR=""']
+    fallback = ["-D_GNU_SOURCE", '-DSLUICE_GOLDEN_DIR=""']
     fallback += [f"-I{build}/proto", *(f"-isystem{path}" for path in sorted(system))]
     commands: list[dict[str, object]] = []
     for path in units:

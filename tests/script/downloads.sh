@@ -1,6 +1,6 @@
 #!/bin/bash
 # Downloads that end up in the product have pinned checksums, and sluice-query refuses a DuckDB of
-# an unsupported version. Needs no network: npm is a stub, and pip installs from a directory.
+# an unsupported version. Needs no network: the npm registry and pip's are directories.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=${SLUICE_BUILD:-$root/build}
@@ -12,20 +12,40 @@ trap 'rm -rf "$work"' EXIT
 # ---- DuckDB's checksum ---------------------------------------------------------------------------
 mkdir -p "$work/stubs" "$work/archive/package"
 echo 'another library' >"$work/archive/package/libduckdb.so"
-printf '#!/bin/sh\ntar czf fetched.tgz -C "%s" package\n' "$work/archive" >"$work/stubs/npm"
+version=$(sed -n 's/^set(SLUICE_PIN_duckdb \(.*\))$/\1/p' "$root/deploy/cmake/downloads.cmake")
+for package in node-bindings-linux-{x64,arm64}; do
+    mkdir -p "$work/registry/@duckdb/$package/-"
+    tar czf "$work/registry/@duckdb/$package/-/$package-$version.tgz" -C "$work/archive" package
+done
+export NPM_CONFIG_REGISTRY=file://$work/registry/ SLUICE_DOWNLOADS=$work/downloads
 printf '#!/bin/sh\necho "$MACHINE"\n' >"$work/stubs/uname"
 chmod +x "$work/stubs"/*
 fetch() { MACHINE=$1 PATH=$work/stubs:$PATH "$source_tree/client/query/library" "$2"; }
 for machine in x86_64 aarch64; do
     status "$machine: a different library is refused" 1 fetch $machine "$work/$machine"
     told "$machine: the cause is named" 'checksum mismatch: .* expected [0-9a-f]\{64\}'
-    same "$machine: nothing is left" "" "$(ls -A "$work/$machine")"
+    same "$machine: nothing is left" "" "$(find "$work/$machine" "$work/downloads" -mindepth 1)"
 done
 mkdir "$work/cached"
 echo 'changed after the download' >"$work/cached/libduckdb.so"
-sed -n 's/^version=//p' "$source_tree/client/query/library" >"$work/cached/.duckdb"
+echo "$version" >"$work/cached/.duckdb"
 status "a cached library is verified, too" 1 fetch x86_64 "$work/cached"
 same "and removed" "" "$(ls -A "$work/cached")"
+
+# A copy of the scripts that pins the test's library.
+mkdir -p "$work/tree/client/query" "$work/tree/deploy/cmake"
+cp "$source_tree"/client/query/library{,.cmake} "$work/tree/client/query"
+sha256=$(sha256sum <"$work/archive/package/libduckdb.so" | cut -d' ' -f1)
+sed "s/\(PIN_duckdb_x86_64\) .*/\1 $sha256)/" "$source_tree/deploy/cmake/downloads.cmake" \
+    >"$work/tree/deploy/cmake/downloads.cmake"
+source_tree=$work/tree status "the pinned library is downloaded" 0 fetch x86_64 "$work/first"
+same "and its path is printed" "another library" "$(cat "$(cat "$work/out")")"
+same "with its version" "$version" "$(cat "$work/first/.duckdb")"
+rm -r "$work/registry"
+source_tree=$work/tree status "once for all builds" 0 fetch x86_64 "$work/second"
+status "a registry without the package is an error" 1 fetch aarch64 "$work/third"
+told "with remedies" "NPM_CONFIG_REGISTRY, or put libduckdb_${version}_arm64.so into $work/down"
+unset NPM_CONFIG_REGISTRY
 
 # ---- DuckDB's version ----------------------------------------------------------------------------
 load() { # VERSION: loads a library that has nothing but this version

@@ -47,6 +47,9 @@ cat >"$work/pkg-config" <<<'#!/bin/bash
     exec pkg-config "$@"'
 chmod +x "$work/pkg-config"
 configure=(cmake -S "$root" -G Ninja -DPKG_CONFIG_EXECUTABLE="$work/pkg-config")
+status "a library needs no .pc file" 0 "${configure[@]}" -B "$work/files"
+status "to be linked" 0 grep -q 'libmicrohttpd\.so' "$work/files/build.ninja"
+configure+=(-DCMAKE_FIND_ROOT_PATH="$work/nothing" -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY)
 status "all programs need those dependencies" 1 "${configure[@]}" -B "$work/all"
 status "the server and the library do not" 0 "${configure[@]}" -B "$work/server" \
     -DSLUICE_{CLI,WORKER,AGENT,SQL}=OFF

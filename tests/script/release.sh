@@ -27,15 +27,15 @@ says() { grep -qxF -- "$1" "$said"; }
 refuses() { ! release "${@:2}" && grep -qF -- "$1" "$said"; }
 
 git init -q -b main "$work"
-mkdir -p "$work/deploy/kubernetes"
+mkdir -p "$work/deploy/kubernetes" "$work/proto"
+sed 's/\(define SLUICE_VERSION\) .*/\1 "1.2.1-dev"/' "$root/proto/version.h" >"$work/proto/version.h"
 cp "$root/deploy/release" "$work/deploy/"
 cp "$root/deploy/kubernetes/Chart.yaml" "$work/deploy/kubernetes/"
 printf '#!/bin/sh\necho "{}"\n' >"$work/deploy/sbom"
 chmod +x "$work/deploy/sbom"
 echo /build-release/ >"$work/.gitignore"
-cat >"$work/CMakeLists.txt" <<'CMAKE'
-cmake_minimum_required(VERSION 3.25)
-project(sluice VERSION 1.2.0 LANGUAGES NONE)
+sed '/^project(/ { s/LANGUAGES C/LANGUAGES NONE/; q }' "$root/CMakeLists.txt" >"$work/CMakeLists.txt"
+cat >>"$work/CMakeLists.txt" <<'CMAKE'
 add_custom_target(deb COMMAND ${CMAKE_COMMAND} -E make_directory deb COMMAND ${CMAKE_COMMAND} -E copy ${SLUICE_CHANGES} deb/sluice_${PROJECT_VERSION}.deb)
 add_custom_target(archive COMMAND ${CMAKE_COMMAND} -E make_directory archive
     COMMAND ${CMAKE_COMMAND} -E touch archive/sluice-${PROJECT_VERSION}-linux.tar.gz)
@@ -63,13 +63,17 @@ Changes since v1.2.0:
 Further changes: 1 of the manual, 1 of tests and tools.
 NOTES
 check "it tells what would be" release 1.3.0 --check
-check "the change of version" says 'version: 1.2.0, to be changed to 1.3.0'
+check "the change of version" says 'version: 1.2.1-dev, to be changed to 1.3.0'
 check "changes in groups, and the others counted" diff "$top/notes" <(sed -n '/^# /,$p' "$said")
 check "nothing is changed" test -z "$(git -C "$work" status --porcelain)" -a "$(git -C "$work" tag)" = v1.2.0 -a ! -e "$work/build-release"
-check "an earlier version is refused" refuses 'later version, 1.2.0' 1.1.9 --check
+check "an earlier version is refused" refuses 'later version, 1.2.1-dev' 1.1.9 --check
+check "a development version leads to its release" release 1.2.1 --check
+check "but is no release" refuses 'is no version' 1.2.1-dev --check
 check "a word is no version" refuses 'is no version' next --check
 check "nor are numbers that others write otherwise" refuses 'is no version' 01.3.0 --check
-check "a version that is tagged elsewhere is refused" refuses 'names another commit' 1.2.0 --check
+git -C "$work" tag v1.2.1 HEAD~
+check "a version that is tagged elsewhere is refused" refuses 'names another commit' 1.2.1 --check
+git -C "$work" tag -d v1.2.1 >/dev/null
 echo >"$work/new"
 check "a tree with changes is refused" refuses 'commit them first' 1.3.0
 rm "$work/new"
@@ -81,11 +85,14 @@ check "all is there" diff <(ls "$folder") <(printf '%s\n' NOTES.md SHA256SUMS sl
 check "the checksums hold" eval '(cd "$folder" && sha256sum --quiet --check SHA256SUMS)'
 check "the notes are those that were told" diff "$top/notes" "$folder/NOTES.md"
 check "the package has them, too" grep -qx '  \* Nodes do more' "$folder/sluice_1.3.0.deb"
-check "the source has the new version" eval 'tar -xzOf "$folder/sluice-1.3.0.tar.gz" sluice-1.3.0/CMakeLists.txt | grep -q "VERSION 1.3.0 "'
-check "so has the Helm chart" eval 'tar -xzOf "$folder/sluice-1.3.0.tar.gz" sluice-1.3.0/deploy/kubernetes/Chart.yaml | grep -c "ersion: .*1\.3\.0" | grep -qx 2'
-check "which is committed and tagged" test "$(git -C "$work" log -1 --format='%s %D')" = 'Version 1.3.0 HEAD -> main, tag: v1.3.0'
+check "the source has the new version" eval 'tar -xzOf "$folder/sluice-1.3.0.tar.gz" sluice-1.3.0/proto/version.h | grep -q "VERSION .1.3.0.$"'
+check "so has the Helm chart" eval 'tar -xzOf "$folder/sluice-1.3.0.tar.gz" sluice-1.3.0/deploy/kubernetes/Chart.yaml | grep -c "ersion: .*1\.3\.0.\?$" | grep -qx 2'
+check "which is committed and tagged" test "$(git -C "$work" log -1 --format='%s %D' HEAD~)" = 'Version 1.3.0 tag: v1.3.0'
+check "later builds do not have the release's version" test "$(git -C "$work" grep -h '1\.3\.1-dev' HEAD | wc -l)" = 3
+git -C "$work" checkout -q v1.3.0
 check "it does not replace what is there" refuses 'already' 1.3.0
 
+git -C "$work" checkout -q main
 git clone -q --depth 1 --no-tags "file://$work" "$top/shallow"
 work=$top/shallow
 check "a clone without the history says so" refuses 'git fetch --unshallow' 1.4.0 --check

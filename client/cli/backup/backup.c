@@ -12,6 +12,7 @@
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "proto/util/str.h"
+#include "proto/version.h"
 
 enum { TRIES = 20, PAUSE_MS = 100 };
 

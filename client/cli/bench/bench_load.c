@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "client/cli/bench/bench.h"
+#include "proto/version.h"
 
 enum { POOL_BYTES = 4 << 20, PACER_NS = 200000 };
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "client/cli/bench/bench.h"
+#include "proto/version.h"
 
 static void tell_end(struct bench_reader *br, const struct sluice_read_end *end)
 {

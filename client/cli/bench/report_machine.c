@@ -6,6 +6,7 @@
 
 #include "client/cli/bench/report.h"
 #include "proto/util/calendar.h"
+#include "proto/version.h"
 
 #ifndef SLUICE_COMMIT
 #define SLUICE_COMMIT "unknown"

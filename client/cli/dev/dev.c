@@ -7,6 +7,7 @@
 #include "client/cli/dev/demo.h"
 #include "client/cli/dev/host.h"
 #include "client/common/program_path.h"
+#include "proto/version.h"
 
 enum { READY_POLL_MS = 25, READY_NOTICE_MS = 10000, IDLE_MS = 60000, KAFKA_PORT = 9092 };
 enum dev_port { PORT_NATIVE, PORT_KINESIS, PORT_CONSOLE, PORTS };

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "native.h"
+#include "proto/version.h"
 
 static PyObject *error_class;
 

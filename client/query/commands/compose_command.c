@@ -15,6 +15,7 @@
 #include "proto/base.h"
 #include "proto/message.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 
 enum { REQUEST_MAX = 16 << 20 };
 static const uint64_t MEMORY = 512 << 20;

@@ -12,6 +12,7 @@
 #include "client/query/shell/shell.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/version.h"
 
 enum { MEMORY_MIB = 1024 };
 

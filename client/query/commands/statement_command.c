@@ -24,6 +24,7 @@
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
+#include "proto/version.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 

@@ -10,6 +10,7 @@
 #include "client/common/kinesis_answer.h"
 #include "client/common/kinesis_request.h"
 #include "proto/base.h"
+#include "proto/version.h"
 
 /* ---- heads ---- */
 
