@@ -12,6 +12,7 @@
 #include "proto/error.h"
 #include "proto/origin.h"
 #include "proto/util/ini.h"
+#include "server/kafka_listeners.h"
 #include "server/private_endpoints.h"
 #include "server/limits.h"
 #include "server/log.h"
@@ -225,7 +226,7 @@ bool settings_loopback(const char *address)
     return (strncmp(address, "127.", 4) == 0 && strspn(address, "0123456789.") == n) || (n == 9 && strncmp(address, "localhost", 9) == 0) || (n == 5 && strncmp(address, "[::1]", 5) == 0);
 }
 
-static int refuse_plain(const char *name, const char *address, char err[256])
+int settings_refuse_plain(const char *name, const char *address, char err[256])
 {
     snprintf(
         err, 256,
@@ -244,23 +245,28 @@ static int check_plain_private(const struct settings *s, char err[256])
         bool v6 = strchr(e[i].host, ':') != NULL;
         snprintf(address, sizeof address, "%s%s%s:%u", v6 ? "[" : "", e[i].host, v6 ? "]" : "", e[i].port);
         if (!settings_loopback(address)) {
-            return refuse_plain("private-endpoints", address, err);
+            return settings_refuse_plain("private-endpoints", address, err);
         }
     }
     return n < 0 ? SLUICE_E_INVALID : 0;
 }
 
+int settings_refuse_login(const char *name, const char *address, char err[256])
+{
+    snprintf(err, 256,
+             "setting auth: other machines can reach %.20s = %.60s, and without TLS an "
+             "eavesdropper could replay a login: set tls = on, or use a loopback address",
+             name, address);
+    return SLUICE_E_INVALID;
+}
+
 /* Whoever reads a connection on its way could say the proof of an access key, or the secret itself, once more. */
 static int check_logins(const struct settings *s, char err[256])
 {
-    const struct { const char *name, *address; } ports[] = {{"listen", s->listen}, {"admin", s->admin}, {"kafka", s->kafka}};
+    const struct { const char *name, *address; } ports[] = {{"listen", s->listen}, {"admin", s->admin}};
     for (size_t i = 0; i < ARRAY_LEN(ports) && settings_auth(s) && !settings_tls(s); i++) {
         if (ports[i].address[0] != 0 && !settings_loopback(ports[i].address)) {
-            snprintf(err, 256,
-                     "setting auth: other machines can reach %s = %.60s, and without TLS an "
-                     "eavesdropper could replay a login: set tls = on, or use a loopback address",
-                     ports[i].name, ports[i].address);
-            return SLUICE_E_INVALID;
+            return settings_refuse_login(ports[i].name, ports[i].address, err);
         }
     }
     return 0;
@@ -270,14 +276,14 @@ static int check_logins(const struct settings *s, char err[256])
 int settings_check_plain(const struct settings *s, char err[256])
 {
     bool kinesis_tls = settings_tls(s) || s->kinesis_tls_cert[0] != 0;
-    const struct { const char *name, *address; bool tls; } ports[] = {{"listen", s->listen, settings_tls(s)}, {"kinesis", s->kinesis, kinesis_tls}, {"admin", s->admin, settings_tls(s)},
-        {"kafka", s->kafka, settings_tls(s)}};
+    const struct { const char *name, *address; bool tls; } ports[] = {{"listen", s->listen, settings_tls(s)}, {"kinesis", s->kinesis, kinesis_tls}, {"admin", s->admin, settings_tls(s)}};
     for (size_t i = 0; i < ARRAY_LEN(ports) && strcmp(s->tls, "off") != 0; i++) {
         if (!ports[i].tls && ports[i].address[0] != 0 && !settings_loopback(ports[i].address)) {
-            return refuse_plain(ports[i].name, ports[i].address, err);
+            return settings_refuse_plain(ports[i].name, ports[i].address, err);
         }
     }
     int code = check_logins(s, err);
+    code = code == 0 ? kafka_listeners_check_plain(s, err) : code;
     return code != 0 || kinesis_tls || strcmp(s->tls, "off") == 0 ? code : check_plain_private(s, err);
 }
 
@@ -295,46 +301,6 @@ static bool address_ok(const char *text)
 bool settings_wildcard(const char *address)
 {
     return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
-}
-
-static int check_kafka_address(const char *name, const char *address, char err[256])
-{
-    static const char allowed[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:[]%";
-    if (address[0] == 0) {
-        return 0;
-    }
-    const char *colon = strrchr(address, ':');
-    if (colon == NULL || !address_ok(address) || address[strspn(address, allowed)] != 0 ||
-        strtoul(colon + 1, NULL, 10) == 0 || colon - address >= KAFKA_HOST_MAX) {
-        snprintf(err, 256,
-                 "setting %s: \"%.80s\" is not of the form host:port, with a host of at most %d "
-                 "characters and a port from 1 to 65535",
-                 name, address, KAFKA_HOST_MAX - 1);
-        return SLUICE_E_INVALID;
-    }
-    return 0;
-}
-
-static int check_kafka(const struct settings *s, char err[256])
-{
-    if (check_kafka_address("kafka", s->kafka, err) != 0 ||
-        check_kafka_address("kafka-advertise", s->kafka_advertise, err) != 0) {
-        return SLUICE_E_INVALID;
-    }
-    bool no_host = s->kafka_advertise[0] == 0 && s->cluster[0] == 0 && settings_wildcard(s->kafka);
-    if (no_host || settings_wildcard(s->kafka_advertise)) {
-        snprintf(err, 256,
-                 "setting kafka-advertise: clients cannot connect to %.60s; specify the host and "
-                 "port at which they reach this node",
-                 no_host ? s->kafka : s->kafka_advertise);
-        return SLUICE_E_INVALID;
-    }
-    if (s->kafka[0] != 0 && strcmp(s->kafka, s->kinesis) == 0) {
-        snprintf(err, 256, "settings kafka and kinesis have the same address; use two ports");
-        return SLUICE_E_INVALID;
-    }
-    return 0;
 }
 
 static int check_tls(const struct settings *s, char err[256])
@@ -534,8 +500,9 @@ int settings_check(const struct settings *s, char err[256])
     } else if (!memory_budget_check(s, reason)) {
         snprintf(err, 256, "%.255s", reason);
     } else {
+        struct kafka_listeners listeners;
         int rc = check_tls(s, err);
-        rc = rc == 0 ? check_kafka(s, err) : rc;
+        rc = rc == 0 ? kafka_listeners_parse(s, &listeners, err) : rc;
         return rc == 0 ? check_cluster(s, err) : rc;
     }
     return SLUICE_E_INVALID;

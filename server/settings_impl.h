@@ -46,5 +46,9 @@ bool settings_is_service_variable(const char *name, const char *value);
  * them. Only real nodes run this check, because simulated hosts have names instead of loopback
  * addresses. */
 int settings_check_plain(const struct settings *s, char err[256]);
+/* The two refusals of settings_check_plain(), for the address in the setting `name`: it has no TLS,
+ * or it would carry logins without TLS. Both return SLUICE_E_INVALID. */
+int settings_refuse_plain(const char *name, const char *address, char err[256]);
+int settings_refuse_login(const char *name, const char *address, char err[256]);
 
 #endif

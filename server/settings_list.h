@@ -25,10 +25,22 @@
     X(TEXT, kinesis, "kinesis", "127.0.0.1:4567", 0, 0, NODE, \
       "Listen address of the Kinesis and KMS endpoint. An empty value disables it.") \
     X(TEXT, kafka, "kafka", "", 0, 0, NODE, \
-      "Listen address for Kafka clients, such as 127.0.0.1:9092. An empty value disables it.") \
+      "Listen address for Kafka clients, such as 127.0.0.1:9092. This is the listener named " \
+      "DEFAULT. An empty value disables it.") \
     X(TEXT, kafka_advertise, "kafka-advertise", "", 0, 0, NODE, \
       "Address at which Kafka clients reach this node, as host:port. The default is the kafka " \
       "address, with this node's host in the cluster in place of 0.0.0.0 or [::].") \
+    X(TEXT, kafka_listeners, "kafka-listeners", "", 0, 0, NODE, \
+      "Named listeners for Kafka clients, as \"NAME://host:port,NAME://host:port\". A node has " \
+      "at most 8, including DEFAULT. Use the same names on every node.") \
+    X(TEXT, kafka_advertised_listeners, "kafka-advertised-listeners", "", 0, 0, NODE, \
+      "Addresses at which the clients of each listener reach this node, as " \
+      "\"NAME://host:port,NAME://host:port\". The default is the listener's own address, with " \
+      "this node's host in the cluster in place of 0.0.0.0 or [::].") \
+    X(TEXT, kafka_listener_security, "kafka-listener-security", "", 0, 0, NODE, \
+      "Protocol of each listener, as \"NAME:PROTOCOL,NAME:PROTOCOL\": PLAINTEXT, SSL, " \
+      "SASL_PLAINTEXT or SASL_SSL. By default, a listener that is named after a protocol has " \
+      "that protocol, and the others follow the settings tls and auth.") \
     X(BOOL, kafka_auto_create, "kafka-auto-create", 1, 0, 1, CLUSTER, \
       "Create a missing topic when a Kafka client requests its metadata and may create it.") \
     X(NUMBER, kafka_partitions, "kafka-partitions", 1, 1, 10000, STREAMS, \

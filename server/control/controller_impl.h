@@ -342,6 +342,9 @@ struct rights call_rights(const struct call *call); /* the current policies and 
 struct caller_message;
 void call_tell_caller(const struct call *call, Sluice__Forward *m, struct caller_message *who); /* points into the call */
 
+/* controller_reports.c: returns the host:port at which others reach this node, or "" if unknown. */
+const char *controller_own_address(const struct controller *c);
+
 /* controller_leaders.c */
 /* Sends the lanes new leader hints if they have changed. */
 void controller_leaders_publish(struct controller *c);

@@ -71,7 +71,7 @@ static bool has_kafka_port(const struct cluster_map *map)
             return true;
         }
     }
-    return false;
+    return map->listeners != NULL;
 }
 
 static void install_hints(struct lane *l, void *hints)

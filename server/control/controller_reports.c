@@ -5,6 +5,7 @@
  * A new leader knows nothing and asks for complete reports. What does not fit into a frame follows
  * in the next reports; the leader counts those groups as leaderless until then. */
 #include "server/control/controller_impl.h"
+#include "server/control/addresses.h"
 #include "server/control/config/config.h"
 #include "server/control/formation/formation.h"
 #include "server/control/placement/node_history.h"
@@ -139,6 +140,7 @@ struct report {
     size_t bytes; /* of the replicas; counted only if they may exceed the limit */
     char address[80], stall_reason[STALL_REASON_MAX];
     Sluice__DiskSpace space;
+    struct listener_messages listeners;
     uint8_t vault[VAULT_PAIRS][CRYPT_PUBLIC];
     ProtobufCBinaryData vault_list[VAULT_PAIRS];
 };
@@ -190,7 +192,7 @@ static bool is_number(const char *host) { return strchr(host, ':') != NULL || st
 
 /* Where others reach this node, for the map: as the setting `cluster` has it. A node that is not listed was added by an address that somebody else gave: if that is a number, the one that it listens on
  * today is newer. "": it does not know. */
-static const char *reach(const struct controller *c)
+const char *controller_own_address(const struct controller *c)
 {
     const struct map_node *own = c->map != NULL ? cluster_map_node(c->map, c->self) : NULL;
     struct map_node here;
@@ -255,8 +257,7 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     m->zone = (char *)s->zone;
     m->kinesis = (char *)s->kinesis;
     m->admin = (char *)s->admin;
-    m->kafka_host = c->o.node->kafka_host;
-    m->kafka_port = c->o.node->kafka_port;
+    addresses_fill_report(c, m, &x->listeners);
     m->stopping = c->stopping;
     m->phase = c->o.caught_up(c->o.arg) ? SLUICE__REPORT__PHASE__CAUGHT_UP
                                         : SLUICE__REPORT__PHASE__CATCHING_UP;
@@ -268,7 +269,7 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     m->keys_closed = c->keys_told_closed;
     snprintf(x->address, sizeof x->address, "%.79s", s->listen);
     m->address = x->address;
-    m->reach = (char *)(uintptr_t)reach(c);
+    m->reach = (char *)(uintptr_t)controller_own_address(c);
     struct journal_disk disk = journal_disk(c->o.node->lanes[0]->journal);
     m->disk_free = disk.free;
     m->disk_size = disk.size;
@@ -590,22 +591,6 @@ static void learn_life(struct controller *c, const struct map_node *n, const Slu
     }
 }
 
-/* Returns true, and the entry, if the map lacks the node's address for Kafka clients. */
-static bool kafka_address_changed(const struct controller *c, const struct map_node *n,
-                                  const Sluice__Report *m, struct controller_entry *e)
-{
-    const char *host = m->kafka_port == 0 ? "" : m->kafka_host[0] != '\0' ? m->kafka_host : n->host;
-    if (c->map->level < FEATURE_LEVEL_KAFKA || m->kafka_port > UINT16_MAX ||
-        strlen(host) >= sizeof n->kafka_host ||
-        (m->kafka_port == n->kafka_port && strcmp(host, n->kafka_host) == 0)) {
-        return false;
-    }
-    *e = (struct controller_entry){.kind = CONTROLLER_NODE_KAFKA,
-                                   .node = {.id = n->id, .kafka_port = (uint16_t)m->kafka_port}};
-    snprintf(e->node.kafka_host, sizeof e->node.kafka_host, "%s", host);
-    return true;
-}
-
 int reports_take(struct controller *c, const Sluice__Report *m, bool *want_complete)
 {
     *want_complete = false;
@@ -688,11 +673,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
         }
     }
     *want_complete = !n->complete;
-    struct controller_entry kafka;
-    bool kafka_changed = kafka_address_changed(c, known, m, &kafka);
     learn_life(c, known, m);
-    if (kafka_changed) {
-        reconciler_propose(c, &kafka);
-    }
+    addresses_receive_report(c, m);
     return SLUICE_E_OK;
 }

@@ -7,6 +7,7 @@
 #include "proto/version.h"
 #include "raft/group_stall.h"
 #include "raft/links.h"
+#include "server/control/addresses.h"
 #include "server/control/config/config.h"
 #include "server/control/controller_impl.h"
 #include "server/control/controller_links.h"
@@ -174,6 +175,7 @@ void call_status(struct call *call)
     reply.controller_leader = controller_leader_node(c);
     reply.cluster_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)c->o.node->identity.cluster_id};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
+    struct listener_messages *listeners = xcalloc(NODES_MAX, sizeof *listeners);
     char *notes[NOTES_MAX + 4];
     const struct cluster_map *map = controller_ready(c) ? controller_fresh_map(c) : c->map;
     bool majority = map == NULL || controller_majority(c, map);
@@ -182,6 +184,9 @@ void call_status(struct call *call)
         reply.streams = cluster_map_streams(map);
         add_nodes(c, map, nodes);
         add_shards(c, map, nodes, &reply);
+        for (size_t i = 0; i < nodes->n; i++) {
+            addresses_fill_node(map, nodes->list[i], &listeners[i]);
+        }
         reply.n_nodes = nodes->n;
         reply.nodes = nodes->list;
     }
@@ -223,6 +228,7 @@ void call_status(struct call *call)
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);
     free(config);
+    free(listeners);
     free(nodes);
 }
 

@@ -1,5 +1,5 @@
 /* Identifies a connection's caller, once: by SASL if the client starts with it, and otherwise by
- * its certificate. A node's certificate is not accepted (K12).
+ * its certificate, as far as its listener accepts them. A node's certificate is not accepted (K12).
  *
  * Clients treat SASL_AUTHENTICATION_FAILED as final, so a temporary failure only disconnects. */
 #include "server/front/front.h"
@@ -83,7 +83,7 @@ static bool identify_without_sasl(const struct kafka_connection *c, struct calle
         return true;
     }
     const struct tls_peer *peer = tls_conn_peer(&c->conn);
-    return peer->kind == TLS_PEER_USER &&
+    return c->port->listener->certificates && peer->kind == TLS_PEER_USER &&
            access_by_certificate(c->front->lane->access, peer, caller, err) == 0;
 }
 
@@ -100,7 +100,12 @@ bool kafka_authenticate(struct kafka_connection *c)
         return true;
     }
     struct caller caller = {0};
-    char reason[ERR_MAX] = "SASL with an access key, or a user's certificate, is required";
+    const struct kafka_listener *listener = c->port->listener;
+    char reason[ERR_MAX];
+    snprintf(reason, sizeof reason, "%s is required",
+             listener->inherited ? "SASL with an access key, or a user's certificate,"
+             : listener->scram   ? "SASL with an access key"
+                                 : "a user's certificate");
     if (identify_without_sasl(c, &caller, reason)) {
         accept_caller(c, &caller);
         return true;
@@ -116,13 +121,13 @@ void kafka_handle_sasl_handshake(struct kafka_call *call)
     const struct kafka_sasl_handshake_request *request = call->request;
     struct kafka_sasl_handshake_response *response = call->response;
     struct kafka_connection *c = call->connection;
-    /* With auth = off any password is accepted, but SCRAM needs the real one. */
-    KAFKA_ARRAY(call, response, mechanisms, auth_is_on(c) ? MECHANISMS : 1);
+    KAFKA_ARRAY(call, response, mechanisms, MECHANISMS);
+    response->n_mechanisms = 0;
     enum sasl_mechanism chosen = MECHANISMS;
-    for (int32_t i = 0; i < response->n_mechanisms; i++) {
-        response->mechanisms[i] = mechanism_names[i];
-        if (strcmp(request->mechanism, mechanism_names[i]) == 0) {
-            chosen = (enum sasl_mechanism)i;
+    for (enum sasl_mechanism m = 0; m < MECHANISMS; m++) {
+        if (m == MECHANISM_PLAIN ? c->port->listener->plain : c->port->listener->scram) {
+            response->mechanisms[response->n_mechanisms++] = mechanism_names[m];
+            chosen = strcmp(request->mechanism, mechanism_names[m]) == 0 ? m : chosen;
         }
     }
     if (c->caller.kind != CALLER_NOBODY || c->sasl != NULL) {
@@ -178,7 +183,7 @@ static const char *find_secret(struct kafka_call *call, const char *access_key, 
     return code == 0 ? secret : NULL;
 }
 
-/* The settings allow auth = on without TLS only on a loopback address. */
+/* With auth = on, a listener offers PLAIN only over TLS or on a loopback address. */
 static void authenticate_plain(struct kafka_call *call)
 {
     char access_key[SASL_NAME_MAX + 1];

@@ -4,8 +4,34 @@
 #include "raft/group.h"
 #include "raft/links.h"
 #include "server/kafka/connection.h"
+#include "server/state/map_listeners.h"
 
 enum { REMOTE_CHOICE_MS = 2000 };
+
+struct kafka_address kafka_listener_address(const struct lane *l,
+                                            const struct kafka_listener *listener,
+                                            const struct map_node *node)
+{
+    if (node == NULL) {
+        return (struct kafka_address){"", 0};
+    }
+    if (node->id == l->node->identity.node_id) {
+        const char *host = listener->host[0] != '\0' ? listener->host : node->host;
+        return (struct kafka_address){host, listener->port};
+    }
+    if (listener->is_default) {
+        return (struct kafka_address){node->kafka_host, node->kafka_port};
+    }
+    const struct map_listener *found =
+        map_listener_list_find(map_listeners_of(l->map->listeners, node->id), listener->name);
+    return found != NULL ? (struct kafka_address){found->host, found->port}
+                         : (struct kafka_address){"", 0};
+}
+
+struct kafka_address kafka_node_address(const struct kafka_call *call, const struct map_node *node)
+{
+    return kafka_listener_address(call->lane, call->connection->port->listener, node);
+}
 
 static bool is_unreachable(const struct lane *l, uint32_t node)
 {
@@ -34,37 +60,40 @@ bool kafka_node_is_offline(const struct lane *l, const struct map_node *node)
            (node->state == NODE_DEAD || (is_unreachable(l, node->id) && reaches_majority(l)));
 }
 
-bool kafka_node_is_broker(const struct lane *l, const struct map_node *node)
+bool kafka_node_is_broker(const struct kafka_call *call, const struct map_node *node)
 {
-    return !kafka_node_is_offline(l, node) && node->kafka_port != 0;
+    return !kafka_node_is_offline(call->lane, node) && kafka_node_address(call, node).port != 0;
 }
 
-const struct map_node *kafka_find_substitute(const struct lane *l)
+const struct map_node *kafka_find_substitute(const struct kafka_call *call)
 {
+    const struct lane *l = call->lane;
     for (unsigned i = 0; l->withdrawn && i < l->map->n_nodes; i++) {
         const struct map_node *node = &l->map->nodes[i];
-        if (node->id != l->node->identity.node_id && kafka_node_is_broker(l, node)) {
+        if (node->id != l->node->identity.node_id && kafka_node_is_broker(call, node)) {
             return node;
         }
     }
     return NULL;
 }
 
-bool kafka_node_takes_clients(const struct lane *l, const struct map_node *node)
+bool kafka_node_takes_clients(const struct kafka_call *call, const struct map_node *node)
 {
-    return kafka_node_is_broker(l, node) &&
-           (node->id != l->node->identity.node_id || kafka_find_substitute(l) == NULL);
+    return kafka_node_is_broker(call, node) &&
+           (node->id != call->lane->node->identity.node_id || kafka_find_substitute(call) == NULL);
 }
 
-void kafka_dismiss_if_withdrawn(const struct lane *l, struct kafka_connection *c)
+void kafka_dismiss_if_withdrawn(const struct kafka_call *call)
 {
-    if (kafka_find_substitute(l) != NULL && c->dismissed_ms == 0) {
-        c->dismissed_ms = env_now_ms(l->env);
+    if (kafka_find_substitute(call) != NULL && call->connection->dismissed_ms == 0) {
+        call->connection->dismissed_ms = env_now_ms(call->lane->env);
     }
 }
 
-const struct map_node *kafka_find_remote_broker(const struct lane *l, const struct map_shard *shard)
+const struct map_node *kafka_find_remote_broker(const struct kafka_call *call,
+                                                const struct map_shard *shard)
 {
+    const struct lane *l = call->lane;
     const struct map_replica *replicas = shard != NULL ? shard->replicas : l->map->controller;
     unsigned n = shard != NULL ? shard->n_replicas : l->map->n_controller_voters;
     const struct map_node *remote[ARRAY_LEN(l->map->controller)];
@@ -77,7 +106,7 @@ const struct map_node *kafka_find_remote_broker(const struct lane *l, const stru
         voters++;
         if (!is_unreachable(l, node->id)) {
             reached++;
-        } else if (node->kafka_port != 0) {
+        } else if (kafka_node_address(call, node).port != 0) {
             remote[n_remote++] = node;
         }
     }

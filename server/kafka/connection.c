@@ -79,8 +79,8 @@ void kafka_connection_log(struct kafka_connection *c, const char *reason)
     struct kafka_front *f = c->front;
     char quoted[ERR_MAX];
     if (log_limit_ok(&f->log_limit, env_now_ms(f->lane->env), LOG_BURST, LOG_PERIOD_MS)) {
-        log_warn(&f->lane->log, "Kafka connection closed", "peer=%s reason=\"%s\"", c->peer,
-                 log_quoted(quoted, sizeof quoted, reason));
+        log_warn(&f->lane->log, "Kafka connection closed", "peer=%s listener=%s reason=\"%s\"",
+                 c->peer, c->port->listener->name, log_quoted(quoted, sizeof quoted, reason));
     }
 }
 
@@ -122,6 +122,7 @@ static void free_connection(struct kafka_connection *c)
     front_client_close(c->shards);
     TAILQ_REMOVE(&f->connections, c, link);
     f->metrics.connections--;
+    c->port->metrics->connections--;
     f->lane->n_connections--;
     out_free(&c->iovecs);
     free(c->input);
@@ -220,30 +221,37 @@ static void on_closed(struct env_conn *conn)
     kafka_connection_wake(c);
 }
 
-struct kafka_connection *kafka_connection_accept(struct kafka_front *f)
+struct kafka_connection *kafka_connection_accept(struct kafka_port *port)
 {
     static const struct env_conn_ops ops = {
         .buffer = on_buffer, .read = on_read, .closed = on_closed};
+    struct kafka_front *f = port->front;
     struct lane *l = f->lane;
+    bool tls = port->listener->tls;
     struct kafka_connection *c = xcalloc(1, sizeof *c);
     c->conn = (struct env_conn){.ops = &ops, .user = c};
-    if (l->node->tls != NULL) {
+    if (tls) {
         tls_conn_accept(&c->conn, l->node->tls);
     }
-    if (env_accept(&f->listener, &c->conn) != 0) {
+    if (env_accept(&port->socket, &c->conn) != 0) {
         free(c);
         return NULL;
     }
+    if (tls) {
+        tls_conn_allow_tls12(&c->conn);
+    }
     c->front = f;
+    c->port = port;
     c->id = ++l->connections_made * LANES_MAX + l->number;
     c->accepted_ms = c->active_ms = c->progress_ms = env_now_ms(l->env);
     c->input = xmalloc(KAFKA_INPUT_SIZE);
     env_conn_peer(&c->conn, c->peer, sizeof c->peer);
     caller_comes_from(&c->caller, c->peer);
-    c->caller.secure = l->node->tls != NULL;
+    c->caller.secure = tls;
     TAILQ_INIT(&c->calls);
     TAILQ_INSERT_TAIL(&f->connections, c, link);
     f->metrics.connections++;
+    port->metrics->connections++;
     l->n_connections++;
     kafka_connection_wake(c);
     return c;

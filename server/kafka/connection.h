@@ -7,6 +7,7 @@
 #define SLUICE_KAFKA_CONNECTION_H
 
 #include "server/kafka/call.h"
+#include "server/kafka_listeners.h"
 
 enum {
     /* The largest request. */
@@ -23,9 +24,20 @@ enum {
     KAFKA_IDLE_MS = 600000 /* the default of Kafka's connections.max.idle.ms */
 };
 
+/* A lane's socket for one of the node's listeners. */
+struct kafka_port {
+    struct env_listener socket;
+    struct kafka_front *front;
+    const struct kafka_listener *listener;
+    struct kafka_listener_metrics *metrics;
+    /* Lane 0 only: the nodes that lack the listener, as bits of their positions in the map. */
+    uint64_t missing, missing_logged, missing_since_ms;
+};
+
 struct kafka_front {
     struct lane *lane;
-    struct env_listener listener;
+    struct kafka_port ports[KAFKA_LISTENERS_MAX];
+    unsigned n_ports;
     struct kafka_scram_cache *scram_cache;      /* NULL until it is needed */
     TAILQ_HEAD(, kafka_connection) connections; /* the oldest first */
     TAILQ_HEAD(, kafka_connection) parked;      /* connections that wait for the lane's memory */
@@ -72,6 +84,7 @@ struct kafka_connection {
     struct env_conn conn;
     struct env_task task;
     struct kafka_front *front;
+    const struct kafka_port *port;
     TAILQ_ENTRY(kafka_connection) link, parked_link;
     enum kafka_connection_state state;
     uint64_t id, accepted_ms, active_ms;
@@ -108,10 +121,15 @@ void kafka_front_unpark(struct kafka_front *f);
 void kafka_front_close_step(struct kafka_front *f);
 void kafka_slots_release(struct kafka_slot slots[KAFKA_SLOTS]);
 
+/* ---- missing_listeners.c ---- */
+
+/* Counts the running nodes that lack the port's listener, and logs them if that lasts. */
+void kafka_port_check_nodes(struct kafka_port *port);
+
 /* ---- connection.c ---- */
 
 /* Returns NULL if the connection could not be accepted. */
-struct kafka_connection *kafka_connection_accept(struct kafka_front *f);
+struct kafka_connection *kafka_connection_accept(struct kafka_port *port);
 void kafka_connection_wake(struct kafka_connection *c);
 /* Closes the connection after the responses to the calls that have started. */
 void kafka_connection_drain(struct kafka_connection *c);

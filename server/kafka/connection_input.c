@@ -66,7 +66,7 @@ static bool check_length(struct kafka_connection *c, uint32_t len, bool is_produ
 {
     uint32_t max = is_produce ? KAFKA_PRODUCE_BYTES_MAX : KAFKA_REQUEST_BYTES_MAX;
     if (len >> 16 == TLS_HANDSHAKE) {
-        kafka_connection_reject(c, "the client uses TLS, but this node does not");
+        kafka_connection_reject(c, "the client uses TLS, but this listener does not");
         return false;
     }
     if (len == 0 || len > max) {

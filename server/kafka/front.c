@@ -16,7 +16,8 @@ enum {
 static const char *unavailable_reason(const struct lane *l)
 {
     char removed[ERR_MAX];
-    if (l->map == NULL || (settings_auth(&l->node->settings) && !access_has_users(l->access))) {
+    if (l->map == NULL || cluster_map_node(l->map, l->node->identity.node_id) == NULL ||
+        (settings_auth(&l->node->settings) && !access_has_users(l->access))) {
         return "the node is starting";
     }
     if (l->map->level < FEATURE_LEVEL_KAFKA) { /* K13 */
@@ -47,11 +48,12 @@ static struct kafka_connection *choose_victim(struct kafka_connection *newest)
     return newest;
 }
 
-static void on_accept(struct env_listener *listener)
+static void on_accept(struct env_listener *socket)
 {
-    struct kafka_front *f = container_of(listener, struct kafka_front, listener);
+    struct kafka_port *port = container_of(socket, struct kafka_port, socket);
+    struct kafka_front *f = port->front;
     const struct lane *l = f->lane;
-    struct kafka_connection *c = kafka_connection_accept(f);
+    struct kafka_connection *c = kafka_connection_accept(port);
     if (c == NULL) {
         return;
     }
@@ -63,13 +65,29 @@ static void on_accept(struct env_listener *listener)
     }
 }
 
-int kafka_front_open(struct kafka_front **out, struct lane *l, const char *host, uint16_t port)
+static void close_ports(struct kafka_front *f)
+{
+    for (unsigned i = 0; i < f->n_ports; i++) {
+        env_listener_close(&f->ports[i].socket);
+    }
+}
+
+int kafka_front_open(struct kafka_front **out, struct lane *l, const struct kafka_listener **failed)
 {
     struct kafka_front *f = xcalloc(1, sizeof *f);
-    int code = env_listen(l->env, &f->listener, host, port, l->node->n_serving > 1, on_accept);
-    if (code != 0) {
-        free(f);
-        return code;
+    for (; f->n_ports < l->node->kafka->n; f->n_ports++) {
+        const struct kafka_listener *listener = &l->node->kafka->items[f->n_ports];
+        struct kafka_port *port = &f->ports[f->n_ports];
+        *port = (struct kafka_port){
+            .front = f, .listener = listener, .metrics = &f->metrics.listeners[f->n_ports]};
+        int code = env_listen(l->env, &port->socket, listener->bind_host, listener->bind_port,
+                              l->node->n_serving > 1, on_accept);
+        if (code != 0) {
+            close_ports(f);
+            free(f);
+            *failed = listener;
+            return code;
+        }
     }
     f->lane = l;
     TAILQ_INIT(&f->connections);
@@ -167,6 +185,9 @@ void kafka_front_tick(struct kafka_front *f)
 {
     uint64_t now = env_now_ms(f->lane->env);
     const char *unavailable = unavailable_reason(f->lane);
+    for (unsigned i = 0; f->lane->number == 0 && unavailable == NULL && i < f->n_ports; i++) {
+        kafka_port_check_nodes(&f->ports[i]);
+    }
     bool crowded = !TAILQ_EMPTY(&f->parked);
     struct kafka_connection *c;
     TAILQ_FOREACH(c, &f->connections, link)
@@ -197,7 +218,7 @@ void kafka_front_stop(struct kafka_front *f)
 {
     uint64_t grace_ms = min_u64(STOP_GRACE_MS, f->lane->node->settings.stop_timeout_ms / 2);
     f->quiet_at_ms = env_now_ms(f->lane->env) + grace_ms;
-    env_listener_close(&f->listener);
+    close_ports(f);
     struct kafka_connection *c;
     TAILQ_FOREACH(c, &f->connections, link)
     {
@@ -256,7 +277,7 @@ void kafka_front_close_step(struct kafka_front *f)
 void kafka_front_close(struct kafka_front *f, void (*done)(struct lane *l))
 {
     f->closed = done;
-    env_listener_close(&f->listener);
+    close_ports(f);
     struct kafka_connection *c;
     TAILQ_FOREACH(c, &f->connections, link)
     {

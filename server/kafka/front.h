@@ -1,4 +1,4 @@
-/* A lane's Kafka listener and its connections. All functions run on that lane.
+/* A lane's Kafka listeners and their connections. All functions run on that lane.
  *
  * Shutdown has two steps: kafka_front_stop() when the lane starts to transfer its leaderships, and
  * kafka_front_close() when it closes its shards. */
@@ -8,10 +8,13 @@
 #include "server/kafka/metrics.h"
 
 struct kafka_front;
+struct kafka_listener;
 struct lane;
 
-/* Listens on an address that all serving lanes share. Returns 0 or an error of env_listen(). */
-int kafka_front_open(struct kafka_front **out, struct lane *l, const char *host, uint16_t port);
+/* Opens the node's listeners, whose ports all serving lanes share. Returns 0, or an error of
+ * env_listen() and the listener in *failed. */
+int kafka_front_open(struct kafka_front **out, struct lane *l,
+                     const struct kafka_listener **failed);
 /* Enforces the time limits. Call it once a second. */
 void kafka_front_tick(struct kafka_front *f);
 /* Closes the connections of users and access keys that are no longer enabled (K12). */

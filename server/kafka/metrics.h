@@ -3,6 +3,7 @@
 #define SLUICE_KAFKA_METRICS_H
 
 #include "server/kafka/protocol/codec.h"
+#include "server/limits.h"
 
 /* clang-format off */
 #define KAFKA_METRICS(X) \
@@ -37,6 +38,10 @@ struct kafka_metrics {
     KAFKA_METRICS(X)
 #undef X
     uint64_t requests_total[KAFKA_API_COUNT];
+    struct kafka_listener_metrics {
+        uint64_t connections;
+        uint64_t missing_nodes; /* only lane 0 counts them */
+    } listeners[KAFKA_LISTENERS_MAX];
 };
 
 static inline void kafka_metrics_add(struct kafka_metrics *sum, const struct kafka_metrics *m)
@@ -46,6 +51,10 @@ static inline void kafka_metrics_add(struct kafka_metrics *sum, const struct kaf
 #undef X
     for (size_t i = 0; i < KAFKA_API_COUNT; i++) {
         sum->requests_total[i] += m->requests_total[i];
+    }
+    for (size_t i = 0; i < KAFKA_LISTENERS_MAX; i++) {
+        sum->listeners[i].connections += m->listeners[i].connections;
+        sum->listeners[i].missing_nodes += m->listeners[i].missing_nodes;
     }
 }
 

@@ -16,6 +16,7 @@
 
 struct audit;
 struct env;
+struct kafka_listeners;
 struct lane;
 struct node_memory;
 struct tls_context;
@@ -32,9 +33,7 @@ struct node_shared {
     struct lane *lanes[LANES_MAX];
     char host[256]; /* address of the native listener */
     uint16_t port;
-    /* the address for Kafka clients; an empty host means that of the native port in the map */
-    char kafka_host[KAFKA_HOST_MAX];
-    uint16_t kafka_port; /* 0: the node does not serve them */
+    const struct kafka_listeners *kafka; /* server/kafka_listeners.h; never NULL */
     /* TLS context of the native port and of connections to other nodes; NULL for plaintext */
     struct tls_context *tls;
     /* TLS context of all lanes' Kinesis endpoints; NULL for plaintext */

@@ -7,30 +7,45 @@ static void ignore_connection(struct env_listener *listener)
     (void)listener;
 }
 
-int node_kafka_prepare(struct node_shared *n, char err[256])
+/* The lanes share each port, and would not notice another process or listener that does so too. */
+static int probe_ports(struct node *n, char err[256])
 {
-    const struct settings *s = &n->settings;
-    if (s->kafka[0] == '\0') {
-        return 0;
+    struct env_listener probes[KAFKA_LISTENERS_MAX];
+    unsigned open = 0;
+    int code = 0;
+    while (code == 0 && open < n->kafka.n) {
+        const struct kafka_listener *l = &n->kafka.items[open];
+        code = env_listen(n->shared.env, &probes[open], l->bind_host, l->bind_port, false,
+                          ignore_connection);
+        if (code != 0) {
+            snprintf(err, 256, "cannot listen on the Kafka address %.100s: %s", l->address,
+                     env_net_error(code));
+        }
+        open += code == 0;
     }
-    char host[256];
-    uint16_t port;
-    const char *advertised = s->kafka_advertise[0] != '\0' ? s->kafka_advertise : s->kafka;
-    node_split_address(advertised, host, &n->kafka_port);
-    snprintf(n->kafka_host, sizeof n->kafka_host, "%.*s", KAFKA_HOST_MAX - 1,
-             settings_wildcard(advertised) ? "" : host);
+    while (open > 0) {
+        env_listener_close(&probes[--open]);
+    }
+    return code;
+}
 
-    /* The lanes share the port, and would not notice another process that does so too. */
-    struct env_listener probe;
-    node_split_address(s->kafka, host, &port);
-    int code = env_listen(n->env, &probe, host, port, false, ignore_connection);
-    if (code != 0) {
-        snprintf(err, 256, "cannot listen on the Kafka address %.100s: %s", s->kafka,
-                 env_net_error(code));
-        return code;
+int node_kafka_prepare(struct node *n, char err[256])
+{
+    n->shared.kafka = &n->kafka;
+    int code = kafka_listeners_parse(&n->shared.settings, &n->kafka, err);
+    return code == 0 ? probe_ports(n, err) : code;
+}
+
+static void log_listener(struct lane *l, const struct kafka_listener *x)
+{
+    log_info(&l->log, "Kafka port open", "address=%s tls=%s listener=%s security=%s advertised=%s",
+             x->address, x->tls ? "yes" : "no", x->name, x->security, x->advertised);
+    if (x->scram && !x->tls && !settings_loopback(x->address)) {
+        log_warn(&l->log,
+                 "a Kafka listener has no TLS: its clients authenticate, but others on the "
+                 "network can read and alter their requests",
+                 "listener=%s address=%s", x->name, x->address);
     }
-    env_listener_close(&probe);
-    return 0;
 }
 
 static void open_front(struct lane *l, void *arg)
@@ -39,24 +54,22 @@ static void open_front(struct lane *l, void *arg)
     if (l->stopping || l->closing || l->kafka != NULL) {
         return;
     }
-    const char *address = l->node->settings.kafka;
-    char host[256];
-    uint16_t port;
-    node_split_address(address, host, &port);
-    int code = kafka_front_open(&l->kafka, l, host, port);
+    const struct kafka_listener *failed = NULL;
+    int code = kafka_front_open(&l->kafka, l, &failed);
     if (code != 0) {
         log_error(&l->log, "cannot listen on the Kafka address", "lane=%u address=%s reason=\"%s\"",
-                  l->number, address, env_net_error(code));
+                  l->number, failed->address, env_net_error(code));
         env_fatal(l->env, 1, "cannot listen on the Kafka address");
-    } else if (l->number == 0) {
-        log_info(&l->log, "Kafka port open", "address=%s tls=%s", address,
-                 l->node->tls != NULL ? "yes" : "no");
+        return;
+    }
+    for (unsigned i = 0; l->number == 0 && i < l->node->kafka->n; i++) {
+        log_listener(l, &l->node->kafka->items[i]);
     }
 }
 
 void node_kafka_open(struct node_shared *n)
 {
-    for (unsigned i = 0; n->kafka_port != 0 && i < n->n_serving; i++) {
+    for (unsigned i = 0; n->kafka->n > 0 && i < n->n_serving; i++) {
         lane_run(n->lanes[i], open_front, NULL);
     }
 }

@@ -73,9 +73,9 @@ void lane_kinesis(struct lane *l, uint16_t port);
  * become quiet and be drained. */
 void lane_kinesis_close(struct lane *l);
 
-/* Sets the node's advertised Kafka address, and checks that the port is free (lane_kafka.c). */
-int node_kafka_prepare(struct node_shared *n, char err[256]);
-/* Once every lane is serving: opens the Kafka port on the lanes, if it is enabled. */
+/* Reads the node's Kafka listeners, and checks that their ports are free (lane_kafka.c). */
+int node_kafka_prepare(struct node *n, char err[256]);
+/* Once every lane is serving: opens the Kafka listeners on the lanes. */
 void node_kafka_open(struct node_shared *n);
 /* Closes the lane's Kafka front. The lane is not drained until that has finished. */
 void lane_kafka_close(struct lane *l);

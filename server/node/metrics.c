@@ -13,6 +13,7 @@
 #include "proto/version.h"
 #include "server/aws/aws_error.h"
 #include "server/aws/aws_model.h"
+#include "server/kafka_listeners.h"
 #include "server/node/memory_stats.h"
 
 static void add_histogram(struct metrics_histogram *sum, const struct metrics_histogram *h)
@@ -288,6 +289,24 @@ static void print_kafka(struct strbuf *t, const struct kafka_metrics *k)
     for (unsigned i = 0; i < KAFKA_API_COUNT; i++) {
         strbuf_printf(t, "sluice_kafka_requests_total{request=\"%s\"} %" PRIu64 "\n",
                       kafka_apis[i].name, k->requests_total[i]);
+    }
+}
+
+static void print_kafka_listeners(struct strbuf *t, const struct kafka_listeners *listeners,
+                                  const struct kafka_metrics *k)
+{
+    unsigned n = listeners != NULL ? listeners->n : 0;
+    say_head(t, "kafka_listener_connections", "gauge", "Open connections of a Kafka listener.");
+    for (unsigned i = 0; i < n; i++) {
+        strbuf_printf(t, "sluice_kafka_listener_connections{listener=\"%s\"} %" PRIu64 "\n",
+                      listeners->items[i].name, k->listeners[i].connections);
+    }
+    say_head(t, "kafka_listener_missing_nodes", "gauge",
+             "Running nodes that cannot be named to a Kafka listener's clients, because they lack "
+             "a listener of that name.");
+    for (unsigned i = 0; i < n; i++) {
+        strbuf_printf(t, "sluice_kafka_listener_missing_nodes{listener=\"%s\"} %" PRIu64 "\n",
+                      listeners->items[i].name, k->listeners[i].missing_nodes);
     }
 }
 
@@ -585,6 +604,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     }
     if (m->has_kafka) {
         print_kafka(&t, &m->kafka);
+        print_kafka_listeners(&t, m->kafka_listeners, &m->kafka);
     }
     if (m->has_kinesis) {
         say_kinesis(&t, &m->kinesis);

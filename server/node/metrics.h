@@ -32,6 +32,7 @@ struct node_metrics {
     bool has_kinesis;
     struct kafka_metrics kafka;
     bool has_kafka;
+    const struct kafka_listeners *kafka_listeners; /* in the order of `kafka.listeners` */
     struct kafka_group_stats kafka_groups;
     /* Of the node; filled on lane 0. */
     uint32_t node_id, n_lanes;

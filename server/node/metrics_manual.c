@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/kafka_listeners.h"
 #include "server/node/manual.h"
 #include "server/node/metrics.h"
 
@@ -223,6 +224,8 @@ static const struct metric_advice *advice_of(const char *name, size_t n)
 static char *all_metrics_text(void)
 {
     struct node_metrics *m = xcalloc(1, sizeof *m);
+    static const struct kafka_listeners listeners = {.items = {{.name = "a"}}, .n = 1};
+    m->kafka_listeners = &listeners;
     m->has_kinesis = m->has_kafka = m->has_certificate = m->controller_leader = true;
     for (unsigned i = 0; i < METRICS_ERRORS; i++) {
         m->lanes.errors[i] = 1;

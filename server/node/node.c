@@ -243,7 +243,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
         rc = lane_kinesis_check(n->shared.lanes[0], err);
     }
     if (rc == 0) {
-        rc = node_kafka_prepare(&n->shared, err);
+        rc = node_kafka_prepare(n, err);
     }
     if (rc == 0) {
         rc = read_administrator(n, err);

@@ -10,6 +10,7 @@
 #include "server/control/controller.h"
 #include "server/control/formation/formation.h"
 #include "server/control/peer_client.h"
+#include "server/kafka_listeners.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
 #include "server/lane/stall.h"
@@ -41,6 +42,7 @@ struct node {
     enum node_phase phase;
     unsigned lanes_opened, lanes_serving, lanes_quiet, lanes_drained, lanes_closed;
     char address[320];          /* of the native listener, as told to others */
+    struct kafka_listeners kafka; /* any lane; see shared.kafka */
     struct peer_client *peers;
     struct map_node reached[NODES_MAX]; /* where earlier lives of this node last reached the others; never changes once lanes run */
     unsigned n_reached;
@@ -74,6 +76,8 @@ struct node {
     uint64_t started_ms;
     bool caught_up;              /* node_caught_up() has been true */
     bool knows_cluster, came_up; /* what node_ready() found since the start: the cluster's present map; all replicas caught up */
+    bool announced;              /* clients have been able to find it on every port */
+    uint64_t announce_by_ms;     /* when readiness stops waiting for that; 0: it has not begun */
     struct peers_save *peers_save;     /* node_peers.c; NULL unless the file is being written */
     struct lane_counters *last_counters[LANES_MAX]; /* node_metrics.c; each may be NULL */
     struct env_timer stop_timer;

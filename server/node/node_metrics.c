@@ -63,6 +63,7 @@ static void add_node(struct gather *g)
     m->stall_s = stall.ms / 1000;
     m->stalls = atomic_load(&n->stalls.stalls);
     env_usage(n->shared.env, &m->process);
+    m->kafka_listeners = &n->kafka;
     m->has_certificate = n->shared.tls != NULL;
     m->certificate_left_s = node_tls_left_s(n);
     struct keys_stats keys = {0};

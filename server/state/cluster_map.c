@@ -12,6 +12,7 @@
 #include "server/state/access_state.h"
 #include "server/state/key_state.h"
 #include "server/state/map_config.h"
+#include "server/state/map_listeners.h"
 #include "server/state/map_resource.h"
 #include "server/state/map_columns.h"
 #include "server/state/map_partitions.h"
@@ -110,6 +111,7 @@ void cluster_map_unref(struct cluster_map *m)
     access_state_unref(m->access);
     access_state_unref(m->jobs);
     map_config_unref(m->config);
+    map_listeners_unref(m->listeners);
     free(m);
 }
 

@@ -29,8 +29,8 @@ struct map_node {
     uint64_t incarnation;    /* highest known */
     uint64_t blank_since;    /* the incarnation in which it last came with an empty disk: what earlier ones acknowledged is void (F27 asks for nothing older) */
     char kinesis[72], admin[72];
-    char kafka_host[KAFKA_HOST_MAX]; /* the address for Kafka clients */
-    uint16_t kafka_port;     /* 0: the node does not serve them */
+    char kafka_host[KAFKA_HOST_MAX]; /* the address of the Kafka listener DEFAULT */
+    uint16_t kafka_port;     /* 0: the node lacks that listener */
 };
 
 /* A replica as the controller wants it. generation makes the raft id (raft/group.h). `first`: it belongs to the group's first configuration:
@@ -194,6 +194,7 @@ struct map_stream {
 struct cluster_keys;         /* server/state/key_state.h */
 struct access_state;         /* server/state/access_state.h */
 struct map_config;           /* server/state/map_config.h */
+struct map_listeners;        /* server/state/map_listeners.h */
 
 struct map_account {
     char account[16];
@@ -221,6 +222,7 @@ struct cluster_map {
     const struct access_state *access; /* a reference; NULL: nobody has made users or policies yet */
     const struct access_state *jobs;   /* jobs and connections; the same */
     struct map_config *config; /* the cluster's settings; a reference; NULL: none are stored yet */
+    struct map_listeners *listeners; /* the nodes' named Kafka listeners; a reference */
     uint64_t next_group;     /* group ids below it were given out: such a group that is in no stream was deleted for ever */
     void *index;             /* own: lookups by id and group */
 };

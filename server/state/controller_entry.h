@@ -94,6 +94,7 @@
  *
  *   STREAM_REPLICAS    16 B stream id | u8 replicas | u8 wanted (0: the reconciler's own change)
  *   CONFIG             u64 version that it replaces (0: none) | u32 n | n bytes (map_config.h)
+ *   NODE_LISTENERS     u32 node | list (map_listeners.h)
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
@@ -134,8 +135,8 @@ enum controller_entry_kind {
     CONTROLLER_STREAM_COLUMNS = 102, CONTROLLER_ADOPT = 103,
     CONTROLLER_TOPIC_CREATE = 104, CONTROLLER_TOPIC_CHANGE = 105, CONTROLLER_PARTITION = 106,
     CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
-    CONTROLLER_STREAM_REPLICAS = 109, CONTROLLER_CONFIG = 110,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_CONFIG
+    CONTROLLER_STREAM_REPLICAS = 109, CONTROLLER_CONFIG = 110, CONTROLLER_NODE_LISTENERS = 111,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_NODE_LISTENERS
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -247,7 +248,8 @@ struct controller_entry {
      * `policy`; a stream has `key`, `key_name` and `metrics_on`, a consumer `time_ms`. */
     bool restored;
     uint8_t origin[16]; /* identifies the stream of the backup; stored as the stream's request_id */
-    /* ADOPT and CONFIG, with `known`. A decoded entry's image points into the decoded bytes. */
+    /* ADOPT and CONFIG, with `known`; NODE_LISTENERS, with `node`. A decoded entry's image points
+     * into the decoded bytes. */
     const uint8_t *image;
     uint32_t image_len, owner;
     struct topic_change topic;      /* TOPIC_CREATE; TOPIC_CHANGE, with `known` */

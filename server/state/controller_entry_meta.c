@@ -1,6 +1,7 @@
 /* Encoding and decoding of the entries above feature level 1: what streams, consumers and accounts carry beside their shards; keys; users. */
 #include "server/state/controller_entry.h"
 #include "server/state/map_config.h"
+#include "server/state/map_listeners.h"
 
 #include "server/state/replica_count.h"
 
@@ -162,6 +163,10 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_text(out, e->node.kafka_host);
         out_u16(out, e->node.kafka_port);
         break;
+    case CONTROLLER_NODE_LISTENERS:
+        out_u32(out, e->node.id);
+        out_append(out, e->image, e->image_len);
+        break;
     default:
         sluice_assert(controller_entry_of_keys(e->kind) && (int)e->kind - (int)CONTROLLER_KEY_ROOT == (int)e->keys.kind);
         key_entry_encode(&e->keys, out);
@@ -247,6 +252,16 @@ static void decode_topic(struct controller_entry *e, struct cursor *c)
     e->distribution = cursor_u8(c);
     c->bad |= e->distribution > DISTRIBUTION_KAFKA;
     topic_change_decode(&e->topic, c);
+}
+
+static void decode_node_listeners(struct controller_entry *e, struct cursor *c)
+{
+    struct map_listener_list list;
+    e->node.id = cursor_u32(c);
+    const struct cursor start = *c;
+    map_listener_list_decode(&list, c);
+    e->image = start.p;
+    e->image_len = (uint32_t)(start.left - c->left);
 }
 
 void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
@@ -386,6 +401,9 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         e->node.id = cursor_u32(c);
         cursor_text(c, e->node.kafka_host, sizeof e->node.kafka_host);
         e->node.kafka_port = cursor_u16(c);
+        break;
+    case CONTROLLER_NODE_LISTENERS:
+        decode_node_listeners(e, c);
         break;
     default:
         c->bad |= !controller_entry_of_keys(e->kind) || !key_entry_decode(&e->keys, (enum key_entry_kind)((int)e->kind - (int)CONTROLLER_KEY_ROOT), c);

@@ -10,6 +10,7 @@
 #include "proto/error.h"
 #include "server/state/freed_names.h"
 #include "server/state/map_config.h"
+#include "server/state/map_listeners.h"
 #include "server/state/map_resource.h"
 
 static const uint8_t no_id[16];
@@ -36,6 +37,7 @@ void controller_machine_free(struct controller_machine *m)
     access_state_unref(m->access);
     access_state_unref(m->jobs);
     map_config_unref(m->config);
+    map_listeners_unref(m->listeners);
     usage_ledger_free(m->usage);
     metric_history_deinit(&m->chronicle);
     id_table_deinit(&m->groups);
@@ -380,6 +382,9 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     case CONTROLLER_NODE_KAFKA:
         machine_node_kafka(m, e, r);
         break;
+    case CONTROLLER_NODE_LISTENERS:
+        machine_node_listeners(m, e, r);
+        break;
     case CONTROLLER_CONFIG:
         r->code = map_config_replace(&m->config, e->known, m->index, e->image, e->image_len);
         break;
@@ -504,6 +509,7 @@ struct cluster_map *controller_machine_map(const struct controller_machine *m)
     map->access = access_state_ref(m->access);
     map->jobs = access_state_ref(m->jobs);
     map->config = map_config_ref(m->config);
+    map->listeners = map_listeners_ref(m->listeners);
     cluster_map_finish(map);
     return map;
 }

@@ -54,6 +54,7 @@ struct controller_machine {
     struct access_state *access;   /* users and policies; NULL: none yet */
     struct access_state *jobs;     /* jobs and connections; NULL: none yet */
     struct map_config *config;     /* NULL: none yet */
+    struct map_listeners *listeners; /* NULL: none */
     struct usage_ledger *usage;    /* NULL: none yet */
     struct metric_history chronicle;
     uint64_t nodes_changed;        /* index of the last entry that removed a node or added it again; not in snapshots */
@@ -99,6 +100,8 @@ void machine_adopt(struct controller_machine *m, const struct controller_entry *
 /* controller_machine_topics.c */
 void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
                         struct controller_result *r);
+void machine_node_listeners(struct controller_machine *m, const struct controller_entry *e,
+                            struct controller_result *r);
 void machine_partition(struct controller_machine *m, const struct controller_entry *e,
                        struct controller_result *r);
 /* Applies a change's Kafka settings. Returns 0, or LIMIT without changing anything. */

@@ -3,6 +3,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
+#include "server/state/map_listeners.h"
 #include "server/state/partition_chains.h"
 
 void machine_node_kafka(struct controller_machine *m, const struct controller_entry *e,
@@ -15,6 +16,18 @@ void machine_node_kafka(struct controller_machine *m, const struct controller_en
     }
     memcpy(n->kafka_host, e->node.kafka_host, sizeof n->kafka_host);
     n->kafka_port = e->node.kafka_port;
+}
+
+void machine_node_listeners(struct controller_machine *m, const struct controller_entry *e,
+                            struct controller_result *r)
+{
+    if (machine_node(m, e->node.id) == NULL) {
+        r->code = SLUICE_E_NOT_FOUND;
+        return;
+    }
+    struct map_listener_list list;
+    map_listener_list_decode(&list, &(struct cursor){.p = e->image, .left = e->image_len});
+    map_listeners_replace(&m->listeners, e->node.id, &list);
 }
 
 int machine_configs_change(struct controller_machine *m, struct map_resource *configs,

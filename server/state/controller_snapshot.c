@@ -26,7 +26,7 @@
  *                    | unless 0: place (backup_entry.h) | u64 end | u64 captured_ms]
  *               | [10: topic_settings.h | partition_chains.h]
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
- *   [level 15, if any are stored: the cluster's settings (map_config.h)]
+ *   [level 15, each if any are stored: Kafka listeners (map_listeners.h) | settings (map_config.h)]
  *   resource: map_resource.h
  *   From level 15, a stream's `u32 replicas` is u16 replicas | u16 wanted replicas, and a replica
  *   has the flag 8 (doubtful). A shard has the flag 16 (its leader is pinned).
@@ -41,6 +41,7 @@
 #include "proto/error.h"
 #include "server/state/backup_entry.h"
 #include "server/state/map_config.h"
+#include "server/state/map_listeners.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
 #include "server/state/replica_count.h"
@@ -281,6 +282,7 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
         out_bytes(out, q->stream_id, 16);
         out_u32(out, (uint32_t)q->code);
     }
+    map_listeners_encode(m->listeners, out);
     if (m->config != NULL) {
         map_config_encode(m->config, out);
     }
@@ -683,6 +685,7 @@ int controller_machine_restore(struct controller_machine **out, const void *data
         m->requests[i].code = (int32_t)cursor_u32(&c);
     }
     m->next_request = c.bad ? 0 : m->n_requests % REQUESTS_REMEMBERED;
+    m->listeners = m->level >= FEATURE_LEVEL_LISTENERS ? map_listeners_decode(&c) : NULL;
     if (!c.bad && c.left != 0 && m->level >= FEATURE_LEVEL_CONFIG) {
         m->config = map_config_decode(&c);
     }

@@ -111,6 +111,13 @@ struct tls *tls_open(struct tls_context *c)
     return t;
 }
 
+/* A session that a ticket resumes would skip the check of the client's certificate. */
+void tls_allow_tls12(struct tls *t)
+{
+    SSL_set_min_proto_version(t->ssl, TLS1_2_VERSION);
+    SSL_set_options(t->ssl, SSL_OP_NO_TICKET);
+}
+
 static struct tls *begin(struct tls *t)
 {
     SSL_set_connect_state(t->ssl);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "storage/tls/env_tls_impl.h"
 
 enum { FLIGHT_BYTES = 256 << 10, CONTROL_MAX = 256 << 10, READ_MAX = 64 << 10 };
 
@@ -556,6 +557,8 @@ static struct tls_conn *put_under(struct env_conn *c, struct tls_context *contex
 }
 
 void tls_conn_accept(struct env_conn *c, struct tls_context *context) { put_under(c, context); }
+
+void tls_conn_allow_tls12(struct env_conn *c) { tls_allow_tls12(conn_of(c)->tls); }
 
 void tls_conn_connect(struct env_conn *c, struct tls_context *context, const char *host, int64_t node)
 {

@@ -9,6 +9,8 @@
 
 /* Before env_accept(). The connection keeps a reference to the context. The handshake runs by itself; `read` brings what comes after it, or -EPROTO if it failed (tls_conn_error()). */
 void tls_conn_accept(struct env_conn *c, struct tls_context *t);
+/* Directly after env_accept(): this connection also accepts TLS 1.2, as with `old_clients`. */
+void tls_conn_allow_tls12(struct env_conn *c);
 /* Before env_connect(): `connected` comes after the handshake; -EPROTO if that failed. node not 0: the other side must be that node of the cluster, or any of its nodes (TLS_ANY_NODE); else its
  * certificate must name host, which stays valid until then (NULL: what is given to env_connect()). Whether the other side takes our certificate is known only when it says something: with
  * `connected` it may still refuse, and `read` then brings -EPROTO. */

@@ -1,4 +1,4 @@
-/* env_tls_impl.h: what env_tls.c (connections) and env_tls_context.c (certificates, and who is believed) share. Nothing else includes it. */
+/* env_tls_impl.h: what env_tls.c (connections) and env_tls_context.c (certificates, and who is believed) share. Only this directory includes it. */
 #ifndef SLUICE_ENV_TLS_IMPL_H
 #define SLUICE_ENV_TLS_IMPL_H
 
@@ -45,6 +45,8 @@ struct tls {
 
 /* The BIO under a connection: env_tls.c. */
 BIO_METHOD *tls_bio_method(void);
+/* Before a server's handshake: lowers the connection's minimum version to TLS 1.2. */
+void tls_allow_tls12(struct tls *t);
 /* When a certificate ends, in seconds since 1970; 0: cannot be told. */
 int64_t tls_certificate_ends(const X509 *x);
 /* Puts the reason of OpenSSL's last error behind `what`. -EINVAL. */

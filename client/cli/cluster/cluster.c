@@ -15,17 +15,16 @@ static const char *state_text(int state)
 
 static json_t *node_json(const Sluice__NodeInfo *n)
 {
-    char kafka[KAFKA_ADDRESS_SIZE];
     json_t *differing = json_array();
     for (size_t i = 0; i < n->n_settings_differing; i++) {
         json_array_append_new(differing, json_string(n->settings_differing[i]));
     }
-    return json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:o, s:s*, s:b}",
+    json_t *node = json_pack("{s:I, s:s, s:s, s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:o, s:b}",
                      "node", (json_int_t)n->id, "address", n->address, "zone", n->zone, "state",
                      state_text((int)n->state), "leaders", (int)n->leaders, "replicas", (int)n->replicas, "kinesis", n->kinesis, "admin", n->admin,
                      "version", n->version, "drain", n->drain, "settings_differing", differing,
-                     "kafka", n->kafka_port != 0 ? kafka_address_text(n, kafka) : NULL,
                      "stalled", n->stalled);
+    return kafka_addresses_add_json(node, n);
 }
 
 static json_t *nodes_json(const Sluice__ClusterStatusReply *r)
@@ -55,8 +54,8 @@ static void print_nodes(const Sluice__ClusterStatusReply *r)
         cli_table_cell(&t, "%u", n->leaders);
         cli_table_cell(&t, "%u", n->replicas);
         if (has_kafka) {
-            char kafka[KAFKA_ADDRESS_SIZE];
-            cli_table_cell(&t, "%s", n->kafka_port != 0 ? kafka_address_text(n, kafka) : "-");
+            char kafka[KAFKA_ADDRESSES_SIZE];
+            cli_table_cell(&t, "%s", kafka_addresses_text(n, kafka));
         }
     }
     cli_table_print(&t, stdout);

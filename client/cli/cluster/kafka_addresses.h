@@ -4,13 +4,16 @@
 
 #include "client/cli/cli.h"
 
-enum { KAFKA_ADDRESS_SIZE = 272 };
+enum { KAFKA_ADDRESSES_SIZE = 2048 };
 
-/* Returns `text`, which is set to HOST:PORT, or to "" if the node has no Kafka port. */
-const char *kafka_address_text(const Sluice__NodeInfo *n, char text[KAFKA_ADDRESS_SIZE]);
-/* Returns true if any running node has a Kafka port. */
+/* Returns the address of the listener DEFAULT and the others as NAME://host:port, or "-". */
+const char *kafka_addresses_text(const Sluice__NodeInfo *n, char text[KAFKA_ADDRESSES_SIZE]);
+/* Adds the keys "kafka" (DEFAULT's address) and "kafka_listeners" (the others), if there are any.
+ * Returns `object`. */
+json_t *kafka_addresses_add_json(json_t *object, const Sluice__NodeInfo *n);
+/* Returns true if a running node serves Kafka clients. */
 bool kafka_addresses_exist(const Sluice__ClusterStatusReply *r);
-/* If so, warns on stderr about each running node that has no address of its own. */
+/* Warns of running nodes that lack a listener, share its address, or differ in its protocol. */
 void kafka_addresses_warn(const Sluice__ClusterStatusReply *r);
 
 #endif

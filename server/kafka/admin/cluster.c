@@ -29,17 +29,19 @@ static int32_t cluster_operations(const struct kafka_call *call)
            (creates ? KAFKA_MAY_CREATE : 0) | (describes ? KAFKA_MAY_DESCRIBE : 0);
 }
 
-void admin_add_broker(struct kafka_metadata_response *response, const struct map_node *node)
+void admin_add_broker(const struct kafka_call *call, struct kafka_metadata_response *response,
+                      const struct map_node *node)
 {
     for (int32_t i = 0; i < response->n_brokers; i++) {
         if (response->brokers[i].node_id == (int32_t)node->id) {
             return;
         }
     }
+    const struct kafka_address address = kafka_node_address(call, node);
     response->brokers[response->n_brokers++] =
         (struct kafka_metadata_response_broker){.node_id = (int32_t)node->id,
-                                                .host = node->kafka_host,
-                                                .port = node->kafka_port,
+                                                .host = address.host,
+                                                .port = address.port,
                                                 .rack = node->zone[0] != '\0' ? node->zone : NULL};
 }
 
@@ -52,18 +54,18 @@ void admin_describe_brokers(struct kafka_call *call, bool with_operations,
     response->controller_id = -1;
     for (const struct map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++) {
         bool is_self = node->id == call->lane->node->identity.node_id;
-        if (!kafka_node_takes_clients(call->lane, node)) {
+        if (!kafka_node_takes_clients(call, node)) {
             continue;
         }
-        admin_add_broker(response, node);
+        admin_add_broker(call, response, node);
         /* Every broker forwards to the controller, and this one is known to be running. */
         if (is_self || response->controller_id < 0) {
             response->controller_id = (int32_t)node->id;
         }
     }
-    const struct map_node *remote = kafka_find_remote_broker(call->lane, NULL);
+    const struct map_node *remote = kafka_find_remote_broker(call, NULL);
     if (remote != NULL) {
-        admin_add_broker(response, remote);
+        admin_add_broker(call, response, remote);
         response->controller_id = (int32_t)remote->id;
     }
     response->cluster_id = format_cluster_id(call);

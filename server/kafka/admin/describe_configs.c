@@ -1,11 +1,14 @@
-/* DescribeConfigs. A broker reports only the defaults for new topics, so any user may read it. */
+/* DescribeConfigs. Any user may read a broker's defaults for new topics. Its listeners reveal other
+ * networks' addresses, so they need the permission for the cluster's status. */
 #include <inttypes.h>
 
 #include "proto/util/str.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/topic_settings.h"
+#include "server/kafka/brokers.h"
 #include "server/kafka/handlers.h"
+#include "server/kafka_listeners.h"
 
 static struct kafka_describe_configs_response_result *result_of(const struct admin_item *item)
 {
@@ -100,6 +103,33 @@ static void describe_internal_settings(struct admin_item *item)
     admin_item_finish(item, 0, NULL);
 }
 
+enum { LISTENER_SETTINGS = 3 };
+
+static void add_listener_settings(struct admin_item *item)
+{
+    struct kafka_call *call = item->call;
+    const struct lane *l = call->lane;
+    const struct map_node *own = cluster_map_node(l->map, l->node->identity.node_id);
+    const char *bound = "", *advertised = "", *security = "";
+    for (unsigned i = 0; i < l->node->kafka->n; i++) {
+        const struct kafka_listener *x = &l->node->kafka->items[i];
+        const struct kafka_address address = kafka_listener_address(l, x, own);
+        const char *comma = i > 0 ? "," : "";
+        bool ipv6 = strchr(address.host, ':') != NULL;
+        bound = kafka_call_printf(call, "%s%s%s://%s", bound, comma, x->name, x->address);
+        advertised = kafka_call_printf(call, ipv6 ? "%s%s%s://[%s]:%u" : "%s%s%s://%s:%u",
+                                       advertised, comma, x->name, address.host, address.port);
+        security = kafka_call_printf(call, "%s%s%s:%s", security, comma, x->name, x->security);
+    }
+    const struct topic_setting settings[LISTENER_SETTINGS] = {
+        {"listeners", .initial = bound, .type = KAFKA_CONFIG_STRING},
+        {"advertised.listeners", .initial = advertised, .type = KAFKA_CONFIG_STRING},
+        {"listener.security.protocol.map", .initial = security, .type = KAFKA_CONFIG_STRING}};
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        add_entry(item, &settings[i], NULL);
+    }
+}
+
 static void describe_broker_settings(struct admin_item *item, const char *name)
 {
     struct kafka_call *call = item->call;
@@ -121,9 +151,12 @@ static void describe_broker_settings(struct admin_item *item, const char *name)
         {"default.replication.factor", .initial = replicas, .type = KAFKA_CONFIG_INT},
         {"auto.create.topics.enable", .initial = creates, .type = KAFKA_CONFIG_BOOLEAN},
         {"delete.topic.enable", .initial = "true", .type = KAFKA_CONFIG_BOOLEAN}};
-    reserve_entries(item, ARRAY_LEN(settings) + TOPIC_SETTINGS);
+    reserve_entries(item, ARRAY_LEN(settings) + LISTENER_SETTINGS + TOPIC_SETTINGS);
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         add_entry(item, &settings[i], NULL);
+    }
+    if (kafka_call_may(call, "sluice:GetClusterStatus", KAFKA_ON_CLUSTER, "")) {
+        add_listener_settings(item);
     }
     add_topic_settings(item, NULL);
     admin_item_finish(item, 0, NULL);

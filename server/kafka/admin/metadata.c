@@ -11,9 +11,9 @@ enum { AUTOMATIC_CREATIONS_MAX = 64 }; /* per request; clients request missing t
 
 /* ---- partitions ---- */
 
-static bool is_broker(const struct lane *l, int32_t node)
+static bool is_broker(const struct kafka_call *call, int32_t node)
 {
-    return kafka_node_takes_clients(l, cluster_map_node(l->map, (uint32_t)node));
+    return kafka_node_takes_clients(call, cluster_map_node(call->lane->map, (uint32_t)node));
 }
 
 static void add_replica(const struct lane *l, const struct map_replica *replica,
@@ -50,17 +50,16 @@ static int32_t choose_broker(const struct kafka_call *call, const struct map_sha
                              const struct kafka_metadata_response_partition *partition)
 {
     struct kafka_metadata_response *response = call->response;
-    const struct map_node *remote =
-        shard != NULL ? kafka_find_remote_broker(call->lane, shard) : NULL;
+    const struct map_node *remote = shard != NULL ? kafka_find_remote_broker(call, shard) : NULL;
     if (remote != NULL) {
-        admin_add_broker(response, remote);
+        admin_add_broker(call, response, remote);
         return (int32_t)remote->id;
     }
     int32_t node = shard != NULL ? (int32_t)lane_shard_leader(call->lane, shard) : -1;
-    for (int32_t i = 0; !is_broker(call->lane, node); i++) {
+    for (int32_t i = 0; !is_broker(call, node); i++) {
         if (i == partition->n_isr_nodes) {
             int32_t own = (int32_t)call->lane->node->identity.node_id;
-            return is_broker(call->lane, own) ? own : response->controller_id;
+            return is_broker(call, own) ? own : response->controller_id;
         }
         node = partition->isr_nodes[i];
     }
@@ -144,7 +143,7 @@ static void describe_brokers(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
     admin_describe_brokers(call, request->include_cluster_authorized_operations, call->response);
-    kafka_dismiss_if_withdrawn(call->lane, call->connection);
+    kafka_dismiss_if_withdrawn(call);
 }
 
 static void describe_all_topics(struct kafka_call *call)

@@ -10,26 +10,30 @@
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, FIND_LISTS_KEYS_VERSION = 4 };
 
 /* Returns the stream's leader, or NULL if the stream is missing or its leader is not a broker. */
-static const struct map_node *find_leading_broker(const struct lane *l, const struct map_stream *s)
+static const struct map_node *find_leading_broker(const struct kafka_call *call,
+                                                  const struct map_stream *s)
 {
+    const struct lane *l = call->lane;
     if (s == NULL || s->n_shards == 0) {
         return NULL;
     }
     const struct map_node *node = cluster_map_node(l->map, lane_shard_leader(l, s->shards));
-    return kafka_node_is_broker(l, node) ? node : NULL;
+    return kafka_node_is_broker(call, node) ? node : NULL;
 }
 
 /* ---- FindCoordinator ---- */
 
 /* Returns the broker for the groups of a stream, which may not exist yet, or NULL. */
-static const struct map_node *choose_coordinator(const struct lane *l, const struct map_stream *s)
+static const struct map_node *choose_coordinator(const struct kafka_call *call,
+                                                 const struct map_stream *s)
 {
+    const struct lane *l = call->lane;
     const struct map_node *own = cluster_map_node(l->map, l->node->identity.node_id);
     const struct map_node *node =
-        kafka_find_remote_broker(l, s != NULL && s->n_shards > 0 ? s->shards : NULL);
-    node = node != NULL ? node : find_leading_broker(l, s);
-    node = node == NULL && kafka_node_is_broker(l, own) ? own : node;
-    return node == own && kafka_find_substitute(l) != NULL ? kafka_find_substitute(l) : node;
+        kafka_find_remote_broker(call, s != NULL && s->n_shards > 0 ? s->shards : NULL);
+    node = node != NULL ? node : find_leading_broker(call, s);
+    node = node == NULL && kafka_node_is_broker(call, own) ? own : node;
+    return node == own && kafka_find_substitute(call) != NULL ? kafka_find_substitute(call) : node;
 }
 
 static int16_t find_coordinator(struct kafka_call *call,
@@ -56,13 +60,14 @@ static int16_t find_coordinator(struct kafka_call *call,
         return KAFKA_E_GROUP_AUTHORIZATION_FAILED;
     }
     const struct map_node *node = choose_coordinator(
-        l, kafka_group_stream(l->map, call->account, kafka_group_slot(out->key)));
+        call, kafka_group_stream(l->map, call->account, kafka_group_slot(out->key)));
     if (node == NULL) {
         return KAFKA_E_COORDINATOR_NOT_AVAILABLE;
     }
     out->node_id = (int32_t)node->id;
-    out->host = node->kafka_host;
-    out->port = node->kafka_port;
+    const struct kafka_address address = kafka_node_address(call, node);
+    out->host = address.host;
+    out->port = address.port;
     return 0;
 }
 
@@ -97,9 +102,9 @@ static bool lists_slot(struct kafka_call *call, int32_t slot, void *request)
     const struct lane *l = call->lane;
     const struct kafka_list_groups_response *r = call->response;
     const struct map_stream *s = kafka_group_stream(l->map, call->account, (unsigned)slot);
-    const struct map_node *node = find_leading_broker(l, s);
+    const struct map_node *node = find_leading_broker(call, s);
     for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
-        node = kafka_node_is_broker(l, &l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
+        node = kafka_node_is_broker(call, &l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
     }
     return r->error_code == 0 && s != NULL &&
            (node == NULL || node->id == l->node->identity.node_id);

@@ -215,7 +215,7 @@ static bool should_redirect(const struct kafka_write *write, struct kafka_produc
     write->call->metrics->produce_forwarded_total++;
     const struct map_node *leader = cluster_map_node(l->map, write->attempt.node);
     return ++producer->forwarded == FORWARDS_BEFORE_REDIRECT && write->batch.producer_id >= 0 &&
-           write->wants_response && leader != NULL && leader->kafka_port != 0;
+           write->wants_response && kafka_node_address(write->call, leader).port != 0;
 }
 
 /* Sends or refuses the write. Returns false if it has to wait. */
@@ -279,7 +279,7 @@ static bool is_cut_off(const struct kafka_write *write)
 {
     const struct lane *l = write->call->lane;
     const struct map_shard *shard = cluster_map_shard_by_group(l->map, write->attempt.group);
-    return shard != NULL && kafka_find_remote_broker(l, shard) != NULL;
+    return shard != NULL && kafka_find_remote_broker(write->call, shard) != NULL;
 }
 
 /* Returns true if the first write was surely not stored, has time left, and was not overtaken. */

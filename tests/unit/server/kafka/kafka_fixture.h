@@ -38,7 +38,8 @@ static inline bool kafka_addresses_known(const struct world *w)
     for (unsigned i = 0; i < w->first; i++) {
         const struct cluster_map *map = w->nodes[i].node->map;
         for (unsigned k = 0; k < w->first; k++) {
-            if (cluster_map_node(map, k + 1)->kafka_port != w->nodes[k].node->shared.kafka_port) {
+            const struct kafka_listeners *own = &w->nodes[k].node->kafka;
+            if (cluster_map_node(map, k + 1)->kafka_port != (own->n > 0 ? own->items->port : 0)) {
                 return false;
             }
         }
@@ -73,8 +74,8 @@ static inline struct kafka_metrics kafka_node_metrics(const struct world *w, uns
 /* ---- the client ---- */
 
 /* Connects to a node, counted from 0. `tls` may be NULL. On failure the client has `ended`. */
-static inline struct kafka_client *kafka_dial_tls(struct world *w, unsigned node,
-                                                  struct tls_context *tls)
+static inline struct kafka_client *kafka_dial_port(struct world *w, unsigned node, uint16_t port,
+                                                   struct tls_context *tls)
 {
     static const struct env_conn_ops ops = {
         .connected = kafka_client_connected, .read = kafka_client_read, .closed = client_closed};
@@ -85,7 +86,7 @@ static inline struct kafka_client *kafka_dial_tls(struct world *w, unsigned node
     if (tls != NULL) {
         tls_conn_connect(&c->conn, tls, NULL, node + 1);
     }
-    CHECK(env_connect(w->env, &c->conn, sim_host_name(w->nodes[node].host), KAFKA_TEST_PORT) == 0);
+    CHECK(env_connect(w->env, &c->conn, sim_host_name(w->nodes[node].host), port) == 0);
     for (unsigned ms = 0; ms < 1000 && !c->connected && !c->ended; ms++) {
         run_ms(w, 1);
     }
@@ -93,6 +94,12 @@ static inline struct kafka_client *kafka_dial_tls(struct world *w, unsigned node
         kafka_hang_up(c);
     }
     return c;
+}
+
+static inline struct kafka_client *kafka_dial_tls(struct world *w, unsigned node,
+                                                  struct tls_context *tls)
+{
+    return kafka_dial_port(w, node, KAFKA_TEST_PORT, tls);
 }
 
 static inline struct kafka_client *kafka_dial(struct world *w, unsigned node)

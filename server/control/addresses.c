@@ -1,0 +1,123 @@
+/* See addresses.h. */
+#include "server/control/addresses.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "server/control/controller_impl.h"
+#include "server/control/formation/formation.h"
+#include "server/kafka_listeners.h"
+#include "server/state/map_listeners.h"
+
+static void add_message(struct listener_messages *memory, size_t *n, const char *name,
+                        const char *security, const char *host, uint16_t port)
+{
+    Sluice__KafkaListener *m = &memory->items[*n];
+    sluice__kafka_listener__init(m);
+    m->name = (char *)(uintptr_t)name;
+    m->security = (char *)(uintptr_t)security;
+    m->host = (char *)(uintptr_t)host;
+    m->port = port;
+    memory->list[(*n)++] = m;
+}
+
+void addresses_fill_report(const struct controller *c, Sluice__Report *report,
+                           struct listener_messages *memory)
+{
+    const struct kafka_listeners *own = c->o.node->kafka;
+    report->kafka_listeners = memory->list;
+    for (const struct kafka_listener *l = own->items; l < own->items + own->n; l++) {
+        if (l->is_default) {
+            report->kafka_host = (char *)(uintptr_t)l->host;
+            report->kafka_port = l->port;
+        } else {
+            add_message(memory, &report->n_kafka_listeners, l->name, l->security, l->host, l->port);
+        }
+    }
+}
+
+void addresses_fill_node(const struct cluster_map *map, Sluice__NodeInfo *info,
+                         struct listener_messages *memory)
+{
+    const struct map_listener_list *list = map_listeners_of(map->listeners, info->id);
+    info->kafka_listeners = memory->list;
+    for (const struct map_listener *l = list->items; l < list->items + list->n; l++) {
+        add_message(memory, &info->n_kafka_listeners, l->name, l->security, l->host, l->port);
+    }
+}
+
+/* ---- differences between a report and the map ---- */
+
+static bool copy_text(char *to, size_t size, const char *from)
+{
+    return (size_t)snprintf(to, size, "%s", from) < size;
+}
+
+/* Returns true, and the entry, if the map lacks the address of the node's listener DEFAULT. */
+static bool default_differs(const struct cluster_map *map, const struct map_node *n,
+                            const Sluice__Report *m, struct map_node *out)
+{
+    const char *host = m->kafka_port == 0 ? "" : m->kafka_host[0] != '\0' ? m->kafka_host : n->host;
+    *out = (struct map_node){.id = n->id, .kafka_port = (uint16_t)m->kafka_port};
+    return map->level >= FEATURE_LEVEL_KAFKA && m->kafka_port <= UINT16_MAX &&
+           (m->kafka_port != n->kafka_port || strcmp(host, n->kafka_host) != 0) &&
+           copy_text(out->kafka_host, sizeof out->kafka_host, host);
+}
+
+/* Returns true, and the node's named listeners, if the map has others. */
+static bool named_differ(const struct cluster_map *map, const struct map_node *n,
+                         const Sluice__Report *m, struct map_listener_list *out)
+{
+    bool valid =
+        map->level >= FEATURE_LEVEL_LISTENERS && m->n_kafka_listeners <= KAFKA_LISTENERS_MAX;
+    for (out->n = 0; valid && out->n < m->n_kafka_listeners; out->n++) {
+        const Sluice__KafkaListener *from = m->kafka_listeners[out->n];
+        struct map_listener *to = &out->items[out->n];
+        to->port = (uint16_t)from->port;
+        valid = from->port <= UINT16_MAX && copy_text(to->name, sizeof to->name, from->name) &&
+                copy_text(to->security, sizeof to->security, from->security) &&
+                copy_text(to->host, sizeof to->host, from->host[0] != '\0' ? from->host : n->host);
+    }
+    return valid && !map_listener_list_equal(out, map_listeners_of(map->listeners, n->id));
+}
+
+void addresses_receive_report(struct controller *c, const Sluice__Report *report)
+{
+    const struct map_node *n = cluster_map_node(c->map, report->node);
+    struct map_node address;
+    struct map_listener_list list;
+    /* A proposal may replace the map, so both comparisons come first. */
+    bool has_default = n != NULL && default_differs(c->map, n, report, &address);
+    bool has_named = n != NULL && named_differ(c->map, n, report, &list);
+    if (has_default) {
+        reconciler_propose(
+            c, &(struct controller_entry){.kind = CONTROLLER_NODE_KAFKA, .node = address});
+    }
+    if (has_named) {
+        struct out_buffer out = {0};
+        map_listener_list_encode(&list, &out);
+        reconciler_propose(c, &(struct controller_entry){.kind = CONTROLLER_NODE_LISTENERS,
+                                                         .node = {.id = report->node},
+                                                         .image = out.data,
+                                                         .image_len = (uint32_t)out.len});
+        out_free(&out);
+    }
+}
+
+bool addresses_are_published(const struct controller *c, const struct cluster_map *map)
+{
+    const struct map_node *n = cluster_map_node(map, c->self);
+    if (n == NULL) {
+        return false;
+    }
+    struct map_node address;
+    if (formation_parse_address(controller_own_address(c), address.host, &address.port) &&
+        (strcmp(address.host, n->host) != 0 || address.port != n->port)) {
+        return false;
+    }
+    Sluice__Report report = SLUICE__REPORT__INIT;
+    struct listener_messages memory;
+    struct map_listener_list list;
+    addresses_fill_report(c, &report, &memory);
+    return !default_differs(map, n, &report, &address) && !named_differ(map, n, &report, &list);
+}
