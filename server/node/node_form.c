@@ -8,6 +8,7 @@
 #include "proto/util/err.h"
 #include "proto/version.h"
 #include "raft/links_paths.h"
+#include "server/control/addresses.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/node/replica_orders.h"
@@ -31,6 +32,19 @@ static void prepare_connection(void *arg, struct env_conn *c, uint32_t node)
 }
 
 /* ---- controller ---- */
+
+/* Readiness waits for the node's addresses, so they are reported as soon as the map can take them.
+ * The wait begins when the node has caught up with a leader, even if nobody polls its readiness. */
+static void announce_addresses(struct node *n)
+{
+    if (!addresses_are_published(n->controller, n->map)) {
+        controller_replicas_changed(n->controller);
+    }
+    if (n->announce_by_ms == 0 && controller_current(n->controller) &&
+        controller_leader_node(n->controller) != 0) {
+        n->announce_by_ms = env_now_ms(n->shared.env) + ADDRESSES_WAIT_MS;
+    }
+}
 
 static void map_changed(void *arg, struct cluster_map *map)
 {
@@ -58,6 +72,9 @@ static void map_changed(void *arg, struct cluster_map *map)
     node_hand_out_access(n);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         lane_map(n->shared.lanes[i], cluster_map_ref(map));
+    }
+    if (n->controller != NULL) {
+        announce_addresses(n);
     }
 }
 

@@ -3,6 +3,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "raft/links_paths.h"
+#include "server/control/addresses.h"
 #include "server/node/node_impl.h"
 
 enum { BLOCKED_MAX_MS = 60000, ISOLATED_MAX_MS = 5000 };
@@ -85,6 +86,34 @@ static bool check_listed_peers(struct node *n, char reason[ERR_MAX])
     return true;
 }
 
+/* Returns true if the map sends clients to this node's current addresses, and if its Kafka
+ * listeners accept them. The other lanes get each map before lane 0 can report on it. */
+static bool is_announced(const struct node *n, char reason[ERR_MAX])
+{
+    const struct map_node *own = cluster_map_node(n->map, n->shared.identity.node_id);
+    bool has_kafka = n->kafka.n > 0;
+    if (has_kafka && n->map->level < FEATURE_LEVEL_KAFKA) {
+        return err_fail(reason, "the Kafka listeners are closed until the cluster has feature "
+                                "level 13: start or upgrade all nodes");
+    }
+    if (has_kafka &&
+        (!controller_current(n->controller) || own == NULL || own->state == NODE_DEAD)) {
+        return err_fail(reason, "the other nodes do not list this node as a Kafka broker yet");
+    }
+    return own == NULL || addresses_are_published(n->controller, n->map) ||
+           err_fail(reason, "the cluster has not recorded this node's addresses yet");
+}
+
+/* The wait is limited, because the feature level may depend on nodes that are started or upgraded
+ * only after this one is ready. A warning then remains. */
+static bool check_announced(struct node *n, char reason[ERR_MAX])
+{
+    uint64_t now = env_now_ms(n->shared.env);
+    n->announce_by_ms = n->announce_by_ms != 0 ? n->announce_by_ms : now + ADDRESSES_WAIT_MS;
+    n->announced = n->announced || is_announced(n, reason);
+    return n->announced || now >= n->announce_by_ms;
+}
+
 /* A check returns false with a reason if the node is not ready. It may also return true with a
  * reason, which is a warning. Only the checks marked `always` run after one has failed; the others
  * may assume a running node with a controller and a map. */
@@ -96,6 +125,7 @@ static const struct {
     {.run = check_certificate}, {.run = check_controller},
     {.run = check_keys},        {.run = check_disk_space, .always = true},
     {.run = check_peers},       {.run = check_listed_peers},
+    {.run = check_announced},
 };
 
 bool node_ready(struct node *n, char why[ERR_MAX])
