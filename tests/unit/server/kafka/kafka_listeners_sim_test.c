@@ -188,6 +188,8 @@ STORY(a_new_node_is_a_broker_once_it_is_ready)
     node_down(w, 0, SIM_CRASH_KILL);
     sim_disk_wipe(w->nodes[0].host);
     start_until_ready(w, 0);
+    const struct cluster_map *map = w->nodes[0].node->map;
+    CHECK(map->nodes[0].kafka_port != 0 && map_listeners_of(map->listeners, 1)->n == 2);
     check_all_listeners(w, 0, 1);
 }
 
