@@ -200,7 +200,12 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const Sluice__NodeInfo *ni = reply->nodes[i];
         if (ni->state != SLUICE__NODE_INFO__STATE__REMOVED && ni->address[0] != '\0') {
-            const struct node *n = node_told(s->client, ni->id, ni->address);
+            /* A cluster's only node keeps the address that works. Behind a published port, the
+             * address that it advertises may lead nowhere, or to another cluster. */
+            const struct node *n = reply->n_nodes == 1 ? node_by_id(s->client, ni->id) : NULL;
+            if (n == NULL || n->state != NODE_READY) {
+                n = node_told(s->client, ni->id, ni->address);
+            }
             if (n != NULL) {
                 node_set_current(n, ni->incarnation);
             }

@@ -32,6 +32,8 @@ enum {
     RETRY_MS = 1000,     /* delay after a failed poll, and period of the timer */
     DISCOVERY_MS = 5000, /* interval at which the list of nodes is refreshed */
     FINISH_MS = 20000,   /* grace period for running tasks when the worker shuts down */
+    STARTING_MS = 10,    /* period of the timer while the first announcement has to wait */
+    ADDRESS_SIZE = 96,
     LINKS_MAX = 64
 };
 
@@ -51,7 +53,7 @@ struct worker_work {
     size_t events;        /* total payload size of the running tasks */
     uint64_t stopping_ms; /* time at which shutdown began; 0: not shutting down */
     atomic_bool cut;      /* the shutdown grace period is over, so running tasks must abort */
-    uint64_t discovered_ms;
+    uint64_t started_ms, discovered_ms;
     bool queries; /* statements are enabled and sluice-query is installed */
     bool ended;
 };
@@ -60,7 +62,7 @@ struct worker_work {
 struct work_link {
     struct worker_work *work;
     struct sluice_client *client;
-    char address[96];
+    char address[ADDRESS_SIZE];
     unsigned polls, tasks;
     uint64_t retry_at_ms; /* no new poll is sent before this time */
     bool announcing;      /* an announcement is in flight */
@@ -364,12 +366,25 @@ static void announce_to_nodes(struct worker_work *w)
     free(presence.declined);
 }
 
+/* Starts the timer. It is short while a worker that has just started waits for its first list of
+ * jobs, so that the worker announces itself without delay. */
+static void timer_restart(struct worker_work *w)
+{
+    bool starting =
+        !atomic_load(&w->worker->connected) && worker_now_ms() - w->started_ms < RETRY_MS;
+    env_timer_start_ms(&w->timer, starting ? STARTING_MS : RETRY_MS);
+}
+
 static void on_node_list(const struct sluice_result *r, void *user)
 {
     struct worker_work *w = user;
     if (r->code == 0 && w->stopping_ms == 0) {
         const Sluice__Work *m = (const Sluice__Work *)r->reply;
-        update_links(w, m->nodes, m->n_nodes);
+        /* A single node may advertise an address that works only outside its container. */
+        char *endpoint = (char *)(uintptr_t)w->worker->settings->endpoints;
+        bool single =
+            m->n_nodes == 1 && strchr(endpoint, ',') == NULL && strlen(endpoint) < ADDRESS_SIZE;
+        update_links(w, single ? &endpoint : m->nodes, m->n_nodes);
         announce_to_nodes(w);
     }
 }
@@ -426,7 +441,7 @@ static void on_timer(struct env_timer *t)
     if (w->stopping_ms == 0 && w->seed != NULL && now - w->discovered_ms >= DISCOVERY_MS) {
         request_node_list(w);
     }
-    env_timer_start_ms(&w->timer, RETRY_MS);
+    timer_restart(w);
 }
 
 static void on_stop_request(struct env_msg *m)
@@ -445,7 +460,8 @@ static void *work_main(void *arg)
         request_node_list(w);
     }
     env_timer_init(w->env, &w->timer, on_timer);
-    env_timer_start_ms(&w->timer, RETRY_MS);
+    w->started_ms = worker_now_ms();
+    timer_restart(w);
     while (!w->ended) {
         env_uv_run(w->env);
     }

@@ -354,6 +354,10 @@ static inline void fake_describe(struct fake_conn *c, const struct frame *f, uin
     }
     r.stream = &info;
     r.n_nodes = FAKE_NODES;
+    if (k->only_address != NULL) {
+        r.n_nodes = 1;
+        nodes[0].address = (char *)(uintptr_t)k->only_address;
+    }
     r.nodes = node_list;
     fake_answer(c, kind, f->correlation, &r, NULL, 0);
 }

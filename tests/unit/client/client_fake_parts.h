@@ -105,6 +105,8 @@ struct fake {
     uint32_t undamaged_node; /* id of the node that is exempt from `damage` */
     bool misleads;           /* fetch replies carry a wrong following_offset */
     bool hide_leader;        /* NOT_LEADER errors carry no hint, and shard maps name no leader */
+    /* if set, shard maps list only node 1, at this address */
+    const char *only_address;
     /* id of a node that still believes it is the leader: it accepts puts but never replies */
     uint32_t deposed;
     uint64_t clock_ms;

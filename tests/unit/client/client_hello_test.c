@@ -107,6 +107,19 @@ static void test_a_node_that_moves_takes_one_place(void **state)
     fake_close(f);
 }
 
+/* Behind a published port, the advertised address may lead nowhere, or to another cluster. */
+static void test_a_single_node_keeps_the_address_that_works(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    f->only_address = "127.0.0.1:1";
+    struct load *l = load_open(f, 10, NULL, &(struct sluice_client_options){.in_order = true});
+    fake_finish(f);
+    assert_int_equal(l->acked, 10);
+    assert_int_equal(l->client->n_nodes, FAKE_NODES); /* only its endpoints */
+    load_close(l);
+}
+
 static void test_a_replaced_node_is_found_at_its_other_address(void **state)
 {
     (void)state;
@@ -166,6 +179,7 @@ int main(void)
         cmocka_unit_test(test_a_removed_node_is_passed_by), cmocka_unit_test(test_only_removed_nodes_are_known), cmocka_unit_test(test_none_is_left),
         cmocka_unit_test(test_each_node_is_asked_twice),
         cmocka_unit_test(test_a_node_that_moves_takes_one_place),
+        cmocka_unit_test(test_a_single_node_keeps_the_address_that_works),
         cmocka_unit_test(test_a_replaced_node_is_found_at_its_other_address),
         cmocka_unit_test(test_a_circle_of_redirects_refreshes_the_map),
     };
