@@ -14,6 +14,8 @@ enum {
     POLL_MS = 100,
     COMMAND_TIMEOUT_S = 120,
     STOP_TIMEOUT_S = 30, /* a worker may take 20 s to finish its writes */
+    LOG_TAIL_LINES = 20,
+    LOG_TAIL_SIZE = 4096,
     EXIT_NOT_STARTED = 127
 };
 
@@ -30,6 +32,14 @@ void dev_children_init(struct dev_children *c, const char *log_directory)
     }
     signal(SIGCHLD, SIG_DFL); /* if it were ignored, exit statuses would be lost */
     sigprocmask(SIG_BLOCK, &c->signals, NULL);
+}
+
+void dev_children_watch_parent(struct dev_children *c)
+{
+    /* The signal only ends a wait, because it also arrives when just one thread of the parent
+     * exits. */
+    c->parent = getppid();
+    prctl(PR_SET_PDEATHSIG, SIGCHLD);
 }
 
 /* Returns the next signal, or -1 if none arrives within `ms`. */
@@ -103,36 +113,48 @@ bool dev_children_start(struct dev_children *c, const struct dev_child_options *
 
 /* ---- watching ---- */
 
-/* Returns the last line of a log, in `buffer`, or "" if the log is empty or unreadable. */
-static const char *log_last_line(const char *path, char buffer[ERR_MAX])
+/* Returns the last lines of a log, in `buffer`, or "" if the log is empty or unreadable. */
+static const char *log_last_lines(const char *path, unsigned lines, char buffer[LOG_TAIL_SIZE])
 {
     ssize_t n = 0;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
-        off_t size = lseek(fd, 0, SEEK_END);
-        n = pread(fd, buffer, ERR_MAX - 1, size >= ERR_MAX ? size - (ERR_MAX - 1) : 0);
+        off_t start = lseek(fd, 0, SEEK_END) - (LOG_TAIL_SIZE - 1);
+        n = pread(fd, buffer, LOG_TAIL_SIZE - 1, start > 0 ? start : 0);
         close(fd);
     }
+    n = n > 0 ? n : 0;
     while (n > 0 && buffer[n - 1] == '\n') {
         n--;
     }
-    buffer[n > 0 ? n : 0] = '\0';
-    const char *newline = strrchr(buffer, '\n');
-    return newline != NULL ? newline + 1 : buffer;
+    buffer[n] = '\0';
+    while (n > 0 && (buffer[n - 1] != '\n' || --lines > 0)) {
+        n--;
+    }
+    return buffer + n;
 }
 
-static void child_report_exit(const struct dev_child *child, int status)
+/* Shows the end of a temporary log, and only the reason for the exit from one that is kept. */
+static void child_report_exit(const struct dev_children *c, const struct dev_child *child,
+                              int status)
 {
+    char outcome[ERR_MAX], buffer[LOG_TAIL_SIZE];
+    bool has_reason = !WIFSIGNALED(status) && WEXITSTATUS(status) != 0;
     if (WIFSIGNALED(status)) {
-        cli_error("%s was killed by signal %d (%s); see %s", child->title, WTERMSIG(status),
-                  strsignal(WTERMSIG(status)), child->log);
-    } else if (WEXITSTATUS(status) == 0) {
-        cli_error("%s has stopped; see %s", child->title, child->log);
+        err_set(outcome, "was killed by signal %d (%s)", WTERMSIG(status),
+                strsignal(WTERMSIG(status)));
+    } else if (has_reason) {
+        err_set(outcome, "exited with status %d", WEXITSTATUS(status));
     } else {
-        char buffer[ERR_MAX];
-        const char *line = log_last_line(child->log, buffer);
-        cli_error("%s exited with status %d; see %s%s%s", child->title, WEXITSTATUS(status),
-                  child->log, line[0] != '\0' ? "\n  " : "", line);
+        err_set(outcome, "has stopped");
+    }
+    if (c->temporary) {
+        cli_error("%s %s; its log ends with:\n%s", child->title, outcome,
+                  log_last_lines(child->log, LOG_TAIL_LINES, buffer));
+    } else {
+        const char *line = has_reason ? log_last_lines(child->log, 1, buffer) : "";
+        cli_error("%s %s; see %s%s%s", child->title, outcome, child->log,
+                  line[0] != '\0' ? "\n  " : "", line);
     }
 }
 
@@ -140,13 +162,14 @@ bool dev_children_wait(struct dev_children *c, unsigned ms)
 {
     int received = c->stop_requested || c->failed ? -1 : signal_wait(c, ms);
     c->stop_requested |= received > 0 && received != SIGCHLD;
+    c->stop_requested |= c->parent != 0 && getppid() != c->parent;
     for (unsigned i = 0; i < c->n && !c->stop_requested && !c->failed; i++) {
         struct dev_child *child = &c->all[i];
         int status;
         if (child->pid != 0 && waitpid(child->pid, &status, WNOHANG) == child->pid) {
             child->pid = 0;
             c->failed = child->essential;
-            child_report_exit(child, status);
+            child_report_exit(c, child, status);
         }
     }
     return !c->stop_requested && !c->failed;
@@ -190,6 +213,25 @@ int dev_children_run(struct dev_children *c, const char *const *argv, char err[E
     return result;
 }
 
+bool dev_children_call(struct dev_children *c, const char *activity, int (*run)(void *user),
+                       void *user)
+{
+    int status;
+    pid_t pid = child_fork(&(struct dev_child_options){.run = run, .user = user}, STDERR_FILENO);
+    if (pid < 0) {
+        cli_error("%s failed: %s", activity, strerror(errno));
+    } else if (!command_wait(c, pid, &status)) {
+        if (dev_children_wait(c, 0)) {
+            cli_error("%s did not finish within %d s", activity, COMMAND_TIMEOUT_S);
+        }
+    } else if (WIFSIGNALED(status)) {
+        cli_error("%s was ended by signal %d", activity, WTERMSIG(status));
+    } else {
+        return WEXITSTATUS(status) == 0;
+    }
+    return false;
+}
+
 /* ---- stopping ---- */
 
 /* Sends SIGTERM and waits. Returns false if the child is still running after the timeout, or if the
@@ -214,7 +256,7 @@ static bool child_terminate(const struct dev_children *c, const struct dev_child
 void dev_children_stop(struct dev_children *c)
 {
     /* Without the node, the other children would only wait for their requests to time out. */
-    bool at_once = c->n > 0 && c->all[0].pid == 0;
+    bool at_once = c->temporary || (c->n > 0 && c->all[0].pid == 0);
     while (c->n > 0) {
         const struct dev_child *child = &c->all[--c->n];
         if (child->pid != 0 && (at_once || !child_terminate(c, child, &at_once))) {

@@ -35,12 +35,16 @@ struct dev_children {
     sigset_t signals;
     struct dev_child all[DEV_CHILDREN_MAX];
     unsigned n;
-    bool stop_requested; /* by SIGINT, SIGTERM or SIGHUP */
+    pid_t parent;        /* see dev_children_watch_parent(); 0 if it is not watched */
+    bool temporary;      /* the logs and the data are deleted at exit */
+    bool stop_requested; /* by SIGINT, SIGTERM or SIGHUP, or by the parent's exit */
     bool failed;         /* an essential child has exited, and the error has been printed */
 };
 
 /* Blocks the signals that the other functions wait for. `log_directory` is not copied. */
 void dev_children_init(struct dev_children *c, const char *log_directory);
+/* Makes the exit of this process's parent a request to stop. */
+void dev_children_watch_parent(struct dev_children *c);
 /* Starts a child, and keeps its previous log with the suffix ".1". Prints an error and returns
  * false on failure. */
 bool dev_children_start(struct dev_children *c, const struct dev_child_options *o);
@@ -49,8 +53,12 @@ bool dev_children_wait(struct dev_children *c, unsigned ms);
 /* Runs a short command and returns its exit status, with the first line of its standard error in
  * `err`. Returns -1 if it crashes or times out, or if the caller should stop. */
 int dev_children_run(struct dev_children *c, const char *const *argv, char err[ERR_MAX]);
-/* Stops the children in reverse order. Kills them after a timeout or another Ctrl-C, or if the
- * first child, on which the others depend, has exited. */
+/* Calls a function in a short-lived child that shares the standard error of this process. Returns
+ * true if it returns 0. `activity` is the subject of the message about a crash or a timeout. */
+bool dev_children_call(struct dev_children *c, const char *activity, int (*run)(void *user),
+                       void *user);
+/* Stops the children in reverse order. Kills them after a timeout or another Ctrl-C, if their data
+ * is temporary, or if the first child, on which the others depend, has exited. */
 void dev_children_stop(struct dev_children *c);
 
 #endif

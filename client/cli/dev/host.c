@@ -1,9 +1,9 @@
 /* host.c: see host.h. */
 #include "client/cli/dev/host.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/socket.h>
@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
-#include "client/remote/http.h"
 #include "proto/util/str.h"
 
 /* ---- the directory ---- */
@@ -78,6 +77,24 @@ static bool subdirectory_create(char path[DEV_PATH_MAX], const char *root, const
            report_directory_error(path);
 }
 
+/* A directory from before DEV_REGION_FILE existed has data of the default region. */
+static void region_load(struct dev_directory *d)
+{
+    char path[DEV_PATH_MAX + 16];
+    snprintf(path, sizeof path, "%s/" DEV_REGION_FILE, d->root);
+    FILE *file = fopen(path, "re");
+    if (file != NULL) {
+        if (fscanf(file, "%63s", d->region) != 1) {
+            d->region[0] = '\0';
+        }
+        fclose(file);
+    }
+    snprintf(path, sizeof path, "%s/node-data/identity", d->root);
+    if (d->region[0] == '\0' && access(path, F_OK) == 0) {
+        snprintf(d->region, sizeof d->region, DEV_DEFAULT_REGION);
+    }
+}
+
 bool dev_directory_open(struct dev_directory *d, const char *path)
 {
     char root[PATH_MAX];
@@ -90,6 +107,8 @@ bool dev_directory_open(struct dev_directory *d, const char *path)
         return false;
     }
     memcpy(d->root, root, strlen(root) + 1);
+    dev_directory_clear_ready(d);
+    region_load(d);
     return subdirectory_create(d->data, root, "node-data") &&
            subdirectory_create(d->logs, root, "logs") &&
            subdirectory_create(d->files, root, "files") &&
@@ -97,75 +116,131 @@ bool dev_directory_open(struct dev_directory *d, const char *path)
            subdirectory_create(d->runtimes, root, "runtimes");
 }
 
-/* ---- ports ---- */
-
-static void report_port_error(uint16_t port, const char *option)
+bool dev_directory_store(const struct dev_directory *d, const char *name, const char *line)
 {
-    if (option != NULL && errno == EADDRINUSE) {
-        cli_error("port %u is already in use: stop the program that uses it, or choose another "
-                  "port with --%s",
-                  port, option);
-    } else if (option != NULL) {
-        cli_error("cannot listen on " DEV_HOST ":%u: %s. Choose another port with --%s", port,
-                  strerror(errno), option);
-    }
-}
-
-bool dev_port_check(uint16_t port, const char *option)
-{
-    const struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    const int on = 1;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool usable = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-                  bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
-    if (!usable) {
-        report_port_error(port, option);
+    char path[DEV_PATH_MAX], next[DEV_PATH_MAX + sizeof ".new"];
+    snprintf(path, sizeof path, "%s/%.12s", d->root, name);
+    snprintf(next, sizeof next, "%s.new", path);
+    int fd = open(next, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0666);
+    bool stored = fd >= 0 && cli_write(fd, line, strlen(line)) && cli_write(fd, "\n", 1) &&
+                  rename(next, path) == 0;
+    if (!stored) {
+        cli_error("cannot write %s: %s", path, strerror(errno));
     }
     if (fd >= 0) {
         close(fd);
     }
-    return usable;
+    return stored;
 }
 
-bool dev_port_claim(uint16_t port, const char *option)
+void dev_directory_clear_ready(const struct dev_directory *d)
 {
-    if (!dev_port_check(port, option)) {
+    char path[DEV_PATH_MAX];
+    snprintf(path, sizeof path, "%s/" DEV_READY_FILE, d->root);
+    if (d->root[0] != '\0') {
+        unlink(path);
+    }
+}
+
+/* ---- ports ---- */
+
+bool dev_host_parse(const char *text, struct dev_host *out)
+{
+    *out = (struct dev_host){0};
+    struct sockaddr_in *v4 = &out->address.v4;
+    struct sockaddr_in6 *v6 = &out->address.v6;
+    if (inet_pton(AF_INET, text, &v4->sin_addr) == 1) {
+        v4->sin_family = AF_INET;
+        out->loopback = ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+        snprintf(out->name, sizeof out->name, "%s", text);
+        snprintf(out->local, sizeof out->local, "%s", v4->sin_addr.s_addr == 0 ? DEV_HOST : text);
+        return true;
+    }
+    size_t len = strlen(text), bracket = text[0] == '[' && text[len - 1] == ']';
+    char bare[INET6_ADDRSTRLEN];
+    snprintf(bare, sizeof bare, "%.*s", (int)(len - 2 * bracket), text + bracket);
+    if (len >= sizeof bare || inet_pton(AF_INET6, bare, &v6->sin6_addr) != 1) {
         return false;
     }
-    /* An abstract socket's name is a lock with the scope of a port. Its descriptor stays open. */
+    v6->sin6_family = AF_INET6;
+    out->loopback = IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
+    inet_ntop(AF_INET6, &v6->sin6_addr, bare, sizeof bare);
+    snprintf(out->name, sizeof out->name, "[%s]", bare);
+    snprintf(out->local, sizeof out->local, "[%s]",
+             IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr) ? "::1" : bare);
+    return true;
+}
+
+static void report_port_error(const struct dev_host *host, uint16_t port, const char *option)
+{
+    if (errno == EADDRINUSE && port != 0) {
+        cli_error("port %u is already in use: stop the program that uses it, or choose another "
+                  "port with --%s",
+                  port, option);
+    } else if (errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT) {
+        cli_error("cannot listen on %s, which is not an address of this machine. Choose another "
+                  "one with --bind",
+                  host->name);
+    } else {
+        cli_error("cannot listen on %s:%u: %s. Choose another port with --%s", host->name, port,
+                  strerror(errno), option);
+    }
+}
+
+/* Binds a socket that never listens. The kernel then assigns its port neither to a program that
+ * requests a free one nor to an outgoing connection. The node can still listen there, because both
+ * sockets have SO_REUSEADDR. */
+static bool port_bind(int fd, const struct dev_host *host, uint16_t *port)
+{
+    union dev_socket_address address = host->address;
+    bool is_v4 = address.any.sa_family == AF_INET;
+    in_port_t *field = is_v4 ? &address.v4.sin_port : &address.v6.sin6_port;
+    socklen_t size = is_v4 ? sizeof address.v4 : sizeof address.v6;
+    const int on = 1;
+    *field = htons(*port);
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+        bind(fd, &address.any, size) != 0 || getsockname(fd, &address.any, &size) != 0) {
+        return false;
+    }
+    *port = ntohs(*field);
+    return true;
+}
+
+/* Excludes another `sluice dev` that requests the same number before the node listens. An abstract
+ * socket's name is a lock with the scope of a port. Its descriptor stays open. */
+static bool port_lock(const struct dev_host *host, uint16_t port)
+{
     struct sockaddr_un lock = {.sun_family = AF_UNIX};
-    snprintf(lock.sun_path + 1, sizeof lock.sun_path - 1, "sluice-dev-port-%u", port);
+    snprintf(lock.sun_path + 1, sizeof lock.sun_path - 1, "sluice-dev-port-%s:%u", host->local,
+             port);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd >= 0 && bind(fd, (const struct sockaddr *)&lock, sizeof lock) != 0) {
-        report_port_error(port, option);
         close(fd);
+        errno = EADDRINUSE;
         return false;
     }
     return true;
 }
 
-bool dev_node_is_ready(uint16_t console_port)
+bool dev_port_reserve(const struct dev_host *host, uint16_t *port, const char *option)
 {
-    char address[sizeof "http://" DEV_HOST ":65535"];
-    snprintf(address, sizeof address, "http://" DEV_HOST ":%u", console_port);
-    const struct remote_options options = {
-        .address = address, .no_proxy = true, .timeout_ms = 1000};
-    const struct remote_request request = {.method = "GET", .path = "/health/ready"};
-    struct remote_response response = {0};
-    struct remote *node;
-    const char *err;
-    if (remote_open(&options, &node, &err) == 0) {
-        remote_call(node, &request, &response);
+    bool any = *port == 0;
+    int fd = socket(host->address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && port_bind(fd, host, port) && (any || port_lock(host, *port))) {
+        return true;
     }
-    remote_response_free(&response);
-    remote_close(node);
-    return response.status == 200;
+    if (option != NULL) {
+        report_port_error(host, *port, option);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return false;
 }
 
 /* ---- the environment ---- */
 
-static const char *variable_or(const char *name, const char *otherwise)
+const char *dev_variable(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
     return value != NULL && value[0] != '\0' ? value : otherwise;
@@ -173,11 +248,11 @@ static const char *variable_or(const char *name, const char *otherwise)
 
 bool dev_environment_reset(const char *endpoint)
 {
-    bool matches = strcmp(variable_or("SLUICE_ENDPOINTS", DEV_HOST ":4570"), endpoint) == 0 &&
-                   variable_or("SLUICE_CA", NULL) == NULL;
+    bool matches = strcmp(dev_variable("SLUICE_ENDPOINTS", DEV_HOST ":4570"), endpoint) == 0 &&
+                   dev_variable("SLUICE_CA", NULL) == NULL;
     /* Query engines run in the root directory, where a relative path would not resolve. */
     char duckdb[PATH_MAX];
-    if (realpath(variable_or("SLUICE_DUCKDB", ""), duckdb) != NULL) {
+    if (realpath(dev_variable("SLUICE_DUCKDB", ""), duckdb) != NULL) {
         setenv("SLUICE_DUCKDB", duckdb, 1);
     }
     char **kept = environ;

@@ -4,34 +4,58 @@
 #define SLUICE_CLI_DEV_HOST_H
 
 #include <limits.h>
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #define DEV_HOST "127.0.0.1"
+#define DEV_DEFAULT_REGION "us-east-1"
+
+/* Files in the directory. */
+#define DEV_READY_FILE "ready.json" /* the report; exists only while the cluster is ready */
+#define DEV_REGION_FILE "region"
 
 /* The node and the worker limit the length of their settings. */
-enum { DEV_ROOT_MAX = 200, DEV_PATH_MAX = DEV_ROOT_MAX + 16 };
+enum { DEV_ROOT_MAX = 200, DEV_PATH_MAX = DEV_ROOT_MAX + 16, DEV_HOST_SIZE = 64 };
 
-/* Absolute paths. */
+/* Absolute paths. `root` is empty until the directory is locked. */
 struct dev_directory {
     char root[DEV_ROOT_MAX + 1];
     char data[DEV_PATH_MAX], logs[DEV_PATH_MAX], files[DEV_PATH_MAX];
     char functions[DEV_PATH_MAX], runtimes[DEV_PATH_MAX];
+    char region[64]; /* of the previous run; "" if there was none */
 };
 
 /* Creates the directory and its subdirectories, and locks it until this process exits. */
 bool dev_directory_open(struct dev_directory *d, const char *path);
 /* Checks, without creating anything, that no other `sluice dev` has locked the directory. */
 bool dev_directory_check_unused(const char *path);
+/* Atomically replaces a file in the directory with one line. */
+bool dev_directory_store(const struct dev_directory *d, const char *name, const char *line);
+/* Deletes DEV_READY_FILE, if this process has locked the directory. */
+void dev_directory_clear_ready(const struct dev_directory *d);
 
-/* Checks that a loopback port can be used. `option` is the option that selects another port. */
-bool dev_port_check(uint16_t port, const char *option);
-/* Like dev_port_check(), and keeps every other `sluice dev` from claiming the port while this one
- * runs, even before the node listens. Prints nothing if `option` is NULL. */
-bool dev_port_claim(uint16_t port, const char *option);
-/* Returns true if the node's health check passes. Prints nothing, and waits about 2 s at most. */
-bool dev_node_is_ready(uint16_t console_port);
+/* An IP address to listen on. In the strings, an IPv6 address has brackets. */
+struct dev_host {
+    union dev_socket_address {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } address;
+    char name[DEV_HOST_SIZE];
+    char local[DEV_HOST_SIZE]; /* where this machine connects: loopback for a wildcard */
+    bool loopback;
+};
 
+/* Returns false, and prints nothing, unless `text` is an IP address. */
+bool dev_host_parse(const char *text, struct dev_host *out);
+
+/* Reserves a port for the node until this process exits. If *port is 0, sets it to a free one.
+ * `option` is the option that selects another port; if it is NULL, nothing is printed. */
+bool dev_port_reserve(const struct dev_host *host, uint16_t *port, const char *option);
+
+/* Returns the value of an environment variable, or `otherwise` if it is unset or empty. */
+const char *dev_variable(const char *name, const char *otherwise);
 /* Removes the variables that could select another cluster or change a child's settings, and sets
  * SLUICE_ENDPOINTS. Returns true if the caller's own `sluice` commands would use that endpoint. */
 bool dev_environment_reset(const char *endpoint);

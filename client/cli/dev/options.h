@@ -1,0 +1,50 @@
+/* options.h: the options of `sluice dev`, from its arguments and its environment. */
+#ifndef SLUICE_CLI_DEV_OPTIONS_H
+#define SLUICE_CLI_DEV_OPTIONS_H
+
+#include "client/cli/cli.h"
+#include "client/cli/dev/host.h"
+
+enum dev_port { DEV_PORT_NATIVE, DEV_PORT_KINESIS, DEV_PORT_CONSOLE, DEV_PORT_KAFKA, DEV_PORTS };
+enum { DEV_LIST_MAX = 256 };
+
+struct dev_port_option {
+    const char *name; /* of the option */
+    uint16_t number;  /* 0: any free port */
+    bool off;
+    bool optional; /* it is not an error if the port is in use */
+};
+
+struct dev_stream {
+    char *name;
+    uint32_t shards; /* 0: not specified */
+};
+
+/* A string is NULL if its option is absent and has no default. */
+struct dev_options {
+    bool demo, temporary, exit_with_parent;
+    const char *directory, *runtimes;
+    const char *functions, *queries; /* values of the worker's settings */
+    const char *region;              /* replaces the region of an existing directory */
+    const char *default_region;      /* from the AWS variables; applies to a new directory */
+    struct dev_host bind;
+    char advertised[DEV_HOST_SIZE]; /* the host that clients are given */
+    struct dev_port_option ports[DEV_PORTS];
+    char *settings[DEV_LIST_MAX]; /* as flags of the node: "--NAME=VALUE" */
+    struct dev_stream streams[DEV_LIST_MAX];
+    unsigned n_settings, n_streams;
+};
+
+/* Fills in `o`, which must be zeroed. Prints a usage error and returns false if an option is
+ * invalid. Call dev_options_free() either way. */
+bool dev_options_parse(const struct cli *c, struct dev_options *o);
+void dev_options_free(struct dev_options *o);
+
+/* Returns the last value that --set gave to a node setting, or `otherwise`. */
+const char *dev_options_setting(const struct dev_options *o, const char *name,
+                                const char *otherwise);
+/* Return true if the node's settings turn on TLS, and authentication. */
+bool dev_options_tls(const struct dev_options *o);
+bool dev_options_auth(const struct dev_options *o);
+
+#endif

@@ -1,0 +1,166 @@
+/* report.c: what `sluice dev` prints when it is ready. */
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/cli/dev/cluster.h"
+#include "client/cli/dev/demo.h"
+#include "proto/version.h"
+
+/* The addresses that clients use. */
+struct dev_addresses {
+    char console[DEV_ADDRESS_SIZE], native[DEV_ADDRESS_SIZE], kinesis[DEV_ADDRESS_SIZE];
+    char kafka[512]; /* "" if Kafka is off */
+};
+
+/* Finds the address of the DEFAULT listener, or else that of the first named one. */
+static void kafka_address_find(const struct dev_cluster *d, struct dev_addresses *a)
+{
+    const struct dev_options *o = &d->options;
+    const char *address = dev_address(d, o->advertised, DEV_PORT_KAFKA, a->kafka);
+    if (address[0] != '\0') {
+        address = dev_options_setting(o, "kafka-advertise", "");
+    } else {
+        const char *list = dev_options_setting(o, "kafka-advertised-listeners",
+                                               dev_options_setting(o, "kafka-listeners", ""));
+        address = strstr(list, "://") != NULL ? strstr(list, "://") + strlen("://") : "";
+    }
+    if (address[0] != '\0') {
+        snprintf(a->kafka, sizeof a->kafka, "%.*s", (int)strcspn(address, ", "), address);
+    }
+}
+
+static bool mode_is(const char *mode, const char *value)
+{
+    return strcmp(mode, value) == 0;
+}
+
+/* A path that is not valid UTF-8 is omitted. */
+static json_t *report_json(const struct dev_cluster *d, const struct dev_addresses *a)
+{
+    /* clang-format off */
+    return json_pack(
+        "{s:s, s:s, s:s, s:o*, s:o*, s:o*, s:b, s:b, s:b, s:s*, s:s, s:b, s:b, s:i, s:o*}",
+        "console", a->console,
+        "native", a->native,
+        "kinesis", a->kinesis,
+        "directory", json_string(d->directory.root),
+        "logs", json_string(d->directory.logs),
+        "files", json_string(d->directory.files),
+        "worker", d->has_worker,
+        "functions_sandboxed", mode_is(d->functions, "protected"),
+        "sql_sandboxed", mode_is(d->queries, "protected"),
+        "kafka", a->kafka[0] != '\0' ? a->kafka : NULL,
+        "region", d->region,
+        "functions", d->has_worker && !mode_is(d->functions, "off"),
+        "sql", d->has_sql && !mode_is(d->queries, "off"),
+        "pid", (int)getpid(),
+        "credentials", d->credentials[0] != '\0' ? json_string(d->credentials) : NULL);
+    /* clang-format on */
+}
+
+/* Returns the subject of a sentence about the jobs that run without a sandbox, or NULL. */
+static const char *unsandboxed_jobs(const struct dev_cluster *d)
+{
+    bool functions = d->has_worker && mode_is(d->functions, "unprotected");
+    bool sql = d->has_sql && mode_is(d->queries, "unprotected");
+    return functions && sql ? "Functions and SQL jobs"
+           : functions      ? "Functions"
+           : sql            ? "SQL jobs"
+                            : NULL;
+}
+
+static void text_print(const struct dev_cluster *d, const struct dev_addresses *a)
+{
+    const char *no_kafka = d->options.ports[DEV_PORT_KAFKA].off
+                               ? "off"
+                               : "off: its port is in use; choose another with --kafka-port";
+    printf("Sluice " SLUICE_VERSION " is ready. Press Ctrl-C to stop it.\n\n"
+           "  Console      %s\n"
+           "  Native API   %s\n"
+           "  Kinesis API  %s\n"
+           "  Kafka API    %s\n"
+           "  Region       %s\n"
+           "  Data         %s%s\n"
+           "  Logs         %s\n\n",
+           a->console, a->native, a->kinesis, a->kafka[0] != '\0' ? a->kafka : no_kafka, d->region,
+           d->directory.root, d->options.temporary ? " (deleted at exit)" : "", d->directory.logs);
+    if (d->credentials[0] != '\0') {
+        printf("Authentication is on. The first user's access key is in %s.\n", d->credentials);
+    } else if (d->options.bind.loopback) {
+        puts("Authentication is off: any user of this machine can connect.");
+    }
+    if (unsandboxed_jobs(d) != NULL) {
+        printf("%s run with your permissions, without a sandbox.\n", unsandboxed_jobs(d));
+    }
+    if (!d->is_default_endpoint && !dev_options_tls(&d->options)) {
+        printf("To connect with the sluice command, first run:\n"
+               "  unset SLUICE_CA SLUICE_CERT SLUICE_KEY; export SLUICE_ENDPOINTS=%s\n",
+               a->native);
+    }
+    if (d->options.demo) {
+        puts("The demo is writing web requests to the stream " DEMO_REQUESTS ".\n"
+             "On the first run, a traffic burst splits its shards within a minute.");
+    }
+}
+
+static void exposure_warn(const struct dev_cluster *d)
+{
+    const struct dev_options *o = &d->options;
+    if (o->bind.loopback) {
+        return;
+    }
+    if (!dev_options_auth(o)) {
+        bool runs_code =
+            unsandboxed_jobs(d) != NULL || (d->has_worker && !mode_is(d->functions, "off"));
+        cli_error("warning: listening on %s without authentication. Anyone who can reach these "
+                  "ports can read and delete all data%s, and make this machine connect to others.",
+                  o->bind.name, runs_code ? ", run code here" : "");
+    }
+    if (d->has_worker && o->functions == NULL) {
+        cli_error("functions are off, because they run the code of any client. To allow that, add "
+                  "--functions %s.",
+                  geteuid() == 0 ? "protected" : "unprotected");
+    }
+    if (d->has_sql && o->queries == NULL && mode_is(d->queries, "off")) {
+        cli_error("SQL is off, because this kernel cannot sandbox it. To run it with your "
+                  "permissions, add --queries unprotected.");
+    }
+}
+
+/* Returns true if the standard output is a pipe without a reader. */
+static bool output_is_abandoned(void)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+    return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
+}
+
+bool dev_report(const struct dev_cluster *d)
+{
+    /* The parent may have died before this program could note its ID. */
+    if (d->options.exit_with_parent && output_is_abandoned()) {
+        cli_error("stopping, because nothing reads the output");
+        return false;
+    }
+    struct dev_addresses a;
+    dev_url(d, d->options.advertised, DEV_PORT_CONSOLE, a.console);
+    dev_url(d, d->options.advertised, DEV_PORT_KINESIS, a.kinesis);
+    dev_address(d, d->options.advertised, DEV_PORT_NATIVE, a.native);
+    kafka_address_find(d, &a);
+    json_t *report = report_json(d, &a);
+    char *line = json_dumps(report, JSON_COMPACT);
+    sluice_assert(line != NULL); /* the node has validated the strings that are not paths */
+    bool stored = dev_directory_store(&d->directory, DEV_READY_FILE, line);
+    free(line);
+    if (stored) {
+        exposure_warn(d);
+        if (d->cli->json) {
+            cli_print_json(json_incref(report));
+        } else {
+            text_print(d, &a);
+        }
+    }
+    json_decref(report);
+    fflush(stdout);
+    return stored;
+}
