@@ -1,0 +1,45 @@
+"""The pytest plugin of the ``sluice`` package.
+
+pytest loads it in every run, so it imports ``sluice`` only when a test uses the fixture.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+if TYPE_CHECKING:
+    from sluice.testing import DevCluster
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers",
+        "sluice(streams, settings, region, ...): configure the fixture sluice_dev with the "
+        "keyword arguments of sluice.testing.DevCluster",
+    )
+
+
+@pytest.fixture
+def sluice_dev(request: pytest.FixtureRequest) -> Iterator[DevCluster]:
+    """A new Sluice cluster for this test, to which the environment directs Sluice and AWS clients.
+
+    Configure it with ``@pytest.mark.sluice(streams=["orders"])``. See sluice.testing.DevCluster.
+    """
+    from sluice.testing import DevCluster, DevClusterError
+
+    options: dict[str, Any] = {}
+    for marker in request.node.iter_markers("sluice"):  # the closest one comes first, and prevails
+        if marker.args:
+            pytest.fail("the marker 'sluice' takes only keyword arguments", pytrace=False)
+        options = {**marker.kwargs, **options}
+    try:
+        cluster = DevCluster(**options)
+    except DevClusterError as error:
+        raise pytest.fail.Exception(str(error), pytrace=False) from None
+    with cluster, cluster.patch_environment():
+        yield cluster
+        # pytest shows this section only for a failed test.
+        request.node.add_report_section("teardown", "Sluice log", cluster.read_logs())

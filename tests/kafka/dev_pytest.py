@@ -1,0 +1,160 @@
+"""Tests sluice.testing and its pytest plugin. The argument is the manual's page on CI."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import sluice
+from checks import check, equal, finish, until
+from sluice.testing import DevCluster, DevClusterError
+
+PAGE = Path(sys.argv[1]).read_text()
+TEMPORARY = Path(os.environ["TMPDIR"])
+
+
+def blocks(language):
+    return re.findall(rf"```{language}\n(.*?)```", PAGE, re.DOTALL)
+
+
+def run(*command, **variables):
+    done = subprocess.run(command, capture_output=True, text=True, env=os.environ | variables)
+    return done.returncode, done.stdout + done.stderr
+
+
+def run_pytest(source, *options, **variables):
+    Path("test_example.py").write_text(source)
+    return run(sys.executable, "-m", "pytest", "--strict-markers", "-q", *options, **variables)
+
+
+def no_cluster_is_left():
+    return not list(TEMPORARY.glob("sluice-dev.*"))
+
+
+def error_of(function):
+    try:
+        function()
+    except DevClusterError as error:
+        return str(error)
+    return ""
+
+
+def test_page():
+    with_pytest, with_unittest = blocks("python")
+    status, output = run_pytest(with_pytest)
+    check("the example for pytest", status == 0 and "1 passed" in output, output)
+    Path("orders.py").write_text(with_unittest)
+    status, output = run(sys.executable, "-W", "error", "-m", "unittest", "orders")
+    check("the example for unittest", status == 0 and "Ran 1 test" in output, output)
+    check("it leaves no resource open", "ResourceWarning" not in output, output)
+
+    status, output = run("bash", "-e", "-c", blocks("bash")[0] + "sluice get orders")
+    check("the example for the shell", status == 0 and output.startswith("hello\n"), output)
+    check("the cluster ends with the shell", until(10, no_cluster_is_left))
+
+    variables = dict(re.findall(r"^ +([A-Z_]+): (.*)$", blocks("yaml")[0], re.MULTILINE))
+    command = ["sluice", "-o", "json", "dev", "--port", "0", "--temporary", "--exit-with-parent"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | variables) as service:
+        report = json.loads(service.stdout.readline())
+        with sluice.Client(report["native"]) as client:
+            streams = {s.name: s.open_shards for s in client.list_streams()}
+        service.terminate()
+    equal("the service's streams", streams, {"orders": 2, "payments": 1})
+    equal("the service's region", report["region"], "eu-west-1")
+
+
+ISOLATED = """
+import os, pytest, sluice
+pytestmark = pytest.mark.sluice(streams=["other"], region="eu-north-1")
+
+@pytest.mark.sluice(streams=["orders"])
+@pytest.mark.parametrize("n", range(4))
+def test_own_cluster(sluice_dev, n):
+    assert os.environ["AWS_REGION"] == "eu-north-1" and "SLUICE_CA" not in os.environ
+    with sluice.Client() as client:
+        assert [stream.name for stream in client.list_streams()] == ["orders"]
+        client.put("orders", "k", b"%d" % n)
+        assert [record.data for record in client.read("orders")] == [b"%d" % n]
+
+def test_environment_is_restored():
+    assert os.environ["SLUICE_CA"] == "missing.pem" and "SLUICE_ENDPOINTS" not in os.environ
+"""
+
+FAILING = """
+import pytest
+
+def test_fails(sluice_dev):
+    assert False
+
+@pytest.mark.sluice(settings={"limit": "off"})
+def test_wrong_setting(sluice_dev):
+    pass
+
+@pytest.mark.sluice(program="no-sluice")
+def test_missing_program(sluice_dev):
+    pass
+"""
+
+
+def test_plugin():
+    status, output = run_pytest(ISOLATED, "-n", "2", SLUICE_CA="missing.pem", SLUICE_DEV_STREAM="x")
+    check("parallel tests have their own clusters", status == 0 and "5 passed" in output, output)
+
+    status, output = run_pytest(FAILING)
+    for expected in [
+        "1 failed, 2 errors",
+        "node 1 is ready",
+        'did you mean "limits"',
+        "cannot find the program 'no-sluice'",
+    ]:
+        check(f"the report has: {expected}", expected in output, output)
+
+    status, output = run_pytest("import sys\ndef test(): assert 'sluice' not in sys.modules")
+    check("other tests do not load the package", status == 0, output)
+    check("the package does not load pytest", "pytest" not in sys.modules)
+    check("pytest leaves no cluster", no_cluster_is_left())
+
+
+def test_failures():
+    Path("silent").write_text("#!/bin/sh\necho waiting >&2\nexec sleep 600\n")
+    Path("silent").chmod(0o755)
+    error = error_of(lambda: DevCluster(program="./silent", timeout=0.2))
+    check("a timeout", "was not ready after 0.2 s" in error, error)
+    error = error_of(lambda: DevCluster(program="echo"))
+    check("another program", "printed b'-o json dev" in error, error)
+
+    cluster = DevCluster()
+    pid = json.loads((cluster.directory / "ready.json").read_text())["pid"]
+    os.kill(int(run("pgrep", "-P", str(pid), "-x", "sluiced")[1]), signal.SIGKILL)
+    check("a crash ends the cluster", until(10, no_cluster_is_left))
+    error = error_of(cluster.close)
+    check("and close() reports it", "the node was killed by signal 9" in error, error)
+    equal("once", error_of(cluster.close), "")
+
+
+def test_lifetime():
+    started = []
+    thread = threading.Thread(target=lambda: started.append(DevCluster(settings={"auth": "on"})))
+    thread.start()
+    thread.join()
+    with started[0] as cluster:
+        if (child := os.fork()) == 0:
+            cluster.close()
+            os._exit(0)
+        os.waitpid(child, 0)
+        with cluster.patch_environment(), sluice.Client() as client:
+            client.create_stream("orders")
+            equal("it outlives its thread and a forked child", len(client.list_streams()), 1)
+
+    program = "import os, sluice.testing as t; cluster = t.DevCluster(); os.kill(os.getpid(), 9)"
+    equal("a test process is killed", run(sys.executable, "-c", program), (-9, ""))
+    check("and its cluster ends", until(10, no_cluster_is_left))
+
+
+for test in test_page, test_plugin, test_failures, test_lifetime:
+    test()
+finish("the pytest fixture")
