@@ -12,4 +12,5 @@ install(DIRECTORY manual DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT sluice FI
     PATTERN "*.md" PATTERN "*.svg" PATTERN "*.png")
 install(FILES monitoring/sluice.rules.yml monitoring/sluice.dashboard.json
     DESTINATION ${CMAKE_INSTALL_DATADIR}/sluice/monitoring COMPONENT sluice)
-install(FILES ../README.md ../LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT tree)
+install(FILES ../README.md ../LICENSE debian/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
+    COMPONENT tree)

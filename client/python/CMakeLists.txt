@@ -18,4 +18,4 @@ target_link_libraries(native PRIVATE sluice::sluice)
 target_compile_options(native PRIVATE -Wall -Wextra -Werror=implicit-function-declaration)
 target_link_options(native PRIVATE -Wl,--exclude-libs,ALL -Wl,--as-needed)
 install(TARGETS native LIBRARY DESTINATION sluice)
-install(FILES ../../deploy/debian/copyright DESTINATION sluice) # has ipsec-mb's license
+install(FILES ../../LICENSE ../../deploy/debian/copyright DESTINATION sluice)

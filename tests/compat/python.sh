@@ -8,6 +8,12 @@ wheel=$("$repo/client/python/wheel")
 must "there is a wheel" [ -f "$wheel" ]
 must "an empty environment" "$python" -m venv "$work/venv"
 must "the wheel needs nothing else" exits 0 "$work/venv/bin/pip" install --no-index --disable-pip-version-check "$wheel"
+licenses=("$work"/venv/lib/*/site-packages/sluice_streams-*.dist-info/licenses)
+for library in "$work"/venv/lib/*/site-packages/sluice_streams.libs/*; do
+    name=$(basename "$library" | sed -E 's/-[0-9a-f]{8}.*//')
+    notice=$(awk -v name="$name.so" 'index($1, name) == 1 { print $2 }' "${licenses[0]}/README")
+    check "the wheel has the license of $name" grep -q Copyright "${licenses[0]}/$notice"
+done
 dir=$work/cluster
 must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 cd "$work" || exit 1

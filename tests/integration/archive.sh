@@ -17,6 +17,8 @@ sluiced 2>node.log &
 until_ok 15 sluice stream create logs
 ldd sluice-*/bin/sluiced | grep '/my programs/.*/libcrypto.so.3'
 grep -aqE 'OpenSSL (3\.([5-9]|[1-9][0-9])|[4-9])\.' sluice-*/lib/sluice/libcrypto.so.3
+grep -q '^libcrypto.so.3 openssl 3\.[5-9]' sluice-*/share/doc/sluice/licenses/README
+grep -q DuckDB sluice-*/share/doc/sluice/copyright
 
 seq 100 | sed 's/.*/{"n":&}/' >input.json
 sluice-agent --stream logs "$PWD/input.json" 2>agent.log &
