@@ -14,6 +14,7 @@
 #include "proto/util/err.h"
 #include "proto/util/heap.h"
 #include "proto/version.h"
+#include "server/control/formation/formation.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
 #include "server/node/heap_trim.h"
@@ -23,6 +24,7 @@
 #include "server/tiering/salvage/salvage.h"
 #include "server/settings.h"
 #include "storage/env_uv.h"
+#include "storage/os/env_uv_alias.h"
 
 extern char **environ;
 
@@ -163,6 +165,21 @@ static void forbid_core_dumps(void)
     setrlimit(RLIMIT_CORE, &(struct rlimit){0});
 }
 
+/* Lets the clients on this machine reach the node under its name in the cluster. */
+static void enable_own_name(struct env *env, const struct settings *s)
+{
+    struct map_node listed[NODES_MAX], listen;
+    char err[ERR_MAX];
+    int n = s->cluster[0] != 0 ? formation_parse_cluster(s->cluster, listed, NODES_MAX, err) : 0;
+    const char *name = NULL;
+    for (int i = 0; i < n; i++) {
+        name = listed[i].id == s->node_id ? listed[i].host : name;
+    }
+    if (formation_parse_address(s->listen, listen.host, &listen.port)) {
+        env_uv_alias_enable(env, listen.host, name);
+    }
+}
+
 _Static_assert(EXIT_MEMORY == (int)ENV_EXIT_MEMORY, "one exit status for one reason");
 
 /* Starts the node, with nothing that it does not need. 0, or the exit status. */
@@ -181,6 +198,7 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
     if (settings->crash_at[0] != 0 && env_point_parse(settings->crash_at, &point, &passage)) {
         env_uv_crash_at(d->env, point, passage, settings->crash_at);
     }
+    enable_own_name(d->env, settings);
     int rc = settings->sandbox ? sandbox_enter(d->env, settings, err) : 0; /* before anything is said: that starts a thread */
     if (warning[0] != 0) {
         log_say(&d->log, LOG_WARN, "%s", warning);

@@ -64,6 +64,13 @@ struct uv_owner {
     bool refused; /* the loop belongs to another process */
 };
 
+/* See env_uv_alias.h. */
+struct uv_alias {
+    char host[256];         /* empty unless enabled */
+    struct in_addr address; /* INADDR_ANY if the server's name has no loopback address */
+    bool warned;
+};
+
 struct env_uv {
     struct env env; /* must be the first member */
     uv_loop_t loop;
@@ -115,6 +122,8 @@ struct env_uv {
     struct uv_name *names;
     struct uv_desk *desk;
     unsigned n_lookups;
+
+    struct uv_alias alias;
 
     int statm;              /* /proc/self/statm, open from the start: a sandboxed process cannot open it any more. The first loop's; lanes use it too */
     void *read_buf;         /* for connections without a buffer of their own; lazily */
@@ -211,6 +220,11 @@ int env_uv_addresses(const char *host, struct uv_addresses *out);
 int env_uv_ask(struct env_uv *e, struct uv_question *q, const char *host, struct uv_addresses *known, uv_answered answered);
 void env_uv_ask_no_more(struct uv_question *q); /* fine on one that was answered, or never asked */
 void env_uv_address_port(union uv_address *a, uint16_t port);
+
+/* env_uv_alias.c */
+/* Returns true if a listener on `host`, whose addresses are `at`, must also listen on *out. */
+bool env_uv_alias_select(struct env_uv *e, const char *host, const struct uv_addresses *at,
+                         union uv_address *out);
 
 /* env_uv_dial.c */
 struct uv_dial;

@@ -12,11 +12,13 @@
  */
 #include "storage/os/env_uv_impl.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define BACKLOG 1024
@@ -44,7 +46,7 @@ struct listener {
     unsigned quota;       /* connections to accept in this turn */
     uint64_t quota_at_ns; /* when the quota was last used up; 0 if connections ran out first */
     unsigned n_doors, open_doors; /* open: not wholly closed by libuv */
-    struct door doors[UV_ADDRESSES_MAX];
+    struct door doors[UV_ADDRESSES_MAX + 1]; /* the last one is for open_alias() */
 };
 
 static int reserve_open(void)
@@ -277,6 +279,29 @@ static int open_doors(struct listener *ls, const struct uv_addresses *at, bool s
     return rc;
 }
 
+/* Adds a socket at the loopback address of the server's own name (env_uv_alias.h). The user has not
+ * configured that address, so a failure is only a warning. */
+static void open_alias(struct listener *ls, const char *host, const struct uv_addresses *at)
+{
+    union uv_address alias;
+    if (!env_uv_alias_select(ls->e, host, at, &alias)) {
+        return;
+    }
+    env_uv_address_port(&alias, ls->l->port);
+    int fd = -1;
+    int rc = open_socket(&alias, false, &fd);
+    if (rc == 0) {
+        ls->doors[ls->n_doors++] = (struct door){.of = ls, .fd = fd};
+        return;
+    }
+    char address[INET_ADDRSTRLEN], line[256];
+    inet_ntop(AF_INET, &alias.v4.sin_addr, address, sizeof address);
+    snprintf(line, sizeof line,
+             "cannot also listen on %s:%u, which is this machine's name for local clients: %s",
+             address, ls->l->port, strerror(-rc));
+    env_warn(&ls->e->env, line);
+}
+
 static int open_bound(struct listener *ls, const char *host, uint16_t port, bool share_port)
 {
     struct uv_addresses at;
@@ -290,6 +315,9 @@ static int open_bound(struct listener *ls, const char *host, uint16_t port, bool
         rc = i + 1 < PORT_TRIES
                  ? 0
                  : rc; /* the port that was free at the first address is taken at another */
+    }
+    if (rc == 0) {
+        open_alias(ls, host, &at);
     }
     return rc;
 }
