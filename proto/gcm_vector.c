@@ -6,6 +6,8 @@
 #include <openssl/evp.h>
 #include <openssl/provider.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
 
 #include "proto/base.h"
 
@@ -224,8 +226,30 @@ static int is_standard_provider(OSSL_PROVIDER *provider, void *arg)
     return strcmp(name, "default") == 0 || strcmp(name, "base") == 0 || strcmp(name, "legacy") == 0;
 }
 
+static void select_openssl(void)
+{
+    gcm_selection.fallback_reason = "ipsec-mb is disabled";
+}
+
+/* Accepts the same values as the node's setting, whose variable this is. */
+static bool is_disabled_by_environment(void)
+{
+    static const char *const off[] = {"off", "false", "no", "0"};
+    const char *value = getenv(GCM_VECTOR_VARIABLE);
+    for (size_t i = 0; i < ARRAY_LEN(off) && value != NULL; i++) {
+        if (strcasecmp(value, off[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void select_variant(void)
 {
+    if (is_disabled_by_environment()) {
+        select_openssl();
+        return;
+    }
     ERR_set_mark();
     gcm_selection.variant = find_variant();
     if (gcm_selection.variant == NULL) {
@@ -246,11 +270,6 @@ bool gcm_vector_enabled(void)
 {
     sluice_assert(CRYPTO_THREAD_run_once(&gcm_selection.once, select_variant) == 1);
     return gcm_selection.variant != NULL;
-}
-
-static void select_openssl(void)
-{
-    gcm_selection.fallback_reason = "ipsec-mb is disabled";
 }
 
 void gcm_vector_disable(void)

@@ -9,8 +9,12 @@
 
 enum { GCM_KEY_128 = 16, GCM_KEY_256 = 32, GCM_DESCRIPTION_MAX = 160 };
 
-/* Returns true if the library is built in, the processor supports it, OpenSSL is not configured for
- * FIPS or another provider, and the self-test passed. The first call decides. Thread-safe. */
+/* If this environment variable is "off", a program uses OpenSSL. */
+#define GCM_VECTOR_VARIABLE "SLUICE_IPSEC_MB"
+
+/* Returns true if the library is built in and not disabled, the processor supports it, OpenSSL is
+ * not configured for FIPS or another provider, and the self-test passed. The first call decides.
+ * Thread-safe. */
 bool gcm_vector_enabled(void);
 /* Selects OpenSSL on every processor. Call it before any other function of this header. */
 void gcm_vector_disable(void);

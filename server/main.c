@@ -277,6 +277,10 @@ int main(int argc, char **argv)
         return 0;
     }
     signal(SIGPIPE, SIG_IGN);
+    unsetenv(GCM_VECTOR_VARIABLE); /* the settings have read it, and a flag may override it */
+    if (rc == 0 && !settings.ipsec_mb) {
+        gcm_vector_disable();
+    }
     if (salvage.url != NULL || usage != NULL) {
         return run_salvage(&salvage, &settings, usage != NULL ? usage : rc != 0 ? text : NULL);
     }

@@ -103,6 +103,9 @@
       "Maximum size of the audit log. The oldest files are deleted when the log exceeds it.") \
     X(BOOL, sandbox, "sandbox", 1, 0, 1, NODE, \
       "Restrict the process to the files and system calls that it needs.") \
+    X(BOOL, ipsec_mb, "ipsec-mb", 1, 0, 1, NODE, \
+      "Encrypt with the faster AES-GCM of the library ipsec-mb, if the build and the processor " \
+      "support it. Otherwise the node uses OpenSSL, which produces the same bytes.") \
     X(TEXT, kinesis_tls_cert, "kinesis-tls-cert", "", 0, 0, NODE, \
       "PEM file with a separate certificate for the Kinesis endpoint, followed by any " \
       "intermediate certificates. If empty, the endpoint uses tls-cert, or plaintext if that is " \

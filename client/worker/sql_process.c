@@ -19,6 +19,7 @@
 #include "client/worker/launcher.h"
 #include "client/worker/process.h"
 #include "proto/base.h"
+#include "proto/gcm_vector.h"
 
 enum { CA_BYTES_MAX = 16 << 20 };
 
@@ -63,12 +64,18 @@ static bool child_spawn(struct sql_process *p, const struct sql_process_options 
     const char *mode = settings.unprotected ? program->unprotected : program->confined;
     char *argv[] = {(char *)"sluice-query", (char *)(uintptr_t)program->command,
                     (char *)(uintptr_t)mode, NULL};
-    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL};
+    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL, NULL};
     size_t n = 1;
     const char *library = getenv("SLUICE_DUCKDB");
     if (library != NULL) {
         snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", library);
         env[n++] = duckdb;
+    }
+    const char *ipsec_mb = getenv(GCM_VECTOR_VARIABLE);
+    char cipher[64];
+    if (ipsec_mb != NULL) {
+        snprintf(cipher, sizeof cipher, GCM_VECTOR_VARIABLE "=%s", ipsec_mb);
+        env[n++] = cipher;
     }
     if (o->ca != NULL) {
         snprintf(ca, sizeof ca, "SLUICE_CA=%s", o->ca);

@@ -27,11 +27,17 @@ static void load_another_provider(void)
     OSSL_PROVIDER_load(NULL, "null");
 }
 
+static void disable_by_environment(void)
+{
+    setenv("SLUICE_IPSEC_MB", "Off", 1);
+}
+
 /* A process chooses its implementation once, so this test runs first, and in children. */
 static void test_configurations_that_select_openssl(void **state)
 {
     (void)state;
-    void (*const configure[])(void) = {enable_fips, load_another_provider, gcm_vector_disable};
+    void (*const configure[])(void) = {enable_fips, load_another_provider, gcm_vector_disable,
+                                       disable_by_environment};
     for (size_t i = 0; i < sizeof configure / sizeof *configure; i++) {
         pid_t child = fork();
         if (child == 0) {

@@ -15,6 +15,7 @@
 #include "client/common/program_path.h"
 #include "client/worker/functions/launcher/launcher_impl.h"
 #include "proto/base.h"
+#include "proto/gcm_vector.h"
 
 enum { THREADS_MAX = 64 };
 
@@ -27,13 +28,19 @@ static int sql_fail(const char *what, int code)
 int sql_exec(const struct launch_request *r, uid_t user, bool with_ca)
 {
     char path[PATH_MAX], duckdb[PATH_MAX + 16], ca[64];
-    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL};
+    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL, NULL};
     size_t n = 1;
     /* from the launcher's environment, not the worker's */
     const char *library = getenv("SLUICE_DUCKDB");
     if (library != NULL) {
         snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", library);
         env[n++] = duckdb;
+    }
+    const char *ipsec_mb = getenv(GCM_VECTOR_VARIABLE);
+    char cipher[64];
+    if (ipsec_mb != NULL) {
+        snprintf(cipher, sizeof cipher, GCM_VECTOR_VARIABLE "=%s", ipsec_mb);
+        env[n++] = cipher;
     }
     if (with_ca) {
         snprintf(ca, sizeof ca, "SLUICE_CA=/proc/self/fd/%d", CHILD_FD_CA);
