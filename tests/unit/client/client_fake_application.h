@@ -126,10 +126,15 @@ static inline void fake_save(struct fake_application *a, struct fake_conn *c, co
         sluice__application_checkpoint__unpack(NULL, f->message_len, f->message);
     uint32_t codes[FAKE_SHARDS];
     Sluice__ApplicationCheckpointReply r = SLUICE__APPLICATION_CHECKPOINT_REPLY__INIT;
-    a->saves++;
     a->max_checkpoints_per_request = m->n_checkpoints > a->max_checkpoints_per_request
                                          ? (unsigned)m->n_checkpoints
                                          : a->max_checkpoints_per_request;
+    if (a->refuse_saves != 0) {
+        sluice__application_checkpoint__free_unpacked(m, NULL);
+        fake_error(c, f->correlation, a->refuse_saves, 0);
+        return;
+    }
+    a->saves++;
     for (size_t i = 0; i < m->n_checkpoints; i++) {
         const Sluice__ApplicationCheckpoint__One *o = m->checkpoints[i];
         struct fake_lease *l = &a->leases[o->id->shard];
@@ -174,8 +179,6 @@ static inline bool fake_application_frame(struct fake_application *a, struct fak
         fake_error(c, f->correlation, SLUICE_E_NOT_LEADER, a->fake->shards[0].leader);
     } else if (f->kind == FRAME_APPLICATION_SYNC && a->refuse != 0) {
         fake_error(c, f->correlation, a->refuse, 0);
-    } else if (f->kind == FRAME_APPLICATION_CHECKPOINT && a->refuse_saves != 0) {
-        fake_error(c, f->correlation, a->refuse_saves, 0);
     } else if (f->kind == FRAME_APPLICATION_SYNC) {
         fake_sync(a, c, f);
     } else {
