@@ -123,6 +123,7 @@ static void empty_messages(struct hostile *h)
         bool good = kind == FRAME_STREAM_LIST || kind == FRAME_CLUSTER_STATUS || kind == FRAME_PING || kind == FRAME_ACCOUNT || kind == FRAME_KEY_LIST || kind == FRAME_ACCESS_LIST || kind == FRAME_REBALANCE || kind == FRAME_USAGE || kind == FRAME_METRICS || kind == FRAME_JOB_LIST || kind == FRAME_CONNECTION_LIST || kind == FRAME_WORK_TAKE ||
                     kind == FRAME_STORE_DESCRIBE || kind == FRAME_KAFKA_GROUPS ||
                     kind == FRAME_LOG_GROUP_LIST || kind == FRAME_CONFIG_LIST ||
+                    kind == FRAME_CLUSTER_CHECK || /* a check that stops nothing */
                     kind == FRAME_KEY_CHANGE; /* makes a key */
         if (good || kind == FRAME_CREDIT || !is_request(kind)) { /* which is not answered */
             continue;

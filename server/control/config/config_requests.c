@@ -49,6 +49,12 @@ static void send_settings(struct call *call, uint8_t kind, const char *only)
 
 void config_serve_list(struct call *call)
 {
+    Sluice__Empty *m = sluice__empty__unpack(unpack_memory(), call->len, call->message);
+    if (m == NULL) {
+        call_error(call, SLUICE_E_PROTOCOL, NULL);
+        return;
+    }
+    sluice__empty__free_unpacked(m, NULL);
     const struct cluster_map *map = call->c->map;
     if (map == NULL || (map->config == NULL && !controller_ready(call->c))) {
         call_error(call, SLUICE_E_NO_CONTROLLER, NULL); /* only the leader has the nodes' values */
