@@ -170,6 +170,27 @@ def test_kafka_port():
             equal(f"Kafka is served with {options}", "kafka" in report, expected)
 
 
+def test_kafka_listeners():
+    """The report has the address that the listener advertises, from the first moment."""
+    listeners, advertised = "--set=kafka-listeners=", "--set=kafka-advertised-listeners="
+    fixed = ["--port", "14000", "--bind", "0.0.0.0"]
+    for options, expected in [
+        ([*fixed, listeners + "OTHER://:19092", advertised + "OTHER://b:1"], "127.0.0.1:9092"),
+        ([*fixed, "--set=kafka-advertise=localhost:9092"], "localhost:9092"),
+        ([*fixed, advertised + "default://localhost:9092"], "localhost:9092"),
+        ([*fixed, listeners + "PLAINTEXT://:9092", "--advertise", OUTSIDE], f"{OUTSIDE}:9092"),
+        (["--port", "0", listeners + "A://[::1]:9093,DEFAULT://127.0.0.1:9094"], "127.0.0.1:9094"),
+    ]:
+        with dev("--temporary", "--queries", "off", *options) as report:
+            equal(f"the address with {options}", report["kafka"], expected)
+            equal(f"the brokers with {options}", brokers_at(expected), [expected])
+
+
+def brokers_at(address):
+    metadata = json.loads(subprocess.check_output(["kcat", "-b", address, "-L", "-J"]))
+    return [broker["name"] for broker in metadata["brokers"]]
+
+
 def test_reuse():
     kept = ["--port", "0", "--dir", "kept"]
     with dev(*kept, "--stream", "orders:2", AWS_REGION="eu-west-1") as first:
@@ -289,8 +310,7 @@ def test_all_addresses():
         for name in PORTS:
             check(f"the host of {name}", "sluice.invalid:" in report[name], report)
         kafka = f"{OUTSIDE}:{port(report, 'kafka')}"
-        metadata = json.loads(subprocess.check_output(["kcat", "-b", kafka, "-L", "-J"]))
-        equal("Kafka's brokers", [b["name"] for b in metadata["brokers"]], [report["kafka"]])
+        equal("Kafka's brokers", brokers_at(kafka), [report["kafka"]])
         for host in report["console"].removeprefix("http://"), "localhost:80", "app.invalid":
             equal(f"the console at {host}", console_status(host), 200)
         equal("the console under a foreign name", console_status("other.invalid"), 403)

@@ -55,7 +55,10 @@ static void flags_add_addresses(struct node_flags *f, struct dev_cluster *d)
     for (enum dev_port i = 0; i < DEV_PORTS; i++) {
         flag_add(f, "--%s=%s", settings[i], dev_address(d, o->bind.name, i, address));
     }
-    flag_add(f, "--kafka-advertise=%s", dev_address(d, o->advertised, DEV_PORT_KAFKA, address));
+    struct dev_listener given;
+    if (!dev_options_listener(o, "kafka-advertised-listeners", "DEFAULT", &given)) {
+        flag_add(f, "--kafka-advertise=%s", dev_address(d, o->advertised, DEV_PORT_KAFKA, address));
+    }
     /* The node refuses this setting if it has authentication without TLS. */
     if (dev_options_tls(o) || !dev_options_auth(o)) {
         flag_add(f, "--cluster=%s=%s", dev_options_setting(o, "node-id", "1"),

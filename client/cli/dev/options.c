@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "proto/util/str.h"
 
@@ -110,6 +111,20 @@ const char *dev_options_setting(const struct dev_options *o, const char *name,
     return otherwise;
 }
 
+bool dev_options_listener(const struct dev_options *o, const char *setting, const char *name,
+                          struct dev_listener *out)
+{
+    const char *list = dev_options_setting(o, setting, "");
+    for (list += strspn(list, ", "); *list != '\0'; list += strspn(list, ", ")) {
+        if (sscanf(list, "%63[^:, ]://%255[^, ]", out->name, out->address) == 2 &&
+            (name == NULL || strcasecmp(out->name, name) == 0)) {
+            return true;
+        }
+        list += strcspn(list, ", ");
+    }
+    return false;
+}
+
 static bool setting_is_on(const struct dev_options *o, const char *name, bool if_empty)
 {
     const char *value = dev_options_setting(o, name, "");
@@ -183,7 +198,9 @@ static bool kafka_port_parse(const struct cli *c, struct dev_options *o)
     if (text == NULL) {
         /* Apache Kafka or another `sluice dev` may have the default port. */
         kafka->optional = kafka->number != 0;
-        kafka->off = kafka->optional && kafka_listeners_use(o, kafka->number);
+        struct dev_listener own;
+        kafka->off = (kafka->optional && kafka_listeners_use(o, kafka->number)) ||
+                     dev_options_listener(o, "kafka-listeners", "DEFAULT", &own);
         return true;
     }
     kafka->off = strcmp(text, "off") == 0;

@@ -43,6 +43,14 @@ void dev_options_free(struct dev_options *o);
 /* Returns the last value that --set gave to a node setting, or `otherwise`. */
 const char *dev_options_setting(const struct dev_options *o, const char *name,
                                 const char *otherwise);
+/* An item NAME://ADDRESS of a setting that lists Kafka listeners. */
+struct dev_listener {
+    char name[64], address[256];
+};
+/* Finds the listener with this name in the setting, or the first one if `name` is NULL. Returns
+ * false if there is none. */
+bool dev_options_listener(const struct dev_options *o, const char *setting, const char *name,
+                          struct dev_listener *out);
 /* Return true if the node's settings turn on TLS, and authentication. */
 bool dev_options_tls(const struct dev_options *o);
 bool dev_options_auth(const struct dev_options *o);

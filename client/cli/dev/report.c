@@ -1,10 +1,12 @@
 /* report.c: what `sluice dev` prints when it is ready. */
 #include <poll.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "client/cli/dev/cluster.h"
 #include "client/cli/dev/demo.h"
+#include "proto/util/str.h"
 #include "proto/version.h"
 
 /* The addresses that clients use. */
@@ -13,20 +15,29 @@ struct dev_addresses {
     char kafka[512]; /* "" if Kafka is off */
 };
 
-/* Finds the address of the DEFAULT listener, or else that of the first named one. */
+/* Finds the address that the listener DEFAULT advertises, or else the first named listener. */
 static void kafka_address_find(const struct dev_cluster *d, struct dev_addresses *a)
 {
     const struct dev_options *o = &d->options;
-    const char *address = dev_address(d, o->advertised, DEV_PORT_KAFKA, a->kafka);
-    if (address[0] != '\0') {
-        address = dev_options_setting(o, "kafka-advertise", "");
-    } else {
-        const char *list = dev_options_setting(o, "kafka-advertised-listeners",
-                                               dev_options_setting(o, "kafka-listeners", ""));
-        address = strstr(list, "://") != NULL ? strstr(list, "://") + strlen("://") : "";
+    struct dev_listener own = {.name = "DEFAULT"}, given;
+    a->kafka[0] = '\0';
+    if (dev_address(d, o->advertised, DEV_PORT_KAFKA, own.address)[0] == '\0' &&
+        !dev_options_listener(o, "kafka-listeners", "DEFAULT", &own) &&
+        !dev_options_listener(o, "kafka-listeners", NULL, &own)) {
+        return;
     }
-    if (address[0] != '\0') {
-        snprintf(a->kafka, sizeof a->kafka, "%.*s", (int)strcspn(address, ", "), address);
+    const char *address = dev_options_setting(o, "kafka-advertise", "");
+    if (dev_options_listener(o, "kafka-advertised-listeners", own.name, &given)) {
+        address = given.address;
+    } else if (address[0] == '\0' || strcasecmp(own.name, "DEFAULT") != 0) {
+        address = own.address;
+    }
+    const char *port = strrchr(address, ':');
+    if (port != NULL && (port == address || str_has_prefix(address, "0.0.0.0:") ||
+                         str_has_prefix(address, "[::]:"))) {
+        snprintf(a->kafka, sizeof a->kafka, "%s%s", o->advertised, port);
+    } else {
+        snprintf(a->kafka, sizeof a->kafka, "%s", address);
     }
 }
 
