@@ -8,6 +8,11 @@ project(sluice VERSION ${CMAKE_MATCH_1} LANGUAGES C)
 string(REPLACE - ~ SLUICE_PACKAGE_VERSION ${SLUICE_VERSION})
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS proto/version.h)
 
+if("${PROJECT_SOURCE_DIR}${PROJECT_BINARY_DIR}" MATCHES "\\[")
+    message(FATAL_ERROR "The path of the source or build directory contains \"[\", which CMake "
+        "reads as a pattern when it searches for files. Use a path without brackets.")
+endif()
+
 # Dependencies, which deploy/cmake/dependencies.cmake finds:
 #   libraft      consensus (fixed by the project's charter); used by raft/ alone
 #   libuv        event loop, sockets; used by storage/os alone

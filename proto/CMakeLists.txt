@@ -1,7 +1,7 @@
 add_custom_command(
     OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h
     COMMAND ${SLUICE_PROTOC} --c_out=${CMAKE_CURRENT_BINARY_DIR} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} sluice.proto
-    DEPENDS sluice.proto)
+    DEPENDS sluice.proto VERBATIM)
 file(GLOB PROTO_SOURCES CONFIGURE_DEPENDS *.c jobs/*.c util/*.c)
 add_library(sluice_proto STATIC ${PROTO_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c
     ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h)

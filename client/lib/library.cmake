@@ -81,9 +81,9 @@ add_library(sluice_shared SHARED ${objects})
 set_target_properties(sluice_shared PROPERTIES OUTPUT_NAME sluice SOVERSION ${SLUICE_INTERFACE}
     LINKER_LANGUAGE C LINK_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/libsluice.map)
 target_link_libraries(sluice_shared PRIVATE PkgConfig::SLUICE_NEEDS Threads::Threads m)
-target_link_options(sluice_shared
-    PRIVATE -Wl,--version-script=${CMAKE_CURRENT_LIST_DIR}/libsluice.map -Wl,-Bsymbolic-functions
-    -Wl,--as-needed)
+target_link_options(sluice_shared # -Wl would split the path at a comma
+    PRIVATE -Xlinker --version-script=${CMAKE_CURRENT_LIST_DIR}/libsluice.map
+    -Wl,-Bsymbolic-functions -Wl,--as-needed)
 install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libsluice
     NAMELINK_COMPONENT libsluice-dev EXCLUDE_FROM_ALL)
 

@@ -28,6 +28,15 @@ set(SLUICE_PIN_duckdb_aarch64 23686593dba4ec22c6e581bb1c843b3964e84c4bc4d0063d8b
 set(SLUICE_PINS libraft-dev libraft2 ipsec-mb duckdb)
 set(SLUICE_DOWNLOAD_TIMEOUT 10 CACHE STRING "seconds that a download waits for a silent server")
 
+# A relative path in the environment starts at the directory in which the user has run CMake. It is
+# stored, because later steps of the build run in other directories.
+if(NOT CMAKE_SCRIPT_MODE_FILE AND NOT SLUICE_DOWNLOADS
+    AND "$ENV{SLUICE_DOWNLOADS}" MATCHES "^[^/~]")
+    execute_process(COMMAND pwd OUTPUT_VARIABLE start OUTPUT_STRIP_TRAILING_WHITESPACE)
+    set(SLUICE_DOWNLOADS "${start}/$ENV{SLUICE_DOWNLOADS}" CACHE PATH
+        "directory with the pinned downloads (see deploy/downloads)" FORCE)
+endif()
+
 # Sets `out` to the CMake variable `name`, or to the environment variable if that is empty.
 function(sluice_get_setting name out)
     set(value "${${name}}")
@@ -56,6 +65,10 @@ function(sluice_find_debian_mirror out)
         endif()
     endif()
     string(REGEX REPLACE "/+$" "" mirror "${mirror}")
+    if(mirror MATCHES "^/") # a mounted mirror
+        string(REPLACE "%" "%25" mirror "${mirror}")
+        string(REPLACE " " "%20" mirror "file://${mirror}")
+    endif()
     set(${out} "${mirror}" PARENT_SCOPE)
 endfunction()
 

@@ -148,10 +148,10 @@ set(programs sluiced sluice sluice-agent sluice-worker sluice-query duckdb)
 add_custom_target(deb COMMAND ${CMAKE_COMMAND} -E rm -rf ${CPACK_PACKAGE_DIRECTORY}
     COMMAND ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake
     DEPENDS ${programs} sluice_archive sluice_shared
-    WORKING_DIRECTORY ${PROJECT_BINARY_DIR} USES_TERMINAL)
+    WORKING_DIRECTORY ${PROJECT_BINARY_DIR} USES_TERMINAL VERBATIM)
 
 # The portable archive has the files of the program packages, and the libraries that they need.
 add_custom_target(openssl COMMAND ${PROJECT_SOURCE_DIR}/deploy/openssl ${PROJECT_BINARY_DIR}/openssl
-    USES_TERMINAL)
+    USES_TERMINAL VERBATIM)
 add_custom_target(archive COMMAND ${PROJECT_SOURCE_DIR}/deploy/archive ${PROJECT_BINARY_DIR}
-    DEPENDS ${programs} openssl USES_TERMINAL)
+    DEPENDS ${programs} openssl USES_TERMINAL VERBATIM)

@@ -39,6 +39,24 @@ told "with the reason" 'this system has no apt'
 told "and the list" 'libuv1-dev'
 same "a build needs no npm" "" "$("$root/deploy/packages" build --print | grep -xE 'npm|nodejs')"
 
+# ---- unusual paths -------------------------------------------------------------------------------
+status "a path with brackets is refused" 1 cmake -S "$root" -B "$work/a[1]"
+told "with the reason" 'without brackets'
+
+# The real rule for the generated sources, in a project that needs no compiler.
+odd="$work/my src (c++) a=b,c"
+mkdir "$odd"
+cp "$root/proto/sluice.proto" "$odd"
+{
+    echo 'cmake_minimum_required(VERSION 3.25)'
+    echo 'project(user NONE)'
+    echo 'find_program(SLUICE_PROTOC protoc-c REQUIRED)'
+    sed '/^file(GLOB/,$d' "$root/proto/CMakeLists.txt"
+    echo 'add_custom_target(generate ALL DEPENDS sluice.pb-c.c)'
+} >"$odd/CMakeLists.txt"
+status "a path with the shell's special characters" 0 cmake -S "$odd" -B "$odd/build"
+status "is quoted in commands" 0 cmake --build "$odd/build"
+
 # ---- libraft -------------------------------------------------------------------------------------
 make_prefix() { # PREFIX LIBRARY_DIRECTORY VERSION
     mkdir -p "$1/include" "$1/$2/pkgconfig"
@@ -86,6 +104,11 @@ told "is used" "headers in $work/right/include"
 status "a directory with the packages" 0 configure -DSLUICE_DOWNLOADS="$pool"
 told "is used" "$unpacked"
 SLUICE_DOWNLOADS=$pool status "also if a variable names it" 0 configure
+cd "$work/mirror" || exit 1
+SLUICE_DOWNLOADS=${pool#"$PWD"/} status "with a relative path" 0 configure
+status "which later steps use" 0 grep -q "^SLUICE_DOWNLOADS:PATH=/" "$work/build/CMakeCache.txt"
+ln -s debian "my disk"
+status "a mirror in a directory" 0 configure -DSLUICE_DEBIAN_MIRROR="$PWD/my disk"
 
 # A server for the mirror. Below /silent, it never responds.
 python3 - "$work/mirror" >"$work/url" <<'END' &
