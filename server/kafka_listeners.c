@@ -1,6 +1,7 @@
 /* See kafka_listeners.h. */
 #include "server/kafka_listeners.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 #include "server/settings_impl.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define LIST_SEPARATORS ", \t\r\n"
 
 static const struct listener_protocol {
     const char *name;
@@ -81,6 +83,21 @@ static int split_address(const char *setting, const char *address, char host[KAF
     return 0;
 }
 
+/* Returns true for NAME://:PORT. The settings `kafka` and `kafka-advertise` need a host. */
+static bool omits_host(const char *setting, const char *address)
+{
+    return address[0] == ':' && strchr(address + 1, ':') == NULL && strcmp(setting, "kafka") != 0 &&
+           strcmp(setting, "kafka-advertise") != 0;
+}
+
+/* DEFAULT keeps the released rule. The other listeners recognize every spelling of [::]. */
+static bool is_wildcard(const struct kafka_listener *l, const char *address, const char *host)
+{
+    struct in6_addr v6;
+    return settings_wildcard(address) ||
+           (!l->is_default && inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_UNSPECIFIED(&v6));
+}
+
 static int refuse_wildcard(const char *setting, const char *name, const char *address,
                            char err[256])
 {
@@ -111,10 +128,8 @@ static int add_listener(struct kafka_listeners *all, const char *setting, const 
     snprintf(l->name, sizeof l->name, "%s", name);
     l->is_default = strcmp(name, KAFKA_DEFAULT_LISTENER) == 0;
     /* As in Kafka, NAME://:PORT listens on all addresses. */
-    bool no_host =
-        address[0] == ':' && strchr(address + 1, ':') == NULL && strcmp(setting, "kafka") != 0;
     char full[SETTING_MAX + 8];
-    snprintf(full, sizeof full, "%s%s", no_host ? "0.0.0.0" : "", address);
+    snprintf(full, sizeof full, "%s%s", omits_host(setting, address) ? "0.0.0.0" : "", address);
     snprintf(l->address, sizeof l->address, "%.*s", KAFKA_ADDRESS_MAX - 1, full);
     return split_address(setting, full, l->bind_host, &l->bind_port, err);
 }
@@ -134,10 +149,15 @@ static int advertise_listener(struct kafka_listeners *all, const char *setting, 
     if (l->port != 0) {
         return refuse(err, setting, "listener %s has two advertised addresses", name);
     }
-    snprintf(l->advertised, sizeof l->advertised, "%.*s", KAFKA_ADDRESS_MAX - 1, address);
-    int code = split_address(setting, address, l->host, &l->port, err);
-    return code == 0 && settings_wildcard(address) ? refuse_wildcard(setting, name, address, err)
-                                                   : code;
+    /* NAME://:PORT changes only the port, so complete_address() treats the host as the default. */
+    int host_len = omits_host(setting, address) ? (int)(strrchr(l->address, ':') - l->address) : 0;
+    char full[KAFKA_ADDRESS_MAX + SETTING_MAX];
+    snprintf(full, sizeof full, "%.*s%s", host_len, l->address, address);
+    snprintf(l->advertised, sizeof l->advertised, "%.*s", KAFKA_ADDRESS_MAX - 1, full);
+    int code = split_address(setting, full, l->host, &l->port, err);
+    return code == 0 && host_len == 0 && is_wildcard(l, address, l->host)
+               ? refuse_wildcard(setting, name, address, err)
+               : code;
 }
 
 static int choose_protocol(struct kafka_listeners *all, const char *setting, const char *name,
@@ -150,7 +170,9 @@ static int choose_protocol(struct kafka_listeners *all, const char *setting, con
                       protocol);
     }
     if (l == NULL) {
-        return refuse_unknown(setting, name, err);
+        /* Kafka's stock map has these items. Any other unknown name is probably misspelled. */
+        bool is_stock = strcmp(name, p->name) == 0 || strcmp(name, "CONTROLLER") == 0;
+        return is_stock ? 0 : refuse_unknown(setting, name, err);
     }
     if (l->security != NULL) {
         return refuse(err, setting, "listener %s has two protocols", name);
@@ -166,8 +188,8 @@ static int parse_list(struct kafka_listeners *all, const char *setting, const ch
     char copy[SETTING_MAX], *rest = NULL;
     snprintf(copy, sizeof copy, "%s", list);
     int code = 0;
-    for (char *item = strtok_r(copy, ", ", &rest); item != NULL && code == 0;
-         item = strtok_r(NULL, ", ", &rest)) {
+    for (char *item = strtok_r(copy, LIST_SEPARATORS, &rest); item != NULL && code == 0;
+         item = strtok_r(NULL, LIST_SEPARATORS, &rest)) {
         size_t len = strspn(item, ALPHANUMERIC "-_");
         if (len == 0 || len >= KAFKA_LISTENER_NAME_MAX ||
             strncmp(item + len, separator, strlen(separator)) != 0) {
@@ -190,19 +212,19 @@ static int parse_list(struct kafka_listeners *all, const char *setting, const ch
 
 static int complete_address(const struct settings *s, struct kafka_listener *l, char err[256])
 {
-    if (l->port != 0) {
+    if (l->port == 0) {
+        memcpy(l->advertised, l->address, sizeof l->advertised);
+        memcpy(l->host, l->bind_host, sizeof l->host);
+        l->port = l->bind_port;
+    }
+    if (!is_wildcard(l, l->advertised, l->host)) {
         return 0;
     }
-    bool wildcard = settings_wildcard(l->address);
-    if (wildcard && s->cluster[0] == '\0') {
+    if (s->cluster[0] == '\0') {
         return refuse_wildcard(l->is_default ? "kafka-advertise" : "kafka-advertised-listeners",
-                               l->name, l->address, err);
+                               l->name, l->advertised, err);
     }
-    memcpy(l->advertised, l->address, sizeof l->advertised);
-    if (!wildcard) {
-        memcpy(l->host, l->bind_host, sizeof l->host);
-    }
-    l->port = l->bind_port;
+    l->host[0] = '\0';
     return 0;
 }
 

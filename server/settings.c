@@ -87,8 +87,37 @@ static unsigned distance(const char *a, const char *b)
     return row[m];
 }
 
+/* Returns the setting that corresponds to a property of Apache Kafka's brokers, or NULL. The name
+ * may also be spelled as in a variable of Kafka's container images. */
+static const char *setting_for_kafka_property(const char *name)
+{
+    static const char *const properties[][2] = {
+        {"listeners", "kafka-listeners"},
+        {"advertised-listeners", "kafka-advertised-listeners"},
+        {"listener-security-protocol-map", "kafka-listener-security"},
+        {"auto-create-topics-enable", "kafka-auto-create"},
+        {"num-partitions", "kafka-partitions"},
+    };
+    char plain[64];
+    snprintf(plain, sizeof plain, "%s", name);
+    for (char *p = plain; (p = strpbrk(p, "._")) != NULL;) {
+        *p = '-';
+    }
+    const char *property = strncasecmp(plain, "kafka-", 6) == 0 ? plain + 6 : plain;
+    for (size_t i = 0; i < ARRAY_LEN(properties); i++) {
+        if (strcasecmp(property, properties[i][0]) == 0) {
+            return properties[i][1];
+        }
+    }
+    return NULL;
+}
+
 const char *setting_meant(const char *name)
 {
+    const char *equivalent = setting_for_kafka_property(name);
+    if (equivalent != NULL) {
+        return equivalent;
+    }
     const char *nearest = NULL;
     unsigned best = 0;
     for (size_t i = 0; i < ARRAY_LEN(table); i++) {

@@ -23,6 +23,12 @@ static int probe_ports(struct node *n, char err[256])
         }
         open += code == 0;
     }
+    /* The Kinesis ports were free before, but they open only later, and are shared too. */
+    if (code == 0 && open > 0 && (code = lane_kinesis_check(n->shared.lanes[0], err)) != 0) {
+        char cause[256];
+        snprintf(cause, sizeof cause, "%s", err);
+        snprintf(err, 256, "%.200s; a Kafka listener has the same port", cause);
+    }
     while (open > 0) {
         env_listener_close(&probes[--open]);
     }

@@ -61,13 +61,18 @@ static void bad_settings_are_refused_with_their_cause(void **state)
         {LISTENERS SEVEN ",H://[::1]:8 kafka=[::1]:9", "at most 8"},
         {LISTENERS "A://:1 tls=off", "kafka-advertised-listeners: clients cannot connect"},
         {LISTENERS "A://[::1]:1" ADVERTISED "A://0.0.0.0:1", "clients cannot connect"},
-        {LISTENERS "A://[::1]:1" ADVERTISED "A://:1", "host:port"},
+        {LISTENERS "A://[::1]:1" ADVERTISED "A://[0:0:0:0:0:0:0:0]:1", "clients cannot connect"},
+        {LISTENERS "A://:::1 tls=off", "clients cannot connect"},
+        {LISTENERS "A://:1 tls=off" ADVERTISED "A://:2", "clients cannot connect"},
+        {LISTENERS "A://[::1]:1" ADVERTISED "A://:", "host:port"},
+        {"kafka=[::1]:1 kafka-advertise=:1", "host:port"},
         {LISTENERS "A://[::1]:1" ADVERTISED "B://b:1", "has no listener B"},
         {LISTENERS "A://[::1]:1" ADVERTISED "A://a:1,A://a:2", "two advertised addresses"},
         {"kafka=[::1]:1 kafka-advertise=a:1" ADVERTISED "DEFAULT://a:2", "two advertised"},
         {LISTENERS "A://[::1]:1" SECURITY "SSL", "not of the form NAME:PROTOCOL"},
         {LISTENERS "A://[::1]:1" SECURITY "A:TLS", "\"TLS\" is not PLAINTEXT"},
         {LISTENERS "A://[::1]:1" SECURITY "B:SSL", "has no listener B"},
+        {LISTENERS "A://[::1]:1" SECURITY "PLAINTEXT:SSL", "has no listener PLAINTEXT"},
         {LISTENERS "A://[::1]:1" SECURITY "A:SSL,A:SSL", "two protocols"},
         /* No protocol contradicts the settings tls and auth. */
         {LISTENERS "SSL://[::1]:1", "this node has no TLS"},
@@ -140,6 +145,42 @@ static void addresses_have_defaults(void **state)
     assert_true(strcmp(l[2].host, "a.example") == 0 && l[2].port == 4 && l[2].bind_port == 3);
     assert_true(load_listeners(LISTENERS SEVEN " kafka=[::1]:9", &all, err) == 0 && all.n == 8);
     assert_true(load_listeners("kafka-advertise=a:1", &all, err) == 0 && all.n == 0);
+}
+
+static void values_from_a_kafka_broker_are_accepted(void **state)
+{
+    (void)state;
+    struct kafka_listeners all = {0};
+    char err[256];
+    assert_int_equal(load_listeners("tls=off cluster=1=n:1" LISTENERS
+                                    "IN://:2,\r\n\tOUT://[::1]:3,\nV6://:::4" ADVERTISED
+                                    "IN://:12,OUT://:13" SECURITY
+                                    "CONTROLLER:PLAINTEXT,IN:PLAINTEXT,SSL:SSL,sasl_ssl:sasl_ssl",
+                                    &all, err),
+                     0);
+    const struct kafka_listener *l = all.items;
+    assert_true(all.n == 3 && !l[0].inherited && l[1].inherited);
+    assert_true(l[0].host[0] == '\0' && l[0].port == 12 && l[0].bind_port == 2);
+    assert_true(strcmp(l[1].host, "::1") == 0 && strcmp(l[1].advertised, "[::1]:13") == 0);
+    assert_true(l[2].host[0] == '\0' && l[2].port == 4);
+}
+
+static void names_from_a_kafka_broker_get_a_suggestion(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"listeners", "kafka-listeners"},
+        {"advertised.listeners", "kafka-advertised-listeners"},
+        {"KAFKA_ADVERTISED_LISTENERS", "kafka-advertised-listeners"},
+        {"kafka-listener-security-protocol-map", "kafka-listener-security"},
+        {"auto.create.topics.enable", "kafka-auto-create"},
+        {"num.partitions", "kafka-partitions"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *meant = setting_meant(cases[i][0]);
+        assert_string_equal(meant != NULL ? meant : "", cases[i][1]);
+        assert_non_null(setting_find(cases[i][1]));
+    }
 }
 
 /* ---- formats ---- */
@@ -257,6 +298,8 @@ int main(void)
         cmocka_unit_test(bad_settings_are_refused_with_their_cause),
         cmocka_unit_test(a_protocol_decides_on_tls_and_credentials),
         cmocka_unit_test(addresses_have_defaults),
+        cmocka_unit_test(values_from_a_kafka_broker_are_accepted),
+        cmocka_unit_test(names_from_a_kafka_broker_get_a_suggestion),
         cmocka_unit_test(golden_entries_give_the_golden_snapshot),
         cmocka_unit_test(listeners_need_feature_level_15),
         cmocka_unit_test(a_change_affects_one_node_and_no_older_table),
