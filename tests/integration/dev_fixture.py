@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -108,6 +109,8 @@ def nothing_is_left():
 
 
 def test_mistakes():
+    kinesis = ["--kinesis-port", "14001"]
+    private = "--set=private-endpoints=inside=127.0.0.1:14001"
     for status, message, options in [
         (2, "expected NAME=VALUE", ["--set", "limits"]),
         (2, "use --bind and --port", ["--set", "listen=127.0.0.1:1"]),
@@ -126,10 +129,12 @@ def test_mistakes():
         (1, "neither kinesis nor off", ["--set", "limits=none"]),
         (1, "not a region name", ["--region", "eu west"]),
         (1, "cannot create the stream 'a/b'", ["--stream", "a/b"]),
+        (1, "has the same port", [*kinesis, "--set=kafka-listeners=A://localhost:14001"]),
+        (1, "has the same port", [private, "--kafka-port", "14001"]),
         (1, "cannot run the demo", ["--demo", "--queries", "off"]),
     ]:
         process = spawn(*FIXTURE, *options)
-        out, err = process.communicate()
+        out, err = process.communicate(timeout=60)
         equal(f"the result of {options}", (process.returncode, out), (status, ""))
         check(f"the message for {options}", message in err, err)
     check("failures leave nothing behind", nothing_is_left())
@@ -159,6 +164,21 @@ def test_ready():
         equal("the directory has the report", stored, report)
 
 
+def test_full_disk():
+    if shutil.disk_usage(TEMPORARY).free >= 2**40:  # no reserve can exceed this
+        return
+    with dev(*FIXTURE, "--queries", "off", "--stream=s", "--set=disk-reserve=1TiB") as report:
+        pass
+    check("it warns", "records are refused because the disk" in report["stderr"], report["stderr"])
+
+
+def test_service_variables():
+    """Kubernetes sets these for services named sluice-dev and sluice-dev-kafka."""
+    variables = dict.fromkeys(["SLUICE_DEV_PORT", "SLUICE_DEV_KAFKA_PORT"], f"tcp://{OUTSIDE}:1")
+    with dev("--temporary", "--queries", "off", **variables) as report:
+        equal("the default ports", [port(report, n) for n in ("native", "kafka")], ["4570", "9092"])
+
+
 def test_kafka_port():
     fixed = ["--port", "14000", "--kinesis-port", "14001", "--console-port", "14002"]
     for options, expected in [
@@ -174,12 +194,16 @@ def test_kafka_listeners():
     """The report has the address that the listener advertises, from the first moment."""
     listeners, advertised = "--set=kafka-listeners=", "--set=kafka-advertised-listeners="
     fixed = ["--port", "14000", "--bind", "0.0.0.0"]
+    local, second = "127.0.0.1:9092", "127.0.0.2:9092"
     for options, expected in [
         ([*fixed, listeners + "OTHER://:19092", advertised + "OTHER://b:1"], "127.0.0.1:9092"),
         ([*fixed, "--set=kafka-advertise=localhost:9092"], "localhost:9092"),
         ([*fixed, advertised + "default://localhost:9092"], "localhost:9092"),
         ([*fixed, listeners + "PLAINTEXT://:9092", "--advertise", OUTSIDE], f"{OUTSIDE}:9092"),
         (["--port", "0", listeners + "A://[::1]:9093,DEFAULT://127.0.0.1:9094"], "127.0.0.1:9094"),
+        ([*fixed, listeners + "CONTROLLER://:1,\nA://:9092\n", advertised + "A://:9092"], local),
+        (["--port", "14000", listeners + "A://127.0.0.2:9092", advertised + "A://:9092"], second),
+        ([*fixed, listeners + "A://:::9092"], local),
     ]:
         with dev("--temporary", "--queries", "off", *options) as report:
             equal(f"the address with {options}", report["kafka"], expected)

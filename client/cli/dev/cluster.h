@@ -29,6 +29,8 @@ const char *dev_address(const struct dev_cluster *d, const char *host, enum dev_
 /* Like dev_address(), for the URL of the Kinesis API or the console. */
 const char *dev_url(const struct dev_cluster *d, const char *host, enum dev_port port,
                     char out[DEV_ADDRESS_SIZE]);
+/* Warns if the node's disk is too full for records. Such a node is ready, as it serves reads. */
+void dev_node_check_disk(const struct dev_cluster *d);
 /* Starts the node, waits until it is ready, and gives later children the credentials for it. Like
  * the next two, it returns false after printing an error, or if the caller should stop. */
 bool dev_node_start(struct dev_cluster *d);

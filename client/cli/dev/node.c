@@ -110,6 +110,16 @@ static bool node_is_ready(const char *url, char reason[ERR_MAX])
     return ready;
 }
 
+void dev_node_check_disk(const struct dev_cluster *d)
+{
+    char url[DEV_ADDRESS_SIZE], reason[ERR_MAX];
+    node_is_ready(dev_url(d, d->options.bind.local, DEV_PORT_CONSOLE, url), reason);
+    const char *warning = strstr(reason, "records are refused");
+    if (warning != NULL) {
+        cli_error("warning: %s", warning);
+    }
+}
+
 /* There is no timeout, because recovering a large data directory can take long. */
 static bool node_await_ready(struct dev_cluster *d)
 {

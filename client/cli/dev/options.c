@@ -10,6 +10,7 @@
 enum { SHARDS_MAX = 10000 };
 
 #define WHITESPACE " \t\r\n"
+#define SEPARATORS "," WHITESPACE
 
 /* ---- arguments and variables ---- */
 
@@ -21,7 +22,9 @@ static const char *option_variable(const char *name)
     for (char *p = variable; *p != '\0'; p++) {
         *p = (char)(*p == '-' ? '_' : toupper((unsigned char)*p));
     }
-    return dev_variable(variable, NULL);
+    /* Kubernetes sets SLUICE_DEV_PORT=tcp://... wherever a service is named sluice-dev. */
+    const char *value = dev_variable(variable, NULL);
+    return value != NULL && str_has_prefix(value, "tcp://") ? NULL : value;
 }
 
 static const char *option_value(const struct cli *c, const char *name)
@@ -115,12 +118,13 @@ bool dev_options_listener(const struct dev_options *o, const char *setting, cons
                           struct dev_listener *out)
 {
     const char *list = dev_options_setting(o, setting, "");
-    for (list += strspn(list, ", "); *list != '\0'; list += strspn(list, ", ")) {
-        if (sscanf(list, "%63[^:, ]://%255[^, ]", out->name, out->address) == 2 &&
+    for (list += strspn(list, SEPARATORS); *list != '\0'; list += strspn(list, SEPARATORS)) {
+        if (sscanf(list, "%63[^:" SEPARATORS "]://%255[^" SEPARATORS "]", out->name,
+                   out->address) == 2 &&
             (name == NULL || strcasecmp(out->name, name) == 0)) {
             return true;
         }
-        list += strcspn(list, ", ");
+        list += strcspn(list, SEPARATORS);
     }
     return false;
 }
@@ -184,7 +188,7 @@ static bool kafka_listeners_use(const struct dev_options *o, uint16_t port)
     const char *p = dev_options_setting(o, "kafka-listeners", "");
     while ((p = strchr(p, ':')) != NULL) {
         char *end;
-        if (strtoul(++p, &end, 10) == port && strchr(", ", *end) != NULL) {
+        if (strtoul(++p, &end, 10) == port && strchr(SEPARATORS, *end) != NULL) {
             return true;
         }
     }
@@ -324,7 +328,7 @@ bool dev_options_parse(const struct cli *c, struct dev_options *o)
     o->demo = cli_flag(c, "demo");
     o->exit_with_parent = cli_flag(c, "exit-with-parent");
     if (!list_parse(c, o, "set", WHITESPACE, setting_add) ||
-        !list_parse(c, o, "stream", WHITESPACE ",", stream_add)) {
+        !list_parse(c, o, "stream", SEPARATORS, stream_add)) {
         return false;
     }
     region_parse(c, o);

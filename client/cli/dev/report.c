@@ -6,7 +6,6 @@
 
 #include "client/cli/dev/cluster.h"
 #include "client/cli/dev/demo.h"
-#include "proto/util/str.h"
 #include "proto/version.h"
 
 /* The addresses that clients use. */
@@ -15,15 +14,40 @@ struct dev_addresses {
     char kafka[512]; /* "" if Kafka is off */
 };
 
-/* Finds the address that the listener DEFAULT advertises, or else the first named listener. */
+/* Completes the host as the node does: an empty one is that of `bound`, the listener's address, and
+ * a wildcard is the node's. */
+static void kafka_address_format(const struct dev_options *o, const char *address,
+                                 const char *bound, struct dev_addresses *a)
+{
+    const char *port = strrchr(address, ':'), *source = port == address ? bound : address;
+    const char *end = strrchr(source, ':');
+    if (port == NULL || end == NULL) {
+        return;
+    }
+    char host[256];
+    snprintf(host, sizeof host, "%.*s", (int)(end - source), source);
+    struct dev_host numeric;
+    bool is_numeric = dev_host_parse(host, &numeric);
+    bool is_wildcard = host[0] == '\0' || (is_numeric && strcmp(numeric.name, numeric.local) != 0);
+    snprintf(a->kafka, sizeof a->kafka, "%s%s",
+             is_wildcard  ? o->advertised
+             : is_numeric ? numeric.name
+                          : host,
+             port);
+}
+
+/* Finds the address of the listener DEFAULT, or else of the first one with an advertised address,
+ * or else of the first one. */
 static void kafka_address_find(const struct dev_cluster *d, struct dev_addresses *a)
 {
     const struct dev_options *o = &d->options;
     struct dev_listener own = {.name = "DEFAULT"}, given;
+    const char *preferred =
+        dev_options_listener(o, "kafka-advertised-listeners", NULL, &given) ? given.name : NULL;
     a->kafka[0] = '\0';
     if (dev_address(d, o->advertised, DEV_PORT_KAFKA, own.address)[0] == '\0' &&
         !dev_options_listener(o, "kafka-listeners", "DEFAULT", &own) &&
-        !dev_options_listener(o, "kafka-listeners", NULL, &own)) {
+        !dev_options_listener(o, "kafka-listeners", preferred, &own)) {
         return;
     }
     const char *address = dev_options_setting(o, "kafka-advertise", "");
@@ -32,13 +56,7 @@ static void kafka_address_find(const struct dev_cluster *d, struct dev_addresses
     } else if (address[0] == '\0' || strcasecmp(own.name, "DEFAULT") != 0) {
         address = own.address;
     }
-    const char *port = strrchr(address, ':');
-    if (port != NULL && (port == address || str_has_prefix(address, "0.0.0.0:") ||
-                         str_has_prefix(address, "[::]:"))) {
-        snprintf(a->kafka, sizeof a->kafka, "%s%s", o->advertised, port);
-    } else {
-        snprintf(a->kafka, sizeof a->kafka, "%s", address);
-    }
+    kafka_address_format(o, address, own.address, a);
 }
 
 static bool mode_is(const char *mode, const char *value)
@@ -165,6 +183,7 @@ bool dev_report(const struct dev_cluster *d)
     free(line);
     if (stored) {
         exposure_warn(d);
+        dev_node_check_disk(d);
         if (d->cli->json) {
             cli_print_json(json_incref(report));
         } else {
