@@ -100,6 +100,41 @@ def test_missing_program(sluice_dev):
 """
 
 
+DEVELOPER = """
+import boto3, os, pytest, urllib.request
+
+@pytest.mark.sluice(streams=["orders"], settings={"auth": True, "limits": False})
+@pytest.mark.parametrize("n", range(2))
+def test_default_session(sluice_dev, n):
+    kinesis = boto3.client("kinesis", endpoint_url=sluice_dev.kinesis_url)
+    assert kinesis.list_streams()["StreamNames"] == ["orders"]
+    assert os.environ["AWS_ENDPOINT_URL_FIREHOSE"] == sluice_dev.kinesis_url
+    assert os.environ["AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"] == "false"
+    assert os.environ["AWS_ENDPOINT_URL_S3"] == os.environ["http_proxy"]
+    assert urllib.request.proxy_bypass("internal.invalid")
+
+def test_nothing_remains():
+    assert boto3.DEFAULT_SESSION is None and os.environ["no_proxy"] == "internal.invalid"
+"""
+
+
+def test_developer_environment():
+    closed = "http://127.0.0.1:9"
+    status, output = run_pytest(
+        DEVELOPER,
+        http_proxy=closed,
+        no_proxy="internal.invalid",
+        AWS_ENDPOINT_URL_FIREHOSE=closed,
+        AWS_ENDPOINT_URL_S3=closed,
+        AWS_PROFILE="missing",
+        AWS_SECURITY_TOKEN="expired",
+        AWS_CREDENTIAL_EXPIRATION="2020-01-01T00:00:00Z",
+        AWS_IGNORE_CONFIGURED_ENDPOINT_URLS="true",
+        AWS_USE_FIPS_ENDPOINT="true",
+    )
+    check("the shell's variables do no harm", status == 0 and "3 passed" in output, output)
+
+
 def test_plugin():
     status, output = run_pytest(ISOLATED, "-n", "2", SLUICE_CA="missing.pem", SLUICE_DEV_STREAM="x")
     check("parallel tests have their own clusters", status == 0 and "5 passed" in output, output)
@@ -155,6 +190,6 @@ def test_lifetime():
     check("and its cluster ends", until(10, no_cluster_is_left))
 
 
-for test in test_page, test_plugin, test_failures, test_lifetime:
+for test in test_page, test_plugin, test_developer_environment, test_failures, test_lifetime:
     test()
 finish("the pytest fixture")

@@ -14,6 +14,7 @@ import selectors
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -21,6 +22,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import TracebackType
 from typing import IO, TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -28,8 +30,23 @@ if TYPE_CHECKING:
 __all__ = ["DevCluster", "DevClusterError"]
 
 _STOP_TIMEOUT_S = 30
+# AWS's clients prefer a service's own variable to AWS_ENDPOINT_URL. The variables of services that
+# Sluice lacks, such as S3, remain in effect.
+_AWS_SERVICES = (
+    *("CLOUDWATCH", "CLOUDWATCH_LOGS", "DYNAMODB", "FIREHOSE", "IAM"),
+    *("KINESIS", "KINESIS_ANALYTICS", "KMS", "LAMBDA", "STS"),
+)
+# Variables and profiles can make AWS's clients ignore or refuse the cluster's URL.
+_AWS_SWITCHES = (
+    "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
+    "AWS_USE_DUALSTACK_ENDPOINT",
+    "AWS_USE_FIPS_ENDPOINT",
+)
 # These would make a client of the test present the credentials for another cluster.
-_FOREIGN_VARIABLES = ("SLUICE_CA", "SLUICE_CERT", "SLUICE_KEY", "AWS_SESSION_TOKEN")
+_FOREIGN_VARIABLES = (
+    *("SLUICE_CA", "SLUICE_CERT", "SLUICE_KEY", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"),
+    *("AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION", "AWS_ACCOUNT_ID"),
+)
 
 
 class DevClusterError(RuntimeError):
@@ -69,11 +86,13 @@ class DevCluster:
         program: str | os.PathLike[str] | None = None,
         timeout: float = 60,
     ) -> None:
-        self._settings = dict(settings or {})
+        settings = settings or {}
+        # A test may change its working directory.
+        self._ca = str(Path(str(settings["tls-ca"])).absolute()) if "tls-ca" in settings else None
         self._command = [
             _find_program(program),
             *("-o", "json", "dev", "--temporary", "--exit-with-parent", "--port", "0"),
-            *_format_options(streams, self._settings, region),
+            *_format_options(streams, settings, region),
             *arguments,
         ]
         self._owner = os.getpid()
@@ -121,7 +140,7 @@ class DevCluster:
             "region_name": self.region,
             "aws_access_key_id": self._access_key,
             "aws_secret_access_key": self._secret_key,
-        } | ({"verify": str(self._settings["tls-ca"])} if "tls-ca" in self._settings else {})
+        } | ({} if self._ca is None else {"verify": self._ca})
 
     @property
     def environment(self) -> dict[str, str]:
@@ -129,25 +148,32 @@ class DevCluster:
         variables = {
             "SLUICE_ENDPOINTS": self.endpoints,
             "AWS_ENDPOINT_URL": self.kinesis_url,
-            "AWS_ENDPOINT_URL_KINESIS": self.kinesis_url,
+            **{f"AWS_ENDPOINT_URL_{service}": self.kinesis_url for service in _AWS_SERVICES},
+            **dict.fromkeys(_AWS_SWITCHES, "false"),
+            **dict.fromkeys(("no_proxy", "NO_PROXY"), _extend_no_proxy(self.kinesis_url)),
             "AWS_REGION": self.region,
             "AWS_DEFAULT_REGION": self.region,
             "AWS_ACCESS_KEY_ID": self._access_key,
             "AWS_SECRET_ACCESS_KEY": self._secret_key,
         }
-        if "tls-ca" in self._settings:
-            variables["SLUICE_CA"] = variables["AWS_CA_BUNDLE"] = str(self._settings["tls-ca"])
+        if self._ca is not None:
+            variables["SLUICE_CA"] = variables["AWS_CA_BUNDLE"] = self._ca
         return variables
 
     @contextmanager
     def patch_environment(self) -> Iterator[None]:
-        """Puts ``environment`` into ``os.environ`` for the duration of a ``with`` block."""
+        """Puts ``environment`` into ``os.environ`` for the duration of a ``with`` block.
+
+        The block also has its own default session of boto3, because a session caches credentials.
+        """
         variables = self.environment
         previous = {name: os.environ.pop(name, None) for name in {*variables, *_FOREIGN_VARIABLES}}
         os.environ.update(variables)
+        session = _swap_boto3_session(None)
         try:
             yield
         finally:
+            _swap_boto3_session(session)
             for name, value in previous.items():
                 if value is None:
                     os.environ.pop(name, None)
@@ -202,6 +228,21 @@ class DevCluster:
         self.close()
 
 
+def _extend_no_proxy(url: str) -> str:
+    """Returns the hosts that bypass an HTTP proxy, with the URL's host added."""
+    hosts = os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or ""
+    return hosts if hosts == "*" else f"{hosts},{urlsplit(url).hostname}".lstrip(",")
+
+
+def _swap_boto3_session(session: object) -> object:
+    """Replaces boto3's default session, if boto3 is loaded, and returns the previous one."""
+    boto3: Any = sys.modules.get("boto3")
+    previous = getattr(boto3, "DEFAULT_SESSION", None)
+    if boto3 is not None:
+        boto3.DEFAULT_SESSION = session
+    return previous
+
+
 def _find_program(program: str | os.PathLike[str] | None) -> str:
     name = os.fspath(program or os.environ.get("SLUICE_PROGRAM") or "sluice")
     path = shutil.which(name)
@@ -211,6 +252,12 @@ def _find_program(program: str | os.PathLike[str] | None) -> str:
             "Sluice, and add its programs to PATH or set SLUICE_PROGRAM to the path of 'sluice'."
         )
     return path
+
+
+def _format_value(value: object) -> str:
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return str(value)
 
 
 def _format_options(
@@ -224,7 +271,7 @@ def _format_options(
         streams = [streams]
     return [
         *(f"--stream={stream}" for stream in streams),
-        *(f"--set={name}={value}" for name, value in settings.items()),
+        *(f"--set={name}={_format_value(value)}" for name, value in settings.items()),
         *([] if region is None else [f"--region={region}"]),
     ]
 
