@@ -170,6 +170,11 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
                                                           : work_check_run};
     explicit_bzero(packed, n); /* a test has secrets */
     free(packed);
+    if (t->m != NULL && t->m->n_nodes == 1) {
+        /* A statement reaches a single node where this worker does; see on_node_list(). */
+        free(t->m->nodes[0]);
+        t->m->nodes[0] = xstrdup(l->address);
+    }
     memcpy(t->payload, len > 0 ? payload : "", len);
     sluice__work_done__init(&t->done);
     t->done.id = m->id;

@@ -279,7 +279,9 @@ def test_published_ports():
             equal("the advertised address", report["native"], other["native"])
             native = f"{OUTSIDE}:{port(report, 'native')}"
             sluice(native, "put", "orders", data='{"n":7}')
-            check("SQL runs", "7" in sluice(native, "sql", "SELECT n FROM orders"))
+            for place in [], ["--remote"]:
+                rows = sluice(native, "sql", *place, "--format", "csv", "SELECT n FROM orders")
+                equal(f"sluice sql {place} reads this cluster", rows.split(), ["n", "7"])
             check("a function calls back", "mine" in call_back(report, native))
             connections = subprocess.check_output(
                 ["ss", "-Htnp", "dst", other["native"]], text=True
