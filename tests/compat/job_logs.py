@@ -222,6 +222,17 @@ def metrics() -> None:
     check("DataFreshness", metric("DeliveryToS3.DataFreshness", "Seconds", **hose) > 0)
 
 
+def idle_output() -> None:
+    """What a process prints after its last call is stored when the function stops."""
+    group = create_function("idle")
+    invoke("idle", "import threading; threading.Timer(0.2, print, ['afterward']).start()")
+    await_messages(group, "REPORT")
+    time.sleep(1)
+    sluice("function pause idle")
+    check("the log group has it", until(10, lambda: "afterward\n" in messages(group)))
+    check("and the job's log", until(10, lambda: "afterward" in str(sluice("function logs idle"))))
+
+
 def node_loss() -> None:
     """Kills the group's leader while a function prints. The function's worker stays alive."""
     group = create_function("loud")
@@ -242,4 +253,4 @@ def node_loss() -> None:
 
 
 parts = delivery, mapping, text_format, json_format, role_and_version, tail, dropped_lines
-run("job logs", *parts, metrics, node_loss)
+run("job logs", *parts, metrics, idle_output, node_loss)

@@ -81,13 +81,17 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
     return http_function_open(task->connections[0], &f->http, err);
 }
 
-void function_close(struct function *f, struct functions *all)
+void function_end_processes(struct function *f, struct functions *all)
 {
     for (size_t i = 0; f->versions != NULL && i < f->definition->releases->n_versions; i++) {
         pool_share_close(&all->pool, &f->versions[i].share);
     }
-    free(f->versions);
     pool_share_close(&all->pool, &f->share);
+}
+
+void function_close(struct function *f)
+{
+    free(f->versions);
     relay_close(f->relay);
     http_function_close(f->http);
 }

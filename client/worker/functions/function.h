@@ -54,7 +54,10 @@ struct functions {
 /* Prepares a function from its job's task. Returns 0, or -1 with a message in `err`. */
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
                   char err[ERR_MAX]);
-void function_close(struct function *f, struct functions *all);
+/* Ends the processes of all versions, and logs their remaining output. No call may be running. */
+void function_end_processes(struct function *f, struct functions *all);
+/* Requires function_end_processes(). */
+void function_close(struct function *f);
 /* Runs one call in a process of the function and fills `out`. The caller logs the outcome. */
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
                   const char id[37], struct function_result *out);

@@ -289,19 +289,23 @@ static void function_job_stop(void *running)
     pthread_mutex_unlock(&registry.lock);
 }
 
-/* Running calls are never cancelled. The function's timeout limits how long they take. */
+/* Running calls are never cancelled. The function's timeout limits how long they take. The
+ * processes end here, while the job can still store what they printed after their last call. */
 static bool function_job_drain(void *running)
 {
-    const struct function *f = running;
+    struct function *f = running;
     pthread_mutex_lock(&registry.lock);
     bool drained = f->callers == 0;
     pthread_mutex_unlock(&registry.lock);
+    if (drained) {
+        function_end_processes(f, &registry.all);
+    }
     return drained;
 }
 
 static void function_job_close(void *running)
 {
-    function_close(running, &registry.all);
+    function_close(running);
     free(running);
 }
 
