@@ -5,7 +5,7 @@
  *   DELETING, CREATING, PAUSED  by the definition alone
  *   STUCK    the owner is disabled; a source is missing, or its key cannot be used
  *   UNKNOWN  the progress is not available
- *   STUCK    a worker reports that
+ *   STUCK    a worker reports that; the job needs an owner and has none
  *   WAITING  a function has no code; a new or changed job has no worker yet
  *   STUCK    no worker is alive; a checkpoint has stalled for longer than the settings explain
  *   RUNNING  otherwise */
@@ -20,6 +20,7 @@
 #include "proto/error.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
+#include "server/access/job_role.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/keys/key_error.h"
 
@@ -156,6 +157,12 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
     } else if (!d->permitted) {
         job_status_set(status, JOB_STATUS(UNKNOWN), "you do not have permission to describe it");
     } else if (check_sources(status, d)) {
+        status->shards_stuck = status->shards;
+    } else if (status->state == JOB_STATUS(WAITING) && d->auth && !job_has_owner(d->job)) {
+        /* No worker can act for the job, so none could report this. */
+        job_status_set(status, JOB_STATUS(STUCK),
+                       "it has no owner, because it was stored while authentication was off: "
+                       "update it as the user whose permissions it is to have");
         status->shards_stuck = status->shards;
     } else if (status->state == JOB_STATUS(WAITING) && d->job->function != NULL) {
         set_function_state(status, d);

@@ -63,6 +63,7 @@ struct job_definition {
     uint64_t wall_ms;
     enum job_callers function_workers;
     bool permitted; /* the caller may see more than a list of jobs shows */
+    bool auth;      /* authentication is on, so a job needs an owner */
 };
 /* Turns a job's progress into its status. Without the progress, pass a status that is UNKNOWN. */
 void job_status_apply_definition(Sluice__JobStatus *status, const struct job_definition *d);

@@ -71,13 +71,15 @@ static void apply_stored_job(Sluice__JobStatus *status, const struct access_obje
 static void on_gathered(void *arg, const struct job_gather_result *result)
 {
     struct status_request *r = arg;
+    const bool auth = settings_auth(&r->lane->node->settings);
     for (size_t i = 0; i < r->n; i++) {
         result->statuses[i]->name = xstrdup(r->jobs[i].name);
         apply_stored_job(result->statuses[i], r->jobs[i].stored,
                          (struct job_definition){.map = r->map,
                                                  .wall_ms = env_wall_ms(r->lane->env),
                                                  .function_workers = result->function_workers,
-                                                 .permitted = r->jobs[i].permitted});
+                                                 .permitted = r->jobs[i].permitted,
+                                                 .auth = auth});
     }
     Sluice__JobStatusReply reply = SLUICE__JOB_STATUS_REPLY__INIT;
     reply.statuses = result->statuses;
@@ -131,7 +133,8 @@ void job_status_complete_stats(const struct lane *zero, struct application_stats
     const struct job_definition definition = {.map = zero->map,
                                               .wall_ms = env_wall_ms(zero->env),
                                               .function_workers = job_gather_function_workers(zero),
-                                              .permitted = true};
+                                              .permitted = true,
+                                              .auth = settings_auth(&zero->node->settings)};
     for (struct application_stats *s = stats; s < stats + n; s++) {
         const char *name;
         if (s->job_kind == SLUICE__JOB_KIND__JOB_NONE) {

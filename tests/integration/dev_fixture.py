@@ -364,6 +364,24 @@ def test_security():
             check("the worker", "42" in sluice(report["native"], "sql", "SELECT 42", **login))
 
 
+def test_jobs_without_owner():
+    """A job that was created without authentication cannot run with it, and reports why."""
+    kept = ["--port", "0", "--dir", "ownerless"]
+    with dev(*kept, "--stream", "orders") as report:
+        sluice(report["native"], "connection", "create", "c", "--kind", "files", "--address", "a")
+        sluice(report["native"], "delivery", "create", "d", "--from", "orders", "--to", "files:d/")
+    with dev(*kept, "--set", "auth=on") as report:
+        key, secret = Path(report["credentials"]).read_text().split()
+        login = {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret}
+
+        def describe():
+            return sluice(report["native"], "delivery", "describe", "d", **login)
+
+        check("the reason", until(20, lambda: "has no owner" in describe()), describe())
+        sluice(report["native"], "delivery", "update", "d", "--every", "1s", **login)
+        check("an update helps", until(40, lambda: " running\n" in describe()), describe())
+
+
 for name, test in list(globals().items()):
     if name.startswith("test_") and (len(sys.argv) == 1 or name[5:] in sys.argv):
         test()
