@@ -364,6 +364,24 @@ def test_security():
             check("the worker", "42" in sluice(report["native"], "sql", "SELECT 42", **login))
 
 
+def test_replaced_access_key():
+    kept = ["--port", "0", "--dir", "rotated", "--set", "auth=on"]
+    with dev(*kept) as report:
+        native, file = report["native"], Path(report["credentials"])
+        key, secret = file.read_text().split()
+        login = {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secret}
+        created = sluice(native, "user", "key", "create", "admin", **login)
+        login = dict(line.split("=", 1) for line in created.split())
+        Path("new-key").write_text(" ".join(login.values()))
+        sluice(native, "user", "key", "delete", "admin", key, **login)
+    for fault in "a deleted key", "a missing file":
+        err = spawn(*kept).communicate()[1]
+        check(f"{fault} has a remedy", str(file) in err and "--set administrator=" in err, err)
+        file.unlink(missing_ok=True)
+    with dev(*kept, "--set", "administrator=new-key") as report:
+        check("which works", report["worker"])
+
+
 def test_jobs_without_owner():
     """A job that was created without authentication cannot run with it, and reports why."""
     kept = ["--port", "0", "--dir", "ownerless"]

@@ -34,6 +34,8 @@ void dev_node_check_disk(const struct dev_cluster *d);
 /* Starts the node, waits until it is ready, and gives later children the credentials for it. Like
  * the next two, it returns false after printing an error, or if the caller should stop. */
 bool dev_node_start(struct dev_cluster *d);
+/* After a failed login, prints which access key was used. Prints nothing without authentication. */
+void dev_credentials_explain(const struct dev_cluster *d);
 
 /* setup.c: waits until the cluster map shows the node as alive, at its current address. */
 bool dev_setup_await_map(struct dev_cluster *d);

@@ -137,6 +137,15 @@ static bool node_await_ready(struct dev_cluster *d)
     return false;
 }
 
+void dev_credentials_explain(const struct dev_cluster *d)
+{
+    if (d->credentials[0] != '\0') {
+        cli_error("this command logs in with the access key in %s. To use another one, write an "
+                  "administrator's key and secret on one line, and add --set administrator=FILE",
+                  d->credentials);
+    }
+}
+
 /* Puts the first user's access key into the environment, for the worker and the setup. */
 static bool credentials_export(struct dev_cluster *d)
 {
@@ -145,6 +154,7 @@ static bool credentials_export(struct dev_cluster *d)
              file[0] != '\0' ? file : d->directory.data, file[0] != '\0' ? "" : "/administrator");
     char *text = cli_read_text(d->credentials, 4), *rest = NULL;
     if (text == NULL) {
+        dev_credentials_explain(d);
         return false;
     }
     const char *key = strtok_r(text, " \t\r\n", &rest), *secret = strtok_r(NULL, " \t\r\n", &rest);

@@ -88,7 +88,11 @@ static int stream_await(struct cli *c, const struct dev_stream *s)
 
 static int step_await_map(void *cluster)
 {
-    return lists_await(cluster, lists_node);
+    int status = lists_await(cluster, lists_node);
+    if (status != CLI_DONE) {
+        dev_credentials_explain(cluster);
+    }
+    return status;
 }
 
 static int step_finish(void *cluster)
