@@ -55,6 +55,7 @@ struct worker_work {
     atomic_bool cut;      /* the shutdown grace period is over, so running tasks must abort */
     uint64_t started_ms, discovered_ms;
     bool queries; /* statements are enabled and sluice-query is installed */
+    bool grown;   /* a list has had several nodes, so the endpoint may not be the last one's */
     bool ended;
 };
 
@@ -387,8 +388,9 @@ static void on_node_list(const struct sluice_result *r, void *user)
         const Sluice__Work *m = (const Sluice__Work *)r->reply;
         /* A single node may advertise an address that works only outside its container. */
         char *endpoint = (char *)(uintptr_t)w->worker->settings->endpoints;
-        bool single =
-            m->n_nodes == 1 && strchr(endpoint, ',') == NULL && strlen(endpoint) < ADDRESS_SIZE;
+        w->grown = w->grown || m->n_nodes > 1;
+        bool single = m->n_nodes == 1 && !w->grown && strchr(endpoint, ',') == NULL &&
+                      strlen(endpoint) < ADDRESS_SIZE;
         update_links(w, single ? &endpoint : m->nodes, m->n_nodes);
         announce_to_nodes(w);
     }

@@ -131,15 +131,15 @@ static void abandon_call(struct work_queue *w, struct work_call *k)
 
 /* ---- dispatching ---- */
 
-/* Collects the addresses of the live nodes, which every reply to a worker carries. Returns their
- * number. */
+/* Collects the addresses of the nodes that serve clients, which every reply to a worker carries. A
+ * draining node does so until it is removed. Returns their number. */
 static size_t list_nodes(const struct lane *zero, char addresses[WORK_NODES_MAX][96],
                          char *list[WORK_NODES_MAX])
 {
     size_t n = 0;
     for (unsigned i = 0; zero->map != NULL && i < zero->map->n_nodes && n < WORK_NODES_MAX; i++) {
         const struct map_node *node = &zero->map->nodes[i];
-        if (node->state == NODE_ALIVE) {
+        if (node->state == NODE_ALIVE || node->state == NODE_DRAINING) {
             lane_node_address(zero, node->id, addresses[n]);
             list[n] = addresses[n];
             n++;

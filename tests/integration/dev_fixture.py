@@ -241,6 +241,14 @@ def test_reuse():
         equal("a directory of a release", arn_of(fourth).split(":")[3], "us-east-1")
 
 
+def test_drained_node():
+    kept = ["--port", "0", "--dir", "drained"]
+    with dev(*kept) as report:
+        sluice(report["native"], "node", "drain", "1")
+    with dev(*kept) as report:
+        check("SQL runs", "42" in sluice(report["native"], "sql", "--remote", "SELECT 42"))
+
+
 def test_kill():
     for kill in os.kill, os.killpg:
         process = spawn(*FIXTURE)
