@@ -71,8 +71,9 @@ endif()
 add_compile_options(-fstack-protector-strong)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU)
     add_compile_options(-ftrivial-auto-var-init=zero)
-    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15) # else {0} clears only a union's first member
-        add_compile_options(-fzero-init-padding-bits=all)
+    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+        add_compile_options(-fzero-init-padding-bits=all # else {0} clears only a union's first member
+            -Wno-unterminated-string-initialization) # keys and alphabets have no NUL
     endif()
 endif()
 if(SLUICE_ASAN)
@@ -93,7 +94,8 @@ else()
 endif()
 # The same program wherever the tree lies (tests/reproducible/run): paths in it begin at the tree.
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=. -ffile-prefix-map=${PROJECT_BINARY_DIR}=.)
-add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code)
+add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie> # it would override -shared
+    -Wl,-z,relro,-z,now,-z,noexecstack,-z,separate-code)
 
 include(deploy/cmake/dependencies.cmake)
 

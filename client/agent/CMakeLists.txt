@@ -8,6 +8,11 @@ list(REMOVE_ITEM AGENT_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 add_library(sluice_agent STATIC ${AGENT_SOURCES})
 target_link_libraries(sluice_agent PUBLIC sluice_common PkgConfig::JANSSON PkgConfig::PCRE2
     PkgConfig::SQLITE PkgConfig::ZLIB)
+# Where GNU libiconv is installed, as in a conda prefix, its iconv.h replaces glibc's.
+find_library(SLUICE_LIBRARY_iconv iconv)
+if(SLUICE_LIBRARY_iconv)
+    target_link_libraries(sluice_agent PUBLIC ${SLUICE_LIBRARY_iconv})
+endif()
 add_executable(sluice-agent main.c)
 target_link_libraries(sluice-agent PRIVATE sluice_agent sluice_env_uv sluice_env_tls
     Threads::Threads)

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 
 #include "client/worker/functions/environment.h"
 #include "client/worker/functions/process_log.h"
@@ -47,8 +48,11 @@ struct function *function_select_version(struct function *latest, const char *qu
         return latest;
     }
     const Sluice__JobInfo *job = latest->definition;
-    const Sluice__Function *s =
-        release_resolve(job, qualifier, arc4random() / (UINT32_MAX + 1.0), NULL);
+    uint32_t draw;
+    if (getrandom(&draw, sizeof draw, 0) != sizeof draw) {
+        draw = (uint32_t)random(); /* it only spreads calls over the versions of an alias */
+    }
+    const Sluice__Function *s = release_resolve(job, qualifier, draw / (UINT32_MAX + 1.0), NULL);
     for (size_t i = 0; latest->versions != NULL && i < job->releases->n_versions; i++) {
         if (latest->versions[i].settings == s) {
             return &latest->versions[i];
