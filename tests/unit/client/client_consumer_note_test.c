@@ -1,4 +1,5 @@
-/* Tests checkpoint notes and idle callbacks (see also client_consumer_test.c). */
+/* Tests checkpoint notes, failed checkpoints and idle callbacks. See also
+ * client_consumer_test.c. */
 #include "client/consumer/consumer_host.h"
 #include "tests/unit/client/client_consumer_fixture.h"
 
@@ -134,6 +135,28 @@ static void test_a_shard_is_lost_while_checkpoints_fail(void **state)
     scene_close(g);
 }
 
+static bool request_had_four_checkpoints(struct scene *g)
+{
+    return g->app.max_checkpoints_per_request == 4;
+}
+
+/* The refusals keep each checkpoint pending, however late the other shards' records arrive. */
+static void test_pending_checkpoints_share_one_request(void **state)
+{
+    (void)state;
+    struct scene *g = scene_open(4, false);
+    for (uint32_t s = 0; s < 4; s++) {
+        fake_fill(g->fake, s, 50, 7);
+    }
+    g->app.refuse_saves = SLUICE_E_DENIED;
+    start_worker(g, 0, (struct sluice_consumer_options){.checkpoint_ms = 10});
+    await(g, request_had_four_checkpoints);
+    g->app.refuse_saves = 0;
+    await(g, all_saved);
+    assert_seen_once(g);
+    scene_close(g);
+}
+
 static struct sluice_consumer_shard *processed;
 static int process_deferred(struct worker *w, struct sluice_consumer_shard *s,
                             const struct sluice_consumer_records *r)
@@ -254,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_a_note_goes_to_the_next_worker_until_a_checkpoint_clears_it),
         cmocka_unit_test(test_a_note_without_room_leaves_the_one_before),
         cmocka_unit_test(test_a_shard_is_lost_while_checkpoints_fail),
+        cmocka_unit_test(test_pending_checkpoints_share_one_request),
         cmocka_unit_test(test_a_stalled_callback_is_reported),
         cmocka_unit_test(test_a_program_hears_that_nothing_comes),
         cmocka_unit_test(test_counts_continue_when_a_lease_returns),

@@ -42,28 +42,6 @@ static void test_all_records_once_and_the_next_worker_goes_on(void **state)
     scene_close(g);
 }
 
-static bool request_had_four_checkpoints(struct scene *g)
-{
-    return g->app.max_checkpoints_per_request == 4;
-}
-
-/* The refusals keep each checkpoint pending, however late the other shards' records arrive. */
-static void test_pending_checkpoints_share_one_request(void **state)
-{
-    (void)state;
-    struct scene *g = scene_open(4, false);
-    for (uint32_t s = 0; s < 4; s++) {
-        fake_fill(g->fake, s, 50, 7);
-    }
-    g->app.refuse_saves = SLUICE_E_DENIED;
-    start_worker(g, 0, (struct sluice_consumer_options){.checkpoint_ms = 10});
-    await(g, request_had_four_checkpoints);
-    g->app.refuse_saves = 0;
-    await(g, all_saved);
-    assert_seen_once(g);
-    scene_close(g);
-}
-
 static bool called_three_times(struct scene *g)
 {
     return g->workers[0].calls >= 3;
@@ -696,7 +674,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_records_once_and_the_next_worker_goes_on),
-        cmocka_unit_test(test_pending_checkpoints_share_one_request),
         cmocka_unit_test(test_a_function_that_fails_gets_the_same_records_again),
         cmocka_unit_test(test_a_function_that_cannot_yet_is_called_again_quietly),
         cmocka_unit_test(test_a_function_may_end_later),
