@@ -1,6 +1,7 @@
 /* host.c: see host.h. */
 #include "client/cli/dev/host.h"
 
+#include <poll.h>
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -265,4 +266,15 @@ bool dev_environment_reset(const char *endpoint)
     *kept = NULL;
     setenv("SLUICE_ENDPOINTS", endpoint, 1);
     return matches;
+}
+
+void dev_variable_set(const char *name, const char *value)
+{
+    setenv(name, value, 1);
+}
+
+bool dev_output_is_abandoned(void)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+    return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
 }

@@ -56,6 +56,11 @@ bool dev_port_reserve(const struct dev_host *host, uint16_t *port, const char *o
 
 /* Returns the value of an environment variable, or `otherwise` if it is unset or empty. */
 const char *dev_variable(const char *name, const char *otherwise);
+/* Sets an environment variable for this process and its children. */
+void dev_variable_set(const char *name, const char *value);
+
+/* Returns true if the standard output is a pipe without a reader. */
+bool dev_output_is_abandoned(void);
 /* Removes the variables that could select another cluster or change a child's settings, and sets
  * SLUICE_ENDPOINTS. Returns true if the caller's own `sluice` commands would use that endpoint. */
 bool dev_environment_reset(const char *endpoint);

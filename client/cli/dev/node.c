@@ -160,8 +160,8 @@ static bool credentials_export(struct dev_cluster *d)
     const char *key = strtok_r(text, " \t\r\n", &rest), *secret = strtok_r(NULL, " \t\r\n", &rest);
     bool complete = key != NULL && secret != NULL;
     if (complete) {
-        setenv("AWS_ACCESS_KEY_ID", key, 1);
-        setenv("AWS_SECRET_ACCESS_KEY", secret, 1);
+        dev_variable_set("AWS_ACCESS_KEY_ID", key);
+        dev_variable_set("AWS_SECRET_ACCESS_KEY", secret);
     } else {
         cli_error("%s does not contain an access key and its secret", d->credentials);
     }
@@ -172,8 +172,8 @@ static bool credentials_export(struct dev_cluster *d)
 bool dev_node_start(struct dev_cluster *d)
 {
     if (dev_options_tls(&d->options)) {
-        setenv("SLUICE_CA", dev_options_setting(&d->options, "tls-ca", ""), 1);
-        setenv("SLUICE_WORKER_CA", dev_options_setting(&d->options, "tls-ca", ""), 1);
+        dev_variable_set("SLUICE_CA", dev_options_setting(&d->options, "tls-ca", ""));
+        dev_variable_set("SLUICE_WORKER_CA", dev_options_setting(&d->options, "tls-ca", ""));
     }
     struct node_flags flags = {0};
     flags_fill(&flags, d);

@@ -1,5 +1,4 @@
 /* report.c: what `sluice dev` prints when it is ready. */
-#include <poll.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
@@ -157,17 +156,10 @@ static void exposure_warn(const struct dev_cluster *d)
     }
 }
 
-/* Returns true if the standard output is a pipe without a reader. */
-static bool output_is_abandoned(void)
-{
-    struct pollfd output = {.fd = STDOUT_FILENO};
-    return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
-}
-
 bool dev_report(const struct dev_cluster *d)
 {
     /* The parent may have died before this program could note its ID. */
-    if (d->options.exit_with_parent && output_is_abandoned()) {
+    if (d->options.exit_with_parent && dev_output_is_abandoned()) {
         cli_error("stopping, because nothing reads the output");
         return false;
     }
