@@ -1,43 +1,49 @@
 #!/bin/bash
-# Tests the images that deploy/container/image builds, by running the three nodes and the worker of
-# deploy/container/compose.yaml with podman.
+# Builds the last commit's Containerfile with Podman, and uses the images: the README's command, the
+# dev image from the host and from other containers, and the three nodes of the Compose files.
+#   container.sh functions   also builds and uses the functions image, which takes minutes more
+# The compiler's results are kept in the user's cache. To keep the images' layers as well, name a
+# directory for Podman's storage in CONTAINER_STORAGE.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 skip() { say "skipped: $*"; trap - EXIT; rm -rf "$work"; exit 77; }
 
-if [ "${1:-}" != engine ]; then
+# in_namespaces PHASE OPTION...: runs a phase of this script apart from any other Podman.
+in_namespaces() {
+    local status=0
+    SLUICE_BUILD=$build unshare --mount --pid --fork --kill-child --mount-proc "${@:2}" \
+        "$0" "$1" "$work" || status=$?
+    [ $status != 77 ] || { trap - EXIT; rm -rf "$work"; exit 77; }
+    return $status
+}
+
+if [ $# -lt 2 ]; then
     [ "$(id -u)" = 0 ] || skip "only root can make the file system of an image"
-    for program in mmdebstrap podman podman-compose; do
+    for program in podman podman-compose npm; do
         command -v $program >/dev/null || skip "$program is missing: deploy/packages test long"
     done
     unshare --net ip link add pods type bridge 2>/dev/null || skip "networks of one's own, with a bridge, are forbidden"
-    # packages.sh may already have built the packages
-    if [ -z "$(find "$build/deb" -name 'sluice-worker_*.deb' -newer "$sluiced" -newer "$build/sluice-worker" 2>/dev/null)" ]; then
-        must "the packages are built" exits 0 cmake --build "$build" --target deb
-    fi
-    must "OpenSSL is built" exits 0 cmake --build "$build" --target openssl
-    # Both images use one file system, because the worker's also contains the node.
-    for kind in worker node; do
-        status=0
-        "$repo/deploy/container/image" $kind "$work/$kind.tar" --packages "$build/deb" --root "$work/root.tar" 2>"$work/err" || status=$?
-        [ $status = 0 ] || ! grep -q '^E: apt-get update .*failed' "$work/err" || skip "Debian's packages cannot be had: $(grep -m 1 '^E:' "$work/err")"
-        must "the image of the $kind is made" [ $status = 0 ]
-    done
-    status=0
-    unshare --net --mount --pid --fork --kill-child --mount-proc "$0" engine "$work" || status=$?
-    [ $status != 77 ] || { trap - EXIT; rm -rf "$work"; exit 77; }
-    check "podman runs them" [ $status = 0 ]
+    export with_functions=${1:-}
+    # The least convenient checkout: with CRLF line ends, and without executable bits or history.
+    git clone --quiet --config core.autocrlf=true "$repo" "$work/clone"
+    rm -rf "$work/clone/.git"
+    find "$work/clone" -type f -exec chmod 644 {} +
+    mkdir "$work/clone/build"
+    echo "a stale cache" >"$work/clone/build/CMakeCache.txt"
+    must "the checkout has CRLF line ends" grep -q $'\r$' "$work/clone/deploy/container/entry"
+    must "podman builds the images" in_namespaces build
+    check "podman runs them" in_namespaces run --net
     exit
 fi
 
-# ---- in separate network, mount and PID namespaces -----------------------------------------------
+# ---- in separate mount and PID namespaces --------------------------------------------------------
 
-images=$2
-ip link set lo up
+phase=$1 shared=$2
 mount -t tmpfs none /run
+mount -t tmpfs none /dev/shm
 cat >"$work/storage.conf" <<END
 [storage]
 driver = "overlay"
-graphroot = "$work/storage"
+graphroot = "${CONTAINER_STORAGE:-$shared/storage}"
 runroot = "/run/containers"
 END
 cat >"$work/containers.conf" <<END
@@ -50,24 +56,182 @@ cgroup_manager = "cgroupfs"
 events_logger = "file"
 END
 export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf
-compose() { podman-compose -p sluice -f "$repo/deploy/container/compose.yaml" "$@"; }
-in_node() { podman exec -i "sluice_node-$1_1" "${@:2}"; }
-healthy() { podman healthcheck run "sluice_node-$1_1" >/dev/null 2>&1; }
+base=localhost/base
+ccache=${XDG_CACHE_HOME:-${HOME:-/var}/.cache}/sluice-container
+build_options=(--format docker --pull=never --network host --volume "$ccache:/ccache"
+    --build-arg "BASE=$base" --build-arg "NPM_CONFIG_REGISTRY=$(npm config get registry)")
+cd "$shared/clone" || exit
+
+# Imports a minimal Debian 13 that trusts this machine's local CAs, as tests/fresh does.
+import_base() {
+    DEBIAN_SUITE=trixie "$repo/tests/integration/debian" "$work/base" >"$work/out" ||
+        skip "no base image: $(cat "$work/out")"
+    local changes=(--change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin")
+    local bundle=/etc/ssl/certs/ca-certificates.crt
+    if compgen -G '/usr/local/share/ca-certificates/*' >/dev/null; then
+        cp -r /usr/local/share/ca-certificates "$work/base/usr/local/share/"
+        changes+=("--change=ENV "{NODE_EXTRA_CA_CERTS,PIP_CERT}"=$bundle")
+    fi
+    tar -C "$work/base" -c . | podman import --quiet "${changes[@]}" - $base >/dev/null
+}
+
+build_image() { # NAME OPTION...
+    podman build "${build_options[@]}" -f deploy/container/Containerfile -t "$@" . \
+        >"$work/build.log" 2>&1 || { tail -n 30 "$work/build.log"; return 1; }
+}
+
+if [ "$phase" = build ]; then
+    mkdir -p "$ccache"
+    echo "max_size = 200M" >"$ccache/ccache.conf"
+    podman image exists $base || import_base
+    podman run --rm --network none $base true 2>"$work/err" ||
+        skip "podman runs no container here: $(tail -n 1 "$work/err")"
+    must "the default target is built" build_image sluice-dev
+    for target in node worker ${with_functions:+functions}; do
+        name=sluice-$target
+        must "the target $target is built" build_image "${name%-node}" --target "$target"
+    done
+    exit
+fi
+
+# ---- also in a separate network namespace --------------------------------------------------------
+
+ip link set lo up
+podman rm --all --force --time 0 >/dev/null # of a failed run with the same CONTAINER_STORAGE
+podman volume rm --all >/dev/null
+is_healthy() { podman healthcheck run "$1" >/dev/null 2>&1; }
 ended_well() { [ "$(podman inspect -f '{{.State.Status}} {{.State.ExitCode}}' "$1")" = "exited 0" ]; }
+# on_network NETWORK COMMAND...: runs one of this machine's programs in another container.
+on_network() {
+    podman run --rm --network "$1" --volume /usr:/usr:ro --volume "$work:$work:ro" $base "${@:2}"
+}
+
+# ---- the README's command ------------------------------------------------------------------------
+
+# documented PAGE: prints the page's first `docker run` command, with what precedes it in its block.
+documented() {
+    awk '/^```/ { block = ""; if (found) exit; next }
+        /^docker run/ { found = 1; printf "%s", block }
+        found { print; next }
+        { block = block $0 "\n" }' "$repo/$1"
+}
+docker() {
+    case $1 in
+    build) podman build "${build_options[@]}" "${@:2}" ;;
+    exec) ;; # the container is not ready yet
+    *) podman "$@" ;;
+    esac
+}
+has_records() { [ -n "$("$sluice" get "$1" 2>/dev/null)" ]; }
+
+eval "$(documented README.md)" >"$work/readme.log" 2>&1 </dev/null &
+readme_pid=$!
+shown_on_failure=("$work/readme.log")
+must "the README's command starts a healthy container" until_ok 60 is_healthy sluice
+check "the console is served" exits 0 curl -fsS http://127.0.0.1:4571/
+check "the worker runs the demo's continuous query" until_ok 60 has_records demo_page_stats
+podman kill --signal INT sluice >/dev/null
+check "Ctrl-C ends it well" ends_with 0 10 $readme_pid
+shown_on_failure=()
+
+# ---- the dev image -------------------------------------------------------------------------------
+
+cat >"$work/kinesis.py" <<'END'
+import sys, boto3
+endpoint, record = sys.argv[1:]
+kinesis = boto3.client("kinesis", endpoint_url=endpoint, region_name="us-east-1",
+                       aws_access_key_id="test", aws_secret_access_key="test")
+shard = kinesis.put_record(StreamName="orders", PartitionKey="k", Data=record)["ShardId"]
+start = kinesis.get_shard_iterator(StreamName="orders", ShardId=shard,
+                                   ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+for record in kinesis.get_records(ShardIterator=start)["Records"]:
+    print(record["Data"].decode())
+END
+has_all() { same_lines "$work/written" "$work/out"; }
+# use_clients PLACE KINESIS NATIVE KAFKA [RUNNER...]: each client writes a record and reads all.
+use_clients() {
+    local place=$1 kinesis=$2 native=$3 kafka=$4
+    shift 4
+    echo "boto3 $place" >>"$work/written"
+    check "boto3 writes $place" \
+        exits 0 "$@" /usr/bin/python3 "$work/kinesis.py" "http://$kinesis" "boto3 $place"
+    check "and reads" has_all
+    echo "kcat $place" | tee -a "$work/written" >"$work/line"
+    check "kcat writes $place" exits 0 "$@" timeout 60 kcat -b "$kafka" -P -t orders -l "$work/line"
+    exits 0 "$@" timeout 60 kcat -b "$kafka" -C -t orders -e -q || true
+    check "and reads" has_all
+    local command=("$sluice")
+    [ $# = 0 ] || command=(podman run --rm -i --network "$2" sluice-dev sluice)
+    echo "sluice $place" | tee -a "$work/written" >"$work/line"
+    check "sluice writes $place" "${command[@]}" --endpoint "$native" put orders <"$work/line"
+    exits 0 "${command[@]}" --endpoint "$native" get orders || true
+    check "and reads" has_all
+}
+
+must "the manual's commands succeed" \
+    exits 0 eval "$(documented deploy/manual/install/containers.md)"
+must "the container becomes healthy" until_ok 30 is_healthy sluice
+check "by then, the stream in its arguments exists" exits 0 "$sluice" stream describe orders
+use_clients "from the host" 127.0.0.1:4567 127.0.0.1:4570 127.0.0.1:9092
+use_clients "from a container" sluice:4567 sluice:4570 sluice:19092 on_network sluice
+check "SQL reads the stream" exits 0 podman exec sluice sluice sql 'SELECT count(*) * 7 FROM orders'
+check "and counts its records" says '\b42\b'
+check "the user is 570" [ "$(podman exec sluice id -u)" = 570 ]
+exits 0 podman exec sluice sh -c 'cat /usr/share/doc/sluice*/copyright' || true
+for bundled in Apache-2.0 libraft ipsec-mb DuckDB; do
+    check "the image has the license: $bundled" says "$bundled"
+done
+podman stop sluice >/dev/null 2>&1
+check "SIGTERM ends it well, within Podman's default timeout" ended_well sluice
+
+must "another container starts on its volume and on other ports" \
+    exits 0 podman run -d --name other --volumes-from sluice -p 127.0.0.1:24567:4567 \
+    -p 127.0.0.1:24570:4570 -p 127.0.0.1:29092:9092 -e SLUICE_KAFKA_ADVERTISE=127.0.0.1:29092 \
+    -e SLUICE_DEV_STREAM=payments -e SLUICE_DEV_SET=limits=off sluice-dev
+must "it becomes healthy" until_ok 30 is_healthy other
+check "variables can replace its arguments" \
+    exits 0 podman exec other sluice stream describe payments
+use_clients "through other ports" 127.0.0.1:24567 127.0.0.1:24570 127.0.0.1:29092
+address=$(podman inspect -f '{{.NetworkSettings.IPAddress}}' other)
+use_clients "on the default network" "$address":{4567,4570,19092} on_network podman
+podman rm --force --volumes other sluice >/dev/null 2>&1
+check "an unknown argument is a usage error" exits 2 podman run --rm sluice-dev --no-such-option
+
+if [ -n "$with_functions" ]; then
+    podman run -d --name functions -p 127.0.0.1:4570:4570 sluice-functions dev \
+        --functions unprotected >/dev/null
+    must "the functions image runs sluice dev" \
+        until_ok 30 podman exec functions entry dev-health >/dev/null 2>&1
+    mkdir "$work/code"
+    echo 'def handler(event, context): import boto3; return 6 * 7' >"$work/code/main.py"
+    echo 'exports.handler = async () => require("@aws-sdk/client-kinesis") && 6 * 7' \
+        >"$work/code/main.js"
+    for runtime in python3.13 nodejs20.x; do
+        "$sluice" function create "${runtime%.*}" --folder "$work/code" --runtime $runtime \
+            --handler main.handler >/dev/null
+        check "it runs $runtime" exits 0 "$sluice" function invoke "${runtime%.*}"
+        check "with the right result" says '^42$'
+    done
+    podman rm --force --volumes functions >/dev/null
+fi
+
+# ---- three nodes and a worker --------------------------------------------------------------------
+
+export COMPOSE_FILE=$PWD/deploy/container/compose.yaml
+compose() { podman-compose -p sluice "$@"; }
+in_node() { podman exec -i "sluice_node-$1_1" "${@:2}"; }
+healthy() { is_healthy "sluice_node-$1_1"; }
 leaders() { in_node 2 sluice node list | awk -v node="$1" '$1 == node { print $(NF - 1) }'; }
 connected() { podman logs sluice_worker_1 2>&1 | grep -q "connected to the cluster"; }
 
-for kind in worker node; do
-    must "podman loads the image of the $kind" exits 0 podman load -i "$images/$kind.tar"
-done
-podman run --rm --network none sluice true 2>"$work/err" || skip "podman runs no container here: $(grep -v healthcheck "$work/err" | tail -n 1)"
 must "the compose file starts" exits 0 compose up -d
 for n in 1 2 3; do
     must "node $n is healthy" until_ok 30 healthy $n
 done
 must "the worker has made its user, and is connected" until_ok 30 connected
-check "the node uses the newer OpenSSL" \
-    grep -q /usr/local/lib/libcrypto.so.3 <(in_node 1 ldd /usr/bin/sluiced)
+check "the node uses the newer OpenSSL" exits 0 in_node 1 sh -c \
+    'grep -qa "OpenSSL 3\.5\." "$(ldd /usr/bin/sluiced | grep -o "/[^ ]*/libcrypto[^ ]*")"'
+check "it has curl, for the Helm chart" exits 0 in_node 1 curl --version
 in_node 1 cat certs/ca.pem >"$work/ca.pem"
 check "the host reaches the node by its published port" exits 0 "$sluice" health https://localhost:4571 --ca "$work/ca.pem"
 in_node 1 sluice user key create admin >"$work/key"
@@ -88,15 +252,18 @@ podman stop -t 45 sluice_worker_1 >/dev/null 2>&1
 check "SIGTERM ends the worker well, too" ended_well sluice_worker_1
 
 compose down >/dev/null 2>&1
-must "the cluster restarts with Kafka's port" \
-    exits 0 compose -f "$repo/deploy/container/compose.kafka.yaml" up -d
+COMPOSE_FILE+=:$PWD/deploy/container/compose.kafka.yaml
+must "the cluster restarts with Kafka's ports" exits 0 compose up -d
 for n in 1 2 3; do
     must "node $n is healthy again" until_ok 30 healthy $n
 done
 . "$work/key"
-must "a Kafka client on the host reads the stream" exits 0 timeout 120 kcat -b 127.0.0.1:9092 \
-    -C -e -q -t orders -X security.protocol=SASL_SSL -X "ssl.ca.location=$work/ca.pem" \
-    -X sasl.mechanism=SCRAM-SHA-256 -X "sasl.username=$AWS_ACCESS_KEY_ID" \
-    -X "sasl.password=$AWS_SECRET_ACCESS_KEY"
+read_orders=(timeout 120 kcat -C -e -q -t orders -X security.protocol=SASL_SSL
+    -X "ssl.ca.location=$work/ca.pem" -X sasl.mechanism=SCRAM-SHA-256
+    -X "sasl.username=$AWS_ACCESS_KEY_ID" -X "sasl.password=$AWS_SECRET_ACCESS_KEY")
+must "a Kafka client on the host reads the stream" exits 0 "${read_orders[@]}" -b 127.0.0.1:9092
 check "it gets every record" same_lines "$work/records" "$work/out"
+must "so does one in another container" \
+    exits 0 on_network sluice_default "${read_orders[@]}" -b node-1:19092
+check "it gets every record, too" same_lines "$work/records" "$work/out"
 compose down -v >/dev/null 2>&1
