@@ -1,10 +1,10 @@
 /* host.c: see host.h. */
 #include "client/cli/dev/host.h"
 
-#include <poll.h>
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/socket.h>
