@@ -80,7 +80,9 @@ jobs:
           for target in node worker functions dev; do
             name=sluice-$target
             [ "$target" != node ] || name=sluice
-            docker build -f deploy/container/Containerfile --target "$target" -t "$name:$version" .
+            options=(-f deploy/container/Containerfile --target "$target" -t "$name:$version")
+            [ "$target" != functions ] || options+=(--build-arg BASE=debian:12-slim)
+            docker build "${options[@]}" .
             docker run --rm --entrypoint sluiced "$name:$version" --version
             docker save "$name:$version" |
               gzip >"$RUNNER_TEMP/dist/$name-$version-image-$(uname -m).tar.gz"

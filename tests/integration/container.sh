@@ -59,12 +59,14 @@ export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containe
 base=localhost/base
 ccache=${XDG_CACHE_HOME:-${HOME:-/var}/.cache}/sluice-container
 build_options=(--format docker --pull=never --network host --volume "$ccache:/ccache"
-    --build-arg "BASE=$base" --build-arg "NPM_CONFIG_REGISTRY=$(npm config get registry)")
+    --build-arg "NPM_CONFIG_REGISTRY=$(npm config get registry)")
 cd "$shared/clone" || exit
 
-# Imports a minimal Debian 13 that trusts this machine's local CAs, as tests/fresh does.
-import_base() {
-    DEBIAN_SUITE=trixie "$repo/tests/integration/debian" "$work/base" >"$work/out" ||
+# Imports a minimal Debian that trusts this machine's local CAs, as tests/fresh does.
+import_base() { # SUITE IMAGE
+    ! podman image exists "$2" || return 0
+    rm -rf --one-file-system "$work/base"
+    DEBIAN_SUITE=$1 "$repo/tests/integration/debian" "$work/base" >"$work/out" ||
         skip "no base image: $(cat "$work/out")"
     local changes=(--change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin")
     local bundle=/etc/ssl/certs/ca-certificates.crt
@@ -72,25 +74,31 @@ import_base() {
         cp -r /usr/local/share/ca-certificates "$work/base/usr/local/share/"
         changes+=("--change=ENV "{NODE_EXTRA_CA_CERTS,PIP_CERT}"=$bundle")
     fi
-    tar -C "$work/base" -c . | podman import --quiet "${changes[@]}" - $base >/dev/null
+    tar -C "$work/base" -c . | podman import --quiet "${changes[@]}" - "$2" >/dev/null
 }
 
-build_image() { # NAME OPTION...
-    podman build "${build_options[@]}" -f deploy/container/Containerfile -t "$@" . \
+build_image() { # BASE NAME OPTION...
+    podman build "${build_options[@]}" --build-arg "BASE=$1" \
+        -f deploy/container/Containerfile -t "${@:2}" . \
         >"$work/build.log" 2>&1 || { tail -n 30 "$work/build.log"; return 1; }
 }
 
 if [ "$phase" = build ]; then
     mkdir -p "$ccache"
     echo "max_size = 200M" >"$ccache/ccache.conf"
-    podman image exists $base || import_base
+    import_base trixie $base
     podman run --rm --network none $base true 2>"$work/err" ||
         skip "podman runs no container here: $(tail -n 1 "$work/err")"
-    must "the default target is built" build_image sluice-dev
-    for target in node worker ${with_functions:+functions}; do
+    must "the default target is built" build_image $base sluice-dev
+    for target in node worker; do
         name=sluice-$target
-        must "the target $target is built" build_image "${name%-node}" --target "$target"
+        must "the target $target is built" build_image $base "${name%-node}" --target "$target"
     done
+    if [ -n "$with_functions" ]; then
+        import_base bookworm $base-12
+        must "the target functions is built" \
+            build_image $base-12 sluice-functions --target functions
+    fi
     exit
 fi
 
@@ -117,7 +125,7 @@ documented() {
 }
 docker() {
     case $1 in
-    build) podman build "${build_options[@]}" "${@:2}" ;;
+    build) podman build "${build_options[@]}" --build-arg "BASE=$base" "${@:2}" ;;
     exec) ;; # the container is not ready yet
     *) podman "$@" ;;
     esac
@@ -206,7 +214,7 @@ if [ -n "$with_functions" ]; then
     echo 'def handler(event, context): import boto3; return 6 * 7' >"$work/code/main.py"
     echo 'exports.handler = async () => require("@aws-sdk/client-kinesis") && 6 * 7' \
         >"$work/code/main.js"
-    for runtime in python3.13 nodejs20.x; do
+    for runtime in python3.11 nodejs18.x; do
         "$sluice" function create "${runtime%.*}" --folder "$work/code" --runtime $runtime \
             --handler main.handler >/dev/null
         check "it runs $runtime" exits 0 "$sluice" function invoke "${runtime%.*}"
