@@ -23,10 +23,10 @@ rejected 1 "Remove the whitespace" --endpoint "$SLUICE_ENDPOINTS, $SLUICE_ENDPOI
 rejected 1 "in brackets" --endpoint ::1 stream list
 
 # The invalid port ensures that no cluster starts.
-rejected 2 "did not expand '~' in '~/data'" dev --dir=~/data --port 0
+rejected 2 "did not expand '~' in '~/data'" dev --dir=~/data --port 65536
 rejected 2 "did not expand '~'" stream policy s --set=~/policy.json
 mkdir ./~ # an existing directory of that name is accepted
-rejected 2 "--port: expected a number" dev --dir=~/data --port 0
+rejected 2 "--port: expected a number" dev --dir=~/data --port 65536
 
 # The default port is certain to be unused only in a new network namespace.
 if unshare --net true 2>/dev/null; then
