@@ -136,12 +136,14 @@ await_runs() {
 await_runs
 
 # ---- the released version's Python, SQL and job tests --------------------------------------------
-# Only the tests are old. They build today's wheel, and start today's programs.
+# Only the tests and the manual's examples are old. They build today's wheel, and start today's
+# programs.
 if [ -d "$released/client/worker" ]; then
     cp -r "$released/tests/stores" "$work/spec/tests/"
     ln -sfn "$repo"/{client,deploy,proto,storage,CMakeLists.txt,build-python,build-duckdb} "$work/spec/"
     ln -s "$new" "$work/new-new"
     sed -i -e '/^check "\(types\|style\|format\)"/d' -e "s|\$repo/client/python|$repo/client/python|" \
+        -e "s|\$repo/deploy/manual|$released/deploy/manual|" \
         "$work/spec/tests/compat/python.sh"
     sed -i "s/' 0 too late, 0 failed'/' 0 failed, .* 0 late'/" "$work/spec/tests/integration/queries.sh"
     for script in compat/python stores/sql integration/queries script/cli_delivery integration/mappings; do
