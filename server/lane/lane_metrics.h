@@ -110,6 +110,16 @@
       "Objects deleted from the object store because their records expired or were deleted.") \
     X(backup_tail_bytes_total, "backup_tail_bytes_total", "counter", \
       "Bytes of recent records and shard states written for the continuous backup.") \
+    X(backup_point_bytes_total, "backup_point_bytes_total", "counter", \
+      "Bytes of restore points and states written for the continuous backup.") \
+    X(store_verified_bytes_total, "store_verified_bytes_total", "counter", \
+      "Bytes that were read from the object store to check their content.") \
+    X(restore_lost_records_total, "restore_lost_records_total", "counter", \
+      "Records that a restore could not bring back because their objects are missing or damaged.") \
+    X(restore_copied_bytes_total, "restore_copied_bytes_total", "counter", \
+      "Bytes of records that restores have copied into new streams.") \
+    X(backup_missed_records_total, "backup_missed_records_total", "counter", \
+      "Records that were deleted before the continuous backup could take them.") \
     X(restore_failures_total, "restore_failures_total", "counter", \
       "Failed attempts to read a shard's backup during a restore.") \
     X(restore_omitted_records_total, "restore_omitted_records_total", "counter", \

@@ -57,6 +57,7 @@ struct shard_settings {
     uint64_t version, producer_expiry_ms;
     uint32_t retention_hours, record_max, producers_max;
     uint32_t retention_less_ms;           /* the period is this much below retention_hours */
+    uint64_t expiry_delay_ms;             /* as in struct shard_origin */
     bool limits_off, items;
     uint8_t key[SHARD_KEY_SIZE];          /* of the KMS key that seals its records; zero: the cluster's own */
 };

@@ -17,6 +17,7 @@ struct backup_entry {
     bool closed;                 /* the backup has the shard's last record */
     struct tail_place section;   /* its length is 0 if the shard had not opened yet */
     uint64_t oldest_round;       /* of the tails that the section refers to */
+    uint64_t first;              /* offset of the first record; 0 in states of level 14 */
     uint64_t end;                /* offset after the last record */
     uint64_t captured_ms;        /* it has all records that were acknowledged before this time */
     uint64_t group, term, index; /* the position in the shard's log */

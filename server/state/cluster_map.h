@@ -59,6 +59,9 @@ struct shard_origin {
     bool with_cluster;         /* all other streams were restored at the same time */
     struct tail_place section; /* its length is 0 if the backup has nothing of the shard */
     uint64_t end, captured_ms; /* as in struct backup_entry */
+    uint64_t expiry_delay_ms;  /* the time for which its records existed only in the backup */
+    bool is_copy;              /* `section` belongs to the shard of this number in `source_id` */
+    uint8_t source_id[16];
 };
 
 struct map_stream;

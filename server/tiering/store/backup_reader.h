@@ -1,0 +1,55 @@
+/* backup_reader.h: finds and decrypts a backup, the newest one or that of an earlier time.
+ *
+ * The keys come from the newest state that can be read, and everything else from the selected
+ * restore point. A destroyed key is therefore absent whichever point is read (T10). Missing and
+ * damaged objects are passed over in favor of the next older ones. */
+#ifndef SLUICE_BACKUP_READER_H
+#define SLUICE_BACKUP_READER_H
+
+#include "server/tiering/store/backup_state.h"
+
+enum { BACKUP_SKIPPED_MAX = 16 };
+
+/* A restore point, as its name describes it. */
+struct backup_point {
+    struct backup_state_name name;
+    uint64_t time_ms; /* when its round began */
+    bool complete;    /* the round captured every shard */
+};
+
+struct backup_skipped {
+    char name[OBJECT_NAME_MAX];
+    const char *reason; /* static */
+};
+
+/* Embedded by the caller, and zeroed except for the request. */
+struct backup_reader {
+    /* The request. */
+    struct object_store *const *store; /* as in struct store_upload */
+    /* A running cluster reads its own backup with `ring`. With neither key, only `parameters` and
+     * `box` are read, from which the passphrase yields the root. */
+    const uint8_t *root;
+    const struct keyring *ring;
+    uint64_t at_ms; /* selects the last point at or before this time; 0: the newest */
+    /* `code` is 0, SLUICE_E_NOT_FOUND if there is no such backup or point, or SLUICE_E_REFUSED. */
+    void (*done)(struct backup_reader *r, int code, const char *error);
+
+    /* The result. The caller may take over `machine` and `catalog`, and then zeroes them here. */
+    uint8_t parameters[BACKUP_KEY_PARAMETERS], box[KEY_SHARE];
+    struct backup_point point;
+    struct backup_point next;   /* the one after `point`; its time is 0 if there is none */
+    struct backup_point newest; /* of the store, even if it could not be read */
+    struct controller_machine *machine;
+    struct backup_catalog catalog;
+    struct backup_skipped skipped[BACKUP_SKIPPED_MAX];
+    unsigned n_skipped;
+
+    struct backup_reading *reading; /* private */
+};
+
+/* `done` is called later. The keys must stay valid until then. */
+void backup_reader_start(struct backup_reader *r);
+/* Cancels the work, frees the result, and allows another start. Accepts an idle reader. */
+void backup_reader_end(struct backup_reader *r);
+
+#endif
