@@ -39,6 +39,7 @@ typedef void (*chronicle_measured)(void *arg, struct meter_point *all, size_t n)
 struct store_usage {
     uint8_t stream_id[16];
     uint64_t local_bytes, stored_bytes;
+    struct damage_list *damage; /* also of followers; the callee frees it */
 };
 /* The callee frees `all`. `error` names a shard that cannot be restored, or is "". */
 typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n, const char *error);

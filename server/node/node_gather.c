@@ -5,6 +5,7 @@
 #include "proto/base.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
+#include "server/tiering/shard/tier_damage.h"
 
 struct lane_rows {
     void *v; /* malloc'ed */
@@ -140,9 +141,14 @@ static void collect_store(struct lane *l, struct lane_rows *out)
     for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
         const struct map_shard *known =
             l->map != NULL ? cluster_map_shard_by_group(l->map, s->group_id) : NULL;
-        if (known != NULL && s->phase == SHARD_RUNNING && s->ready) {
-            struct store_usage *u = &shards[out->n++];
-            memcpy(u->stream_id, known->stream->id, 16);
+        if (known == NULL || s->phase != SHARD_RUNNING) {
+            continue;
+        }
+        struct store_usage *u = &shards[out->n];
+        memcpy(u->stream_id, known->stream->id, 16);
+        u->damage = tier_collect_damage(s);
+        out->n += s->ready || u->damage != NULL;
+        if (s->ready) {
             u->local_bytes = shard_local_bytes(s);
             u->stored_bytes = shard_stored_bytes(s);
             const char *error = shard_restore_error(s);

@@ -31,9 +31,9 @@ struct items *items_new(void)
     return xcalloc(1, sizeof(struct items));
 }
 
-void items_skip_versions(struct items *it, uint64_t n)
+void items_skip_versions(struct items *it, uint64_t n, uint64_t floor)
 {
-    it->version += n;
+    it->version = max_u64(it->version + n, floor);
 }
 
 void items_free(struct items *it)

@@ -58,8 +58,8 @@ struct items *items_new(void);
 void items_free(struct items *it); /* accepts NULL */
 size_t items_count(const struct items *it);
 uint64_t items_bytes(const struct items *it); /* total size: keys, values and ITEM_COST per item */
-/* Leaves the next `n` versions unused. */
-void items_skip_versions(struct items *it, uint64_t n);
+/* Leaves the next `n` versions unused, and all versions up to `floor`. */
+void items_skip_versions(struct items *it, uint64_t n, uint64_t floor);
 
 /* Looks up an item. Returns false if it does not exist; *out then has the key and version 0. */
 bool items_get(const struct items *it, const void *key, size_t key_len, struct item *out);

@@ -8,6 +8,8 @@
 #include "proto/base.h"
 #include "proto/batch_extras.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_losses.h"
+#include "server/tiering/shard/tier_damage.h"
 
 enum { OPEN_HERE_BYTES = 96 << 10,  /* some 30 us, which it takes to wake a helper thread */
        READS_TURN = 8 };             /* so many that waited for room begin in a turn of the loop */
@@ -175,6 +177,11 @@ static bool took_batch(struct shard_batches_read *read, void *at, size_t len)
         read->bytes += len;
         read->opened_to += r->counts[read->n_opened++];
         return read->n_opened < r->n;
+    }
+    if (lost_batch_is(r->reads[read->n_opened].data, r->reads[read->n_opened].place.len)) {
+        read->code = SLUICE_E_CORRUPT;
+        read->why = tier_describe_placeholder(s, read->opened_to, r->counts[read->n_opened]);
+        return false;
     }
     if (read->code == SLUICE_E_CORRUPT) {
         log_error(&s->lane->log, "cannot decrypt a batch", "group=%llu offset=%llu reason=\"%s\"",

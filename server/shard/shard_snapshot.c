@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "server/shard/shard_losses.h"
 #include "server/shard/shard_state.h"
 
 enum {
@@ -17,7 +18,8 @@ enum {
     FLAG_RESTORED = 16,
     FLAG_HIGHEST = 256,
     FLAG_KAFKA = 512,
-    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA,
+    FLAG_LOSSES = 2048,
+    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_LOSSES,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -38,18 +40,25 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     sluice_assert(items == 0 || fences == 0);
     bool tiered = s->manifest.n > 0;
     const struct dedupe *kafka = dedupe_kafka(s->dedupe);
-    size_t at_highest = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    struct out_buffer losses = {0};
+    if (s->losses != NULL && !s->losses->local) {
+        shard_losses_encode(s->losses, &losses);
+    }
+    size_t at_losses = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    size_t at_highest = at_losses + losses.len;
     size_t at_kafka = at_highest + (s->highest_ms != 0 ? sizeof s->highest_ms : 0);
     size_t at_dedupe = at_kafka + (kafka != NULL ? dedupe_encoded_size(kafka) : 0);
     size_t n = at_dedupe + dedupe + (more > 0 ? more + 4 : 0) + key + CRC_SIZE;
     uint8_t *out = calloc(1, n);
     if (out == NULL || n > UINT32_MAX) {
         free(out);
+        out_free(&losses);
         return NULL;
     }
     put_u16(out, items > 0 ? SNAPSHOT_VERSION_ITEMS : fences > 0 ? SNAPSHOT_VERSION_FENCES : SNAPSHOT_VERSION);
     put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) |
                                 (tiered ? FLAG_MANIFEST : 0) | (s->restoring ? FLAG_RESTORING : 0) |
+                                (losses.len > 0 ? FLAG_LOSSES : 0) |
                                 (s->restored ? FLAG_RESTORED : 0) |
                                 (s->highest_ms != 0 ? FLAG_HIGHEST : 0) |
                                 (kafka != NULL ? FLAG_KAFKA : 0)));
@@ -65,6 +74,10 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     put_u32(out + AT_CHILDREN + 8, s->children[1]);
     if (tiered) {
         manifest_encode(&s->manifest, out + FIXED_SIZE);
+    }
+    if (losses.len > 0) {
+        memcpy(out + at_losses, losses.data, losses.len);
+        out_free(&losses);
     }
     if (s->highest_ms != 0) {
         put_u64(out + at_highest, s->highest_ms);
@@ -155,6 +168,9 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     struct cursor rest = {.p = data + FIXED_SIZE, .left = n - CRC_SIZE - key - FIXED_SIZE};
     if ((flags & FLAG_MANIFEST) != 0) {
         manifest_decode(&s->manifest, &rest, s->first, s->next);
+    }
+    if ((flags & FLAG_LOSSES) != 0) {
+        s->losses = shard_losses_decode(&rest);
     }
     if ((flags & FLAG_HIGHEST) != 0) {
         s->highest_ms = cursor_u64(&rest);

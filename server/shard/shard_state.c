@@ -20,6 +20,8 @@ void shard_state_deinit(struct shard_state *s)
     items_free(s->items);
     s->items = NULL;
     manifest_deinit(&s->manifest);
+    free(s->losses);
+    s->losses = NULL;
 }
 
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k)

@@ -27,6 +27,7 @@ struct shard_state {
     struct shard_manifest manifest;         /* replicas have the offsets [manifest.released, next) */
     struct dedupe *dedupe;
     struct items *items;              /* NULL: none was ever written */
+    struct shard_losses *losses;      /* of its restore (shard_losses.h); NULL: none */
     bool ignore_producers;            /* simulator: rule F20 switched off */
 };
 
@@ -50,6 +51,7 @@ bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
  *   256 highest timestamp, 512 Kafka's producers)
  * | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
  * | [flag 4: manifest (manifest.h), if it has references]
+ * | [flag 2048: losses (shard_losses.h)]
  * | [flag 256: u64 highest_ms] | [flag 512: Kafka's producers (dedupe.h)]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]
  * | [16 B id of the KMS key: shard_entry.h] | u32 CRC32C of all before

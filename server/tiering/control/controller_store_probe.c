@@ -6,6 +6,7 @@
 
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
+#include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_probe.h"
 
@@ -44,8 +45,11 @@ static void on_usage(void *arg, struct store_usage *all, size_t n, const char *e
     status.streams = xcalloc(n + 1, sizeof *status.streams);
     status.error =
         store != NULL && store->error[0] != '\0' ? store->error : (char *)(uintptr_t)error;
+    struct damage_report damage = {0};
     qsort(all, n, sizeof *all, compare_usage);
     for (size_t i = 0; i < n; i++) {
+        damage_report_add_list(&damage, all[i].damage, q->c->map);
+        free(all[i].damage);
         if (i == 0 || compare_usage(&all[i - 1], &all[i]) != 0) {
             Sluice__StoreStream *first = &streams[status.n_streams];
             sluice__store_stream__init(first);
@@ -55,7 +59,10 @@ static void on_usage(void *arg, struct store_usage *all, size_t n, const char *e
         streams[status.n_streams - 1].local_bytes += all[i].local_bytes;
         streams[status.n_streams - 1].stored_bytes += all[i].stored_bytes;
     }
+    status.damage = damage.v;
+    status.n_damage = damage.n;
     q->done(q->arg, &status);
+    damage_report_deinit(&damage);
     free(status.streams);
     free(streams);
     free(all);

@@ -4,7 +4,9 @@
 
 #include <stdlib.h>
 
+#include "proto/message.h"
 #include "proto/unpack.h"
+#include "server/tiering/control/store_damage_report.h"
 
 /* Below the second for which another node waits for a read that it has forwarded. */
 enum { STATUS_TIMEOUT_MS = 700 };
@@ -13,6 +15,7 @@ struct store_node_status {
     struct store_description *description;
     Sluice__StoreNode info;
     char error[ERR_MAX];
+    struct damage_report damage;
 };
 
 struct store_description {
@@ -173,6 +176,46 @@ static void list_deleted(const struct call *call, const Sluice__StoreDescribe *m
     }
 }
 
+static bool may_restore_cluster(const struct call *call, char *account)
+{
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    m.account = account;
+    size_t len;
+    uint8_t *packed = message_pack(&m.base, &len);
+    const struct rights r = call_rights(call);
+    struct rights_asked asked = {0};
+    char err[ERR_MAX];
+    int code = rights_message(&r, &call->caller, FRAME_STORE_RESTORE, packed, len, &asked, err);
+    free(packed);
+    return code == SLUICE_E_OK;
+}
+
+/* Lists each damage under only one of the nodes that have reported it. A caller who may restore
+ * the cluster also sees that of hidden streams and other accounts. */
+static void list_damage(struct store_description *d, const Sluice__StoreDescribe *m, unsigned node)
+{
+    struct store_node_status *status = &d->nodes[node];
+    struct damage_report all = status->damage;
+    status->damage = (struct damage_report){0};
+    damage_report_sort(&all);
+    for (unsigned i = 0; i < node; i++) {
+        damage_report_subtract(&all, &d->nodes[i].damage);
+        status->damage.elsewhere += d->nodes[i].damage.n;
+    }
+    bool sees_all = all.n > 0 && m->stream[0] == '\0' && may_restore_cluster(d->call, m->account);
+    for (size_t i = 0; i < all.n; i++) {
+        const struct map_stream *s =
+            cluster_map_stream(d->map, all.v[i]->account, all.v[i]->stream);
+        if (sees_all || all.v[i]->stream[0] == '\0' || (s != NULL && is_listed(d->call, m, s))) {
+            damage_report_add(&status->damage, all.v[i]);
+        }
+    }
+    damage_report_deinit(&all);
+    damage_report_sort(&status->damage);
+    status->info.damage = status->damage.v;
+    status->info.n_damage = status->damage.n;
+}
+
 static void send_description(struct store_description *d)
 {
     struct call *call = d->call;
@@ -190,6 +233,7 @@ static void send_description(struct store_description *d)
     for (; reply.n_nodes < d->n_nodes; reply.n_nodes++) {
         Sluice__StoreNode *n = &d->nodes[reply.n_nodes].info;
         n->short_of_space = store_config_is_short_of_space(config, n->id);
+        list_damage(d, m, (unsigned)reply.n_nodes);
         nodes[reply.n_nodes] = n;
     }
     reply.streams = xcalloc(d->map->n_streams + 1, sizeof *reply.streams);
@@ -231,6 +275,9 @@ static void add_status(void *arg, const Sluice__StoreProbeReply *status)
             d->streams[s - d->map->streams].stored_bytes += from->stored_bytes;
         }
     }
+    for (size_t i = 0; status != NULL && i < status->n_damage; i++) {
+        damage_report_add(&node->damage, status->damage[i]);
+    }
     if (--d->pending > 0) {
         return;
     }
@@ -239,6 +286,9 @@ static void add_status(void *arg, const Sluice__StoreProbeReply *status)
         call_retry(d->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
     } else {
         send_description(d);
+    }
+    for (unsigned i = 0; i < d->n_nodes; i++) {
+        damage_report_deinit(&d->nodes[i].damage);
     }
     cluster_map_unref(d->map);
     free(d->streams);

@@ -303,7 +303,9 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
         lower_fences(dedupe_fences(state->dedupe), s->lane->map);
     }
     if (state->items != NULL) {
-        items_skip_versions(state->items, ITEM_VERSION_JUMP);
+        /* Each former owner of the store may have jumped, on whichever timeline. */
+        uint64_t jumps = max_u64(s->lane->map->restored_owner, 1) - 1;
+        items_skip_versions(state->items, ITEM_VERSION_JUMP, jumps * ITEM_VERSION_JUMP);
     }
 }
 

@@ -121,7 +121,7 @@ int tail_section_open(struct crypt_bytes data, const struct backup_entry *e,
     int code =
         keyring_decrypt_long(ring, (struct crypt_bytes){context.data, context.len}, data, plain);
     if (code == SLUICE_E_OK && !(tail_section_decode(plain, data.n - KEYRING_BLOB, state, chain) &&
-                                 state->next == e->end)) {
+                                 (state->next == e->end || e->end == UINT64_MAX))) {
         code = SLUICE_E_CORRUPT;
     }
     free(plain);

@@ -37,7 +37,8 @@ int tail_section_append(struct out_buffer *tail, struct backup_entry *e,
                         const struct tail_chain *chain, struct crypt_bytes snapshot,
                         const struct keyring *ring, struct env *env);
 /* Decrypts the section that `e` locates. `state` is initialized and empty. Returns 0, a key error,
- * or SLUICE_E_CORRUPT. The caller deinitializes `state` and `chain` in any case. */
+ * or SLUICE_E_CORRUPT. The caller deinitializes `state` and `chain` in any case. An `end` of
+ * UINT64_MAX matches any. */
 int tail_section_open(struct crypt_bytes data, const struct backup_entry *e,
                       const struct keyring *ring, struct shard_state *state,
                       struct tail_chain *chain);

@@ -26,7 +26,7 @@ enum {
 };
 
 /* The first object of every store. A directory store fails all other requests with -EIO while this
- * object is absent, so that an unmounted directory is not mistaken for an empty store. */
+ * object and all claims are absent, so that an unmounted directory is not mistaken for a store. */
 #define OBJECT_STORE_MARKER "sluice-store"
 
 enum object_op {

@@ -297,7 +297,8 @@ static void execute_request(struct store_backend *b, struct store_call *call,
     int root = code == 0 ? open(s->root, DIRECTORY_FLAGS) : -1;
     struct stat marker;
     if (code == 0 &&
-        (root < 0 || (!is_marker && fstatat(root, OBJECT_STORE_MARKER, &marker, 0) != 0))) {
+        (root < 0 || (!is_marker && fstatat(root, OBJECT_STORE_MARKER, &marker, 0) != 0 &&
+                      fstatat(root, "owner/", &marker, 0) != 0))) { /* the marker may be lost */
         code = errno;
     }
     bool unmarked = code == ENOENT && !is_marker;

@@ -1,0 +1,120 @@
+/* store_damage_report.c: see store_damage_report.h. */
+#include "server/tiering/control/store_damage_report.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+
+enum { REPORT_MAX = 5000 };
+
+static void free_message(Sluice__StoreDamage *m)
+{
+    free(m->object);
+    free(m->problem);
+    free(m->stream);
+    free(m->account);
+    free(m);
+}
+
+void damage_report_deinit(struct damage_report *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        free_message(r->v[i]);
+    }
+    free(r->v);
+    *r = (struct damage_report){0};
+}
+
+void damage_report_add(struct damage_report *r, const Sluice__StoreDamage *m)
+{
+    Sluice__StoreDamage more = SLUICE__STORE_DAMAGE__INIT;
+    if (r->elsewhere + r->n > REPORT_MAX) {
+        return;
+    }
+    if (r->elsewhere + r->n == REPORT_MAX) {
+        more.problem = (char *)"more objects are affected than can be listed; see the nodes' logs";
+        m = &more;
+    }
+    Sluice__StoreDamage *copy = xmalloc(sizeof *copy);
+    sluice__store_damage__init(copy);
+    copy->object = xstrdup(m->object);
+    copy->problem = xstrdup(m->problem);
+    copy->stream = xstrdup(m->stream);
+    copy->account = xstrdup(m->account);
+    copy->shard = m->shard;
+    copy->from_offset = m->from_offset;
+    copy->to_offset = m->to_offset;
+    copy->repaired = m->repaired;
+    r->v = xrealloc(r->v, (r->n + 1) * sizeof(Sluice__StoreDamage *));
+    r->v[r->n++] = copy;
+}
+
+void damage_report_add_list(struct damage_report *r, const struct damage_list *list,
+                            const struct cluster_map *map)
+{
+    for (size_t i = 0; list != NULL && map != NULL && i < list->n; i++) {
+        const struct damage_item *item = &list->v[i];
+        const struct map_stream *s = cluster_map_stream_by_id(map, item->stream_id);
+        if (s == NULL) {
+            continue;
+        }
+        Sluice__StoreDamage m = SLUICE__STORE_DAMAGE__INIT;
+        m.object = (char *)(uintptr_t)item->object;
+        m.problem = (char *)(uintptr_t)item->problem;
+        m.stream = (char *)(uintptr_t)s->name;
+        m.account = (char *)(uintptr_t)s->account;
+        m.shard = item->shard;
+        m.from_offset = item->from;
+        m.to_offset = item->to;
+        m.repaired = item->repaired;
+        damage_report_add(r, &m);
+    }
+}
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_messages(const void *left, const void *right)
+{
+    const Sluice__StoreDamage *a = *(Sluice__StoreDamage *const *)left;
+    const Sluice__StoreDamage *b = *(Sluice__StoreDamage *const *)right;
+    int order = strcmp(a->account, b->account);
+    order = order != 0 ? order : strcmp(a->stream, b->stream);
+    order = order != 0 ? order : compare_numbers(a->shard, b->shard);
+    order = order != 0 ? order : compare_numbers(a->from_offset, b->from_offset);
+    order = order != 0 ? order : compare_numbers(a->repaired, b->repaired);
+    return order != 0 ? order : strcmp(a->object, b->object);
+}
+
+void damage_report_sort(struct damage_report *r)
+{
+    size_t n = 0;
+    if (r->n > 1) {
+        qsort(r->v, r->n, sizeof(Sluice__StoreDamage *), compare_messages);
+    }
+    for (size_t i = 0; i < r->n; i++) {
+        if (n > 0 && compare_messages(&r->v[n - 1], &r->v[i]) == 0) {
+            free_message(r->v[i]);
+        } else {
+            r->v[n++] = r->v[i];
+        }
+    }
+    r->n = n;
+}
+
+void damage_report_subtract(struct damage_report *r, const struct damage_report *other)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++) {
+        if (other->n > 0 && bsearch(&r->v[i], other->v, other->n, sizeof(Sluice__StoreDamage *),
+                                    compare_messages) != NULL) {
+            free_message(r->v[i]);
+        } else {
+            r->v[n++] = r->v[i];
+        }
+    }
+    r->n = n;
+}
