@@ -10,6 +10,21 @@ enum { SECTION_VERSION = 1 };
 
 #define SECTION_CONTEXT "sluice:backup-section"
 
+bool tail_piece_verify(const struct tail_piece *piece, const struct extent_shard *shard,
+                       const uint8_t *data, size_t len)
+{
+    const struct object_ref *ref = &piece->ref;
+    struct extent_block blocks[EXTENT_BLOCKS_MAX];
+    uint32_t n = len == piece->place.len
+                     ? extent_index_decode(ref, shard, data + ref->bytes, ref->meta_len, blocks)
+                     : 0;
+    bool ok = n > 0;
+    for (uint32_t i = 0; ok && i < n; i++) {
+        ok = extent_block_verify(&blocks[i], shard, data + blocks[i].position) > 0;
+    }
+    return ok;
+}
+
 void tail_chain_add(struct tail_chain *c, const struct tail_piece *p)
 {
     c->pieces = xrealloc(c->pieces, (c->n + 1) * sizeof *c->pieces);

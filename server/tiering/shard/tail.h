@@ -12,6 +12,7 @@
 #include "server/keys/keyring.h"
 #include "server/shard/shard_state.h"
 #include "server/state/backup_entry.h"
+#include "server/tiering/shard/extent.h"
 
 enum { TAIL_PIECES_MAX = 1024 };
 
@@ -19,6 +20,11 @@ struct tail_piece {
     struct tail_place place;
     struct object_ref ref;
 };
+
+/* Returns true if the `len` bytes that were read from the piece's place are that piece (T4). Its
+ * batches are then the first ref.bytes of them. */
+bool tail_piece_verify(const struct tail_piece *piece, const struct extent_shard *shard,
+                       const uint8_t *data, size_t len);
 
 /* Consecutive pieces. A zeroed chain is empty. */
 struct tail_chain {
