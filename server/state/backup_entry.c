@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/util/array.h"
 #include "proto/util/lower_bound.h"
+#include "proto/util/varint.h"
 
 void tail_place_encode(const struct tail_place *p, struct out_buffer *out)
 {
@@ -110,6 +111,12 @@ void backup_table_encode(const struct backup_table *t, struct out_buffer *out)
     }
 }
 
+static bool is_valid(const struct backup_entry *e)
+{
+    return e->oldest_round <= e->section.round && (e->section.len > 0 || e->end == 0) &&
+           e->first <= e->end;
+}
+
 bool backup_table_decode(struct backup_table *t, const uint8_t *data, size_t len)
 {
     struct cursor c = {.p = data, .left = len};
@@ -125,10 +132,87 @@ bool backup_table_decode(struct backup_table *t, const uint8_t *data, size_t len
         e.group = cursor_u64(&c);
         e.term = cursor_u64(&c);
         e.index = cursor_u64(&c);
-        c.bad |= e.oldest_round > e.section.round || (e.section.len == 0 && e.end != 0);
+        c.bad |= !is_valid(&e);
         if (!c.bad) {
             backup_table_add(t, &e);
         }
     }
+    return !c.bad;
+}
+
+/* ---- the packed form ---- */
+
+#define COLUMN(field) \
+    { \
+        offsetof(struct backup_entry, field), sizeof(((struct backup_entry *)NULL)->field) \
+    }
+
+/* The fields are copied as the low bytes of a little-endian number. */
+static const struct column {
+    size_t offset, size;
+} COLUMNS[] = {
+    COLUMN(shard),       COLUMN(closed),       COLUMN(section.round), COLUMN(section.position),
+    COLUMN(section.len), COLUMN(oldest_round), COLUMN(first),         COLUMN(end),
+    COLUMN(captured_ms), COLUMN(group),        COLUMN(term),          COLUMN(index)};
+
+void backup_table_pack(const struct backup_table *t, struct out_buffer *out)
+{
+    out_u32(out, (uint32_t)t->n);
+    for (size_t i = 0; i < t->n; i++) {
+        out_bytes(out, t->v[i].stream_id, sizeof t->v[i].stream_id);
+    }
+    for (size_t i = 0; i < t->n; i++) {
+        out_u64(out, t->v[i].section.nonce);
+    }
+    for (const struct column *k = COLUMNS; k < COLUMNS + ARRAY_LEN(COLUMNS); k++) {
+        uint64_t previous = 0;
+        for (size_t i = 0; i < t->n; i++) {
+            uint64_t value = 0;
+            memcpy(&value, (const uint8_t *)&t->v[i] + k->offset, k->size);
+            out_varint(out, zigzag(value - previous));
+            previous = value;
+        }
+    }
+}
+
+static void unpack_column(const struct column *k, struct backup_entry *v, size_t n,
+                          struct cursor *c)
+{
+    const uint64_t max = k->size == sizeof(bool) ? 1 : UINT64_MAX >> (64 - 8 * k->size);
+    uint64_t value = 0;
+    for (size_t i = 0; i < n && !c->bad; i++) {
+        value += unzigzag(cursor_varint(c));
+        c->bad |= value > max;
+        if (!c->bad) {
+            memcpy((uint8_t *)&v[i] + k->offset, &value, k->size);
+        }
+    }
+}
+
+bool backup_table_unpack(struct backup_table *t, const uint8_t *data, size_t len)
+{
+    struct cursor c = {.p = data, .left = len};
+    size_t n = cursor_u32(&c);
+    if (c.bad || n > c.left / (16 + 8 + ARRAY_LEN(COLUMNS))) {
+        return false;
+    }
+    struct backup_entry *v = xcalloc(n + 1, sizeof *v);
+    for (size_t i = 0; i < n; i++) {
+        cursor_bytes(&c, v[i].stream_id, sizeof v[i].stream_id);
+    }
+    for (size_t i = 0; i < n; i++) {
+        v[i].section.nonce = cursor_u64(&c);
+    }
+    for (size_t k = 0; k < ARRAY_LEN(COLUMNS); k++) {
+        unpack_column(&COLUMNS[k], v, n, &c);
+    }
+    c.bad |= c.left != 0;
+    for (size_t i = 0; i < n && !c.bad; i++) {
+        c.bad = !is_valid(&v[i]);
+        if (!c.bad) {
+            backup_table_add(t, &v[i]);
+        }
+    }
+    free(v);
     return !c.bad;
 }

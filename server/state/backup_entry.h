@@ -2,7 +2,13 @@
  *
  *   place = u64 round | u64 nonce | u32 position | u32 length
  *   entry = 16 B stream id | u32 shard | u8 closed | place | u64 oldest_round | u64 end
- *           | u64 captured_ms | u64 group | u64 term | u64 index */
+ *           | u64 captured_ms | u64 group | u64 term | u64 index
+ *
+ * The packed form (feature level 15) also has `first`, and compresses well. It stores one field of
+ * all entries after another, and a number as the zigzag varint of its difference from the previous.
+ *
+ *   packed = u32 n | n * 16 B stream id | n * u64 nonce | shard | closed | round | position
+ *            | length | oldest_round | first | end | captured_ms | group | term | index */
 #ifndef SLUICE_BACKUP_ENTRY_H
 #define SLUICE_BACKUP_ENTRY_H
 
@@ -46,5 +52,8 @@ const struct backup_entry *backup_table_find_stream(const struct backup_table *t
 void backup_table_encode(const struct backup_table *t, struct out_buffer *out);
 /* Adds `len` bytes of entries. Returns false if they are malformed. */
 bool backup_table_decode(struct backup_table *t, const uint8_t *data, size_t len);
+/* The same for the packed form. */
+void backup_table_pack(const struct backup_table *t, struct out_buffer *out);
+bool backup_table_unpack(struct backup_table *t, const uint8_t *data, size_t len);
 
 #endif

@@ -11,7 +11,12 @@ struct capture_request {
     uint64_t round;
     uint64_t complete_round; /* the last one that captured every shard */
     uint64_t began_ms;
-    bool items; /* capture applications; otherwise streams */
+    bool items;   /* capture applications; otherwise streams */
+    bool rewrite; /* no new section may refer to an earlier tail */
+    /* Not empty if the round writes a restore point (backup_floors.h). The bytes are valid only
+     * during the call that gets the request. */
+    const uint8_t *floors;
+    size_t floors_len;
 };
 
 /* The callee takes over the table's contents. `error` says why a shard is missing, or is "". */

@@ -6,16 +6,9 @@
 #ifndef SLUICE_BACKUP_READER_H
 #define SLUICE_BACKUP_READER_H
 
-#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/backup_point.h"
 
 enum { BACKUP_SKIPPED_MAX = 16 };
-
-/* A restore point, as its name describes it. */
-struct backup_point {
-    struct backup_state_name name;
-    uint64_t time_ms; /* when its round began */
-    bool complete;    /* the round captured every shard */
-};
 
 struct backup_skipped {
     char name[OBJECT_NAME_MAX];
@@ -31,23 +24,25 @@ struct backup_reader {
     const uint8_t *root;
     const struct keyring *ring;
     uint64_t at_ms; /* selects the last point at or before this time; 0: the newest */
+    struct backup_state_name limit; /* no later owner, round and term; owner 0: no limit */
     /* `code` is 0, SLUICE_E_NOT_FOUND if there is no such backup or point, or SLUICE_E_REFUSED. */
     void (*done)(struct backup_reader *r, int code, const char *error);
 
     /* The result. The caller may take over `machine` and `catalog`, and then zeroes them here. */
     uint8_t parameters[BACKUP_KEY_PARAMETERS], box[KEY_SHARE];
-    struct backup_point point;
-    struct backup_point next;   /* the one after `point`; its time is 0 if there is none */
+    struct backup_point point;  /* for a state, its name and its recovery point */
+    struct backup_point next;   /* the one after `point`, or the oldest; time 0: there is none */
     struct backup_point newest; /* of the store, even if it could not be read */
     struct controller_machine *machine;
     struct backup_catalog catalog;
     struct backup_skipped skipped[BACKUP_SKIPPED_MAX];
     unsigned n_skipped;
+    bool unavailable; /* a request has failed, so another attempt may succeed */
 
     struct backup_reading *reading; /* private */
 };
 
-/* `done` is called later. The keys must stay valid until then. */
+/* *r->store must not be NULL now. `done` is called later. `root` must stay valid until then. */
 void backup_reader_start(struct backup_reader *r);
 /* Cancels the work, frees the result, and allows another start. Accepts an idle reader. */
 void backup_reader_end(struct backup_reader *r);

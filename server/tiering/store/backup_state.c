@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/util/str.h"
 #include "server/tiering/store/store_claim.h"
@@ -21,7 +22,7 @@ enum {
 };
 
 #define KEY_CONTEXT "sluice:backup-state"
-#define DAMAGED "the object is damaged"
+#define HAS_CHECKSUM (UINT64_C(1) << 63)
 
 static const uint8_t MAGIC[AT_VERSION] = {'S', 'L', 'C', 'S', 'T', 'A', 'T', 'E'};
 static const uint8_t ZEROS[16]; /* the id of no key, and the nonce of a key that is used once */
@@ -35,19 +36,21 @@ void backup_state_name_format(const struct backup_state_name *n, char out[OBJECT
              n->round, n->term, n->attempt);
 }
 
+bool backup_state_name_read(const char **p, struct backup_state_name *out)
+{
+    uint64_t owner = 0;
+    bool ok = store_parse_hex(p, 8, &owner) && str_skip_prefix(p, "-") &&
+              store_parse_hex(p, 16, &out->round) && str_skip_prefix(p, "-") &&
+              store_parse_hex(p, 16, &out->term) && str_skip_prefix(p, "-") &&
+              store_parse_hex(p, 16, &out->attempt);
+    out->owner = (uint32_t)owner;
+    return ok;
+}
+
 bool backup_state_name_parse(const char *name, struct backup_state_name *out)
 {
     const char *p = name;
-    if (!str_skip_prefix(&p, STORE_STATES)) {
-        return false;
-    }
-    uint64_t owner = 0;
-    bool ok = store_parse_hex(&p, 8, &owner) && *p++ == '-' &&
-              store_parse_hex(&p, 16, &out->round) && *p++ == '-' &&
-              store_parse_hex(&p, 16, &out->term) && *p++ == '-' &&
-              store_parse_hex(&p, 16, &out->attempt) && *p == '\0';
-    out->owner = (uint32_t)owner;
-    return ok;
+    return str_skip_prefix(&p, STORE_STATES) && backup_state_name_read(&p, out) && *p == '\0';
 }
 
 void tail_name_format(const struct tail_place *p, char out[OBJECT_NAME_MAX])
@@ -75,6 +78,7 @@ void backup_catalog_deinit(struct backup_catalog *c)
         machine_stream_free(c->deleted[i].stream);
     }
     free(c->deleted);
+    free(c->holds);
     *c = (struct backup_catalog){0};
 }
 
@@ -94,17 +98,34 @@ void backup_catalog_add_deleted(struct backup_catalog *c, const struct map_strea
     append_deleted(c, machine_stream_copy(s), deleted_ms);
 }
 
+void backup_catalog_add_hold(struct backup_catalog *c, const struct backup_hold *h)
+{
+    c->holds = xrealloc(c->holds, (c->n_holds + 1) * sizeof *c->holds);
+    c->holds[c->n_holds++] = *h;
+}
+
 /* ---- writing ---- */
 
-static size_t begin_sized(struct out_buffer *out)
+size_t backup_begin_sized(struct out_buffer *out)
 {
     out_u32(out, 0);
     return out->len;
 }
 
-static void end_sized(struct out_buffer *out, size_t start)
+void backup_end_sized(struct out_buffer *out, size_t start)
 {
     put_u32(out->data + start - 4, (uint32_t)(out->len - start));
+}
+
+void backup_catalog_encode_deleted(const struct backup_catalog *c, struct out_buffer *out)
+{
+    out_u32(out, (uint32_t)c->n_deleted);
+    for (size_t i = 0; i < c->n_deleted; i++) {
+        out_u64(out, c->deleted[i].deleted_ms);
+        size_t start = backup_begin_sized(out);
+        machine_stream_encode(c->deleted[i].stream, out);
+        backup_end_sized(out, start);
+    }
 }
 
 static void encode_content(const struct controller_machine *machine,
@@ -112,19 +133,13 @@ static void encode_content(const struct controller_machine *machine,
 {
     out_u64(out, catalog->recovery_ms);
     out_u8(out, catalog->salvaged);
-    size_t start = begin_sized(out);
+    size_t start = backup_begin_sized(out);
     controller_machine_backup(machine, out);
-    end_sized(out, start);
-    start = begin_sized(out);
+    backup_end_sized(out, start);
+    start = backup_begin_sized(out);
     backup_table_encode(&catalog->table, out);
-    end_sized(out, start);
-    out_u32(out, (uint32_t)catalog->n_deleted);
-    for (size_t i = 0; i < catalog->n_deleted; i++) {
-        out_u64(out, catalog->deleted[i].deleted_ms);
-        start = begin_sized(out);
-        machine_stream_encode(catalog->deleted[i].stream, out);
-        end_sized(out, start);
-    }
+    backup_end_sized(out, start);
+    backup_catalog_encode_deleted(catalog, out);
 }
 
 static struct crypt_bytes hash_header(const char *name, const uint8_t *header,
@@ -156,14 +171,23 @@ static int encode_header(const struct backup_state_keys *keys, const uint8_t key
                            (struct crypt_bytes){key, CRYPT_KEY}, out + AT_KEY_BY_OWN);
 }
 
-int backup_state_encode(const char *name, const struct controller_machine *machine,
+/* Exactly one of `name` and `copy` is NULL. */
+static int encode_state(const char *name, struct backup_state_name *copy,
+                        const struct controller_machine *machine,
                         const struct backup_catalog *catalog, const struct backup_state_keys *keys,
                         struct out_buffer *out)
 {
     uint8_t key[CRYPT_KEY], hash[CRYPT_HASH];
+    char copy_name[OBJECT_NAME_MAX];
     env_random(keys->env, key, sizeof key);
     *out = (struct out_buffer){0};
     int code = encode_header(keys, key, out_room(out, AT_CONTENT));
+    if (code == SLUICE_E_OK && copy != NULL) {
+        copy->attempt =
+            HAS_CHECKSUM | env_random_u64(keys->env) << 32 | crc32c(0, out->data, AT_CONTENT);
+        backup_state_name_format(copy, copy_name);
+        name = copy_name;
+    }
     if (code == SLUICE_E_OK) {
         encode_content(machine, catalog, out);
         size_t len = out->len - AT_CONTENT;
@@ -177,39 +201,63 @@ int backup_state_encode(const char *name, const struct controller_machine *machi
     return code;
 }
 
+int backup_state_encode(const char *name, const struct controller_machine *machine,
+                        const struct backup_catalog *catalog, const struct backup_state_keys *keys,
+                        struct out_buffer *out)
+{
+    return encode_state(name, NULL, machine, catalog, keys, out);
+}
+
+int backup_state_encode_copy(struct backup_state_name *name,
+                             const struct controller_machine *machine,
+                             const struct backup_catalog *catalog,
+                             const struct backup_state_keys *keys, struct out_buffer *out)
+{
+    return encode_state(NULL, name, machine, catalog, keys, out);
+}
+
 /* ---- reading ---- */
+
+bool backup_state_matches_name(const struct object_request *object)
+{
+    struct backup_state_name name;
+    return backup_state_name_parse(object->name, &name) &&
+           ((name.attempt & HAS_CHECKSUM) == 0 ||
+            (object->len >= AT_CONTENT &&
+             crc32c(0, object->data, AT_CONTENT) == (uint32_t)name.attempt));
+}
 
 const char *backup_state_read_header(const uint8_t *data, size_t len,
                                      struct backup_state_header *out)
 {
     if (len < AT_CONTENT + CRYPT_TAG || memcmp(data, MAGIC, sizeof MAGIC) != 0) {
-        return DAMAGED;
+        return BACKUP_DAMAGED;
     }
     if (get_u32(data + AT_VERSION) != STATE_VERSION) {
-        return "the backup was written by a newer version";
+        return BACKUP_TOO_NEW;
     }
     *out = (struct backup_state_header){.parameters = data + AT_PARAMETERS, .box = data + AT_BOX};
     return NULL;
 }
 
-static struct crypt_bytes take_sized(struct cursor *c)
+struct crypt_bytes backup_take_sized(struct cursor *c)
 {
     uint32_t len = cursor_u32(c);
     const uint8_t *p = cursor_take(c, len);
     return (struct crypt_bytes){p, c->bad ? 0 : len};
 }
 
-static void decode_deleted(struct cursor *c, struct backup_catalog *catalog)
+void backup_catalog_decode_deleted(struct backup_catalog *c, struct cursor *from)
 {
-    uint32_t n = cursor_u32(c);
-    c->bad |= n > BACKUP_DELETED_MAX;
-    for (uint32_t i = 0; i < n && !c->bad; i++) {
-        uint64_t deleted_ms = cursor_u64(c);
-        struct crypt_bytes bytes = take_sized(c);
-        struct map_stream *s = c->bad ? NULL : machine_stream_decode(bytes.p, bytes.n);
-        c->bad |= s == NULL;
+    uint32_t n = cursor_u32(from);
+    from->bad |= n > BACKUP_DELETED_MAX;
+    for (uint32_t i = 0; i < n && !from->bad; i++) {
+        uint64_t deleted_ms = cursor_u64(from);
+        struct crypt_bytes bytes = backup_take_sized(from);
+        struct map_stream *s = from->bad ? NULL : machine_stream_decode(bytes.p, bytes.n);
+        from->bad |= s == NULL;
         if (s != NULL) {
-            append_deleted(catalog, s, deleted_ms);
+            append_deleted(c, s, deleted_ms);
         }
     }
 }
@@ -221,15 +269,15 @@ const char *backup_content_decode(const uint8_t *data, size_t len,
     struct cursor c = {.p = data, .left = len};
     *catalog = (struct backup_catalog){.recovery_ms = cursor_u64(&c)};
     catalog->salvaged = cursor_bool(&c);
-    struct crypt_bytes snapshot = take_sized(&c);
-    struct crypt_bytes entries = take_sized(&c);
+    struct crypt_bytes snapshot = backup_take_sized(&c);
+    struct crypt_bytes entries = backup_take_sized(&c);
     c.bad = c.bad || !backup_table_decode(&catalog->table, entries.p, entries.n);
-    decode_deleted(&c, catalog);
+    backup_catalog_decode_deleted(catalog, &c);
     int code = c.bad || c.left != 0 ? SLUICE_E_INVALID
                                     : controller_machine_restore(machine, snapshot.p, snapshot.n);
     if (code != SLUICE_E_OK) {
         backup_catalog_deinit(catalog);
-        return code == SLUICE_E_VERSION ? "the backup was written by a newer version" : DAMAGED;
+        return code == SLUICE_E_VERSION ? BACKUP_TOO_NEW : BACKUP_DAMAGED;
     }
     backup_table_sort(&catalog->table);
     return NULL;
@@ -239,10 +287,8 @@ static const char *open_key(const uint8_t *header, const uint8_t *root, const st
                             uint8_t key[CRYPT_KEY])
 {
     if (root != NULL) {
-        return key_material_open(root, ZEROS, 0, header + AT_KEY_BY_ROOT, key)
-                   ? NULL
-                   : "its root key is not the given one: the backup has just changed, or is "
-                     "damaged";
+        return key_material_open(root, ZEROS, 0, header + AT_KEY_BY_ROOT, key) ? NULL
+                                                                               : BACKUP_OTHER_ROOT;
     }
     const struct crypt_bytes blob = {header + AT_KEY_BY_OWN, CRYPT_KEY + KEYRING_BLOB};
     int code = ring != NULL ? keyring_decrypt(ring, crypt_text(KEY_CONTEXT), blob, key, NULL)
@@ -266,7 +312,8 @@ const char *backup_state_decode(const struct object_request *object, const uint8
     bool ok =
         crypt_open(key, ZEROS, hash_header(object->name, object->data, hash), sealed, content);
     explicit_bzero(key, sizeof key);
-    err = ok ? backup_content_decode(content, sealed.n - CRYPT_TAG, machine, catalog) : DAMAGED;
+    err = ok ? backup_content_decode(content, sealed.n - CRYPT_TAG, machine, catalog)
+             : BACKUP_DAMAGED;
     free(content);
     return err;
 }

@@ -101,6 +101,13 @@ bool store_config_backs_up(const Sluice__StoreConfig *m)
     return m->backup_key.len > 0;
 }
 
+uint32_t store_config_window_hours(const Sluice__StoreConfig *m)
+{
+    return m->has_recovery_window
+               ? m->recovery_window_hours
+               : (uint32_t)min_u64(m->keep_deleted_hours, STORE_KEEP_DELETED_HOURS);
+}
+
 int store_config_seal(const struct keyring *ring, struct env *env, const char *secret,
                       ProtobufCBinaryData *sealed)
 {

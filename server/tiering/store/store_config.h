@@ -14,6 +14,7 @@
 #include "server/tiering/store/object_store.h"
 
 enum { STORE_HOURS_MAX = 8760, STORE_LOCAL_HOURS = 24, STORE_KEEP_DELETED_HOURS = 72 };
+enum { STORE_WINDOW_HOURS_MAX = 35 * 24 };
 
 #define STORE_MARKER_TEXT "Sluice object store, version 1\n"
 #define STORE_ACCOUNT "000000000000" /* the store belongs to no account, but objects need one */
@@ -47,6 +48,8 @@ bool store_config_is_short_of_space(const Sluice__StoreConfig *m, uint32_t node)
 bool store_config_is_writable(const Sluice__StoreConfig *m);
 /* Returns true if the store has a passphrase, and thus holds the continuous backup. */
 bool store_config_backs_up(const Sluice__StoreConfig *m);
+/* Returns the hours for which restore points are kept. */
+uint32_t store_config_window_hours(const Sluice__StoreConfig *m);
 
 /* Encrypts a secret with the cluster's own key into a new `sealed`. Returns 0 or a key error. */
 int store_config_seal(const struct keyring *ring, struct env *env, const char *secret,
