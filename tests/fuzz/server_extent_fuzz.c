@@ -2,7 +2,8 @@
  * reference is derived from the input, so that the checksum does not end every run. */
 #include "fuzz.h"
 
-#include "server/tiering/shard/extent.h"
+#include "server/shard/shard_losses.h"
+#include "server/tiering/shard/object_scan.h"
 
 static void read_extent(const uint8_t *p, size_t n)
 {
@@ -55,12 +56,28 @@ static void read_name(const uint8_t *p, size_t n)
     free(name);
 }
 
+/* A restore scans any bytes of a damaged object. */
+static void scan_object(const uint8_t *p, size_t n)
+{
+    struct object_scan scan = {.key_id = (const uint8_t[16]){0}, .plain = true};
+    object_scan_run(&scan, p, n);
+    for (size_t i = 0; i < scan.n_runs; i++) {
+        sluice_assert(scan.runs[i].position + scan.runs[i].len <= n);
+    }
+    for (size_t i = 0; i < scan.n_sections; i++) {
+        sluice_assert(scan.sections[i].position + scan.sections[i].len <= n);
+    }
+    object_scan_clear(&scan);
+    free(shard_losses_decode(&(struct cursor){.p = p, .left = n}));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const readers[])(const uint8_t *, size_t) = {read_extent, read_page, read_name};
     if (size > 0) {
         uint8_t *p = fuzz_copy(data + 1, size - 1);
         readers[data[0] % ARRAY_LEN(readers)](p, size - 1);
+        scan_object(p, size - 1);
         free(p);
     }
     return 0;

@@ -59,15 +59,21 @@ check "with its name" says "cannot use the backup's state, state/${state##*/}: .
 cp intact "$state"
 
 extent=$(find store/production/extents -type f ! -name '*.page' | sort | sed -n 1p)
-rm "$extent"
-mv store/production/tails tails
-restore passphrase --read-only >restore.out 2>&1 </dev/null &
-started_pids+=($!)
-reason='cannot restore shard 0 of orders: tails/.*missing'
-check "the restore names a missing tail" until_ok 5 grep -q "$reason" restore.out
-check "so does the store's description" shows "$reason" store describe
+rm -r "$extent" store/production/tails store/production/sluice-store
+check "a drill without tails, marker and an extent reports its losses" \
+    exits 7 restore passphrase --read-only
+check "with the offsets" says '^orders +0 +0 to [0-9]+ +missing at the restore +tails/'
 check "the status shows the fence" shows 'fenced from its object store' cluster status
-mv tails store/production/tails
-check "the restore ends after the repair" ends_with 0 10 "${started_pids[-1]}"
-check "the scrub names the missing extent" \
-    until_ok 10 grep -q "offsets 0 to [0-9]* is missing .*${extent##*/}" node-2/log
+must "another node runs" new_node
+"$sluice" -o json cluster restore "$url" --passphrase-file passphrase >restored.json
+check "a restore reports them too" test $? -eq 7
+lost=$(jq .lost_records restored.json)
+check "for each shard" test "$lost" -eq "$(jq '.shards[0].lost_records' restored.json)"
+check "and in the log" grep -q 'the restore has lost data.*stream=orders' node-3/log
+check "a reader skips nothing" exits 1 "$sluice" get orders
+check "and learns the range" says 'offsets 0 to [0-9]+'
+next=$(jq '[.damage[] | select(.from_offset == 0) | .to_offset] | max' restored.json)
+must "the gap is trimmed" exits 0 "$sluice" stream trim orders --shard 0 --offset "$next"
+"$sluice" get orders >rest 2>/dev/null
+check "all other records are there" test $(($(wc -l <rest) + lost)) -eq "$(wc -l <input)"
+check "the new backup starts" until_ok 20 passed "$(now_ms)"

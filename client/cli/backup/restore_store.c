@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "client/cli/backup/restore_losses.h"
+#include "client/cli/backup/store_damage.h"
 #include "client/common/json_values.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
@@ -69,7 +71,7 @@ static json_t *format_omitted(const Sluice__StoreRestoreReply *r, uint64_t recor
     return r->omitted_unknown ? json_null() : json_integer((json_int_t)records);
 }
 
-static void print_json(const Sluice__StoreRestoreReply *r)
+static void print_json(const Sluice__StoreRestoreReply *r, const struct restore_losses *losses)
 {
     json_t *shards = json_array(), *jobs = json_string_array(r->paused_jobs, r->n_paused_jobs);
     for (size_t i = 0; i < r->n_ends; i++) {
@@ -81,10 +83,12 @@ static void print_json(const Sluice__StoreRestoreReply *r)
                               "children", cli_ids(s->children, s->n_children), "omitted_records",
                               format_omitted(r, s->omitted_records)));
     }
-    cli_print_json(json_pack("{s:I, s:i, s:i, s:o, s:o, s:o}", "recovery_ms",
-                             (json_int_t)r->recovery_ms, "stream_count", (int)r->streams,
-                             "shard_count", (int)r->shards, "shards", shards, "paused_jobs", jobs,
-                             "omitted_records", format_omitted(r, r->omitted_records)));
+    json_t *all =
+        json_pack("{s:I, s:i, s:i, s:o, s:o, s:o}", "recovery_ms", (json_int_t)r->recovery_ms,
+                  "stream_count", (int)r->streams, "shard_count", (int)r->shards, "shards", shards,
+                  "paused_jobs", jobs, "omitted_records", format_omitted(r, r->omitted_records));
+    restore_losses_add_json(losses, all);
+    cli_print_json(all);
 }
 
 static void print_shards(const Sluice__StoreRestoreReply *r)
@@ -221,6 +225,31 @@ static int check_options(struct cli *c, const Sluice__StoreRestore *m)
     return CLI_DONE;
 }
 
+static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
+                          const Sluice__StoreRestoreReply *r)
+{
+    struct restore_losses losses = {0};
+    if (!c->json) {
+        print_plan(r);
+    }
+    int status = m->dry_run ? CLI_DONE : await_shards(c, r->map_version);
+    int collected = restore_losses_collect(&losses, c, r, m->as_name[0] ? m->as_name : m->stream,
+                                           status == CLI_DONE && !m->dry_run);
+    status = status == CLI_DONE ? collected : status;
+    if (c->json) {
+        print_json(r, &losses);
+    } else {
+        restore_losses_print(&losses);
+    }
+    if (status == CLI_DONE && !c->json) {
+        printf("%s %" PRIu32 " stream%s%s\n", m->dry_run ? "would restore" : "restored", r->streams,
+               r->streams == 1 ? "" : "s", losses.lost ? ", with the losses above" : "");
+    }
+    status = status == CLI_DONE && losses.lost ? CLI_DAMAGED : status;
+    restore_losses_deinit(&losses);
+    return status;
+}
+
 int backup_restore_continuous(struct cli *c)
 {
     Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
@@ -242,16 +271,7 @@ int backup_restore_continuous(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    if (c->json) {
-        print_json(r);
-    } else {
-        print_plan(r);
-    }
-    status = m.dry_run ? CLI_DONE : await_shards(c, r->map_version);
-    if (status == CLI_DONE && !c->json) {
-        printf("%s %" PRIu32 " stream%s\n", m.dry_run ? "would restore" : "restored", r->streams,
-               r->streams == 1 ? "" : "s");
-    }
+    status = finish_restore(c, &m, r);
     cli_free(r);
     return status;
 }

@@ -85,6 +85,7 @@ static int compare_messages(const void *left, const void *right)
     order = order != 0 ? order : strcmp(a->stream, b->stream);
     order = order != 0 ? order : compare_numbers(a->shard, b->shard);
     order = order != 0 ? order : compare_numbers(a->from_offset, b->from_offset);
+    order = order != 0 ? order : compare_numbers(a->to_offset, b->to_offset);
     order = order != 0 ? order : compare_numbers(a->repaired, b->repaired);
     return order != 0 ? order : strcmp(a->object, b->object);
 }

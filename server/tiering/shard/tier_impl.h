@@ -75,6 +75,7 @@ struct lane_tier {
     uint64_t scrub_at_ms; /* no check begins before this time */
     struct tail_capture *capture;
     unsigned restores;
+    struct tail_search *search;
     TAILQ_HEAD(, shard_tier) queued_restores;
 };
 

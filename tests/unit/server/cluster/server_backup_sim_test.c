@@ -172,28 +172,26 @@ STORY(a_truncated_state_is_refused_for_good)
     }
 }
 
-/* T4: nothing is skipped, and a new leader continues where the log ends. */
-STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
+/* T4: an outage skips nothing, and a new leader continues where the log ends. */
+STORY(an_unreachable_tail_stops_the_restore_until_it_is_back)
 {
     backup_open(w);
     put_batches(w, 3, 1200);
     await_recovery_point(w);
     lose_cluster(w);
-    size_t len = 0;
-    uint8_t *last_piece = NULL;
-    for (size_t i = 0, n = list_objects(STORE_TAILS); i < n; i++) {
-        if (tier.objects[i].bytes > (uint64_t)RECORDS * RECORD_BYTES) {
-            last_piece = object_sim_read(tier.store, tier.objects[i].name, &len);
+    static struct object_entry piece;
+    for (size_t i = 0, n = list_objects(STORE_TAILS), seen = 0; i < n; i++) {
+        if (tier.objects[i].bytes > (uint64_t)RECORDS * RECORD_BYTES && ++seen == 2) {
+            piece = tier.objects[i];
         }
     }
-    CHECK(last_piece != NULL);
-    last_piece[RECORD_BYTES] ^= 1;
+    set_faults(&(struct object_sim_faults){.prefix = piece.name, .deny = true});
     accept_restore(w, request_restore(w, false));
     run_ms(w, 5000);
     unsigned first = NO_NODE;
     for (unsigned node = 0; node < 3; node++) {
         first = shard_on(w, node)->leading ? node : first;
-        CHECK(shard_on(w, node)->state.next == end_offset() - RECORDS);
+        CHECK(shard_on(w, node)->state.next == RECORDS);
         CHECK(fetch(dial(w, node), 0, 0).code == SLUICE_E_NOT_READY);
     }
     CHECK(describe_store(w)->backup->restoring_shards == 1);
@@ -201,7 +199,7 @@ STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
     CHECK(reply_contains(ask(w, 0, FRAME_STORE_DESCRIBE, &describe), "shard 0 of s: tails/"));
     CHECK(status_contains(w, "the backup starts when all shards are restored"));
     restart(w, first, SIM_CRASH_POWER);
-    last_piece[RECORD_BYTES] ^= 1;
+    set_faults(NULL);
     await_restored(w);
     CHECK(!reply_contains(ask(w, 0, FRAME_STORE_DESCRIBE, &describe), "tails/"));
     CHECK(!status_contains(w, "backup"));
@@ -615,7 +613,7 @@ int main(void)
         cmocka_unit_test(the_recovery_point_holds_at_any_moment),
         cmocka_unit_test(a_stream_restored_on_fewer_nodes_regains_its_replicas),
         cmocka_unit_test(a_truncated_state_is_refused_for_good),
-        cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
+        cmocka_unit_test(an_unreachable_tail_stops_the_restore_until_it_is_back),
         cmocka_unit_test(a_drill_finds_a_missing_extent_without_a_reader),
         cmocka_unit_test(omitted_records_are_counted),
         cmocka_unit_test(checkpoints_advance_only_in_complete_rounds),

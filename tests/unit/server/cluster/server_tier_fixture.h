@@ -24,6 +24,7 @@ static struct {
     struct world *world;
     struct object_sim *store;
     bool plain;
+    unsigned level; /* the highest feature level of nodes that start; 0: the newest */
     uint64_t batches, times_ms[BATCHES_MAX]; /* acknowledged so far */
     struct object_entry objects[OBJECTS_MAX];
 } tier;
@@ -39,6 +40,7 @@ static inline void tier_tune(struct settings *s, unsigned node)
     s->snapshot_bytes = s->trailing_bytes = 16384;
     s->encryption = !tier.plain;
     s->test_page_refs = 4;
+    s->test_features = tier.level;
     s->test_store_open = object_sim_open;
     s->test_store_arg = object_sim_client(tier.store, node);
 }
