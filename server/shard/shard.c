@@ -413,7 +413,7 @@ bool shard_answer_if_stale(struct shard *s, struct request *r)
 
 uint64_t shard_horizon_ms(const struct shard *s)
 {
-    uint64_t retention_ms = shard_retention_ms(s);
+    uint64_t retention_ms = shard_retention_ms(s) + s->state.settings.expiry_delay_ms;
     if (!s->state.opened || s->state.time_ms <= retention_ms || s->direct >= DIRECT_PUTS) {
         return 0;
     }

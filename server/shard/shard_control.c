@@ -9,6 +9,8 @@
 
 #include "proto/base.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_trim.h"
+#include "server/state/shard_origin.h"
 
 enum {
     TRIM_SHARE = 10,        /* at most a tenth of what is kept per entry (F31): a leader whose clock is wrong cannot empty the shard at once */
@@ -104,18 +106,19 @@ void shard_describe(const struct shard *s, const struct map_shard *m,
                                           .parents = { m->parents[0], m->parents[1] }, .first = m->first, .last = m->last };
     memcpy(identity->stream_id, m->stream->id, 16);
     fill_settings(s, m->stream, settings);
+    settings->expiry_delay_ms = m->origin.expiry_delay_ms;
 }
 
 uint64_t shard_expired_to(struct shard *s, uint64_t now_ms)
 {
-    uint64_t retention_ms = shard_retention_ms(s);
+    uint64_t retention_ms = shard_delayed_period(s, shard_retention_ms(s), now_ms);
     return now_ms > retention_ms ? tier_older_than(s, now_ms - retention_ms) : 0;
 }
 
 /* Returns true if shard_expired_to() is exact. Otherwise it starts loading the index. */
 static bool expiry_is_exact(const struct shard *s, uint64_t now_ms)
 {
-    uint64_t retention_ms = shard_retention_ms(s);
+    uint64_t retention_ms = shard_delayed_period(s, shard_retention_ms(s), now_ms);
     struct batch_query q = {.offset = UINT64_MAX,
                             .time_ms = {now_ms - min_u64(now_ms, retention_ms)}};
     bool ready = batch_log_ready(s->batches, &q);
@@ -240,7 +243,11 @@ static void look_whether_expired(struct shard *s, const struct map_shard *m, uin
                            ? RETENTION_FOREVER_MS
                            : settings_expiry_ms(&s->lane->settings, EMPTY_HOURS);
     }
-    bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended && now_ms > m->ended_ms + retention_ms;
+    bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended &&
+                   now_ms > map_shard_retained_from(m) + retention_ms;
+    if (expired && has_parent(m) && map_stream_delay_at(m->stream, 0) > 0) {
+        expired = false; /* a restored ancestor can have a longer delay, and must go first */
+    }
     if (expired != s->expired) {
         s->expired = expired;
         lane_status_changed(s->lane);

@@ -18,8 +18,9 @@ enum {
     FLAG_RESTORED = 16,
     FLAG_HIGHEST = 256,
     FLAG_KAFKA = 512,
+    FLAG_DELAY = 1024,
     FLAG_LOSSES = 2048,
-    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_LOSSES,
+    FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_DELAY | FLAG_LOSSES,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -46,7 +47,9 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     }
     size_t at_losses = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
     size_t at_highest = at_losses + losses.len;
-    size_t at_kafka = at_highest + (s->highest_ms != 0 ? sizeof s->highest_ms : 0);
+    uint64_t delay_ms = s->settings.expiry_delay_ms;
+    size_t at_delay = at_highest + (s->highest_ms != 0 ? sizeof s->highest_ms : 0);
+    size_t at_kafka = at_delay + (delay_ms != 0 ? sizeof delay_ms : 0);
     size_t at_dedupe = at_kafka + (kafka != NULL ? dedupe_encoded_size(kafka) : 0);
     size_t n = at_dedupe + dedupe + (more > 0 ? more + 4 : 0) + key + CRC_SIZE;
     uint8_t *out = calloc(1, n);
@@ -61,6 +64,7 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
                                 (losses.len > 0 ? FLAG_LOSSES : 0) |
                                 (s->restored ? FLAG_RESTORED : 0) |
                                 (s->highest_ms != 0 ? FLAG_HIGHEST : 0) |
+                                (delay_ms != 0 ? FLAG_DELAY : 0) |
                                 (kafka != NULL ? FLAG_KAFKA : 0)));
     put_u32(out + 4, (uint32_t)n);
     shard_identity_encode(&s->identity, out + AT_IDENTITY);
@@ -81,6 +85,9 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     }
     if (s->highest_ms != 0) {
         put_u64(out + at_highest, s->highest_ms);
+    }
+    if (delay_ms != 0) {
+        put_u64(out + at_delay, delay_ms);
     }
     if (kafka != NULL) {
         dedupe_encode(kafka, out + at_kafka);
@@ -175,6 +182,10 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     if ((flags & FLAG_HIGHEST) != 0) {
         s->highest_ms = cursor_u64(&rest);
         rest.bad |= s->highest_ms == 0;
+    }
+    if ((flags & FLAG_DELAY) != 0) {
+        s->settings.expiry_delay_ms = cursor_u64(&rest);
+        rest.bad |= s->settings.expiry_delay_ms == 0 || !s->opened;
     }
     if ((flags & FLAG_KAFKA) != 0) {
         size_t used = dedupe_decode(dedupe_kafka_open(s->dedupe), rest.p, rest.left);

@@ -71,7 +71,9 @@ void shard_state_batch(struct shard_state *s, const struct batch_header *h)
 
 static void take_settings(struct shard_state *s, const struct shard_settings *settings)
 {
+    uint64_t delay_ms = s->settings.expiry_delay_ms; /* only RESTORED sets it */
     s->settings = *settings;
+    s->settings.expiry_delay_ms = delay_ms;
     if (!s->closed) {
         dedupe_set_bounds(s->dedupe, settings->producers_max, settings->producer_expiry_ms);
     }

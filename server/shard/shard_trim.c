@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "server/control/map_confirm.h"
 #include "server/shard/shard.h"
+#include "server/state/shard_origin.h"
 #include "sluice.pb-c.h"
 
 enum { CONFIRM_RETRY_MS = 50 };
@@ -159,6 +160,20 @@ void shard_trim(struct shard *s, struct request *r)
     } else if (code != SLUICE_E_OK) {
         request_error(r, code, err, 0, 0);
     }
+}
+
+/* ---- restored records ---- */
+
+uint64_t shard_delayed_period(const struct shard *s, uint64_t period_ms, uint64_t now_ms)
+{
+    uint64_t delay_ms = s->state.settings.expiry_delay_ms;
+    const struct map_shard *m = delay_ms != 0 && s->lane->map != NULL
+                                    ? cluster_map_shard_by_group(s->lane->map, s->group_id)
+                                    : NULL;
+    if (m != NULL) {
+        delay_ms = shard_origin_delay_at(&m->origin, now_ms - min_u64(now_ms, period_ms));
+    }
+    return period_ms + delay_ms;
 }
 
 /* ---- retention by size ---- */

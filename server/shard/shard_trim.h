@@ -1,6 +1,8 @@
-/* The refusal to trim a compacted stream, shared by its shards and those of its copy. */
+/* Limits on the deletion of records, shared by shards and the services on top of them. */
 #ifndef SLUICE_SHARD_TRIM_H
 #define SLUICE_SHARD_TRIM_H
+
+#include <stdint.h>
 
 struct map_stream;
 struct request;
@@ -12,5 +14,9 @@ struct shard;
 void shard_refuse_compacted_trim(struct shard *s, struct request *r,
                                  const struct map_stream *stream,
                                  void (*retry)(struct shard *s, struct request *r));
+
+/* Returns the age at which the shard's data expires at `now_ms`, if it is to be kept for
+ * `period_ms`. The result is longer while the shard has restored data (shard_origin.h). */
+uint64_t shard_delayed_period(const struct shard *s, uint64_t period_ms, uint64_t now_ms);
 
 #endif

@@ -22,8 +22,7 @@
  *                 u32 number | u64 group | 16 B first | 16 B last | u8 parents, u32 each | u8 children, u32 each | u8 flags (1 coming, 2 opened, 4 closed, 8 ended)
  *                 | u64 ended_offset | u64 ended_ms | u64 reshard | u64 created_s | u32 preferred | u32 generation | u8 replicas:
  *                 u32 node | u32 generation | u8 flags (1 first, 2 joining, 4 leaving) | u32 replaces node | u32 replaces generation
- *                 | [9: u8 origin (0 none, 1 restored, 2 with the cluster)
- *                    | unless 0: place (backup_entry.h) | u64 end | u64 captured_ms]
+ *                 | [9: origin (shard_origin.h)]
  *               | [10: topic_settings.h | partition_chains.h]
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
  *   [level 15, each if any are stored: Kafka listeners (map_listeners.h) | settings (map_config.h)]
@@ -39,12 +38,12 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/state/backup_entry.h"
 #include "server/state/map_config.h"
 #include "server/state/map_listeners.h"
 #include "server/state/map_resource.h"
 #include "server/state/partition_chains.h"
 #include "server/state/replica_count.h"
+#include "server/state/shard_origin.h"
 
 enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
@@ -83,28 +82,6 @@ static void encode_shard(const struct map_shard *s, struct out_buffer *out)
                               (r->doubtful ? 8 : 0)));
         out_u32(out, r->replaces_node);
         out_u32(out, r->replaces_generation);
-    }
-}
-
-static void encode_origin(const struct shard_origin *o, struct out_buffer *out)
-{
-    out_u8(out, (uint8_t)(o->restored + o->with_cluster));
-    if (o->restored) {
-        tail_place_encode(&o->section, out);
-        out_u64(out, o->end);
-        out_u64(out, o->captured_ms);
-    }
-}
-
-static void decode_origin(struct shard_origin *o, struct cursor *c)
-{
-    uint8_t kind = cursor_u8(c);
-    c->bad |= kind > 2;
-    if (kind != 0) {
-        *o = (struct shard_origin){.restored = true, .with_cluster = kind == 2};
-        tail_place_decode(&o->section, c);
-        o->end = cursor_u64(c);
-        o->captured_ms = cursor_u64(c);
     }
 }
 
@@ -184,7 +161,7 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
     for (unsigned i = 0; i < s->n_shards; i++) {
         encode_shard(&s->shards[i], out);
         if (version > SNAPSHOT_BEFORE_BACKUP) {
-            encode_origin(&s->shards[i].origin, out);
+            shard_origin_encode(&s->shards[i].origin, out);
         }
     }
     if (version > SNAPSHOT_BEFORE_KAFKA) {
@@ -566,7 +543,7 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     for (uint32_t i = 0; i < n && !c->bad; i++) {
         decode_shard(&s->shards[i], version, i, next_group, c);
         if (version > SNAPSHOT_BEFORE_BACKUP) {
-            decode_origin(&s->shards[i].origin, c);
+            shard_origin_decode(&s->shards[i].origin, c);
         }
     }
     if (version > SNAPSHOT_BEFORE_KAFKA) {

@@ -13,6 +13,7 @@
 #include "server/state/map_config.h"
 #include "server/state/partition_chains.h"
 #include "server/state/replica_count.h"
+#include "server/state/shard_origin.h"
 
 struct controller_machine *restore_image_of_stream(struct map_stream *s)
 {
@@ -61,6 +62,7 @@ static bool set_origin(struct map_shard *shard, const struct map_stream *s,
                        const struct restore_options *plan)
 {
     const struct backup_entry *e = backup_table_find(plan->table, s->id, shard->shard);
+    const struct shard_origin previous = shard->origin;
     bool complete = false;
     if (e != NULL && e->group == shard->group) {
         shard->origin = (struct shard_origin){
@@ -73,6 +75,9 @@ static bool set_origin(struct map_shard *shard, const struct map_stream *s,
     }
     shard->origin.restored = true;
     shard->origin.with_cluster = plan->whole;
+    if (plan->level >= FEATURE_LEVEL_POINTS) {
+        shard_origin_set_delay(shard, s, &previous, e, plan->now_ms);
+    }
     return complete;
 }
 

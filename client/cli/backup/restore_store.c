@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "client/cli/backup/restore_expiry.h"
 #include "client/cli/backup/restore_losses.h"
 #include "client/cli/backup/store_damage.h"
 #include "client/common/json_values.h"
@@ -87,6 +88,7 @@ static void print_json(const Sluice__StoreRestoreReply *r, const struct restore_
         json_pack("{s:I, s:i, s:i, s:o, s:o, s:o}", "recovery_ms", (json_int_t)r->recovery_ms,
                   "stream_count", (int)r->streams, "shard_count", (int)r->shards, "shards", shards,
                   "paused_jobs", jobs, "omitted_records", format_omitted(r, r->omitted_records));
+    json_object_set_new(all, "expiry_delay_ms", json_integer((json_int_t)r->expiry_delay_ms));
     restore_losses_add_json(losses, all);
     cli_print_json(all);
 }
@@ -132,6 +134,7 @@ static void print_plan(const Sluice__StoreRestoreReply *r)
     if (r->n_ends > 0) {
         print_shards(r);
     }
+    restore_print_delay(r);
     if (r->omitted_unknown) {
         puts("omitted: unknown, because the controller's leader changed. Search the nodes' logs "
              "for \"the restore omits records\"");
@@ -233,6 +236,9 @@ static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
         print_plan(r);
     }
     int status = m->dry_run ? CLI_DONE : await_shards(c, r->map_version);
+    if (status == CLI_DONE) {
+        restore_warn_of_expiry(c, r, m->dry_run);
+    }
     int collected = restore_losses_collect(&losses, c, r, m->as_name[0] ? m->as_name : m->stream,
                                            status == CLI_DONE && !m->dry_run);
     status = status == CLI_DONE ? collected : status;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/state/shard_origin.h"
 
 bool shard_filter_kind(struct aws_text word, enum shard_filter_kind *out)
 {
@@ -38,9 +39,15 @@ static bool open_at(const struct map_stream *s, const struct map_shard *shard, u
     return began_ms(s, shard, now_ms) <= time_ms && ended_ms(shard, now_ms) > time_ms;
 }
 
+void shard_filter_begin(struct shard_filter *f, const struct map_stream *s, uint64_t now_ms)
+{
+    uint64_t kept_ms = (uint64_t)s->settings.retention_hours * RETENTION_HOUR_MS;
+    f->delay_ms = map_stream_delay_at(s, now_ms - min_u64(now_ms, kept_ms));
+}
+
 bool shard_filter_takes(const struct shard_filter *f, const struct map_stream *s, const struct map_shard *shard, uint64_t now_ms)
 {
-    uint64_t kept_ms = (uint64_t)s->settings.retention_hours * 3600000;
+    uint64_t kept_ms = (uint64_t)s->settings.retention_hours * 3600000 + f->delay_ms;
     uint64_t horizon_ms = now_ms > kept_ms ? now_ms - kept_ms : 0;
     if (shard->coming || shard->shard < f->next) {
         return false;

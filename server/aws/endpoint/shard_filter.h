@@ -12,11 +12,14 @@ struct shard_filter {
     uint8_t stream[16]; /* the stream's incarnation */
     enum shard_filter_kind kind;
     uint64_t time_ms;   /* of the two by timestamp */
+    uint64_t delay_ms;  /* by which a restore holds back the trim horizon; not in a NextToken */
     uint32_t next;      /* shards below this number were told */
 };
 
 /* By the API's word. False: there is none such. */
 bool shard_filter_kind(struct aws_text word, enum shard_filter_kind *out);
+/* Sets `delay_ms`. Call it once for each page. */
+void shard_filter_begin(struct shard_filter *f, const struct map_stream *s, uint64_t now_ms);
 bool shard_filter_takes(const struct shard_filter *f, const struct map_stream *s, const struct map_shard *shard, uint64_t now_ms);
 
 /* The content of a NextToken. False: these bytes are none. */

@@ -106,6 +106,7 @@ void kinesis_ListShards(struct call *c)
         return;
     }
     uint64_t now_ms = env_wall_ms(c->k->env);
+    shard_filter_begin(&f, s, now_ms);
     int64_t left = call_page(c, AWS_M_MaxResults, LIST_SHARDS_MAX_RESULTS);
     struct aws_writer *w = call_writer(c);
     aws_write_key(w, "Shards");

@@ -2,6 +2,7 @@
  * each partition, and decides whether a pass is due. */
 #include "server/kafka/compaction/compactor_impl.h"
 #include "server/control/map_confirm.h"
+#include "server/shard/shard_trim.h"
 
 enum { REVIEW_MIN_MS = 5000, REVIEW_MAX_MS = 300000, REVIEWS_PER_LAG = 10 };
 
@@ -62,8 +63,9 @@ static void finish_review(struct compactor *c, const struct compactor_view *v)
 {
     const struct compaction_settings settings = map_compaction_settings(v->source);
     compaction_retry_trims(c);
-    c->removes_tombstones = c->compacts && c->manifest.marked_ms != 0 &&
-                            c->now_ms >= c->manifest.marked_ms + settings.delete_retention_ms;
+    uint64_t kept_ms = shard_delayed_period(v->shard, settings.delete_retention_ms, c->now_ms);
+    c->removes_tombstones =
+        c->compacts && c->manifest.marked_ms != 0 && c->now_ms >= c->manifest.marked_ms + kept_ms;
     if (c->removes_tombstones || deletion_is_due(c) || compaction_is_due(c, &settings)) {
         compaction_review_accept(c, v);
     } else {
@@ -152,7 +154,8 @@ static void on_start_found(const struct kafka_offsets *range, void *user)
 static void plan_expiry(struct compactor *c, const struct compactor_view *v)
 {
     const struct copy_partition *p = current_partition(c);
-    if (c->now_ms > p->newest_ms + map_stream_retention_ms(v->source)) {
+    uint64_t period_ms = map_stream_retention_ms(v->source);
+    if (c->now_ms > p->newest_ms + shard_delayed_period(v->shard, period_ms, c->now_ms)) {
         c->goals[c->slot].start = p->end;
     }
     compactor_query_start(c, on_start_found);

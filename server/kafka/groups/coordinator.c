@@ -9,6 +9,7 @@
 #include "server/kafka/groups/coordinator_request.h"
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
+#include "server/shard/shard_trim.h"
 
 enum {
     WAITING_MAX = 4000,
@@ -239,7 +240,9 @@ static void apply_batch(struct kafka_coordinator *c)
     }
     if (c->expiry_due) {
         c->expiry_due = false;
-        kafka_groups_expire(t, shard_expiry_time(c->shard));
+        uint64_t now_ms = shard_expiry_time(c->shard), period_ms = KAFKA_GROUP_RETENTION_MS;
+        t->expiry_delay_ms = shard_delayed_period(c->shard, period_ms, now_ms) - period_ms;
+        kafka_groups_expire(t, now_ms);
     }
 }
 

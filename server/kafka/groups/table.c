@@ -238,8 +238,8 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
     for (size_t i = t->groups.n; i-- > 0;) {
         struct kafka_group *g = t->groups.at[i];
         kafka_group_offsets_prune(g);
-        uint64_t retention_ms =
-            g->offsets.n > 0 ? KAFKA_GROUP_RETENTION_MS : KAFKA_UNUSED_GROUP_RETENTION_MS;
+        uint64_t retention_ms = g->offsets.n > 0 ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
+                                                 : KAFKA_UNUSED_GROUP_RETENTION_MS;
         if (g->members.n == 0 && g->pending.n == 0 && g->active_ms + retention_ms <= expiry_ms) {
             kafka_group_delete(g);
         }

@@ -193,6 +193,7 @@ static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *
     for (unsigned i = 0; i < s->n_shards; i++) {
         struct map_shard *shard = &s->shards[i];
         reply->shards += shard->origin.restored;
+        reply->expiry_delay_ms = max_u64(reply->expiry_delay_ms, shard->origin.expiry_delay_ms);
         if (shard->origin.restored && reply->n_ends < REPLY_ROWS_MAX) {
             Sluice__RestoredShard *row = &rows[reply->n_ends];
             sluice__restored_shard__init(row);
