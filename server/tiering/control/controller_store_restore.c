@@ -5,17 +5,17 @@
 #include "server/control/keys/keys.h"
 #include "server/tiering/control/store_control_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
+#include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_newest.h"
 
-enum { REPLY_MARGIN_MS = 500, READ_ATTEMPTS = 3 };
+enum { REPLY_MARGIN_MS = 500 };
 
 struct store_restore {
     struct controller *c;
@@ -27,10 +27,10 @@ struct store_restore {
     uint8_t *root; /* locked memory; NULL: the caller only asks for the state's header */
     struct object_store *objects;
     struct object_request *request;
+    struct backup_reader reader;
     struct store_newest newest;
     struct store_upload claim;
     bool claimed;
-    unsigned reads;
 };
 
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err)
@@ -67,6 +67,7 @@ static struct call *release_call(struct store_restore *x)
 static void free_restore(struct store_restore *x)
 {
     object_request_cancel(x->request);
+    backup_reader_end(&x->reader);
     store_upload_cancel(&x->claim);
     object_store_close(x->objects);
     store_connection_free(x->connection);
@@ -85,14 +86,6 @@ static void refuse(struct store_restore *x, int code, const char *problem, const
         call_error(call, code, err);
     }
     free_restore(x);
-}
-
-/* The code is not CORRUPT, because clients would retry that on the other nodes. */
-static void refuse_state(struct store_restore *x, const char *name, const char *reason)
-{
-    char problem[ERR_MAX];
-    err_set(problem, "cannot use the backup's state, %s", name);
-    refuse(x, SLUICE_E_REFUSED, problem, reason);
 }
 
 void store_restore_cancel(struct controller *c)
@@ -117,7 +110,7 @@ void store_restore_tick(struct controller *c)
 
 /* ---- the whole cluster ---- */
 
-static void list_states(struct store_restore *x);
+static void read_backup(struct store_restore *x);
 
 static void submit_request(struct store_restore *x, struct object_request *r, object_done_cb done)
 {
@@ -176,7 +169,7 @@ static void on_claimed(struct store_upload *u, const char *name, const char *err
         refuse(x, SLUICE_E_REFUSED, "cannot claim the store", error);
     } else {
         x->claimed = true;
-        list_states(x);
+        read_backup(x);
     }
 }
 
@@ -201,18 +194,11 @@ static void on_owners_listed(struct object_request *r)
     object_request_free(r);
 }
 
-static void send_header(struct store_restore *x, const struct object_request *r)
+static void send_header(struct store_restore *x)
 {
-    struct backup_state_header header;
-    const char *err = backup_state_read_header(r->data, r->len, &header);
-    if (err != NULL) {
-        refuse_state(x, r->name, err);
-        return;
-    }
     Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
-    reply.parameters =
-        (ProtobufCBinaryData){BACKUP_KEY_PARAMETERS, (uint8_t *)(uintptr_t)header.parameters};
-    reply.box = (ProtobufCBinaryData){KEY_SHARE, (uint8_t *)(uintptr_t)header.box};
+    reply.parameters = (ProtobufCBinaryData){BACKUP_KEY_PARAMETERS, x->reader.parameters};
+    reply.box = (ProtobufCBinaryData){KEY_SHARE, x->reader.box};
     struct call *call = release_call(x);
     if (call != NULL) {
         call_answer(call, FRAME_STORE_RESTORE_REPLY, &reply);
@@ -261,21 +247,20 @@ static bool refuse_other_account(struct store_restore *x, const struct controlle
     return refused;
 }
 
-static void use_state(struct store_restore *x, const struct object_request *r)
+static void use_backup(struct store_restore *x)
 {
-    struct adoption a = {.root = x->root,
+    struct adoption a = {.name = x->reader.point.name,
+                         .machine = x->reader.machine,
+                         .catalog = x->reader.catalog,
+                         .root = x->root,
                          .config = &x->config,
                          .secret = x->connection != NULL ? x->connection->secret : "",
                          .read_only = x->m->read_only,
                          .resume_jobs = x->m->resume_jobs};
-    const char *err = backup_state_decode(r, x->root, NULL, &a.machine, &a.catalog);
-    if (err != NULL) {
-        refuse_state(x, r->name, err);
-        return;
-    }
-    backup_state_name_parse(r->name, &a.name);
+    x->reader.machine = NULL;
+    x->reader.catalog = (struct backup_catalog){0};
     if (!x->claimed) {
-        x->config.owner = a.name.owner + 1;
+        x->config.owner = x->reader.newest.name.owner + 1;
     }
     bool refused = refuse_other_account(x, a.machine);
     if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
@@ -287,45 +272,24 @@ static void use_state(struct store_restore *x, const struct object_request *r)
     backup_catalog_deinit(&a.catalog);
 }
 
-static void on_state_read(struct object_request *r)
+static void on_backup_read(struct backup_reader *r, int code, const char *error)
 {
-    struct store_restore *x = r->user;
-    x->request = NULL;
-    if (r->status == -ENOENT && ++x->reads < READ_ATTEMPTS) {
-        list_states(x); /* a running cluster has just replaced it */
-    } else if (r->status != 0) {
-        refuse(x, SLUICE_E_REFUSED, "cannot read the backup", r->error);
+    struct store_restore *x = container_of(r, struct store_restore, reader);
+    if (code != SLUICE_E_OK) {
+        refuse(x, code, error, "");
     } else if (x->root == NULL) {
-        send_header(x, r);
+        send_header(x);
     } else {
-        use_state(x, r);
+        use_backup(x);
     }
-    object_request_free(r);
 }
 
-static void on_states_listed(struct object_request *r)
+static void read_backup(struct store_restore *x)
 {
-    struct store_restore *x = r->user;
-    struct object_request *next = store_newest_continue(&x->newest, r);
-    x->request = NULL;
-    if (next != NULL) {
-        submit_request(x, next, on_states_listed);
-    } else if (r->status != 0) {
-        refuse(x, SLUICE_E_REFUSED, "cannot use a store at this URL", r->error);
-    } else if (x->newest.name[0] == '\0') {
-        refuse(x, SLUICE_E_NOT_FOUND, "there is no continuous backup at this URL",
-               "a store has one only if it was set with a passphrase");
-    } else {
-        struct object_request *get = object_request_new(OBJECT_GET, x->newest.name);
-        get->len = OBJECT_BYTES_MAX;
-        submit_request(x, get, on_state_read);
-    }
-    object_request_free(r);
-}
-
-static void list_states(struct store_restore *x)
-{
-    submit_request(x, store_newest_start(&x->newest, STORE_STATES), on_states_listed);
+    backup_reader_end(&x->reader);
+    x->reader =
+        (struct backup_reader){.store = &x->objects, .root = x->root, .done = on_backup_read};
+    backup_reader_start(&x->reader);
 }
 
 static int open_store(struct store_restore *x, char err[ERR_MAX])
@@ -368,7 +332,7 @@ static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
     if (code != SLUICE_E_OK) {
         refuse(x, code, err[0] != '\0' ? err : sluice_error_text(code), "");
     } else if (!refuse_unless_empty(x)) {
-        list_states(x);
+        read_backup(x);
     }
 }
 

@@ -4,7 +4,6 @@
  * what was captured. Committing the state's name ends it. See server/tiering/README.md. */
 #include "server/tiering/control/store_control_impl.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
 #include "proto/unpack.h"
@@ -44,6 +43,7 @@ static void clear_round(struct store_rounds *x)
     object_request_free(x->deletion);
     x->request = x->old_states = x->deletion = NULL;
     store_upload_cancel(&x->upload);
+    backup_reader_end(&x->reader);
     backup_table_deinit(&x->captured);
     backup_catalog_deinit(&x->next);
     replace_map(&x->round_map, NULL);
@@ -320,48 +320,60 @@ static void start_round(struct controller *c)
 
 /* ---- a new leader ---- */
 
-static void on_state_read(struct object_request *r)
+/* Returns the name of the point or state that the last round has committed, and parses it. */
+static const char *get_committed(struct controller *c, struct backup_state_name *out)
 {
-    struct controller *c = r->user;
-    struct store_rounds *x = &c->store->rounds;
+    const Sluice__StoreBackup *status = store_backup_status(c);
+    struct backup_point point;
+    if (backup_point_parse(status->point, &point) && point.name.round == status->round) {
+        *out = point.name;
+        return status->point;
+    }
+    backup_state_name_parse(status->state, out);
+    return status->state;
+}
+
+static void on_backup_read(struct backup_reader *r, int code, const char *error)
+{
+    struct store_rounds *x = container_of(r, struct store_rounds, reader);
+    struct controller *c = x->c;
     if (!store_round_resume(c)) {
-        object_request_free(r);
         return;
     }
-    struct controller_machine *machine = NULL;
-    const char *err = r->status == 0         ? backup_state_decode(r, NULL, keys_keyring(c->o.keys),
-                                                                   &machine, &x->catalog)
-                      : r->status == -ENOENT ? "the object is missing"
-                                             : r->error;
-    if (err == NULL) {
-        x->catalog_map = controller_machine_map(machine);
-        x->loaded = x->has_state = true;
-        x->load_failures = 0;
-        controller_machine_free(machine);
-        clear_round(x);
-    } else {
-        if ((r->status == 0 || r->status == -ENOENT) && ++x->load_failures == LOAD_ATTEMPTS) {
-            log_error(c->o.log, "the backup's state is lost; writing a new one",
-                      "object=%s reason=\"%s\"", r->name, err);
-            c->o.node->lanes[0]->metrics.store_damaged_total++;
-            x->load_failures = 0;
-            x->loaded = true;
+    struct backup_state_name committed = {0};
+    const char *name = get_committed(c, &committed);
+    bool usable = code == SLUICE_E_OK && r->point.name.owner == committed.owner;
+    if (!usable || r->point.name.round != committed.round) {
+        const char *reason = r->n_skipped > 0 ? r->skipped[0].reason : "the object is missing";
+        if (r->unavailable || ++x->load_failures < LOAD_ATTEMPTS) {
+            fail_request(c, "read", name, r->unavailable ? error : reason);
+            return;
         }
-        fail_request(c, "read", r->name, err);
+        log_error(c->o.log, "the backup's state is lost; writing a new one",
+                  "object=%s reason=\"%s\"", name, reason);
+        c->o.node->lanes[0]->metrics.store_damaged_total++;
     }
-    object_request_free(r);
+    if (usable) {
+        x->catalog = r->catalog;
+        r->catalog = (struct backup_catalog){0};
+        x->catalog_map = controller_machine_map(r->machine);
+    }
+    x->loaded = true;
+    x->has_state = usable;
+    x->load_failures = 0;
+    clear_round(x);
 }
 
 static void load_state(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
-    const Sluice__StoreBackup *status = store_backup_status(c);
-    x->loaded = status->owner != c->store->config.m->owner;
+    x->loaded = store_backup_status(c)->owner != c->store->config.m->owner;
     if (!x->loaded) {
-        struct object_request *r = object_request_new(OBJECT_GET, status->state);
-        r->len = OBJECT_BYTES_MAX;
+        x->reader = (struct backup_reader){
+            .store = &c->store->objects, .ring = keys_keyring(c->o.keys), .done = on_backup_read};
+        get_committed(c, &x->reader.limit);
         x->phase = ROUND_LOADING;
-        store_round_submit(c, r, on_state_read);
+        backup_reader_start(&x->reader);
     }
 }
 

@@ -3,7 +3,7 @@
 #define SLUICE_STORE_CONTROL_IMPL_H
 
 #include "server/tiering/control/store_control.h"
-#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/store_config.h"
 #include "server/tiering/store/store_upload.h"
 
@@ -40,6 +40,7 @@ struct store_rounds {
     uint64_t pruned_keys_version;
     uint64_t next_ms;
     unsigned failures, load_failures;
+    struct backup_reader reader;
     char error[ERR_MAX]; /* of the last round */
     /* The round in progress. */
     enum round_phase phase;
