@@ -336,7 +336,7 @@ static void call_step(struct call *call)
     if (call->read) {
         bool ask = !call->was_forwarded && !call->asked_leader && !controller_ready(c) && (only_leader_knows(call->kind) || !read_known(call) || wants_last_change(call) || leader_knows_better(call) || is_withdrawn(c));
         call->asked_leader = call->asked_leader || ask;
-        if (!ask || !forward(call, 1000)) {
+        if (!ask || !forward(call, store_read_lists_points(call) ? CALL_TIMEOUT_MS : 1000)) {
             answer_read(call);
         }
         return;

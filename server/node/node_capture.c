@@ -18,6 +18,7 @@ struct lane_capture {
     struct node_capture *all;
     struct lane *zero;
     struct capture_request request;
+    struct out_buffer floors;
     struct backup_table captured;
     char error[ERR_MAX];
 };
@@ -34,6 +35,7 @@ static void merge_on_lane_zero(struct lane *zero, void *arg)
         err_set(all->error, "%s", part->error);
     }
     backup_table_deinit(&part->captured);
+    out_free(&part->floors);
     free(part);
     if (--all->lanes_left == 0) {
         all->done(all->arg, &all->captured, all->error);
@@ -63,6 +65,8 @@ void node_capture(void *node, const struct capture_request *r, capture_done done
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         struct lane_capture *part = xmalloc(sizeof *part);
         *part = (struct lane_capture){.all = all, .zero = n->shared.lanes[0], .request = *r};
+        out_bytes(&part->floors, r->floors, r->floors_len);
+        part->request.floors = part->floors.data;
         lane_run(n->shared.lanes[i], capture_on_lane, part);
     }
 }

@@ -52,11 +52,11 @@ for command in restore salvage; do
 done
 
 state=$(find store/production/state -type f | sort | tail -n 1)
-cp "$state" intact
-truncate -s -1 "$state"
-check "a truncated state is refused" exits 1 restore passphrase
+cp -r store/production/state intact
+truncate -s -1 store/production/state/*
+check "truncated states are refused" exits 1 restore passphrase
 check "with its name" says "cannot use the backup's state, state/${state##*/}: .*damaged"
-cp intact "$state"
+cp intact/* store/production/state
 
 extent=$(find store/production/extents -type f ! -name '*.page' | sort | sed -n 1p)
 rm -r "$extent" store/production/tails store/production/sluice-store

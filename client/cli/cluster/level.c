@@ -47,6 +47,23 @@ static int get_status(struct cli *c, Sluice__ClusterStatusReply **reply)
     return cli_request(c, FRAME_CLUSTER_STATUS, &m.base, NULL, reply);
 }
 
+int level_require(struct cli *c, unsigned level, const char *what)
+{
+    Sluice__ClusterStatusReply *r;
+    int status = get_status(c, &r);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (r->feature_level < level) {
+        cli_error("%s needs feature level %u: %s", what, level,
+                  r->feature_level_held ? "run 'sluice cluster release' first"
+                                        : "upgrade all nodes first");
+        status = CLI_FAILED;
+    }
+    cli_free(r);
+    return status;
+}
+
 static int change_marker(struct cli *c, bool hold)
 {
     /* Only users of the cluster's own account get the status, and only their marker counts. */

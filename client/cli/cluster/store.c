@@ -4,6 +4,8 @@
 #include <inttypes.h>
 
 #include "client/cli/backup/backup.h"
+#include "client/cli/backup/store_points.h"
+#include "client/cli/cluster/level.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -12,6 +14,7 @@
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
 #define STATE(name) SLUICE__STORE_REPLY__STATE__##name
 
+enum { WINDOW_HOURS_MAX = 35 * 24 };
 enum { HOURS_MAX = 8760, TIMEOUT_MS = 30000 }; /* a node tests a store for up to 10 s */
 
 static const char *get_state_word(const Sluice__StoreReply *r)
@@ -39,9 +42,11 @@ static json_t *format_backup_json(Sluice__StoreBackupInfo *b)
                                                  d->id, "deleted_ms", (json_int_t)d->deleted_ms,
                                                  "records", (json_int_t)d->records));
     }
-    return json_pack("{s:I, s:s, s:b, s:i, s:o}", "recovery_ms", (json_int_t)b->recovery_ms,
-                     "error", sanitize(b->error), "keys_pending", b->keys_pending,
-                     "restoring_shards", (int)b->restoring_shards, "deleted_streams", deleted);
+    return json_pack(
+        "{s:I, s:s, s:b, s:i, s:o, s:i, s:I}", "recovery_ms", (json_int_t)b->recovery_ms, "error",
+        sanitize(b->error), "keys_pending", b->keys_pending, "restoring_shards",
+        (int)b->restoring_shards, "deleted_streams", deleted, "recovery_window_hours",
+        (int)b->recovery_window_hours, "oldest_point_ms", (json_int_t)b->oldest_point_ms);
 }
 
 static json_t *format_state_json(Sluice__StoreReply *r)
@@ -131,9 +136,10 @@ static int run_set(struct cli *c)
 {
     Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
     const char *connection = cli_value(c, "connection");
-    uint64_t local, keep;
+    uint64_t local, keep, window;
     if (!cli_duration_in(c, "local-hours", UNITS_HOUR_MS, 0, 0, HOURS_MAX, &local) ||
-        !cli_duration_in(c, "keep-deleted", UNITS_HOUR_MS, 0, 0, HOURS_MAX, &keep)) {
+        !cli_duration_in(c, "keep-deleted", UNITS_HOUR_MS, 0, 0, HOURS_MAX, &keep) ||
+        !cli_duration_in(c, "recovery-window", UNITS_HOUR_MS, 0, 0, WINDOW_HOURS_MAX, &window)) {
         return CLI_USAGE;
     }
     m.no_connection = cli_flag(c, "no-connection");
@@ -146,7 +152,14 @@ static int run_set(struct cli *c)
     m.local_hours = (uint32_t)local;
     m.set_keep_deleted = cli_value(c, "keep-deleted") != NULL;
     m.keep_deleted_hours = (uint32_t)keep;
+    m.set_recovery_window = cli_value(c, "recovery-window") != NULL;
+    m.recovery_window_hours = (uint32_t)window;
     m.plain = cli_flag(c, "plain");
+    int status = m.set_recovery_window ? level_require(c, STORE_POINTS_LEVEL, "--recovery-window")
+                                       : CLI_DONE;
+    if (status != CLI_DONE) {
+        return status;
+    }
     uint8_t parameters[BACKUP_KEY_PARAMETERS], public_key[CRYPT_PUBLIC];
     if (cli_value(c, "passphrase-file") != NULL) {
         if (!derive_backup_key(c, parameters, public_key)) {
@@ -249,6 +262,11 @@ static void print_backup(Sluice__StoreBackupInfo *b)
     if (b->keys_pending) {
         puts("               the next round confirms the latest change of keys");
     }
+    if (b->oldest_point_ms != 0) {
+        cli_time_text(b->oldest_point_ms, time);
+        printf("window:        %" PRIu32 " h, oldest restore point %s\n", b->recovery_window_hours,
+               time);
+    }
     if (b->restoring_shards > 0) {
         printf("restoring:     %" PRIu32 " shard%s\n", b->restoring_shards,
                b->restoring_shards == 1 ? "" : "s");
@@ -336,6 +354,9 @@ const struct cli_command cli_store_set = {
      {"local-hours", "N", "hours for which records also stay on the nodes' disks (default 24)"},
      {"keep-deleted", "DURATION",
       "how long a deleted stream's objects are kept, in whole hours (default 72h)"},
+     {"recovery-window", "DURATION",
+      "how long restore points are kept, in whole hours up to 35d (default: as --keep-deleted, but "
+      "at most 72h); a shorter window deletes the older points at once"},
      {"plain", NULL, "accept nodes with encryption = false, which upload unencrypted records"}},
     run_set};
 const struct cli_command cli_store_describe = {

@@ -130,6 +130,7 @@ static void stop_leading(struct controller *c)
     store_setup_cancel(c);
     store_restore_cancel(c);
     store_change_reply_waiting(c, true);
+    store_points_expire(c, true);
     close_objects(c);
 }
 
@@ -162,7 +163,9 @@ void controller_store_tick(struct controller *c)
         store_claim_tick(c);
         store_sweep_tick(c);
         store_rounds_tick(c);
+        store_prune_tick(c);
     }
+    store_points_expire(c, false);
     store_restore_tick(c);
     store_setup_tick(c);
     store_change_reply_waiting(c, false);
@@ -175,7 +178,8 @@ void controller_store_stats(struct controller *c, struct store_stats *out)
                                 .paused = m != NULL && m->paused,
                                 .fenced = m != NULL && m->fenced[0] != '\0',
                                 .failing = c->store->claim.error[0] != '\0' ||
-                                           c->store->sweep_error[0] != '\0'};
+                                           c->store->sweep_error[0] != '\0' ||
+                                           c->store->window.error[0] != '\0'};
     if (m != NULL && store_config_backs_up(m)) {
         uint64_t point_ms = store_backup_status(c)->recovery_ms, now = env_wall_ms(c->o.env);
         out->backup_configured = 1;

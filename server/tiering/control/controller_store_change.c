@@ -46,6 +46,9 @@ static const char *check_set(const Sluice__StoreChange *m)
     if (m->local_hours > STORE_HOURS_MAX || m->keep_deleted_hours > STORE_HOURS_MAX) {
         return "the times for local and deleted records are limited to 8760 hours";
     }
+    if (m->recovery_window_hours > STORE_WINDOW_HOURS_MAX) {
+        return "the recovery window is limited to 35 days";
+    }
     if (m->connection[0] != '\0' && m->no_connection) {
         return "specify either a connection or no connection";
     }
@@ -58,6 +61,7 @@ static const char *check_set(const Sluice__StoreChange *m)
 int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err)
 {
     call->level = m->backup_key.len > 0 ? FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_STORE;
+    call->level = m->set_recovery_window ? FEATURE_LEVEL_POINTS : call->level;
     *err = NULL;
     if ((unsigned)m->change > CHANGE(TAKE_OVER)) {
         *err = "unknown change of the object store";
@@ -232,6 +236,10 @@ static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__St
     next.plain |= m->plain;
     next.local_hours = m->set_local_hours ? m->local_hours : next.local_hours;
     next.keep_deleted_hours = m->set_keep_deleted ? m->keep_deleted_hours : next.keep_deleted_hours;
+    if (m->set_recovery_window) {
+        next.has_recovery_window = true;
+        next.recovery_window_hours = m->recovery_window_hours;
+    }
     if (m->connection[0] != '\0') {
         set_with_connection(call, m, &next);
         return;

@@ -10,6 +10,7 @@
 
 /* Below the second for which another node waits for a read that it has forwarded. */
 enum { STATUS_TIMEOUT_MS = 700 };
+enum { POINTS_TIMEOUT_MS = CALL_TIMEOUT_MS - 1000 };
 
 struct store_node_status {
     struct store_description *description;
@@ -24,6 +25,10 @@ struct store_description {
     Sluice__StoreStream *streams; /* in the order of the map's */
     struct store_node_status nodes[NODES_MAX];
     unsigned n_nodes, pending;
+    Sluice__RestorePoint **points;
+    size_t n_points;
+    bool more_points;
+    char points_error[ERR_MAX];
 };
 
 static uint32_t count_tombstones(const struct cluster_map *map)
@@ -51,7 +56,9 @@ static uint32_t count_restoring(const struct controller *c)
 
 static char *get_last_error(struct store_control *s)
 {
-    return s->claim.error[0] != '\0' ? s->claim.error : s->sweep_error;
+    return s->claim.error[0] != '\0'   ? s->claim.error
+           : s->sweep_error[0] != '\0' ? s->sweep_error
+                                       : s->window.error;
 }
 
 bool store_status_note(struct controller *c, char note[ERR_MAX])
@@ -88,6 +95,9 @@ static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
     info->error = c->store->rounds.error;
     info->keys_pending = status->round > 0 && c->map->keys->version > status->keys_version;
     info->restoring_shards = count_restoring(c);
+    info->recovery_window_hours =
+        store_has_points(c) ? store_config_window_hours(c->store->config.m) : 0;
+    info->oldest_point_ms = max_u64(status->oldest_point_ms, c->store->window.oldest_ms);
 }
 
 /* The reply's strings point into the configuration. */
@@ -228,6 +238,9 @@ static void send_description(struct store_description *d)
     if (reply.backup != NULL && controller_ready(call->c)) {
         list_deleted(call, m, &backup);
     }
+    backup.points = d->points;
+    backup.n_points = d->n_points;
+    backup.more_points = d->more_points;
     const Sluice__StoreConfig *config = call->c->store->config.m;
     reply.nodes = nodes;
     for (; reply.n_nodes < d->n_nodes; reply.n_nodes++) {
@@ -258,6 +271,59 @@ static void send_description(struct store_description *d)
     sluice__store_describe__free_unpacked(m, NULL);
 }
 
+static void end_part(struct store_description *d)
+{
+    if (--d->pending > 0) {
+        return;
+    }
+    d->call->pending--;
+    if (d->call->answered) {
+        call_retry(d->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
+    } else if (d->points_error[0] != '\0') {
+        call_error(d->call,
+                   controller_ready(d->call->c) ? SLUICE_E_REFUSED : SLUICE_E_NO_CONTROLLER,
+                   d->points_error);
+    } else {
+        send_description(d);
+    }
+    for (unsigned i = 0; i < d->n_nodes; i++) {
+        damage_report_deinit(&d->nodes[i].damage);
+    }
+    cluster_map_unref(d->map);
+    free(d->points);
+    free(d->streams);
+    free(d);
+}
+
+static void add_points(void *arg, Sluice__RestorePoint **rows, size_t n, bool more,
+                       const char *error)
+{
+    struct store_description *d = arg;
+    d->points = rows;
+    d->n_points = n;
+    d->more_points = more;
+    if (rows == NULL) {
+        err_set(d->points_error, "cannot list the restore points: %s", error);
+    }
+    end_part(d);
+}
+
+static void query_points(struct store_description *d)
+{
+    struct controller *c = d->call->c;
+    Sluice__StoreDescribe *m =
+        sluice__store_describe__unpack(unpack_memory(), d->call->len, d->call->message);
+    if (m->max_points > 0 && store_config_backs_up(c->store->config.m)) {
+        d->pending++;
+        if (controller_ready(c) && c->store->objects != NULL) {
+            store_points_list(c, m, d->call->began_ms + POINTS_TIMEOUT_MS, add_points, d);
+        } else {
+            add_points(d, NULL, 0, false, "the controller has no leader that has opened the store");
+        }
+    }
+    sluice__store_describe__free_unpacked(m, NULL);
+}
+
 /* `status` is NULL if the node did not reply. */
 static void add_status(void *arg, const Sluice__StoreProbeReply *status)
 {
@@ -278,21 +344,7 @@ static void add_status(void *arg, const Sluice__StoreProbeReply *status)
     for (size_t i = 0; status != NULL && i < status->n_damage; i++) {
         damage_report_add(&node->damage, status->damage[i]);
     }
-    if (--d->pending > 0) {
-        return;
-    }
-    d->call->pending--;
-    if (d->call->answered) {
-        call_retry(d->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
-    } else {
-        send_description(d);
-    }
-    for (unsigned i = 0; i < d->n_nodes; i++) {
-        damage_report_deinit(&d->nodes[i].damage);
-    }
-    cluster_map_unref(d->map);
-    free(d->streams);
-    free(d);
+    end_part(d);
 }
 
 static void on_peer_status(void *arg, int code, uint8_t kind, const void *message, size_t len)
@@ -323,6 +375,17 @@ static void query_node(struct store_description *d, uint32_t id)
     }
 }
 
+bool store_read_lists_points(const struct call *call)
+{
+    Sluice__StoreDescribe *m =
+        call->kind == FRAME_STORE_DESCRIBE
+            ? sluice__store_describe__unpack(unpack_memory(), call->len, call->message)
+            : NULL;
+    bool lists = m != NULL && m->max_points > 0;
+    sluice__store_describe__free_unpacked(m, NULL);
+    return lists;
+}
+
 void read_store(struct call *call)
 {
     struct controller *c = call->c;
@@ -343,6 +406,7 @@ void read_store(struct call *call)
     call->pending++;
     call->state = CALL_ORDERED;
     query_node(d, c->self); /* first, because it completes later and so keeps `d` alive */
+    query_points(d);
     for (unsigned i = 0; i < d->map->n_nodes; i++) {
         if (d->map->nodes[i].id != c->self && d->map->nodes[i].state != NODE_REMOVED &&
             d->n_nodes < NODES_MAX) {

@@ -1,17 +1,19 @@
 /* controller_store_round.c: the leader runs the rounds of the continuous backup.
  *
- * A round captures the applications, then the streams, and then writes a state object that locates
- * what was captured. Committing the state's name ends it. See server/tiering/README.md. */
+ * A round captures the applications, then the streams, and then writes a restore point, or below
+ * feature level 15 a state, that locates what was captured. Committing its name ends the round.
+ * See server/tiering/README.md. */
 #include "server/tiering/control/store_control_impl.h"
 
 #include <inttypes.h>
 
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
-#include "server/tiering/store/lane_store.h"
-#include "server/tiering/store/store_claim.h"
+#include "server/lane/lane.h"
+#include "server/tiering/control/store_rounds.h"
+#include "server/tiering/store/backup_floors.h"
 
-enum { RETRIES_PER_ROUND = 6, RETRY_MIN_MS = 500, LOAD_ATTEMPTS = 3, STATES_MAX = 500 };
+enum { RETRIES_PER_ROUND = 6, RETRY_MIN_MS = 500, LOAD_ATTEMPTS = 3 };
 
 const Sluice__StoreBackup *store_backup_status(struct controller *c)
 {
@@ -27,6 +29,29 @@ const Sluice__StoreBackup *store_backup_status(struct controller *c)
     return x->status != NULL ? x->status : &none;
 }
 
+bool store_has_points(const struct controller *c)
+{
+    return controller_machine_level(c->machine) >= FEATURE_LEVEL_POINTS;
+}
+
+uint64_t store_round_request(struct controller *c, enum backup_reason reason)
+{
+    struct store_rounds *x = &c->store->rounds;
+    x->requested = true;
+    x->reason = reason;
+    x->reason_ticket = x->started;
+    return x->started;
+}
+
+bool store_round_reached(struct controller *c, uint64_t ticket, struct backup_point *out)
+{
+    const struct store_rounds *x = &c->store->rounds;
+    if (x->reached > ticket && out != NULL) {
+        *out = x->last_complete;
+    }
+    return x->reached > ticket;
+}
+
 /* ---- ending ---- */
 
 static void replace_map(struct cluster_map **map, struct cluster_map *with)
@@ -40,8 +65,10 @@ static void clear_round(struct store_rounds *x)
 {
     object_request_cancel(x->request);
     object_request_free(x->old_states);
-    object_request_free(x->deletion);
-    x->request = x->old_states = x->deletion = NULL;
+    x->request = x->old_states = NULL;
+    while (x->n_objects > 0) {
+        out_free(&x->objects[--x->n_objects].bytes);
+    }
     store_upload_cancel(&x->upload);
     backup_reader_end(&x->reader);
     backup_table_deinit(&x->captured);
@@ -57,6 +84,8 @@ void store_rounds_cancel(struct controller *c)
     clear_round(x);
     backup_catalog_deinit(&x->catalog);
     replace_map(&x->catalog_map, NULL);
+    store_prune_cancel(c);
+    x->states = (struct store_states){0};
     x->loaded = x->has_state = false;
     x->next_ms = 0;
     x->error[0] = '\0';
@@ -108,17 +137,58 @@ bool store_round_resume(struct controller *c)
     return attempt == x->attempt;
 }
 
+bool store_round_accept(struct object_request *r, const char *operation)
+{
+    struct controller *c = r->user;
+    bool running = store_round_resume(c), ok = running && r->status == 0;
+    if (running && !ok) {
+        char err[ERR_MAX];
+        err_set(err, "cannot %s: %s", operation, r->error);
+        store_round_end(c, err);
+    }
+    if (!ok) {
+        object_request_free(r);
+    }
+    return ok;
+}
+
 /* ---- committing ---- */
+
+/* Returns the name of the point or state that the last round has committed, and parses it. */
+static const char *get_committed(struct controller *c, struct backup_state_name *out)
+{
+    const Sluice__StoreBackup *status = store_backup_status(c);
+    struct backup_point point;
+    if (backup_point_parse(status->point, &point) && point.name.round == status->round) {
+        *out = point.name;
+        return status->point;
+    }
+    backup_state_name_parse(status->state, out);
+    return status->state;
+}
+
+static void note_committed(struct store_rounds *x)
+{
+    if (x->complete) {
+        x->reached = x->started;
+        x->last_complete = x->point;
+    }
+    if (x->started > x->reason_ticket && (x->complete || x->failures >= RETRIES_PER_ROUND)) {
+        x->reason = BACKUP_SCHEDULED;
+    }
+}
 
 static void on_committed(void *arg, int code, const struct controller_result *r)
 {
     struct controller *c = arg;
     struct store_rounds *x = &c->store->rounds;
+    struct backup_state_name name;
     (void)r;
     if (x->phase != ROUND_COMMITTING) {
         return;
     }
-    if (code != SLUICE_E_OK || strcmp(store_backup_status(c)->state, x->name) != 0) {
+    if (code != SLUICE_E_OK ||
+        strcmp(get_committed(c, &name), x->objects[x->n_objects - 1].name) != 0) {
         store_rounds_cancel(c);
     } else if (store_round_resume(c)) {
         backup_catalog_deinit(&x->catalog);
@@ -126,8 +196,9 @@ static void on_committed(void *arg, int code, const struct controller_result *r)
         x->next = (struct backup_catalog){0};
         replace_map(&x->catalog_map, x->round_map);
         x->has_state = true;
+        note_committed(x);
         x->phase = ROUND_PRUNING;
-        store_prune_start(c);
+        store_states_delete_old(c);
     }
 }
 
@@ -136,17 +207,38 @@ static void propose_status(struct controller *c)
     struct store_rounds *x = &c->store->rounds;
     Sluice__StoreBackup next = *store_backup_status(c);
     next.owner = c->store->config.m->owner;
-    next.state = x->name;
+    next.state = x->with_point ? x->next_states.copies[STATE_COPIES - 1].name : x->objects[0].name;
     next.round = x->capture.round;
     next.complete_round = x->complete ? next.round : next.complete_round;
     next.recovery_ms = x->next.recovery_ms;
     next.keys_version = max_u64(next.keys_version, x->pruned_keys_version);
+    if (x->with_point) {
+        uint64_t oldest_ms = c->store->window.oldest_ms;
+        next.point = x->objects[x->n_objects - 1].name;
+        next.oldest_point_ms = oldest_ms != 0              ? oldest_ms
+                               : next.oldest_point_ms != 0 ? next.oldest_point_ms
+                                                           : x->point.time_ms;
+        next.round_interval_ms = backup_round_ms(c->settings);
+    }
     if (store_control_propose(c, STORE_BACKUP_NAME, &next, on_committed)) {
         x->phase = ROUND_COMMITTING;
     }
 }
 
-static void on_state_written(struct store_upload *u, const char *name, const char *error)
+/* ---- writing ---- */
+
+static void on_written(struct store_upload *u, const char *name, const char *error);
+
+static void write_next(struct store_rounds *x)
+{
+    struct round_object *o = &x->objects[x->n_written];
+    x->phase = ROUND_WRITING;
+    x->upload = (struct store_upload){.store = &x->c->store->objects, .done = on_written};
+    store_upload_start(&x->upload, o->name, o->bytes.data, o->bytes.len);
+    o->bytes = (struct out_buffer){0};
+}
+
+static void on_written(struct store_upload *u, const char *name, const char *error)
 {
     struct store_rounds *x = container_of(u, struct store_rounds, upload);
     if (!store_round_resume(x->c)) {
@@ -154,97 +246,54 @@ static void on_state_written(struct store_upload *u, const char *name, const cha
     }
     if (error[0] != '\0') {
         fail_request(x->c, "write", name, error);
+        return;
+    }
+    x->c->o.node->lanes[0]->metrics.backup_point_bytes_total += u->len;
+    if (++x->n_written == STATE_COPIES) {
+        x->states = x->next_states;
+    }
+    if (x->n_written < x->n_objects) {
+        write_next(x);
     } else {
         x->phase = ROUND_WRITTEN;
         propose_status(x->c);
     }
 }
 
-/* ---- the state ---- */
-
-static void write_state(struct controller *c)
+static int encode_point(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
-    const Sluice__StoreConfig *m = c->store->config.m;
-    struct cluster_map *map = controller_fresh_map(c);
-    const struct backup_state_keys keys = {.parameters = m->backup_parameters.data,
-                                           .public_key = m->backup_key.data,
-                                           .root = keys_root(c->o.keys, map->keys->root),
-                                           .ring = keys_keyring(c->o.keys),
-                                           .env = c->o.env};
+    struct round_object *o = &x->objects[x->n_objects++];
+    /* Not every store refuses to overwrite, and a clone counts its attempts alike. */
+    x->point.name.attempt = x->attempt << 32 | (uint32_t)env_random_u64(c->o.env);
+    backup_point_format(&x->point, o->name);
+    store_window_carry_holds(c, &x->next);
+    int code = backup_point_encode(o->name, c->machine, &x->next, x->round_map->keys->version,
+                                   keys_keyring(c->o.keys), c->o.env, &o->bytes);
+    x->point.bytes = o->bytes.len;
+    return code;
+}
+
+void store_round_write(struct controller *c)
+{
+    struct store_rounds *x = &c->store->rounds;
     store_catalog_build(c);
-    replace_map(&x->round_map, map);
-    backup_state_name_format(&(struct backup_state_name){.owner = m->owner,
-                                                         .round = x->capture.round,
-                                                         .term = group_term(c->group),
-                                                         .attempt = x->attempt},
-                             x->name);
-    struct out_buffer out;
-    int code = keys.root != NULL ? backup_state_encode(x->name, c->machine, &x->next, &keys, &out)
-                                 : SLUICE_E_KEY_UNAVAILABLE;
+    replace_map(&x->round_map, controller_fresh_map(c));
+    x->point = (struct backup_point){.name = {.owner = c->store->config.m->owner,
+                                              .round = x->capture.round,
+                                              .term = group_term(c->group),
+                                              .attempt = x->attempt},
+                                     .time_ms = x->capture.began_ms,
+                                     .complete = x->complete,
+                                     .reason = x->point.reason};
+    int code = store_states_encode(c);
+    code = code == SLUICE_E_OK && x->with_point ? encode_point(c) : code;
     if (code != SLUICE_E_OK) {
-        fail_request(c, "encrypt", x->name, sluice_error_text(code));
+        fail_request(c, "encrypt", "the backup's metadata", sluice_error_text(code));
         return;
     }
-    x->phase = ROUND_WRITING;
-    x->upload = (struct store_upload){.store = &c->store->objects, .done = on_state_written};
-    store_upload_start(&x->upload, x->name, out.data, out.len);
-}
-
-/* Keeps the states that the new one will replace. Returns false if the listing has a state that
- * this cluster cannot have written (T11). */
-static bool select_old_states(struct controller *c, struct object_request *listing)
-{
-    uint32_t owner = c->store->config.m->owner;
-    size_t n = 0;
-    for (size_t i = 0; i < listing->n_entries; i++) {
-        struct backup_state_name name;
-        if (!backup_state_name_parse(listing->entries[i].name, &name)) {
-            continue;
-        }
-        if (name.owner > owner) {
-            c->store->claim.next_ms = 0; /* the check of the claims fences the cluster */
-            return false;
-        }
-        if (name.owner == owner && name.round > c->store->rounds.capture.round) {
-            store_claim_fence(c, "the store has a newer backup than this cluster has written: a "
-                                 "copy of this cluster uses it, or this cluster runs from older "
-                                 "disks");
-            return false;
-        }
-        listing->entries[n++] = listing->entries[i];
-    }
-    listing->n_entries = n;
-    return true;
-}
-
-static void on_states_listed(struct object_request *r)
-{
-    struct controller *c = r->user;
-    if (!store_round_resume(c)) {
-        object_request_free(r);
-        return;
-    }
-    struct store_rounds *x = &c->store->rounds;
-    bool is_first = x->old_states == NULL;
-    if (is_first) {
-        x->old_states = r;
-    }
-    if (r->status != 0) {
-        fail_request(c, "list", r->name, r->error);
-    } else if (!select_old_states(c, r)) {
-        store_round_end(c, "another cluster writes to the store");
-    } else if (r->truncated) { /* another cluster's states would be at the end */
-        struct object_request *newer = object_request_new(OBJECT_LIST, STORE_STATES);
-        store_sequence_prefix(STORE_STATES, c->store->config.m->owner, x->capture.round + 1,
-                              newer->after);
-        store_round_submit(c, newer, on_states_listed);
-    } else {
-        write_state(c);
-    }
-    if (!is_first) {
-        object_request_free(r);
-    }
+    x->n_written = 0;
+    write_next(x);
 }
 
 /* ---- capturing ---- */
@@ -265,10 +314,7 @@ static void end_capture(struct controller *c)
         store_round_end(c, x->round_error);
         return;
     }
-    struct object_request *r = object_request_new(OBJECT_LIST, STORE_STATES);
-    r->len = STATES_MAX;
-    x->phase = ROUND_LISTING;
-    store_round_submit(c, r, on_states_listed);
+    store_states_check(c);
 }
 
 void store_round_add_captured(struct controller *c, uint64_t attempt, uint32_t node,
@@ -295,12 +341,21 @@ static void capture_all(struct controller *c, bool items)
     x->phase = ROUND_CAPTURING;
     x->capture.items = items;
     x->replies_pending = 0;
+    struct out_buffer floors = c->store->window.floors;
+    c->store->window.floors = (struct out_buffer){0};
+    if (floors.len == 0) {
+        backup_floors_begin(&floors);
+    }
+    x->capture.floors = floors.data;
+    x->capture.floors_len = x->with_point ? floors.len : 0;
     for (unsigned i = 0; i < c->map->n_nodes; i++) {
         uint32_t node = c->map->nodes[i].id;
         if (node == c->self || (c->map->nodes[i].state != NODE_REMOVED && node_up(c, node))) {
             x->replies_pending += store_capture_ask(c, node, &x->capture, x->attempt);
         }
     }
+    x->capture.floors = NULL;
+    out_free(&floors);
 }
 
 static void start_round(struct controller *c)
@@ -310,6 +365,10 @@ static void start_round(struct controller *c)
     uint32_t owner = c->store->config.m->owner;
     x->next_ms = controller_now(c) + backup_round_ms(c->settings);
     x->round_error[0] = '\0';
+    x->with_point = store_has_points(c);
+    x->point.reason = x->reason;
+    x->requested = false;
+    x->started++;
     x->capture = (struct capture_request){.owner = owner,
                                           .round = status->round + 1,
                                           .complete_round =
@@ -319,19 +378,6 @@ static void start_round(struct controller *c)
 }
 
 /* ---- a new leader ---- */
-
-/* Returns the name of the point or state that the last round has committed, and parses it. */
-static const char *get_committed(struct controller *c, struct backup_state_name *out)
-{
-    const Sluice__StoreBackup *status = store_backup_status(c);
-    struct backup_point point;
-    if (backup_point_parse(status->point, &point) && point.name.round == status->round) {
-        *out = point.name;
-        return status->point;
-    }
-    backup_state_name_parse(status->state, out);
-    return status->state;
-}
 
 static void on_backup_read(struct backup_reader *r, int code, const char *error)
 {
@@ -385,7 +431,9 @@ void store_rounds_tick(struct controller *c)
     if (x->phase == ROUND_WRITTEN && store_round_resume(c)) {
         propose_status(c);
     }
-    if (x->phase != ROUND_IDLE || !store_config_backs_up(m) || controller_now(c) < x->next_ms) {
+    bool early = x->requested && x->loaded && x->failures < RETRIES_PER_ROUND;
+    if (x->phase != ROUND_IDLE || !store_config_backs_up(m) ||
+        (controller_now(c) < x->next_ms && !early)) {
         return;
     }
     if (keys_root_open(c->o.keys, &why) != SLUICE_E_OK) {

@@ -179,7 +179,9 @@ static bool is_due(struct controller *c, const struct store_tombstone *t)
 {
     uint32_t hours = t->whole_stream ? c->store->config.m->keep_deleted_hours : 1;
     return controller_time(c) >= t->since_ms + settings_expiry_ms(c->settings, hours) &&
-           !store_catalog_needs(c, t->stream_id, t->whole_stream ? NULL : &t->shard);
+           !store_catalog_needs(c, t->stream_id, t->whole_stream ? NULL : &t->shard) &&
+           !store_window_needs_extents(c, t->stream_id, t->whole_stream ? NULL : &t->shard,
+                                       t->since_ms);
 }
 
 static void remove_current(struct store_sweep *x)

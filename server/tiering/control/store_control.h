@@ -21,6 +21,8 @@ void lead_store_change(struct call *call);
 void lead_store_restore(struct call *call);
 /* Serves STORE_DESCRIBE. */
 void read_store(struct call *call);
+/* Returns true if the call is such a read that waits for the store. */
+bool store_read_lists_points(const struct call *call);
 /* Returns true if the store needs an operator, and writes a line for the cluster's status. */
 bool store_status_note(struct controller *c, char note[ERR_MAX]);
 

@@ -3,6 +3,7 @@
 #define SLUICE_STORE_CONTROL_IMPL_H
 
 #include "server/tiering/control/store_control.h"
+#include "server/tiering/control/store_window.h"
 #include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/store_config.h"
 #include "server/tiering/store/store_upload.h"
@@ -28,6 +29,22 @@ enum round_phase {
     ROUND_PRUNING
 };
 
+enum { STATE_COPIES = 2 };
+
+/* The states that this leader wrote last, while rounds write restore points. */
+struct store_states {
+    struct object_entry copies[STATE_COPIES]; /* the names are "" if new ones are needed */
+    uint64_t keys_version, written_ms;
+    uint8_t backup_key[CRYPT_PUBLIC];
+    uint64_t check_round; /* in which they are listed again */
+};
+
+/* An object that a round has encoded. */
+struct round_object {
+    char name[OBJECT_NAME_MAX];
+    struct out_buffer bytes;
+};
+
 /* The leader's rounds of the continuous backup. Only `status` is used on other nodes. */
 struct store_rounds {
     struct controller *c;
@@ -42,8 +59,16 @@ struct store_rounds {
     unsigned failures, load_failures;
     struct backup_reader reader;
     char error[ERR_MAX]; /* of the last round */
+    struct store_states states;
+    /* Requests (store_rounds.h). A ticket is the number of rounds that had been started. */
+    bool requested;
+    enum backup_reason reason; /* for the next point */
+    uint64_t started, reason_ticket, reached;
+    struct backup_point last_complete;
     /* The round in progress. */
     enum round_phase phase;
+    bool with_point;
+    struct backup_point point;
     uint64_t attempt;
     struct capture_request capture;
     unsigned replies_pending;
@@ -52,10 +77,12 @@ struct store_rounds {
     bool complete;
     char round_error[ERR_MAX];
     struct backup_catalog next;
-    char name[OBJECT_NAME_MAX], tails_after[OBJECT_NAME_MAX];
+    struct round_object objects[STATE_COPIES + 1]; /* the last one is committed */
+    unsigned n_objects, n_written;
+    struct store_states next_states;
     struct store_upload upload;
     struct object_request *request;
-    struct object_request *old_states, *deletion; /* not in flight */
+    struct object_request *old_states; /* not in flight; NULL: the round has not listed them */
 };
 
 struct store_control {
@@ -72,6 +99,7 @@ struct store_control {
     uint64_t sweep_ms;         /* start of the next one */
     char sweep_error[ERR_MAX];
     struct store_rounds rounds;
+    struct store_window window;
     struct store_restore *restore;        /* the restore that is reading a backup, or NULL */
     LIST_HEAD(, store_peer_probe) probes; /* that this node runs for the leader */
     /* The shards whose records were omitted by the last restore that this node proposed. */
@@ -141,7 +169,7 @@ void store_claim_fence(struct controller *c, const char *reason);
 void store_sweep_tick(struct controller *c);
 void store_sweep_cancel(struct controller *c);
 
-/* ---- controller_store_round.c, controller_store_prune.c: on the leader ---- */
+/* ---- controller_store_round.c: on the leader ---- */
 /* Returns the last committed round, which is valid in this turn. On any node. */
 const Sluice__StoreBackup *store_backup_status(struct controller *c);
 void store_rounds_tick(struct controller *c);
@@ -154,7 +182,20 @@ bool store_round_resume(struct controller *c);
 void store_round_end(struct controller *c, const char *error);
 void store_round_add_captured(struct controller *c, uint64_t attempt, uint32_t node,
                               const struct backup_table *captured, const char *error);
-void store_prune_start(struct controller *c);
+/* Returns true if rounds write restore points. */
+bool store_has_points(const struct controller *c);
+/* Begins the handling of a response. Returns false, and frees it, if the round cannot go on. */
+bool store_round_accept(struct object_request *r, const char *operation);
+/* Writes the round's objects, and goes on from there. */
+void store_round_write(struct controller *c);
+
+/* ---- controller_store_states.c: on the leader ---- */
+/* Checks that no other cluster writes to the store (T11), and calls store_round_write(). */
+void store_states_check(struct controller *c);
+/* Adds the states that the round has to write to its objects. Returns 0, or a key error. */
+int store_states_encode(struct controller *c);
+/* Deletes the states that a committed round has replaced (T10), and ends the round. */
+void store_states_delete_old(struct controller *c);
 
 /* ---- controller_store_capture.c: STORE_CAPTURE ---- */
 /* Returns true if store_round_add_captured() will be called later. */

@@ -37,7 +37,7 @@ struct salvage {
     bool elsewhere; /* it is not the one that the cluster had */
     uint32_t owner; /* as which the salvage writes */
     uint64_t round;
-    struct backup_catalog catalog; /* starts as that of the store's newest state */
+    struct backup_catalog catalog; /* starts as that of the store's newest backup */
     struct backup_table added;
     struct out_buffer tail;
     uint64_t tail_nonce;
@@ -57,7 +57,7 @@ struct recovered_group *salvage_find_group(const struct salvage *x, uint64_t gro
 void salvage_use_machine(struct salvage *x, struct controller_machine *machine);
 
 /* ---- salvage_store.c ---- */
-/* Opens and claims the store, and loads its newest state if it has one. */
+/* Opens and claims the store, and loads its newest backup if it has one. */
 bool salvage_open_store(struct salvage *x);
 /* Writes an object and reads it back. Takes over `data`. */
 bool salvage_put(struct salvage *x, const char *name, uint8_t *data, size_t len);

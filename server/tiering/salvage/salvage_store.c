@@ -1,9 +1,12 @@
 /* salvage_store.c: opens and claims the object store, and writes to it. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/error.h"
 #include "server/keys/secret.h"
 #include "server/tiering/salvage/salvage_impl.h"
+#include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_newest.h"
@@ -147,38 +150,68 @@ static bool check_owners(struct salvage *x)
                                               "are lost, salvage to an unused prefix");
 }
 
-static bool use_state(struct salvage *x, const struct object_request *r)
+struct salvage_reading {
+    struct backup_reader reader;
+    struct salvage *salvage;
+    int code;
+};
+
+static void on_backup_read(struct backup_reader *r, int code, const char *error)
 {
-    struct backup_state_header header;
-    struct backup_state_name name = {0};
-    struct controller_machine *machine = NULL;
-    uint8_t *root = secret_alloc(CRYPT_KEY);
-    backup_catalog_deinit(&x->catalog);
-    const char *err = backup_state_read_header(r->data, r->len, &header);
-    err = err != NULL ? err
-                      : backup_key_open_root(header.parameters, x->passphrase, header.box, root);
-    err = err != NULL ? err : backup_state_decode(r, root, NULL, &machine, &x->catalog);
-    backup_state_name_parse(r->name, &name);
-    x->round = name.round + 1;
-    if (err == NULL && controller_machine_index(machine) > controller_machine_index(x->machine)) {
-        memcpy(x->root, root, CRYPT_KEY);
-        salvage_use_machine(x, machine);
-    } else {
-        controller_machine_free(machine);
-    }
-    secret_free(root);
-    return err == NULL || err_fail(x->error, "cannot open the store's backup %s: %s", r->name, err);
+    struct salvage_reading *own = container_of(r, struct salvage_reading, reader);
+    own->code = code;
+    err_set(own->salvage->error, "%s", error);
+    env_stop(own->salvage->env);
 }
 
-static bool load_newest_state(struct salvage *x)
+/* Without a root it reads only the header. */
+static void read_backup(struct salvage_reading *own, const uint8_t *root)
 {
-    struct store_newest newest;
-    bool ok = find_newest(x, STORE_STATES, &newest);
-    if (ok && newest.name[0] != '\0') {
-        struct object_request *r = get_object(x, newest.name, OBJECT_BYTES_MAX);
-        ok = r->status == 0 && use_state(x, r);
-        object_request_free(r);
+    struct salvage *x = own->salvage;
+    backup_reader_end(&own->reader);
+    own->reader =
+        (struct backup_reader){.store = &x->objects, .root = root, .done = on_backup_read};
+    backup_reader_start(&own->reader);
+    x->options->run(x->env);
+}
+
+static void use_backup(struct salvage *x, struct backup_reader *r, const uint8_t *root)
+{
+    backup_catalog_deinit(&x->catalog);
+    x->catalog = r->catalog;
+    r->catalog = (struct backup_catalog){0};
+    x->round = r->newest.name.round + 1;
+    if (controller_machine_index(r->machine) > controller_machine_index(x->machine)) {
+        memcpy(x->root, root, CRYPT_KEY);
+        salvage_use_machine(x, r->machine);
+        r->machine = NULL;
     }
+}
+
+static bool load_backup(struct salvage *x, bool warn)
+{
+    struct salvage_reading own = {.salvage = x};
+    struct backup_reader *r = &own.reader;
+    uint8_t *root = secret_alloc(CRYPT_KEY);
+    read_backup(&own, NULL);
+    bool ok = own.code == SLUICE_E_NOT_FOUND;
+    const char *err = own.code == SLUICE_E_OK
+                          ? backup_key_open_root(r->parameters, x->passphrase, r->box, root)
+                          : NULL;
+    if (err != NULL) {
+        err_set(x->error, "cannot open the store's backup: %s", err);
+    } else if (own.code == SLUICE_E_OK) {
+        read_backup(&own, root);
+        ok = own.code == SLUICE_E_OK;
+    }
+    if (ok && r->machine != NULL) {
+        use_backup(x, r, root);
+    }
+    for (unsigned i = 0; ok && warn && i < r->n_skipped; i++) {
+        fprintf(stderr, "warning: passing over %s: %s\n", r->skipped[i].name, r->skipped[i].reason);
+    }
+    backup_reader_end(r);
+    secret_free(root);
     return ok;
 }
 
@@ -205,7 +238,7 @@ bool salvage_open_store(struct salvage *x)
     x->elsewhere = own.m == NULL || !store_urls_equal(own.m->url, x->options->url);
     /* The first reading tests the passphrase, and the second follows the claim (T11). */
     bool ok = open_objects(x, own.m) && (!x->elsewhere || write_marker(x)) && check_owners(x) &&
-              load_newest_state(x) && claim_store(x) && load_newest_state(x);
+              load_backup(x, false) && claim_store(x) && load_backup(x, true);
     store_config_deinit(&own);
     return ok;
 }

@@ -301,6 +301,7 @@ static void begin_shard(struct tail_capture *x, struct captured_shard *c, struct
     const struct shard_backup *b = &shard_tier(s)->backup;
     bool continues = may_continue(b, &x->request);
     c->entry.closed = s->state.closed;
+    c->entry.first = s->state.first;
     c->entry.end = s->state.next;
     c->entry.index = group_commit_index(s->group);
     x->read.offset =
@@ -372,13 +373,15 @@ static void on_confirmed(struct group_fresh *f, int status)
     }
 }
 
-/* An object may be deleted once a complete round has begun after its trim (T5). */
+/* Without restore points, an object may be deleted once a complete round has begun after its trim
+ * (T5). */
 static void advance_deletion_limit(struct shard *s, const struct capture_request *r)
 {
     struct shard_backup *b = &shard_tier(s)->backup;
     bool covered = b->noted_round != 0 && r->complete_round > b->noted_round;
     if (covered) {
         b->first = b->noted_first;
+        b->floor = r->floors_len == 0 ? b->first : b->floor;
     }
     if (covered || b->noted_round == 0) {
         b->noted_round = r->round;
@@ -436,6 +439,7 @@ void tail_capture_start(struct lane *l, const struct capture_request *r, capture
         done(arg, &(struct backup_table){0}, err != NULL ? err : "out of memory");
         return;
     }
+    tier_sweep_set_floors(l, r->floors, r->floors_len);
     lane_tier(l)->capture = x;
     x->lane = l;
     x->request = *r;

@@ -88,6 +88,7 @@ struct shard_backup {
     /* The backup needs no record below `first`, nor below `noted_first` once a round after
      * `noted_round` is complete. */
     uint64_t first, noted_first, noted_round;
+    uint64_t floor; /* nor does any earlier restore point need a record below this */
     /* A query's rows are trimmed only up to `trim_limit` until this time; 0: no limit. */
     uint64_t trim_limit, trim_limit_until_ms;
 };
@@ -219,6 +220,8 @@ void tier_scrub_stop(struct shard *s);
 
 /* ---- tier_sweep.c ---- */
 
+/* Gives the lane's replicas their floors (backup_floors.h). */
+void tier_sweep_set_floors(struct lane *l, const uint8_t *floors, size_t len);
 /* Notes how far the shard is trimmed. Call it on every replica. */
 void tier_sweep_review(struct shard *s);
 /* Starts on a shard with objects to delete, unless one is in progress. Shards take turns, so one

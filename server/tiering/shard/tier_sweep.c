@@ -4,6 +4,7 @@
  * sweeps one shard at a time: list, choose, check that the cluster owns the store (T11), delete. */
 #include "proto/base.h"
 #include "server/tiering/shard/tier_impl.h"
+#include "server/tiering/store/backup_floors.h"
 
 enum {
     LIST_NAMES = 200,
@@ -14,13 +15,26 @@ enum {
 
 static void list_objects(struct lane_tier *t);
 
+void tier_sweep_set_floors(struct lane *l, const uint8_t *floors, size_t len)
+{
+    struct cursor c = backup_floors_open(floors, len);
+    uint64_t group, offset;
+    while (backup_floors_next(&c, &group, &offset)) {
+        struct shard *s = shard_find(l, group);
+        if (s != NULL && s->ready && s->phase == SHARD_RUNNING) {
+            /* Later points may have the shard from its current start. */
+            shard_tier(s)->backup.floor = min_u64(offset, s->state.first);
+        }
+    }
+}
+
 void tier_sweep_review(struct shard *s)
 {
     struct shard_tier *t = shard_tier(s);
     uint64_t now = env_now_ms(s->lane->env);
     if (s != s->lane->tier->sweeping &&
         now - t->marked_ms >= max_u64(tier_hour_ms(s->lane), GRACE_MIN_MS)) {
-        t->sweep_to = s->lane->store->backs_up ? min_u64(t->marked, t->backup.first) : t->marked;
+        t->sweep_to = s->lane->store->backs_up ? min_u64(t->marked, t->backup.floor) : t->marked;
         t->marked = s->state.first;
         t->marked_ms = now;
     }

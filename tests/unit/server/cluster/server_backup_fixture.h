@@ -5,7 +5,7 @@
 
 #include "server_tier_fixture.h"
 
-#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/backup_point.h"
 
 #define STORE_URL "s3://bucket/prefix"
 
@@ -30,6 +30,15 @@ static inline void set_passphrase(struct world *w, const uint8_t secret[CRYPT_KE
     m.url = (char *)STORE_URL;
     m.backup_key = (ProtobufCBinaryData){sizeof public_key, public_key};
     m.backup_parameters = (ProtobufCBinaryData){sizeof parameters, parameters};
+    CHECK(decode(ask(w, any_node(w), FRAME_STORE_CHANGE, &m)).code == 0);
+}
+
+static inline void set_window(struct world *w, uint32_t hours)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.url = (char *)STORE_URL;
+    m.set_recovery_window = true;
+    m.recovery_window_hours = hours;
     CHECK(decode(ask(w, any_node(w), FRAME_STORE_CHANGE, &m)).code == 0);
 }
 

@@ -1,5 +1,5 @@
 /* The continuous backup and its restore, in a simulated cluster. SEEDS=n runs more seeds. */
-#include "server_backup_fixture.h"
+#include "server_points_fixture.h"
 
 #include "server/state/replica_count.h"
 
@@ -164,7 +164,10 @@ STORY(a_truncated_state_is_refused_for_good)
     backup_open(w);
     await_recovery_point(w);
     lose_cluster(w);
-    const struct object_entry state = tier.objects[list_objects(STORE_STATES) - 1];
+    while (list_objects(STORE_STATES) > 1) {
+        object_sim_delete(tier.store, tier.objects[0].name);
+    }
+    const struct object_entry state = tier.objects[0];
     for (size_t len = state.bytes - 1; len > 0; len /= 20) {
         CHECK(object_sim_shorten(tier.store, state.name, len));
         const struct got *g = request_restore(w, false);
@@ -221,31 +224,19 @@ STORY(a_drill_finds_a_missing_extent_without_a_reader)
     CHECK(metrics_of(w, leader(w))->store_damaged_total > 0);
 }
 
-/* Rewrites the state as if shard 0 had last been captured before it closed, and shard 2 after it
- * had received seven records. */
+/* Rewrites the newest point as if shard 0 had last been captured before it closed, and shard 2
+ * after it had received seven records. */
 static void remove_parent_end(struct world *w)
 {
-    struct object_request r = {0};
-    struct backup_state_header header;
-    struct backup_catalog catalog;
-    struct controller_machine *machine;
-    uint8_t root[CRYPT_KEY], public_key[CRYPT_PUBLIC];
-    memcpy(r.name, tier.objects[list_objects(STORE_STATES) - 1].name, sizeof r.name);
-    r.data = object_sim_read(tier.store, r.name, &r.len);
-    CHECK(backup_state_read_header(r.data, r.len, &header) == NULL);
-    CHECK(open_root(passphrase_key, header.box, root));
-    CHECK(backup_state_decode(&r, root, NULL, &machine, &catalog) == NULL && catalog.table.n == 3);
-    catalog.table.v[0].closed = false;
-    catalog.table.v[2].end = 7;
-    crypt_box_public(passphrase_key, public_key);
-    const struct backup_state_keys keys = {
-        .parameters = header.parameters,
-        .public_key = public_key,
-        .root = root,
-        .ring = keyring_make(controller_machine_map(machine)->keys, root),
-        .env = w->env};
+    const struct keyring *ring = open_stored_keys();
+    const struct object_request r = get_object(tier.objects[list_objects(STORE_POINTS) - 1].name);
+    struct backup_point_content p;
+    CHECK(backup_point_decode(&r, ring, &p) == NULL && p.catalog.table.n == 3);
+    p.catalog.table.v[0].closed = false;
+    p.catalog.table.v[2].end = 7;
     struct out_buffer out;
-    CHECK(backup_state_encode(r.name, machine, &catalog, &keys, &out) == 0);
+    CHECK(backup_point_encode(r.name, p.machine, &p.catalog, p.keys_version, ring, w->env, &out) ==
+          0);
     object_sim_write(tier.store, r.name, out.data, out.len);
 }
 
@@ -390,13 +381,14 @@ STORY(dropped_material_and_an_old_passphrase_leave_the_store)
 STORY(objects_are_deleted_only_after_the_backup_has_passed_them)
 {
     backup_open(w);
+    set_window(w, 0);
     set_retention(w, 24);
     put_batches(w, 40, 100);
     await_released(w, end_offset());
     await_recovery_point(w);
     size_t extents = list_extents();
     set_faults(
-        &(struct object_sim_faults){.ops = 1u << OBJECT_PUT, .prefix = STORE_STATES, .deny = true});
+        &(struct object_sim_faults){.ops = 1u << OBJECT_PUT, .prefix = STORE_POINTS, .deny = true});
     run_ms(w, 30 * (uint64_t)HOUR_MS);
     CHECK(leading_shard(w)->state.first == end_offset() && list_extents() == extents);
     set_faults(NULL);
@@ -492,11 +484,12 @@ STORY(a_drill_writes_nothing_and_a_newer_state_fences)
     await_recovery_point(w);
     struct backup_state_name name;
     char text[OBJECT_NAME_MAX];
-    CHECK(list_objects(STORE_STATES) > 0 && backup_state_name_parse(tier.objects[0].name, &name));
-    name = (struct backup_state_name){.owner = 2, .round = name.round + 10};
+    struct backup_point newest;
+    CHECK(backup_point_parse(tier.objects[list_objects(STORE_POINTS) - 1].name, &newest));
+    name = (struct backup_state_name){.owner = 2, .round = newest.name.round + 10};
     backup_state_name_format(&name, text);
     object_sim_write(tier.store, text, "x", 1);
-    run_ms(w, 2500);
+    run_ms(w, 5500); /* points are checked in every round, and states in every fourth */
     size_t len;
     CHECK(describe_store(w)->state == SLUICE__STORE_REPLY__STATE__FENCED);
     CHECK(status_contains(w, "fenced from its object store"));

@@ -182,6 +182,7 @@ STORY(t11_a_restore_yields_to_a_state_of_its_own_owner_number)
     await_recovery_point(w);
     lose_cluster(w);
     take_objects(STORE_OWNERS "00000002", name);
+    take_objects(STORE_POINTS "00000002", name);
     struct out_buffer rival = take_objects(STORE_STATES "00000002", name);
 
     uint8_t box[KEY_SHARE];

@@ -1,0 +1,191 @@
+/* controller_store_window.c: decides what the restore points of the window still need (T5).
+ *
+ * A later point needs only what the oldest one needs and what was written since, except after the
+ * restore or exclusion of a stream. Catalogs carry a *hold* for these until such points expire. */
+#include "server/tiering/control/store_control_impl.h"
+
+#include "server/state/map_compaction.h"
+#include "server/tiering/store/backup_floors.h"
+
+enum {
+    KEPT_ROUNDS = 2, /* the points of this many earlier rounds never expire */
+    HOLD_ROUNDS = 64 /* share one hold */
+};
+
+bool store_window_has_expired(struct controller *c, const struct backup_point *p)
+{
+    const Sluice__StoreConfig *m = c->store->config.m;
+    const uint64_t window_ms = settings_expiry_ms(c->settings, store_config_window_hours(m));
+    const uint64_t now = controller_time(c), round = store_backup_status(c)->round;
+    /* A time in the future comes from a wrong clock, and must not keep the point for ever. */
+    bool by_time = p->time_ms > now || now - p->time_ms >= window_ms;
+    if (p->name.owner > m->owner || p->name.round > round) {
+        return p->name.owner < m->owner && by_time;
+    }
+    /* Half of the window must have passed in rounds, so neither a clock that jumps ahead nor a long
+     * outage takes the points from before it. */
+    uint64_t rounds = round - p->name.round;
+    return by_time && rounds >= KEPT_ROUNDS &&
+           rounds >= window_ms / 2 / backup_round_ms(c->settings);
+}
+
+/* ---- holds ---- */
+
+static void renew_hold(struct backup_catalog *catalog, const uint8_t stream_id[16], uint64_t round,
+                       uint64_t now)
+{
+    struct backup_hold hold = {.round = round != 0 ? round | (HOLD_ROUNDS - 1) : 0, .last_ms = now};
+    memcpy(hold.stream_id, stream_id, sizeof hold.stream_id);
+    for (size_t i = catalog->n_holds; i-- > 0;) {
+        if (catalog->holds[i].round == hold.round &&
+            memcmp(catalog->holds[i].stream_id, stream_id, sizeof hold.stream_id) == 0) {
+            catalog->holds[i].last_ms = max_u64(catalog->holds[i].last_ms, now);
+            return;
+        }
+    }
+    backup_catalog_add_hold(catalog, &hold);
+}
+
+static bool is_held(const struct backup_catalog *catalog, const uint8_t stream_id[16])
+{
+    for (size_t i = 0; i < catalog->n_holds; i++) {
+        if (memcmp(catalog->holds[i].stream_id, stream_id, 16) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_excluded(const struct controller *c, const struct map_stream *s)
+{
+    return store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s));
+}
+
+/* Returns true if the shard's origin is being read, or is all that the backup has of it. */
+static bool depends_on_origin(const struct controller *c, const struct map_stream *s,
+                              const struct map_shard *shard)
+{
+    if (shard->origin.section.len == 0) {
+        return false;
+    }
+    const struct backup_entry *e =
+        backup_table_find(&c->store->rounds.catalog.table, s->id, shard->shard);
+    const struct actual_group *a = actual_group(c, shard->group);
+    return (e == NULL || e->group != shard->group) &&
+           (a == NULL || !a->opened || !is_excluded(c, s));
+}
+
+static const uint8_t *get_source(const struct map_stream *s, const struct map_shard *shard)
+{
+    return shard->origin.is_copy ? shard->origin.source_id : s->id;
+}
+
+static void hold_origins(struct controller *c, struct backup_catalog *catalog)
+{
+    const struct cluster_map *map = controller_fresh_map(c);
+    const uint64_t now = controller_time(c);
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        for (const struct map_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++) {
+            if (depends_on_origin(c, s, shard)) {
+                renew_hold(catalog, get_source(s, shard), shard->origin.section.round, now);
+            }
+        }
+    }
+}
+
+void store_window_carry_holds(struct controller *c, struct backup_catalog *next)
+{
+    const struct store_rounds *x = &c->store->rounds;
+    for (size_t i = 0; i < x->catalog.n_holds; i++) {
+        if (x->catalog.holds[i].last_ms >= c->store->window.base_ms) {
+            backup_catalog_add_hold(next, &x->catalog.holds[i]);
+        }
+    }
+    if (x->has_state) { /* an owner's first point is complete */
+        hold_origins(c, next);
+    }
+    for (unsigned i = 0; c->store->config.m->excluded.len > 0 && i < c->map->n_streams; i++) {
+        const struct map_stream *s = &c->map->streams[i];
+        if (is_excluded(c, s) && backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
+            renew_hold(next, s->id, 0, controller_time(c));
+        }
+    }
+}
+
+/* ---- floors ---- */
+
+static void add_floors(struct controller *c, const struct map_stream *s)
+{
+    struct store_window *x = &c->store->window;
+    const struct backup_catalog *catalog = &c->store->rounds.catalog;
+    bool in_no_point = is_excluded(c, s) && !is_held(catalog, s->id) &&
+                       backup_table_find_stream(&catalog->table, s->id) == NULL;
+    for (const struct map_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++) {
+        const struct backup_entry *e = backup_table_find(&x->table, s->id, shard->shard);
+        if (e == NULL && in_no_point) {
+            backup_floors_add(&x->floors, shard->group, BACKUP_FLOOR_NO_POINT);
+        } else if (e != NULL && e->group == shard->group && e->first > 0) {
+            backup_floors_add(&x->floors, shard->group, e->first);
+        }
+    }
+}
+
+void store_window_set_base(struct controller *c, struct cluster_map *map)
+{
+    struct store_window *x = &c->store->window;
+    cluster_map_unref(x->base_map);
+    x->base_map = map;
+    x->base_ms = x->oldest.time_ms;
+    /* A copy in progress reads its source from a point that may have expired meanwhile. */
+    struct backup_catalog sources = {0};
+    hold_origins(c, &sources);
+    hold_origins(c, &c->store->rounds.catalog);
+    backup_floors_begin(&x->floors);
+    for (unsigned i = 0; i < c->map->n_streams; i++) {
+        if (!is_held(&sources, c->map->streams[i].id)) {
+            add_floors(c, &c->map->streams[i]);
+        }
+    }
+    backup_catalog_deinit(&sources);
+}
+
+/* ---- tails and tombstones ---- */
+
+static bool refers_to_round(const struct backup_table *t, uint64_t round)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        const struct backup_entry *e = &t->v[i];
+        if (e->section.len > 0 && e->oldest_round <= round && round <= e->section.round) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool store_window_needs_tails(struct controller *c, uint64_t round)
+{
+    const struct backup_catalog *catalog = &c->store->rounds.catalog;
+    for (size_t i = 0; i < catalog->n_holds; i++) {
+        uint64_t held = catalog->holds[i].round;
+        if (round <= held && held - round < HOLD_ROUNDS + BACKUP_CHAIN_ROUNDS) {
+            return true;
+        }
+    }
+    return refers_to_round(&c->store->window.table, round) ||
+           refers_to_round(&catalog->table, round);
+}
+
+bool store_window_needs_extents(struct controller *c, const uint8_t stream_id[16],
+                                const uint32_t *shard, uint64_t since_ms)
+{
+    const struct store_window *x = &c->store->window;
+    if (!store_config_backs_up(c->store->config.m) || !store_has_points(c)) {
+        return false;
+    }
+    if (x->base_map == NULL || x->base_ms <= since_ms ||
+        is_held(&c->store->rounds.catalog, stream_id)) {
+        return true;
+    }
+    const struct map_stream *s = cluster_map_stream_by_id(x->base_map, stream_id);
+    return s != NULL && (shard == NULL || cluster_map_shard(s, *shard) != NULL);
+}
