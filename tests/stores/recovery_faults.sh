@@ -65,8 +65,9 @@ check "a drill without tails, marker and an extent reports its losses" \
 check "with the offsets" says '^orders +0 +0 to [0-9]+ +missing at the restore +tails/'
 check "the status shows the fence" shows 'fenced from its object store' cluster status
 must "another node runs" new_node
-"$sluice" -o json cluster restore "$url" --passphrase-file passphrase >restored.json
-check "a restore reports them too" test $? -eq 7
+check "a restore reports them too" \
+    exits 7 "$sluice" -o json cluster restore "$url" --passphrase-file passphrase
+cp out restored.json
 lost=$(jq .lost_records restored.json)
 check "for each shard" test "$lost" -eq "$(jq '.shards[0].lost_records' restored.json)"
 check "and in the log" grep -q 'the restore has lost data.*stream=orders' node-3/log
@@ -74,6 +75,6 @@ check "a reader skips nothing" exits 1 "$sluice" get orders
 check "and learns the range" says 'offsets 0 to [0-9]+'
 next=$(jq '[.damage[] | select(.from_offset == 0) | .to_offset] | max' restored.json)
 must "the gap is trimmed" exits 0 "$sluice" stream trim orders --shard 0 --offset "$next"
-"$sluice" get orders >rest 2>/dev/null
+"$sluice" get orders >rest 2>/dev/null || true # the last records are lost, too
 check "all other records are there" test $(($(wc -l <rest) + lost)) -eq "$(wc -l <input)"
 check "the new backup starts" until_ok 20 passed "$(now_ms)"

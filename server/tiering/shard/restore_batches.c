@@ -326,7 +326,7 @@ bool restore_batches_step(struct restore_source *x)
 static void update_state(struct shard_state *state, const struct batch_header *h)
 {
     struct fence *f = fences_find(dedupe_fences(state->dedupe), h->producer_id);
-    if (f != NULL && h->producer_epoch == f->current.epoch && h->producer_sequence > f->last) {
+    if (f != NULL && h->producer_epoch >= f->current.epoch && h->producer_sequence > f->last) {
         f->last = h->producer_sequence;
         f->count = 0;
     }

@@ -245,6 +245,32 @@ STORY(lost_records_stay_visible)
     }
 }
 
+/* They outnumber the restores that a lane runs at a time, and share the tails that it reads. */
+STORY(many_shards_lose_their_sections)
+{
+    enum { SHARDS = 90 };
+    backup_open(w);
+    create_shards(w, 0, "many", SHARDS, 3);
+    await_recovery_point(w);
+    Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
+    update.name = (char *)"many";
+    update.retention_hours = RETENTION_HOURS;
+    const struct object_entry last = tier.objects[list_objects(STORE_TAILS) - 1];
+    CHECK(decode(ask(w, 0, FRAME_STREAM_UPDATE, &update)).code == 0);
+    run_ms(w, 500);
+    await_recovery_point(w);
+    lose_cluster(w);
+    for (size_t i = list_objects(STORE_TAILS); strcmp(tier.objects[--i].name, last.name) > 0;) {
+        damage_object(&tier.objects[i], DAMAGE_DELETE);
+    }
+    uint64_t gets = object_sim_stats(tier.store)->requests[OBJECT_GET];
+    begin_restore(w, false);
+    await_restored(w);
+    fetch_report(w);
+    CHECK(report.n == SHARDS && find_report("many", 0, UINT64_MAX) == NULL);
+    CHECK(object_sim_stats(tier.store)->requests[OBJECT_GET] - gets < 4 * (uint64_t)SHARDS);
+}
+
 STORY(an_outage_loses_nothing)
 {
     build_small_store(w);
@@ -393,6 +419,7 @@ int main(void)
         cmocka_unit_test(any_byte_of_a_tail_can_be_damaged),
         cmocka_unit_test(without_any_tail_the_extents_are_restored),
         cmocka_unit_test(lost_records_stay_visible),
+        cmocka_unit_test(many_shards_lose_their_sections),
         cmocka_unit_test(an_outage_loses_nothing),
         cmocka_unit_test(many_objects_are_lost_at_random),
         cmocka_unit_test(directories_are_copied_in_any_order),

@@ -102,6 +102,7 @@ static uint64_t back_up_result_without_row(struct world *w)
     create_query(w);
     struct producer results = {.epoch = 1};
     memcpy(results.id, request_fence_of_rows(w)->producer_id.data, sizeof results.id);
+    await_recovery_point(w);
     uint64_t sequence = first_result_of(5);
     CHECK(put(connect_as_query(w), &results, sequence, RECORDS).code == 0);
     tier.batches = 1;
@@ -123,6 +124,30 @@ STORY(t9_a_stream_that_is_restored_alone_keeps_its_fences)
     delete_stream(w);
     accept_restore(w, request_stream(w));
     await_restored(w);
+    CHECK(request_fence_of_rows(w)->sequence == sequence);
+}
+
+/* The earlier section has the fence as it was before the last result. */
+STORY(t9_a_fence_is_recovered_from_its_batches)
+{
+    uint64_t sequence = back_up_result_without_row(w);
+    uint8_t key[16];
+    memcpy(key, w->nodes[0].node->map->keys->own->id, sizeof key);
+    delete_stream(w);
+    for (size_t i = 0, n = list_objects(STORE_TAILS), len; i < n; i++) {
+        uint8_t *tail = object_sim_read(tier.store, tier.objects[i].name, &len);
+        uint8_t *id = memmem(tail, len, w->stream_id, sizeof w->stream_id);
+        if (id != NULL) { /* its sections follow the batch */
+            uint8_t *at = id - 80 + get_u32(id - 80 + 4);
+            for (; (at = memmem(at, (size_t)(tail + len - at), key, sizeof key)) != NULL; at++) {
+                at[30] ^= 1;
+            }
+        }
+    }
+    run_ms(w, 500);
+    accept_restore(w, request_stream(w));
+    await_restored(w);
+    CHECK(leading_shard(w)->state.losses != NULL);
     CHECK(request_fence_of_rows(w)->sequence == sequence);
 }
 
@@ -215,6 +240,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(t9_the_results_of_lost_rows_are_written_again),
         cmocka_unit_test(t9_a_stream_that_is_restored_alone_keeps_its_fences),
+        cmocka_unit_test(t9_a_fence_is_recovered_from_its_batches),
         cmocka_unit_test(a_second_restore_of_one_state_reuses_no_shard_number_and_no_offset),
         cmocka_unit_test(t11_a_restore_yields_to_a_state_of_its_own_owner_number),
         cmocka_unit_test(t11_a_fenced_cluster_restores_no_stream),
