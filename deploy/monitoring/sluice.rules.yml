@@ -211,8 +211,15 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
-          summary: "An object is missing or damaged in the object store, so some records cannot be read."
-          description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
+          summary: "The object store has lost or damaged an object, which the cluster repairs if it can."
+          description: "Run 'sluice store describe', and check the bucket's lifecycle rules."
+      - alert: SluiceStoreUnreadable
+        expr: max by (job) (sluice_store_unreadable_objects) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some records cannot be read or restored, because their objects cannot be repaired."
+          description: "Restore the objects that 'sluice store describe' lists."
       - alert: SluiceBackupBehind
         expr: min by (job) (sluice_backup_age_seconds) > 300
         for: 5m

@@ -151,6 +151,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "1 if the object store holds a continuous backup, otherwise 0.") \
     X(store.backup_age_s, "backup_age_seconds", "gauge", \
       "Age of the backup's recovery point. A restore can lose what is more recent.") \
+    X(store_unreadable, "store_unreadable_objects", "gauge", \
+      "Missing or damaged objects that shards led by this node cannot repair.") \
     X(store.paused, "store_paused", "gauge", "1 if the object store is paused, otherwise 0.") \
     X(store.fenced, "store_fenced", "gauge", \
       "1 if another cluster has claimed the object store, otherwise 0.") \

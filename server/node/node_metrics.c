@@ -12,6 +12,7 @@
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
+#include "server/tiering/shard/tier_scrub.h"
 
 struct gather {
     struct node *node;
@@ -37,6 +38,7 @@ struct part {
     size_t n_cloudwatch;
     struct kafka_metrics kafka;
     struct memory_stats memory;
+    uint64_t store_unreadable;
     bool full, has_kinesis, has_kafka;
 };
 
@@ -181,6 +183,7 @@ static void part_back(struct lane *zero, void *arg)
         metrics_add_kinesis(&g->sum, &p->kinesis);
     }
     memory_stats_add(&g->memory, &p->memory);
+    g->sum.store_unreadable += p->store_unreadable;
     add_applications(&g->sum, p);
     kafka_group_stats_merge(&g->sum.kafka_groups, &p->kafka_groups);
     add_cloudwatch(&g->sum, p);
@@ -202,6 +205,7 @@ static void part_here(struct lane *l, void *arg)
         links_stats(groups_links(l->groups), &p->links);
         p->applications = application_stats(l, &p->n_applications);
         p->kafka_groups = kafka_group_stats_collect(l);
+        p->store_unreadable = tier_scrub_count_damage(l);
     }
     p->has_kafka = l->kafka != NULL;
     if (p->has_kafka) {

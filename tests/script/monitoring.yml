@@ -102,8 +102,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: a, instance: "1"}
             exp_annotations:
-              summary: "An object is missing or damaged in the object store, so some records cannot be read."
-              description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
+              summary: "The object store has lost or damaged an object, which the cluster repairs if it can."
+              description: "Run 'sluice store describe', and check the bucket's lifecycle rules."
 
   # A short stall raises no alert, and a hung disk names its node.
   - interval: 15s

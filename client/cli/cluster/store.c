@@ -6,6 +6,7 @@
 #include "client/cli/backup/backup.h"
 #include "client/cli/backup/store_points.h"
 #include "client/cli/cluster/level.h"
+#include "client/cli/backup/store_damage.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -212,8 +213,9 @@ static void print_description_json(Sluice__StoreReply *r)
     for (size_t i = 0; i < r->n_nodes; i++) {
         Sluice__StoreNode *n = r->nodes[i];
         json_array_append_new(nodes,
-                              json_pack("{s:i, s:b, s:s}", "id", (int)n->id, "short_of_space",
-                                        n->short_of_space, "error", sanitize(n->error)));
+                              json_pack("{s:i, s:b, s:s, s:o}", "id", (int)n->id, "short_of_space",
+                                        n->short_of_space, "error", sanitize(n->error), "damage",
+                                        store_damage_json(n->damage, n->n_damage)));
     }
     for (size_t i = 0; i < r->n_streams; i++) {
         const Sluice__StoreStream *s = r->streams[i];
@@ -307,6 +309,10 @@ static void print_description(Sluice__StoreReply *r)
         }
         if (n->error[0] != '\0') {
             printf("Node %" PRIu32 ": %s\n", n->id, sanitize(n->error));
+        }
+        if (n->n_damage > 0) {
+            printf("Node %" PRIu32 " has found missing or damaged objects:\n", n->id);
+            store_damage_print(n->damage, n->n_damage, stdout);
         }
     }
     if (r->n_streams > 0) {

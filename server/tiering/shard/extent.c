@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "server/tiering/shard/replacement.h"
 
 enum {
     INDEX_VERSION = 1,
@@ -104,10 +105,9 @@ uint32_t extent_index_decode(const struct object_ref *ref, const struct extent_s
                              const uint8_t *data, size_t len,
                              struct extent_block blocks[EXTENT_BLOCKS_MAX])
 {
-    if (len < index_size(1) || object_ref_checksum(data, len) != ref->checksum ||
-        memcmp(data, MAGIC, sizeof MAGIC) != 0 || get_u16(data + 8) != INDEX_VERSION ||
-        get_u32(data + 12) != shard->shard || memcmp(data + 16, shard->stream_id, 16) != 0 ||
-        get_u64(data + 40) != ref->to) {
+    if (len < index_size(1) || !object_meta_matches(ref, data, len) ||
+        memcmp(data, MAGIC, sizeof MAGIC) != 0 || get_u32(data + 12) != shard->shard ||
+        memcmp(data + 16, shard->stream_id, 16) != 0 || get_u64(data + 40) != ref->to) {
         return 0;
     }
     uint32_t n = get_u16(data + 10);

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/crypt.h"
+#include "server/tiering/shard/replacement.h"
 #include "server/tiering/store/store_claim.h"
 
 enum { PAGE_VERSION = 1, PAGE_HEADER = 24, MANIFEST_HEADER = 20 };
@@ -249,8 +250,8 @@ void manifest_add_page(struct shard_manifest *m, const struct object_ref *page, 
 uint32_t manifest_page_decode(const struct object_ref *ref, const uint8_t *data, size_t len,
                               struct object_ref refs[MANIFEST_PAGE_REFS])
 {
-    if (len < PAGE_HEADER || ref->level == 0 || object_ref_checksum(data, len) != ref->checksum ||
-        memcmp(data, PAGE_MAGIC, sizeof PAGE_MAGIC) != 0 || get_u16(data + 8) != PAGE_VERSION) {
+    if (len < PAGE_HEADER || ref->level == 0 || !object_meta_matches(ref, data, len) ||
+        memcmp(data, PAGE_MAGIC, sizeof PAGE_MAGIC) != 0) {
         return 0;
     }
     uint32_t n = get_u16(data + 10);

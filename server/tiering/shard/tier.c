@@ -13,7 +13,8 @@ struct lane_tier *lane_tier(struct lane *l)
         t->lane = l;
         tier_cache_init(&t->cache, lane_memory(l, MEMORY_STORE_CACHE));
         TAILQ_INIT(&t->due);
-        TAILQ_INIT(&t->scrubs);
+        TAILQ_INIT(&t->scrub.queue);
+        TAILQ_INIT(&t->queued_checks);
         TAILQ_INIT(&t->queued_restores);
         uint64_t rate = settings->store_rate;
         quota_init(&t->rate, rate > 0 ? max_u64(lane_part(l, rate), 1) : 0, 0, env_now_ms(l->env));
@@ -38,14 +39,6 @@ struct extent_shard tier_shard_of(const struct shard *s)
     struct extent_shard shard = {.shard = s->state.identity.shard};
     memcpy(shard.stream_id, s->state.identity.stream_id, sizeof shard.stream_id);
     return shard;
-}
-
-void tier_object_name(const struct extent_shard *shard, const struct object_ref *ref,
-                      char out[OBJECT_NAME_MAX])
-{
-    size_t len = store_shard_prefix(shard->stream_id, shard->shard, out);
-    sluice_assert(len + OBJECT_REF_NAME_MAX <= OBJECT_NAME_MAX);
-    object_ref_name(ref, out + len);
 }
 
 bool tier_may_write(const struct shard *s)
@@ -205,6 +198,7 @@ void tier_tick(struct lane *l, bool review)
     }
     tier_upload_pump(t);
     tier_scrub_step(t);
+    tier_check_pump(t);
     tier_cache_tick(t);
 }
 

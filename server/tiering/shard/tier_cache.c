@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "server/tiering/shard/tier_impl.h"
+#include "server/tiering/shard/tier_scrub.h"
 
 enum {
     META_SHARE = 8,
@@ -209,6 +210,7 @@ static void note_failure(struct tier_object *o, const struct object_request *r)
         err_set(err, "the object for offsets %" PRIu64 " to %" PRIu64 " is %s in the store: %s",
                 from, to - 1, state, r->name);
         o->code = SLUICE_E_CORRUPT;
+        o->missing = r->status == -ENOENT;
         l->metrics.store_damaged_total++;
     } else {
         err_set(err, "cannot read from the object store: %s", r->error);
@@ -354,6 +356,9 @@ static enum tier_status use(struct shard *s, struct tier_object *o, struct tier_
             LIST_INSERT_HEAD(&shard_tier(s)->waiters, w, of_shard);
         }
         return TIER_WAITS;
+    }
+    if (o->code == SLUICE_E_CORRUPT) {
+        tier_scrub_suspect(s, o->ref.from, o->ref.to, false);
     }
     if (o->code != 0) {
         return fail(s, o->code, o->error);

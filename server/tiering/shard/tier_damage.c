@@ -5,6 +5,7 @@
 
 #include "server/shard/shard_losses.h"
 #include "server/tiering/shard/tier_impl.h"
+#include "server/tiering/shard/tier_scrub.h"
 
 /* Afterward only placeholders are reported. The scrub reports objects that are still absent. */
 enum { RESTORE_REPORT_MS = 24 * 3600 * 1000 };
@@ -36,6 +37,7 @@ struct damage_list *tier_collect_damage(const struct shard *s)
 {
     struct damage_list *list = NULL;
     add_restore_losses(s, &list);
+    tier_scrub_list_damage(s, &list);
     return list;
 }
 

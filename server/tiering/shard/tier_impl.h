@@ -7,6 +7,7 @@
 #include "server/shard/shard.h"
 #include "server/tiering/shard/tail.h"
 #include "server/tiering/shard/tier.h"
+#include "server/tiering/shard/tier_check.h"
 #include "server/tiering/store/lane_store.h"
 
 enum { TIER_READ_BLOCKS_MAX = 8, TIER_DISCARDS_MAX = 64 };
@@ -25,6 +26,7 @@ struct tier_object {
     uint64_t bytes;                 /* that it counts for in the cache */
     int code;                       /* 0, SLUICE_E_BUSY or SLUICE_E_CORRUPT */
     char *error;
+    bool missing; /* the reason for SLUICE_E_CORRUPT; otherwise the object is damaged */
     unsigned pins;
     /* Metadata: a page's references or an extent's blocks. Data: the blocks that it has. */
     bool is_data;
@@ -70,9 +72,9 @@ struct lane_tier {
     struct shard *sweeping;
     struct object_request *sweep_request, *sweep_deletion;
     char sweep_after[OBJECT_NAME_MAX]; /* where the listing continues; "": it is complete */
-    /* Shards in a pass of the scrub. Only the first may be waiting for the store. */
-    TAILQ_HEAD(, shard_tier) scrubs;
-    uint64_t scrub_at_ms; /* no check begins before this time */
+    struct lane_scrub scrub;
+    TAILQ_HEAD(, tier_check) queued_checks;
+    unsigned checks; /* in flight */
     struct tail_capture *capture;
     unsigned restores;
     struct tail_search *search;
@@ -93,15 +95,6 @@ struct shard_backup {
     uint64_t trim_limit, trim_limit_until_ms;
 };
 
-/* A pass checks [next, end), and then the offsets below `wrapped_end`. */
-struct shard_scrub {
-    TAILQ_ENTRY(shard_tier) queue;
-    bool queued;
-    struct tier_waiter waiter;
-    uint64_t next, end, wrapped_end; /* `end` is 0 between passes */
-    uint64_t began_ms, due_ms;       /* of this pass, and of the next */
-};
-
 struct shard_tier {
     struct shard *shard;
     LIST_HEAD(, tier_waiter) waiters;
@@ -112,10 +105,11 @@ struct shard_tier {
     bool is_due;
     TAILQ_HEAD(tier_uploads, tier_upload) extents; /* in offset order */
     struct tier_upload *page;
-    /* A release: the extents in [released, checked) were found in the store after check_ms. */
+    /* A release: the extents in [released, checked) were read from the store after check_ms. */
     struct tier_waiter release_waiter;
+    struct tier_check release_check;
     uint64_t check_ms, checked, check_to;
-    unsigned checks_left;
+    uint64_t checking_to, check_budget; /* the end of the extent in flight; bytes */
     bool short_of_space;
     bool unreadable;     /* an upload could not read its records, and waits for the next review */
     uint64_t release_to; /* the entry to propose; 0: none */
@@ -139,8 +133,6 @@ struct shard_tier {
 struct lane_tier *lane_tier(struct lane *l);
 struct shard_tier *shard_tier(struct shard *s);
 struct extent_shard tier_shard_of(const struct shard *s);
-void tier_object_name(const struct extent_shard *shard, const struct object_ref *ref,
-                      char out[OBJECT_NAME_MAX]);
 /* Returns true if this replica leads, and may change the store. */
 bool tier_may_write(const struct shard *s);
 /* Returns an hour in the scaled time of retention. */
@@ -208,15 +200,9 @@ bool tier_has_older(struct shard *s, uint64_t offset, uint64_t age_ms);
 
 void tier_release_review(struct shard *s);
 bool tier_release_entry(struct shard *s, struct shard_entry *e);
+/* Has the records from `from` on uploaded again, as far as they are local. */
+void tier_release_retract(struct shard *s, uint64_t from);
 void tier_release_stop(struct shard *s);
-
-/* ---- tier_scrub.c ---- */
-
-/* Queues a leader's shard if its pass is due or unfinished. */
-void tier_scrub_review(struct shard *s);
-/* Checks one extent, unless that would exceed the lane's rate. */
-void tier_scrub_step(struct lane_tier *t);
-void tier_scrub_stop(struct shard *s);
 
 /* ---- tier_sweep.c ---- */
 

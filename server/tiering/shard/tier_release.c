@@ -1,48 +1,62 @@
 /* tier_release.c: a leader decides which uploaded records the replicas may delete.
  *
- * It first reads each extent's index, and the pages above it, from the store again. If one is
- * missing or damaged, it retracts the manifest to that point, so that the upload is repeated. */
-#include <inttypes.h>
+ * It first reads each whole extent, and the pages above it, from the store again. It stops at one
+ * that is missing or damaged, until the scrub has repaired it. */
+#include <errno.h>
 
 #include "proto/base.h"
 #include "server/tiering/shard/tier_impl.h"
+#include "server/tiering/shard/tier_scrub.h"
 
 enum {
-    EXTENTS_PER_RELEASE = 256,
+    BYTES_PER_RELEASE = 256 << 20,
+    EXTENT_MIN_BYTES = 1 << 20, /* a smaller extent counts as this much */
+    CHECK_VALID_MS = 60000,     /* for a release that is still to be applied */
     URGENT_SHARE = 10 /* while a replica is short of space, each release takes this part */
 };
 
-static void retract(struct shard *s, const struct object_ref *lost)
+static void check_extents(struct tier_waiter *w);
+
+static void propose_release(struct shard *s)
 {
     struct shard_tier *t = s->tier;
-    t->retract_to = max_u64(lost->from, s->state.manifest.released);
-    t->checked = min_u64(t->checked, t->retract_to);
-    log_warn(&s->lane->log, "the object store has lost records; uploading them again",
-             "group=%" PRIu64 " from=%" PRIu64, s->group_id, t->retract_to);
+    t->release_to = t->checked > s->state.manifest.released ? t->checked : 0;
+    shard_control_step(s);
 }
 
-/* Checks the extent at t->checked. Returns TIER_READY if it can be released. */
-static enum tier_status check_next_extent(struct shard *s)
+static void on_checked(struct tier_check *k, int status)
+{
+    struct shard_tier *t = container_of(k, struct shard_tier, release_check);
+    if (status == 0) {
+        t->checked = t->checking_to;
+        t->check_budget -= min_u64(t->check_budget, max_u64(k->ref.bytes, EXTENT_MIN_BYTES));
+        check_extents(&t->release_waiter);
+        return;
+    }
+    if (status != -EIO) {
+        tier_scrub_suspect(t->shard, t->checked, t->checking_to, false);
+    }
+    propose_release(t->shard);
+}
+
+/* Begins to check the extent at t->checked. Returns false if it cannot be released now. */
+static bool check_next_extent(struct shard *s)
 {
     struct shard_tier *t = s->tier;
     struct tier_waiter *w = &t->release_waiter;
     struct tier_path path;
     enum tier_status status = tier_locate(s, t->checked, 0, w, &path);
     if (status == TIER_READY && path.end > t->check_to && !t->short_of_space) {
-        return TIER_FAILED; /* its last records are not old enough */
+        return false; /* its last records are not old enough */
     }
     if (status == TIER_READY) {
         status = tier_locate(s, t->checked, t->check_ms, w, &path);
     }
     if (status == TIER_READY) {
-        status = tier_cache_meta(s, &path.ref, t->check_ms, w, &path.meta);
+        t->checking_to = path.end;
+        tier_check_start(&t->release_check, s, &path.ref, on_checked);
     }
-    if (status == TIER_READY) {
-        t->checked = path.end;
-    } else if (status == TIER_FAILED && t->code == SLUICE_E_CORRUPT) {
-        retract(s, &path.ref);
-    }
-    return status;
+    return status != TIER_FAILED;
 }
 
 static void check_extents(struct tier_waiter *w)
@@ -50,16 +64,10 @@ static void check_extents(struct tier_waiter *w)
     struct shard_tier *t = container_of(w, struct shard_tier, release_waiter);
     struct shard *s = t->shard;
     const struct shard_manifest *m = &s->state.manifest;
-    enum tier_status status = TIER_READY;
     t->checked = max_u64(t->checked, m->released);
-    while (status == TIER_READY && t->checks_left > 0 &&
-           t->checked < min_u64(t->check_to, m->stored)) {
-        status = check_next_extent(s);
-        t->checks_left -= status == TIER_READY;
-    }
-    if (status != TIER_WAITS) {
-        t->release_to = t->checked > m->released ? t->checked : 0;
-        shard_control_step(s);
+    if (t->check_budget == 0 || t->checked >= min_u64(t->check_to, m->stored) ||
+        tier_scrub_has_finding(s, t->checked, t->checked + 1) || !check_next_extent(s)) {
+        propose_release(s);
     }
 }
 
@@ -83,14 +91,18 @@ void tier_release_review(struct shard *s)
 {
     struct shard_tier *t = shard_tier(s);
     const struct shard_manifest *m = &s->state.manifest;
-    if (!tier_may_write(s) || t->release_waiter.waiting || m->released == m->stored) {
+    if (!tier_may_write(s) || t->release_waiter.waiting || t->release_check.shard != NULL ||
+        t->retract_to != UINT64_MAX || m->released == m->stored) {
         return;
     }
-    tier_release_stop(s);
-    t->check_ms = env_now_ms(s->lane->env);
-    t->checked = m->released;
+    uint64_t now = env_now_ms(s->lane->env);
+    if (t->checked <= m->released || now - t->check_ms > CHECK_VALID_MS) {
+        t->check_ms = now;
+        t->checked = m->released;
+    }
+    t->release_to = 0;
     t->check_to = release_limit(s);
-    t->checks_left = EXTENTS_PER_RELEASE;
+    t->check_budget = BYTES_PER_RELEASE;
     t->release_waiter.wake = check_extents;
     check_extents(&t->release_waiter);
 }
@@ -98,6 +110,10 @@ void tier_release_review(struct shard *s)
 bool tier_release_entry(struct shard *s, struct shard_entry *e)
 {
     struct shard_tier *t = s->tier;
+    if (t->release_to != 0 &&
+        tier_scrub_has_finding(s, s->state.manifest.released, t->release_to)) {
+        t->checked = t->release_to = 0;
+    }
     if (t->release_to != 0) {
         e->kind = SHARD_ENTRY_RELEASE;
         e->offset = t->release_to;
@@ -116,9 +132,18 @@ bool tier_release_entry(struct shard *s, struct shard_entry *e)
     return false;
 }
 
+void tier_release_retract(struct shard *s, uint64_t from)
+{
+    uint64_t to = min_u64(s->tier->retract_to, from);
+    tier_release_stop(s);
+    s->tier->retract_to = max_u64(to, s->state.manifest.released);
+    shard_control_step(s);
+}
+
 void tier_release_stop(struct shard *s)
 {
     tier_waiter_cancel(&s->tier->release_waiter);
-    s->tier->release_to = 0;
+    tier_check_cancel(&s->tier->release_check);
+    s->tier->checked = s->tier->release_to = 0;
     s->tier->retract_to = UINT64_MAX;
 }

@@ -158,7 +158,7 @@ static void execute_put(struct sim_store_op *op)
 {
     struct object_sim *s = op->store;
     struct object_request *r = &op->copy;
-    const struct sim_object *old = find_object(s, r->name);
+    const struct sim_object *old = r->replace ? NULL : find_object(s, r->name);
     if (old != NULL && old->signature != compute_signature(r->data, r->len) &&
         !str_has_prefix(r->name, "probe/")) { /* a store's test overwrites on purpose */
         s->stats.overwrites++;
@@ -351,6 +351,7 @@ static void submit_request(struct object_store *store, struct object_request *r)
     op->copy.op = r->op;
     op->copy.offset = r->offset;
     op->copy.len = r->len;
+    op->copy.replace = r->replace;
     memcpy(op->copy.name, r->name, sizeof r->name);
     memcpy(op->copy.after, r->after, sizeof r->after);
     if (r->op == OBJECT_PUT) {

@@ -73,6 +73,7 @@ struct object_request {
     uint8_t *expected;
     size_t expected_len;
     bool identical;
+    bool replace; /* a put overwrites an existing object; only for repairs */
     /* 0, -EEXIST or -ENOENT as above, -EACCES if the store refuses the credentials, or -EIO. After
      * -EIO the outcome of a put or deletion is unknown, and it may still take effect later. */
     int status;

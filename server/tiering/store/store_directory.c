@@ -140,13 +140,16 @@ static int write_data(int fd, struct store_call *call, size_t len)
 }
 
 /* Gives the file its name durably. Returns EEXIST only if a durable object has that name. */
-static int link_object(int root, const char *temporary, const char *name)
+static int link_object(int root, const char *temporary, const char *name, bool replace)
 {
     int code = ENOENT;
     /* A concurrent deletion removes directories that are empty. */
     for (unsigned i = 0; code == ENOENT && i < LINK_ATTEMPTS; i++) {
         code = i > 0 ? create_parents(root, name) : 0;
         code = code != 0 || linkat(root, temporary, root, name, 0) == 0 ? code : errno;
+    }
+    if (code == EEXIST && replace) {
+        code = renameat(root, temporary, root, name) == 0 ? 0 : errno;
     }
     struct stat existing;
     if (code == EEXIST && fstatat(root, name, &existing, 0) != 0) {
@@ -181,7 +184,8 @@ static int put_object(struct directory_store *s, int root, struct store_call *ca
     code = write_data(fd, call, r->len);
     code = close(fd) == 0 || code != 0 ? code : errno;
     if (code == 0) {
-        code = atomic_load(&r->cancelled) ? ECANCELED : link_object(root, temporary, r->name);
+        code = atomic_load(&r->cancelled) ? ECANCELED
+                                          : link_object(root, temporary, r->name, r->replace);
     }
     unlinkat(root, temporary, 0);
     return code;

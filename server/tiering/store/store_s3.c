@@ -45,7 +45,7 @@ static int put_object(struct s3_store *s, struct object_request *r, struct s3_er
                                 .data = r->data,
                                 .len = r->len,
                                 .cancel = &r->cancelled,
-                                .if_absent = true,
+                                .if_absent = !r->replace,
                                 .prefer_crc = r->len >= CRC_BYTES_MIN};
     return s3_put(s->s3, &o, err);
 }

@@ -373,6 +373,7 @@ static struct store_call *create_call(struct store_threads *s, struct object_req
         c->work.status = err_code(-EIO, c->work.error, "invalid object name or request size");
     } else if (r->op == OBJECT_PUT) {
         c->work.data = r->data;
+        c->work.replace = r->replace;
     } else if (r->op == OBJECT_GET) {
         prepare_get(s, r, &c->work);
     } else if (r->op == OBJECT_DELETE && r->n_entries > 0) {

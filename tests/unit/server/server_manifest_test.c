@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "server/tiering/shard/extent.h"
+#include "server/tiering/shard/replacement.h"
 #include "server/shard/shard_state.h"
 #include "tests/unit/golden.h"
 
@@ -62,6 +63,24 @@ static bool extent_is_intact(const struct object_ref *ref, const uint8_t *object
         }
     }
     return n > 0;
+}
+
+static void a_replacement_stands_for_one_lost_extent(void **state)
+{
+    (void)state;
+    struct object_ref lost;
+    struct out_buffer object = make_extent(&lost);
+    object_meta_make_replacement(&lost, object.data + lost.bytes, lost.meta_len);
+    assert_golden("extent_replacement", object.data + lost.bytes, lost.meta_len);
+    assert_true(extent_is_intact(&lost, object.data));
+    for (size_t i = 0; i < object.len; i++) {
+        object.data[i] ^= 1;
+        assert_false(extent_is_intact(&lost, object.data));
+        object.data[i] ^= 1;
+    }
+    lost.checksum++;
+    assert_false(extent_is_intact(&lost, object.data));
+    out_free(&object);
 }
 
 static void an_extent_has_its_batches_and_ordered_times(void **state)
@@ -221,6 +240,9 @@ static void a_page_replaces_only_the_references_that_it_has(void **state)
     assert_golden("manifest_page", page, ref.meta_len);
     assert_int_equal(manifest_page_decode(&ref, page, ref.meta_len, refs), 2);
     assert_int_equal(refs[1].to, 25);
+    object_meta_make_replacement(&ref, page, ref.meta_len);
+    assert_golden("manifest_page_replacement", page, ref.meta_len);
+    assert_int_equal(manifest_page_decode(&ref, page, ref.meta_len, refs), 2);
     page[ref.meta_len / 2] ^= 1;
     assert_int_equal(manifest_page_decode(&ref, page, ref.meta_len, refs), 0);
     free(page);
@@ -328,6 +350,7 @@ static void any_log_gives_a_gapless_manifest_that_its_snapshot_restores(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_replacement_stands_for_one_lost_extent),
         cmocka_unit_test(an_extent_has_its_batches_and_ordered_times),
         cmocka_unit_test(every_flipped_bit_of_an_extent_is_detected),
         cmocka_unit_test(another_batch_at_the_same_offset_is_detected),

@@ -306,6 +306,7 @@ STORY(t4_a_damaged_object_is_an_error_that_names_it)
     tier_open(w);
     put_batches(w, 100, 0);
     await_released(w, end_offset());
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE); /* the scrub would rebuild a page */
     for (unsigned damage = 0; damage < 8; damage++) {
         char name[OBJECT_NAME_MAX];
         size_t len, other_len;
