@@ -8,15 +8,27 @@
 
 #include "proto/base.h"
 
-static bool parse_relative_time(const char *text, uint64_t now_ms, uint64_t *ms)
+/* Returns true if the `len` bytes are the unit's letter, or its name in the singular or plural. */
+static bool is_unit(const char *p, size_t len, const char *name)
+{
+    size_t n = strlen(name);
+    return (len == 1 || len == n || (len == n + 1 && p[n] == 's')) &&
+           strncmp(p, name, len < n ? len : n) == 0;
+}
+
+/* Parses "2h" or "2 hours", followed by `suffix`. */
+static bool parse_relative_time(const char *text, const char *suffix, uint64_t now_ms, uint64_t *ms)
 {
     static const struct {
-        char unit;
+        const char *name;
         double ms;
-    } units[] = {{'s', 1e3}, {'m', 60e3}, {'h', 3600e3}, {'d', 86400e3}, {'w', 604800e3}};
+    } units[] = {{"second", 1e3},  {"sec", 1e3},     {"minute", 60e3},  {"min", 60e3},
+                 {"hour", 3600e3}, {"day", 86400e3}, {"week", 604800e3}};
     const char *unit = text + strspn(text, "0123456789.");
+    unit += *unit == ' ';
+    size_t len = strcspn(unit, " ");
     for (size_t i = 0; isdigit((unsigned char)text[0]) && i < ARRAY_LEN(units); i++) {
-        if (unit[0] == units[i].unit && unit[1] == '\0') {
+        if (is_unit(unit, len, units[i].name) && strcmp(unit + len, suffix) == 0) {
             double back = strtod(text, NULL) * units[i].ms;
             *ms = back < (double)now_ms ? now_ms - (uint64_t)back : 0;
             return true;
@@ -84,7 +96,10 @@ bool moment_parse(const char *text, uint64_t now_ms, uint64_t *ms)
     enum { SECONDS_DIGITS_MAX = 11 };
     struct tm tm = {0};
     if (text[0] == '-') {
-        return parse_relative_time(text + 1, now_ms, ms);
+        return parse_relative_time(text + 1, "", now_ms, ms);
+    }
+    if (parse_relative_time(strcmp(text, "now") == 0 ? "0s ago" : text, " ago", now_ms, ms)) {
+        return true;
     }
     char *end = strptime(text, "%Y-%m-%d", &tm);
     if (end != NULL) {
