@@ -8,9 +8,7 @@
 #include "server/state/key_draft.h"
 #include "server/state/map_config.h"
 #include "server/state/partition_chains.h"
-
-/* Versions and ids continue above any that the lost cluster can have issued. */
-#define INDEX_JUMP (1ull << 32)
+#include "server/state/restore_image.h"
 
 static bool is_placed(const struct controller_machine *m, const struct map_stream *s)
 {
@@ -86,7 +84,7 @@ static void adopt_objects(struct access_state **to, struct access_state **from, 
     /* No map refers to them yet. Nodes cache objects by index, so no index may be reused. */
     struct access_object *objects = (struct access_object *)(uintptr_t)(*to)->objects;
     for (unsigned i = 0; i < (*to)->n; i++) {
-        objects[i].index += INDEX_JUMP;
+        objects[i].index += RESTORE_INDEX_JUMP;
     }
     (*to)->version = index;
 }
@@ -94,7 +92,7 @@ static void adopt_objects(struct access_state **to, struct access_state **from, 
 static void adopt_cluster(struct controller_machine *m, struct controller_machine *image,
                           uint32_t owner)
 {
-    m->index_base = image->index + INDEX_JUMP;
+    m->index_base = image->index + RESTORE_INDEX_JUMP;
     m->index += m->index_base;
     m->restored_owner = owner;
     struct key_draft d;

@@ -37,6 +37,42 @@ void restore_image_raise_level(struct controller_machine *image)
     image->level = (uint32_t)max_u64(image->level, FEATURE_LEVEL_BACKUP);
 }
 
+void restore_image_pass_versions(struct controller_machine *image, uint32_t owner)
+{
+    /* The first owner has the number 1, and ADOPT adds another jump. */
+    uint64_t jumps = owner > 2 ? owner - 2 : 0;
+    image->index = max_u64(image->index, jumps * RESTORE_INDEX_JUMP);
+}
+
+/* ---- the numbers of restores ---- */
+
+uint64_t restore_number_of_stream(const struct map_stream *s)
+{
+    uint64_t offset = s->first_base;
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        offset = max_u64(offset, s->partitions[i].end);
+    }
+    /* Rounding leaves room for the shards that were created after the backup. */
+    uint64_t shard = (uint64_t)s->next_shard + RESTORE_SHARD_JUMP / 2;
+    return max_u64(offset / RESTORE_OFFSET_JUMP, shard / RESTORE_SHARD_JUMP);
+}
+
+uint64_t restore_number_of_machine(const struct controller_machine *m)
+{
+    uint64_t number = 0;
+    for (unsigned i = 0; i < m->n_streams; i++) {
+        number = max_u64(number, restore_number_of_stream(m->streams[i]));
+    }
+    return number;
+}
+
+/* `first_base` has moved by one jump for each number up to the stream's last restore. */
+static uint64_t count_jumps(const struct map_stream *s, const struct restore_options *plan)
+{
+    uint64_t last = s->first_base / RESTORE_OFFSET_JUMP;
+    return max_u64(plan->attempts, plan->number - min_u64(plan->number, last));
+}
+
 /* ---- shards ---- */
 
 /* Drops the children of undecided splits and merges, and treats the others as finished. */
@@ -116,7 +152,7 @@ static void set_origins(struct map_stream *s, const struct restore_options *plan
 static void continue_partitions(struct map_stream *s, unsigned first_new,
                                 const struct restore_options *plan)
 {
-    uint64_t jump = RESTORE_OFFSET_JUMP * plan->attempts;
+    uint64_t jump = RESTORE_OFFSET_JUMP * count_jumps(s, plan);
     for (unsigned i = 0; i < first_new; i++) {
         struct map_shard *shard = &s->shards[i];
         struct map_partition *p = &s->partitions[shard->partition];
@@ -141,7 +177,7 @@ static void replace_open_shards(struct map_stream *s, const struct restore_optio
 {
     unsigned n = s->n_shards;
     s->shards = xrealloc(s->shards, (2 * (size_t)n + 1) * sizeof *s->shards);
-    s->next_shard += RESTORE_SHARD_JUMP * plan->attempts;
+    s->next_shard += (uint32_t)(RESTORE_SHARD_JUMP * count_jumps(s, plan));
     for (unsigned i = 0; i < n; i++) {
         struct map_shard *parent = &s->shards[i];
         if (!parent->ended) {
@@ -165,6 +201,8 @@ static void replace_open_shards(struct map_stream *s, const struct restore_optio
     }
     if (s->n_partitions > 0) {
         continue_partitions(s, n, plan);
+    } else if (plan->number > 0) {
+        s->first_base += RESTORE_OFFSET_JUMP * count_jumps(s, plan);
     }
 }
 
@@ -209,7 +247,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
             continue;
         }
         image->streams[n++] = s;
-        fits = fits && s->next_shard + (uint64_t)RESTORE_SHARD_JUMP * plan->attempts < INT32_MAX;
+        fits = fits && s->next_shard + RESTORE_SHARD_JUMP * count_jumps(s, plan) < INT32_MAX;
         if (image->level >= FEATURE_LEVEL_KAFKA) {
             partition_chains_begin(s);
         }

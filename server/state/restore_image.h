@@ -13,6 +13,8 @@
 enum { RESTORE_SHARD_JUMP = 10000 };
 /* Kafka's offsets jump likewise. */
 #define RESTORE_OFFSET_JUMP (1ull << 40)
+/* The versions of the map, and the ids that are derived from them, jump with a whole cluster. */
+#define RESTORE_INDEX_JUMP (1ull << 32)
 
 struct restore_options {
     const struct backup_table *table;
@@ -21,11 +23,19 @@ struct restore_options {
     /* Otherwise this receives the entries of the children whose records are omitted, sorted. */
     struct backup_table *omitted;
     uint32_t attempts; /* restores that may have started from this backup, including this one */
+    /* Numbers this restore among all of its store. A stream jumps once for each number since its
+     * own last restore, and so passes every abandoned timeline. 0: it jumps `attempts` times. */
+    uint64_t number;
     bool whole;        /* of the whole cluster */
     uint32_t level;    /* the new cluster's feature level */
     uint64_t now_ms;
     struct planner_cluster *planner; /* has at least one member */
 };
+
+/* Returns the highest restore number whose shard numbers or offsets the stream has reached. */
+uint64_t restore_number_of_stream(const struct map_stream *s);
+/* Returns the highest such number of the machine's streams. */
+uint64_t restore_number_of_machine(const struct controller_machine *m);
 
 /* Returns an image with only this stream, which it takes over. */
 struct controller_machine *restore_image_of_stream(struct map_stream *s);
@@ -37,6 +47,8 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
 
 /* Lets an older cluster's machine hold an object store and a backup. */
 void restore_image_raise_level(struct controller_machine *image);
+/* Makes the map versions of the store's owner `owner` begin above those of all former owners. */
+void restore_image_pass_versions(struct controller_machine *image, uint32_t owner);
 /* Gives the image's keys the root and shares of `current`. `materials` has all of the image's
  * materials, in order, encrypted with that root. */
 void restore_image_set_root(struct controller_machine *image, const struct cluster_keys *current,

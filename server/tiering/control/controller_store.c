@@ -1,6 +1,7 @@
 /* controller_store.c: follows the object store's configuration, runs the leader's periodic work,
  * and marks the nodes that are short of disk space. */
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_restore.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -129,6 +130,7 @@ static void stop_leading(struct controller *c)
 {
     store_setup_cancel(c);
     store_restore_cancel(c);
+    stream_restore_cancel(c);
     store_change_reply_waiting(c, true);
     store_points_expire(c, true);
     close_objects(c);
@@ -167,6 +169,7 @@ void controller_store_tick(struct controller *c)
     }
     store_points_expire(c, false);
     store_restore_tick(c);
+    stream_restore_tick(c);
     store_setup_tick(c);
     store_change_reply_waiting(c, false);
 }
@@ -206,5 +209,6 @@ void controller_store_free(struct controller *c)
     store_config_deinit(&c->store->config);
     sluice__store_backup__free_unpacked(c->store->rounds.status, NULL);
     backup_table_deinit(&c->store->omitted);
+    sluice__store_restore_reply__free_unpacked(c->store->details, NULL);
     free(c->store);
 }

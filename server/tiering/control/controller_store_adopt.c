@@ -4,6 +4,7 @@
 #include "server/control/placement/placement_view.h"
 #include "server/state/replica_count.h"
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_restore.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,10 +15,8 @@
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
 #include "server/lane/lane.h"
-#include "server/state/deleted_principals.h"
 #include "server/state/freed_names.h"
 #include "server/state/restore_image.h"
-#include "server/state/map_compaction.h"
 
 enum { REPLY_ROWS_MAX = 10000 };
 
@@ -148,25 +147,66 @@ static int pause_jobs(struct controller_machine *image, const struct access_stat
     return code;
 }
 
-static int replace_store(struct controller *c, const struct adoption *a,
-                         const struct cluster_map *old, const struct keyring *ring)
+/* Returns the backup's status in a map, which the caller frees, or NULL. */
+static Sluice__StoreBackup *unpack_status(const struct cluster_map *map)
 {
-    struct store_config stored = {0};
-    store_config_update(&stored, old);
-    if (stored.m == NULL) {
+    const struct access_object *o = store_find_object(map, STORE_BACKUP_NAME);
+    return o != NULL ? sluice__store_backup__unpack(unpack_memory(), o->n, o->body) : NULL;
+}
+
+static uint32_t count_attempts(const struct adoption *a)
+{
+    return a->config->owner - a->name.owner;
+}
+
+/* Sets the fields that describe the store's history, whichever point is restored. */
+static void continue_history(Sluice__StoreBackup *status, const struct adoption *a,
+                             const struct cluster_map *newest)
+{
+    Sluice__StoreBackup *last = unpack_status(newest);
+    uint64_t number = max_u64(restore_number_of_machine(a->machine),
+                              a->newest != NULL ? restore_number_of_machine(a->newest) : 0);
+    if (last != NULL) {
+        number = max_u64(number, last->restores);
+        status->oldest_point_ms = last->oldest_point_ms;
+    }
+    status->restores = number + count_attempts(a) + a->unread;
+    sluice__store_backup__free_unpacked(last, NULL);
+}
+
+/* The store's settings are the newest ones: an earlier passphrase must not return, and a shorter
+ * recovery window would delete restore points. Only the exclusions belong to the streams. */
+static int replace_store(struct controller *c, const struct adoption *a,
+                         const struct cluster_map *old, const struct keyring *ring,
+                         uint64_t *number)
+{
+    struct cluster_map *newest = controller_machine_map(a->newest != NULL ? a->newest : a->machine);
+    struct store_config stored = {0}, at_point = {0};
+    Sluice__StoreBackup status = SLUICE__STORE_BACKUP__INIT;
+    store_config_update(&stored, newest);
+    store_config_update(&at_point, old);
+    if (c->map->level >= FEATURE_LEVEL_POINTS) {
+        continue_history(&status, a, newest);
+    }
+    cluster_map_unref(newest);
+    *number = status.restores;
+    if (stored.m == NULL || at_point.m == NULL) {
+        store_config_deinit(&stored);
+        store_config_deinit(&at_point);
         return SLUICE_E_CORRUPT;
     }
     Sluice__StoreConfig next = *a->config;
     next.local_hours = stored.m->local_hours;
     next.keep_deleted_hours = stored.m->keep_deleted_hours;
+    next.has_recovery_window = stored.m->has_recovery_window;
+    next.recovery_window_hours = stored.m->recovery_window_hours;
     next.plain = stored.m->plain;
-    next.excluded = stored.m->excluded;
+    next.excluded = at_point.m->excluded;
     next.backup_key = stored.m->backup_key;
     next.backup_parameters = stored.m->backup_parameters;
     next.backup_since_ms = next.claimed_ms = controller_time(c);
     next.fenced = a->read_only ? (char *)READ_ONLY_REASON : next.fenced;
     next.sealed = (ProtobufCBinaryData){0};
-    Sluice__StoreBackup status = SLUICE__STORE_BACKUP__INIT;
     status.round = a->name.round;
     status.recovery_ms = a->catalog.recovery_ms;
     int code = a->secret[0] != '\0' ? store_config_seal(ring, c->o.env, a->secret, &next.sealed)
@@ -179,6 +219,7 @@ static int replace_store(struct controller *c, const struct adoption *a,
                : put_message(a->machine, ACCESS_STORE, STORE_ACCOUNT, STORE_BACKUP_NAME, &status);
     free(next.sealed.data);
     store_config_deinit(&stored);
+    store_config_deinit(&at_point);
     return code != SLUICE_E_OK ? code
                                : restore_image_put(a->machine, ACCESS_STORE, STORE_ACCOUNT,
                                                    STORE_TOMBSTONES_NAME, NULL, 0);
@@ -225,13 +266,15 @@ static void add_paused_jobs(Sluice__StoreRestoreReply *reply, const struct acces
     }
 }
 
-/* `omitted` is NULL if it is unknown. */
+/* `omitted` and `details` are NULL if they are unknown. */
 static void send_description(struct call *call, const struct cluster_map *map, uint64_t recovery_ms,
-                             const struct backup_table *omitted)
+                             const struct backup_table *omitted,
+                             const Sluice__StoreRestoreReply *details)
 {
     Sluice__StoreRestore *m =
         sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
     Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
+    reply = details != NULL ? *details : reply;
     Sluice__RestoredShard *rows = xcalloc(REPLY_ROWS_MAX, sizeof *rows);
     reply.ends = xcalloc(REPLY_ROWS_MAX, sizeof *reply.ends);
     reply.paused_jobs = xcalloc(REPLY_ROWS_MAX, sizeof *reply.paused_jobs);
@@ -271,7 +314,7 @@ void store_adopt_reply(struct call *call, const struct controller_result *r)
     bool counted = memcmp(m->request_id.data, c->store->omitted_request_id, 16) == 0;
     sluice__store_restore__free_unpacked(m, NULL);
     send_description(call, c->map, store_backup_status(c)->recovery_ms,
-                     counted ? &c->store->omitted : NULL);
+                     counted ? &c->store->omitted : NULL, counted ? c->store->details : NULL);
 }
 
 /* ---- proposing ---- */
@@ -313,7 +356,8 @@ static void report_omitted(struct controller *c, const struct controller_machine
 }
 
 static void propose_image(struct call *call, const struct controller_machine *image, uint32_t owner,
-                          uint64_t recovery_ms, const struct backup_table *omitted)
+                          uint64_t recovery_ms, const struct backup_table *omitted,
+                          const Sluice__StoreRestoreReply *details)
 {
     Sluice__StoreRestore *m =
         sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
@@ -333,17 +377,19 @@ static void propose_image(struct call *call, const struct controller_machine *im
                    "the backup's metadata exceeds 15 MiB, which needs feature level 15");
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
-        send_description(call, map, recovery_ms, omitted);
+        send_description(call, map, recovery_ms, omitted, details);
         cluster_map_unref(map);
     } else {
         report_omitted(call->c, image, omitted, e.request_id);
+        sluice__store_restore_reply__free_unpacked(call->c->store->details, NULL);
+        call->c->store->details = details != NULL ? message_clone(&details->base) : NULL;
         call_propose(call, &e, store_adopt_reply);
     }
     out_free(&bytes);
     sluice__store_restore__free_unpacked(m, NULL);
 }
 
-static int adapt_cluster(const struct call *call, const struct adoption *a)
+static int adapt_cluster(const struct call *call, const struct adoption *a, uint64_t *number)
 {
     struct controller *c = call->c;
     struct cluster_map *old = controller_machine_map(a->machine);
@@ -355,7 +401,8 @@ static int adapt_cluster(const struct call *call, const struct adoption *a)
     int code = reencrypt_keys(c, a, old->keys);
     code = code != SLUICE_E_OK ? code : keep_caller(call, a, old, ring);
     code = code != SLUICE_E_OK || a->resume_jobs ? code : pause_jobs(a->machine, old->jobs);
-    code = code != SLUICE_E_OK ? code : replace_store(c, a, old, ring);
+    code = code != SLUICE_E_OK ? code : replace_store(c, a, old, ring, number);
+    restore_image_pass_versions(a->machine, a->config->owner);
     keyring_unref(ring);
     cluster_map_unref(old);
     return code;
@@ -364,13 +411,13 @@ static int adapt_cluster(const struct call *call, const struct adoption *a)
 void store_adopt_cluster(struct call *call, const struct adoption *a)
 {
     struct backup_table omitted = {0};
-    const struct restore_options plan = {.table = &a->catalog.table,
-                                         .omitted = &omitted,
-                                         .allow_gaps = a->catalog.salvaged,
-                                         .attempts = a->config->owner - a->name.owner,
-                                         .whole = true};
+    struct restore_options plan = {.table = &a->catalog.table,
+                                   .omitted = &omitted,
+                                   .allow_gaps = a->catalog.salvaged,
+                                   .attempts = count_attempts(a),
+                                   .whole = true};
     controller_fresh_map(call->c);
-    int code = adapt_cluster(call, a);
+    int code = adapt_cluster(call, a, &plan.number);
     code = code != SLUICE_E_OK ? code : prepare_shards(call->c, a->machine, plan);
     char err[ERR_MAX];
     if (code == SLUICE_E_NOT_SUPPORTED &&
@@ -381,35 +428,29 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
         call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
     } else {
         config_prepare_image(call->c, a->machine);
-        propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted);
+        propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted,
+                      a->details);
     }
     backup_table_deinit(&omitted);
 }
 
-void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms)
+void store_adopt_stream(struct call *call, struct stream_source *source)
 {
-    if (map_stream_copy(call->c->map, deleted) != NULL) {
-        call_wait(call); /* the compacted copy is about to follow it into the catalog */
-        return;
-    }
     struct backup_table omitted = {0};
     const struct restore_options plan = {
-        .table = &call->c->store->rounds.catalog.table, .omitted = &omitted, .attempts = 1};
-    struct map_stream *s = machine_stream_copy(deleted);
-    s->status = STREAM_CREATING; /* the copy may be from the moment of its deletion */
-    principals_retire_since(s, deleted_ms, call->c->map);
-    struct controller_machine *image = restore_image_of_stream(s);
-    const struct map_stream *compacted = store_catalog_deleted_copy(call->c, deleted);
-    if (compacted != NULL) {
-        s = machine_stream_copy(compacted);
-        s->status = STREAM_CREATING;
-        restore_image_add_stream(image, s);
+        .table = source->table, .omitted = &omitted, .attempts = 1, .number = source->number};
+    source->stream->status = STREAM_CREATING; /* it may be from the moment of its deletion */
+    struct controller_machine *image = restore_image_of_stream(source->stream);
+    if (source->compacted != NULL) {
+        source->compacted->status = STREAM_CREATING;
+        restore_image_add_stream(image, source->compacted);
     }
+    source->stream = source->compacted = NULL;
     int code = prepare_shards(call->c, image, plan);
     if (code != SLUICE_E_OK) {
         call_error(call, code, NULL);
     } else {
-        propose_image(call, image, 0, 0, &omitted);
+        propose_image(call, image, 0, 0, &omitted, source->details);
     }
     backup_table_deinit(&omitted);
     controller_machine_free(image);

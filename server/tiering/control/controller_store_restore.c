@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
+#include "server/tiering/control/store_restore.h"
 #include "server/tiering/store/backup_reader.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
@@ -35,7 +36,8 @@ struct store_restore {
 
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err)
 {
-    call->level = FEATURE_LEVEL_BACKUP;
+    bool uses_points = m->at_ms != 0 || m->as_name[0] != '\0' || m->max_points != 0;
+    call->level = uses_points ? FEATURE_LEVEL_POINTS : FEATURE_LEVEL_BACKUP;
     if (m->stream[0] != '\0') {
         *err = !stream_name_ok(m->stream)
                    ? "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -"
@@ -336,78 +338,13 @@ static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
     }
 }
 
-/* ---- one stream ---- */
-
-static int check_own_store(struct controller *c, Sluice__StoreRestore *m, char err[ERR_MAX])
-{
-    const Sluice__StoreConfig *config = store_control_config(c);
-    if (config == NULL || !store_config_backs_up(config)) {
-        return err_code(SLUICE_E_NOT_FOUND, err, "this cluster has no continuous backup");
-    }
-    if (!store_urls_equal(m->url, config->url)) {
-        return err_code(SLUICE_E_INVALID, err,
-                        "a single stream can only be restored from this cluster's store, %s",
-                        config->url);
-    }
-    if (config->fenced[0] != '\0') {
-        return err_code(SLUICE_E_REFUSED, err, "this cluster does not own the store");
-    }
-    if (cluster_map_stream(c->map, m->account, m->stream) != NULL) {
-        return err_code(SLUICE_E_EXISTS, err,
-                        "stream %s exists: only a deleted stream can be restored", m->stream);
-    }
-    return SLUICE_E_OK;
-}
-
-static void restore_stream(struct call *call, Sluice__StoreRestore *m)
-{
-    struct controller *c = call->c;
-    char err[ERR_MAX];
-    int code = check_own_store(c, m, err);
-    if (code != SLUICE_E_OK) {
-        call_error(call, code, err);
-        return;
-    }
-    const struct store_rounds *x = &c->store->rounds;
-    if (!x->loaded || (x->phase >= ROUND_WRITING && x->phase <= ROUND_COMMITTING)) {
-        call_wait(call); /* the next catalog may lack the stream */
-        return;
-    }
-    size_t position = 0;
-    unsigned matches = 0;
-    const struct deleted_stream *found = NULL;
-    const struct deleted_stream *d;
-    while ((d = store_catalog_next_deleted(c, m->account, &position)) != NULL) {
-        char id[33] = "";
-        hex_write(id, d->stream->id, sizeof d->stream->id);
-        if (strcmp(d->stream->name, m->stream) == 0 &&
-            (m->stream_id[0] == '\0' || strcmp(id, m->stream_id) == 0)) {
-            found = d;
-            matches++;
-        }
-    }
-    if (matches == 1) {
-        store_adopt_stream(call, found->stream, found->deleted_ms);
-    } else if (matches > 1) {
-        err_set(err,
-                "%u deleted streams have the name %s: add --stream-id with an id from 'sluice "
-                "store describe'",
-                matches, m->stream);
-        call_error(call, SLUICE_E_INVALID, err);
-    } else {
-        err_set(err, "the backup has no deleted stream %s%s: 'sluice store describe' lists them",
-                m->stream, m->stream_id[0] != '\0' ? " with that id" : "");
-        call_error(call, SLUICE_E_NOT_FOUND, err);
-    }
-}
-
 void lead_store_restore(struct call *call)
 {
     struct controller *c = call->c;
     const char *why = NULL;
     int code = controller_keys_missing(c, &why);
     if (code == SLUICE_E_NOT_READY || c->store->restore != NULL || c->store->setup != NULL ||
-        controller_proposing(c, CONTROLLER_ADOPT)) {
+        c->store->stream_restore != NULL || controller_proposing(c, CONTROLLER_ADOPT)) {
         call_wait(call);
         return;
     }
@@ -419,7 +356,8 @@ void lead_store_restore(struct call *call)
     } else if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         store_adopt_reply(call, &known);
     } else if (m->stream[0] != '\0') {
-        restore_stream(call, m);
+        stream_restore_start(call, m);
+        return;
     } else {
         restore_cluster(call, m);
         return;

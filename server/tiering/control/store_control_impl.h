@@ -101,10 +101,12 @@ struct store_control {
     struct store_rounds rounds;
     struct store_window window;
     struct store_restore *restore;        /* the restore that is reading a backup, or NULL */
+    struct stream_restore *stream_restore; /* the same for a single stream */
     LIST_HEAD(, store_peer_probe) probes; /* that this node runs for the leader */
     /* The shards whose records were omitted by the last restore that this node proposed. */
     struct backup_table omitted;
     uint8_t omitted_request_id[16];
+    Sluice__StoreRestoreReply *details; /* of the same restore, as in struct adoption; or NULL */
 };
 
 /* ---- controller_store.c ---- */
@@ -229,10 +231,13 @@ struct adoption {
     const Sluice__StoreConfig *config;
     const char *secret;
     bool read_only, resume_jobs;
+    /* The newest backup if `machine` is an earlier one, or NULL. `name` is always the newest. */
+    const struct controller_machine *newest;
+    unsigned unread; /* backups that are newer still, but could not be read */
+    const Sluice__StoreRestoreReply *details; /* fields that the reply begins with, or NULL */
 };
-/* These propose the restore, or only describe it for a dry run, and reply to the call. */
+/* Proposes the restore, or only describes it for a dry run, and replies to the call. */
 void store_adopt_cluster(struct call *call, const struct adoption *a);
-void store_adopt_stream(struct call *call, const struct map_stream *deleted, uint64_t deleted_ms);
 void store_adopt_reply(struct call *call, const struct controller_result *r);
 
 #endif
