@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "client/cli/request_busy.h"
 #include "client/common/moment.h"
 #include "proto/utf8.h"
 #include "proto/util/calendar.h"
@@ -222,13 +223,19 @@ int cli_ask(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message
     return a.code;
 }
 
-int cli_request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message, const struct sluice_call_options *o, void *reply_out)
+static int request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
+                   const struct sluice_call_options *o, bool while_busy, void *reply_out)
 {
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
     struct asked a;
     ask(c, kind, message, o, &a);
+    while (while_busy && a.code == SLUICE_E_BUSY) {
+        fprintf(stderr, "%s\n", a.message);
+        cli_sleep(c, 200);
+        ask(c, kind, message, o, &a);
+    }
     if (a.code != 0) {
         char what[64];
         snprintf(what, sizeof what, "%s%s%s", c->command->noun, c->command->verb != NULL ? " " : "", c->command->verb != NULL ? c->command->verb : "");
@@ -236,6 +243,20 @@ int cli_request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *mes
     }
     *(ProtobufCMessage **)reply_out = a.reply;
     return 0;
+}
+
+int cli_request(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
+                const struct sluice_call_options *o, void *reply_out)
+{
+    return request(c, kind, message, o, false, reply_out);
+}
+
+int cli_request_while_busy(struct cli *c, enum frame_kind kind, const ProtobufCMessage *message,
+                           const struct sluice_call_options *o, void *reply_out)
+{
+    struct sluice_call_options options = *o;
+    options.no_busy_wait = true;
+    return request(c, kind, message, &options, true, reply_out);
 }
 
 void cli_free(void *message)

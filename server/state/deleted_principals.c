@@ -231,6 +231,45 @@ void principals_retire_after_upgrade(struct controller_machine *m, unsigned old_
     }
 }
 
+/* The deletion of a user also ends their certificates, by the time at which the name was freed. */
+static void free_later_names(struct controller_machine *m, const struct principal_filter *f,
+                             uint64_t now_ms)
+{
+    for (unsigned i = 0; i < f->earlier->n; i++) {
+        const struct access_object *o = &f->earlier->objects[i];
+        struct access_entry e = {0};
+        int code;
+        if (o->type == ACCESS_USER &&
+            access_state_find(m->access, ACCESS_USER, o->account, o->name) == NULL) {
+            memcpy(e.account, o->account, sizeof e.account);
+            memcpy(e.name, o->name, sizeof e.name);
+            freed_names_add(&m->access, &e, now_ms);
+        }
+        uint8_t *body =
+            o->type == ACCESS_FREED_NAMES ? freed_names_merge(m->access, o->body, o->n, &e) : NULL;
+        struct access_state *next =
+            body != NULL ? access_state_apply(m->access, &e, m->access->version, &code) : NULL;
+        if (next != NULL) {
+            access_state_unref(m->access);
+            m->access = next;
+        }
+        free(body);
+    }
+}
+
+void principals_retire_later(struct controller_machine *m, const struct cluster_map *newest,
+                             uint64_t now_ms)
+{
+    const struct principal_filter f = {
+        .is_deleted = is_replaced, .access = m->access, .earlier = newest->access};
+    if (m->keys != NULL) {
+        retire_in_keys(&f, m);
+    }
+    if (m->access != NULL && newest->access != NULL) {
+        free_later_names(m, &f, now_ms);
+    }
+}
+
 void principals_retire_between(struct map_stream *s, const struct cluster_map *earlier,
                                const struct cluster_map *map)
 {

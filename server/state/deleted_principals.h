@@ -11,6 +11,10 @@
 void principals_retire_after_entry(struct controller_machine *m, const struct access_entry *e);
 /* Retires what earlier versions left, if the state has just risen from a level without this. */
 void principals_retire_after_upgrade(struct controller_machine *m, unsigned old_level);
+/* For a restore point, whose keys are those of the newest backup: treats the users and roles that
+ * were created after the point as deleted. */
+void principals_retire_later(struct controller_machine *m, const struct cluster_map *newest,
+                             uint64_t now_ms);
 
 /* The following are for a copy of a deleted stream, which no entry updates. */
 /* Retires the principals of `earlier` that `map` does not have, or has recreated. */

@@ -352,14 +352,19 @@ const struct cli_command cli_cluster_restore = {
     "s3://BUCKET/PREFIX, in which case the newest file is used. To resume the interrupted restore "
     "of a file, run the same command again.",
     {{"dry-run", NULL, "show the backup's contents and time without restoring it"},
+     {"at", "TIME",
+      "use the last restore point at or before this time, such as 2026-01-31T12:00:00Z or "
+      "'2h ago'"},
+     {"list", NULL, "only list the object store's restore points, up to --at"},
      {"connection", "NAME", "S3 connection by which the nodes reach the object store"},
      {"no-connection", NULL,
       "the object store is Amazon S3, with each node's AWS credential chain"},
      {"read-only", NULL,
       "for drills: never write to the object store, and leave it to its cluster"},
      {"resume-jobs", NULL, "do not pause deliveries, mappings and queries"},
-     {"stream", "NAME",
-      "restore only this deleted stream, from the running cluster's own object store"},
+     {"stream", "NAME", "restore only this stream, from the running cluster's own object store"},
+     {"replace", NULL, "with --stream and --at: delete the live stream, and restore it"},
+     {"yes", NULL, "with --replace: on a terminal, do not ask before deleting the live stream"},
      {"stream-id", "ID", "with --stream: choose among deleted streams that had the same name"},
      BACKUP_STORE_OPTIONS},
     run_restore};

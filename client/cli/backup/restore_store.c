@@ -6,6 +6,7 @@
 
 #include "client/cli/backup/restore_expiry.h"
 #include "client/cli/backup/restore_losses.h"
+#include "client/cli/backup/restore_point.h"
 #include "client/cli/backup/store_damage.h"
 #include "client/common/json_values.h"
 #include "proto/backup_key.h"
@@ -14,26 +15,20 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
-enum {
-    TIMEOUT_MS = 30000,
-    POLL_MS = 200,
-    REPORT_MS = 2000,
-    PROGRESS_MS = 10000,
-    STALL_MS = 120000
-};
+enum { POLL_MS = 200, REPORT_MS = 2000, PROGRESS_MS = 10000, STALL_MS = 120000 };
 
 bool backup_is_continuous(struct cli *c)
 {
     return strncmp(c->words[0], "file://", strlen("file://")) == 0 ||
            cli_value(c, "connection") != NULL || cli_flag(c, "no-connection") ||
            cli_value(c, "stream") != NULL || cli_value(c, "stream-id") != NULL ||
+           cli_value(c, "at") != NULL || cli_flag(c, "replace") || cli_flag(c, "list") ||
            cli_flag(c, "read-only") || cli_flag(c, "resume-jobs");
 }
 
 static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **r)
 {
-    const struct sluice_call_options o = {.timeout_ms = TIMEOUT_MS, .patient = true};
-    return cli_request(c, FRAME_STORE_RESTORE, &m->base, &o, r);
+    return restore_request(c, m, r);
 }
 
 /* Decrypts the backup's root key, and encrypts it for the cluster. */
@@ -90,6 +85,7 @@ static void print_json(const Sluice__StoreRestoreReply *r, const struct restore_
                   "paused_jobs", jobs, "omitted_records", format_omitted(r, r->omitted_records));
     json_object_set_new(all, "expiry_delay_ms", json_integer((json_int_t)r->expiry_delay_ms));
     restore_losses_add_json(losses, all);
+    restore_point_add_json(r, all);
     cli_print_json(all);
 }
 
@@ -128,7 +124,9 @@ static void print_plan(const Sluice__StoreRestoreReply *r)
 {
     char time[32];
     cli_time_text(r->recovery_ms, time);
-    if (r->recovery_ms != 0) {
+    if (r->point != NULL) {
+        restore_point_print(r);
+    } else if (r->recovery_ms != 0) {
         printf("recovery point: %s\n", time);
     }
     if (r->n_ends > 0) {
@@ -148,6 +146,7 @@ static void print_plan(const Sluice__StoreRestoreReply *r)
         int kind = (int)strcspn(job, ":");
         printf("paused: %.*s %s\n", kind, job, job + kind + (job[kind] != '\0'));
     }
+    restore_point_print_revived(r);
     fflush(stdout);
 }
 
@@ -268,12 +267,19 @@ int backup_restore_continuous(struct cli *c)
     m.read_only = cli_flag(c, "read-only");
     m.resume_jobs = cli_flag(c, "resume-jobs");
     int status = check_options(c, &m);
+    status = status == CLI_DONE ? restore_point_parse(c, &m) : status;
+    if (status == CLI_DONE && cli_flag(c, "list")) {
+        return restore_point_list(c, &m, send_restore);
+    }
     if (status == CLI_DONE && m.stream[0] == '\0') {
         status = prepare_root(c, &m, box);
         m.root = (ProtobufCBinaryData){sizeof box, box};
     }
     Sluice__StoreRestoreReply *r = NULL;
-    status = status == CLI_DONE ? send_restore(c, &m, &r) : status;
+    if (status == CLI_DONE) {
+        bool uses_point = m.at_ms != 0 || m.as_name[0] != '\0';
+        status = uses_point ? restore_point_run(c, &m, send_restore, &r) : send_restore(c, &m, &r);
+    }
     if (status != CLI_DONE) {
         return status;
     }

@@ -27,6 +27,7 @@ static void close_objects(struct controller *c)
 {
     store_claim_cancel(c);
     store_sweep_cancel(c);
+    stream_restore_cancel(c);
     store_rounds_cancel(c);
     object_store_close(c->store->objects);
     c->store->objects = NULL;
@@ -130,7 +131,6 @@ static void stop_leading(struct controller *c)
 {
     store_setup_cancel(c);
     store_restore_cancel(c);
-    stream_restore_cancel(c);
     store_change_reply_waiting(c, true);
     store_points_expire(c, true);
     close_objects(c);

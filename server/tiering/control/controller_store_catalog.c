@@ -145,11 +145,30 @@ static bool needs_complete_round(const struct map_stream *s)
     return kind != NULL && kind->backup == INTERNAL_BACKUP_COMPLETE_ROUNDS;
 }
 
+/* A shard that is still being restored has no section yet. Any entry for it makes the next restore
+ * use its origin again, instead of taking it for empty (restore_image.c). */
+static void add_restoring(struct controller *c, struct backup_catalog *next)
+{
+    const struct backup_table *known = &c->store->rounds.catalog.table;
+    for (const struct map_stream *s = c->map->streams; s < c->map->streams + c->map->n_streams;
+         s++) {
+        for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
+            if (m->origin.restored && !m->origin.with_cluster && !m->origin.is_copy &&
+                backup_table_find(known, s->id, m->shard) == NULL && is_backed_up(c, s)) {
+                struct backup_entry e = {.shard = m->shard};
+                memcpy(e.stream_id, s->id, sizeof e.stream_id);
+                backup_table_add(&next->table, &e);
+            }
+        }
+    }
+}
+
 void store_catalog_build(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
     note_deleted(c);
     carry_over(c, &x->next);
+    add_restoring(c, &x->next);
     for (size_t i = 0; i < x->captured.n; i++) {
         const struct backup_entry *e = &x->captured.v[i];
         const struct map_shard *m = cluster_map_shard_by_group(c->map, e->group);

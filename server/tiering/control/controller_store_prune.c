@@ -53,7 +53,8 @@ static void end_pruning(struct controller *c, const char *error)
 /* A restore may have read a point whose objects the map does not refer to yet. */
 static bool is_point_in_use(struct controller *c)
 {
-    return c->store->restore != NULL || controller_proposing(c, CONTROLLER_ADOPT);
+    return c->store->restore != NULL || c->store->stream_restore != NULL ||
+           controller_proposing(c, CONTROLLER_ADOPT);
 }
 
 /* Returns false if the pruning has ended. It then begins again when it may. */

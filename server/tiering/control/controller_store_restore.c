@@ -10,17 +10,18 @@
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
+#include "server/state/deleted_principals.h"
+#include "server/tiering/control/revived_credentials.h"
 #include "server/tiering/control/store_restore.h"
-#include "server/tiering/store/backup_reader.h"
+#include "server/tiering/store/backup_listing.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_newest.h"
 
-enum { REPLY_MARGIN_MS = 500 };
-
 struct store_restore {
     struct controller *c;
-    struct call *call;
+    struct call *call; /* NULL until the client repeats its request */
+    struct restore_pause pause;
     Sluice__StoreRestore *m;
     Sluice__Connection *connection; /* with its secret; NULL: none */
     Sluice__StoreConfig config;     /* its strings are those of `m` and `connection` */
@@ -28,7 +29,10 @@ struct store_restore {
     uint8_t *root; /* locked memory; NULL: the caller only asks for the state's header */
     struct object_store *objects;
     struct object_request *request;
-    struct backup_reader reader;
+    struct backup_reader reader; /* of the newest backup */
+    struct point_read earlier;   /* of the point that was requested instead, if any */
+    bool is_read;                /* both have finished, and wait for a call */
+    struct backup_listing listing;
     struct store_newest newest;
     struct store_upload claim;
     bool claimed;
@@ -38,7 +42,9 @@ int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const 
 {
     bool uses_points = m->at_ms != 0 || m->as_name[0] != '\0' || m->max_points != 0;
     call->level = uses_points ? FEATURE_LEVEL_POINTS : FEATURE_LEVEL_BACKUP;
-    if (m->stream[0] != '\0') {
+    if (m->max_points != 0 && (m->stream[0] != '\0' || m->root.len > 0 || !m->dry_run)) {
+        *err = "restore points are listed by a dry run without a stream and a key";
+    } else if (m->stream[0] != '\0') {
         *err = !stream_name_ok(m->stream)
                    ? "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -"
                : m->read_only || m->resume_jobs || m->root.len > 0 || m->connection[0] != '\0'
@@ -58,18 +64,16 @@ int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const 
 static struct call *release_call(struct store_restore *x)
 {
     x->c->store->restore = NULL;
-    x->call->pending--;
-    if (x->call->answered) {
-        call_retry(x->call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
-        return NULL;
-    }
-    return x->call;
+    return restore_release_call(&x->call);
 }
 
 static void free_restore(struct store_restore *x)
 {
     object_request_cancel(x->request);
     backup_reader_end(&x->reader);
+    point_read_end(&x->earlier);
+    backup_listing_end(&x->listing);
+    out_free(&x->pause.request);
     store_upload_cancel(&x->claim);
     object_store_close(x->objects);
     store_connection_free(x->connection);
@@ -105,8 +109,8 @@ void store_restore_cancel(struct controller *c)
 void store_restore_tick(struct controller *c)
 {
     struct store_restore *x = c->store->restore;
-    if (x != NULL && controller_now(c) + REPLY_MARGIN_MS >= x->call->deadline_ms) {
-        refuse(x, SLUICE_E_REFUSED, "the store did not respond in time", "");
+    if (x != NULL && !restore_pause_tick(&x->pause, c, &x->call)) {
+        store_restore_cancel(c);
     }
 }
 
@@ -208,6 +212,36 @@ static void send_header(struct store_restore *x)
     free_restore(x);
 }
 
+static void send_points(struct store_restore *x)
+{
+    Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
+    reply.points = backup_listing_describe(&x->listing);
+    reply.n_points = x->listing.n;
+    reply.more_points = x->listing.more;
+    struct call *call = release_call(x);
+    if (call != NULL) {
+        call_answer(call, FRAME_STORE_RESTORE_REPLY, &reply);
+    }
+    free(reply.points);
+    free_restore(x);
+}
+
+/* Returns the adoption of the requested point instead of the newest backup. */
+static struct adoption rewind_adoption(struct store_restore *x, struct adoption a)
+{
+    struct cluster_map *newest = controller_machine_map(a.machine);
+    struct cluster_map *point = controller_machine_map(x->earlier.reader.machine);
+    a.newest = a.machine;
+    a.machine = x->earlier.reader.machine;
+    a.catalog = x->earlier.reader.catalog;
+    a.details = &x->earlier.details;
+    revived_credentials_list(point, newest, &x->earlier.details);
+    principals_retire_later(a.machine, newest, controller_time(x->c));
+    cluster_map_unref(point);
+    cluster_map_unref(newest);
+    return a;
+}
+
 static void adopt(struct store_restore *x, const struct adoption *a)
 {
     char err[ERR_MAX] = "";
@@ -219,7 +253,8 @@ static void adopt(struct store_restore *x, const struct adoption *a)
     } else if (!refuse_unless_empty(x)) {
         struct call *call = release_call(x);
         if (call != NULL) {
-            store_adopt_cluster(call, a);
+            const struct adoption chosen = x->m->at_ms != 0 ? rewind_adoption(x, *a) : *a;
+            store_adopt_cluster(call, &chosen);
         }
         free_restore(x);
     }
@@ -254,6 +289,7 @@ static void use_backup(struct store_restore *x)
     struct adoption a = {.name = x->reader.point.name,
                          .machine = x->reader.machine,
                          .catalog = x->reader.catalog,
+                         .unread = x->reader.n_skipped,
                          .root = x->root,
                          .config = &x->config,
                          .secret = x->connection != NULL ? x->connection->secret : "",
@@ -274,15 +310,37 @@ static void use_backup(struct store_restore *x)
     backup_catalog_deinit(&a.catalog);
 }
 
+static void finish_reading(struct store_restore *x)
+{
+    x->is_read = x->call == NULL;
+    if (x->is_read) {
+        return;
+    }
+    if (x->m->max_points != 0) {
+        send_points(x);
+    } else if (x->root == NULL) {
+        send_header(x);
+    } else if (x->earlier.finished && x->earlier.code != SLUICE_E_OK) {
+        refuse(x, x->earlier.code, x->earlier.error, "");
+    } else {
+        use_backup(x);
+    }
+}
+
+static void on_point_read(struct point_read *p)
+{
+    finish_reading(container_of(p, struct store_restore, earlier));
+}
+
 static void on_backup_read(struct backup_reader *r, int code, const char *error)
 {
     struct store_restore *x = container_of(r, struct store_restore, reader);
     if (code != SLUICE_E_OK) {
         refuse(x, code, error, "");
-    } else if (x->root == NULL) {
-        send_header(x);
+    } else if (x->root != NULL && x->m->at_ms != 0) {
+        point_read_start(&x->earlier, x->c, &x->objects, x->root, x->m->at_ms, on_point_read);
     } else {
-        use_backup(x);
+        finish_reading(x);
     }
 }
 
@@ -292,6 +350,26 @@ static void read_backup(struct store_restore *x)
     x->reader =
         (struct backup_reader){.store = &x->objects, .root = x->root, .done = on_backup_read};
     backup_reader_start(&x->reader);
+}
+
+static void on_points_listed(struct backup_listing *l, const char *error)
+{
+    struct store_restore *x = container_of(l, struct store_restore, listing);
+    if (error[0] != '\0') {
+        refuse(x, SLUICE_E_REFUSED, "cannot use a store at this URL", error);
+    } else {
+        finish_reading(x);
+    }
+}
+
+static void list_points(struct store_restore *x)
+{
+    x->listing = (struct backup_listing){.store = &x->objects,
+                                         .max = x->m->max_points,
+                                         .from_ms = x->m->points_from_ms,
+                                         .to_ms = x->m->at_ms,
+                                         .done = on_points_listed};
+    backup_listing_start(&x->listing);
 }
 
 static int open_store(struct store_restore *x, char err[ERR_MAX])
@@ -324,24 +402,47 @@ static int open_store(struct store_restore *x, char err[ERR_MAX])
 static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
 {
     struct store_restore *x = xmalloc(sizeof *x);
-    *x = (struct store_restore){
-        .c = call->c, .call = call, .m = m, .config = SLUICE__STORE_CONFIG__INIT};
-    call->pending++;
-    call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
+    *x = (struct store_restore){.c = call->c, .m = m, .config = SLUICE__STORE_CONFIG__INIT};
+    restore_hold_call(&x->call, call);
     call->c->store->restore = x;
     char err[ERR_MAX] = "";
     int code = open_store(x, err);
     if (code != SLUICE_E_OK) {
         refuse(x, code, err[0] != '\0' ? err : sluice_error_text(code), "");
-    } else if (!refuse_unless_empty(x)) {
+    } else if (refuse_unless_empty(x)) {
+        return;
+    } else if (m->max_points != 0) {
+        list_points(x);
+    } else {
         read_backup(x);
     }
+}
+
+/* Returns true if a restore without a call has taken this one. Otherwise it ends that restore. */
+static bool resume_restore(struct call *call)
+{
+    struct store_restore *x = call->c->store->restore;
+    if (x == NULL || x->call != NULL) {
+        return false;
+    }
+    if (!restore_pause_matches(&x->pause, call)) {
+        store_restore_cancel(call->c);
+        return false;
+    }
+    restore_hold_call(&x->call, call);
+    if (x->is_read) {
+        finish_reading(x);
+    }
+    return true;
 }
 
 void lead_store_restore(struct call *call)
 {
     struct controller *c = call->c;
     const char *why = NULL;
+    if (resume_restore(call) || stream_restore_resume(call)) {
+        return;
+    }
     int code = controller_keys_missing(c, &why);
     if (code == SLUICE_E_NOT_READY || c->store->restore != NULL || c->store->setup != NULL ||
         c->store->stream_restore != NULL || controller_proposing(c, CONTROLLER_ADOPT)) {

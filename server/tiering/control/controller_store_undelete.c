@@ -6,40 +6,41 @@
 
 #include <stdlib.h>
 
+#include "proto/util/calendar.h"
 #include "server/state/deleted_principals.h"
+#include "server/state/key_state.h"
 #include "server/state/map_compaction.h"
 #include "server/state/restore_image.h"
+#include "server/tiering/control/store_rounds.h"
+#include "server/tiering/store/lane_store.h"
 
-enum { REPLY_MARGIN_MS = 500, BACKUP_WAIT_MS = 3000 };
+enum { BACKUP_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
 
 struct stream_restore {
     struct controller *c;
-    struct call *call;
+    struct call *call; /* NULL until the client repeats its request */
+    struct restore_pause pause;
     Sluice__StoreRestore *m;
-    uint64_t number;        /* proposed for this restore; 0: none yet */
-    bool has_number;        /* it is committed */
-    uint64_t covered_round; /* this round and later ones back up the number */
-    uint64_t hurried_round; /* was started ahead of its time */
+    struct point_read read;
+    uint64_t number; /* proposed for this restore; 0: none yet */
+    bool has_number; /* it is committed */
+    uint64_t ticket; /* of the round that backs up the number */
     uint64_t backup_until_ms;
 };
 
 /* ---- ending ---- */
 
-/* Frees everything but the call. Returns the call if it still needs its reply. */
+/* Returns the call if it still needs its reply. */
 static struct call *release_call(struct stream_restore *x)
 {
-    struct call *call = x->call;
     x->c->store->stream_restore = NULL;
-    call->pending--;
-    if (call->answered) {
-        call_retry(call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
-        return NULL;
-    }
-    return call;
+    return restore_release_call(&x->call);
 }
 
 static void free_restore(struct stream_restore *x)
 {
+    point_read_end(&x->read);
+    out_free(&x->pause.request);
     sluice__store_restore__free_unpacked(x->m, NULL);
     free(x);
 }
@@ -95,8 +96,13 @@ static int check_name(struct controller *c, const Sluice__StoreRestore *m, char 
     if (live->status == STREAM_DELETING) {
         return SLUICE_E_NOT_READY;
     }
-    return err_code(SLUICE_E_EXISTS, err, "stream %s exists: only a deleted stream can be restored",
-                    m->stream);
+    if (m->dry_run && m->at_ms != 0) {
+        return SLUICE_E_OK; /* the client checks the point before it replaces the stream */
+    }
+    return err_code(SLUICE_E_EXISTS, err,
+                    "stream %s exists: restore it under another name with --as NAME, or in its "
+                    "place with %s--replace",
+                    m->stream, m->at_ms != 0 ? "" : "--at TIME and ");
 }
 
 static bool has_requested_id(const Sluice__StoreRestore *m, const struct map_stream *s)
@@ -146,6 +152,100 @@ static int find_deleted(struct stream_restore *x, struct stream_source *out, cha
     return SLUICE_E_OK;
 }
 
+static void advance(struct stream_restore *x);
+
+static void on_point_read(struct point_read *p)
+{
+    advance(container_of(p, struct stream_restore, read));
+}
+
+/* The client deletes the live stream next, so the point must not fail after that. */
+static int check_replacement(struct stream_restore *x, const struct map_stream *s,
+                             char err[ERR_MAX])
+{
+    static const uint8_t own_key[16];
+    struct controller *c = x->c;
+    const struct cluster_key *key = cluster_keys_find(c->map->keys, s->key);
+    if (memcmp(s->key, own_key, sizeof own_key) != 0 && (key == NULL || key->n_materials == 0)) {
+        return err_code(SLUICE_E_KEY_STATE, err,
+                        "the key that stream %s had at that time is deleted or has no material",
+                        s->name);
+    }
+    uint32_t hours = store_config_window_hours(c->store->config.m);
+    uint64_t end_ms = x->read.reader.point.time_ms + settings_expiry_ms(c->settings, hours);
+    if (end_ms < controller_time(c) + REPLACE_ROUNDS * backup_round_ms(c->settings)) {
+        return err_code(SLUICE_E_REFUSED, err,
+                        "the restore point is about to leave the recovery window: lengthen that "
+                        "first, with 'sluice store set --recovery-window'");
+    }
+    return SLUICE_E_OK;
+}
+
+static int take_from_point(struct stream_restore *x, const struct cluster_map *map,
+                           struct stream_source *out, char err[ERR_MAX])
+{
+    struct controller *c = x->c;
+    const Sluice__StoreRestore *m = x->m;
+    const struct backup_reader *r = &x->read.reader;
+    const struct map_stream *s = cluster_map_stream(map, m->account, m->stream);
+    char time[CALENDAR_TEXT_MAX];
+    calendar_format_iso_ms(time, r->point.time_ms);
+    if (s == NULL || !has_requested_id(m, s)) {
+        return err_code(SLUICE_E_NOT_FOUND, err,
+                        "the restore point of %s has no stream %s%s: give a time at which it "
+                        "existed",
+                        time, m->stream, s != NULL ? " with that id" : "");
+    }
+    if (backup_table_find_stream(&r->catalog.table, s->id) == NULL) {
+        return err_code(SLUICE_E_NOT_FOUND, err,
+                        "the restore point of %s has no records of stream %s, which was excluded "
+                        "or had just been created",
+                        time, m->stream);
+    }
+    if (r->point.time_ms < store_backup_status(c)->oldest_point_ms) {
+        return err_code(SLUICE_E_NOT_FOUND, err, "the restore point of %s has just expired", time);
+    }
+    bool is_live = cluster_map_stream(c->map, m->account, m->stream) != NULL;
+    int code = is_live && m->as_name[0] == '\0' ? check_replacement(x, s, err) : SLUICE_E_OK;
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
+    if (!is_live && m->as_name[0] == '\0' && map_stream_copy(c->map, s) != NULL) {
+        return SLUICE_E_NOT_READY; /* the compacted copy is about to be deleted, too */
+    }
+    const struct map_stream *compacted = map_stream_copy(map, s);
+    out->stream = machine_stream_copy(s);
+    out->compacted = compacted != NULL ? machine_stream_copy(compacted) : NULL;
+    out->table = &r->catalog.table;
+    out->time_ms = r->point.time_ms;
+    out->details = &x->read.details;
+    principals_retire_between(out->stream, map, c->map);
+    return SLUICE_E_OK;
+}
+
+static int find_in_point(struct stream_restore *x, struct stream_source *out, char err[ERR_MAX])
+{
+    struct controller *c = x->c;
+    if (!x->read.started && c->store->objects != NULL) {
+        point_read_start(&x->read, c, &c->store->objects, NULL, x->m->at_ms, on_point_read);
+    }
+    if (!x->read.finished) {
+        return SLUICE_E_NOT_READY;
+    }
+    if (x->read.code != SLUICE_E_OK) {
+        return err_code(x->read.code, err, "%s", x->read.error);
+    }
+    struct cluster_map *map = controller_machine_map(x->read.reader.machine);
+    int code = take_from_point(x, map, out, err);
+    cluster_map_unref(map);
+    return code;
+}
+
+static int find_source(struct stream_restore *x, struct stream_source *out, char err[ERR_MAX])
+{
+    return x->m->at_ms != 0 ? find_in_point(x, out, err) : find_deleted(x, out, err);
+}
+
 static void free_source(struct stream_source *source)
 {
     if (source->stream != NULL) {
@@ -166,12 +266,13 @@ static void on_number_committed(void *arg, int code, const struct controller_res
     if (x == NULL || x->has_number || x->number == 0) {
         return;
     }
-    const Sluice__StoreBackup *status = store_backup_status(c);
-    x->has_number = code == SLUICE_E_OK && status->restores == x->number;
-    x->number = x->has_number ? x->number : 0;
-    x->covered_round = status->round + (c->store->rounds.phase == ROUND_IDLE ? 1 : 2);
-    x->backup_until_ms = min_u64(controller_now(c) + BACKUP_WAIT_MS,
-                                 x->call->deadline_ms - 2 * (uint64_t)REPLY_MARGIN_MS);
+    if (code != SLUICE_E_OK || store_backup_status(c)->restores != x->number) {
+        x->number = 0;
+        return;
+    }
+    x->has_number = true;
+    x->ticket = store_round_request(c, BACKUP_BEFORE_RESTORE);
+    x->backup_until_ms = controller_now(c) + BACKUP_WAIT_MS;
 }
 
 static uint64_t choose_number(struct controller *c, const struct map_stream *s)
@@ -193,16 +294,8 @@ static void propose_number(struct stream_restore *x, uint64_t number)
 static bool await_backup(struct stream_restore *x)
 {
     struct controller *c = x->c;
-    uint64_t round = store_backup_status(c)->round;
-    if (round >= x->covered_round || controller_now(c) >= x->backup_until_ms ||
-        !store_config_is_writable(c->store->config.m)) {
-        return false;
-    }
-    if (c->store->rounds.phase == ROUND_IDLE && x->hurried_round <= round) {
-        x->hurried_round = round + 1;
-        c->store->rounds.next_ms = 0;
-    }
-    return true;
+    return !store_round_reached(c, x->ticket, NULL) && controller_now(c) < x->backup_until_ms &&
+           store_config_is_writable(c->store->config.m);
 }
 
 /* ---- progress ---- */
@@ -219,7 +312,8 @@ static void adopt(struct stream_restore *x, struct stream_source *source)
 static void advance(struct stream_restore *x)
 {
     struct controller *c = x->c;
-    if (x->number != 0 && (!x->has_number || await_backup(x))) {
+    if (x->call == NULL || !controller_ready(c) ||
+        (x->number != 0 && (!x->has_number || await_backup(x)))) {
         return;
     }
     char err[ERR_MAX] = "";
@@ -227,7 +321,7 @@ static void advance(struct stream_restore *x)
     int code = call_still_allowed(x->call, err);
     code = code != SLUICE_E_OK ? code : check_own_store(c, x->m, err);
     code = code != SLUICE_E_OK ? code : check_name(c, x->m, err);
-    code = code != SLUICE_E_OK ? code : find_deleted(x, &source, err);
+    code = code != SLUICE_E_OK ? code : find_source(x, &source, err);
     if (code == SLUICE_E_OK && x->number == 0 && c->map->level >= FEATURE_LEVEL_POINTS) {
         source.number = choose_number(c, source.stream);
         if (!x->m->dry_run) {
@@ -246,19 +340,40 @@ static void advance(struct stream_restore *x)
 void stream_restore_tick(struct controller *c)
 {
     struct stream_restore *x = c->store->stream_restore;
-    if (x != NULL && controller_now(c) + REPLY_MARGIN_MS >= x->call->deadline_ms) {
-        refuse(x, SLUICE_E_BUSY, "the backup was not ready in time; see 'sluice store describe'");
-    } else if (x != NULL) {
-        advance(x);
+    if (x == NULL) {
+        return;
     }
+    bool is_working = (x->read.started && !x->read.finished) ||
+                      controller_now(c) <= x->backup_until_ms || x->call == NULL;
+    if (is_working ? restore_pause_tick(&x->pause, c, &x->call)
+                   : controller_now(c) + RESTORE_REPLY_MARGIN_MS < x->call->deadline_ms) {
+        advance(x);
+    } else {
+        refuse(x, SLUICE_E_CONFLICT,
+               "the stream's deletion or a round of the backup has not finished; see 'sluice "
+               "store describe'");
+    }
+}
+
+bool stream_restore_resume(struct call *call)
+{
+    struct stream_restore *x = call->c->store->stream_restore;
+    if (x == NULL || x->call != NULL) {
+        return false;
+    }
+    if (!restore_pause_matches(&x->pause, call)) {
+        stream_restore_cancel(call->c);
+        return false;
+    }
+    restore_hold_call(&x->call, call);
+    return true;
 }
 
 void stream_restore_start(struct call *call, Sluice__StoreRestore *m)
 {
     struct stream_restore *x = xmalloc(sizeof *x);
-    *x = (struct stream_restore){.c = call->c, .call = call, .m = m};
-    call->pending++;
-    call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
+    *x = (struct stream_restore){.c = call->c, .m = m};
+    restore_hold_call(&x->call, call);
     call->c->store->stream_restore = x;
     advance(x);
 }

@@ -100,9 +100,9 @@ struct store_control {
     char sweep_error[ERR_MAX];
     struct store_rounds rounds;
     struct store_window window;
-    struct store_restore *restore;        /* the restore that is reading a backup, or NULL */
+    struct store_restore *restore;         /* the restore that is reading a backup, or NULL */
     struct stream_restore *stream_restore; /* the same for a single stream */
-    LIST_HEAD(, store_peer_probe) probes; /* that this node runs for the leader */
+    LIST_HEAD(, store_peer_probe) probes;  /* that this node runs for the leader */
     /* The shards whose records were omitted by the last restore that this node proposed. */
     struct backup_table omitted;
     uint8_t omitted_request_id[16];

@@ -1,12 +1,53 @@
-/* store_restore.h: the restore of a single stream, on the controller's leader. */
+/* store_restore.h: the restore of an earlier point or a single stream, on the controller's
+ * leader. */
 #ifndef SLUICE_STORE_RESTORE_H
 #define SLUICE_STORE_RESTORE_H
 
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/store/backup_reader.h"
+
+enum { RESTORE_REPLY_MARGIN_MS = 500 };
+
+/* ---- controller_store_rewind.c ---- */
+/* Reads a restore point. Embedded by the caller, and zeroed. */
+struct point_read {
+    bool started, finished;
+    /* The result, once it is finished. */
+    int code;
+    char error[ERR_MAX];
+    struct backup_reader reader;
+    Sluice__StoreRestoreReply details; /* it names the point and the next one */
+
+    /* The rest is private. */
+    uint64_t at_ms;
+    bool is_future;
+    void (*done)(struct point_read *p);
+    Sluice__RestorePoint point, next;
+};
+/* With `root` NULL it uses the cluster's keys, and with `at_ms` 0 the newest point. `done` is
+ * called later. */
+void point_read_start(struct point_read *p, struct controller *c, struct object_store *const *store,
+                      const uint8_t *root, uint64_t at_ms, void (*done)(struct point_read *));
+void point_read_end(struct point_read *p);
+
+/* A restore keeps reading after its call has timed out, and the client repeats the request. */
+struct restore_pause {
+    struct out_buffer request;
+    uint64_t until_ms;
+};
+/* Replies BUSY and clears *call if its time is over. Returns false once the client has given up. */
+bool restore_pause_tick(struct restore_pause *p, struct controller *c, struct call **call);
+/* Returns true if the call repeats the request that has timed out. */
+bool restore_pause_matches(const struct restore_pause *p, const struct call *call);
+void restore_hold_call(struct call **slot, struct call *call);
+/* Clears the slot, which may be empty. Returns the call if it still needs its reply. */
+struct call *restore_release_call(struct call **slot);
 
 /* ---- controller_store_undelete.c ---- */
 /* Serves a STORE_RESTORE that names a stream. Takes over `m`. */
 void stream_restore_start(struct call *call, Sluice__StoreRestore *m);
+/* Returns true if a restore without a call has taken this one. Otherwise it ends that restore. */
+bool stream_restore_resume(struct call *call);
 void stream_restore_tick(struct controller *c);
 /* Ends the restore, if there is one, so that its call goes to the next leader. */
 void stream_restore_cancel(struct controller *c);

@@ -183,6 +183,9 @@ static void adapt_state(struct shard *s, const struct map_shard *m, struct shard
     if (m->origin.with_cluster) {
         lower_fences(dedupe_fences(state->dedupe), s->lane->map);
     }
+    if (state->items == NULL && map_stream_has_items(m->stream)) {
+        state->items = items_new(); /* its first items may have been written after the backup */
+    }
     if (state->items != NULL) {
         /* Each former owner of the store may have jumped, on whichever timeline. */
         uint64_t jumps = max_u64(s->lane->map->restored_owner, 1) - 1;

@@ -536,6 +536,7 @@ STORY(the_copy_is_deleted_and_restored_with_its_source)
     struct kafka_client *c = open_backed_up(w);
     write_and_compact(c);
     await_recovery_point(w);
+    uint64_t point_ms = describe_store(w)->backup->recovery_ms;
     Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
     deletion.name = TEXT("s");
     CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
@@ -545,6 +546,11 @@ STORY(the_copy_is_deleted_and_restored_with_its_source)
     Sluice__StoreRestore restore = SLUICE__STORE_RESTORE__INIT;
     restore.url = TEXT(STORE_URL);
     restore.stream = TEXT("s");
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &restore)).code == 0);
+    run_ms(w, 10000);
+    CHECK(check_table(c, 0) == 10);
+    CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
+    restore.at_ms = point_ms;
     CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &restore)).code == 0);
     run_ms(w, 10000);
     CHECK(check_table(c, 0) == 10);

@@ -1,0 +1,203 @@
+/* See restore_point.h. */
+#include "client/cli/backup/restore_point.h"
+
+#include <inttypes.h>
+
+#include "client/cli/backup/store_points.h"
+#include "client/cli/request_busy.h"
+#include "client/common/moment.h"
+#include "proto/util/calendar.h"
+#include "proto/util/err.h"
+
+enum { LIST_POINTS = 10000, TIMEOUT_MS = 30000 };
+
+#define NEEDS_UPGRADE "this cluster has no restore points: upgrade all of its nodes first"
+
+int restore_point_parse(struct cli *c, Sluice__StoreRestore *m)
+{
+    const char *at = cli_value(c, "at");
+    if (at != NULL && !cli_parse_time(c, at, &m->at_ms)) {
+        return cli_usage(c, "--at takes a time: " MOMENT_FORMS);
+    }
+    m->at_ms = at != NULL ? max_u64(m->at_ms, 1) : 0; /* 0 would select the newest backup */
+    if (cli_flag(c, "replace") && (at == NULL || m->stream[0] == '\0' || m->as_name[0] != '\0')) {
+        return cli_usage(c, "--replace needs --stream and --at, and excludes --as");
+    }
+    if (cli_flag(c, "list") && (m->stream[0] != '\0' || m->read_only || m->resume_jobs)) {
+        return cli_usage(c, "--list restores nothing, so it takes no options of a restore");
+    }
+    return CLI_DONE;
+}
+
+int restore_request(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **reply)
+{
+    const struct sluice_call_options o = {.timeout_ms = TIMEOUT_MS, .patient = true};
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    uint8_t id[16];
+    env_random(c->env, id, sizeof id);
+    Sluice__StoreRestore request = *m;
+    request.request_id = (ProtobufCBinaryData){sizeof id, id};
+    return cli_request_while_busy(c, FRAME_STORE_RESTORE, &request.base, &o, reply);
+}
+
+int restore_point_list(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender)
+{
+    Sluice__StoreRestoreReply *r = NULL;
+    m->dry_run = true;
+    m->max_points = LIST_POINTS;
+    int status = sender(c, m, &r);
+    if (status == CLI_DONE && r->box.len > 0) { /* the node has ignored max_points */
+        status = cli_error(NEEDS_UPGRADE);
+    } else if (status == CLI_DONE) {
+        store_points_print(c, r->points, r->n_points, r->more_points);
+    }
+    cli_free(r);
+    return status;
+}
+
+/* ---- a live stream ---- */
+
+static int find_live_stream(struct cli *c, const char *name, bool *is_live)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    Sluice__StreamReply *r = NULL;
+    char err[ERR_MAX] = "";
+    m.name = (char *)(uintptr_t)name;
+    int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &r, err, sizeof err);
+    *is_live = code == SLUICE_E_OK;
+    if (code == SLUICE_E_OK) {
+        cli_free(r);
+    } else if (code != SLUICE_E_NOT_FOUND && cli_flag(c, "replace")) {
+        return cli_failed(c, "cluster restore", code, SLUICE_REJECTED, err, "");
+    }
+    return CLI_DONE;
+}
+
+static int delete_stream(struct cli *c, const char *name)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    Sluice__StreamReply *r = NULL;
+    m.name = (char *)(uintptr_t)name;
+    int status = cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &r);
+    cli_free(r);
+    return status;
+}
+
+/* Deletes the live stream if --replace is given and the point is intact. */
+static int clear_name(struct cli *c, const Sluice__StoreRestore *m,
+                      const Sluice__StoreRestoreReply *preview, bool *deleted)
+{
+    bool is_live = false, replaces = cli_flag(c, "replace");
+    int status = m->stream[0] != '\0' && m->as_name[0] == '\0' && (replaces || m->dry_run)
+                     ? find_live_stream(c, m->stream, &is_live)
+                     : CLI_DONE;
+    if (!is_live) {
+        return status;
+    }
+    if (!replaces) {
+        fprintf(stderr, "stream %s exists, so the restore needs --as NAME or --replace\n",
+                m->stream);
+        return CLI_DONE;
+    }
+    if (preview->lost_records > 0 || preview->omitted_records > 0) {
+        return cli_error("the restore point lacks records of stream %s, so nothing was replaced. "
+                         "Choose another time, or use --as NAME",
+                         m->stream);
+    }
+    char time[CALENDAR_TEXT_MAX];
+    fprintf(stderr, "%s stream %s by its restore point of %s\n",
+            m->dry_run ? "would replace" : "replacing", m->stream,
+            calendar_format_iso_ms(time, m->at_ms));
+    status = m->dry_run ? CLI_DONE : delete_stream(c, m->stream);
+    *deleted = status == CLI_DONE && !m->dry_run;
+    return status;
+}
+
+int restore_point_run(struct cli *c, Sluice__StoreRestore *m, restore_sender *sender,
+                      Sluice__StoreRestoreReply **reply)
+{
+    Sluice__StoreRestore dry_run = *m;
+    Sluice__StoreRestoreReply *preview = NULL;
+    bool deleted = false;
+    dry_run.dry_run = true;
+    int status = sender(c, &dry_run, &preview);
+    if (status == CLI_DONE && preview->point == NULL) {
+        status = cli_error(NEEDS_UPGRADE);
+    } else if (status == CLI_DONE) {
+        m->at_ms = m->at_ms != 0 ? preview->point->time_ms : 0; /* later points must not count */
+        status = clear_name(c, m, preview, &deleted);
+    }
+    if (status == CLI_DONE && !m->dry_run) {
+        status = sender(c, m, reply);
+    }
+    if (status != CLI_DONE && deleted) {
+        fprintf(stderr,
+                "  Stream %s was deleted. Repeat the command, or omit --at and --replace to "
+                "restore the stream as it was.\n",
+                m->stream);
+    }
+    /* A leader that has taken over meanwhile cannot name the point and the credentials. */
+    if (status == CLI_DONE && (m->dry_run || (*reply)->point == NULL)) {
+        preview->map_version = *reply != NULL ? (*reply)->map_version : 0;
+        cli_free(*reply);
+        *reply = preview;
+    } else {
+        cli_free(preview);
+    }
+    return status;
+}
+
+/* ---- output ---- */
+
+void restore_point_print(const Sluice__StoreRestoreReply *r)
+{
+    const Sluice__RestorePoint *p = r->point, *next = r->next_point;
+    char time[CALENDAR_TEXT_MAX];
+    printf("restore point: %s%s%s%s%s\n", calendar_format_iso_ms(time, p->time_ms),
+           p->reason[0] != '\0' ? " (" : "", p->reason, p->reason[0] != '\0' ? ")" : "",
+           p->complete ? "" : "; it is incomplete, so see AS OF for each shard");
+    if (next != NULL && strncmp(next->reason, "before", strlen("before")) == 0) {
+        printf("next point: %s (%s); to undo only that change, give its time\n",
+               calendar_format_iso_ms(time, next->time_ms), next->reason);
+    }
+}
+
+void restore_point_print_revived(const Sluice__StoreRestoreReply *r)
+{
+    static const char *const headings[] = {"REVIVED", "ACCOUNT", "NAME", "KEY ID", "SINCE THEN"};
+    if (r->n_revived == 0) {
+        return;
+    }
+    puts("these credentials become valid again; revoke those that must not:");
+    struct cli_table t = cli_table_begin(headings, ARRAY_LEN(headings));
+    for (size_t i = 0; i < r->n_revived; i++) {
+        const Sluice__RevivedCredential *x = r->revived[i];
+        cli_table_cell(&t, "%s", x->kind);
+        cli_table_cell(&t, "%s", x->account);
+        cli_table_cell(&t, "%s", x->name);
+        cli_table_cell(&t, "%s", x->key_id[0] != '\0' ? x->key_id : "-");
+        cli_table_cell(&t, "%s", x->change);
+    }
+    cli_table_print(&t, stdout);
+    if (r->n_revived < r->revived_total) {
+        printf("(%zu more credentials)\n", r->revived_total - r->n_revived);
+    }
+}
+
+void restore_point_add_json(const Sluice__StoreRestoreReply *r, json_t *to)
+{
+    json_t *revived = json_array();
+    for (size_t i = 0; i < r->n_revived; i++) {
+        const Sluice__RevivedCredential *x = r->revived[i];
+        json_array_append_new(revived, json_pack("{s:s, s:s, s:s, s:s, s:s}", "kind", x->kind,
+                                                 "account", x->account, "name", x->name, "key_id",
+                                                 x->key_id, "change", x->change));
+    }
+    json_object_set_new(to, "point", r->point != NULL ? store_point_json(r->point) : json_null());
+    json_object_set_new(to, "next_point",
+                        r->next_point != NULL ? store_point_json(r->next_point) : json_null());
+    json_object_set_new(to, "revived", revived);
+    json_object_set_new(to, "revived_total", json_integer(r->revived_total));
+}

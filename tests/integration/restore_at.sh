@@ -1,0 +1,68 @@
+#!/bin/bash
+# `sluice cluster restore --at` on three real nodes: one stream of the running cluster, and then
+# the whole cluster after its loss.
+network=own
+# shellcheck source=tests/integration/common.bash
+. "$(dirname "${BASH_SOURCE[0]}")/common.bash"
+
+mkdir -p "$work/store"
+url=file://$work/store/a
+echo "a passphrase for the test" >"$work/passphrase"
+start_cluster() {
+    cluster_up "$work/$1" --nodes 3 --workers 0 --set lanes=1 --set tls=off \
+        --set store-directory="$work/store" --set time-scale=60
+}
+restore() { "$sluice" cluster restore "$url" "$@"; }
+restore_all() { restore --passphrase-file "$work/passphrase" "$@"; }
+put() { echo "$1" | "$sluice" put orders --key k; }
+records() { "$sluice" get orders | paste -sd,; }
+recovery_ms() { "$sluice" -o json store describe | jq .backup.recovery_ms; }
+is_backed_up() { [ "$(recovery_ms)" -gt "$1" ]; }
+# put_and_mark N: puts a record, and sets `mark` to the time of a point that has it.
+put_and_mark() {
+    must "record $1 is put" exits 0 put "$1"
+    must "and backed up" until_ok 10 is_backed_up "$(date +%s%3N)"
+    mark=$(date -u +%FT%T.%3NZ -d "@$(recovery_ms | sed 's/...$/.&/')")
+}
+
+must "three nodes start" start_cluster old
+must "the backup starts" exits 0 "$sluice" store set "$url" --passphrase-file "$work/passphrase"
+must "a stream is created" exits 0 "$sluice" stream create orders --shards 1
+must "a user is created" exits 0 "$sluice" user create ann
+put_and_mark 1
+early=$mark
+put_and_mark 2
+late=$mark
+
+check "a word is no time" exits 2 restore --stream orders --at yesterday
+check "--replace needs a time" exits 2 restore --stream orders --replace
+check "an early time is refused" exits 1 restore --stream orders --at "2h ago" --replace
+check "with the range" says "too early: the restore points range from 20.* to 20"
+check "a future time is refused" exits 1 restore --stream orders --at "2999-01-01 10:15" --replace
+check "a live stream is refused" exits 1 restore --stream orders --at "$early"
+check "with both ways" says "--as NAME.*--replace"
+check "a dry run succeeds" exits 0 restore --stream orders --at "$early" --replace --dry-run
+check "and names the point" says "^restore point: $early"
+check "nothing has changed" test "$(records)" = 1,2
+check "the stream is replaced" exits 0 restore --stream orders --at "$early" --replace
+check "it has the early record" until_prints 5 1 records
+put_and_mark 3
+check "the abandoned timeline returns" exits 0 restore --stream orders --at "$late" --replace
+check "with its records" until_prints 5 1,2 records
+
+must "the user is deleted" exits 0 "$sluice" user delete ann
+put_and_mark 4
+must "the cluster is lost" exits 0 "$cluster" down --dir "$work/old"
+must "a new one starts" start_cluster new
+check "the points are listed without a passphrase" exits 0 restore --list
+check "with their times" says "$early"
+check "a dry run succeeds in JSON" exits 0 restore_all -o json --at "$early" --dry-run
+check "with the point and the user" test \
+    "$(jq -c '[.point.time_ms > 0, (.revived[] | .name, .change)]' "$work/out")" = \
+    '[true,"ann","deleted"]'
+check "the cluster is restored" exits 0 restore_all --at "$early"
+check "it lists the user" says "^user +[0-9]+ +ann +- +deleted"
+check "it has the early record" until_prints 5 1 records
+put_and_mark 5
+check "the new cluster undoes that" exits 0 restore --stream orders --at "$late" --replace
+check "from the former owner's point" until_prints 5 1,2 records
