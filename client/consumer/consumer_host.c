@@ -44,6 +44,11 @@ void consumer_step_finish(struct sluice_consumer_shard *s, int code)
     }
 }
 
+uint64_t consumer_get_lease_run(const struct sluice_consumer_shard *s)
+{
+    return container_of(s, struct lease, shard)->run;
+}
+
 uint64_t consumer_get_lease_counter(const struct sluice_consumer_shard *s)
 {
     return container_of(s, struct lease, shard)->counter;

@@ -55,6 +55,8 @@ void consumer_step_finish(struct sluice_consumer_shard *s, int code);
 bool consumer_wants_back(const struct sluice_consumer_shard *s);
 /* Returns the lease's counter, which increases with each holder of the shard. */
 uint64_t consumer_get_lease_counter(const struct sluice_consumer_shard *s);
+/* Returns the application's run in which the shard was leased. Each reset increments it. */
+uint64_t consumer_get_lease_run(const struct sluice_consumer_shard *s);
 /* Adds to the counts that the shard's next checkpoint or note stores. A restart of the shard before
  * that discards them. Call it where a checkpoint could be saved. */
 void consumer_add_counts(struct sluice_consumer_shard *s, const Sluice__JobState *counts);

@@ -104,6 +104,7 @@ struct lease {
     LIST_ENTRY(lease) others;
     struct stream *stream; /* reference that keeps the stream's shard map cached */
     uint8_t stream_id[16];
+    uint64_t run; /* of the application, when the lease was granted */
     uint64_t counter;
     /* lease expiry on the env_boot_ns() clock; atomic, because any thread may read it */
     uint64_t until_ns;

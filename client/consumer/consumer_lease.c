@@ -58,6 +58,7 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
     memcpy(l->stream_id, m->id->stream_id.data, sizeof l->stream_id);
     l->shard.stream_id = l->stream_id;
     l->counter = m->counter;
+    l->run = c->run;
     l->stream = stream_get(c->client, m->id->stream);
     l->had_checkpoint = m->started;
     if (m->holder_counts != NULL) {

@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
+#include "server/tiering/store/lane_store.h"
 
 static void send_fence_reply(struct shard *s, struct request *r, uint64_t sequence)
 {
@@ -87,6 +88,17 @@ static bool source_is_deleted(const struct cluster_map *m, const struct fence_so
     return cluster_map_shard(stream, source->shard) == NULL;
 }
 
+/* A deleted stream can return from the backup, and its records must then have no second output.
+ * Its fences therefore stay until their application is deleted, or the space is needed. */
+static bool may_be_restored(const struct shard *s, const struct fence_source *source)
+{
+    const struct lane *l = s->lane;
+    return l->store != NULL && l->store->backs_up &&
+           dedupe_fences(s->state.dedupe)->n < FENCES_MAX / 2 &&
+           cluster_map_stream_by_id(l->map, source->application) != NULL &&
+           cluster_map_stream_by_id(l->map, source->stream) == NULL;
+}
+
 bool shard_fence_forget(struct shard *s, struct shard_entry *e)
 {
     const struct cluster_map *m = s->lane->map;
@@ -95,7 +107,8 @@ bool shard_fence_forget(struct shard *s, struct shard_entry *e)
         const struct fence *f = t->v[s->fences_looked];
         /* The source was in the map at map_version; an older map may not list it yet. */
         if (m->version >= f->current.map_version &&
-            source_is_deleted(m, &f->current.source, &e->gone)) {
+            source_is_deleted(m, &f->current.source, &e->gone) &&
+            !may_be_restored(s, &f->current.source)) {
             e->kind = SHARD_ENTRY_FORGET;
             e->time_ms = shard_time(s);
             return true;

@@ -1,5 +1,6 @@
 /* Tests the PostgreSQL sink against a real server (STORE_POSTGRES). */
 #include "postgres.h"
+#include "restored_deliveries.h"
 
 #include <pthread.h>
 #include <unistd.h>
@@ -281,11 +282,21 @@ static void test_tls(void **state)
     test_batch_close(m);
 }
 
+static void test_batches_after_a_restore(void **state)
+{
+    (void)state;
+    run_sql("CREATE TABLE replayed (n int)");
+    void *sink = open_table("replayed", 0, NULL);
+    check_replays(&sink_postgres, sink);
+    sink_postgres.close(sink);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_values),
                                        cmocka_unit_test(test_bad_rows_and_repeats),
                                        cmocka_unit_test(test_columns_of_users),
+                                       cmocka_unit_test(test_batches_after_a_restore),
                                        cmocka_unit_test(test_errors),
                                        cmocka_unit_test(test_a_write_that_hangs),
                                        cmocka_unit_test(test_tls)};

@@ -4,6 +4,7 @@
 
 #include "bucket.h"
 #include "proto/util/err.h"
+#include "restored_deliveries.h"
 
 static const char *copy_options = "";
 
@@ -222,9 +223,20 @@ static void test_connection_test(void **state)
     assert_int_equal(sink_redshift.test(&o, NULL, message), SINK_TEST_PASSED);
 }
 
+static void test_batches_after_a_restore(void **state)
+{
+    (void)state;
+    char err[ERR_MAX] = "";
+    run_sql("CREATE TABLE replayed (n int, t text)");
+    void *sink = open_redshift("replayed", "staging", err);
+    check_replays(&sink_redshift, sink);
+    sink_redshift.close(sink);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_batch_is_loaded_once),
+                                       cmocka_unit_test(test_batches_after_a_restore),
                                        cmocka_unit_test(test_errors),
                                        cmocka_unit_test(test_bad_records),
                                        cmocka_unit_test(test_skipped_rows),

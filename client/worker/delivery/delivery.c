@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "client/consumer/consumer_host.h"
 #include "client/worker/clock.h"
 #include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard.h"
@@ -146,7 +147,8 @@ static int initialize(struct sluice_consumer_shard *s,
                                            .retention_ms = ops_retention_ms,
                                            .earlier = ops_earlier,
                                            .log = ops_log,
-                                           .user = h};
+                                           .user = h,
+                                           .run = consumer_get_lease_run(s)};
     h->shard = delivery_shard_open(&r->delivery, &ops, s->shard, s->note, s->note_len);
     s->state = h;
     return 0;

@@ -7,6 +7,7 @@
 
 #include "client/worker/delivery/compress.h"
 #include "client/worker/delivery/document.h"
+#include "client/worker/delivery/progress.h"
 #include "client/worker/delivery/redshift_decimals.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
@@ -27,6 +28,9 @@ struct redshift_marker {
     /* the batch's records that Redshift rejected, as " OFFSET.SUB " each */
     char rejected[REJECTED_LIST_SIZE];
     char scales[REJECTED_LIST_SIZE]; /* those that have refused records (redshift_decimals.h) */
+    /* Unless `loaded` is set: the latest batch, which a restore may have put ahead of this one. */
+    struct delivery_progress progress;
+    char progress_rejected[REJECTED_LIST_SIZE];
 };
 
 /* One call of write(). */
@@ -39,7 +43,8 @@ struct redshift_load {
     char *key;          /* of the object that has the whole batch */
     char delivery[MARKER_KEY_SIZE], shard[MARKER_KEY_SIZE], rejected_shard[MARKER_KEY_SIZE];
     char scales_shard[MARKER_KEY_SIZE], scales[REJECTED_LIST_SIZE];
-    char planned[24], upto[24];
+    char run_shard[MARKER_KEY_SIZE];
+    char planned[24], upto[24], saved_upto[24];
     struct redshift_marker marker;
     size_t rejected[REJECTED_MAX], n_rejected; /* indexes of records */
     /* the staged object, and for each record the number of its last line there; 0: not staged */
@@ -72,6 +77,42 @@ static void format_position(const struct sink_record *record, char out[POSITION_
     snprintf(out, POSITION_SIZE, " %llu.%u ", (unsigned long long)record->offset, record->sub);
 }
 
+/* The rows of the rejected records and of the run count only if they are of the latest batch,
+ * because an older worker does not write the run. That row has "SUB/RUN/FROM/TIME". */
+static bool read_progress(struct redshift_load *l, struct redshift_marker *m)
+{
+    enum { SHARD, PLANNED, UPTO, OBJECT };
+    const char *const key[] = {l->delivery, l->shard, l->rejected_shard, l->run_shard};
+    PGresult *rows = marker_query(&l->u, l->r,
+                                  "SELECT shard, planned_ms, upto, object FROM %s WHERE "
+                                  "delivery = $1 AND shard IN ($2, $3, $4) ORDER BY length(shard)",
+                                  4, key);
+    struct delivery_progress *p = &m->progress;
+    for (int i = 0; i < PQntuples(rows); i++) {
+        const char *shard = PQgetvalue(rows, i, SHARD), *object = PQgetvalue(rows, i, OBJECT);
+        uint64_t planned_ms = strtoull(PQgetvalue(rows, i, PLANNED), NULL, 10);
+        if (strcmp(shard, l->shard) == 0) {
+            p->planned_ms = planned_ms;
+            p->upto.offset = strtoull(PQgetvalue(rows, i, UPTO), NULL, 10);
+        } else if (planned_ms == p->planned_ms && strcmp(shard, l->run_shard) == 0) {
+            p->upto.sub = (uint32_t)strtoul(object, NULL, 10);
+            progress_parse_run(object, p);
+        } else if (planned_ms == p->planned_ms) {
+            snprintf(m->progress_rejected, sizeof m->progress_rejected, "%s ", object);
+        }
+    }
+    PQclear(rows);
+    return rows != NULL;
+}
+
+/* Returns true if the record was loaded before a restore moved the checkpoint back. */
+static bool was_loaded_earlier(const struct redshift_load *l, size_t i, const char *position)
+{
+    return l->b->planned_ms > l->marker.progress.planned_ms &&
+           progress_covers(&l->marker.progress, l->b, i) &&
+           strstr(l->marker.progress_rejected, position) == NULL;
+}
+
 static bool read_marker(struct redshift_load *l, struct redshift_marker *m)
 {
     const char *const row[] = {l->delivery, l->shard,          l->planned,     l->upto,
@@ -94,28 +135,57 @@ static bool read_marker(struct redshift_load *l, struct redshift_marker *m)
         }
     }
     PQclear(rows);
-    return rows != NULL;
+    return rows != NULL && (m->loaded || read_progress(l, m));
 }
 
 static bool replace_marker_row(struct redshift_load *l, const char *shard, const char *object)
 {
-    const char *const row[] = {l->delivery, shard, l->planned, l->upto, object};
+    const char *const row[] = {l->delivery, shard, l->planned, l->saved_upto, object};
     return marker_execute(&l->u, l->r, "DELETE FROM %s WHERE delivery = $1 AND shard = $2", 2,
                           row) &&
            (object[0] == '\0' ||
             marker_execute(&l->u, l->r, "INSERT INTO %s VALUES ($1, $2, $3, $4, $5)", 5, row));
 }
 
+/* Adds the rejected records that follow the batch, so that the batches after it try them again. */
+static void add_later_rejected(const struct redshift_load *l, struct strbuf *list)
+{
+    const struct sink_record *last = &l->b->v[l->b->n - 1];
+    const struct record_position end = {last->offset, last->sub};
+    char *rest = (char *)(uintptr_t)l->marker.progress_rejected, position[POSITION_SIZE];
+    for (;;) {
+        struct record_position at = {.offset = strtoull(rest, &rest, 10)};
+        if (*rest != '.') {
+            return;
+        }
+        at.sub = (uint32_t)strtoul(rest + 1, &rest, 10);
+        if (record_position_compare(&at, &end) > 0) {
+            format_position(&(struct sink_record){.offset = at.offset, .sub = at.sub}, position);
+            strbuf_puts(list, position);
+        }
+    }
+}
+
 static bool save_marker(struct redshift_load *l)
 {
     char position[POSITION_SIZE], list[REJECTED_LIST_SIZE] = "";
+    memcpy(l->saved_upto, l->upto, sizeof l->upto);
     if (!l->marker.loaded) {
+        const struct delivery_progress next = progress_advance(&l->marker.progress, l->b, false);
+        char run[PROGRESS_TEXT_SIZE], run_row[POSITION_SIZE + PROGRESS_TEXT_SIZE];
+        progress_format_run(&next, run);
+        snprintf(run_row, sizeof run_row, "%u%s", next.upto.sub, run);
+        snprintf(l->saved_upto, sizeof l->saved_upto, "%llu", (unsigned long long)next.upto.offset);
         struct strbuf out = strbuf_fixed(list, sizeof list);
         for (size_t i = 0; i < l->n_rejected; i++) {
             format_position(&l->b->v[l->rejected[i]], position);
             strbuf_puts(&out, position);
         }
+        if (progress_covers(&l->marker.progress, l->b, l->b->n - 1)) {
+            add_later_rejected(l, &out);
+        }
         return replace_marker_row(l, l->shard, l->key) &&
+               (next.run == 0 || replace_marker_row(l, l->run_shard, run_row)) &&
                replace_marker_row(l, l->rejected_shard, list) &&
                (l->scales[0] == '\0' || replace_marker_row(l, l->scales_shard, l->scales));
     }
@@ -170,7 +240,8 @@ static size_t select_records(struct redshift_load *l)
         char position[POSITION_SIZE];
         format_position(record, position);
         l->last_line[i] = record->outcome == SINK_WRITTEN &&
-                          (!l->marker.loaded || strstr(l->marker.rejected, position) != NULL);
+                          (l->marker.loaded ? strstr(l->marker.rejected, position) != NULL
+                                            : !was_loaded_earlier(l, i, position));
         if (l->last_line[i] > 0) {
             size += record->len + (l->splits_documents ? record->len / 2 : 0) + 1;
             selection = crc32c(selection, position, strlen(position));
@@ -407,7 +478,8 @@ static enum redshift_step load_records(struct redshift_load *l)
         !read_marker(l, &locked)) {
         return retry_batch(l);
     }
-    if (locked.loaded != l->marker.loaded || strcmp(locked.rejected, l->marker.rejected) != 0) {
+    if (locked.loaded != l->marker.loaded || strcmp(locked.rejected, l->marker.rejected) != 0 ||
+        locked.progress.planned_ms != l->marker.progress.planned_ms) {
         database_fail(u, "40001", "another worker is loading the same records");
         return retry_batch(l);
     }
@@ -481,6 +553,7 @@ static void load_batch(struct redshift_load *l)
              (unsigned long long)b->created_s, b->shard);
     snprintf(l->rejected_shard, MARKER_KEY_SIZE, "%.200s rejected", l->shard);
     snprintf(l->scales_shard, MARKER_KEY_SIZE, "%.200s scales", l->shard);
+    snprintf(l->run_shard, MARKER_KEY_SIZE, "%.200s run", l->shard);
     snprintf(l->planned, sizeof l->planned, "%llu", (unsigned long long)b->planned_ms);
     snprintf(l->upto, sizeof l->upto, "%llu", (unsigned long long)b->v[b->n - 1].offset);
     if (!marker_execute(&l->u, l->r,

@@ -92,6 +92,7 @@ static struct sink_call sink_call_init(struct delivery_shard *s, struct sink_rec
                                         .created_s = s->created_s,
                                         .planned_ms = s->intent.planned_ms,
                                         .version = s->intent.version,
+                                        .run = s->ops.run,
                                         .verbatim_values = s->intent.verbatim_values,
                                         .n = n,
                                         .v = v,

@@ -63,6 +63,7 @@ struct delivery_shard_ops {
     const struct delivery *(*earlier)(void *user, uint64_t version);
     void (*log)(void *user, const char *line);
     void *user;
+    uint64_t run; /* in which the shard was leased, as in struct sink_batch */
 };
 
 enum shard_result {

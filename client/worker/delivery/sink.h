@@ -68,6 +68,7 @@ struct sink_batch {
     /* the shard's creation time, needed to turn offsets into sequence numbers (proto/seqno.h) */
     uint64_t created_s;
     uint64_t planned_ms, version;
+    uint64_t run; /* of the job's application; each reset increments it. 0: unknown */
     /* the batch's objects may already exist with unescaped partition values, so do not escape
      * them */
     bool verbatim_values;

@@ -9,6 +9,9 @@
 #include "proto/base.h"
 #include "proto/util/strbuf.h"
 
+/* A restore can lose their dead letters, so they are tried again after one. */
+enum { EARLIER_REFUSED_MAX = 1000 };
+
 /* ---- positions ---- */
 
 static struct record_position get_position(const struct sink_batch *b, size_t i)
@@ -16,18 +19,9 @@ static struct record_position get_position(const struct sink_batch *b, size_t i)
     return (struct record_position){b->v[i].offset, b->v[i].sub};
 }
 
-static int compare_positions(const void *a, const void *b)
-{
-    const struct record_position *x = a, *y = b;
-    if (x->offset != y->offset) {
-        return x->offset < y->offset ? -1 : 1;
-    }
-    return (x->sub > y->sub) - (x->sub < y->sub);
-}
-
 static bool contains_position(const struct record_position_list *list, struct record_position at)
 {
-    return list->n > 0 && bsearch(&at, list->v, list->n, sizeof at, compare_positions) != NULL;
+    return list->n > 0 && bsearch(&at, list->v, list->n, sizeof at, record_position_compare) != NULL;
 }
 
 /* Parses OFFSET.SUB. Returns the text after it. */
@@ -47,7 +41,7 @@ static struct record_position_list parse_positions(const char *text)
         text = parse_position(text, &list.v[list.n++]);
         text = *text == ' ' ? text + 1 : "";
     }
-    qsort(list.v, list.n, sizeof *list.v, compare_positions);
+    qsort(list.v, list.n, sizeof *list.v, record_position_compare);
     return list;
 }
 
@@ -66,7 +60,7 @@ static char *format_positions(const struct sink_batch *b, enum sink_outcome outc
     size_t k = 0, n_stored = stored != NULL ? stored->n : 0;
     for (size_t i = 0; i < b->n; i++) {
         const struct record_position at = get_position(b, i);
-        for (int order; k < n_stored && (order = compare_positions(&stored->v[k], &at)) <= 0; k++) {
+        for (int order; k < n_stored && (order = record_position_compare(&stored->v[k], &at)) <= 0; k++) {
             if (order < 0) {
                 add_position(&list, stored->v[k]);
             }
@@ -108,7 +102,7 @@ bool pg_marker_create_table(struct database_session *u, const struct pg_table *t
 bool pg_marker_lock(struct database_session *u, const struct pg_table *t, const char *job_id,
                     const struct sink_batch *b, struct pg_marker *m)
 {
-    *m = (struct pg_marker){.table = t->marker_table};
+    *m = (struct pg_marker){.table = t->marker_table, .upserts = t->upserts};
     snprintf(m->delivery, sizeof m->delivery, "%.128s %s", b->job, job_id);
     snprintf(m->shard, sizeof m->shard, "%.128s %llu %u", b->stream,
              (unsigned long long)b->created_s, b->shard);
@@ -125,8 +119,9 @@ bool pg_marker_lock(struct database_session *u, const struct pg_table *t, const 
         r != NULL && (PQntuples(r) == 1 ||
                       database_fail(u, "P0002", "the shard's row in %.150s was deleted", m->table));
     if (ok) {
-        m->planned_ms = strtoull(PQgetvalue(r, 0, 0), NULL, 10);
-        const char *rest = parse_position(PQgetvalue(r, 0, 1), &m->upto);
+        m->progress.planned_ms = strtoull(PQgetvalue(r, 0, 0), NULL, 10);
+        const char *rest = parse_position(PQgetvalue(r, 0, 1), &m->progress.upto);
+        progress_parse_run(rest, &m->progress);
         m->duplicates = parse_positions(*rest == ';' ? rest + 1 : "");
         m->refused = parse_positions(PQgetvalue(r, 0, 2));
     }
@@ -134,24 +129,41 @@ bool pg_marker_lock(struct database_session *u, const struct pg_table *t, const 
     return ok;
 }
 
+static bool has_written_now(const struct pg_marker *m, const struct sink_batch *b)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        if (b->v[i].outcome == SINK_WRITTEN && pg_marker_get_outcome(m, b, i) == SINK_RETRY) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool pg_marker_save(struct database_session *u, const struct pg_marker *m,
                     const struct sink_batch *b)
 {
-    uint64_t planned_ms = b->planned_ms;
-    struct record_position last = get_position(b, b->n - 1);
-    /* A retry or a stale worker must not move the marker back. */
-    if (planned_ms <= m->planned_ms && compare_positions(&last, &m->upto) <= 0) {
-        planned_ms = m->planned_ms;
-        last = m->upto;
+    const struct delivery_progress *before = &m->progress;
+    /* A change that was refused before a restore must not win over later ones: they are repeated. */
+    const struct delivery_progress next =
+        progress_advance(before, b, m->upserts && has_written_now(m, b));
+    const struct record_position last = get_position(b, b->n - 1);
+    bool keeps_outcomes =
+        next.planned_ms == before->planned_ms || record_position_compare(&last, &next.upto) < 0;
+    struct record_position_list earlier = m->refused;
+    if (!keeps_outcomes && (next.run == 0 || next.run != before->run)) {
+        earlier.n = 0;
+    } else if (!keeps_outcomes && earlier.n > EARLIER_REFUSED_MAX) {
+        earlier.v += earlier.n - EARLIER_REFUSED_MAX;
+        earlier.n = EARLIER_REFUSED_MAX;
     }
-    bool same_batch = planned_ms == m->planned_ms;
-    char *refused = format_positions(b, SINK_REFUSED, same_batch ? &m->refused : NULL);
-    char *duplicates = format_positions(b, SINK_DUPLICATE, same_batch ? &m->duplicates : NULL);
-    char planned[24];
+    char *refused = format_positions(b, SINK_REFUSED, &earlier);
+    char *duplicates = format_positions(b, SINK_DUPLICATE, keeps_outcomes ? &m->duplicates : NULL);
+    char planned[24], run[PROGRESS_TEXT_SIZE];
     struct strbuf upto = {0};
-    snprintf(planned, sizeof planned, "%llu", (unsigned long long)planned_ms);
-    add_position(&upto, last);
-    strbuf_printf(&upto, "%s%s", duplicates[0] != '\0' ? ";" : "", duplicates);
+    snprintf(planned, sizeof planned, "%llu", (unsigned long long)next.planned_ms);
+    progress_format_run(&next, run);
+    add_position(&upto, next.upto);
+    strbuf_printf(&upto, "%s%s%s", duplicates[0] != '\0' ? ";" : "", duplicates, run);
     const char *const values[] = {m->delivery, m->shard, planned, upto.data, refused};
     PGresult *r = query_markers(u, "UPDATE", m->table,
                                 "SET planned_ms = $3, upto = $4, refused = $5, written = now()"
@@ -174,8 +186,9 @@ enum sink_outcome pg_marker_get_outcome(const struct pg_marker *m, const struct 
                                         size_t i)
 {
     const struct record_position at = get_position(b, i);
-    if (b->planned_ms > m->planned_ms || compare_positions(&at, &m->upto) > 0 ||
-        contains_position(&m->refused, at)) {
+    bool is_outdated = m->upserts && m->progress.run != 0 && b->planned_ms < m->progress.planned_ms;
+    if (!progress_covers(&m->progress, b, i) ||
+        (!is_outdated && contains_position(&m->refused, at))) {
         return SINK_RETRY;
     }
     return contains_position(&m->duplicates, at) ? SINK_DUPLICATE : SINK_WRITTEN;

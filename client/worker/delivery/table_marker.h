@@ -2,22 +2,19 @@
  * a row of the table sluice_deliveries, and holds the outcomes of the latest batch:
  *
  *   planned_ms  when the batch was planned
- *   upto        its last record; then, after a semicolon, its duplicates, if any
- *   refused     the records up to the last one that were not written
+ *   upto        its last record; then, after a semicolon, its duplicates, if any; then its run
+ *               (progress.h)
+ *   refused     its records that were not written, and the last 1,000 such records before it
  *
  * A record is OFFSET.SUB, and a list is separated by spaces. Older workers stop reading at the
- * semicolon. */
+ * semicolon, or at the run. */
 #ifndef SLUICE_DELIVERY_TABLE_MARKER_H
 #define SLUICE_DELIVERY_TABLE_MARKER_H
 
+#include "client/worker/delivery/progress.h"
 #include "client/worker/delivery/table.h"
 
 enum { PG_MARKER_KEY_SIZE = 256 };
-
-struct record_position {
-    uint64_t offset;
-    uint32_t sub;
-};
 
 struct record_position_list {
     struct record_position *v; /* sorted */
@@ -27,8 +24,8 @@ struct record_position_list {
 struct pg_marker {
     const char *table;
     char delivery[PG_MARKER_KEY_SIZE], shard[PG_MARKER_KEY_SIZE];
-    uint64_t planned_ms;
-    struct record_position upto;
+    bool upserts; /* the order of the rows matters */
+    struct delivery_progress progress;
     struct record_position_list refused, duplicates;
 };
 
@@ -45,7 +42,7 @@ bool pg_marker_save(struct database_session *u, const struct pg_marker *m,
 void pg_marker_free(struct pg_marker *m);
 
 /* Returns SINK_WRITTEN or SINK_DUPLICATE if record i is already delivered: by an earlier attempt at
- * this batch, or by a batch planned later, which means that this worker has lost the shard. Returns
+ * this batch, by a worker that has taken the shard from this one, or before a restore. Returns
  * SINK_RETRY if it is still to be written. */
 enum sink_outcome pg_marker_get_outcome(const struct pg_marker *m, const struct sink_batch *b,
                                         size_t i);
