@@ -49,7 +49,7 @@ static void help(void)
 {
     printf("Usage: sluiced [--config FILE] [--SETTING VALUE ...]\n"
            "       sluiced --salvage URL --passphrase-file FILE [--address URL] [--store-ca FILE]\n"
-           "               [--SETTING VALUE ...]\n\n"
+           "               [--force] [--SETTING VALUE ...]\n\n"
            "Runs a node of a Sluice cluster, which stores streams of records. Without arguments, "
            "it runs a\n"
            "single-node cluster that stores its data in ./sluice-data and accepts only local "
@@ -71,7 +71,9 @@ static void help(void)
            "  --address URL            with --salvage: the S3 endpoint, used with the AWS "
            "credential chain\n"
            "                           (default: the cluster's own connection, or Amazon S3)\n"
-           "  --store-ca FILE          with --salvage: the endpoint's CA certificates (PEM)\n\n"
+           "  --store-ca FILE          with --salvage: the endpoint's CA certificates (PEM)\n"
+           "  --force                  with --salvage: claim the store even if the cluster is "
+           "running\n\n"
            "Settings:\n");
     settings_each(print_setting, NULL);
     puts("\nExit status:");

@@ -225,7 +225,8 @@ extern const struct cli_command cli_cluster_config, cli_cluster_config_set, cli_
 extern const struct cli_command cli_cluster_hold, cli_cluster_release;
 extern const struct cli_command cli_cluster_check;
 extern const struct cli_command cli_store_set, cli_store_describe, cli_store_pause,
-    cli_store_resume, cli_store_exclude, cli_store_include, cli_store_take_over;
+    cli_store_resume, cli_store_exclude, cli_store_include, cli_store_take_over,
+    cli_store_keep_serving;
 extern const struct cli_command cli_dev_command;
 extern const struct cli_command cli_node_list, cli_node_drain, cli_node_undrain, cli_node_remove, cli_node_add;
 extern const struct cli_command cli_bench_put, cli_bench_read, cli_bench_e2e, cli_bench_push, cli_bench_latency, cli_bench_publish, cli_bench_scale, cli_bench_growth, cli_bench_disk, cli_bench_report;

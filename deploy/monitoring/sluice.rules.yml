@@ -254,7 +254,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Another cluster has claimed the object store, so this one uploads and deletes nothing."
-          description: "Stop the other cluster, then run 'sluice store take-over'."
+          description: "Run 'sluice store describe', and decide which cluster is to own the store."
+      - alert: SluiceClusterReplaced
+        expr: max by (job) (sluice_cluster_replaced) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster has replaced this one, which refuses puts and runs no jobs."
+          description: "Move the clients to the new cluster, or see 'sluice store describe'."
       - alert: SluiceStoreFailing
         expr: max by (job) (sluice_store_failing) > 0
         for: 30m

@@ -600,16 +600,17 @@ static void restore(struct actions *a)
 static void store_change(struct actions *a)
 {
     static const struct action_choice change = {{CLUSTER("sluice:Backup")}};
-    static const char *const kinds[] = {"set",     "pause",   "resume",
-                                        "exclude", "include", "take over"};
+    static const char *const kinds[] = {"set",     "pause",        "resume",    "exclude",
+                                        "include", "take over",    "add point", "verify",
+                                        "cancel verification", "keep serving"};
     const Sluice__StoreChange *m = (const Sluice__StoreChange *)a->message;
     const char *object = m->change == SLUICE__STORE_CHANGE__CHANGE__SET ? m->url : m->stream;
     if (strchr(object, '@') != NULL) {
         object = ""; /* an invalid URL, which may contain a password */
     }
-    detail(a, "object store: %s%s%s",
+    detail(a, "object store: %s%s%s%s",
            (unsigned)m->change < ARRAY_LEN(kinds) ? kinds[m->change] : "change",
-           object[0] != '\0' ? " " : "", object);
+           object[0] != '\0' ? " " : "", object, m->force ? " (forced)" : "");
     need(a, &change);
     if (m->backup_key.len > 0) { /* the passphrase then decrypts everything, as a backup file's */
         backup(a);
@@ -622,9 +623,9 @@ static void store_restore(struct actions *a)
     const Sluice__StoreRestore *m = (const Sluice__StoreRestore *)a->message;
     bool whole = m->stream[0] == '\0';
     const char *url = strchr(m->url, '@') == NULL ? m->url : ""; /* it may contain a password */
-    detail(a, "continuous backup: %s %s%s from %s",
+    detail(a, "continuous backup: %s %s%s from %s%s",
            m->dry_run || (whole && m->root.len == 0) ? "inspect" : "restore",
-           whole ? "the cluster" : "stream ", m->stream, url);
+           whole ? "the cluster" : "stream ", m->stream, url, m->force ? " (forced)" : "");
     need(a, &bring);
     if (whole) { /* it also sets the cluster's store, with a passphrase */
         backup(a);

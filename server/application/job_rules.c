@@ -23,6 +23,7 @@
 #include "server/access/job_role.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/keys/key_error.h"
+#include "server/tiering/store/store_role.h"
 
 enum { DELIVERY_BUFFER_MS = 300000 }; /* if the delivery sets none */
 
@@ -181,7 +182,10 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
 void job_status_apply_definition(Sluice__JobStatus *status, const struct job_definition *d)
 {
     Sluice__JobStatus__State lifecycle = job_lifecycle(d->map, d->job);
-    if (lifecycle == JOB_STATUS(RUNNING)) {
+    const char *withheld = store_role_explain(store_role_in_map(d->map));
+    if (withheld != NULL && lifecycle == JOB_STATUS(RUNNING) && d->job->layer == NULL) {
+        job_status_set(status, JOB_STATUS(PAUSED), "%s", withheld);
+    } else if (lifecycle == JOB_STATUS(RUNNING)) {
         set_active_state(status, d);
     } else if (d->job->draining) {
         bool stuck = status->state == JOB_STATUS(STUCK), idle = status->workers == 0;

@@ -12,6 +12,7 @@
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
+#include "server/tiering/control/store_control.h"
 
 struct answer { control_reply reply; void *arg, *frame; size_t len; };
 
@@ -62,7 +63,7 @@ void call_deliver(const struct call *call, uint8_t kind, const void *message, si
     Sluice__Error *e = kind == FRAME_ERROR ? sluice__error__unpack(unpack_memory(), len, message) : NULL;
     int code = e != NULL ? (int)e->code : SLUICE_E_OK;
     enum audit_outcome outcome = outcome_of(code);
-    if (!worth_a_line(call, outcome, code)) {
+    if (!worth_a_line(call, outcome, code) || store_reply_is_watch(kind, message, len)) {
         call->reply(call->arg, frame, frame_len);
         sluice__error__free_unpacked(e, NULL);
         return;

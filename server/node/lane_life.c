@@ -26,6 +26,7 @@
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_role.h"
 #include "server/work/work.h"
 
 struct lane *lane_make(struct node *n, unsigned number)
@@ -493,7 +494,11 @@ static void map_here(struct lane *l, void *arg)
         }
     }
     struct shard *s;
+    bool replaced = store_role_in_lane(l) == STORE_ROLE_REPLACED;
     LIST_FOREACH (s, &l->shards, others) {
+        if (replaced && s->direct == DIRECT_NO) {
+            s->direct = DIRECT_UNKNOWN; /* see shard_direct_look() */
+        }
         shard_push_map(s);
     }
     lane_reconcile(l);

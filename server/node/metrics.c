@@ -156,6 +156,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(store.paused, "store_paused", "gauge", "1 if the object store is paused, otherwise 0.") \
     X(store.fenced, "store_fenced", "gauge", \
       "1 if another cluster has claimed the object store, otherwise 0.") \
+    X(cluster_replaced, "cluster_replaced", "gauge", \
+      "1 if this cluster refuses puts because another one has replaced it, otherwise 0.") \
+    X(store_read_only, "store_read_only", "gauge", \
+      "1 if this cluster was restored with --read-only, otherwise 0.") \
     X(store.failing, "store_failing", "gauge", \
       "1 if the latest ownership check or cleanup of the object store failed, otherwise 0. Set " \
       "only on the controller's leader.") \

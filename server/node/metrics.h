@@ -52,6 +52,7 @@ struct node_metrics {
     uint64_t audit_usable, audit_events, audit_denied, audit_unauthenticated, audit_suppressed, audit_failures, audit_bytes; /* audit_stats() */
     struct store_stats store;
     uint64_t store_unreadable, backup_damaged, backup_verified_age_s;
+    uint64_t cluster_replaced, store_read_only;
     struct health_stats health; /* only on the controller's leader */
     bool ready, controller_leader;
     struct application_stats *applications; /* of all lanes: those that this node leads */

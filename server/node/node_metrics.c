@@ -13,6 +13,7 @@
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "server/tiering/shard/tier_scrub.h"
+#include "server/tiering/store/store_role.h"
 
 struct gather {
     struct node *node;
@@ -94,6 +95,8 @@ static void add_node(struct gather *g)
         struct controller_stats s = { 0 };
         controller_stats(n->controller, &s);
         controller_store_stats(n->controller, &m->store);
+        m->cluster_replaced = store_role_in_lane(n->shared.lanes[0]) == STORE_ROLE_REPLACED;
+        m->store_read_only = store_role_in_lane(n->shared.lanes[0]) == STORE_ROLE_DRILL;
         controller_placement_stats(n->controller, &m->placement);
         m->feature_level_held = controller_holds_level(n->controller);
         m->streams = s.streams;

@@ -5,6 +5,7 @@
 #include "raft/links_paths.h"
 #include "server/control/addresses.h"
 #include "server/node/node_impl.h"
+#include "server/tiering/store/store_role.h"
 
 enum { BLOCKED_MAX_MS = 60000, ISOLATED_MAX_MS = 5000 };
 
@@ -78,6 +79,15 @@ static bool check_disk_space(struct node *n, char reason[ERR_MAX])
     return true;
 }
 
+/* A replaced cluster still serves reads, and the operator must be able to reach it. */
+static bool check_replaced(struct node *n, char reason[ERR_MAX])
+{
+    if (store_role_in_lane(n->shared.lanes[0]) == STORE_ROLE_REPLACED) {
+        err_set(reason, "%s", store_role_explain(STORE_ROLE_REPLACED));
+    }
+    return true;
+}
+
 static bool check_listed_peers(struct node *n, char reason[ERR_MAX])
 {
     if (!node_lists_no_peers(n, reason)) {
@@ -125,7 +135,7 @@ static const struct {
     {.run = check_certificate}, {.run = check_controller},
     {.run = check_keys},        {.run = check_disk_space, .always = true},
     {.run = check_peers},       {.run = check_listed_peers},
-    {.run = check_announced},
+    {.run = check_announced},   {.run = check_replaced},
 };
 
 bool node_ready(struct node *n, char why[ERR_MAX])

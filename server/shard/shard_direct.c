@@ -15,6 +15,7 @@
 #include "proto/jobs/archives.h"
 #include "server/control/jobs/job_lookup.h"
 #include "server/shard/shard.h"
+#include "server/tiering/store/store_role.h"
 #include "sluice.pb-c.h"
 
 /* Space for eight archives of the maximum size: the one in use, and those uploaded since the last
@@ -26,7 +27,9 @@ enum { STATE_ALLOWANCE = 3 };
 static const uint64_t STATE_BYTES_MAX = 16ull << 30; /* the highest memory limit of a query */
 
 /* Determines from the cluster map whether the shard belongs to a job's hidden stream, and returns
- * true if so. Names never change, so this is repeated only until the map lists the stream. */
+ * true if so. Names never change, so this is repeated only until the map lists the stream. In a
+ * replaced cluster an ordinary shard stays unknown: it then refuses puts, and retention deletes
+ * none of its records, which may be the only copies. */
 bool shard_direct_look(struct shard *s)
 {
     const struct cluster_map *m = s->lane->map;
@@ -42,6 +45,9 @@ bool shard_direct_look(struct shard *s)
                     : type == INTERNAL_QUERY_ROWS     ? DIRECT_ROWS
                     : type == INTERNAL_DIRECT_PUTS    ? DIRECT_PUTS
                                                       : DIRECT_NO;
+        if (s->direct == DIRECT_NO && store_role_in_lane(s->lane) == STORE_ROLE_REPLACED) {
+            s->direct = DIRECT_UNKNOWN;
+        }
     }
     return s->direct >= DIRECT_PUTS;
 }

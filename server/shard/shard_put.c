@@ -15,6 +15,7 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_role.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {
@@ -235,6 +236,18 @@ static bool refused_direct(struct shard *s, struct request *r)
     return full;
 }
 
+/* The shards of a replaced cluster are never DIRECT_NO, so ordinary puts do not pay for it. */
+static bool refused_for_its_kind(struct shard *s, struct request *r)
+{
+    bool direct = shard_is_direct(s);
+    if ((!direct || s->direct == DIRECT_PUTS) &&
+        store_role_in_lane(s->lane) == STORE_ROLE_REPLACED) {
+        request_error(r, SLUICE_E_REFUSED, store_role_explain(STORE_ROLE_REPLACED), 0, 0);
+        return true;
+    }
+    return direct && refused_direct(s, r);
+}
+
 static void answer_full(const struct shard *s, struct request *r)
 {
     char why[120];
@@ -315,7 +328,7 @@ static bool step_put(struct shard *s, struct request *r)
         answer_full(s, r);
         return true;
     }
-    if (shard_is_direct(s) && refused_direct(s, r)) {
+    if (s->direct != DIRECT_NO && refused_for_its_kind(s, r)) {
         return true;
     }
     if (group_puts_wait(s->group)) {

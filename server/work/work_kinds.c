@@ -16,6 +16,7 @@
 #include "server/lane/lane.h"
 #include "server/state/access_state.h"
 #include "server/state/controller_machine.h"
+#include "server/tiering/store/store_role.h"
 #include "server/work/work_impl.h"
 
 enum { MARGIN_MS = 10000 };
@@ -122,9 +123,12 @@ static int check_function(struct lane *zero, struct work_call *k, char err[ERR_M
     const Sluice__Function *f = job != NULL && !job->deleting
                                     ? release_resolve(job, qualifier, RELEASE_DRAW_FIRST, NULL)
                                     : NULL;
+    const char *withheld = store_role_explain(store_role_in_lane(zero));
     int code = 0;
     if (f == NULL) {
         code = err_code(WORK_MAP_STALE, err, "there is no function %s", invoke->function);
+    } else if (withheld != NULL) {
+        code = err_code(SLUICE_E_REFUSED, err, "%s", withheld);
     } else if (job->paused) {
         code = err_code(SLUICE_E_REFUSED, err, "function %s is paused", invoke->function);
     } else if (job_has_records(job) && f->code == NULL) {

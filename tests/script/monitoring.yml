@@ -179,7 +179,7 @@ tests:
           - exp_labels: {severity: critical, job: a}
             exp_annotations:
               summary: "Another cluster has claimed the object store, so this one uploads and deletes nothing."
-              description: "Stop the other cluster, then run 'sluice store take-over'."
+              description: "Run 'sluice store describe', and decide which cluster is to own the store."
       - eval_time: 35m
         alertname: SluiceStoreFailing
         exp_alerts:

@@ -63,7 +63,7 @@ rm -r "$extent" store/production/tails store/production/sluice-store
 check "a drill without tails, marker and an extent reports its losses" \
     exits 7 restore passphrase --read-only
 check "with the offsets" says '^orders +0 +0 to [0-9]+ +missing at the restore +tails/'
-check "the status shows the fence" shows 'fenced from its object store' cluster status
+check "the status shows the drill" shows 'read-only copy for a drill' cluster status
 must "another node runs" new_node
 check "a restore reports them too" \
     exits 7 "$sluice" -o json cluster restore "$url" --passphrase-file passphrase

@@ -347,10 +347,10 @@ const struct cli_command cli_cluster_restore = {
     1,
     "Restore a backup into an empty cluster. For the continuous backup, which has the records, "
     "FROM is the object store's URL: file:///PATH, or s3://BUCKET/PREFIX with --connection or "
-    "--no-connection. That takes the store over from its cluster, unless you give --read-only or "
-    "--dry-run. Otherwise FROM is a file written by 'sluice cluster backup', or a directory or "
-    "s3://BUCKET/PREFIX, in which case the newest file is used. To resume the interrupted restore "
-    "of a file, run the same command again.",
+    "--no-connection. That takes the store over once its cluster has stopped, unless you give "
+    "--read-only or --dry-run. Otherwise FROM is a file written by 'sluice cluster backup', or a "
+    "directory or s3://BUCKET/PREFIX, in which case the newest file is used. To resume the "
+    "interrupted restore of a file, run the same command again.",
     {{"dry-run", NULL, "show the backup's contents and time without restoring it"},
      {"at", "TIME",
       "use the last restore point at or before this time, such as 2026-01-31T12:00:00Z or "
@@ -361,6 +361,7 @@ const struct cli_command cli_cluster_restore = {
       "the object store is Amazon S3, with each node's AWS credential chain"},
      {"read-only", NULL,
       "for drills: never write to the object store, and leave it to its cluster"},
+     {"force", NULL, "take the object store even from a running cluster, which then refuses puts"},
      {"resume-jobs", NULL, "do not pause deliveries, mappings and queries"},
      {"stream", "NAME", "restore only this stream, from the running cluster's own object store"},
      {"replace", NULL, "with --stream and --at: delete the live stream, and restore it"},

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "client/cli/backup/owner_wait.h"
 #include "client/cli/backup/restore_expiry.h"
 #include "client/cli/backup/restore_losses.h"
 #include "client/cli/backup/restore_point.h"
@@ -23,12 +24,24 @@ bool backup_is_continuous(struct cli *c)
            cli_value(c, "connection") != NULL || cli_flag(c, "no-connection") ||
            cli_value(c, "stream") != NULL || cli_value(c, "stream-id") != NULL ||
            cli_value(c, "at") != NULL || cli_flag(c, "replace") || cli_flag(c, "list") ||
-           cli_flag(c, "read-only") || cli_flag(c, "resume-jobs");
+           cli_flag(c, "read-only") || cli_flag(c, "resume-jobs") || cli_flag(c, "force");
 }
 
 static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **r)
 {
-    return restore_request(c, m, r);
+    Sluice__StoreRestore request = *m;
+    struct owner_wait wait = {0};
+    request.force = cli_flag(c, "force");
+    request.owner_mark = TEXT(OWNER_WAIT_START);
+    for (;;) {
+        int status = restore_request(c, &request, r);
+        if (status != CLI_DONE ||
+            !owner_wait_continue(c, &wait, (*r)->watch, &request.owner_mark)) {
+            return status;
+        }
+        cli_free(*r);
+        *r = NULL;
+    }
 }
 
 /* Decrypts the backup's root key, and encrypts it for the cluster. */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "client/cli/backup/backup.h"
+#include "client/cli/backup/owner_wait.h"
 #include "client/cli/backup/store_points.h"
 #include "client/cli/cluster/level.h"
 #include "client/cli/backup/store_damage.h"
@@ -21,6 +22,9 @@ enum { HOURS_MAX = 8760, TIMEOUT_MS = 30000 }; /* a node tests a store for up to
 static const char *get_state_word(const Sluice__StoreReply *r)
 {
     static const char *const words[] = {"none", "active", "paused", "fenced"};
+    if (r->read_only) {
+        return "read-only";
+    }
     return (unsigned)r->state < ARRAY_LEN(words) ? words[r->state] : "unknown";
 }
 
@@ -55,19 +59,30 @@ static json_t *format_state_json(Sluice__StoreReply *r)
     if (r->state == STATE(NONE)) {
         return json_pack("{s:s}", "state", get_state_word(r));
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b, s:I, s:I, s:s, s:s, s:i, s:o}",
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b, s:I, s:I, s:s, s:s, s:i, s:o, s:b}",
                      "state", get_state_word(r), "url", sanitize(r->url), "connection",
                      r->connection, "address", sanitize(r->address), "region", sanitize(r->region),
                      "local_hours", (int)r->local_hours, "keep_deleted_hours",
                      (int)r->keep_deleted_hours, "plain", r->plain, "owner", (json_int_t)r->owner,
                      "claimed_ms", (json_int_t)r->claimed_ms, "fenced", sanitize(r->fenced),
                      "error", sanitize(r->error), "pending_deletions", (int)r->tombstones, "backup",
-                     format_backup_json(r->backup));
+                     format_backup_json(r->backup), "replaced", r->replaced);
 }
 
 static void print_problems(Sluice__StoreReply *r, FILE *to)
 {
-    if (r->state == STATE(FENCED)) {
+    if (r->read_only) {
+        fputs("This cluster is a copy for a drill. It writes nothing to the store, and runs no "
+              "jobs.\n",
+              to);
+    } else if (r->replaced) {
+        fprintf(to,
+                "Replaced: %s.\nThis cluster refuses puts and runs no jobs. Normally, move the "
+                "clients to the other cluster and stop this one. To return to this one, stop the "
+                "other and run 'sluice store take-over'. To use both, run 'sluice store "
+                "keep-serving'.\n",
+                sanitize(r->fenced));
+    } else if (r->state == STATE(FENCED)) {
         fprintf(to,
                 "Fenced: %s.\nNothing is uploaded, released or deleted. If this cluster should own "
                 "the store, stop the other one and run 'sluice store take-over'.\n",
@@ -84,7 +99,13 @@ static int send_change(struct cli *c, const Sluice__StoreChange *m)
 {
     const struct sluice_call_options o = {.timeout_ms = TIMEOUT_MS, .patient = true};
     Sluice__StoreReply *r;
-    int status = cli_request(c, FRAME_STORE_CHANGE, &m->base, &o, &r);
+    Sluice__StoreChange request = *m;
+    struct owner_wait wait = {0};
+    int status;
+    while ((status = cli_request(c, FRAME_STORE_CHANGE, &request.base, &o, &r)) == CLI_DONE &&
+           owner_wait_continue(c, &wait, r->watch, &request.owner_mark)) {
+        cli_free(r);
+    }
     if (status != CLI_DONE) {
         return status;
     }
@@ -202,7 +223,16 @@ static int run_include(struct cli *c)
 
 static int run_take_over(struct cli *c)
 {
-    return run_simple_change(c, CHANGE(TAKE_OVER));
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = CHANGE(TAKE_OVER);
+    m.force = cli_flag(c, "force");
+    m.owner_mark = TEXT(OWNER_WAIT_START);
+    return send_change(c, &m);
+}
+
+static int run_keep_serving(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(KEEP_SERVING));
 }
 
 /* ---- describe ---- */
@@ -413,8 +443,18 @@ const struct cli_command cli_store_take_over = {
     "",
     0,
     0,
-    "Make this cluster the store's owner, and fence any other cluster that uses it. This cluster "
-    "then permanently deletes the objects that it does not need, even if the other cluster needs "
-    "them.",
-    {{.name = NULL}},
+    "Make this cluster the store's owner, once the current owner has stopped. This also turns a "
+    "read-only copy into an ordinary cluster. This cluster then permanently deletes the objects "
+    "that it does not need, even if the other cluster needs them.",
+    {{"force", NULL, "take the store even from a running cluster, which then refuses puts"}},
     run_take_over};
+const struct cli_command cli_store_keep_serving = {
+    "store",
+    "keep-serving",
+    "",
+    0,
+    0,
+    "Accept puts and run jobs again, although another cluster has replaced this one. This cluster "
+    "then has no backup, and the other one may delete its released records.",
+    {{.name = NULL}},
+    run_keep_serving};

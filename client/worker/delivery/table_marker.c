@@ -21,7 +21,8 @@ static struct record_position get_position(const struct sink_batch *b, size_t i)
 
 static bool contains_position(const struct record_position_list *list, struct record_position at)
 {
-    return list->n > 0 && bsearch(&at, list->v, list->n, sizeof at, record_position_compare) != NULL;
+    return list->n > 0 &&
+           bsearch(&at, list->v, list->n, sizeof at, record_position_compare) != NULL;
 }
 
 /* Parses OFFSET.SUB. Returns the text after it. */
@@ -60,7 +61,8 @@ static char *format_positions(const struct sink_batch *b, enum sink_outcome outc
     size_t k = 0, n_stored = stored != NULL ? stored->n : 0;
     for (size_t i = 0; i < b->n; i++) {
         const struct record_position at = get_position(b, i);
-        for (int order; k < n_stored && (order = record_position_compare(&stored->v[k], &at)) <= 0; k++) {
+        for (int order; k < n_stored && (order = record_position_compare(&stored->v[k], &at)) <= 0;
+             k++) {
             if (order < 0) {
                 add_position(&list, stored->v[k]);
             }
@@ -143,7 +145,7 @@ bool pg_marker_save(struct database_session *u, const struct pg_marker *m,
                     const struct sink_batch *b)
 {
     const struct delivery_progress *before = &m->progress;
-    /* A change that was refused before a restore must not win over later ones: they are repeated. */
+    /* If a change that was refused before a restore succeeds, the later ones are repeated. */
     const struct delivery_progress next =
         progress_advance(before, b, m->upserts && has_written_now(m, b));
     const struct record_position last = get_position(b, b->n - 1);

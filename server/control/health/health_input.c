@@ -11,6 +11,7 @@
 #include "server/control/health/health_impl.h"
 #include "server/control/placement/node_history.h"
 #include "server/state/replica_count.h"
+#include "server/tiering/store/store_role.h"
 
 enum { REPORT_STALE_MS = 2 * REPORT_IDLE_MS };
 
@@ -251,6 +252,9 @@ struct health_input *health_input_gather(struct controller *c, bool leads)
         return in;
     }
     in->has_leader = leads;
+    enum store_role role = store_role_in_map(map);
+    in->replaced = role == STORE_ROLE_REPLACED;
+    in->drill = role == STORE_ROLE_DRILL;
     gather_nodes(c, map, in);
     if (leads) {
         gather_settings(c, in);

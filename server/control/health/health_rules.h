@@ -32,6 +32,7 @@
     X(STOP_BLOCKED, "stop_loses_majority", BLOCKS_STOP) \
     X(STOP_REPLACES, "stop_replaces_node", BLOCKS_STOP) \
     X(UNAVAILABLE, "unavailable", UNAVAILABLE) \
+    X(REPLACED, "cluster_replaced", UNAVAILABLE) \
     X(DOWN, "node_down", DEGRADED) \
     X(STALLED, "node_stalled", DEGRADED) \
     X(UNSTABLE, "node_unstable", DEGRADED) \
@@ -51,7 +52,8 @@
     X(STOP_EXEMPT, "stop_interrupts", NOTICE) \
     X(NODE_EXEMPT, "few_replicas", NOTICE) \
     X(ZONE_EXEMPT, "few_zones", NOTICE) \
-    X(LEVEL_HELD, "level_held", NOTICE)
+    X(LEVEL_HELD, "level_held", NOTICE) \
+    X(DRILL, "read_only_copy", NOTICE)
 
 enum health_kind {
 #define X(name, label, severity) HEALTH_##name,
@@ -98,6 +100,7 @@ struct health_input {
     bool has_leader;    /* the description comes from the controller's leader */
     bool space_pending; /* no `rebuild` is known yet */
     bool level_held;
+    bool replaced, drill; /* server/tiering/store/store_role.h */
     struct health_node nodes[NODES_MAX];
     unsigned n_nodes;
     struct health_zone zones[NODES_MAX];

@@ -32,6 +32,10 @@ static const struct {
     [HEALTH_UNAVAILABLE] = {"There is no working leader with a majority for $G.",
                             "Resolve the findings about nodes. If there are none, run 'sluice "
                             "cluster status' for the reason."},
+    [HEALTH_REPLACED] = {"Another cluster has replaced this one, which refuses puts and runs no "
+                         "jobs.",
+                         "Move the clients to the new cluster. 'sluice store describe' shows the "
+                         "alternatives."},
     [HEALTH_DOWN] = {"$N $i down.", "Start each node, or drain and remove it."},
     [HEALTH_STALLED] = {"$N $i stalled: the process responds, but makes no progress.",
                         "Check the node's disk and its log."},
@@ -81,6 +85,9 @@ static const struct {
                             "stream three or five replicas."},
     [HEALTH_LEVEL_HELD] = {"The feature level is held, so an upgrade enables no new features.",
                            "Run 'sluice cluster release' once you no longer need to roll back."},
+    [HEALTH_DRILL] = {"This cluster is a read-only copy for a drill. It runs no jobs, and has no "
+                      "backup.",
+                      "Delete it when the drill is over."},
 };
 
 /* Appends "1, 2 and 3" for nodes or "a, b or c" for zones, with at most LISTED_MAX entries. */

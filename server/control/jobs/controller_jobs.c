@@ -29,6 +29,7 @@
 #include "server/state/map_resource.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
+#include "server/tiering/store/store_role.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
 
@@ -372,6 +373,9 @@ static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
     Sluice__JobInfo next = *job;
     Sluice__Query query;
     Sluice__Position start;
+    if (store_role_in_map(x->call->c->map) == STORE_ROLE_DRILL) {
+        return err_code(SLUICE_E_REFUSED, x->err, "%s", store_role_explain(STORE_ROLE_DRILL));
+    }
     next.paused = false;
     x->unchanged = !job->paused;
     if (starts) {

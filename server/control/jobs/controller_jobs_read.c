@@ -16,6 +16,7 @@
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
 #include "server/state/access_state.h"
+#include "server/tiering/store/store_role.h"
 
 enum { LIST_MAX = 1000, LIST_BYTES = 2 << 20 };
 
@@ -271,7 +272,9 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
     size_t bytes = 0;
     reply.shards = xcalloc(limit, sizeof *reply.shards);
     reply.shared_connections = m->all_accounts && map->level >= FEATURE_LEVEL_DELEGATION;
-    const unsigned end = access_state_jobs_end(s);
+    /* Workers of every release stop a job that their list lacks. */
+    bool withheld = m->all_accounts && store_role_explain(store_role_in_map(map)) != NULL;
+    const unsigned end = withheld ? 0 : access_state_jobs_end(s);
     for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); i < end; i++) {
         const struct access_object *o = &s->objects[i];
         const char *name;
@@ -445,6 +448,7 @@ static void read_task(struct call *call)
     Sluice__JobTask *m = sluice__job_task__unpack(unpack_memory(), call->len, call->message);
     const struct access_object *o = job_find(call->c->map, m->account, m->kind, m->name);
     Sluice__JobInfo *job = o != NULL ? job_read(call->c->map, o) : NULL;
+    const char *withheld = store_role_explain(store_role_in_map(call->c->map));
     if (o != NULL &&
         (strcmp(call->caller.job, o->name) != 0 || strcmp(call->caller.account, o->account) != 0)) {
         call_error(
@@ -456,6 +460,8 @@ static void read_task(struct call *call)
                !job_connections_suit_worker(call->c->map, o->account, job, m->features)) {
         call_error(call, SLUICE_E_NOT_SUPPORTED,
                    "this worker is too old for the job's settings: upgrade it");
+    } else if (withheld != NULL) {
+        call_error(call, SLUICE_E_REFUSED, withheld);
     } else if (!job->ready) {
         call_error(call, SLUICE_E_NOT_READY, "the job's hidden streams are being created");
     } else {

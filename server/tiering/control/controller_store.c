@@ -8,6 +8,8 @@
 
 #include "proto/message.h"
 #include "server/keys/keys.h"
+#include "server/tiering/control/store_watch.h"
+#include "server/tiering/store/store_role.h"
 
 enum { INTERVAL_MIN_MS = 3000, SPACE_CHECK_MS = 1000 };
 enum { SHORT_FROM_PERCENT = 80, SHORT_UNTIL_PERCENT = 70 };
@@ -130,6 +132,7 @@ static void mark_short_nodes(struct controller *c, const Sluice__StoreConfig *m)
 static void stop_leading(struct controller *c)
 {
     store_setup_cancel(c);
+    store_watch_cancel(c);
     store_restore_cancel(c);
     store_change_reply_waiting(c, true);
     store_points_expire(c, true);
@@ -171,19 +174,21 @@ void controller_store_tick(struct controller *c)
     store_restore_tick(c);
     stream_restore_tick(c);
     store_setup_tick(c);
+    store_watch_tick(c);
     store_change_reply_waiting(c, false);
 }
 
 void controller_store_stats(struct controller *c, struct store_stats *out)
 {
     const Sluice__StoreConfig *m = store_control_config(c);
+    bool drill = store_role_of(m) == STORE_ROLE_DRILL;
     *out = (struct store_stats){.configured = m != NULL,
                                 .paused = m != NULL && m->paused,
-                                .fenced = m != NULL && m->fenced[0] != '\0',
+                                .fenced = m != NULL && m->fenced[0] != '\0' && !drill,
                                 .failing = c->store->claim.error[0] != '\0' ||
                                            c->store->sweep_error[0] != '\0' ||
                                            c->store->window.error[0] != '\0'};
-    if (m != NULL && store_config_backs_up(m)) {
+    if (m != NULL && store_config_backs_up(m) && !drill) {
         uint64_t point_ms = store_backup_status(c)->recovery_ms, now = env_wall_ms(c->o.env);
         out->backup_configured = 1;
         out->backup_age_s =

@@ -17,11 +17,11 @@
 #include "server/lane/lane.h"
 #include "server/state/freed_names.h"
 #include "server/state/restore_image.h"
+#include "server/tiering/store/store_role.h"
 
 enum { REPLY_ROWS_MAX = 10000 };
 
 #define RESTORING_USER "restore-administrator"
-#define READ_ONLY_REASON "this cluster is a read-only copy, and the store belongs to the original"
 
 static int put_message(struct controller_machine *image, enum access_type type, const char *account,
                        const char *name, const void *message)
@@ -205,7 +205,7 @@ static int replace_store(struct controller *c, const struct adoption *a,
     next.backup_key = stored.m->backup_key;
     next.backup_parameters = stored.m->backup_parameters;
     next.backup_since_ms = next.claimed_ms = controller_time(c);
-    next.fenced = a->read_only ? (char *)READ_ONLY_REASON : next.fenced;
+    next.fenced = a->read_only ? (char *)STORE_DRILL_REASON : next.fenced;
     next.sealed = (ProtobufCBinaryData){0};
     status.round = a->name.round;
     status.recovery_ms = a->catalog.recovery_ms;

@@ -9,6 +9,8 @@
 #include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
+#include "server/tiering/control/store_watch.h"
+#include "server/tiering/store/store_role.h"
 
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
 
@@ -63,7 +65,7 @@ int check_store_change(struct call *call, const Sluice__StoreChange *m, const ch
     call->level = m->backup_key.len > 0 ? FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_STORE;
     call->level = m->set_recovery_window ? FEATURE_LEVEL_POINTS : call->level;
     *err = NULL;
-    if ((unsigned)m->change > CHANGE(TAKE_OVER)) {
+    if ((unsigned)m->change > CHANGE(TAKE_OVER) && m->change != CHANGE(KEEP_SERVING)) {
         *err = "unknown change of the object store";
     } else if (m->change == CHANGE(SET)) {
         *err = check_set(m);
@@ -191,6 +193,22 @@ int store_connection_copy(struct controller *c, Sluice__StoreConfig *next,
                : SLUICE_E_OK;
 }
 
+/* The tests of a store write to it, which a drill must not do. Its credentials may change, because
+ * a take-over needs more permissions than a drill. */
+static void start_set(struct call *call, const Sluice__StoreConfig *next)
+{
+    const Sluice__StoreConfig *old = call->c->store->config.m;
+    if (store_role_of(old) != STORE_ROLE_DRILL) {
+        store_setup_start(call, next, false);
+    } else if (store_urls_equal(old->url, next->url) &&
+               store_urls_equal(old->address, next->address)) {
+        store_change_commit(call, next);
+    } else {
+        call_error(call, SLUICE_E_REFUSED,
+                   "this cluster is a read-only copy for a drill, so its store cannot be moved");
+    }
+}
+
 static void set_with_connection(struct call *call, const Sluice__StoreChange *m,
                                 Sluice__StoreConfig *next)
 {
@@ -205,7 +223,7 @@ static void set_with_connection(struct call *call, const Sluice__StoreChange *m,
     if (code != SLUICE_E_OK) {
         call_error(call, code, NULL);
     } else {
-        store_setup_start(call, next, false);
+        start_set(call, next);
     }
     free(next->sealed.data);
     store_connection_free(x);
@@ -247,7 +265,7 @@ static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__St
     if (m->no_connection || m->url[0] == 'f') {
         store_connection_copy(call->c, &next, &(Sluice__Connection)SLUICE__CONNECTION__INIT);
     }
-    store_setup_start(call, &next, false);
+    start_set(call, &next);
 }
 
 /* ---- other changes ---- */
@@ -283,6 +301,29 @@ static void lead_exclusion(struct call *call, const Sluice__StoreChange *m,
     free(ids);
 }
 
+static void lead_take_over(struct call *call, const Sluice__StoreChange *m,
+                           const Sluice__StoreConfig *old)
+{
+    if (m->force || store_watch_permits_take_over(call, m->owner_mark)) {
+        Sluice__StoreConfig next = *old;
+        next.replaced = false;
+        next.acknowledged_owner = 0;
+        store_setup_start(call, &next, true);
+    }
+}
+
+static void lead_keep_serving(struct call *call, const Sluice__StoreConfig *old)
+{
+    enum store_role role = store_role_of(old);
+    if (role == STORE_ROLE_OWNER || role == STORE_ROLE_DRILL) {
+        call_error(call, SLUICE_E_REFUSED, "no other cluster has replaced this one");
+        return;
+    }
+    Sluice__StoreConfig next = *old;
+    next.replaced = false;
+    store_change_commit(call, &next);
+}
+
 void lead_store_change(struct call *call)
 {
     struct controller *c = call->c;
@@ -303,7 +344,12 @@ void lead_store_change(struct call *call)
         call_error(call, SLUICE_E_NOT_FOUND,
                    "the cluster has no object store: run 'sluice store set' first");
     } else if (m->change == CHANGE(TAKE_OVER)) {
-        store_setup_start(call, old, true);
+        lead_take_over(call, m, old);
+    } else if (m->change == CHANGE(KEEP_SERVING)) {
+        lead_keep_serving(call, old);
+    } else if (m->change == CHANGE(RESUME) && store_role_of(old) == STORE_ROLE_DRILL) {
+        call_error(call, SLUICE_E_REFUSED,
+                   "this cluster is a read-only copy for a drill, and writes nothing to the store");
     } else if (names_stream(m)) {
         lead_exclusion(call, m, old);
     } else {

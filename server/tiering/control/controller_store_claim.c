@@ -2,16 +2,33 @@
  *
  * Every step begins with a listing of the claims, so a new leader needs no state. Depending on the
  * listing, the leader fences the cluster, writes the newest claim, deletes its older claims, or
- * commits a new token. */
+ * commits a new token. The listings also show whether another cluster is watching this one
+ * (../store/owner_watch.h), or has replaced it. */
 #include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
+#include "server/tiering/control/store_watch.h"
+#include "server/tiering/store/backup_capture.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/owner_watch.h"
 #include "server/tiering/store/store_claim.h"
+#include "server/tiering/store/store_role.h"
 
-enum { BUSY_RETRY_MS = 1000, FAILURE_RETRY_MS = 30000 };
+enum { BUSY_RETRY_MS = 1000, STARTING_RETRY_MS = 2000, STARTING_MS = 60000 };
+
+static uint64_t get_poll_ms(const struct controller *c)
+{
+    return owner_poll_ms(backup_round_ms(c->settings));
+}
+
+uint8_t *store_claim_own_text(const struct controller *c, size_t *len)
+{
+    bool states_round = c->map->level >= FEATURE_LEVEL_POINTS;
+    return store_claim_text(c->map->cluster_id,
+                            states_round ? (uint32_t)backup_round_ms(c->settings) : 0, len);
+}
 
 static void submit_request(struct controller *c, struct object_request *r, object_done_cb done)
 {
@@ -25,7 +42,9 @@ static void record_failure(struct controller *c, const char *operation, const ch
     bool first = claim->error[0] == '\0';
     char quoted[ERR_MAX];
     err_set(claim->error, "cannot %s: %s", operation, reason);
-    claim->next_ms = controller_now(c) + min_u64(store_control_interval_ms(c), FAILURE_RETRY_MS);
+    /* A cluster that returns after a loss serves its clients until it has seen the claims. */
+    bool starting = controller_now(c) < c->store->started_ms + STARTING_MS;
+    claim->next_ms = controller_now(c) + (starting ? STARTING_RETRY_MS : get_poll_ms(c));
     if (first) {
         log_warn(c->o.log, "cannot confirm that this cluster owns the object store",
                  "reason=\"%s\"", log_quoted(quoted, sizeof quoted, claim->error));
@@ -37,7 +56,8 @@ static void record_success(struct controller *c)
     struct store_claiming *claim = &c->store->claim;
     uint64_t now = controller_now(c);
     claim->error[0] = '\0';
-    claim->next_ms = claim->renew_ms > now ? claim->renew_ms : now + store_control_interval_ms(c);
+    claim->due_ms = claim->renew_ms > now ? claim->renew_ms : now + store_control_interval_ms(c);
+    claim->next_ms = min_u64(claim->due_ms, now + get_poll_ms(c));
 }
 
 static void on_fenced(void *arg, int code, const struct controller_result *r)
@@ -48,16 +68,30 @@ static void on_fenced(void *arg, int code, const struct controller_result *r)
         const char *reason = store_control_config(c)->fenced;
         log_error(c->o.log, "this cluster has stopped writing to the object store", "reason=\"%s\"",
                   reason);
+        if (store_control_config(c)->replaced) {
+            log_error(c->o.log, "this cluster was replaced, so it refuses puts and runs no jobs",
+                      NULL);
+        }
         controller_audit(c, "sluice:FenceStore", "*", reason);
     }
 }
 
-/* The commit proves that the configuration was current, so a deposed leader fences nothing. */
-void store_claim_fence(struct controller *c, const char *reason)
+/* The commit proves that the configuration was current, so a deposed leader fences nothing.
+ * `successor` is the owner that has replaced this cluster, or 0. */
+static void commit_fence(struct controller *c, const char *reason, uint32_t successor)
 {
     Sluice__StoreConfig next = *c->store->config.m;
     next.fenced = (char *)(uintptr_t)reason;
+    next.replaced = successor != 0;
+    next.acknowledged_owner = successor;
     store_control_propose(c, STORE_CONFIG_NAME, &next, on_fenced);
+}
+
+void store_claim_fence(struct controller *c, const char *reason)
+{
+    if (store_role_of(c->store->config.m) == STORE_ROLE_OWNER) {
+        commit_fence(c, reason, 0);
+    }
 }
 
 static void propose_fence(struct controller *c, const Sluice__StoreConfig *m,
@@ -72,7 +106,7 @@ static void propose_fence(struct controller *c, const Sluice__StoreConfig *m,
                 "write: a copy of this cluster uses it, or this cluster runs from older disks",
                 rival->serial, rival->owner);
     }
-    store_claim_fence(c, reason);
+    commit_fence(c, reason, rival->owner > m->owner ? rival->owner : 0);
     c->store->claim.error[0] = '\0';
     c->store->claim.next_ms = controller_now(c) + BUSY_RETRY_MS;
 }
@@ -108,7 +142,7 @@ static void write_claim(struct controller *c, const Sluice__StoreConfig *m)
 {
     struct object_request *r = object_request_new(OBJECT_PUT, "");
     store_claim_name(m, r->name);
-    r->data = store_claim_text(c->map->cluster_id, &r->len);
+    r->data = store_claim_own_text(c, &r->len);
     submit_request(c, r, on_claim_written);
 }
 
@@ -148,6 +182,34 @@ static bool delete_old_claims(struct controller *c, const Sluice__StoreConfig *m
     return n > 0;
 }
 
+static void on_answered(struct object_request *r)
+{
+    struct controller *c = r->user;
+    c->store->claim.answer = NULL; /* the next listing repeats a failed answer */
+    object_request_free(r);
+}
+
+/* A paused or fenced owner answers too, because it still serves clients that need the store. */
+static void answer_challenges(struct controller *c, const struct object_request *listing)
+{
+    enum { CHALLENGES_MAX = 16 };
+    struct object_request *r = object_request_new(OBJECT_DELETE, "");
+    r->entries = xcalloc(CHALLENGES_MAX, sizeof *r->entries);
+    for (size_t i = 0; i < listing->n_entries && r->n_entries < CHALLENGES_MAX; i++) {
+        const char *name = listing->entries[i].name;
+        if (strncmp(name, OWNER_CHALLENGES, strlen(OWNER_CHALLENGES)) == 0 &&
+            !store_watch_has_challenge(c, name)) {
+            r->entries[r->n_entries++] = listing->entries[i];
+        }
+    }
+    if (r->n_entries > 0 && c->store->claim.answer == NULL) {
+        c->store->claim.answer = r;
+        object_store_submit(c->store->objects, r, on_answered, c);
+    } else {
+        object_request_free(r);
+    }
+}
+
 static void act_on_listing(struct controller *c, const Sluice__StoreConfig *m,
                            struct object_request *listing)
 {
@@ -157,10 +219,17 @@ static void act_on_listing(struct controller *c, const Sluice__StoreConfig *m,
     bool after_put = claim->put_done;
     claim->put_done = false;
     claim->confirmed = found.has_newest;
-    if (found.has_rival) {
+    bool fenced = m->fenced[0] != '\0';
+    if (found.complete && found.highest <= m->owner) {
+        answer_challenges(c, listing);
+    }
+    if (found.has_rival &&
+        (!fenced || found.rival.owner > max_u64(m->owner, m->acknowledged_owner))) {
         propose_fence(c, m, &found.rival);
     } else if (!found.complete) {
         record_failure(c, "list the claims", listing->error);
+    } else if (fenced) {
+        record_success(c);
     } else if (!found.has_newest && after_put) {
         record_failure(c, "write the claim", "the store accepted it, but does not list it");
     } else if (!found.has_newest) {
@@ -175,12 +244,18 @@ static void act_on_listing(struct controller *c, const Sluice__StoreConfig *m,
     }
 }
 
+static bool checks_claims(const Sluice__StoreConfig *m)
+{
+    enum store_role role = store_role_of(m);
+    return role == STORE_ROLE_OWNER || role == STORE_ROLE_FENCED;
+}
+
 static void on_claims_listed(struct object_request *r)
 {
     struct controller *c = r->user;
     c->store->claim.request = NULL;
     const Sluice__StoreConfig *m = store_control_config(c);
-    if (controller_ready(c) && c->store->objects != NULL && m->fenced[0] == '\0') {
+    if (controller_ready(c) && c->store->objects != NULL && checks_claims(m)) {
         act_on_listing(c, m, r);
     }
     object_request_free(r);
@@ -188,9 +263,15 @@ static void on_claims_listed(struct object_request *r)
 
 void store_claim_tick(struct controller *c)
 {
-    const struct store_control *s = c->store;
-    if (s->claim.request == NULL && controller_now(c) >= s->claim.next_ms &&
-        s->config.m->fenced[0] == '\0') {
+    struct store_control *s = c->store;
+    uint64_t now = controller_now(c), round = store_backup_status(c)->round;
+    if (round != s->claim.round && s->claim.next_ms != 0) { /* a round is a sign of life, too */
+        s->claim.next_ms =
+            max_u64(s->claim.next_ms, min_u64(s->claim.due_ms, now + get_poll_ms(c)));
+    }
+    s->claim.round = round;
+    if (s->claim.request == NULL && now >= s->claim.next_ms && checks_claims(s->config.m)) {
+        s->claim.due_ms = 0;
         submit_request(c, store_owners_request(s->config.m->owner), on_claims_listed);
     }
 }
@@ -199,7 +280,8 @@ void store_claim_cancel(struct controller *c)
 {
     struct store_claiming *claim = &c->store->claim;
     object_request_cancel(claim->request);
-    claim->request = NULL;
+    object_request_cancel(claim->answer);
+    claim->request = claim->answer = NULL;
     claim->next_ms = 0;
     claim->put_done = claim->confirmed = false;
 }

@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/unpack.h"
 #include "server/tiering/control/store_damage_report.h"
+#include "server/tiering/store/store_role.h"
 
 /* Below the second for which another node waits for a read that it has forwarded. */
 enum { STATUS_TIMEOUT_MS = 700 };
@@ -64,6 +65,10 @@ static char *get_last_error(struct store_control *s)
 bool store_status_note(struct controller *c, char note[ERR_MAX])
 {
     const Sluice__StoreConfig *m = store_control_config(c);
+    if (store_role_explain(store_role_of(m)) != NULL) {
+        err_set(note, "%s", store_role_explain(store_role_of(m)));
+        return true;
+    }
     if (m != NULL && m->fenced[0] != '\0') {
         err_set(note,
                 "this cluster is fenced from its object store, so it uploads and backs up "
@@ -122,7 +127,13 @@ static void fill_state(struct controller *c, Sluice__StoreReply *reply,
     reply->keep_deleted_hours = m->keep_deleted_hours;
     reply->plain = m->plain;
     reply->owner = m->owner;
-    reply->fenced = m->fenced;
+    reply->replaced = store_role_of(m) == STORE_ROLE_REPLACED;
+    reply->read_only = store_role_of(m) == STORE_ROLE_DRILL;
+    if (reply->read_only) { /* earlier clients advise a fenced cluster to take the store over */
+        reply->state = SLUICE__STORE_REPLY__STATE__PAUSED;
+    } else {
+        reply->fenced = m->fenced;
+    }
     reply->error = get_last_error(s);
     reply->claimed_ms = m->claimed_ms;
     reply->tombstones = count_tombstones(c->map);

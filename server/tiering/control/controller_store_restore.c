@@ -13,6 +13,7 @@
 #include "server/state/deleted_principals.h"
 #include "server/tiering/control/revived_credentials.h"
 #include "server/tiering/control/store_restore.h"
+#include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/backup_listing.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
@@ -35,6 +36,7 @@ struct store_restore {
     struct backup_listing listing;
     struct store_newest newest;
     struct store_upload claim;
+    uint32_t silent_owner; /* that was watched */
     bool claimed;
 };
 
@@ -188,12 +190,14 @@ static void on_owners_listed(struct object_request *r)
         submit_request(x, next, on_owners_listed);
     } else if (r->status != 0 || x->newest.owner == UINT32_MAX) {
         refuse(x, SLUICE_E_REFUSED, "cannot list the store's claims", r->error);
+    } else if (!x->m->force && x->newest.owner > x->silent_owner) {
+        refuse(x, SLUICE_E_IN_USE, "another restore has claimed the store meanwhile", "");
     } else {
         char name[OBJECT_NAME_MAX];
         size_t len;
         x->config.owner = (uint32_t)max_u64(x->config.owner, x->newest.owner + 1);
         store_claim_name(&x->config, name);
-        uint8_t *text = store_claim_text(x->c->map->cluster_id, &len);
+        uint8_t *text = store_claim_own_text(x->c, &len);
         x->claim = (struct store_upload){.store = &x->objects, .done = on_claimed};
         store_upload_start(&x->claim, name, text, len);
     }
@@ -284,6 +288,20 @@ static bool refuse_other_account(struct store_restore *x, const struct controlle
     return refused;
 }
 
+static void claim_if_silent(struct store_restore *x, const struct adoption *newest)
+{
+    if (x->m->force ||
+        store_watch_permits_restore(x->c, &x->config, x->m->owner_mark, newest, &x->silent_owner)) {
+        submit_request(x, store_newest_start(&x->newest, STORE_OWNERS), on_owners_listed);
+        return;
+    }
+    struct call *call = release_call(x);
+    if (call != NULL) {
+        call_wait(call);
+    }
+    free_restore(x);
+}
+
 static void use_backup(struct store_restore *x)
 {
     struct adoption a = {.name = x->reader.point.name,
@@ -304,7 +322,7 @@ static void use_backup(struct store_restore *x)
     if (!refused && (x->claimed || x->m->read_only || x->m->dry_run)) {
         adopt(x, &a);
     } else if (!refused) {
-        submit_request(x, store_newest_start(&x->newest, STORE_OWNERS), on_owners_listed);
+        claim_if_silent(x, &a);
     }
     controller_machine_free(a.machine);
     backup_catalog_deinit(&a.catalog);
@@ -459,7 +477,8 @@ void lead_store_restore(struct call *call)
     } else if (m->stream[0] != '\0') {
         stream_restore_start(call, m);
         return;
-    } else {
+    } else if (m->root.len == 0 || m->dry_run || m->read_only || m->force ||
+               !store_watch_defers(call, m->url, m->owner_mark)) {
         restore_cluster(call, m);
         return;
     }

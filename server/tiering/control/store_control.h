@@ -19,6 +19,8 @@ int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const 
 /* These handle STORE_CHANGE and STORE_RESTORE, on the leader. */
 void lead_store_change(struct call *call);
 void lead_store_restore(struct call *call);
+/* Returns true if an encoded reply only reports that the store's owner is being watched. */
+bool store_reply_is_watch(uint8_t kind, const void *message, size_t len);
 /* Serves STORE_DESCRIBE. */
 void read_store(struct call *call);
 /* Returns true if the call is such a read that waits for the store. */

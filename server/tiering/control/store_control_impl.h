@@ -11,10 +11,13 @@
 /* The leader's checks and renewals of its claim. */
 struct store_claiming {
     struct object_request *request;
-    uint64_t next_ms;  /* of the next listing */
-    uint64_t renew_ms; /* no new token before this time */
-    bool put_done;     /* the previous request wrote the newest claim */
-    bool confirmed;    /* a listing has shown the newest claim */
+    struct object_request *answer; /* deletes the challenges of clusters that watch this one */
+    uint64_t next_ms;              /* of the next listing */
+    uint64_t due_ms;               /* rounds postpone that listing until this time at most */
+    uint64_t round;                /* the last one that has postponed it */
+    uint64_t renew_ms;             /* no new token before this time */
+    bool put_done;                 /* the previous request wrote the newest claim */
+    bool confirmed;                /* a listing has shown the newest claim */
     char error[ERR_MAX];
 };
 
@@ -92,6 +95,7 @@ struct store_control {
     uint64_t leading_since_ms; /* identifies the leadership to which the work belongs; 0: none */
     uint64_t space_ms;         /* of the next check of the nodes' disks */
     struct store_claiming claim;
+    struct store_watch *watch; /* of another owner, or NULL */
     struct store_setup *setup; /* the SET or TAKE_OVER that is testing the store, or NULL */
     struct call *waiting;      /* a committed SET or TAKE_OVER that waits for its claim, or NULL */
     uint64_t waiting_until_ms;

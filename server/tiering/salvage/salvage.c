@@ -43,7 +43,9 @@ const char *salvage_parse_options(struct salvage_options *o, int *argc, char **a
     int n = 1;
     for (int i = 1; wanted && i < *argc; i++) {
         const char **variable = find_option(o, argv[i], &value);
-        if (variable == NULL) {
+        if (strcmp(argv[i], "--force") == 0) {
+            o->force = true;
+        } else if (variable == NULL) {
             argv[n++] = argv[i];
         } else if (value == NULL && (i + 1 == *argc || strncmp(argv[i + 1], "--", 2) == 0)) {
             return "--salvage, --passphrase-file, --address and --store-ca each need a value";

@@ -11,6 +11,7 @@ struct salvage_options {
     const char *passphrase_file; /* "-" is standard input */
     const char *address;         /* of the S3 server, or NULL */
     const char *ca_file;         /* with that server's CA certificates, or NULL */
+    bool force;                  /* it does not wait for the store's owner to be silent */
     int (*run)(struct env *env); /* runs the loop until env_stop() */
 };
 

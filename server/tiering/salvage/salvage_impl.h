@@ -65,6 +65,10 @@ bool salvage_check_object(struct salvage *x, const char *name, bool *exists);
 /* Uploads x->tail unless it is empty, and starts the next one. */
 bool salvage_put_tail(struct salvage *x);
 
+/* ---- salvage_watch.c ---- */
+/* Waits until the store's owner counts as silent. Fails if it is running. */
+bool salvage_await_silence(struct salvage *x);
+
 /* ---- salvage_shard.c ---- */
 /* Uploads what the node has of a shard beyond the store's backup, and adds its entry. */
 bool salvage_shard(struct salvage *x, const struct map_shard *m);

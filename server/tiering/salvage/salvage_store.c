@@ -13,7 +13,7 @@
 #include "server/tiering/store/store_open.h"
 #include "server/tiering/store/store_upload.h"
 
-enum { PUT_ATTEMPTS = 3, CLAIM_BYTES_MAX = 256 };
+enum { PUT_ATTEMPTS = 3 };
 
 /* ---- blocking requests ---- */
 
@@ -123,15 +123,12 @@ static bool write_marker(struct salvage *x)
 
 static bool check_claim(struct salvage *x, const char *name)
 {
-    size_t len;
-    uint8_t *text = store_claim_text(x->identity.cluster_id, &len);
-    struct object_request *r = get_object(x, name, CLAIM_BYTES_MAX);
+    struct object_request *r = get_object(x, name, STORE_CLAIM_BYTES_MAX);
     bool ok = r->status == 0 &&
-              ((r->len == len && memcmp(r->data, text, len) == 0) ||
+              (store_claim_is_of(r->data, r->len, x->identity.cluster_id) ||
                err_fail(x->error, "another cluster owns this store, or has been "
                                   "restored from it: salvage this node to an unused prefix"));
     object_request_free(r);
-    free(text);
     return ok;
 }
 
@@ -225,7 +222,7 @@ static bool claim_store(struct salvage *x)
     claim.tokens = &token;
     store_claim_name(&claim, name);
     size_t len;
-    uint8_t *text = store_claim_text(x->identity.cluster_id, &len);
+    uint8_t *text = store_claim_text(x->identity.cluster_id, 0, &len);
     return salvage_put(x, name, text, len);
 }
 
@@ -238,7 +235,8 @@ bool salvage_open_store(struct salvage *x)
     x->elsewhere = own.m == NULL || !store_urls_equal(own.m->url, x->options->url);
     /* The first reading tests the passphrase, and the second follows the claim (T11). */
     bool ok = open_objects(x, own.m) && (!x->elsewhere || write_marker(x)) && check_owners(x) &&
-              load_backup(x, false) && claim_store(x) && load_backup(x, true);
+              load_backup(x, false) && salvage_await_silence(x) && check_owners(x) &&
+              claim_store(x) && load_backup(x, true);
     store_config_deinit(&own);
     return ok;
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "proto/base.h"
 #include "proto/util/str.h"
@@ -34,13 +35,38 @@ void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX])
              m->owner, m->serial, m->tokens[m->n_tokens - 1]);
 }
 
-uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len)
+uint8_t *store_claim_text(const uint8_t cluster_id[16], uint32_t round_ms, size_t *len)
 {
-    enum { TEXT_MAX = 64 };
-    char cluster[33], *text = xmalloc(TEXT_MAX);
+    char cluster[33], *text = xmalloc(STORE_CLAIM_BYTES_MAX);
     *hex_write(cluster, cluster_id, 16) = '\0';
-    *len = (size_t)snprintf(text, TEXT_MAX, "cluster %s\n", cluster);
+    *len = (size_t)snprintf(text, STORE_CLAIM_BYTES_MAX, "cluster %s\n", cluster);
+    if (round_ms != 0) {
+        *len += (size_t)snprintf(text + *len, STORE_CLAIM_BYTES_MAX - *len,
+                                 "round-ms %08" PRIx32 "\n", round_ms);
+    }
     return (uint8_t *)text;
+}
+
+bool store_claim_is_of(const uint8_t *text, size_t len, const uint8_t cluster_id[16])
+{
+    size_t n;
+    uint8_t *line = store_claim_text(cluster_id, 0, &n);
+    bool equal = len >= n && memcmp(text, line, n) == 0;
+    free(line);
+    return equal;
+}
+
+uint64_t store_claim_round_ms(const uint8_t *text, size_t len)
+{
+    enum { DIGITS = 8, ROUND_MAX_MS = 60000 };
+    static const char label[] = "\nround-ms ";
+    const char *p = len > 0 ? memmem(text, len, label, strlen(label)) : NULL;
+    if (p == NULL || (size_t)((const char *)text + len - p) < strlen(label) + DIGITS) {
+        return 0;
+    }
+    uint64_t round_ms;
+    p += strlen(label);
+    return store_parse_hex(&p, DIGITS, &round_ms) && round_ms <= ROUND_MAX_MS ? round_ms : 0;
 }
 
 bool store_claim_parse(const char *name, struct store_claim *out)
@@ -72,6 +98,13 @@ static void evaluate_claim(const Sluice__StoreConfig *m, const struct store_clai
         out->has_rival = true;
         out->rival = *claim;
     }
+}
+
+bool store_claim_is_own(const Sluice__StoreConfig *m, const struct store_claim *claim)
+{
+    struct store_owners found = {0};
+    evaluate_claim(m, claim, &found);
+    return found.has_own;
 }
 
 void store_owners_evaluate(const Sluice__StoreConfig *m, const struct object_request *listing,

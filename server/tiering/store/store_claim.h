@@ -1,7 +1,10 @@
 /* store_claim.h: claims, the objects by which a cluster shows that it owns a store (T11). The
  * functions are pure. README.md explains why the rules never fence a healthy cluster.
  *
- *     owner/N-SERIAL-TOKEN     8, 16 and 16 hexadecimal digits */
+ *     owner/N-SERIAL-TOKEN     8, 16 and 16 hexadecimal digits
+ *
+ * A claim has the line "cluster ID", and from feature level 15 on "round-ms INTERVAL", with 32 and
+ * 8 hexadecimal digits. The second line promises that the owner answers owner_watch.h. */
 #ifndef SLUICE_STORE_CLAIM_H
 #define SLUICE_STORE_CLAIM_H
 
@@ -9,6 +12,7 @@
 #include "server/tiering/store/object_store.h"
 
 enum { STORE_TOKENS_MAX = 16 }; /* tokens that the configuration remembers */
+enum { STORE_CLAIM_BYTES_MAX = 256 };
 
 struct store_claim {
     uint32_t owner;
@@ -25,8 +29,14 @@ void store_sequence_prefix(const char *prefix, uint32_t owner, uint64_t sequence
 
 /* Writes the name of the configuration's newest claim. */
 void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX]);
-/* Returns the contents of a claim, which the caller frees. */
-uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len);
+/* Returns the contents of a claim, which the caller frees. A `round_ms` of 0 is left out. */
+uint8_t *store_claim_text(const uint8_t cluster_id[16], uint32_t round_ms, size_t *len);
+/* Returns true if a claim's contents name this cluster. */
+bool store_claim_is_of(const uint8_t *text, size_t len, const uint8_t cluster_id[16]);
+/* Returns the interval of rounds in a claim's contents, or 0 if it has no valid one. */
+uint64_t store_claim_round_ms(const uint8_t *text, size_t len);
+/* Returns true if the claim has one of the configuration's tokens. */
+bool store_claim_is_own(const Sluice__StoreConfig *m, const struct store_claim *claim);
 /* Returns false if the name is not that of a claim. */
 bool store_claim_parse(const char *name, struct store_claim *out);
 

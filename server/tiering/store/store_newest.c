@@ -2,7 +2,7 @@
 #include "server/tiering/store/store_newest.h"
 
 #include "proto/base.h"
-#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/backup_point.h"
 #include "server/tiering/store/store_claim.h"
 
 enum { STEP_GROWTH = 8 };
@@ -26,17 +26,17 @@ struct object_request *store_newest_start(struct store_newest *s, const char *pr
     return create_listing(s, prefix);
 }
 
-/* Records the listing's last state or claim. Returns false if it has none. */
+/* Records the listing's last point, state or claim. Returns false if it has none. */
 static bool record_last_name(struct store_newest *s, const struct object_request *listing)
 {
     for (size_t i = listing->n_entries; i-- > 0;) {
         const char *name = listing->entries[i].name;
-        struct backup_state_name state;
+        struct backup_point p;
         struct store_claim claim;
-        bool is_state = backup_state_name_parse(name, &state);
-        if (is_state || store_claim_parse(name, &claim)) {
-            s->owner = is_state ? state.owner : claim.owner;
-            s->sequence = is_state ? state.round : claim.serial;
+        bool is_backup = backup_point_parse(name, &p) || backup_state_name_parse(name, &p.name);
+        if (is_backup || store_claim_parse(name, &claim)) {
+            s->owner = is_backup ? p.name.owner : claim.owner;
+            s->sequence = is_backup ? p.name.round : claim.serial;
             memcpy(s->name, name, sizeof s->name);
             return true;
         }

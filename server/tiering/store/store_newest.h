@@ -1,7 +1,7 @@
-/* store_newest.h: finds the newest state or claim in a store.
+/* store_newest.h: finds the newest point, state or claim in a store.
  *
  * A bucket that refuses deletions, or a replica that does not receive them, gains half a million
- * states a year. Reading them all would outlast a restore's timeout. Both kinds of names start with
+ * states a year. Reading them all would outlast a restore's timeout. All these names start with
  * an owner and a sequence number, so the search skips ahead and then bisects. */
 #ifndef SLUICE_STORE_NEWEST_H
 #define SLUICE_STORE_NEWEST_H
@@ -18,7 +18,7 @@ struct store_newest {
     bool bisecting;
 };
 
-/* Returns the first listing to submit. `prefix` is STORE_STATES or STORE_OWNERS. */
+/* Returns the first listing to submit. `prefix` is STORE_POINTS, STORE_STATES or STORE_OWNERS. */
 struct object_request *store_newest_start(struct store_newest *s, const char *prefix);
 /* Evaluates a completed listing, and returns the next one to submit. Returns NULL if the search is
  * complete, or if the listing has failed. */

@@ -213,6 +213,7 @@ STORY(t11_a_restore_yields_to_a_state_of_its_own_owner_number)
     uint8_t box[KEY_SHARE];
     Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
     CHECK(decode(unlock_backup(w, &m, box)).code == 0);
+    m.force = true; /* so that it claims at once */
     struct client *c = dial(w, 1);
     uint64_t request = client_send(c, FRAME_STORE_RESTORE, &m, NULL, 0);
     for (unsigned ms = 0; list_objects(STORE_OWNERS "00000002") == 0; ms++) {

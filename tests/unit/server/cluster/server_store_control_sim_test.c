@@ -390,6 +390,7 @@ STORY(a_clone_is_fenced_and_deletes_nothing_until_it_takes_over)
 
     Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
     m.change = CHANGE(TAKE_OVER);
+    m.force = true; /* the original is running */
     CHECK(request_code(dial(w, 1), FRAME_STORE_CHANGE, &m) == 0);
     run_ms(w, 2 * CLAIM_MS);
     CHECK(get_lane(clone, 0)->store->writable && get_lane(clone, 0)->store->owner == 2);
@@ -455,6 +456,8 @@ STORY(the_owner_is_checked_after_choosing_what_to_delete)
     object_sim_write(store, RIVAL, "", 0);
     run_ms(w, 2 * HOUR_MS);
     CHECK(count_objects(extent) == 1 && describe_store(w)->state == STATE(FENCED));
+    CHECK(change_store(w, CHANGE(TAKE_OVER), "") == SLUICE_E_CONFLICT); /* it watches the rival */
+    run_ms(w, 5 * CLAIM_MS);
     CHECK(change_store(w, CHANGE(TAKE_OVER), "") == 0 && get_config(w)->owner == 8);
 }
 

@@ -45,13 +45,20 @@ static inline void tier_tune(struct settings *s, unsigned node)
     s->test_store_arg = object_sim_client(tier.store, node);
 }
 
-/* Sends a request on a new connection, and returns the reply. */
+/* Sends a request on a new connection, and returns the reply. Like the library, it repeats the
+ * request while the cluster watches a store's owner. */
 static inline const struct got *ask(struct world *w, unsigned node, uint8_t kind, const void *m)
 {
-    struct client *c = dial(w, node);
-    const struct got *g = client_await(c, client_send(c, kind, m, NULL, 0), 30000);
-    env_conn_close(&c->conn);
-    return g;
+    bool may_watch = kind == FRAME_STORE_RESTORE || kind == FRAME_STORE_CHANGE;
+    for (uint64_t until_ms = now_ms(w) + 30000;; run_ms(w, 200)) {
+        struct client *c = dial(w, node);
+        const struct got *g = client_await(c, client_send(c, kind, m, NULL, 0), 30000);
+        env_conn_close(&c->conn);
+        if (!may_watch || g == NULL || decode(g).code != SLUICE_E_CONFLICT ||
+            now_ms(w) >= until_ms) {
+            return g;
+        }
+    }
 }
 
 static inline void change_store(struct world *w, Sluice__StoreChange__Change change)
