@@ -381,6 +381,10 @@ static void propose_image(struct call *call, const struct controller_machine *im
         cluster_map_unref(map);
     } else {
         report_omitted(call->c, image, omitted, e.request_id);
+        for (size_t i = 0; details != NULL && i < details->n_damage; i++) {
+            log_warn(call->c->o.log, "the restore passes over an object", "object=%s reason=\"%s\"",
+                     details->damage[i]->object, details->damage[i]->problem);
+        }
         sluice__store_restore_reply__free_unpacked(call->c->store->details, NULL);
         call->c->store->details = details != NULL ? message_clone(&details->base) : NULL;
         call_propose(call, &e, store_adopt_reply);

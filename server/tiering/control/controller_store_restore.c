@@ -313,6 +313,12 @@ static void use_backup(struct store_restore *x)
                          .secret = x->connection != NULL ? x->connection->secret : "",
                          .read_only = x->m->read_only,
                          .resume_jobs = x->m->resume_jobs};
+    struct damage_report damage = {0};
+    Sluice__StoreRestoreReply details = SLUICE__STORE_RESTORE_REPLY__INIT;
+    damage_report_add_skipped(&damage, &x->reader);
+    details.damage = damage.v;
+    details.n_damage = damage.n;
+    a.details = &details;
     x->reader.machine = NULL;
     x->reader.catalog = (struct backup_catalog){0};
     if (!x->claimed) {
@@ -326,6 +332,7 @@ static void use_backup(struct store_restore *x)
     }
     controller_machine_free(a.machine);
     backup_catalog_deinit(&a.catalog);
+    damage_report_deinit(&damage);
 }
 
 static void finish_reading(struct store_restore *x)

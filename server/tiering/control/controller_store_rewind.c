@@ -43,6 +43,9 @@ static void on_point_read(struct backup_reader *r, int code, const char *error)
         backup_point_describe(&r->next, &p->next);
         p->details.point = &p->point;
         p->details.next_point = r->next.time_ms != 0 ? &p->next : NULL;
+        damage_report_add_skipped(&p->damage, r);
+        p->details.damage = p->damage.v;
+        p->details.n_damage = p->damage.n;
     }
     p->done(p);
 }
@@ -69,6 +72,7 @@ void point_read_end(struct point_read *p)
 {
     backup_reader_end(&p->reader);
     revived_credentials_free(&p->details);
+    damage_report_deinit(&p->damage);
     p->started = p->finished = false;
 }
 

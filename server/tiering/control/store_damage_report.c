@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/tiering/store/backup_reader.h"
 
 enum { REPORT_MAX = 5000 };
 
@@ -68,6 +69,34 @@ void damage_report_add_list(struct damage_report *r, const struct damage_list *l
         m.from_offset = item->from;
         m.to_offset = item->to;
         m.repaired = item->repaired;
+        damage_report_add(r, &m);
+    }
+}
+
+/* Returns true if the reader would have returned a later backup, had this object been intact. */
+static bool has_lost_round(const struct backup_reader *reader, const char *name)
+{
+    struct backup_point lost = {0};
+    const struct backup_state_name *used = &reader->point.name;
+    if (!backup_point_parse(name, &lost) &&
+        (reader->at_ms != 0 || !backup_state_name_parse(name, &lost.name))) {
+        return false;
+    }
+    return lost.name.owner != used->owner ? lost.name.owner > used->owner
+                                          : lost.name.round > used->round;
+}
+
+void damage_report_add_skipped(struct damage_report *r, const struct backup_reader *reader)
+{
+    for (unsigned i = 0; i < reader->n_skipped; i++) {
+        const struct backup_skipped *skipped = &reader->skipped[i];
+        char problem[ERR_MAX];
+        Sluice__StoreDamage m = SLUICE__STORE_DAMAGE__INIT;
+        m.object = (char *)(uintptr_t)skipped->name;
+        m.repaired = !has_lost_round(reader, skipped->name);
+        err_set(problem, "%s%s", skipped->reason,
+                m.repaired ? "" : "; an earlier restore point is used");
+        m.problem = problem;
         damage_report_add(r, &m);
     }
 }

@@ -6,6 +6,8 @@
 #include "server/tiering/store/damage_list.h"
 #include "sluice.pb-c.h"
 
+struct backup_reader;
+
 /* A zeroed report is empty. It owns its messages. */
 struct damage_report {
     Sluice__StoreDamage **v;
@@ -19,6 +21,8 @@ void damage_report_add_list(struct damage_report *r, const struct damage_list *l
                             const struct cluster_map *map);
 /* Adds a copy of the message. A full report ends with a message that says so. */
 void damage_report_add(struct damage_report *r, const Sluice__StoreDamage *m);
+/* Adds the states and restore points that the reader has passed over. */
+void damage_report_add_skipped(struct damage_report *r, const struct backup_reader *reader);
 /* Sorts by stream, shard and offset, and removes what several replicas have reported. */
 void damage_report_sort(struct damage_report *r);
 /* Removes the messages that `other` has. Both are sorted. */

@@ -4,6 +4,7 @@
 #define SLUICE_STORE_RESTORE_H
 
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/backup_reader.h"
 
 enum { RESTORE_REPLY_MARGIN_MS = 500 };
@@ -23,6 +24,7 @@ struct point_read {
     bool is_future;
     void (*done)(struct point_read *p);
     Sluice__RestorePoint point, next;
+    struct damage_report damage;
 };
 /* With `root` NULL it uses the cluster's keys, and with `at_ms` 0 the newest point. `done` is
  * called later. */

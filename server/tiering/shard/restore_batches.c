@@ -1,6 +1,7 @@
 /* restore_batches.c: reads a shard's batches in order, from whichever object has them intact; see
  * restore_source.h. A damaged location is replaced by the intact runs within it. */
 #include "server/keys/seal.h"
+#include "server/tiering/shard/extent_objects.h"
 #include "server/tiering/shard/object_scan.h"
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
@@ -171,20 +172,6 @@ static void drop_location(struct restore_source *x)
     x->position = x->len = 0;
 }
 
-static bool verify_extent(const struct object_ref *ref, const struct extent_shard *shard,
-                          const struct object_request *r)
-{
-    struct extent_block blocks[EXTENT_BLOCKS_MAX];
-    uint32_t n = r->len == ref->bytes + ref->meta_len
-                     ? extent_index_decode(ref, shard, r->data + ref->bytes, ref->meta_len, blocks)
-                     : 0;
-    bool ok = n > 0;
-    for (uint32_t i = 0; ok && i < n; i++) {
-        ok = extent_block_verify(&blocks[i], shard, r->data + blocks[i].position) > 0;
-    }
-    return ok;
-}
-
 /* Replaces the current location, which is missing or damaged, by its intact runs. */
 static void split_location(struct restore_source *x, const struct object_scan *scan, bool missing)
 {
@@ -224,7 +211,7 @@ static void verify_location(struct restore_source *x, const struct object_reques
     size_t len = r->status == 0 ? r->len : 0;
     if (len > 0 &&
         ((c->kind == LOCATION_PIECE && tail_piece_verify(&c->piece, shard, r->data, len)) ||
-         (c->kind == LOCATION_EXTENT && verify_extent(&c->piece.ref, shard, r)))) {
+         (c->kind == LOCATION_EXTENT && extent_verify(&c->piece.ref, shard, r->data, len)))) {
         x->len = c->piece.ref.bytes;
         return;
     }

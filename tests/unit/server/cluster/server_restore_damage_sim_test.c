@@ -5,11 +5,14 @@
 #include <inttypes.h>
 
 #include "server/shard/shard_losses.h"
+#include "server/tiering/store/backup_point.h"
 
 enum { REPORTS_MAX = 200 };
 
 /* The batches that some object of the store has intact. */
 static bool intact[SMALL_SHARDS][SMALL_BATCHES_MAX];
+
+static struct object_entry newest_point;
 
 static struct {
     const Sluice__StoreDamage *v[REPORTS_MAX];
@@ -127,10 +130,6 @@ static bool starts_with(const char *name, const char *prefix)
 
 static void restore_without(struct world *w, const struct object_entry *o, enum damage_kind kind)
 {
-    bool is_root = starts_with(o->name, STORE_STATES) || starts_with(o->name, "points/");
-    if (is_root && list_objects("points/") == 0) {
-        return;
-    }
     const Sluice__StoreRestoreReply *r = begin_restore(w, false);
     check_outcome(w, kind == DAMAGE_FLIP && starts_with(o->name, STORE_EXTENTS) ? o->name : NULL);
     for (size_t i = 0; i < report.n; i++) {
@@ -138,9 +137,11 @@ static void restore_without(struct world *w, const struct object_entry *o, enum 
         CHECK((strstr(report.v[i]->problem, "missing") != NULL) == (kind == DAMAGE_DELETE));
     }
     CHECK(count_lost_metric(w) == report.records);
+    CHECK(r->n_damage == 0 || (r->n_damage == 1 && strcmp(r->damage[0]->object, o->name) == 0));
+    CHECK(r->n_damage == 1 || kind == DAMAGE_DELETE || strcmp(o->name, newest_point.name) != 0);
     /* Nothing shows that the newest point existed once it is deleted. */
-    bool earlier =
-        is_root && (kind == DAMAGE_DELETE || (r->n_damage > 0 && !r->damage[0]->repaired));
+    bool earlier = strcmp(o->name, newest_point.name) == 0;
+    CHECK(r->n_damage == 0 || r->damage[0]->repaired == !earlier);
     for (struct small_shard *s = small; s < small + SMALL_SHARDS; s++) {
         CHECK(restored_batches(w, s) + (earlier ? 2 : 0) >= s->batches);
     }
@@ -154,6 +155,7 @@ STORY(each_object_is_lost_or_damaged_in_turn)
 {
     build_small_store(w);
     lose_cluster(w);
+    newest_point = tier.objects[list_objects(STORE_POINTS) - 1];
     for_each_damage(w, restore_without);
 }
 
@@ -360,7 +362,8 @@ static void use_directory(const struct bucket_copy *copy, const char *prefix)
 
 STORY(directories_are_copied_in_any_order)
 {
-    static const char *const directories[] = {STORE_EXTENTS, STORE_TAILS, STORE_STATES, "points/"};
+    static const char *const directories[] = {STORE_EXTENTS, STORE_TAILS, STORE_STATES,
+                                              STORE_POINTS};
     static struct bucket_copy copies[ARRAY_LEN(directories)];
     build_small_store(w);
     uint64_t promised = small[0].batches;
