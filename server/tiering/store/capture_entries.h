@@ -13,7 +13,8 @@
 enum { FEATURE_LEVEL_COMPRESSED_CAPTURE = 15 };
 
 /* Fills the empty buffer with at most `max` bytes, compressed only if the feature level allows it
- * and they are too large or have a `first`. Returns false, with an empty buffer, if the entries do not fit. */
+ * and they are too large or have a `first`. Returns false, with an empty buffer, if the entries do
+ * not fit. */
 bool capture_entries_encode(const struct backup_table *t, unsigned level, size_t max,
                             struct out_buffer *out);
 /* Adds the entries of either form. Returns false if they are malformed. */
