@@ -1,9 +1,12 @@
 /* controller_store_prune.c: once an hour, the leader deletes the restore points that have expired,
- * and then the tails that no restore needs (T5, T6).
+ * and then the tails that no restore needs, and the extents that a restore left behind (T5, T6).
  *
  * It runs beside the rounds, so a long pruning delays none. What only the deleted points needed is
  * given up after a listing shows that they are gone and a round has committed the oldest time. */
 #include "server/tiering/control/store_control_impl.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "server/keys/keys.h"
 #include "server/tiering/store/lane_store.h"
@@ -29,7 +32,7 @@ void store_prune_cancel(struct controller *c)
     cluster_map_unref(x->base_map);
     out_free(&x->floors);
     x->base_map = NULL;
-    x->base_ms = x->oldest_ms = x->next_ms = 0;
+    x->base_ms = x->oldest_ms = x->next_ms = x->cleaned_group = 0;
     x->error[0] = '\0';
 }
 
@@ -105,7 +108,7 @@ static void list_objects(struct controller *c, const char *prefix, object_done_c
 static void on_deleted(struct object_request *r)
 {
     struct controller *c = r->user;
-    if (accept_response(r, "delete old restore points and tails")) {
+    if (accept_response(r, "delete objects that have left the recovery window")) {
         object_request_free(r);
         c->store->window.resume(c);
     }
@@ -144,6 +147,51 @@ static void delete_listed(struct controller *c, struct object_request *listing, 
     submit_request(c, store_owners_request(c->store->config.m->owner), on_owners_listed);
 }
 
+/* ---- extents past the end of a restored shard ---- */
+
+static void on_extents_listed(struct object_request *r);
+
+static void list_extents(struct controller *c)
+{
+    struct store_window *x = &c->store->window;
+    char prefix[OBJECT_NAME_MAX];
+    if (x->after[0] == '\0') {
+        const struct map_shard *m = x->with_points ? store_window_next_restored(c) : NULL;
+        if (m == NULL) {
+            end_pruning(c, "");
+            return;
+        }
+        size_t len = store_shard_prefix(m->stream->id, m->shard, x->after);
+        snprintf(x->after + len, sizeof x->after - len, "%016" PRIx64, m->ended_offset);
+    }
+    const struct map_stream *s = &x->base_map->streams[x->stream];
+    store_shard_prefix(s->id, s->shards[x->shard - 1].shard, prefix);
+    list_objects(c, prefix, on_extents_listed);
+}
+
+static void on_extents_listed(struct object_request *r)
+{
+    struct controller *c = r->user;
+    struct store_window *x = &c->store->window;
+    if (!accept_response(r, "list the extents of a restored shard")) {
+        return;
+    }
+    snprintf(x->after, sizeof x->after, "%s",
+             r->truncated ? r->entries[r->n_entries - 1].name : "");
+    size_t n = 0;
+    for (size_t i = 0; i < r->n_entries; i++) {
+        if (store_sweep_may_delete(c, r->entries[i].name)) {
+            r->entries[n++] = r->entries[i];
+        }
+    }
+    if (n > 0) {
+        delete_listed(c, r, n, list_extents);
+    } else {
+        list_extents(c);
+    }
+    object_request_free(r);
+}
+
 /* ---- tails ---- */
 
 static void on_tails_listed(struct object_request *r);
@@ -158,7 +206,7 @@ static void continue_tails(struct controller *c)
     if (c->store->window.after[0] != '\0') {
         list_tails(c);
     } else {
-        end_pruning(c, "");
+        list_extents(c);
     }
 }
 

@@ -65,6 +65,12 @@ static bool parse_object(const char *name, uint32_t owner, struct store_tombston
            (*p == '\0' || strcmp(p, ".page") == 0) && writer <= owner;
 }
 
+bool store_sweep_may_delete(const struct controller *c, const char *name)
+{
+    struct store_tombstone t;
+    return parse_object(name, c->store->config.m->owner, &t);
+}
+
 /* Returns true if the map shows that the stream or shard has been removed. */
 static bool is_removed(const struct cluster_map *map, const struct store_tombstone *t)
 {

@@ -136,6 +136,8 @@ void store_window_set_base(struct controller *c, struct cluster_map *map)
     cluster_map_unref(x->base_map);
     x->base_map = map;
     x->base_ms = x->oldest.time_ms;
+    x->stream = x->shard = 0;
+    x->clean_to = UINT64_MAX;
     /* A copy in progress reads its source from a point that may have expired meanwhile. */
     struct backup_catalog sources = {0};
     hold_origins(c, &sources);
@@ -147,6 +149,43 @@ void store_window_set_base(struct controller *c, struct cluster_map *map)
         }
     }
     backup_catalog_deinit(&sources);
+}
+
+/* ---- extents past the end of a restored shard ---- */
+
+static uint64_t find_last_group(const struct cluster_map *map)
+{
+    uint64_t last = 0;
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        for (unsigned i = 0; i < s->n_shards; i++) {
+            last = max_u64(last, s->shards[i].group);
+        }
+    }
+    return last;
+}
+
+const struct map_shard *store_window_next_restored(struct controller *c)
+{
+    struct store_window *x = &c->store->window;
+    for (; x->stream < x->base_map->n_streams; x->stream++, x->shard = 0) {
+        const struct map_stream *s = &x->base_map->streams[x->stream];
+        while (x->shard < s->n_shards) {
+            const struct map_shard *m = &s->shards[x->shard++];
+            /* A shard with another group may have been restored again, to a later end. */
+            if (!m->origin.restored || !m->ended || m->ended_offset != m->origin.end ||
+                m->group <= x->cleaned_group ||
+                cluster_map_shard_by_group(c->map, m->group) == NULL) {
+                continue;
+            }
+            if (!is_held(&c->store->rounds.catalog, s->id)) {
+                return m;
+            }
+            x->clean_to = min_u64(x->clean_to, m->group - 1);
+        }
+    }
+    x->cleaned_group =
+        max_u64(x->cleaned_group, min_u64(x->clean_to, find_last_group(x->base_map)));
+    return NULL;
 }
 
 /* ---- tails and tombstones ---- */

@@ -174,6 +174,8 @@ void store_claim_cancel(struct controller *c);
 void store_claim_fence(struct controller *c, const char *reason);
 void store_sweep_tick(struct controller *c);
 void store_sweep_cancel(struct controller *c);
+/* Returns true if the name is that of an extent or page of this owner or an earlier one. */
+bool store_sweep_may_delete(const struct controller *c, const char *name);
 
 /* ---- controller_store_round.c: on the leader ---- */
 /* Returns the last committed round, which is valid in this turn. On any node. */

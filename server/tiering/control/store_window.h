@@ -22,11 +22,14 @@ struct store_window {
     uint64_t base_ms;
     struct cluster_map *base_map;
     struct out_buffer floors; /* for the next capture */
+    uint64_t cleaned_group;   /* restored shards up to this one have no extents past their end */
     /* The pruning in progress. */
     enum prune_phase phase;
     bool with_points;
     struct backup_point oldest;
     struct backup_table table; /* of that point */
+    unsigned stream, shard;    /* positions in the base's map */
+    uint64_t clean_to;         /* the next `cleaned_group` */
     char after[OBJECT_NAME_MAX];
     struct object_request *request;
     struct object_request *deletion;     /* not in flight */
@@ -46,6 +49,9 @@ bool store_window_has_expired(struct controller *c, const struct backup_point *p
 void store_window_carry_holds(struct controller *c, struct backup_catalog *next);
 /* Makes the oldest point the base. Takes over `map`. */
 void store_window_set_base(struct controller *c, struct cluster_map *map);
+/* Returns the next shard of the base that a restore has ended, or NULL. No point needs its extents
+ * from `ended_offset` on, which have the records that the restore has left behind. */
+const struct map_shard *store_window_next_restored(struct controller *c);
 /* Returns true if a restore may need the tails of this round. */
 bool store_window_needs_tails(struct controller *c, uint64_t round);
 /* Returns true if a point may need a shard, or a stream if `shard` is NULL, that had left the map

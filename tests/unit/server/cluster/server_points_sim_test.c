@@ -130,7 +130,6 @@ STORY(the_points_of_an_earlier_owner_outlive_a_restore)
     await_recovery_point(w);
     lose_cluster(w);
     restore_cluster(w);
-    set_window(w, 8);
     run_checked(w, 5);
     const struct backup_reader *r = &read_backup(w, passphrase_key, before_ms)->reader;
     CHECK(r->point.name.owner == 1 && r->newest.name.owner == 2 && list_extents() > 0);
@@ -167,13 +166,77 @@ STORY(nothing_else_is_deleted_while_points_cannot_be)
     CHECK(describe_store(w)->error[0] == '\0' && list_extents() == 0);
 }
 
-static void undelete(struct world *w)
+static void restore_stream(struct world *w, uint64_t at_ms)
 {
     Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
     m.url = (char *)STORE_URL;
     m.stream = (char *)"s";
+    m.at_ms = at_ms;
     accept_restore(w, ask(w, 0, FRAME_STORE_RESTORE, &m));
+}
+
+static bool has_object_from(uint64_t offset)
+{
+    size_t n = list_extents();
+    return n > 0 && ref_of(tier.objects[n - 1].name).from >= offset;
+}
+
+STORY(the_records_after_a_restored_point_stay_for_the_window_and_no_longer)
+{
+    open_with_records(w, 6);
+    const uint64_t before_ms = get_newest().time_ms;
+    put_batches(w, 40, 100);
+    await_recovery_point(w);
+    delete_stream(w);
+    restore_stream(w, before_ms);
     await_restored(w);
+    run_checked(w, 4);
+    CHECK(tier.batches == 40 && has_object_from(end_offset()));
+    run_checked(w, 6);
+    CHECK(!has_object_from(end_offset()));
+    check_all_readable(w, 0, 0);
+}
+
+STORY(a_restore_can_be_undone_by_a_later_point)
+{
+    open_with_records(w, 6);
+    const uint64_t before_ms = get_newest().time_ms;
+    put_batches(w, 40, 100);
+    await_recovery_point(w);
+    const uint64_t after_ms = get_newest().time_ms;
+    delete_stream(w);
+    restore_stream(w, before_ms);
+    run_checked(w, 3);
+    delete_stream(w);
+    tier.batches = 80;
+    restore_stream(w, after_ms);
+    await_restored(w);
+    run_checked(w, 9);
+    CHECK(tier.batches == 80);
+    check_all_readable(w, 0, 0);
+}
+
+/* The points that are taken meanwhile have only the origin, which expires long before them. */
+STORY(a_slow_restore_keeps_the_tails_of_an_expired_point)
+{
+    backup_open(w);
+    set_window(w, 2);
+    set_keep_deleted(w, 0);
+    put_batches(w, 2, 100);
+    await_recovery_point(w);
+    const uint64_t before_ms = get_newest().time_ms;
+    delete_stream(w);
+    set_faults(
+        &(struct object_sim_faults){.ops = 1u << OBJECT_GET, .prefix = STORE_TAILS, .deny = true});
+    restore_stream(w, before_ms);
+    run_ms(w, (BACKUP_CHAIN_ROUNDS + 60) * 500 + 4 * HOUR_MS); /* incomplete rounds take 0.5 s */
+    CHECK(get_point(0).name.round > BACKUP_CHAIN_ROUNDS + 70);
+    check_all_points();
+    set_faults(NULL);
+    await_restored(w);
+    run_checked(w, 3);
+    CHECK(tier.batches == 2);
+    check_all_readable(w, 0, 0);
 }
 
 static void act_at_random(struct world *w)
@@ -200,7 +263,8 @@ static void act_at_random(struct world *w)
     await_recovery_point(w);
     delete_stream(w);
     run_checked(w, 2);
-    undelete(w);
+    restore_stream(w, 0);
+    await_restored(w);
     run_checked(w, 2);
     set_keep_deleted(w, 0);
     delete_stream(w);
@@ -484,6 +548,9 @@ int main(void)
         cmocka_unit_test(the_points_of_an_earlier_owner_outlive_a_restore),
         cmocka_unit_test(a_clock_that_jumps_ahead_takes_no_recent_point),
         cmocka_unit_test(nothing_else_is_deleted_while_points_cannot_be),
+        cmocka_unit_test(the_records_after_a_restored_point_stay_for_the_window_and_no_longer),
+        cmocka_unit_test(a_restore_can_be_undone_by_a_later_point),
+        cmocka_unit_test(a_slow_restore_keeps_the_tails_of_an_expired_point),
         cmocka_unit_test(every_listed_point_has_its_objects),
         cmocka_unit_test(an_earlier_point_has_neither_dropped_material_nor_the_old_passphrase),
         cmocka_unit_test(a_reader_passes_over_damaged_states_and_points),
