@@ -15,6 +15,7 @@
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
 #include "server/state/controller_entry.h"
+#include "server/tiering/store/lane_store.h"
 
 enum {
     LAG_FRESH_MS = 1000, /* a describe request reuses a lag measurement younger than this */
@@ -158,6 +159,8 @@ static bool refresh_leases(struct application *a)
         return false;
     }
     if (a->leases->map != map) {
+        a->leases->map_ms = env_now_ms(s->lane->env);
+        a->leases->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);
         leases_set_map(a->leases, map);
     }
     return true;

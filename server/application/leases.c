@@ -140,6 +140,16 @@ static void remove_expired_lease(struct leases *t, struct application_lease *l)
     t->removed[t->n_removed++] = *l;
 }
 
+/* Returns true if the lease of a deleted stream is kept. It never takes the space of live ones. */
+static bool park_lease(const struct leases *t, struct application_lease *l)
+{
+    l->parked_ms = l->parked_ms != 0 ? l->parked_ms : t->map_ms;
+    l->worker = l->to = NULL;
+    l->revoking = l->lag_known = false;
+    return t->map_ms - l->parked_ms < t->keep_deleted_ms && t->n <= LEASES_MAX / 2 &&
+           t->notes_bytes <= LEASE_NOTES_BYTES_MAX / 2;
+}
+
 /* Links each lease to its shard in the map, and drops leases whose shard no longer exists. A lease
  * granted under a newer map is kept, because this map may not have its shard yet. */
 static void match_leases(struct leases *t)
@@ -156,6 +166,9 @@ static void match_leases(struct leases *t)
                 l->lag_known = false;
                 l->revoking = l->worker != NULL;
             }
+            l->parked_ms = 0;
+            t->v[kept++] = *l;
+        } else if (l->version != 0 && s == NULL && park_lease(t, l)) {
             t->v[kept++] = *l;
         } else if (l->version != 0) {
             remove_expired_lease(t, l);

@@ -74,6 +74,7 @@ struct application_lease {
     bool changed; /* the lease has changes that must be written */
     /* State that exists only in the leader's memory. */
     uint64_t renewed_ms, granted_ms;
+    uint64_t parked_ms; /* when its stream was found deleted; 0 if it exists */
     uint64_t bytes_per_s;
     bool revoking;
     /* value of the holder's `calls` in the last sync that listed this lease, which shows that it
@@ -92,6 +93,9 @@ struct leases {
     uint64_t since_ms;               /* time at which this leader took over */
     uint64_t planned_ms, expires_ms; /* time of the last plan; earliest expiry of a held lease */
     bool plan_dirty;                 /* the input of the last plan has changed */
+    /* The owner sets these before leases_set_map(). A deleted stream's checkpoints are kept for as
+     * long as the backup can restore it. */
+    uint64_t map_ms, keep_deleted_ms;
     /* The application's own state. `run` is 0 until the first worker syncs; each reset increments
      * it. */
     uint64_t run, version;

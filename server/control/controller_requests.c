@@ -12,6 +12,7 @@
 #include "server/control/streams/streams.h"
 #include "server/state/replica_count.h"
 #include "server/tiering/control/store_control.h"
+#include "server/tiering/control/store_guard.h"
 
 #include <stdlib.h>
 #include <stdio.h>
@@ -245,7 +246,9 @@ static void lead_update(struct call *call)
         }
         memcpy(e.request_id, m->request_id.data, 16);
         memcpy(e.stream_id, s->id, 16);
-        call_propose(call, &e, update_applied);
+        if (!store_guard_holds_retention(call, s, &e)) {
+            call_propose(call, &e, update_applied);
+        }
         topic_change_deinit(&e.topic);
     }
     sluice__stream_update__free_unpacked(m, NULL);

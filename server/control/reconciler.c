@@ -15,6 +15,7 @@
 #include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
+#include "server/tiering/control/store_guard.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -262,7 +263,7 @@ bool controller_hand_over(struct controller *c, uint64_t raft_id)
 
 static void reconcile_stream(struct controller *c, const struct map_stream *s)
 {
-    if (s->status == STREAM_DELETING) {
+    if (s->status == STREAM_DELETING && !store_guard_holds_deletion(c, s)) {
         struct controller_entry e = {.kind = CONTROLLER_STREAM_DELETE, .done = true};
         memcpy(e.stream_id, s->id, 16);
         reconciler_propose(c, &e);

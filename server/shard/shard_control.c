@@ -11,6 +11,7 @@
 #include "server/shard/shard.h"
 #include "server/shard/shard_trim.h"
 #include "server/state/shard_origin.h"
+#include "server/tiering/shard/tier_guard.h"
 
 enum {
     TRIM_SHARE = 10,        /* at most a tenth of what is kept per entry (F31): a leader whose clock is wrong cannot empty the shard at once */
@@ -70,6 +71,7 @@ static bool try_propose(struct shard *s, const struct shard_entry *e)
         return false;
     }
     s->control_busy = true;
+    tier_count_missed(s, e->trim);
     s->forgetting = e->kind == SHARD_ENTRY_FORGET;
     s->time_in_flight = e->kind == SHARD_ENTRY_CLOCK ? e->time_ms : max_u64(s->time_in_flight, e->time_ms);
     return true;
@@ -131,11 +133,12 @@ static bool expiry_is_exact(const struct shard *s, uint64_t now_ms)
 /* The children's number, in CLOSE and in what writers are told. */
 static bool propose_close(struct shard *s, const struct map_shard *m)
 {
-    if (m == NULL || !m->closed || s->state.closed) {
+    if (m == NULL || s->state.closed || (!m->closed && !tier_closes_for_deletion(s, m))) {
         return false;
     }
     struct shard_entry e = { .kind = SHARD_ENTRY_CLOSE, .time_ms = shard_time(s), .reshard = m->reshard, .n_children = (uint32_t)min_u64(m->n_children, SHARD_CHILDREN_MAX),
                              .children = { m->children[0], m->children[1] } };
+    e.reshard = m->closed ? e.reshard : SHARD_RESHARD_DELETION;
     propose(s, &e);
     s->close_in_flight = s->control_busy; /* puts wait from here on: they are behind it */
     return true;

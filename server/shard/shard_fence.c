@@ -8,8 +8,9 @@
 
 #include "proto/base.h"
 #include "server/shard/shard.h"
-#include "sluice.pb-c.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "server/tiering/store/lane_store.h"
+#include "sluice.pb-c.h"
 
 static void send_fence_reply(struct shard *s, struct request *r, uint64_t sequence)
 {
@@ -35,7 +36,9 @@ static void reply_for_closed_shard(struct shard *s, struct request *r)
 {
     const struct fence_epoch *e = &r->u.fence.epoch;
     const struct fence *f = producer_of(s, r);
-    if (f != NULL && !fence_may_follow(f->current.run, f->current.epoch, e)) {
+    if (!shard_shows_closed(s)) {
+        request_error(r, SLUICE_E_NOT_FOUND, "the stream is being deleted", 0, 0);
+    } else if (f != NULL && !fence_may_follow(f->current.run, f->current.epoch, e)) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
         send_fence_reply(s, r, f != NULL && f->current.run == e->run ? f->last : 0);

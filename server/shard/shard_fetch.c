@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "server/shard/shard.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
 enum { TIP_SLACK_MS = 1000 };
@@ -106,7 +107,7 @@ static void fill_reply(struct shard *s, Sluice__FetchReply *reply, uint64_t next
     reply->log_time_ms = s->state.time_ms;
     reply->shard_created_s = s->state.identity.created_s;
     reply->millis_behind = shard_millis_behind(s, next_offset);
-    if (s->state.closed && next_offset == s->state.next) {
+    if (shard_shows_closed(s) && next_offset == s->state.next) {
         reply->closed = true;
         reply->children = s->state.children;
         reply->n_children = s->state.n_children;
@@ -274,7 +275,7 @@ static void step(struct shard *s, struct request *r, bool may_wait)
         start_read(s, r);
         return;
     }
-    bool at_closed_end = s->state.closed && f->offset == s->state.next;
+    bool at_closed_end = shard_shows_closed(s) && f->offset == s->state.next;
     if (may_wait && f->wait_ms > 0 && !at_closed_end) {
         if (!start_waiting(s, r)) {
             fail(s, r, SLUICE_E_MEMORY, NULL, 0);
@@ -338,7 +339,7 @@ void shard_fetch_wake(struct shard *s)
     /* Only those whose record is there; others go on waiting. A waiter that is answered leaves the list, so the next one is taken first. */
     struct request *r, *next;
     LIST_FOREACH_SAFE (r, &s->waiters, u.fetch.waiters, next) {
-        if (r->u.fetch.offset < s->state.next || (s->state.closed && r->u.fetch.offset == s->state.next)) {
+        if (r->u.fetch.offset < s->state.next || (shard_shows_closed(s) && r->u.fetch.offset == s->state.next)) {
             stop_waiting(s, r);
             step(s, r, true);
         }

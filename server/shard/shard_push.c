@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "server/shard/shard.h"
 #include "server/shard/shard_settings.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
 /* A consumer's place at this shard. It stays when the subscription has ended: for the 5 s rule, the rate and the order of subscribers. */
@@ -113,7 +114,7 @@ static void fill(const struct subscription *u, Sluice__Push *m)
     m->previous_ms = shard_previous_ms(s, u->offset);
     m->end_offset = s->state.next;
     m->millis_behind = shard_millis_behind(s, u->offset);
-    if (u->end == 0 && s->state.closed && u->offset == s->state.next) {
+    if (u->end == 0 && shard_shows_closed(s) && u->offset == s->state.next) {
         m->closed = true;
         m->children = s->state.children;
         m->n_children = s->state.n_children;
@@ -235,7 +236,7 @@ static void step(struct subscription *u)
             end(u, SLUICE_E_EXPIRED, NULL);
             return;
         }
-        if (s->state.closed && u->offset == s->state.next) {
+        if (shard_shows_closed(s) && u->offset == s->state.next) {
             send_empty(u);
             return;
         }

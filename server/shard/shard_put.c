@@ -13,6 +13,7 @@
 #include "proto/batch_extras.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
@@ -140,6 +141,10 @@ static void answer_closed(struct shard *s, struct request *r)
             request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0); /* nor may it go on in the children */
             return;
         }
+    }
+    if (!shard_shows_closed(s)) {
+        request_error(r, SLUICE_E_NOT_FOUND, "the stream is being deleted", 0, 0);
+        return;
     }
     char why[160];
     const uint32_t *children = s->state.children;

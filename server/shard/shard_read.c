@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "proto/seqno.h"
 #include "server/shard/shard.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
 void shard_confirm_leader(struct shard *s, struct request *r, group_fresh_done then)
@@ -107,7 +108,7 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.first_offset = shard_first_readable(s);
     reply.end_offset = s->state.next;
     reply.timestamp_ms = r->u.position.found_ms;
-    reply.closed = s->state.closed;
+    reply.closed = shard_shows_closed(s);
     reply.highest_ms =
         s->state.highest_ms != 0 ? s->state.highest_ms : shard_previous_ms(s, s->state.next);
     reply.settings_version = s->state.settings.version;

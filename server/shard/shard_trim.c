@@ -10,6 +10,7 @@
 #include "server/control/map_confirm.h"
 #include "server/shard/shard.h"
 #include "server/state/shard_origin.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
 enum { CONFIRM_RETRY_MS = 50 };
@@ -94,8 +95,7 @@ static void on_trim_applied(struct group_propose *p, int status)
 /* An offset past the end gets an entry without effect, whose commit confirms that end (K6). */
 static int propose_trim(struct shard *s, struct request *r)
 {
-    uint64_t to = r->u.cut.to_end ? s->state.next : r->u.cut.offset;
-    r->u.cut.offset = to;
+    uint64_t to = r->u.cut.offset;
     r->u.cut.past_end = to > s->state.next;
     const struct shard_entry e = {
         .kind = SHARD_ENTRY_TRIM, .time_ms = shard_time(s), .trim = r->u.cut.past_end ? 0 : to};
@@ -113,6 +113,9 @@ static int propose_trim(struct shard *s, struct request *r)
         return code;
     }
     s->time_in_flight = max_u64(s->time_in_flight, e.time_ms);
+    if (!r->u.cut.compacted) {
+        tier_count_missed(s, e.trim);
+    }
     return SLUICE_E_OK;
 }
 
@@ -142,7 +145,9 @@ static int check_trim(struct shard *s, const struct request *r, const char **err
     return refused ? SLUICE_E_REFUSED : SLUICE_E_OK;
 }
 
-void shard_trim(struct shard *s, struct request *r)
+static void trim_without_waiting(struct shard *s, struct request *r);
+
+static void serve_trim(struct shard *s, struct request *r, bool may_wait)
 {
     if (!shard_request_ok(s, r)) {
         return;
@@ -154,12 +159,30 @@ void shard_trim(struct shard *s, struct request *r)
         shard_refuse_compacted_trim(s, r, current_stream(s), shard_trim);
         return;
     }
-    code = code == SLUICE_E_OK ? propose_trim(s, r) : code;
+    if (code == SLUICE_E_OK) {
+        r->u.cut.offset = r->u.cut.to_end ? s->state.next : r->u.cut.offset;
+        r->u.cut.to_end = false; /* records that arrive during the wait are kept */
+        r->u.cut.compacted = r->u.cut.compacted && caller_may_all(r->caller);
+        if (may_wait && !r->u.cut.compacted && tier_holds_trim(s, r, trim_without_waiting)) {
+            return;
+        }
+        code = propose_trim(s, r);
+    }
     if (code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NOT_READY) {
         shard_not_leader(s, r);
     } else if (code != SLUICE_E_OK) {
         request_error(r, code, err, 0, 0);
     }
+}
+
+static void trim_without_waiting(struct shard *s, struct request *r)
+{
+    serve_trim(s, r, false);
+}
+
+void shard_trim(struct shard *s, struct request *r)
+{
+    serve_trim(s, r, true);
 }
 
 /* ---- restored records ---- */

@@ -11,6 +11,7 @@
 #include "server/state/deleted_principals.h"
 #include "server/state/key_draft.h"
 #include "server/state/map_config.h"
+#include "server/state/map_internal.h"
 #include "server/state/partition_chains.h"
 #include "server/state/replica_count.h"
 #include "server/state/shard_origin.h"
@@ -230,6 +231,13 @@ static void place_shards(struct controller_machine *m, struct map_stream *s,
     free(placement);
 }
 
+/* Returns true if the stream's deletion was waiting for this backup, which can thus undo it. */
+static bool awaited_backup(const struct map_stream *s, const struct restore_options *plan)
+{
+    return (map_stream_is_backed_up_to_end(s) || internal_stream_is(s->name, INTERNAL_LOG_INDEX)) &&
+           backup_table_find_stream(plan->table, s->id) != NULL;
+}
+
 bool restore_image_prepare(struct controller_machine *image, const struct restore_options *plan)
 {
     unsigned n = 0;
@@ -242,7 +250,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
     image->n_shards = 0;
     for (unsigned i = 0; i < image->n_streams; i++) {
         struct map_stream *s = image->streams[i];
-        if (s->status == STREAM_DELETING) {
+        if (s->status == STREAM_DELETING && !awaited_backup(s, plan)) {
             machine_stream_free(s);
             continue;
         }

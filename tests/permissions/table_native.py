@@ -507,6 +507,7 @@ CLUSTER = [
     store_change("EXCLUDE", lambda t: {"stream": t.stream}, undo="INCLUDE"),
     store_change("INCLUDE", lambda t: {"stream": t.stream}),
     store_change("TAKE_OVER"),
+    store_change("POINT", control="REFUSED"),  # the store has no passphrase
     store_change("KEEP_SERVING", control="REFUSED"),  # no other cluster has replaced this one
     native(
         "store_restore",

@@ -8,6 +8,7 @@
 #include "server/control/config/config.h"
 #include "server/control/config/config_rules.h"
 #include "server/state/restore_image.h"
+#include "server/tiering/control/store_guard.h"
 
 /* ---- listing ---- */
 
@@ -175,7 +176,7 @@ static void change_setting(struct call *call, const Sluice__ConfigChange *m,
         err_set(call->reason, "changing %s from %s to %s needs a confirmation: %s", s->name,
                 s->value, value, config_danger(s, value));
         call_error(call, SLUICE_E_REFUSED, call->reason);
-    } else {
+    } else if (config_danger(s, value) == NULL || !store_guard_holds_call(call, NULL)) {
         config_set(s, m->unset ? NULL : value);
         propose_change(call, config, m->request_id.data, finish_change);
     }

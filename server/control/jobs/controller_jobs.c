@@ -29,6 +29,7 @@
 #include "server/state/map_resource.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
+#include "server/tiering/control/store_guard.h"
 #include "server/tiering/store/store_role.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
@@ -583,6 +584,18 @@ static void propose_change(struct job_change *x)
     }
 }
 
+/* Returns true if the change discards direct puts, and must wait until the backup has them. */
+static bool awaits_point(struct call *call, const Sluice__JobChange *m)
+{
+    if (m->job->kind != SLUICE__JOB_KIND__DELIVERY ||
+        (m->change != CHANGE(SKIP) && !(m->change == CHANGE(DELETE) && m->force))) {
+        return false;
+    }
+    const struct map_stream *puts = cluster_map_stream(
+        call->c->map, m->account, internal_job_records(m->job->kind, m->job->name).text);
+    return puts != NULL && store_guard_holds_call(call, puts);
+}
+
 void lead_job(struct call *call)
 {
     struct controller *c = call->c;
@@ -604,7 +617,7 @@ void lead_job(struct call *call)
         call_error(call, code, x.err[0] != '\0' ? x.err : NULL);
     } else if (x.unchanged) {
         on_applied(call, &known);
-    } else if (admit_runtime(&x)) {
+    } else if (admit_runtime(&x) && !awaits_point(call, m)) {
         propose_change(&x);
     }
     free(x.body);

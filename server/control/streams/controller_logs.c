@@ -12,6 +12,7 @@
 #include "server/access/log_rights.h"
 #include "server/state/key_state.h"
 #include "server/state/map_log_group.h"
+#include "server/tiering/control/store_guard.h"
 
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name
 
@@ -162,7 +163,9 @@ static void propose_change(struct call *call, const Sluice__LogGroupChange *m,
             untags[e.n_untags] = (struct map_tag){m->untag[e.n_untags], (char *)""};
         }
     }
-    call_propose(call, &e, on_group_changed);
+    if (!store_guard_holds_retention(call, group, &e)) {
+        call_propose(call, &e, on_group_changed);
+    }
     free(e.tags);
 }
 

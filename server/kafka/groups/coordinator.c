@@ -10,6 +10,7 @@
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
 #include "server/shard/shard_trim.h"
+#include "server/tiering/store/lane_store.h"
 
 enum {
     WAITING_MAX = 4000,
@@ -157,6 +158,7 @@ static int prepare_table(struct kafka_coordinator *c)
         c->table->map = s->lane->map;
         c->table->now_ms = env_now_ms(s->lane->env);
         c->table->wall_ms = shard_time(s);
+        c->table->keep_deleted_ms = lane_store_keep_deleted_ms(s->lane);
     }
     return code;
 }

@@ -68,6 +68,7 @@ struct kafka_group_offset {
     /* These distinguish a deleted topic from one that an outdated map lacks. */
     uint8_t topic_id[16];
     uint64_t topic_created_ms, map_version;
+    uint64_t parked_ms; /* when this coordinator found its topic deleted */
     bool stored, dirty;
 };
 
@@ -90,6 +91,7 @@ struct kafka_group {
     uint64_t active_ms;              /* wall time of the last commit or change of members */
     struct kafka_group_list members; /* in the order of joining */
     struct kafka_group_list offsets; /* by topic and partition */
+    struct kafka_group_list parked;  /* likewise: those of deleted topics that may be restored */
 
     /* The classic protocol. */
     enum kafka_classic_state state;

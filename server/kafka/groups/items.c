@@ -152,8 +152,10 @@ struct kafka_group_list kafka_groups_collect_writes(struct kafka_groups *t)
         if (g->dirty || g->stored_chunks == 0) {
             write_group(g, &writes);
         }
-        for (size_t k = 0; k < g->offsets.n; k++) {
-            struct kafka_group_offset *o = g->offsets.at[k];
+        /* A renamed offset of a deleted topic is written before its successor replaces it. */
+        for (size_t k = 0; k < g->parked.n + g->offsets.n; k++) {
+            struct kafka_group_offset *o =
+                k < g->parked.n ? g->parked.at[k] : g->offsets.at[k - g->parked.n];
             if (o->dirty) {
                 encode_offset(o, add_offset(&writes, g, o));
                 o->dirty = false;

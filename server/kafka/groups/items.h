@@ -21,7 +21,8 @@
  *   string    = u16 size with the NUL, or 0 for null | characters | NUL
  *   bytes     = u32 length | bytes
  *
- * Values are little-endian. */
+ * Values are little-endian. The offset of a deleted topic whose name has been reused has the topic
+ * "~" and its id in hex. */
 #ifndef SLUICE_KAFKA_GROUPS_ITEMS_H
 #define SLUICE_KAFKA_GROUPS_ITEMS_H
 

@@ -1,7 +1,11 @@
-/* Keeps a group's offsets in order, and derives those of new partitions. */
+/* Keeps a group's offsets in order, and derives those of new partitions.
+ *
+ * While the backup can restore a deleted topic, its offsets are parked: hidden, but stored. */
 #include "server/kafka/groups/offsets.h"
 
 #include "server/kafka/groups/items.h"
+
+#define RENAMED_MARK '~' /* no topic's name has it */
 
 static int compare_offsets(const void *a, const void *b)
 {
@@ -68,7 +72,8 @@ bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_gro
     return new_bytes <= old_bytes || kafka_group_table_fits(g, new_bytes - old_bytes);
 }
 
-void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset)
+static void put_offset(struct kafka_group *g, struct kafka_group_list *list,
+                       const struct kafka_group_offset *offset)
 {
     size_t name_size = strlen(offset->topic) + 1, index;
     struct kafka_group_offset *copy = xmalloc(sizeof *copy + name_size + offset->metadata.len);
@@ -79,28 +84,67 @@ void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offs
     if (offset->metadata.len > 0) {
         memcpy(metadata, offset->metadata.data, offset->metadata.len);
     }
-    struct kafka_group_offset *old =
-        kafka_group_offset_find(g, copy->topic, copy->partition, &index);
+    struct kafka_group_offset *old = kafka_group_list_search(list, copy, compare_offsets, &index);
     g->table->bytes = g->table->bytes + offset_bytes(g, copy) - offset_bytes(g, old);
     g->lag_ms = 0;
     if (old == NULL) {
-        kafka_group_list_insert(&g->offsets, index, copy);
+        kafka_group_list_insert(list, index, copy);
     } else {
         copy->stored = old->stored;
-        g->offsets.at[index] = copy;
+        list->at[index] = copy;
         free(old);
     }
 }
 
-void kafka_group_offset_remove(struct kafka_group *g, size_t index)
+static void remove_offset(struct kafka_group *g, struct kafka_group_list *list, size_t index)
 {
-    struct kafka_group_offset *o = g->offsets.at[index];
+    struct kafka_group_offset *o = list->at[index];
     if (o->stored) {
         kafka_group_items_remove_offset(g, o);
     }
     g->table->bytes -= offset_bytes(g, o);
-    kafka_group_list_remove(&g->offsets, index);
+    kafka_group_list_remove(list, index);
     free(o);
+}
+
+static void move_offset(struct kafka_group_list *from, size_t index, struct kafka_group_list *to)
+{
+    struct kafka_group_offset *o = from->at[index];
+    kafka_group_list_remove(from, index);
+    kafka_group_list_search(to, o, compare_offsets, &index);
+    kafka_group_list_insert(to, index, o);
+}
+
+/* Parked offsets must never take the space of live ones. */
+static bool may_park(const struct kafka_groups *t)
+{
+    return t->keep_deleted_ms > 0 && t->bytes <= KAFKA_GROUPS_BYTES_MAX / 2 &&
+           t->groups.n <= KAFKA_GROUPS_MAX / 2;
+}
+
+void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset)
+{
+    size_t index;
+    const struct kafka_group_offset *parked =
+        kafka_group_list_search(&g->parked, offset, compare_offsets, &index);
+    if (parked != NULL) { /* its item is about to be overwritten */
+        char name[2 + 2 * sizeof parked->topic_id] = {RENAMED_MARK};
+        hex_write(name + 1, parked->topic_id, sizeof parked->topic_id);
+        struct kafka_group_offset renamed = *parked;
+        renamed.topic = name;
+        renamed.stored = false;
+        renamed.dirty = true;
+        move_offset(&g->parked, index, &g->offsets);
+        if (may_park(g->table)) {
+            put_offset(g, &g->parked, &renamed);
+        }
+    }
+    put_offset(g, &g->offsets, offset);
+}
+
+void kafka_group_offset_remove(struct kafka_group *g, size_t index)
+{
+    remove_offset(g, &g->offsets, index);
 }
 
 /* A restore restarts the versions of the map, so a topic's successor is also recognized by time. */
@@ -113,6 +157,39 @@ static bool topic_was_deleted(const struct kafka_groups *t, const struct kafka_g
     return t->map->version >= o->map_version || (s != NULL && s->created_ms > o->topic_created_ms);
 }
 
+/* Lowers *end to the index of a parked offset whose topic exists again, if there is one. */
+static bool find_restored(const struct kafka_group *g, size_t *end, const struct map_stream **s)
+{
+    for (*end = min_u64(*end, g->parked.n); (*end)-- > 0;) {
+        const struct kafka_group_offset *o = g->parked.at[*end];
+        *s = cluster_map_stream_by_id(g->table->map, o->topic_id);
+        if (*s != NULL && (*s)->status != STREAM_DELETING) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void unpark_offset(struct kafka_group *g, size_t index, const struct map_stream *s)
+{
+    const struct kafka_group_offset *o = g->parked.at[index];
+    size_t live_index;
+    if (o->topic[0] != RENAMED_MARK) {
+        move_offset(&g->parked, index, &g->offsets);
+        return;
+    }
+    if (kafka_group_offset_find(g, s->name, o->partition, &live_index) == NULL) {
+        struct kafka_group_offset restored = *o;
+        restored.topic = s->name;
+        restored.stored = false;
+        restored.dirty = true;
+        kafka_group_offset_set(g, &restored);
+        kafka_group_mark_active(g);
+        kafka_group_list_search(&g->parked, o, compare_offsets, &index);
+    }
+    remove_offset(g, &g->parked, index);
+}
+
 void kafka_group_offsets_prune(struct kafka_group *g)
 {
     if (g->offsets_map_version == g->table->map->version) {
@@ -120,8 +197,31 @@ void kafka_group_offsets_prune(struct kafka_group *g)
     }
     g->offsets_map_version = g->table->map->version;
     for (size_t i = g->offsets.n; i-- > 0;) {
-        if (topic_was_deleted(g->table, g->offsets.at[i])) {
+        struct kafka_group_offset *o = g->offsets.at[i];
+        if (o->topic[0] != RENAMED_MARK && !topic_was_deleted(g->table, o)) {
+            continue;
+        }
+        o->parked_ms = g->table->now_ms;
+        if (may_park(g->table)) {
+            move_offset(&g->offsets, i, &g->parked);
+        } else {
             kafka_group_offset_remove(g, i);
+        }
+    }
+    const struct map_stream *s;
+    for (size_t i = g->parked.n; find_restored(g, &i, &s); i++) { /* a renamed one may be added */
+        unpark_offset(g, i, s);
+        g->lag_ms = 0;
+    }
+}
+
+void kafka_group_parked_expire(struct kafka_group *g, bool all)
+{
+    const struct kafka_groups *t = g->table;
+    for (size_t i = g->parked.n; i-- > 0;) {
+        const struct kafka_group_offset *o = g->parked.at[i];
+        if (all || !may_park(t) || t->now_ms - o->parked_ms > t->keep_deleted_ms) {
+            remove_offset(g, &g->parked, i);
         }
     }
 }

@@ -30,7 +30,9 @@ bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_gro
 /* Copies an offset into the group. */
 void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset);
 void kafka_group_offset_remove(struct kafka_group *g, size_t index);
-/* Removes the offsets of deleted topics. */
+/* Parks or removes the offsets of deleted topics, and brings back those of restored ones. */
 void kafka_group_offsets_prune(struct kafka_group *g);
+/* Removes the parked offsets whose time is over or whose space is needed, or all of them. */
+void kafka_group_parked_expire(struct kafka_group *g, bool all);
 
 #endif

@@ -37,6 +37,7 @@ static void free_group(struct kafka_group *g)
     }
     free_elements(&g->topics);
     free_elements(&g->offsets);
+    free_elements(&g->parked);
     free_elements(&g->pending);
     free(g->members.at);
     free(g->lags);
@@ -124,6 +125,7 @@ static void kafka_group_delete(struct kafka_group *g)
     while (g->offsets.n > 0) {
         kafka_group_offset_remove(g, g->offsets.n - 1);
     }
+    kafka_group_parked_expire(g, true);
     kafka_group_items_remove(g);
     for (size_t i = 0; g->in_changed && i < t->changed.n; i++) {
         if (t->changed.at[i] == g) {
@@ -238,8 +240,10 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
     for (size_t i = t->groups.n; i-- > 0;) {
         struct kafka_group *g = t->groups.at[i];
         kafka_group_offsets_prune(g);
-        uint64_t retention_ms = g->offsets.n > 0 ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
-                                                 : KAFKA_UNUSED_GROUP_RETENTION_MS;
+        kafka_group_parked_expire(g, false);
+        uint64_t retention_ms = g->offsets.n + g->parked.n > 0
+                                    ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
+                                    : KAFKA_UNUSED_GROUP_RETENTION_MS;
         if (g->members.n == 0 && g->pending.n == 0 && g->active_ms + retention_ms <= expiry_ms) {
             kafka_group_delete(g);
         }

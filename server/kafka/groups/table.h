@@ -66,6 +66,7 @@ struct kafka_groups {
     const struct cluster_map *map;
     uint64_t now_ms, wall_ms; /* monotonic for timeouts; the log's time for retention */
     uint64_t expiry_delay_ms; /* extends the retention of offsets after a restore */
+    uint64_t keep_deleted_ms; /* for which a deleted topic can be restored */
 
     struct kafka_group_ops finished; /* the owner removes them */
     uint64_t deadline_ms;            /* when a tick is due; UINT64_MAX: never */

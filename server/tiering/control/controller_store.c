@@ -8,6 +8,7 @@
 
 #include "proto/message.h"
 #include "server/keys/keys.h"
+#include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/store_role.h"
 
@@ -134,6 +135,7 @@ static void stop_leading(struct controller *c)
     store_setup_cancel(c);
     store_watch_cancel(c);
     store_restore_cancel(c);
+    store_guard_cancel(c);
     store_change_reply_waiting(c, true);
     store_points_expire(c, true);
     close_objects(c);
@@ -164,6 +166,7 @@ void controller_store_tick(struct controller *c)
         s->objects = store_control_open(c, m, s->claim.error);
         s->claim.next_ms = s->objects != NULL ? now : now + INTERVAL_MIN_MS;
     }
+    store_guard_tick(c);
     if (s->objects != NULL) {
         store_claim_tick(c);
         store_sweep_tick(c);
@@ -201,6 +204,7 @@ void controller_store_open(struct controller *c)
     c->store = xcalloc(1, sizeof *c->store);
     c->store->rounds.c = c;
     c->store->started_ms = controller_now(c);
+    store_guard_open(c);
 }
 
 void controller_store_close(struct controller *c)
@@ -211,6 +215,7 @@ void controller_store_close(struct controller *c)
 
 void controller_store_free(struct controller *c)
 {
+    store_guard_free(c);
     store_config_deinit(&c->store->config);
     sluice__store_backup__free_unpacked(c->store->rounds.status, NULL);
     backup_table_deinit(&c->store->omitted);

@@ -6,8 +6,7 @@
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
 {
-    return s->status != STREAM_DELETING &&
-           !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s));
+    return !store_config_excludes(c->store->config.m, map_stream_store_id(c->map, s));
 }
 
 bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
@@ -16,7 +15,8 @@ bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
     const struct cluster_map *current = controller_fresh_map(c);
     for (unsigned i = 0; i < x->round_map->n_streams; i++) {
         const struct map_stream *s = &x->round_map->streams[i];
-        bool needed = is_backed_up(c, s) && s->created_ms <= x->capture.began_ms;
+        bool needed = is_backed_up(c, s) && s->status != STREAM_DELETING &&
+                      s->created_ms <= x->capture.began_ms;
         for (unsigned k = 0; needed && k < s->n_shards; k++) {
             const struct map_shard *shard = &s->shards[k];
             const struct backup_entry *e = backup_table_find(&x->captured, s->id, shard->shard);

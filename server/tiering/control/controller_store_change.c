@@ -9,6 +9,7 @@
 #include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
+#include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/store_role.h"
 
@@ -65,7 +66,9 @@ int check_store_change(struct call *call, const Sluice__StoreChange *m, const ch
     call->level = m->backup_key.len > 0 ? FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_STORE;
     call->level = m->set_recovery_window ? FEATURE_LEVEL_POINTS : call->level;
     *err = NULL;
-    if ((unsigned)m->change > CHANGE(TAKE_OVER) && m->change != CHANGE(KEEP_SERVING)) {
+    if (m->change == CHANGE(POINT)) {
+        call->level = FEATURE_LEVEL_POINTS;
+    } else if ((unsigned)m->change > CHANGE(TAKE_OVER) && m->change != CHANGE(KEEP_SERVING)) {
         *err = "unknown change of the object store";
     } else if (m->change == CHANGE(SET)) {
         *err = check_set(m);
@@ -327,6 +330,9 @@ static void lead_keep_serving(struct call *call, const Sluice__StoreConfig *old)
 void lead_store_change(struct call *call)
 {
     struct controller *c = call->c;
+    if (store_guard_lead_point(call)) {
+        return;
+    }
     if (c->store->setup != NULL || c->store->restore != NULL || c->store->waiting != NULL ||
         controller_proposing(c, CONTROLLER_JOB) || call_has_earlier(call)) {
         call_wait(call);

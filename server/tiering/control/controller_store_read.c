@@ -1,6 +1,7 @@
 /* controller_store_read.c: STORE_DESCRIBE. The byte counts come from the shards' leaders at the
  * time of the request, so they add nothing to the nodes' periodic reports. */
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_guard_impl.h"
 
 #include <stdlib.h>
 
@@ -89,7 +90,7 @@ bool store_status_note(struct controller *c, char note[ERR_MAX])
                 "describe'",
                 restoring);
     }
-    return restoring > 0;
+    return restoring > 0 || store_deletions_note(c, note);
 }
 
 static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
@@ -105,9 +106,8 @@ static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
     info->oldest_point_ms = max_u64(status->oldest_point_ms, c->store->window.oldest_ms);
 }
 
-/* The reply's strings point into the configuration. */
-static void fill_state(struct controller *c, Sluice__StoreReply *reply,
-                       Sluice__StoreBackupInfo *backup)
+void store_reply_fill(struct controller *c, Sluice__StoreReply *reply,
+                      Sluice__StoreBackupInfo *backup)
 {
     const Sluice__StoreConfig *m = store_control_config(c);
     struct store_control *s = c->store;
@@ -147,7 +147,7 @@ void store_reply_changed(struct call *call)
 {
     Sluice__StoreReply reply;
     Sluice__StoreBackupInfo backup;
-    fill_state(call->c, &reply, &backup);
+    store_reply_fill(call->c, &reply, &backup);
     call_answer(call, FRAME_STORE_CHANGE_REPLY, &reply);
 }
 
@@ -245,7 +245,7 @@ static void send_description(struct store_description *d)
     Sluice__StoreReply reply;
     Sluice__StoreNode *nodes[NODES_MAX];
     Sluice__StoreBackupInfo backup = SLUICE__STORE_BACKUP_INFO__INIT;
-    fill_state(call->c, &reply, &backup);
+    store_reply_fill(call->c, &reply, &backup);
     if (reply.backup != NULL && controller_ready(call->c)) {
         list_deleted(call, m, &backup);
     }
@@ -403,7 +403,7 @@ void read_store(struct call *call)
     if (store_control_config(c) == NULL) {
         Sluice__StoreReply reply;
         Sluice__StoreBackupInfo backup;
-        fill_state(c, &reply, &backup);
+        store_reply_fill(c, &reply, &backup);
         call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
         return;
     }

@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
+#include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/backup_floors.h"
 
@@ -197,6 +198,7 @@ static void on_committed(void *arg, int code, const struct controller_result *r)
         replace_map(&x->catalog_map, x->round_map);
         x->has_state = true;
         note_committed(x);
+        store_guard_round_committed(c);
         x->phase = ROUND_PRUNING;
         store_states_delete_old(c);
     }

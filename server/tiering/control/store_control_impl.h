@@ -104,6 +104,7 @@ struct store_control {
     char sweep_error[ERR_MAX];
     struct store_rounds rounds;
     struct store_window window;
+    struct store_guard *guard; /* store_guard_impl.h */
     struct store_restore *restore;         /* the restore that is reading a backup, or NULL */
     struct stream_restore *stream_restore; /* the same for a single stream */
     LIST_HEAD(, store_peer_probe) probes;  /* that this node runs for the leader */
@@ -166,6 +167,9 @@ void store_collect_status(struct controller *c,
 /* ---- controller_store_read.c: STORE_DESCRIBE ---- */
 /* Replies with the configuration and state alone. */
 void store_reply_changed(struct call *call);
+/* Fills in that reply. Its strings point into the configuration. */
+void store_reply_fill(struct controller *c, Sluice__StoreReply *reply,
+                      Sluice__StoreBackupInfo *backup);
 
 /* ---- controller_store_claim.c, controller_store_sweep.c: on the leader ---- */
 void store_claim_tick(struct controller *c);

@@ -93,6 +93,7 @@ struct shard_backup {
     uint64_t floor; /* nor does any earlier restore point need a record below this */
     /* A query's rows are trimmed only up to `trim_limit` until this time; 0: no limit. */
     uint64_t trim_limit, trim_limit_until_ms;
+    uint64_t settled_to; /* the records below it are in the backup, or counted as missed */
 };
 
 struct shard_tier {

@@ -75,6 +75,16 @@ bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16])
            !store_config_excludes(l->store->config->m, map_stream_store_id(l->map, s));
 }
 
+uint64_t lane_store_keep_deleted_ms(const struct lane *l)
+{
+    if (l->store == NULL || !l->store->backs_up) {
+        return 0;
+    }
+    const Sluice__StoreConfig *m = l->store->config->m;
+    return settings_expiry_ms(&l->settings,
+                              (uint32_t)max_u64(m->keep_deleted_hours, m->recovery_window_hours));
+}
+
 bool lane_store_is_short_of_space(const struct lane *l, uint32_t node)
 {
     return l->store != NULL && store_config_is_short_of_space(l->store->config->m, node);

@@ -36,6 +36,8 @@ void lane_store_close(struct lane *l);
 
 /* Returns true if the stream's records are uploaded. Those of jobs are only for the backup. */
 bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16]);
+/* Returns for how long the backup can bring back a deleted stream, or 0 without a backup. */
+uint64_t lane_store_keep_deleted_ms(const struct lane *l);
 /* Returns true if the controller has found the node's disk to be nearly full. */
 bool lane_store_is_short_of_space(const struct lane *l, uint32_t node);
 

@@ -214,6 +214,38 @@ static void test_latest_is_when_the_consumer_was_opened(void **state)
     leases_free(t);
 }
 
+static void delete_stream(struct leases *t, uint64_t now_ms)
+{
+    struct cluster_map *m = cluster_map_new();
+    m->version = t->map->version + 1;
+    cluster_map_finish(m);
+    t->map_ms = now_ms;
+    leases_set_map(t, m);
+    cluster_map_unref(m);
+    commit(t);
+}
+
+static void test_a_checkpoint_returns_with_its_restored_stream(void **state)
+{
+    struct leases *t = *state;
+    t->keep_deleted_ms = 1000;
+    assert_int_equal(checkpoint(t, 30, false, 0), 0);
+    delete_stream(t, 1);
+    assert_false(lease_held(t, &t->v[0], 1));
+    stream_id[0]++; /* another stream of that name */
+    set_shards(t, 0, 0);
+    assert_false(leases_find(t, stream_id, 0)->started);
+    stream_id[0]--;
+    set_shards(t, 0, 1);
+    commit(t);
+    assert_int_equal(leases_find(t, stream_id, 0)->offset, 30);
+
+    delete_stream(t, 5000);
+    assert_non_null(leases_find(t, stream_id, 0));
+    delete_stream(t, 6000);
+    assert_int_equal(t->n, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -224,6 +256,7 @@ int main(void)
         TEST(test_a_shard_that_was_read_counts_nothing),
         TEST(test_records_before_the_start_do_not_count),
         TEST(test_a_checkpoint_from_before_a_restore_is_refused),
+        TEST(test_a_checkpoint_returns_with_its_restored_stream),
         TEST(test_a_release_only_sets_a_checkpoint_back),
         cmocka_unit_test(test_latest_is_when_the_consumer_was_opened),
     };

@@ -235,6 +235,58 @@ static void offsets_survive_an_outdated_map_but_not_their_topic(void **state)
     assert_int_equal(committed("a", 0), -1);
 }
 
+enum { KEEP_DELETED_MS = 3600000 };
+
+static void fail_over_with_backup(void)
+{
+    fail_over();
+    rig.table->keep_deleted_ms = KEEP_DELETED_MS;
+}
+
+static void replace_topic(uint8_t incarnation)
+{
+    set_partitions(0, 0);
+    advance(KAFKA_UNUSED_GROUP_RETENTION_MS);
+    assert_int_equal(committed("a", 0), -1);
+    fail_over_with_backup();
+    rig.incarnation = incarnation;
+    set_partitions(0, 2);
+}
+
+static void offsets_return_with_a_restored_topic(void **state)
+{
+    (void)state;
+    fail_over_with_backup();
+    assert_int_equal(commit(outsider("g"), "a", 0, 400), 0);
+    assert_int_equal(commit(outsider("g"), "a", 1, 401), 0);
+    replace_topic(0);
+    assert_int_equal(committed("a", 0), 400);
+
+    replace_topic(1); /* another topic of that name */
+    assert_int_equal(committed("a", 0), -1);
+    assert_int_equal(commit(outsider("g"), "a", 0, 7), 0);
+    assert_int_equal(committed("a", 1), -1);
+    for (unsigned i = 0; i < 2; i++) {
+        replace_topic(0);
+        assert_int_equal(committed("a", 0), 400);
+        assert_int_equal(committed("a", 1), 401);
+        replace_topic(1);
+        assert_int_equal(committed("a", 0), 7);
+        assert_int_equal(committed("a", 1), -1);
+    }
+}
+
+static void parked_offsets_expire(void **state)
+{
+    (void)state;
+    fail_over_with_backup();
+    assert_int_equal(commit(outsider("g"), "a", 0, 400), 0);
+    set_partitions(0, 0);
+    advance(1);
+    advance(KEEP_DELETED_MS + 1);
+    assert_int_equal(items_count(rig.items), 0);
+}
+
 static void k7_a_partition_is_missing_only_in_a_current_map(void **state)
 {
     (void)state;
@@ -382,6 +434,8 @@ int main(void)
         RIG_TEST(a_pattern_matches_whole_names_that_the_caller_may_read),
         RIG_TEST(too_many_partitions_are_refused),
         RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
+        RIG_TEST(offsets_return_with_a_restored_topic),
+        RIG_TEST(parked_offsets_expire),
         RIG_TEST(k7_a_partition_is_missing_only_in_a_current_map),
         RIG_TEST(a_group_expires_without_members_and_commits),
         RIG_TEST(deletion_spares_what_members_use),

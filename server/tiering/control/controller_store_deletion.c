@@ -1,0 +1,198 @@
+/* controller_store_deletion.c: keeps a deleted stream's replicas until the backup has its end.
+ *
+ * From feature level 15, the shards close when the stream is DELETING. A round that captures a
+ * closed shard therefore has every acknowledged record, whichever replica leads later. */
+#include "server/tiering/control/store_guard_impl.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proto/internal_stream.h"
+#include "server/lane/lane.h"
+#include "server/state/map_compaction.h"
+#include "server/state/map_internal.h"
+
+enum {
+    LEADERLESS_WAIT_MS = 8000,
+    STORE_WAIT_MS = 20000,     /* for one round */
+    STALLED_WAIT_MS = 2000,    /* if the store had already stalled for that long */
+    BACKLOG_WAIT_MS = 3600000, /* while rounds succeed, but a shard's uploads are behind */
+    NOTE_MS = 3600000
+};
+
+struct guard_deletion {
+    struct guard_demand demand;
+    uint64_t since_ms; /* by the log's time */
+    uint64_t led_ms;   /* when each shard that the backup lacks last had a leader */
+    bool released;
+};
+
+/* The shards whose ends the backup lacks. */
+struct deletion_survey {
+    unsigned lacking;
+    unsigned leaderless, open;
+    unsigned uncounted; /* their ends are unknown */
+    uint64_t records;   /* of the others */
+    bool has_all_records;
+};
+
+/* A child cannot open before its parents have ended, and a deletion stops that sequence. */
+static bool stays_unopened(const struct map_shard *shard, const struct actual_group *a)
+{
+    for (unsigned i = 0; (a == NULL || !a->opened) && i < shard->n_parents; i++) {
+        const struct map_shard *parent = cluster_map_shard(shard->stream, shard->parents[i]);
+        if (parent != NULL && !parent->ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void survey_shard(const struct controller *c, const struct map_shard *shard,
+                         uint64_t since_ms, struct deletion_survey *v)
+{
+    const struct actual_group *a = actual_group(c, shard->group);
+    const struct backup_entry *e = store_guard_entry(c, shard);
+    bool closes = c->map->level >= FEATURE_LEVEL_POINTS;
+    if (store_guard_skips_shard(c, shard) || stays_unopened(shard, a) ||
+        (e != NULL && (e->closed || (!closes && e->captured_ms >= since_ms)))) {
+        return;
+    }
+    bool closed = a != NULL && a->closed;
+    uint64_t saved = e != NULL ? e->end : shard->origin.end;
+    uint64_t missing = closed ? a->ended_offset - min_u64(saved, a->ended_offset) : 0;
+    v->lacking++;
+    v->leaderless += !group_led(c, a);
+    v->open += closes && !closed && group_led(c, a);
+    v->uncounted += !closed;
+    v->records += missing;
+    /* A restore needs a parent's end for its children's records (T8). */
+    v->has_all_records = v->has_all_records && closed && missing == 0 && !shard->closed;
+}
+
+static struct deletion_survey survey_stream(const struct controller *c, const struct map_stream *s,
+                                            uint64_t since_ms)
+{
+    struct deletion_survey v = {.has_all_records = true};
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        survey_shard(c, &s->shards[i], since_ms, &v);
+    }
+    const struct map_stream *copy = map_stream_copy(c->map, s);
+    if (copy != NULL && !store_guard_has_stream(c, copy, since_ms)) {
+        v.lacking++;
+        v.has_all_records = false;
+    }
+    return v;
+}
+
+/* Returns why the deletion waits no longer, or NULL. */
+static const char *find_timeout(struct controller *c, const struct guard_deletion *d)
+{
+    uint64_t now = controller_now(c), waited_ms = now - d->demand.began_ms;
+    if (c->store->config.m->paused) {
+        return waited_ms >= STALLED_WAIT_MS ? "the store is paused" : NULL;
+    }
+    if (now - d->led_ms >= LEADERLESS_WAIT_MS) {
+        return "a shard has no leader";
+    }
+    if (waited_ms >= STALLED_WAIT_MS && store_guard_stalled_ms(c) >= STORE_WAIT_MS) {
+        const char *error = c->store->rounds.error;
+        return error[0] != '\0' ? error : "the store does not respond";
+    }
+    return waited_ms >= BACKLOG_WAIT_MS ? "its uploads did not finish within an hour" : NULL;
+}
+
+static void report_missed(struct controller *c, const struct map_stream *s,
+                          const struct deletion_survey *v, const char *reason)
+{
+    struct store_guard *g = c->store->guard;
+    char title[STREAM_TITLE_MAX], quoted[ERR_MAX];
+    c->o.node->lanes[0]->metrics.backup_missed_records_total += v->records;
+    log_error(c->o.log, "deleting a stream whose last records are not in the backup",
+              "stream=%s account=%s records=%" PRIu64 " uncounted_shards=%u reason=\"%s\"", s->name,
+              s->account, v->records, v->uncounted, log_quoted(quoted, sizeof quoted, reason));
+    if (v->records > 0) {
+        err_set(g->missed, "the backup missed %s%" PRIu64 " records of the deleted %s",
+                v->uncounted > 0 ? "at least " : "", v->records, stream_title(s->name, title));
+    } else {
+        err_set(g->missed, "the backup may have missed the last records of the deleted %s",
+                stream_title(s->name, title));
+    }
+    g->missed_until_ms = controller_now(c) + NOTE_MS;
+}
+
+static struct guard_deletion *open_deletion(struct controller *c, const struct map_stream *s)
+{
+    struct id_table *deletions = &c->store->guard->deletions;
+    struct guard_deletion *d = id_table_get(deletions, s->shards[0].group);
+    if (d == NULL) {
+        uint64_t now = controller_now(c);
+        d = xmalloc(sizeof *d);
+        *d = (struct guard_deletion){.demand = {.reason = BACKUP_BEFORE_DELETE, .began_ms = now},
+                                     .since_ms = controller_time(c),
+                                     .led_ms = now};
+        id_table_put(deletions, s->shards[0].group, d);
+    }
+    return d;
+}
+
+static bool must_wait(struct controller *c, const struct map_stream *s, struct guard_deletion *d)
+{
+    const struct deletion_survey v = survey_stream(c, s, d->since_ms);
+    if (v.lacking == 0) {
+        return false;
+    }
+    /* A shard that has a leader and does not close is as stuck as one without. */
+    d->led_ms = v.leaderless + v.open == 0 ? controller_now(c) : d->led_ms;
+    const char *reason = find_timeout(c, d);
+    if (reason != NULL) {
+        if (!v.has_all_records) {
+            report_missed(c, s, &v, reason);
+        }
+        return false;
+    }
+    bool useful = v.open == 0 && v.leaderless < v.lacking && !c->store->config.m->paused;
+    /* Beyond the rate limit, only records are worth a round, and not recent settings. */
+    if (useful && !store_guard_request_round(c, &d->demand) && v.has_all_records) {
+        return false;
+    }
+    char title[STREAM_TITLE_MAX];
+    reconciler_note(c, "%s is being deleted: the backup still needs %u of its shards",
+                    stream_title(s->name, title), v.lacking);
+    return true;
+}
+
+bool store_guard_holds_deletion(struct controller *c, const struct map_stream *stream)
+{
+    if (internal_stream_is(stream->name, INTERNAL_LOG_INDEX)) {
+        /* The last restore point of a log group needs its index, too. */
+        stream = map_internal_owner(c->map, stream->account, stream->name);
+    }
+    if (stream == NULL || stream->status != STREAM_DELETING ||
+        !map_stream_is_backed_up_to_end(stream) || !store_guard_protects(c, stream)) {
+        return false;
+    }
+    struct guard_deletion *d = open_deletion(c, stream);
+    d->released = d->released || !must_wait(c, stream, d);
+    return !d->released;
+}
+
+void store_deletions_forget(struct controller *c, bool all)
+{
+    struct id_table *t = &c->store->guard->deletions;
+    for (size_t i = 0; t->n > 0 && i < t->cap;) {
+        uint64_t group = t->slots[i].id;
+        if (group != 0 && (all || cluster_map_shard_by_group(c->map, group) == NULL)) {
+            free(id_table_take(t, group));
+        } else {
+            i++;
+        }
+    }
+}
+
+bool store_deletions_note(const struct controller *c, char note[ERR_MAX])
+{
+    const struct store_guard *g = c->store->guard;
+    err_set(note, "%s", g->missed);
+    return controller_now(c) < g->missed_until_ms;
+}

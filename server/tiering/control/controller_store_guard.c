@@ -1,0 +1,352 @@
+/* controller_store_guard.c: calls that wait for a restore point, and the rate limit of the rounds
+ * that they request. All waiting calls share one round. */
+#include "server/tiering/control/store_guard_impl.h"
+
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+#include "server/state/map_compaction.h"
+#include "server/state/topic_settings.h"
+#include "server/tiering/store/point_request.h"
+
+enum {
+    WAITERS_MAX = CALLS_MAX / 4,
+    STALLED_WAIT_MS = 1000, /* enough for a store that has just recovered */
+    RETRY_MIN_MS = 200,
+    RETRY_MAX_MS = 10000,
+    TOKENS_PER_S = 1000 /* so a round's cost is the interval that it needs, in ms */
+};
+
+static const struct {
+    uint64_t interval_ms, burst;
+} limits[GUARD_BUDGETS] = {[GUARD_BUDGET_CHANGES] = {2000, 30}, [GUARD_BUDGET_TRIMS] = {4000, 10}};
+
+struct guard_waiter {
+    TAILQ_ENTRY(guard_waiter) next;
+    struct call *call;
+    struct guard_demand demand;
+    bool whole; /* otherwise only `stream_id` is needed */
+    uint8_t stream_id[16];
+    uint64_t since_ms; /* by the log's time */
+};
+
+/* ---- what the backup has ---- */
+
+bool store_guard_protects(struct controller *c, const struct map_stream *stream)
+{
+    const Sluice__StoreConfig *m = store_control_config(c);
+    return m != NULL && store_config_backs_up(m) && m->fenced[0] == '\0' &&
+           (stream == NULL || !store_config_excludes(m, map_stream_store_id(c->map, stream)));
+}
+
+bool store_guard_skips_shard(const struct controller *c, const struct map_shard *shard)
+{
+    const struct actual_group *a = actual_group(c, shard->group);
+    return shard->coming || (shard->origin.restored && group_led(c, a) && !a->opened);
+}
+
+const struct backup_entry *store_guard_entry(const struct controller *c,
+                                             const struct map_shard *shard)
+{
+    const struct backup_entry *e =
+        backup_table_find(&c->store->rounds.catalog.table, shard->stream->id, shard->shard);
+    return e != NULL && e->group == shard->group ? e : NULL;
+}
+
+static bool has_shards(const struct controller *c, const struct map_stream *s, uint64_t since_ms)
+{
+    for (unsigned i = 0; s != NULL && i < s->n_shards; i++) {
+        const struct backup_entry *e = store_guard_entry(c, &s->shards[i]);
+        if ((e == NULL || e->captured_ms < since_ms) &&
+            !store_guard_skips_shard(c, &s->shards[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool store_guard_has_stream(const struct controller *c, const struct map_stream *stream,
+                            uint64_t since_ms)
+{
+    return has_shards(c, stream, since_ms) &&
+           has_shards(c, map_stream_copy(c->map, stream), since_ms);
+}
+
+/* ---- rounds ---- */
+
+uint64_t store_guard_stalled_ms(const struct controller *c)
+{
+    uint64_t since_ms = c->store->guard->unserved_ms;
+    return since_ms != 0 ? controller_now(c) - since_ms : 0;
+}
+
+bool store_guard_request_round(struct controller *c, struct guard_demand *d)
+{
+    struct store_guard *g = c->store->guard;
+    uint64_t now = controller_now(c);
+    enum guard_budget budget =
+        d->reason == BACKUP_BEFORE_TRIM ? GUARD_BUDGET_TRIMS : GUARD_BUDGET_CHANGES;
+    bool joins = g->requested_ms == now;
+    bool due = now >= d->retry_ms && c->store->rounds.phase == ROUND_IDLE;
+    if (!joins && due && quota_wait_ms(&g->budgets[budget], limits[budget].interval_ms, now) > 0) {
+        return false;
+    }
+    if (g->unserved_ms == 0 && now >= d->retry_ms) {
+        g->unserved_ms = now;
+    }
+    if (!joins && due) {
+        quota_take(&g->budgets[budget], limits[budget].interval_ms, now);
+        g->requested_ms = now;
+        store_round_request(c, d->reason);
+    }
+    if (joins || due) {
+        d->retry_ms = now + min_u64(RETRY_MIN_MS + (now - d->began_ms) / 2, RETRY_MAX_MS);
+    }
+    return true;
+}
+
+void store_guard_round_committed(struct controller *c)
+{
+    struct store_guard *g = c->store->guard;
+    const struct store_rounds *x = &c->store->rounds;
+    g->unserved_ms = 0;
+    g->last.time_ms = x->capture.began_ms;
+    g->last.owner = x->capture.owner;
+    g->last.round = x->capture.round;
+    g->last.complete = x->complete;
+}
+
+/* ---- waiting calls ---- */
+
+static void add_waiter(struct call *call, const struct map_stream *stream, uint64_t since_ms,
+                       enum backup_reason reason)
+{
+    struct controller *c = call->c;
+    struct store_guard *g = c->store->guard;
+    if (g->n_waiters == WAITERS_MAX) {
+        call_error(call, SLUICE_E_BUSY, "too many requests are waiting for a restore point");
+        return;
+    }
+    struct guard_waiter *w = xmalloc(sizeof *w);
+    *w = (struct guard_waiter){.call = call,
+                               .demand = {.reason = reason, .began_ms = controller_now(c)},
+                               .whole = stream == NULL,
+                               .since_ms = since_ms};
+    if (stream != NULL) {
+        memcpy(w->stream_id, stream->id, sizeof w->stream_id);
+    }
+    call->pending++;
+    call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
+    TAILQ_INSERT_TAIL(&g->waiters, w, next);
+    g->n_waiters++;
+}
+
+/* Returns the call if it still needs its reply. */
+static struct call *remove_waiter(struct store_guard *g, struct guard_waiter *w)
+{
+    struct call *call = w->call;
+    TAILQ_REMOVE(&g->waiters, w, next);
+    g->n_waiters--;
+    free(w);
+    call->pending--;
+    if (call->answered) {
+        call_retry(call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
+        return NULL;
+    }
+    return call;
+}
+
+/* `complete` refers to what the call needs, which may be one stream. */
+static void reply_with_point(struct call *call, bool complete)
+{
+    Sluice__StoreReply reply;
+    Sluice__StoreBackupInfo backup;
+    store_reply_fill(call->c, &reply, &backup);
+    Sluice__RestorePoint point = call->c->store->guard->last;
+    point.complete = complete;
+    reply.point = &point;
+    call_answer(call, FRAME_STORE_CHANGE_REPLY, &reply);
+}
+
+/* The code is not one that clients retry, because each attempt would wait again. */
+static void refuse_point(struct call *call, const char *reason)
+{
+    char err[ERR_MAX];
+    err_set(err, "cannot take a restore point: %s", reason);
+    call_error(call, SLUICE_E_REFUSED, err);
+}
+
+static void end_wait(struct controller *c, struct guard_waiter *w, bool served)
+{
+    struct store_guard *g = c->store->guard;
+    const char *error = c->store->rounds.error;
+    const char *reason = error[0] != '\0' ? error : "the round did not finish in time";
+    bool incomplete = w->whole && g->last.time_ms >= w->since_ms;
+    struct call *call = remove_waiter(g, w);
+    if (call == NULL) {
+        return;
+    }
+    if (call->kind != FRAME_STORE_CHANGE) {
+        if (!served) {
+            char quoted[ERR_MAX];
+            log_warn(c->o.log, "removing records without a new restore point",
+                     "action=%s resource=%s reason=\"%s\"", call->asked.action,
+                     call->asked.resource, log_quoted(quoted, sizeof quoted, reason));
+        }
+        g->passing = call;
+        call_lead(call);
+        g->passing = NULL;
+    } else if (served || incomplete) {
+        reply_with_point(call, served);
+    } else {
+        refuse_point(call, reason);
+    }
+}
+
+static bool is_served(struct controller *c, const struct guard_waiter *w)
+{
+    if (w->whole) {
+        const Sluice__RestorePoint *last = &c->store->guard->last;
+        return last->complete && last->time_ms >= w->since_ms;
+    }
+    const struct map_stream *s = cluster_map_stream_by_id(c->map, w->stream_id);
+    return s == NULL || store_guard_has_stream(c, s, w->since_ms);
+}
+
+static bool is_overdue(struct controller *c, const struct guard_waiter *w)
+{
+    uint64_t now = controller_now(c);
+    return now >= w->call->began_ms + POINT_WAIT_MS ||
+           (now >= w->demand.began_ms + STALLED_WAIT_MS &&
+            store_guard_stalled_ms(c) >= POINT_WAIT_MS);
+}
+
+void store_guard_tick(struct controller *c)
+{
+    struct store_guard *g = c->store->guard;
+    for (struct guard_waiter *w = TAILQ_FIRST(&g->waiters), *next; w != NULL; w = next) {
+        next = TAILQ_NEXT(w, next);
+        bool served = is_served(c, w);
+        if (served || is_overdue(c, w)) {
+            end_wait(c, w, served);
+        } else {
+            store_guard_request_round(c, &w->demand);
+        }
+    }
+    store_deletions_forget(c, false);
+}
+
+static bool hold_call(struct call *call, const struct map_stream *stream, enum backup_reason reason)
+{
+    struct controller *c = call->c;
+    if (c->store->guard->passing == call || c->map->level < FEATURE_LEVEL_POINTS ||
+        !store_guard_protects(c, stream) || c->store->config.m->paused) {
+        return false;
+    }
+    add_waiter(call, stream, controller_time(c), reason);
+    return true;
+}
+
+bool store_guard_holds_call(struct call *call, const struct map_stream *stream)
+{
+    return hold_call(call, stream, BACKUP_BEFORE_RESET);
+}
+
+bool store_guard_holds_retention(struct call *call, const struct map_stream *stream,
+                                 const struct controller_entry *e)
+{
+    const struct stream_settings *old = &stream->settings;
+    struct stream_settings next = *old;
+    topic_change_apply(&e->topic, e->retention_hours, &next);
+    bool smaller = next.retention_bytes != 0 &&
+                   (old->retention_bytes == 0 || next.retention_bytes < old->retention_bytes);
+    return (smaller || next.retention_ms < old->retention_ms || next.cleanup != old->cleanup) &&
+           hold_call(call, stream, BACKUP_BEFORE_RETENTION);
+}
+
+/* ---- STORE_CHANGE ---- */
+
+/* The CLI sends the verb of its command. */
+static enum backup_reason parse_reason(const char *text)
+{
+    static const struct {
+        const char *text;
+        enum backup_reason reason;
+    } reasons[] = {{"", BACKUP_MANUAL},
+                   {POINT_FOR_TRIM, BACKUP_BEFORE_TRIM},
+                   {"delete", BACKUP_BEFORE_DELETE},
+                   {"update", BACKUP_BEFORE_RETENTION},
+                   {"restore", BACKUP_BEFORE_RESTORE}};
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        if (strcmp(text, reasons[i].text) == 0) {
+            return reasons[i].reason;
+        }
+    }
+    return BACKUP_BEFORE_RESET;
+}
+
+static void lead_point(struct call *call, const Sluice__StoreChange *m)
+{
+    struct controller *c = call->c;
+    const Sluice__StoreConfig *config = store_control_config(c);
+    const struct map_stream *s = cluster_map_stream(c->map, m->account, m->stream);
+    bool is_dated = s != NULL && m->at_ms != 0;
+    if (config == NULL || !store_config_backs_up(config)) {
+        call_error(
+            call, SLUICE_E_REFUSED,
+            "the cluster has no continuous backup: run 'sluice store set' with a passphrase");
+    } else if (is_dated && store_guard_has_stream(c, s, m->at_ms)) {
+        reply_with_point(call, true);
+    } else if (!store_config_is_writable(config)) {
+        refuse_point(call, config->paused ? "the store is paused"
+                                          : "this cluster does not own the store");
+    } else {
+        add_waiter(call, s, is_dated ? m->at_ms : controller_time(c), parse_reason(m->reason));
+    }
+}
+
+bool store_guard_lead_point(struct call *call)
+{
+    Sluice__StoreChange *m =
+        sluice__store_change__unpack(unpack_memory(), call->len, call->message);
+    bool is_point = m->change == SLUICE__STORE_CHANGE__CHANGE__POINT;
+    if (is_point) {
+        lead_point(call, m);
+    }
+    sluice__store_change__free_unpacked(m, NULL);
+    return is_point;
+}
+
+/* ---- lifetime ---- */
+
+void store_guard_open(struct controller *c)
+{
+    struct store_guard *g = c->store->guard = xcalloc(1, sizeof *g);
+    TAILQ_INIT(&g->waiters);
+    sluice__restore_point__init(&g->last);
+    for (size_t i = 0; i < GUARD_BUDGETS; i++) {
+        quota_init(&g->budgets[i], TOKENS_PER_S, limits[i].interval_ms * limits[i].burst,
+                   controller_now(c));
+    }
+}
+
+void store_guard_cancel(struct controller *c)
+{
+    struct store_guard *g = c->store->guard;
+    for (struct guard_waiter *w = TAILQ_FIRST(&g->waiters), *next; w != NULL; w = next) {
+        next = TAILQ_NEXT(w, next);
+        struct call *call = remove_waiter(g, w);
+        if (call != NULL) {
+            call_retry(call, SLUICE_E_NOT_LEADER);
+        }
+    }
+    store_deletions_forget(c, true);
+    g->unserved_ms = 0;
+}
+
+void store_guard_free(struct controller *c)
+{
+    store_deletions_forget(c, true);
+    id_table_deinit(&c->store->guard->deletions);
+    free(c->store->guard);
+}

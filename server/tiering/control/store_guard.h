@@ -1,0 +1,17 @@
+/* store_guard.h: on the controller's leader, makes a round of the backup precede the changes that
+ * remove records. Every wait is bounded (T7). See server/tiering/README.md. */
+#ifndef SLUICE_TIERING_CONTROL_STORE_GUARD_H
+#define SLUICE_TIERING_CONTROL_STORE_GUARD_H
+
+#include "server/control/controller_impl.h"
+
+/* Returns true if the call must wait for a restore point, which has `stream` or, for NULL, every
+ * stream. call_lead() then runs again, and this function returns false. */
+bool store_guard_holds_call(struct call *call, const struct map_stream *stream);
+/* Does the same if the entry shortens the stream's retention or changes its cleanup policy. */
+bool store_guard_holds_retention(struct call *call, const struct map_stream *stream,
+                                 const struct controller_entry *e);
+/* Returns true if a DELETING stream must stay in the map, because the backup lacks its end. */
+bool store_guard_holds_deletion(struct controller *c, const struct map_stream *stream);
+
+#endif

@@ -1,0 +1,63 @@
+/* store_guard_impl.h: what the files behind store_guard.h share with the rest of this directory. */
+#ifndef SLUICE_STORE_GUARD_IMPL_H
+#define SLUICE_STORE_GUARD_IMPL_H
+
+#include "server/quota.h"
+#include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_guard.h"
+#include "server/tiering/control/store_rounds.h"
+
+/* Clients trim all the time, so trims cannot use up the rounds of the other changes. */
+enum guard_budget { GUARD_BUDGET_CHANGES, GUARD_BUDGET_TRIMS, GUARD_BUDGETS };
+
+/* The need of one call or deletion for a round. */
+struct guard_demand {
+    enum backup_reason reason;
+    uint64_t began_ms, retry_ms; /* monotonic */
+};
+
+struct store_guard {
+    TAILQ_HEAD(, guard_waiter) waiters;
+    unsigned n_waiters;
+    const struct call *passing; /* has had its point, or its time */
+    struct id_table deletions;  /* the group of a stream's first shard -> struct guard_deletion */
+    struct quota budgets[GUARD_BUDGETS];
+    uint64_t requested_ms;     /* of the last request for a round */
+    uint64_t unserved_ms;      /* since then a demand has seen no committed round; 0: none */
+    Sluice__RestorePoint last; /* of the last round that this node has committed */
+    char missed[ERR_MAX];      /* describes the last deletion that did not wait to the end */
+    uint64_t missed_until_ms;
+};
+
+/* ---- controller_store_guard.c ---- */
+void store_guard_open(struct controller *c);
+void store_guard_tick(struct controller *c);
+/* Sends the waiting calls to the next leader. */
+void store_guard_cancel(struct controller *c);
+void store_guard_free(struct controller *c);
+void store_guard_round_committed(struct controller *c);
+/* Handles STORE_CHANGE if it is POINT, and otherwise returns false. */
+bool store_guard_lead_point(struct call *call);
+
+/* Returns true if the cluster's backup includes the stream, even while the store is paused. */
+bool store_guard_protects(struct controller *c, const struct map_stream *stream);
+/* Returns true if the shard cannot have records that are only on the nodes. */
+bool store_guard_skips_shard(const struct controller *c, const struct map_shard *shard);
+/* Returns the shard's entry in the last committed round, or NULL. */
+const struct backup_entry *store_guard_entry(const struct controller *c,
+                                             const struct map_shard *shard);
+/* Returns true if a committed round has what the stream had acknowledged before since_ms. */
+bool store_guard_has_stream(const struct controller *c, const struct map_stream *stream,
+                            uint64_t since_ms);
+/* Requests a round, unless one is running. Returns false if the rate limit prevents it. */
+bool store_guard_request_round(struct controller *c, struct guard_demand *d);
+/* Returns for how long rounds have been needed and none was committed. */
+uint64_t store_guard_stalled_ms(const struct controller *c);
+
+/* ---- controller_store_deletion.c ---- */
+/* Forgets the streams that have left the map, or all of them. */
+void store_deletions_forget(struct controller *c, bool all);
+/* Returns true, and a line for the cluster's status, for an hour after records were missed. */
+bool store_deletions_note(const struct controller *c, char note[ERR_MAX]);
+
+#endif

@@ -1,0 +1,14 @@
+/* point_request.h: how a shard's leader requests a restore point before a trim.
+ *
+ * It sends STORE_CHANGE POINT with the reason POINT_FOR_TRIM and its stream's name, so that it
+ * waits for no other stream. `at_ms` is the time of a round that suffices once it is committed, or
+ * 0 if a new one is needed. */
+#ifndef SLUICE_POINT_REQUEST_H
+#define SLUICE_POINT_REQUEST_H
+
+#define POINT_FOR_TRIM "trim"
+
+/* The longest wait for a point. It leaves two seconds of the fronts' and the calls' timeouts. */
+enum { POINT_WAIT_MS = 8000 };
+
+#endif

@@ -1,0 +1,389 @@
+/* A round of the backup precedes the changes that remove records, in a simulated cluster with the
+ * real interval of a minute. SEEDS=n runs more seeds. */
+#include "server_backup_fixture.h"
+
+#include "server/tiering/store/point_request.h"
+#include "server/tiering/store/store_config.h"
+
+enum { QUICK_MS = 1500, MILLION = 1000000 };
+
+static void tune_real_time(struct settings *s, unsigned node)
+{
+    tier_tune(s, node);
+    s->time_scale = 1;
+}
+
+/* Returns just after the first round, so that the next scheduled one is a minute away. */
+static void open_with_backup(struct world *w)
+{
+    tier.world = w;
+    w->tune = tune_real_time;
+    world_open(w, 3);
+    set_passphrase(w, passphrase_key);
+    for (unsigned i = 0; describe_store(w)->backup->recovery_ms == 0; i++) {
+        CHECK(i < 60);
+        run_ms(w, 500);
+    }
+    create_stream(w, 0, "s", 3);
+    set_retention(w, RETENTION_HOURS);
+}
+
+static uint64_t count_rounds(struct world *w)
+{
+    const struct access_object *o =
+        store_find_object(w->nodes[controller_leader(w)].node->map, STORE_BACKUP_NAME);
+    return sluice__store_backup__unpack(NULL, o->n, o->body)->round;
+}
+
+static uint64_t count_missed(struct world *w)
+{
+    uint64_t n = 0;
+    for (unsigned i = 0; i < w->first; i++) {
+        n += w->nodes[i].node != NULL ? metrics_of(w, i)->backup_missed_records_total : 0;
+    }
+    return n;
+}
+
+static bool status_has(struct world *w, const char *text)
+{
+    const Sluice__Empty m = SLUICE__EMPTY__INIT;
+    const struct got *g = ask(w, any_node(w), FRAME_CLUSTER_STATUS, &m);
+    return g != NULL && memmem(g->message, g->len, text, strlen(text)) != NULL;
+}
+
+static uint64_t send_deletion(struct client *c)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = (char *)"s";
+    return client_send(c, FRAME_STREAM_DELETE, &m, NULL, 0);
+}
+
+static void await_removal(struct world *w, uint64_t ms)
+{
+    uint64_t deadline = now_ms(w) + ms;
+    while (cluster_map_stream_by_id(w->nodes[any_node(w)].node->map, w->stream_id) != NULL) {
+        CHECK(now_ms(w) < deadline);
+        run_ms(w, 20);
+    }
+}
+
+static void check_undelete_has_all(struct world *w)
+{
+    uint64_t acknowledged = tier.batches;
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    m.url = (char *)STORE_URL;
+    m.stream = (char *)"s";
+    accept_restore(w, ask(w, any_node(w), FRAME_STORE_RESTORE, &m));
+    await_restored(w);
+    CHECK(tier.batches == acknowledged && count_missed(w) == 0);
+    check_all_readable(w, any_node(w), 0);
+}
+
+/* Puts until the stream refuses, while it is being deleted. Returns that error. */
+static int put_until_refused(struct world *w, struct client *c)
+{
+    static const struct producer producer = {.id = {1}};
+    for (unsigned i = 0; i < GOT_MAX / 2; i++) {
+        struct answer a = decode(
+            client_await(c, put_send(c, &producer, tier.batches, RECORDS, RECORD_BYTES), 5000));
+        if (a.code != 0) {
+            return a.code;
+        }
+        tier.times_ms[tier.batches++] = a.time_ms;
+        run_ms(w, 5);
+    }
+    return 0;
+}
+
+/* ---- deletion ---- */
+
+STORY(a_new_stream_is_deleted_quickly_and_restored_to_its_end)
+{
+    open_with_backup(w);
+    put_batches(w, 3, 10);
+    struct client *writer = dial(w, leader(w)), *reader = dial(w, leader(w)), *admin = dial(w, 0);
+    uint64_t began = now_ms(w), deletion = send_deletion(admin);
+    CHECK(put_until_refused(w, writer) == SLUICE_E_NOT_FOUND);
+    struct answer end = fetch(reader, end_offset(), 0);
+    CHECK(!end.closed); /* which readers would take for the shard's regular end */
+    CHECK(decode(client_await(admin, deletion, 10000)).code == 0);
+    await_removal(w, 100);
+    CHECK(now_ms(w) - began < QUICK_MS);
+    check_undelete_has_all(w);
+}
+
+static void deleted_while_a_leader_fails(struct world *w)
+{
+    open_with_backup(w);
+    put_batches(w, 8, 10);
+    unsigned victim = w->seed % 2 == 0 ? controller_leader(w) : leader(w);
+    send_deletion(dial(w, (victim + 1) % 3));
+    run_ms(w, env_random_below(w->env, 450));
+    node_down(w, victim, SIM_CRASH_POWER);
+    await_removal(w, 15000);
+    run_ms(w, 4000);
+    CHECK(count_missed(w) == 0 && !status_has(w, "missed"));
+    node_up(w, victim);
+    run_ms(w, 4000);
+    check_undelete_has_all(w);
+}
+
+static void run_seeds(void (*story)(struct world *w))
+{
+    const char *text = getenv("SEEDS");
+    for (uint64_t seed = 1; seed <= (text != NULL ? strtoull(text, NULL, 10) : 4); seed++) {
+        if (!story_holds(story, seed)) {
+            fail_msg("seed %llu", (unsigned long long)seed);
+        }
+    }
+}
+
+static void a_deletion_survives_a_leader_change(void **state)
+{
+    (void)state;
+    run_seeds(deleted_while_a_leader_fails);
+}
+
+STORY(a_deletion_waits_for_a_backlog_of_uploads)
+{
+    enum { LARGE_BYTES = 200000, LARGE_BATCHES = 24 };
+    static const struct producer producer = {.id = {1}};
+    open_with_backup(w);
+    set_faults(&(struct object_sim_faults){.deny = true, .prefix = STORE_EXTENTS});
+    for (unsigned i = 0; i < LARGE_BATCHES; i++) {
+        struct client *c = dial(w, leader(w));
+        CHECK(decode(client_await(c, put_send(c, &producer, i, 1, LARGE_BYTES), 5000)).code == 0);
+        run_ms(w, 250);
+    }
+    send_deletion(dial(w, 0));
+    run_ms(w, 30000);
+    CHECK(current_stream(w)->status == STREAM_DELETING && status_has(w, "the backup still needs"));
+    set_faults(NULL);
+    await_removal(w, 120000);
+    const Sluice__StoreBackupInfo *info = describe_store(w)->backup;
+    CHECK(info->n_deleted_streams == 1 && info->deleted_streams[0]->records == LARGE_BATCHES);
+    CHECK(count_missed(w) == 0);
+}
+
+static const struct got *take_point(struct world *w)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = SLUICE__STORE_CHANGE__CHANGE__POINT;
+    return ask(w, any_node(w), FRAME_STORE_CHANGE, &m);
+}
+
+/* T7 */
+STORY(a_hanging_store_delays_a_deletion_only_briefly)
+{
+    open_with_backup(w);
+    put_batches(w, 2, 10);
+    CHECK(decode(take_point(w)).code == 0);
+    put_batches(w, 5, 10);
+    set_faults(&(struct object_sim_faults){.hang_ppm = MILLION});
+    send_deletion(dial(w, 0));
+    await_removal(w, 25000);
+    CHECK(count_missed(w) == 5 * RECORDS && status_has(w, "the backup missed 15 records"));
+}
+
+STORY(a_stream_without_a_majority_is_deleted)
+{
+    open_with_backup(w);
+    create_stream(w, 0, "lone", 1);
+    unsigned holder = leader(w);
+    node_down(w, holder, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = (char *)"lone";
+    CHECK(decode(ask(w, any_node(w), FRAME_STREAM_DELETE, &m)).code == 0);
+    await_removal(w, 100);
+    CHECK(status_has(w, "may have missed the last records of the deleted stream lone"));
+}
+
+STORY(the_round_before_a_deletion_restores_the_stream_with_its_cluster)
+{
+    open_with_backup(w);
+    put_batches(w, 3, 10);
+    send_deletion(dial(w, 0));
+    await_removal(w, QUICK_MS);
+    lose_cluster(w);
+    restore_cluster(w);
+    CHECK(tier.batches == 3);
+    check_all_readable(w, 0, 0);
+}
+
+/* ---- trims and retention ---- */
+
+static uint64_t send_trim(struct client *c, uint64_t offset)
+{
+    Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.stream_id = (ProtobufCBinaryData){16, tier.world->stream_id};
+    m.offset = offset;
+    return client_send(c, FRAME_STREAM_TRIM, &m, NULL, 0);
+}
+
+static int trim(struct world *w, uint64_t offset)
+{
+    struct client *c = dial(w, await_leader(w, NO_NODE));
+    int code = decode(client_await(c, send_trim(c, offset), 10000)).code;
+    env_conn_close(&c->conn);
+    return code;
+}
+
+/* The newest backup is the one that preceded the change. */
+static void check_newest_backup_is_untouched(struct world *w)
+{
+    uint64_t acknowledged = tier.batches;
+    CHECK(count_missed(w) == 0);
+    lose_cluster(w);
+    restore_cluster(w);
+    CHECK(tier.batches == acknowledged);
+    CHECK(current_stream(w)->settings.retention_hours == RETENTION_HOURS);
+    CHECK(current_stream(w)->settings.retention_bytes == 0);
+    check_all_readable(w, 0, 0);
+}
+
+static void trimmed_while_a_leader_fails(struct world *w)
+{
+    open_with_backup(w);
+    put_batches(w, 4, 10);
+    unsigned victim = w->seed % 2 == 0 ? controller_leader(w) : leader(w);
+    send_trim(dial(w, leader(w)), end_offset());
+    run_ms(w, env_random_below(w->env, 60));
+    restart(w, victim, SIM_CRASH_POWER);
+    for (unsigned i = 0; trim(w, end_offset()) != 0; i++) {
+        CHECK(i < 10);
+        run_ms(w, 500);
+    }
+    CHECK(leading_shard(w)->state.first == end_offset() && count_missed(w) == 0);
+    CHECK(describe_store(w)->backup->recovery_ms >= tier.times_ms[tier.batches - 1]);
+}
+
+static void a_trim_survives_a_leader_change(void **state)
+{
+    (void)state;
+    run_seeds(trimmed_while_a_leader_fails);
+}
+
+STORY(a_round_precedes_a_trim_unless_one_has_its_records)
+{
+    open_with_backup(w);
+    put_batches(w, 4, 10);
+    uint64_t rounds = count_rounds(w);
+    CHECK(trim(w, RECORDS) == 0 && trim(w, end_offset()) == 0);
+    CHECK(count_rounds(w) == rounds + 1 && leading_shard(w)->state.first == end_offset());
+    check_newest_backup_is_untouched(w);
+}
+
+STORY(constant_trims_share_few_rounds_and_all_succeed)
+{
+    enum { DURATION_MS = 40000, BURST = 10, INTERVAL_MS = 4000 };
+    open_with_backup(w);
+    uint64_t rounds = count_rounds(w), began = now_ms(w);
+    while (now_ms(w) - began < DURATION_MS) {
+        struct client *c = dial(w, leader(w));
+        uint64_t requests[3];
+        for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+            put_batches(w, 1, 0);
+            requests[i] = send_trim(c, end_offset());
+        }
+        for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+            CHECK(decode(client_await(c, requests[i], POINT_WAIT_MS)).code == 0);
+        }
+    }
+    CHECK(count_rounds(w) - rounds <= BURST + (now_ms(w) - began) / INTERVAL_MS + 1);
+    CHECK(count_missed(w) == 0);
+}
+
+static int limit_size(struct world *w)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
+    m.name = (char *)"s";
+    m.topic = &topic;
+    topic.retention_bytes = 1024;
+    return decode(ask(w, (controller_leader(w) + 1) % 3, FRAME_STREAM_UPDATE, &m)).code;
+}
+
+STORY(a_round_precedes_a_lower_retention_but_not_a_higher_one)
+{
+    open_with_backup(w);
+    put_batches(w, 6, 10);
+    uint64_t rounds = count_rounds(w);
+    set_retention(w, RETENTION_HOURS + 1);
+    CHECK(count_rounds(w) == rounds);
+    set_retention(w, RETENTION_HOURS);
+    CHECK(count_rounds(w) == rounds + 1);
+    put_batches(w, 2, 10);
+    CHECK(limit_size(w) == 0);
+    run_ms(w, 6000);
+    CHECK(leading_shard(w)->state.first > 0);
+    check_newest_backup_is_untouched(w);
+}
+
+/* T7 */
+STORY(a_hanging_store_fails_no_trim_and_no_setting)
+{
+    open_with_backup(w);
+    put_batches(w, 6, 10);
+    set_faults(&(struct object_sim_faults){.hang_ppm = MILLION});
+    CHECK(trim(w, 2 * RECORDS) == 0 && count_missed(w) == 2 * RECORDS);
+    uint64_t began = now_ms(w);
+    CHECK(limit_size(w) == 0 && decode(take_point(w)).code == SLUICE_E_REFUSED);
+    CHECK(now_ms(w) - began < POINT_WAIT_MS); /* the outage is known by now */
+    run_ms(w, 6000);
+    CHECK(leading_shard(w)->state.first > 2 * RECORDS);
+    CHECK(count_missed(w) == leading_shard(w)->state.first);
+}
+
+STORY(an_excluded_stream_waits_for_nothing)
+{
+    open_with_backup(w);
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__EXCLUDE);
+    put_batches(w, 6, 100);
+    set_faults(&(struct object_sim_faults){.hang_ppm = MILLION});
+    uint64_t began = now_ms(w);
+    CHECK(trim(w, RECORDS) == 0 && limit_size(w) == 0);
+    send_deletion(dial(w, 0));
+    await_removal(w, QUICK_MS);
+    CHECK(now_ms(w) - began < QUICK_MS && count_missed(w) == 0);
+}
+
+/* ---- points on request ---- */
+
+STORY(a_requested_point_has_everything_before_it)
+{
+    open_with_backup(w);
+    put_batches(w, 3, 10);
+    uint64_t before = env_wall_ms(w->env);
+    const struct got *g = take_point(w);
+    CHECK(g != NULL && g->kind == FRAME_STORE_CHANGE_REPLY);
+    const Sluice__StoreReply *r = sluice__store_reply__unpack(NULL, g->len, g->message);
+    CHECK(r->point->complete && r->point->time_ms >= before);
+    CHECK(r->point->time_ms == r->backup->recovery_ms);
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE);
+    CHECK(decode(take_point(w)).code == SLUICE_E_REFUSED);
+    check_newest_backup_is_untouched(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_new_stream_is_deleted_quickly_and_restored_to_its_end),
+        cmocka_unit_test(a_deletion_survives_a_leader_change),
+        cmocka_unit_test(a_deletion_waits_for_a_backlog_of_uploads),
+        cmocka_unit_test(a_hanging_store_delays_a_deletion_only_briefly),
+        cmocka_unit_test(a_stream_without_a_majority_is_deleted),
+        cmocka_unit_test(the_round_before_a_deletion_restores_the_stream_with_its_cluster),
+        cmocka_unit_test(a_trim_survives_a_leader_change),
+        cmocka_unit_test(a_round_precedes_a_trim_unless_one_has_its_records),
+        cmocka_unit_test(constant_trims_share_few_rounds_and_all_succeed),
+        cmocka_unit_test(a_round_precedes_a_lower_retention_but_not_a_higher_one),
+        cmocka_unit_test(a_hanging_store_fails_no_trim_and_no_setting),
+        cmocka_unit_test(an_excluded_stream_waits_for_nothing),
+        cmocka_unit_test(a_requested_point_has_everything_before_it),
+    };
+    if (getenv("TEST") != NULL) {
+        cmocka_set_test_filter(getenv("TEST"));
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
