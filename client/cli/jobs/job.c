@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "client/cli/undo.h"
 #include "proto/job.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -219,5 +220,13 @@ int cli_job_resume(struct cli *c)
 
 int cli_job_delete(struct cli *c)
 {
-    return change_state(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, "deleted");
+    struct cli_undo undo = {0};
+    int status = cli_undo_prepare(c, &undo, NULL);
+    if (status == CLI_DONE) {
+        status = change_state(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, "deleted");
+    }
+    if (status == CLI_DONE) {
+        cli_undo_print(c, &undo);
+    }
+    return status;
 }

@@ -3,7 +3,9 @@
 
 #include <inttypes.h>
 
+#include "client/cli/streams/stream_loss.h"
 #include "proto/log_group.h"
+#include "proto/retention.h"
 
 #define CHANGE(name) SLUICE__LOG_GROUP_CHANGE__CHANGE__##name
 #define BORROW(string) ((char *)(uintptr_t)(string))
@@ -35,11 +37,50 @@ static bool parse_group_settings(struct cli *c, Sluice__LogGroup *g)
     return cli_size(c, "max-size", 0, LOG_GROUP_BYTES_MIN, INT64_MAX, &g->max_bytes);
 }
 
+/* Calls cli_undo_prepare() if the change removes events. */
+static int prepare_removal(struct cli *c, const Sluice__LogGroupChange *m, struct cli_undo *undo)
+{
+    if (m->change != CHANGE(DELETE) && m->change != CHANGE(RETENTION) &&
+        m->change != CHANGE(SIZE)) {
+        return CLI_DONE;
+    }
+    Sluice__StreamReply *r = NULL;
+    int code = stream_loss_describe(c, log_group_streams(c->words[0]).events.text, &r);
+    if (code != 0) {
+        return code == SLUICE_E_NOT_FOUND
+                   ? CLI_DONE
+                   : cli_undo_prepare(c, undo, "This may delete events, which cannot be counted.");
+    }
+    Sluice__StreamInfo *s = r->stream;
+    const struct retention_limits old = {retention_period_ms(s->retention_ms, s->retention_hours),
+                                         s->topic != NULL ? (uint64_t)s->topic->retention_bytes
+                                                          : UINT64_MAX};
+    const struct retention_limits next = {
+        m->group->retention_days != 0 ? (uint64_t)m->group->retention_days * LOG_DAY_MS : old.ms,
+        m->group->max_bytes != 0 ? m->group->max_bytes : old.bytes};
+    char title[LOG_NAME_MAX + sizeof "log group "], text[LOSS_TEXT_MAX];
+    snprintf(title, sizeof title, "log group %s", c->words[0]);
+    int status = CLI_DONE;
+    if (m->change == CHANGE(DELETE)) {
+        status = cli_undo_prepare(
+            c, undo, cli_may_ask(c) ? stream_loss_of_deletion(c, s, title, text) : NULL);
+    } else if (retention_is_lower(&old, &next)) {
+        status = cli_undo_prepare(
+            c, undo, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);
+    }
+    cli_free(r);
+    return status;
+}
+
 static int send_group_change(struct cli *c, const Sluice__LogGroupChange *m, const char *done)
 {
     Sluice__LogGroupReply *reply;
     m->group->name = BORROW(c->words[0]);
-    int status = cli_request(c, FRAME_LOG_GROUP_CHANGE, &m->base, NULL, &reply);
+    struct cli_undo undo = {0};
+    int status = cli_open(c) ? prepare_removal(c, m, &undo) : CLI_FAILED;
+    if (status == CLI_DONE) {
+        status = cli_request(c, FRAME_LOG_GROUP_CHANGE, &m->base, NULL, &reply);
+    }
     if (status != CLI_DONE) {
         return status;
     }
@@ -49,6 +90,7 @@ static int send_group_change(struct cli *c, const Sluice__LogGroupChange *m, con
     } else {
         fprintf(stderr, "%s log group '%s'\n", done, c->words[0]);
     }
+    cli_undo_print(c, &undo);
     return CLI_DONE;
 }
 
@@ -216,18 +258,20 @@ static int describe_log_group(struct cli *c)
 
 const struct cli_command cli_logs_create = {
     "logs", "create", "GROUP", 1, 1, "Create a log group.", {SETTINGS}, create_log_group};
-const struct cli_command cli_logs_update = {"logs",
-                                            "update",
-                                            "GROUP",
-                                            1,
-                                            1,
-                                            "Change one setting of a log group.",
-                                            {SETTINGS, {"untag", "KEY,...", "tags to remove"}},
-                                            update_log_group};
+const struct cli_command cli_logs_update = {
+    "logs",
+    "update",
+    "GROUP",
+    1,
+    1,
+    "Change one setting of a log group.",
+    {SETTINGS, {"untag", "KEY,...", "tags to remove"}, CLI_YES_OPTION},
+    update_log_group};
 const struct cli_command cli_logs_list = {
     "logs", "list", "[PREFIX]", 0, 1, "List log groups.", {{0}}, list_log_groups};
 const struct cli_command cli_logs_describe = {
     "logs", "describe",        "GROUP", 1, 1, "Show a log group's settings and size.",
     {{0}},  describe_log_group};
 const struct cli_command cli_logs_delete = {
-    "logs", "delete", "GROUP", 1, 1, "Delete a log group and its events.", {{0}}, delete_log_group};
+    "logs",           "delete",        "GROUP", 1, 1, "Delete a log group and its events.",
+    {CLI_YES_OPTION}, delete_log_group};

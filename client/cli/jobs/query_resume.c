@@ -7,6 +7,7 @@
  * discard their earlier data. */
 #include "client/cli/streams/app.h"
 #include "client/cli/jobs/query.h"
+#include "client/cli/undo.h"
 
 #include <string.h>
 
@@ -91,6 +92,8 @@ int query_resume_from(struct cli *c, Sluice__Position *start)
         start->time_ms = env_wall_ms(c->env);
     }
     status = status == CLI_DONE ? wait_for_no_workers(c, group) : status;
+    struct cli_undo undo = {0};
+    status = status == CLI_DONE ? cli_undo_prepare(c, &undo, NULL) : status;
     /* An application that starts at a time omits the shards that were closed before it. Workers of
      * engine 2 apply the query's own start to the streams that are no changelog. */
     Sluice__Position oldest = SLUICE__POSITION__INIT;
@@ -104,6 +107,9 @@ int query_resume_from(struct cli *c, Sluice__Position *start)
         job.query = &query;
         m.change = SLUICE__JOB_CHANGE__CHANGE__RESUME;
         status = cli_job_change(c, &m, &job, "resumed");
+    }
+    if (status == CLI_DONE) {
+        cli_undo_print(c, &undo);
     }
     return status;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/streams/app.h"
+#include "client/cli/undo.h"
 #include "client/common/moment.h"
 
 static int run_reset(struct cli *c)
@@ -27,7 +28,10 @@ static int run_reset(struct cli *c)
     }
     app_group(c->words[0], group);
     m.start = &start;
-    int status = cli_request(c, FRAME_APPLICATION_RESET, &m.base, &o, &reply);
+    struct cli_undo undo = {0};
+    int status = cli_undo_prepare(c, &undo, NULL);
+    status =
+        status == CLI_DONE ? cli_request(c, FRAME_APPLICATION_RESET, &m.base, &o, &reply) : status;
     if (status == CLI_DONE) {
         if (c->json) {
             cli_print_json(
@@ -39,6 +43,7 @@ static int run_reset(struct cli *c)
                     "seconds\n",
                     c->words[0]);
         }
+        cli_undo_print(c, &undo);
         cli_free(reply);
     }
     return status;
@@ -144,7 +149,10 @@ static int run_delete(struct cli *c)
     }
     app_group(c->words[0], group);
     m.name = group;
-    int status = cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
+    struct cli_undo undo = {0};
+    int status = cli_undo_prepare(c, &undo, NULL);
+    status =
+        status == CLI_DONE ? cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &reply) : status;
     if (status == CLI_DONE) {
         cli_free(reply);
         if (c->json) {
@@ -152,6 +160,7 @@ static int run_delete(struct cli *c)
         } else {
             fprintf(stderr, "deleted %s\n", c->words[0]);
         }
+        cli_undo_print(c, &undo);
     }
     return status;
 }

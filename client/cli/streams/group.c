@@ -8,6 +8,7 @@
 #include "client/cli/jobs/job.h"
 #include "client/cli/kafka_terms.h"
 #include "client/cli/streams/app.h"
+#include "client/cli/undo.h"
 #include "client/common/json_values.h"
 #include "client/common/moment.h"
 #include "proto/util/strbuf.h"
@@ -251,7 +252,11 @@ static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
     }
     Sluice__KafkaGroupChangeReply *reply;
     m->group = (char *)(uintptr_t)c->words[0];
-    int status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m->base, NULL, &reply);
+    struct cli_undo undo = {0};
+    int status = cli_undo_prepare(c, &undo, NULL);
+    if (status == CLI_DONE) {
+        status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m->base, NULL, &reply);
+    }
     if (status != CLI_DONE) {
         return status;
     }
@@ -262,6 +267,7 @@ static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
     } else {
         fprintf(stderr, "deleted %s\n", m->group);
     }
+    cli_undo_print(c, &undo);
     cli_free(reply);
     return CLI_DONE;
 }

@@ -2,6 +2,7 @@
 #include "client/cli/streams/app.h"
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/streams/stream_keys.h"
+#include "client/cli/streams/stream_removal.h"
 #include "client/cli/streams/stream_replicas.h"
 #include "client/cli/streams/stream_topic.h"
 
@@ -216,6 +217,7 @@ static int create(struct cli *c)
     m.n_tags = tags.n;
     m.tags = tags.list;
     Sluice__StreamReply *reply;
+    stream_topic_note_minutes(c, &topic);
     int status = cli_request(c, FRAME_STREAM_CREATE, &m.base, NULL, &reply);
     cli_tags_free(&tags);
     if (status != 0) {
@@ -332,7 +334,12 @@ static int update(struct cli *c)
                            : SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
     }
     Sluice__StreamReply *reply = NULL;
-    int status = settings ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
+    struct cli_undo undo = {.stream = m.name};
+    stream_topic_note_minutes(c, &topic);
+    int status = stream_removal_prepare_update(c, &topic, &undo);
+    if (status == 0 && settings) {
+        status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
+    }
     if (status == 0 && m.topic != NULL) {
         status = stream_topic_confirm(reply->stream);
     }
@@ -370,6 +377,9 @@ static int update(struct cli *c)
         }
         cli_free(reply);
     }
+    if (changed != NULL) {
+        cli_undo_print(c, &undo);
+    }
     return status;
 }
 
@@ -380,7 +390,7 @@ const struct cli_command cli_stream_update = {
     1,
     1,
     "Update a stream's settings.",
-    {{"retention", "DURATION", "how long records are retained, 1m to forever"},
+    {{"retention", "DURATION", "how long records are retained, 1m (one minute) to forever"},
      STREAM_TOPIC_OPTIONS,
      {"limits", "kinesis|off", "write limits per shard: 1 MiB/s and 1,000 records/s, or none"},
      {"record-max", "SIZE", "maximum size of a record and its key, 1MiB to 10MiB"},
@@ -398,7 +408,8 @@ const struct cli_command cli_stream_update = {
       "new number of open shards, from half to twice the current number. The key range is divided "
       "equally. With distribution kafka: any higher number"},
      {"replicas", "N", "new number of replicas per shard, 1 to 5"},
-     {"no-wait", NULL, "do not wait for the new shards or replicas"}},
+     {"no-wait", NULL, "do not wait for the new shards or replicas"},
+     CLI_YES_OPTION},
     update};
 
 static int list(struct cli *c)
@@ -462,21 +473,8 @@ static int delete(struct cli *c)
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.keep_if_consumers = cli_flag(c, "keep-if-consumers");
-    Sluice__StreamReply *reply;
     int status = cli_flag(c, "force") ? CLI_DONE : app_check_no_readers(c, m.name);
-    if (status != CLI_DONE) {
-        return status;
-    }
-    status = cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
-    if (status == 0) {
-        cli_free(reply);
-        if (c->json) {
-            cli_print_json(json_pack("{s:s}", "deleted", c->words[0]));
-        } else {
-            fprintf(stderr, "deleted %s\n", c->words[0]);
-        }
-    }
-    return status;
+    return status == CLI_DONE ? stream_removal_delete(c, &m) : status;
 }
 
 const struct cli_command cli_stream_delete = {
@@ -487,7 +485,8 @@ const struct cli_command cli_stream_delete = {
     1,
     "Delete a stream, its records and its consumers.",
     {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
-     {"force", NULL, "delete the stream even if an application or delivery reads it"}},
+     {"force", NULL, "do not ask, and delete it even if an application or delivery reads it"},
+     CLI_YES_OPTION},
     delete};
 
 /* Until every node knows the new key: the stream takes no other change before. Who answers may have an older map. */

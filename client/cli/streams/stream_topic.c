@@ -3,12 +3,14 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "client/cli/streams/stream_compaction.h"
 #include "proto/retention.h"
 #include "proto/util/str.h"
 
 enum { KINESIS_MIN_HOURS = 24, KINESIS_MAX_HOURS = 8760, DAYS_MAX = 36500, TIME_TEXT_SIZE = 32 };
+enum { MINUTE_MS = 60000 };
 #define DURATION_MAX_MS ((uint64_t)DAYS_MAX * UNITS_DAY_MS)
 #define SIZE_MAX_BYTES (1ull << 50)
 
@@ -156,7 +158,40 @@ void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice
     }
 }
 
+void stream_topic_note_minutes(const struct cli *c, const struct stream_topic_options *o)
+{
+    const char *text = cli_value(c, "retention");
+    if (text == NULL || strcasecmp(text + strspn(text, "0123456789 "), "m") != 0) {
+        return;
+    }
+    uint64_t ms = retention_period_ms((uint64_t)o->settings.retention_ms, o->retention_hours);
+    uint64_t minutes = ms / MINUTE_MS;
+    fprintf(stderr,
+            "sluice: note: --retention %s means %" PRIu64 " minute%s, not months; for a year, "
+            "write 365d\n",
+            text, minutes, minutes == 1 ? "" : "s");
+}
+
 /* ---- output ---- */
+
+const char *stream_period_text(uint64_t ms, char text[STREAM_PERIOD_MAX])
+{
+    static const struct {
+        const char *noun;
+        uint64_t ms;
+    } units[] = {{"day", UNITS_DAY_MS},
+                 {"hour", UNITS_HOUR_MS},
+                 {"minute", MINUTE_MS},
+                 {"second", 1000},
+                 {"millisecond", 1}};
+    size_t i = 0;
+    while (ms % units[i].ms != 0) {
+        i++;
+    }
+    snprintf(text, STREAM_PERIOD_MAX, "for %" PRIu64 " %s%s", ms / units[i].ms, units[i].noun,
+             ms == units[i].ms ? "" : "s");
+    return ms < RETENTION_FOREVER_MS ? text : "forever";
+}
 
 const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_TEXT_MAX])
 {

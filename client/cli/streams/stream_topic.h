@@ -36,6 +36,12 @@ int stream_topic_confirm(const Sluice__StreamInfo *s);
 /* Warns about options that were stored, but have no effect with the stream's cleanup policy. */
 void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice__StreamInfo *s);
 
+/* Explains a retention in minutes, which users mistake for months. */
+void stream_topic_note_minutes(const struct cli *c, const struct stream_topic_options *o);
+
+enum { STREAM_PERIOD_MAX = 48 };
+/* Returns a retention period in words: "for 12 minutes", "for 7 days" or "forever". */
+const char *stream_period_text(uint64_t ms, char text[STREAM_PERIOD_MAX]);
 /* Returns the retention in effect: "48 h", "90m" or "forever". */
 const char *stream_retention_text(const Sluice__StreamInfo *s, char text[UNITS_TEXT_MAX]);
 void stream_topic_print(const Sluice__StreamInfo *s);

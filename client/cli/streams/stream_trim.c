@@ -1,8 +1,10 @@
 /* sluice stream trim: deletes a stream's oldest records. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/streams/stream_compaction.h"
+#include "client/cli/streams/stream_loss.h"
 #include "client/common/moment.h"
 
 #define ALL_SHARDS UINT64_MAX
@@ -34,8 +36,20 @@ static bool parse_trim_options(struct cli *c, struct trim_options *o)
            cli_number(c, "offset", 0, 0, INT64_MAX, &o->to.offset);
 }
 
-/* Resolves the offset first, so that a retried request deletes no newer records. */
-static int trim_shard(struct cli *c, const Sluice__Position *to, json_t *results)
+static bool includes_compacted(const struct cli *c)
+{
+    return cli_flag(c, "all") && cli_value(c, "shard") == NULL;
+}
+
+/* All offsets are resolved first, so that neither a retried request nor a slow answer to the
+ * question deletes newer records. */
+struct shard_trim {
+    uint32_t shard;
+    uint64_t offset;
+    uint64_t first; /* before the trim */
+};
+
+static int resolve_shard(struct cli *c, const Sluice__Position *to, struct shard_trim *out)
 {
     const struct sluice_call_options call = {.stream = c->words[0], .shard = to->shard};
     Sluice__PositionReply *position;
@@ -43,15 +57,34 @@ static int trim_shard(struct cli *c, const Sluice__Position *to, json_t *results
     if (status != CLI_DONE) {
         return status;
     }
-    Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
-    m.stream_id = to->stream_id;
-    m.shard = to->shard;
-    m.offset = cli_value(c, "offset") != NULL ? to->offset : position->offset;
-    uint64_t first = max_u64(position->first_offset, m.offset);
-    uint64_t deleted = first - position->first_offset;
+    *out = (struct shard_trim){.shard = to->shard,
+                               .offset =
+                                   cli_value(c, "offset") != NULL ? to->offset : position->offset,
+                               .first = position->first_offset};
+    if (out->offset > position->end_offset && cli_may_ask(c)) {
+        status = cli_error("the offset is past the end of the shard, which is at %" PRIu64,
+                           position->end_offset);
+    }
     cli_free(position);
+    return status;
+}
+
+static uint64_t count_deleted(const struct shard_trim *t)
+{
+    return t->offset - min_u64(t->first, t->offset);
+}
+
+static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *t,
+                      json_t *results)
+{
+    const struct sluice_call_options call = {.stream = c->words[0], .shard = t->shard};
+    Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
+    m.stream_id = s->id;
+    m.shard = t->shard;
+    m.offset = t->offset;
+    uint64_t deleted = count_deleted(t), first = t->first + deleted;
     Sluice__StreamTrimReply *reply;
-    status = cli_request(c, FRAME_STREAM_TRIM, &m.base, &call, &reply);
+    int status = cli_request(c, FRAME_STREAM_TRIM, &m.base, &call, &reply);
     if (status != CLI_DONE) {
         return status;
     }
@@ -66,6 +99,49 @@ static int trim_shard(struct cli *c, const Sluice__Position *to, json_t *results
     return CLI_DONE;
 }
 
+static int confirm_trims(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *trims,
+                         size_t n, struct cli_undo *undo)
+{
+    struct stream_loss loss = {0};
+    for (size_t i = 0; i < n; i++) {
+        loss.records += count_deleted(&trims[i]);
+    }
+    if (includes_compacted(c)) {
+        loss.compacted = stream_loss_count_compacted(c, s);
+    }
+    char text[LOSS_TEXT_MAX], count[LOSS_COUNT_MAX];
+    snprintf(text, sizeof text, "This deletes %s of stream %s, whether they were read or not.",
+             stream_loss_text(&loss, count), s->name);
+    bool refused = stream_is_compacted(s); /* by the node, which explains it */
+    return refused || loss.records + loss.compacted == 0 ? CLI_DONE
+                                                         : cli_undo_prepare(c, undo, text);
+}
+
+static int run_trims(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *trims,
+                     size_t n)
+{
+    struct cli_undo undo = {.stream = s->name};
+    int status = confirm_trims(c, s, trims, n, &undo);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    json_t *results = json_array();
+    if (includes_compacted(c)) {
+        status = stream_compaction_trim_all(c, s);
+    }
+    for (size_t i = 0; i < n && status == CLI_DONE; i++) {
+        status = trim_shard(c, s, &trims[i], results);
+    }
+    if (json_array_size(results) > 0) {
+        cli_undo_print(c, &undo);
+    }
+    if (c->json) {
+        cli_print_json(json_incref(results));
+    }
+    json_decref(results);
+    return status;
+}
+
 static int trim_stream(struct cli *c)
 {
     struct trim_options o = {.to = SLUICE__POSITION__INIT};
@@ -77,23 +153,23 @@ static int trim_stream(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    json_t *results = json_array();
-    o.to.stream_id = reply->stream->id;
-    if (cli_flag(c, "all") && o.shard == ALL_SHARDS) {
-        status = stream_compaction_trim_all(c, reply->stream);
-    }
-    for (size_t i = 0; i < reply->stream->n_shards && status == CLI_DONE; i++) {
-        o.to.shard = reply->stream->shards[i]->shard; /* parents come first */
+    const Sluice__StreamInfo *s = reply->stream;
+    struct shard_trim *trims = xcalloc(s->n_shards + 1, sizeof *trims);
+    size_t n = 0;
+    o.to.stream_id = s->id;
+    for (size_t i = 0; i < s->n_shards && status == CLI_DONE; i++) {
+        o.to.shard = s->shards[i]->shard; /* parents come first */
         if (o.shard == ALL_SHARDS || o.shard == o.to.shard) {
-            status = trim_shard(c, &o.to, results);
+            status = resolve_shard(c, &o.to, &trims[n++]);
         }
     }
-    if (status == CLI_DONE && json_array_size(results) == 0) {
-        status = cli_error("stream '%s' has no shard %" PRIu64, c->words[0], o.shard);
+    if (status == CLI_DONE) {
+        status = n > 0 ? run_trims(c, s, trims, n)
+                       : cli_error("stream '%s' has no shard %" PRIu64, c->words[0], o.shard);
     } else if (c->json) {
-        cli_print_json(json_incref(results));
+        cli_print_json(json_array());
     }
-    json_decref(results);
+    free(trims);
     cli_free(reply);
     return status;
 }
@@ -104,9 +180,10 @@ const struct cli_command cli_stream_trim = {
     "NAME",
     1,
     1,
-    "Delete a stream's oldest records. This cannot be undone, and includes unread records.",
+    "Delete a stream's oldest records, including unread ones. Only the backup can undo this.",
     {{"before", "TIME", "delete the records that arrived before this time"},
      {"offset", "N", "with --shard: delete the records before this offset of the shard"},
      {"all", NULL, "delete all records"},
-     {"shard", "N", "trim only this shard"}},
+     {"shard", "N", "trim only this shard"},
+     CLI_YES_OPTION},
     trim_stream};

@@ -98,6 +98,7 @@ bool store_guard_request_round(struct controller *c, struct guard_demand *d)
         quota_take(&g->budgets[budget], limits[budget].interval_ms, now);
         g->requested_ms = now;
         store_round_request(c, d->reason);
+        c->store->rounds.next_ms = 0; /* even if another stream has long kept rounds incomplete */
     }
     if (joins || due) {
         d->retry_ms = now + min_u64(RETRY_MIN_MS + (now - d->began_ms) / 2, RETRY_MAX_MS);
@@ -108,12 +109,8 @@ bool store_guard_request_round(struct controller *c, struct guard_demand *d)
 void store_guard_round_committed(struct controller *c)
 {
     struct store_guard *g = c->store->guard;
-    const struct store_rounds *x = &c->store->rounds;
     g->unserved_ms = 0;
-    g->last.time_ms = x->capture.began_ms;
-    g->last.owner = x->capture.owner;
-    g->last.round = x->capture.round;
-    g->last.complete = x->complete;
+    backup_point_describe(&c->store->rounds.point, &g->last);
 }
 
 /* ---- waiting calls ---- */

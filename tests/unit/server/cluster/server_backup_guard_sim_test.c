@@ -6,6 +6,7 @@
 #include "server/tiering/store/store_config.h"
 
 enum { QUICK_MS = 1500, MILLION = 1000000 };
+enum { SIZE_CHECKS_MS = 11000 }; /* the first check of the size may only load the index */
 
 static void tune_real_time(struct settings *s, unsigned node)
 {
@@ -315,7 +316,7 @@ STORY(a_round_precedes_a_lower_retention_but_not_a_higher_one)
     CHECK(count_rounds(w) == rounds + 1);
     put_batches(w, 2, 10);
     CHECK(limit_size(w) == 0);
-    run_ms(w, 6000);
+    run_ms(w, SIZE_CHECKS_MS);
     CHECK(leading_shard(w)->state.first > 0);
     check_newest_backup_is_untouched(w);
 }
@@ -330,7 +331,7 @@ STORY(a_hanging_store_fails_no_trim_and_no_setting)
     uint64_t began = now_ms(w);
     CHECK(limit_size(w) == 0 && decode(take_point(w)).code == SLUICE_E_REFUSED);
     CHECK(now_ms(w) - began < POINT_WAIT_MS); /* the outage is known by now */
-    run_ms(w, 6000);
+    run_ms(w, SIZE_CHECKS_MS);
     CHECK(leading_shard(w)->state.first > 2 * RECORDS);
     CHECK(count_missed(w) == leading_shard(w)->state.first);
 }
@@ -346,6 +347,25 @@ STORY(an_excluded_stream_waits_for_nothing)
     send_deletion(dial(w, 0));
     await_removal(w, QUICK_MS);
     CHECK(now_ms(w) - began < QUICK_MS && count_missed(w) == 0);
+}
+
+STORY(another_stream_without_a_leader_delays_no_trim)
+{
+    open_with_backup(w);
+    uint64_t group = w->group;
+    uint8_t id[16];
+    memcpy(id, w->stream_id, sizeof id);
+    create_stream(w, 0, "lone", 1);
+    node_down(w, leader(w), SIM_CRASH_KILL);
+    w->group = group;
+    memcpy(w->stream_id, id, sizeof id);
+    run_ms(w, 130000);
+    for (unsigned i = 0; i < 3; i++) {
+        put_batches(w, 1, 10);
+        uint64_t began = now_ms(w);
+        CHECK(trim(w, end_offset()) == 0 && now_ms(w) - began < QUICK_MS);
+    }
+    CHECK(count_missed(w) == 0);
 }
 
 /* ---- points on request ---- */
@@ -380,6 +400,7 @@ int main(void)
         cmocka_unit_test(a_round_precedes_a_lower_retention_but_not_a_higher_one),
         cmocka_unit_test(a_hanging_store_fails_no_trim_and_no_setting),
         cmocka_unit_test(an_excluded_stream_waits_for_nothing),
+        cmocka_unit_test(another_stream_without_a_leader_delays_no_trim),
         cmocka_unit_test(a_requested_point_has_everything_before_it),
     };
     if (getenv("TEST") != NULL) {

@@ -6,6 +6,7 @@ import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
 import { card, form, table } from "../parts";
+import { describeDeletion, describeRetention } from "../record_loss";
 import { formatDistribution, formatExactRetention, topicSettings } from "../topic";
 import type { StreamInfo } from "../types";
 import { columnsCard } from "./stream_columns";
@@ -67,6 +68,17 @@ export function settings(
       const warning = "With one replica, the loss of one disk loses records. Continue?";
       if (replicas > 1 || window.confirm(warning)) void change("stream_update", { name, replicas });
     };
+    const setRetention = async (): Promise<void> => {
+      const retention_hours = Number(hours.value);
+      const loss = await describeRetention(name, retention_hours);
+      if (loss === "" || window.confirm(`${loss} Continue?`))
+        await change("stream_update", { name, retention_hours });
+    };
+    const deleteStream = async (): Promise<void> => {
+      const question = `${await describeDeletion(name)} Type ${name} to delete it.`;
+      if (window.prompt(question) === name && (await change("stream_delete", { name })))
+        location.hash = "#/streams";
+    };
     const tag = h("input", { name: "tag", required: true, size: 12 });
     const value = h("input", { name: "value", size: 12 });
     fill(
@@ -76,7 +88,7 @@ export function settings(
           "Edit settings",
           form(
             "Set retention",
-            () => void change("stream_update", { name, retention_hours: Number(hours.value) }),
+            () => void setRetention(),
             h("label", {}, "Retention in hours (24 to 8,760)", hours),
           ),
           form(
@@ -107,19 +119,8 @@ export function settings(
       remove &&
         card(
           "Delete",
-          h("p", {}, "Permanently deletes the stream, its records and its consumers."),
-          h(
-            "button.danger",
-            {
-              onclick: () => {
-                if (window.prompt(`Type ${name} to delete the stream and its records.`) === name)
-                  void change("stream_delete", { name }).then(
-                    (done) => done && (location.hash = "#/streams"),
-                  );
-              },
-            },
-            "Delete stream",
-          ),
+          h("p", {}, "Deletes the stream, its records and its consumers."),
+          h("button.danger", { onclick: () => void deleteStream() }, "Delete stream"),
         ),
     );
   };

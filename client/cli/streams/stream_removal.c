@@ -1,0 +1,209 @@
+/* stream_removal.c: see stream_removal.h. */
+#include "client/cli/streams/stream_removal.h"
+
+#include <inttypes.h>
+
+#include "client/cli/streams/stream_compaction.h"
+#include "client/cli/streams/stream_loss.h"
+#include "proto/retention.h"
+
+#define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name
+
+enum { TITLE_SIZE = 160, POLL_MS = 200, ID_TEXT_SIZE = 33 };
+
+/* ---- deletion ---- */
+
+static void await_removal(struct cli *c, const Sluice__StreamInfo *s)
+{
+    fprintf(stderr, "%s accepts no more records; waiting until the backup has the last ones\n",
+            s->name);
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    m.name = s->name;
+    for (bool deleting = true; deleting;) { /* the cluster limits the time */
+        Sluice__StreamReply *r;
+        cli_sleep(c, POLL_MS);
+        if (cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &r, NULL, 0) != 0) {
+            return;
+        }
+        deleting = r->stream != NULL && r->stream->status == SLUICE__STREAM_INFO__STATUS__DELETING;
+        cli_free(r);
+    }
+}
+
+static uint64_t count_received(const Sluice__StreamInfo *s)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < s->n_shards; i++) {
+        n += s->shards[i]->end_offset != CLI_NO_OFFSET ? s->shards[i]->end_offset : 0;
+    }
+    return n;
+}
+
+/* Compares the backup's copy with the stream as it was before the deletion. */
+static void report_backup(struct cli *c, const struct cli_undo *u, const Sluice__StreamInfo *s)
+{
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreReply *r;
+    m.stream = s->name;
+    if (cli_ask(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r, NULL, 0) != 0) {
+        return;
+    }
+    char id[ID_TEXT_SIZE], count[LOSS_COUNT_MAX];
+    cli_hex(&s->id, id);
+    const Sluice__DeletedStream *kept = NULL;
+    for (size_t i = 0; r->backup != NULL && i < r->backup->n_deleted_streams; i++) {
+        if (strcmp(r->backup->deleted_streams[i]->id, id) == 0) {
+            kept = r->backup->deleted_streams[i];
+        }
+    }
+    uint64_t received = count_received(s), saved = kept != NULL ? kept->records : 0;
+    if (saved < received) {
+        cli_error("warning: the backup lacks %s of %s",
+                  kept != NULL
+                      ? stream_loss_text(&(struct stream_loss){.records = received - saved}, count)
+                      : "all records",
+                  s->name);
+    }
+    if (kept != NULL && !c->json) {
+        fputs("To undo this: ", stderr);
+        cli_undo_print_restore(u);
+        fprintf(stderr, " --stream-id %s\n", id);
+    }
+    cli_free(r);
+}
+
+/* Sets *before to the stream with its offsets, or to NULL if it is not needed or not available. */
+static int confirm_and_delete(struct cli *c, const Sluice__StreamDelete *m, struct cli_undo *u,
+                              Sluice__StreamReply **before)
+{
+    char title[TITLE_SIZE], text[LOSS_TEXT_MAX];
+    snprintf(title, sizeof title, "stream %s", m->name);
+    int code = cli_may_ask(c) ? stream_loss_describe(c, m->name, before) : SLUICE_E_NOT_FOUND;
+    const char *loss =
+        code == SLUICE_E_NOT_FOUND
+            ? NULL
+            : stream_loss_of_deletion(c, code == 0 ? (*before)->stream : NULL, title, text);
+    int status = cli_undo_prepare(c, u, loss);
+    if (status == CLI_DONE && u->url[0] != '\0' && *before == NULL &&
+        stream_loss_describe(c, m->name, before) == 0) {
+        cli_ask_ends(c, (*before)->stream);
+    }
+    Sluice__StreamReply *reply = NULL;
+    status =
+        status == CLI_DONE ? cli_request(c, FRAME_STREAM_DELETE, &m->base, NULL, &reply) : status;
+    if (status == CLI_DONE && reply->stream != NULL) {
+        await_removal(c, reply->stream);
+    }
+    cli_free(reply);
+    return status;
+}
+
+int stream_removal_delete(struct cli *c, const Sluice__StreamDelete *m)
+{
+    struct cli_undo u = {.stream = m->name, .deletion = true};
+    Sluice__StreamReply *before = NULL;
+    int status = cli_open(c) ? confirm_and_delete(c, m, &u, &before) : CLI_FAILED;
+    if (status == CLI_DONE && c->json) {
+        cli_print_json(json_pack("{s:s}", "deleted", m->name));
+    } else if (status == CLI_DONE) {
+        fprintf(stderr, "deleted %s\n", m->name);
+    }
+    if (status == CLI_DONE && before != NULL && u.url[0] != '\0') {
+        report_backup(c, &u, before->stream);
+    }
+    cli_free(before);
+    return status;
+}
+
+int cli_delete_stream(struct cli *c, const char *name)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    struct cli_undo u = {.stream = name};
+    Sluice__StreamReply *before = NULL;
+    m.name = (char *)(uintptr_t)name;
+    int status = cli_open(c) ? confirm_and_delete(c, &m, &u, &before) : CLI_FAILED;
+    if (status == CLI_DONE) {
+        cli_undo_print(c, &u);
+    }
+    cli_free(before);
+    return status;
+}
+
+/* ---- updates ---- */
+
+/* Applies the retention and the cleanup policy of `t`, where they are set. */
+static void apply_settings(const Sluice__TopicSettings *t, struct retention_limits *limits,
+                           Sluice__TopicSettings__Cleanup *cleanup)
+{
+    if (t->retention_ms != 0) {
+        limits->ms = t->retention_ms > 0 ? (uint64_t)t->retention_ms : RETENTION_FOREVER_MS;
+    }
+    if (t->retention_bytes != 0) {
+        limits->bytes = t->retention_bytes > 0 ? (uint64_t)t->retention_bytes : UINT64_MAX;
+    }
+    *cleanup = t->cleanup != CLEANUP(SAME) ? t->cleanup : *cleanup;
+}
+
+static const char *describe_compaction(struct cli *c, Sluice__StreamInfo *s,
+                                       char text[LOSS_TEXT_MAX])
+{
+    struct stream_loss loss = {0};
+    char count[LOSS_COUNT_MAX];
+    cli_ask_ends(c, s);
+    loss.partial = !cli_records(s, &loss.records);
+    snprintf(text, LOSS_TEXT_MAX,
+             "Stream %s has %s. Compaction deletes all but the newest record of each key.", s->name,
+             stream_loss_text(&loss, count));
+    return loss.partial || loss.records > 0 ? text : NULL;
+}
+
+static int prepare_described(struct cli *c, const struct stream_topic_options *o,
+                             Sluice__StreamInfo *s, struct cli_undo *u)
+{
+    static const struct retention_limits none = {RETENTION_FOREVER_MS, UINT64_MAX};
+    struct retention_limits old = {retention_period_ms(s->retention_ms, s->retention_hours),
+                                   UINT64_MAX};
+    Sluice__TopicSettings__Cleanup cleanup = CLEANUP(DELETE);
+    if (s->topic != NULL) {
+        apply_settings(s->topic, &old, &cleanup);
+    }
+    struct retention_limits next = old;
+    next.ms = o->retention_hours != 0 ? retention_period_ms(0, o->retention_hours) : next.ms;
+    apply_settings(&o->settings, &next, &cleanup);
+    char title[TITLE_SIZE], text[LOSS_TEXT_MAX];
+    snprintf(title, sizeof title, "stream %s", s->name);
+    if (cleanup == CLEANUP(COMPACT)) {
+        return stream_is_compacted(s)
+                   ? CLI_DONE
+                   : cli_undo_prepare(c, u,
+                                      cli_may_ask(c) ? describe_compaction(c, s, text) : NULL);
+    }
+    if (!retention_is_lower(stream_is_compacted(s) ? &none : &old, &next)) {
+        return CLI_DONE;
+    }
+    return cli_undo_prepare(
+        c, u, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);
+}
+
+int stream_removal_prepare_update(struct cli *c, const struct stream_topic_options *o,
+                                  struct cli_undo *u)
+{
+    const Sluice__TopicSettings *t = &o->settings;
+    if (o->retention_hours == 0 && t->retention_ms <= 0 && t->retention_bytes <= 0 &&
+        t->cleanup == CLEANUP(SAME)) {
+        return CLI_DONE;
+    }
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    Sluice__StreamReply *r;
+    int code = stream_loss_describe(c, u->stream, &r);
+    if (code != 0) { /* the update itself reports a missing stream */
+        return code == SLUICE_E_NOT_FOUND || !cli_may_ask(c)
+                   ? CLI_DONE
+                   : cli_undo_prepare(c, u, "This may delete records, which cannot be counted.");
+    }
+    int status = prepare_described(c, o, r->stream, u);
+    cli_free(r);
+    return status;
+}

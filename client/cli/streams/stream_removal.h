@@ -1,0 +1,18 @@
+/* stream_removal.h: the deletion of a stream, and the updates that remove its records. */
+#ifndef SLUICE_CLI_STREAM_REMOVAL_H
+#define SLUICE_CLI_STREAM_REMOVAL_H
+
+#include "client/cli/streams/stream_topic.h"
+#include "client/cli/undo.h"
+
+/* Asks on a terminal, deletes the stream, waits until its name is free, and prints the result and
+ * the command that undoes it. Returns the exit status. */
+int stream_removal_delete(struct cli *c, const Sluice__StreamDelete *m);
+/* Does the same for a stream that a restore is about to replace. It takes a restore point first,
+ * and prints only the command that undoes the replacement. */
+int cli_delete_stream(struct cli *c, const char *name);
+/* Calls cli_undo_prepare() if the options remove records. Returns CLI_DONE, or the exit status. */
+int stream_removal_prepare_update(struct cli *c, const struct stream_topic_options *o,
+                                  struct cli_undo *u);
+
+#endif

@@ -1,0 +1,224 @@
+/* undo.c: see undo.h. Also `sluice store point`. */
+#include "client/cli/undo.h"
+
+#include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "proto/utf8.h"
+#include "proto/util/calendar.h"
+
+#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/:"
+
+enum { DESCRIBE_TIMEOUT_MS = 3000, ANSWER_SIZE = 16 };
+
+/* ---- asking ---- */
+
+static bool has_flag(const struct cli *c, const char *name)
+{
+    return cli_has(c, name) && cli_flag(c, name);
+}
+
+bool cli_may_ask(const struct cli *c)
+{
+    pid_t foreground = tcgetpgrp(STDIN_FILENO); /* a background job would be stopped by a read */
+    return isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1 &&
+           (foreground <= 0 || foreground == getpgrp()) && !has_flag(c, "yes") &&
+           !has_flag(c, "force");
+}
+
+bool cli_confirm(struct cli *c, const char *question)
+{
+    char answer[ANSWER_SIZE] = "", next = '\0';
+    (void)c;
+    fprintf(stderr, "%s [y/N] ", question);
+    for (size_t n = 0; cli_read(STDIN_FILENO, &next, 1) == 1 && next != '\n';) {
+        if (next != '\r' && n + 1 < sizeof answer) {
+            answer[n++] = next;
+        }
+    }
+    if (next != '\n') {
+        fputc('\n', stderr);
+    }
+    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+}
+
+/* ---- the backup ---- */
+
+/* Returns why the backup cannot undo the change, or NULL. */
+static const char *find_obstacle(const Sluice__StoreReply *r, const struct cli_undo *u)
+{
+    if (r->backup == NULL) {
+        return "the cluster has no continuous backup";
+    }
+    if (r->state == SLUICE__STORE_REPLY__STATE__FENCED) {
+        return "this cluster does not own its object store";
+    }
+    if (u->stream != NULL && r->n_streams == 1 && r->streams[0]->excluded) {
+        return "the stream is excluded from the backup";
+    }
+    if (u->deletion) {
+        return r->keep_deleted_hours == 0 ? "the backup does not keep deleted streams" : NULL;
+    }
+    /* A backup that has only just been started has neither a point nor a finished round. */
+    bool has_points = r->backup->oldest_point_ms != 0 || r->backup->recovery_ms == 0;
+    return !has_points || r->backup->recovery_window_hours == 0
+               ? "the backup keeps no earlier restore points"
+               : NULL;
+}
+
+static void inspect_backup(struct cli *c, struct cli_undo *u)
+{
+    const struct sluice_call_options o = {.timeout_ms = DESCRIBE_TIMEOUT_MS};
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreReply *r;
+    m.stream = (char *)(uintptr_t)(u->stream != NULL ? u->stream : "");
+    int code = cli_ask(c, FRAME_STORE_DESCRIBE, &m.base, &o, &r, NULL, 0);
+    if (code != 0) {
+        err_set(u->obstacle, "It is unknown whether a backup can undo this: %s.",
+                code == SLUICE_E_DENIED ? "you may not describe the object store"
+                                        : sluice_error_text(code));
+        return;
+    }
+    const char *obstacle = find_obstacle(r, u);
+    if (obstacle != NULL) {
+        err_set(u->obstacle, "This cannot be undone, because %s.", obstacle);
+    } else {
+        snprintf(u->url, sizeof u->url, "%s", r->url);
+        utf8_tame(u->url, strlen(u->url), "");
+        u->hours = u->deletion ? r->keep_deleted_hours : r->backup->recovery_window_hours;
+        bool paused = r->state == SLUICE__STORE_REPLY__STATE__PAUSED;
+        if (paused || r->error[0] != '\0' || r->backup->error[0] != '\0') {
+            err_set(u->obstacle, "The backup may lack the latest records, because %s.",
+                    paused ? "the object store is paused"
+                           : "it is failing (see 'sluice store describe')");
+        }
+    }
+    cli_free(r);
+}
+
+static Sluice__StoreChange make_point_request(const char *reason)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = SLUICE__STORE_CHANGE__CHANGE__POINT;
+    m.reason = (char *)(uintptr_t)reason;
+    return m;
+}
+
+/* Returns false if the backup has failed. A user without the permission merely gets no time. */
+static bool take_point(struct cli *c, struct cli_undo *u)
+{
+    Sluice__StoreChange m = make_point_request(c->command->verb);
+    m.stream = (char *)(uintptr_t)(u->stream != NULL ? u->stream : "");
+    Sluice__StoreReply *r;
+    char message[SLUICE_MESSAGE_MAX];
+    int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, NULL, &r, message, sizeof message);
+    if (code == 0) {
+        bool complete = r->point != NULL && r->point->complete;
+        u->point_ms = r->point != NULL ? r->point->time_ms : 0;
+        if (!complete) {
+            cli_error("warning: the restore point lacks the latest records of some shards");
+        }
+        cli_free(r);
+        return complete;
+    }
+    if (code == SLUICE_E_DENIED || code == SLUICE_E_NOT_SUPPORTED) {
+        return true;
+    }
+    utf8_tame(message, strlen(message), "");
+    cli_error("warning: %s", message[0] != '\0' ? message : sluice_error_text(code));
+    return false;
+}
+
+int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
+{
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    inspect_backup(c, u);
+    bool asks = loss != NULL && cli_may_ask(c), promised = u->obstacle[0] == '\0';
+    if (asks && promised) {
+        fprintf(stderr, "%s\nThe backup can undo this for %" PRIu32 " hour%s.\n", loss, u->hours,
+                u->hours == 1 ? "" : "s");
+    } else if (asks) {
+        fprintf(stderr, "%s\n%s\n", loss, u->obstacle);
+    }
+    bool agreed = !asks || cli_confirm(c, "Continue?");
+    if (agreed && u->url[0] != '\0' && !u->deletion && !take_point(c, u) && asks && promised) {
+        agreed = cli_confirm(c, "Continue anyway?");
+    }
+    return agreed ? CLI_DONE : cli_error("canceled: nothing was changed");
+}
+
+/* ---- afterward ---- */
+
+void cli_undo_print_restore(const struct cli_undo *u)
+{
+    fputs("sluice cluster restore ", stderr);
+    if (u->url[strspn(u->url, SHELL_SAFE)] == '\0') {
+        fputs(u->url, stderr);
+    } else {
+        fputc('\'', stderr);
+        for (const char *p = u->url; *p != '\0'; p++) {
+            fputs(*p == '\'' ? "'\\''" : (char[]){*p, '\0'}, stderr);
+        }
+        fputc('\'', stderr);
+    }
+    if (u->stream != NULL) {
+        fprintf(stderr, " --stream %s", u->stream);
+    }
+}
+
+void cli_undo_print(const struct cli *c, const struct cli_undo *u)
+{
+    char time[CALENDAR_TEXT_MAX];
+    if (u->point_ms == 0 || c->json) {
+        return;
+    }
+    fputs(u->stream != NULL ? "To undo this (or use --as NAME, and keep later records): "
+                            : "To get the earlier state, run in a new cluster: ",
+          stderr);
+    cli_undo_print_restore(u);
+    fprintf(stderr, " --at %s %s\n", calendar_format_iso_ms(time, u->point_ms),
+            u->stream != NULL ? "--replace" : "--read-only");
+}
+
+/* ---- sluice store point ---- */
+
+static int run_point(struct cli *c)
+{
+    const Sluice__StoreChange m = make_point_request("");
+    Sluice__StoreReply *r;
+    int status = cli_request(c, FRAME_STORE_CHANGE, &m.base, NULL, &r);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (r->point == NULL || r->backup == NULL) {
+        cli_free(r);
+        return cli_error("the node's reply contains no restore point");
+    }
+    char time[CALENDAR_TEXT_MAX];
+    calendar_format_iso_ms(time, r->point->time_ms);
+    if (c->json) {
+        cli_print_json(json_pack("{s:s, s:I, s:b}", "time", time, "time_ms",
+                                 (json_int_t)r->point->time_ms, "complete", r->point->complete));
+    } else {
+        puts(time);
+    }
+    if (!r->point->complete) {
+        utf8_tame(r->backup->error, strlen(r->backup->error), "");
+        status = cli_error("the restore point is incomplete: %s", r->backup->error);
+    }
+    cli_free(r);
+    return status;
+}
+
+const struct cli_command cli_store_point = {
+    "store",
+    "point",
+    "",
+    0,
+    0,
+    "Take a restore point now, and print its time for 'sluice cluster restore --at'.",
+    {{.name = NULL}},
+    run_point};

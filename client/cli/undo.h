@@ -1,0 +1,41 @@
+/* undo.h: what a command does around a change that destroys records or positions. It asks on a
+ * terminal, takes a restore point, and prints the command that undoes the change. */
+#ifndef SLUICE_CLI_UNDO_H
+#define SLUICE_CLI_UNDO_H
+
+#include "client/cli/cli.h"
+#include "proto/util/err.h"
+
+/* clang-format off */
+#define CLI_YES_OPTION {"yes", NULL, "on a terminal, do not ask before deleting records"}
+/* clang-format on */
+
+enum { CLI_UNDO_URL_SIZE = 1025 };
+
+struct cli_undo {
+    /* The caller sets these, and zeroes the rest. */
+    const char *stream; /* NULL if only a restore of the whole cluster undoes the change */
+    bool deletion;      /* of `stream`, which the backup then keeps without a restore point */
+
+    char url[CLI_UNDO_URL_SIZE]; /* "" unless the backup is known to have what the change removes */
+    char obstacle[ERR_MAX];      /* why it may not undo the change, or "" */
+    uint32_t hours;              /* for which it can */
+    uint64_t point_ms;           /* 0: no restore point was taken */
+};
+
+/* Returns true in the foreground of a terminal, unless the command has --yes or --force. */
+bool cli_may_ask(const struct cli *c);
+/* Asks a question on standard error. Returns true if the answer is "y" or "yes". */
+bool cli_confirm(struct cli *c, const char *question);
+
+/* Call this before the change. `loss` says what it deletes, or is NULL if there is nothing to ask.
+ * Returns CLI_DONE if the command may go on, and otherwise its exit status. */
+int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss);
+/* Call this after the change. It prints nothing unless there is a restore point. */
+void cli_undo_print(const struct cli *c, const struct cli_undo *u);
+/* Prints the start of a restore of the stream, without a newline. */
+void cli_undo_print_restore(const struct cli_undo *u);
+
+extern const struct cli_command cli_store_point;
+
+#endif
