@@ -12,6 +12,7 @@
 
 #include "client/cli/access/role.h"
 #include "client/cli/backup/store_points.h"
+#include "client/cli/backup/store_verify.h"
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
 #include "client/cli/undo.h"
@@ -55,7 +56,8 @@ const struct cli_command *const cli_commands[] = {
     &cli_cluster_config, &cli_cluster_config_set, &cli_cluster_config_unset,
     &cli_cluster_hold, &cli_cluster_release,
     &cli_node_list, &cli_node_add, &cli_node_drain, &cli_node_undrain, &cli_node_remove,
-    &cli_store_set, &cli_store_describe, &cli_store_points, &cli_store_pause, &cli_store_resume, &cli_store_exclude,
+    &cli_store_set, &cli_store_describe, &cli_store_verify,
+    &cli_store_points, &cli_store_pause, &cli_store_resume, &cli_store_exclude,
     &cli_store_include, &cli_store_point, &cli_store_take_over, &cli_store_keep_serving,
     &cli_usage_command, &cli_top_command, &cli_health_command,
     &cli_bench_put, &cli_bench_read, &cli_bench_e2e, &cli_bench_push, &cli_bench_publish, &cli_bench_latency, &cli_bench_scale, &cli_bench_growth, &cli_bench_disk, &cli_bench_report,

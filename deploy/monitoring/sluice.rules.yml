@@ -220,6 +220,20 @@ groups:
         annotations:
           summary: "Some records cannot be read or restored, because their objects cannot be repaired."
           description: "Restore the objects that 'sluice store describe' lists."
+      - alert: SluiceBackupDamaged
+        expr: max by (job) (sluice_backup_damaged_objects) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "The last verification found that a restore would lose data."
+          description: "Restore the objects that 'sluice store describe' lists, and run 'sluice store verify'."
+      - alert: SluiceBackupUnverified
+        expr: min by (job) (sluice_backup_verification_age_seconds) > 172800
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup has not been verified for two days."
+          description: "Run 'sluice store verify' to see the reason."
       - alert: SluiceBackupBehind
         expr: min by (job) (sluice_backup_age_seconds) > 300
         for: 5m

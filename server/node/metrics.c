@@ -151,6 +151,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "1 if the object store holds a continuous backup, otherwise 0.") \
     X(store.backup_age_s, "backup_age_seconds", "gauge", \
       "Age of the backup's recovery point. A restore can lose what is more recent.") \
+    X(backup_verified_age_s, "backup_verification_age_seconds", "gauge", \
+      "Time since the last verification of the backup that had a result.") \
+    X(backup_damaged, "backup_damaged_objects", "gauge", \
+      "Missing or damaged objects that the last verification of the backup could not repair.") \
     X(store_unreadable, "store_unreadable_objects", "gauge", \
       "Missing or damaged objects that shards led by this node cannot repair.") \
     X(store.paused, "store_paused", "gauge", "1 if the object store is paused, otherwise 0.") \

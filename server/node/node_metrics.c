@@ -14,6 +14,7 @@
 #include "server/shard/shard.h"
 #include "server/tiering/shard/tier_scrub.h"
 #include "server/tiering/store/store_role.h"
+#include "server/tiering/verify/store_verify.h"
 
 struct gather {
     struct node *node;
@@ -97,6 +98,7 @@ static void add_node(struct gather *g)
         controller_store_stats(n->controller, &m->store);
         m->cluster_replaced = store_role_in_lane(n->shared.lanes[0]) == STORE_ROLE_REPLACED;
         m->store_read_only = store_role_in_lane(n->shared.lanes[0]) == STORE_ROLE_DRILL;
+        m->backup_damaged = store_verify_stats(n->controller, &m->backup_verified_age_s);
         controller_placement_stats(n->controller, &m->placement);
         m->feature_level_held = controller_holds_level(n->controller);
         m->streams = s.streams;

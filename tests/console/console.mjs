@@ -88,6 +88,9 @@ await step("the object store is shown for the cluster and for a stream", async (
   for (const route of ["#/", "#/streams/orders"]) {
     await go(page, route);
     await see(page, route === "#/" ? "streams and shards to delete" : "Shard lineage");
+    if (route === "#/") {
+      for (const text of ["recovery window", "intact", "Time (UTC)"]) await see(page, text);
+    }
     const local = page.locator(".figure", { hasText: "local, per replica" });
     must(/^[1-9]/.test(await local.innerText()), `no local bytes on ${route}`);
     await accessible(page);

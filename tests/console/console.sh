@@ -16,7 +16,9 @@ dir=$work/cluster
 mkdir "$work/objects"
 must "three nodes start" cluster_up "$dir" --nodes 3 --workers 1 \
     --set store-directory="$work/objects"
-must "an object store" "$sluice" store set "file://$work/objects"
+echo "a passphrase for the console" >"$work/passphrase"
+must "an object store" "$sluice" store set "file://$work/objects" --passphrase-file "$work/passphrase"
+must "its backup is verified" until_ok 30 "$sluice" store verify
 must "a stream" "$sluice" stream create orders --shards 4 --tags team=shop
 check "a shard is split" "$sluice" shard split orders 1
 check "another is merged" "$sluice" shard merge orders 2 3

@@ -4,6 +4,7 @@
 
 #include "server/shard/shard_losses.h"
 #include "server/tiering/shard/object_scan.h"
+#include "server/tiering/verify/verify_report.h"
 
 static void read_extent(const uint8_t *p, size_t n)
 {
@@ -52,6 +53,12 @@ static void read_name(const uint8_t *p, size_t n)
     if (object_ref_parse_name(&ref, name)) {
         object_ref_name(&ref, again);
         sluice_assert(strncmp(name, again, strlen(again)) == 0);
+    }
+    struct extent_shard shard;
+    char whole[OBJECT_NAME_MAX];
+    if (extent_name_parse(name, &shard, &ref)) {
+        tier_object_name(&shard, &ref, whole);
+        sluice_assert(strcmp(name, whole) == 0);
     }
     free(name);
 }

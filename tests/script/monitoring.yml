@@ -105,6 +105,25 @@ tests:
               summary: "The object store has lost or damaged an object, which the cluster repairs if it can."
               description: "Run 'sluice store describe', and check the bucket's lifecycle rules."
 
+  # Damage alerts for as long as any node reports it, and only the latest verification counts.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_backup_damaged_objects{job="a",instance="1"}', values: '0x20 1x300 0x50'}
+      - {series: 'sluice_backup_damaged_objects{job="a",instance="2"}', values: '0x370'}
+      - {series: 'sluice_backup_verification_age_seconds{job="a",instance="1"}', values: '0+60x370'}
+      - {series: 'sluice_backup_verification_age_seconds{job="a",instance="2"}', values: '200000x370'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SluiceBackupDamaged}
+      - {eval_time: 6h, alertname: SluiceBackupDamaged}
+      - {eval_time: 5h, alertname: SluiceBackupUnverified}
+      - eval_time: 5h
+        alertname: SluiceBackupDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "The last verification found that a restore would lose data."
+              description: "Restore the objects that 'sluice store describe' lists, and run 'sluice store verify'."
+
   # A short stall raises no alert, and a hung disk names its node.
   - interval: 15s
     input_series:

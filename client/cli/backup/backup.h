@@ -29,6 +29,8 @@ int backup_box_root(struct cli *c, const uint8_t root[CRYPT_KEY], uint8_t box[BA
 /* Returns true if the arguments name an object store's continuous backup rather than a file. */
 bool backup_is_continuous(struct cli *c);
 int backup_restore_continuous(struct cli *c);
+/* Decrypts the cluster's own backup with --passphrase-file, as a test. Returns the exit status. */
+int backup_check_passphrase(struct cli *c);
 
 /* ---- backup_code.c: code of functions ---- */
 

@@ -73,6 +73,26 @@ static int prepare_root(struct cli *c, const Sluice__StoreRestore *m, uint8_t bo
     return status;
 }
 
+int backup_check_passphrase(struct cli *c)
+{
+    const Sluice__StoreDescribe describe = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    Sluice__StoreReply *store = NULL;
+    Sluice__StoreRestoreReply *r = NULL;
+    uint8_t box[BACKUP_BOX];
+    int status = cli_request(c, FRAME_STORE_DESCRIBE, &describe.base, NULL, &store);
+    if (status == CLI_DONE && store->backup != NULL) {
+        m.url = store->url;
+        m.dry_run = true;
+        status = prepare_root(c, &m, box);
+        m.root = (ProtobufCBinaryData){sizeof box, box};
+        status = status == CLI_DONE ? send_restore(c, &m, &r) : status;
+    }
+    cli_free(r);
+    cli_free(store);
+    return status;
+}
+
 /* ---- output ---- */
 
 static json_t *format_omitted(const Sluice__StoreRestoreReply *r, uint64_t records)

@@ -8,6 +8,7 @@
 #include "client/cli/backup/store_points.h"
 #include "client/cli/cluster/level.h"
 #include "client/cli/backup/store_damage.h"
+#include "client/cli/backup/store_verify.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -102,7 +103,7 @@ static int send_change(struct cli *c, const Sluice__StoreChange *m)
     Sluice__StoreChange request = *m;
     struct owner_wait wait = {0};
     int status;
-    while ((status = cli_request(c, FRAME_STORE_CHANGE, &request.base, &o, &r)) == CLI_DONE &&
+    while ((status = store_change_request(c, &request, &o, &r)) == CLI_DONE &&
            owner_wait_continue(c, &wait, r->watch, &request.owner_mark)) {
         cli_free(r);
     }
@@ -177,6 +178,7 @@ static int run_set(struct cli *c)
     m.set_recovery_window = cli_value(c, "recovery-window") != NULL;
     m.recovery_window_hours = (uint32_t)window;
     m.plain = cli_flag(c, "plain");
+    m.force = cli_flag(c, "force");
     int status = m.set_recovery_window ? level_require(c, STORE_POINTS_LEVEL, "--recovery-window")
                                        : CLI_DONE;
     if (status != CLI_DONE) {
@@ -258,6 +260,8 @@ static void print_description_json(Sluice__StoreReply *r)
     }
     json_object_set_new(all, "local_bytes", json_integer((json_int_t)r->local_bytes));
     json_object_set_new(all, "stored_bytes", json_integer((json_int_t)r->stored_bytes));
+    json_object_set_new(all, "verification", store_verification_json(r->verification));
+    json_object_set_new(all, "last_verification", store_verification_json(r->last_verification));
     json_object_set_new(all, "nodes", nodes);
     json_object_set_new(all, "streams", streams);
     cli_print_json(all);
@@ -329,6 +333,7 @@ static void print_description(Sluice__StoreReply *r)
     printf("records:       %s local (one replica), %s stored\n",
            cli_bytes((double)r->local_bytes, local), cli_bytes((double)r->stored_bytes, stored));
     print_backup(r->backup);
+    store_verifications_print(r);
     print_problems(r, stdout);
     for (size_t i = 0; i < r->n_nodes; i++) {
         Sluice__StoreNode *n = r->nodes[i];
@@ -380,7 +385,7 @@ const struct cli_command cli_store_set = {
     "under the nodes' store-directory setting. Every live node tests the store first, and the "
     "prefix must be unused. Run the command again to change the credentials or other options; "
     "omitted options keep their values. To move the store, pause it, copy all its objects, set the "
-    "new URL and resume. A store cannot be removed.",
+    "new URL, which verifies the copy, and resume. A store cannot be removed.",
     {{"connection", "NAME",
       "S3 connection whose address and credentials are copied; later changes to it have no effect"},
      {"no-connection", NULL,
@@ -393,6 +398,7 @@ const struct cli_command cli_store_set = {
      {"recovery-window", "DURATION",
       "how long restore points are kept, in whole hours up to 35d (default: as --keep-deleted, but "
       "at most 72h); a shorter window deletes the older points at once"},
+     {"force", NULL, "move without verifying the copy, because the current location is lost"},
      {"plain", NULL, "accept nodes with encryption = false, which upload unencrypted records"}},
     run_set};
 const struct cli_command cli_store_describe = {

@@ -11,6 +11,7 @@
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/store_role.h"
+#include "server/tiering/verify/store_verify.h"
 
 enum { INTERVAL_MIN_MS = 3000, SPACE_CHECK_MS = 1000 };
 enum { SHORT_FROM_PERCENT = 80, SHORT_UNTIL_PERCENT = 70 };
@@ -31,6 +32,7 @@ static void close_objects(struct controller *c)
     store_claim_cancel(c);
     store_sweep_cancel(c);
     stream_restore_cancel(c);
+    store_verify_cancel(c);
     store_rounds_cancel(c);
     object_store_close(c->store->objects);
     c->store->objects = NULL;
@@ -176,6 +178,9 @@ void controller_store_tick(struct controller *c)
     store_points_expire(c, false);
     store_restore_tick(c);
     stream_restore_tick(c);
+    if (m != NULL) {
+        store_verify_tick(c);
+    }
     store_setup_tick(c);
     store_watch_tick(c);
     store_change_reply_waiting(c, false);
@@ -203,6 +208,7 @@ void controller_store_open(struct controller *c)
 {
     c->store = xcalloc(1, sizeof *c->store);
     c->store->rounds.c = c;
+    store_verify_open(c);
     c->store->started_ms = controller_now(c);
     store_guard_open(c);
 }
@@ -216,6 +222,7 @@ void controller_store_close(struct controller *c)
 void controller_store_free(struct controller *c)
 {
     store_guard_free(c);
+    store_verify_free(c);
     store_config_deinit(&c->store->config);
     sluice__store_backup__free_unpacked(c->store->rounds.status, NULL);
     backup_table_deinit(&c->store->omitted);

@@ -64,6 +64,7 @@ bool store_capture_ask(struct controller *c, uint32_t node, const struct capture
     m.complete_round = r->complete_round;
     m.began_ms = r->began_ms;
     m.items = r->items;
+    m.rewrite = r->rewrite;
     m.floors = (ProtobufCBinaryData){r->floors_len, (uint8_t *)(uintptr_t)r->floors};
     if (controller_ask(c, node, FRAME_STORE_CAPTURE, &m, CAPTURE_TIMEOUT_MS, on_peer_result,
                        call) != SLUICE_E_OK) {
@@ -119,6 +120,7 @@ void controller_store_handle_capture(struct controller *c, uint64_t correlation,
                                           .complete_round = m->complete_round,
                                           .began_ms = m->began_ms,
                                           .items = m->items,
+                                          .rewrite = m->rewrite,
                                           .floors = m->floors.data,
                                           .floors_len = m->floors.len};
         c->async++;

@@ -12,6 +12,7 @@
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/store_role.h"
+#include "server/tiering/verify/store_verify.h"
 
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
 
@@ -20,6 +21,11 @@ enum { STORE_URL_MAX = 1024, CLAIM_WAIT_MS = 1500 };
 static bool names_stream(const Sluice__StoreChange *m)
 {
     return m->change == CHANGE(EXCLUDE) || m->change == CHANGE(INCLUDE);
+}
+
+static bool verifies(const Sluice__StoreChange *m)
+{
+    return m->change == CHANGE(VERIFY) || m->change == CHANGE(CANCEL_VERIFY);
 }
 
 const char *store_check_location(const char *url, const char *connection)
@@ -66,9 +72,9 @@ int check_store_change(struct call *call, const Sluice__StoreChange *m, const ch
     call->level = m->backup_key.len > 0 ? FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_STORE;
     call->level = m->set_recovery_window ? FEATURE_LEVEL_POINTS : call->level;
     *err = NULL;
-    if (m->change == CHANGE(POINT)) {
+    if (m->change == CHANGE(POINT) || m->change == CHANGE(VERIFY)) {
         call->level = FEATURE_LEVEL_POINTS;
-    } else if ((unsigned)m->change > CHANGE(TAKE_OVER) && m->change != CHANGE(KEEP_SERVING)) {
+    } else if ((unsigned)m->change > CHANGE(KEEP_SERVING)) {
         *err = "unknown change of the object store";
     } else if (m->change == CHANGE(SET)) {
         *err = check_set(m);
@@ -356,6 +362,8 @@ void lead_store_change(struct call *call)
     } else if (m->change == CHANGE(RESUME) && store_role_of(old) == STORE_ROLE_DRILL) {
         call_error(call, SLUICE_E_REFUSED,
                    "this cluster is a read-only copy for a drill, and writes nothing to the store");
+    } else if (verifies(m)) {
+        store_verify_lead(call, m);
     } else if (names_stream(m)) {
         lead_exclusion(call, m, old);
     } else {

@@ -9,6 +9,7 @@
 #include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_probe.h"
+#include "server/tiering/verify/store_verify.h"
 
 enum { PROBES_MAX = 8 };
 
@@ -141,6 +142,9 @@ void controller_store_handle_probe(struct controller *c, uint64_t correlation, c
         send_outcome(p, sluice_error_text(m == NULL ? SLUICE_E_PROTOCOL : SLUICE_E_SHUTTING_DOWN));
     } else if (m->config != NULL) {
         start_probe(p, m);
+    } else if (m->verify != NULL) {
+        store_verify_repair_here(c, m->verify);
+        send_outcome(p, "");
     } else {
         store_collect_status(c, send_reply, p);
     }

@@ -9,6 +9,7 @@
 #include "proto/unpack.h"
 #include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/store_role.h"
+#include "server/tiering/verify/store_verify.h"
 
 /* Below the second for which another node waits for a read that it has forwarded. */
 enum { STATUS_TIMEOUT_MS = 700 };
@@ -148,7 +149,9 @@ void store_reply_changed(struct call *call)
     Sluice__StoreReply reply;
     Sluice__StoreBackupInfo backup;
     store_reply_fill(call->c, &reply, &backup);
+    store_verify_describe(call, &reply);
     call_answer(call, FRAME_STORE_CHANGE_REPLY, &reply);
+    store_verify_free_description(&reply);
 }
 
 static bool is_listed(const struct call *call, const Sluice__StoreDescribe *m,
@@ -273,7 +276,9 @@ static void send_description(struct store_description *d)
             reply.streams[reply.n_streams++] = stream;
         }
     }
+    store_verify_describe(call, &reply);
     call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
+    store_verify_free_description(&reply);
     free(reply.streams);
     for (size_t i = 0; i < backup.n_deleted_streams; i++) {
         free(backup.deleted_streams[i]);

@@ -38,6 +38,7 @@ struct store_restore {
     struct store_upload claim;
     uint32_t silent_owner; /* that was watched */
     bool claimed;
+    bool uses_own; /* a dry run reads the cluster's store with the stored credentials */
 };
 
 int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const char **err)
@@ -151,8 +152,9 @@ static const char *find_own_data(const struct cluster_map *map)
 static bool may_inspect(struct store_restore *x)
 {
     const Sluice__StoreConfig *own = store_control_config(x->c);
-    return x->config.user[0] != '\0' || (own != NULL && store_urls_equal(own->url, x->config.url) &&
-                                         store_urls_equal(own->address, x->config.address));
+    return x->uses_own || x->config.user[0] != '\0' ||
+           (own != NULL && store_urls_equal(own->url, x->config.url) &&
+            store_urls_equal(own->address, x->config.address));
 }
 
 static bool refuse_unless_empty(struct store_restore *x)
@@ -419,7 +421,13 @@ static int open_store(struct store_restore *x, char err[ERR_MAX])
                                   x->root, &why);
         err_set(err, "%s", why);
     }
-    x->objects = code == SLUICE_E_OK ? store_control_open(c, &x->config, err) : NULL;
+    const Sluice__StoreConfig *own = store_control_config(c), *location = &x->config;
+    if (x->m->dry_run && x->m->connection[0] == '\0' && own != NULL &&
+        store_urls_equal(own->url, x->m->url)) {
+        x->uses_own = true;
+        location = own;
+    }
+    x->objects = code == SLUICE_E_OK ? store_control_open(c, location, err) : NULL;
     return code == SLUICE_E_OK && x->objects == NULL ? SLUICE_E_INVALID : code;
 }
 

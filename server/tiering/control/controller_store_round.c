@@ -13,6 +13,7 @@
 #include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/backup_floors.h"
+#include "server/tiering/verify/store_verify.h"
 
 enum { RETRIES_PER_ROUND = 6, RETRY_MIN_MS = 500, LOAD_ATTEMPTS = 3 };
 
@@ -375,7 +376,8 @@ static void start_round(struct controller *c)
                                           .round = status->round + 1,
                                           .complete_round =
                                               status->owner == owner ? status->complete_round : 0,
-                                          .began_ms = controller_time(c)};
+                                          .began_ms = controller_time(c),
+                                          .rewrite = store_verify_wants_rewrite(c)};
     capture_all(c, true);
 }
 

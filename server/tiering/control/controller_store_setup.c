@@ -2,7 +2,8 @@
  *
  * SET: write the marker and check that the prefix is unused (first time only), check the claims,
  * probe the store here, let every other live node probe it, read what one of them wrote, and delete
- * the probes' objects. TAKE_OVER only lists the claims, to find the next owner number. */
+ * the probes' objects. A move then has its copy verified. TAKE_OVER only
+ * lists the claims, to find the next owner number. */
 #include "server/tiering/control/store_control_impl.h"
 
 #include <errno.h>
@@ -14,18 +15,20 @@
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_probe.h"
+#include "server/tiering/verify/store_verify.h"
 
 /* Together with the wait for the claim, these stay below CALL_TIMEOUT_MS. */
-enum { TEST_TIMEOUT_MS = 7000, CLEANUP_TIMEOUT_MS = 1000 };
+enum { TEST_TIMEOUT_MS = 7000, CLEANUP_TIMEOUT_MS = 1000, MOVE_WAIT_MS = 1500 };
 
-enum setup_phase { SETUP_TESTING, SETUP_CLEANING, SETUP_FINISHED };
+enum setup_phase { SETUP_TESTING, SETUP_CLEANING, SETUP_FINISHED, SETUP_COMPARING };
 
 struct store_setup {
     struct controller *c;
     struct call *call;
     Sluice__StoreConfig *next;
-    bool first; /* the cluster has no store yet */
-    bool moves; /* the URL or address changes */
+    bool first;  /* the cluster has no store yet */
+    bool moves;  /* the URL or address changes */
+    bool forced; /* it moves to a location that may lack objects, or be empty */
     bool take_over;
     enum setup_phase phase;
     uint64_t nonce, deadline_ms;
@@ -291,11 +294,11 @@ static void check_owners(struct store_setup *x, const struct store_owners *found
                           "cluster restore' to restore that cluster"
                         : "this location has no recent claim of this cluster: it belongs to "
                           "another cluster, or is an outdated copy");
-    } else if (x->moves && !found->has_own) {
+    } else if (x->moves && !found->has_own && !x->forced) {
         refuse(x, SLUICE_E_REFUSED, 0,
                "this location lacks the cluster's objects, so released records would be lost: "
                "run 'sluice store pause', copy all objects there, and try again");
-    } else if (x->first) {
+    } else if (x->first || (x->moves && !found->has_own)) {
         struct object_request *r = object_request_new(OBJECT_LIST, STORE_EXTENTS);
         r->len = 1;
         submit_request(x, r, on_extents_listed);
@@ -328,6 +331,15 @@ static void on_marker_written(struct object_request *r)
 
 /* ---- a setup's start and end ---- */
 
+static bool is_forced(const struct call *call)
+{
+    Sluice__StoreChange *m =
+        sluice__store_change__unpack(unpack_memory(), call->len, call->message);
+    bool force = m->force;
+    sluice__store_change__free_unpacked(m, NULL);
+    return force;
+}
+
 void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool take_over)
 {
     struct controller *c = call->c;
@@ -339,6 +351,7 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     x->first = old == NULL;
     x->moves = old != NULL &&
                (strcmp(old->url, next->url) != 0 || strcmp(old->address, next->address) != 0);
+    x->forced = x->moves && is_forced(call);
     x->take_over = take_over;
     x->nonce = env_random_u64(c->o.env);
     x->deadline_ms = controller_now(c) + TEST_TIMEOUT_MS;
@@ -351,8 +364,8 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     x->objects = store_control_open(c, next, err);
     if (x->objects == NULL || x->code != SLUICE_E_OK) {
         refuse(x, SLUICE_E_INVALID, c->self, x->objects == NULL ? err : "");
-    } else if (x->first) {
-        /* Later setups never write the marker: its absence may mean that a mount is missing. */
+    } else if (x->first || x->forced) {
+        /* Other setups never write the marker: its absence may mean that a mount is missing. */
         struct object_request *r = object_request_new(OBJECT_PUT, OBJECT_STORE_MARKER);
         r->data = (uint8_t *)xstrdup(STORE_MARKER_TEXT);
         r->len = strlen(STORE_MARKER_TEXT);
@@ -378,6 +391,9 @@ static void end_setup(struct store_setup *x, bool cancelled)
     } else if (x->code != SLUICE_E_OK) {
         call_error(call, x->code, x->error[0] != '\0' ? x->error : NULL);
     } else {
+        if (x->forced) {
+            store_move_forced(x->c);
+        }
         store_change_commit(call, x->next);
     }
     sluice__store_config__free_unpacked(x->next, NULL);
@@ -391,7 +407,19 @@ void store_setup_tick(struct controller *c)
         return;
     }
     bool late = controller_now(c) >= x->deadline_ms;
-    if (x->phase == SETUP_FINISHED || (x->phase == SETUP_CLEANING && late)) {
+    bool tested = x->phase == SETUP_FINISHED || (x->phase == SETUP_CLEANING && late);
+    if (tested && x->code == SLUICE_E_OK && x->moves && !x->forced) {
+        cancel_requests(x);
+        store_move_begin(c, x->next);
+        x->phase = SETUP_COMPARING;
+        x->deadline_ms =
+            min_u64(controller_now(c), x->call->began_ms + TEST_TIMEOUT_MS) + MOVE_WAIT_MS;
+    } else if (x->phase == SETUP_COMPARING) {
+        x->code = store_move_status(c, x->next, x->error);
+        if (x->code != SLUICE_E_IN_USE || late) {
+            end_setup(x, false);
+        }
+    } else if (tested) {
         end_setup(x, false);
     } else if (late && x->replies_pending == 0) { /* requests to peers time out by themselves */
         refuse(x, SLUICE_E_REFUSED, c->self, "the store did not complete the test within 7 s");

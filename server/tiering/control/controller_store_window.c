@@ -6,6 +6,7 @@
 
 #include "server/state/map_compaction.h"
 #include "server/tiering/store/backup_floors.h"
+#include "server/tiering/verify/store_verify.h"
 
 enum {
     KEPT_ROUNDS = 2, /* the points of this many earlier rounds never expire */
@@ -19,6 +20,10 @@ bool store_window_has_expired(struct controller *c, const struct backup_point *p
     const uint64_t now = controller_time(c), round = store_backup_status(c)->round;
     /* A time in the future comes from a wrong clock, and must not keep the point for ever. */
     bool by_time = p->time_ms > now || now - p->time_ms >= window_ms;
+    const uint64_t pinned_ms = store_verify_pinned_ms(c);
+    if (pinned_ms != 0 && p->time_ms >= pinned_ms) {
+        return false;
+    }
     if (p->name.owner > m->owner || p->name.round > round) {
         return p->name.owner < m->owner && by_time;
     }

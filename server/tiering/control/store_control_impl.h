@@ -103,6 +103,7 @@ struct store_control {
     uint64_t sweep_ms;         /* start of the next one */
     char sweep_error[ERR_MAX];
     struct store_rounds rounds;
+    struct store_verifier *verifier;
     struct store_window window;
     struct store_guard *guard; /* store_guard_impl.h */
     struct store_restore *restore;         /* the restore that is reading a backup, or NULL */

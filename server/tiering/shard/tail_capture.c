@@ -451,6 +451,9 @@ void tail_capture_start(struct lane *l, const struct capture_request *r, capture
     struct shard *s;
     LIST_FOREACH(s, &l->shards, others)
     {
+        if (r->rewrite && s->tier != NULL) { /* a follower may lead again, and continue its chain */
+            s->tier->backup.owner = 0;
+        }
         add_shard(x, s);
     }
     if (x->pending == 0) {

@@ -1,0 +1,34 @@
+/* backup_walk.h: reads what a restore of one point would read, from the store alone, and reports
+ * the objects that are missing or damaged. It changes nothing. */
+#ifndef SLUICE_BACKUP_WALK_H
+#define SLUICE_BACKUP_WALK_H
+
+#include "server/keys/keys.h"
+#include "server/tiering/verify/paced_reader.h"
+#include "server/tiering/verify/verify_report.h"
+
+struct backup_walk_options {
+    struct lane *lane;
+    struct object_store *const *store; /* as in struct store_upload; not NULL at the start */
+    const struct keys *keys;           /* of a cluster that has written or restored the backup */
+    uint64_t at_ms;                    /* selects the point; 0: the newest */
+    /* The newest objects that the store's owner has committed, or "". */
+    char state[OBJECT_NAME_MAX], point[OBJECT_NAME_MAX];
+    bool background;
+    /* Everything but extents and pages is always read. */
+    bool quick;         /* extents are looked up in listings, unless they are suspects */
+    bool only_suspects; /* only the offsets of the suspects are checked */
+    bool with_deleted;  /* and all of deleted streams */
+    const struct verify_report *suspects;
+    struct verify_report *report; /* empty at first */
+};
+
+struct backup_walk;
+/* The reports must stay valid until the walk is freed. */
+struct backup_walk *backup_walk_start(const struct backup_walk_options *o);
+/* Call it on every tick. Returns true once the report is complete, or has an error. */
+bool backup_walk_tick(struct backup_walk *x);
+/* Cancels an unfinished walk. Accepts NULL. */
+void backup_walk_free(struct backup_walk *x);
+
+#endif

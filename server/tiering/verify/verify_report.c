@@ -1,0 +1,144 @@
+/* verify_report.c: see verify_report.h. */
+#include "server/tiering/verify/verify_report.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/message.h"
+#include "proto/util/str.h"
+#include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/store_claim.h"
+
+void verify_report_deinit(struct verify_report *r)
+{
+    free(r->damage);
+    id_table_deinit(&r->tails);
+    *r = (struct verify_report){0};
+}
+
+static void append_damage(struct verify_report *r, const struct reported_damage *d)
+{
+    r->truncated |= r->n_damage == REPORT_DAMAGE_MAX;
+    if (r->n_damage < REPORT_DAMAGE_MAX) {
+        r->damage = xrealloc(r->damage, (r->n_damage + 1) * sizeof *r->damage);
+        r->damage[r->n_damage++] = *d;
+    }
+}
+
+void verify_report_add(struct verify_report *r, const struct object_damage *d,
+                       const struct map_stream *stream)
+{
+    struct reported_damage added = {.object = *d};
+    if (stream != NULL) {
+        snprintf(added.stream, sizeof added.stream, "%s", stream->name);
+        snprintf(added.account, sizeof added.account, "%s", stream->account);
+    }
+    append_damage(r, &added);
+    uint64_t id = object_ref_checksum((const uint8_t *)d->name, strlen(d->name));
+    r->damaged += id_table_get(&r->tails, id) == NULL;
+    r->lost_records += d->to - d->from;
+    if (str_has_prefix(d->name, STORE_TAILS)) {
+        id_table_put(&r->tails, id, r);
+    }
+}
+
+static bool lists_name(const struct verify_report *r, const char *name)
+{
+    for (size_t i = 0; i < r->n_damage; i++) {
+        if (strcmp(r->damage[i].object.name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void verify_report_add_name(struct verify_report *r, const char *name, const char *problem)
+{
+    struct object_damage d = {.problem = problem};
+    snprintf(d.name, sizeof d.name, "%s", name);
+    if (!lists_name(r, name)) {
+        verify_report_add(r, &d, NULL);
+    }
+}
+
+void verify_report_merge(struct verify_report *r, const struct verify_report *later)
+{
+    struct verify_report old = *r;
+    uint64_t listed_repairs = 0;
+    r->damage = NULL;
+    r->n_damage = 0;
+    r->truncated = later->truncated;
+    for (size_t i = 0; i < later->n_damage; i++) {
+        append_damage(r, &later->damage[i]);
+    }
+    for (size_t i = 0; !later->truncated && i < old.n_damage; i++) {
+        struct reported_damage *d = &old.damage[i];
+        if (r->n_damage < REPORT_DAMAGE_MAX && !lists_name(later, d->object.name)) {
+            listed_repairs += !lists_name(r, d->object.name);
+            d->repaired = true;
+            append_damage(r, d);
+        }
+    }
+    r->repaired = max_u64(listed_repairs, old.damaged - min_u64(old.damaged, later->damaged));
+    r->damaged = r->repaired + later->damaged;
+    r->lost_records = later->lost_records;
+    r->point_ms = later->point_ms;
+    free(old.damage);
+}
+
+Sluice__StoreVerification *verify_report_describe(const struct verify_report *r,
+                                                  const Sluice__StoreVerification *base)
+{
+    Sluice__StoreDamage rows[MESSAGE_DAMAGE_MAX], *list[MESSAGE_DAMAGE_MAX];
+    Sluice__StoreVerification m = *base;
+    m.point_ms = r->point_ms;
+    m.objects = r->objects;
+    m.bytes = r->bytes;
+    m.total_bytes = max_u64(r->total_bytes, r->bytes);
+    m.shards = r->shards;
+    m.total_shards = r->total_shards;
+    m.damaged = r->damaged;
+    m.repaired = r->repaired;
+    m.lost_records = r->lost_records;
+    m.error = (char *)(uintptr_t)r->error;
+    m.damage = list;
+    m.n_damage = min_u64(r->n_damage, MESSAGE_DAMAGE_MAX);
+    for (size_t i = 0; i < m.n_damage; i++) {
+        struct reported_damage *d = &r->damage[i];
+        Sluice__StoreDamage *row = list[i] = &rows[i];
+        sluice__store_damage__init(row);
+        row->object = d->object.name;
+        row->problem = (char *)(uintptr_t)d->object.problem;
+        row->stream = d->stream;
+        row->account = d->account;
+        row->shard = d->object.shard.shard;
+        row->from_offset = d->object.from;
+        row->to_offset = d->object.to;
+        row->repaired = d->repaired;
+    }
+    return message_clone(&m.base);
+}
+
+bool extent_name_parse(const char *name, struct extent_shard *shard, struct object_ref *ref)
+{
+    if (!str_has_prefix(name, STORE_EXTENTS)) {
+        return false;
+    }
+    const char *p = name + strlen(STORE_EXTENTS);
+    for (size_t i = 0; i < sizeof shard->stream_id; i++) {
+        uint64_t byte;
+        if (!store_parse_hex(&p, 2, &byte)) {
+            return false;
+        }
+        shard->stream_id[i] = (uint8_t)byte;
+    }
+    char prefix[OBJECT_NAME_MAX];
+    shard->shard = *p == '/' ? (uint32_t)strtoul(p + 1, NULL, 10) : 0;
+    size_t len = store_shard_prefix(shard->stream_id, shard->shard, prefix);
+    if (!str_has_prefix(name, prefix) || !object_ref_parse_name(ref, name + len)) {
+        return false;
+    }
+    ref->level = strchr(name + len, '.') != NULL;
+    return true;
+}
