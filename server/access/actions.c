@@ -623,10 +623,18 @@ static void store_restore(struct actions *a)
     const Sluice__StoreRestore *m = (const Sluice__StoreRestore *)a->message;
     bool whole = m->stream[0] == '\0';
     const char *url = strchr(m->url, '@') == NULL ? m->url : ""; /* it may contain a password */
-    detail(a, "continuous backup: %s %s%s from %s%s",
+    bool copies = m->as_name[0] != '\0';
+    detail(a, "continuous backup: %s %s%s%s%s from %s%s",
            m->dry_run || (whole && m->root.len == 0) ? "inspect" : "restore",
-           whole ? "the cluster" : "stream ", m->stream, url, m->force ? " (forced)" : "");
+           whole ? "the cluster" : "stream ", m->stream, copies ? " as " : "", m->as_name, url,
+           m->force ? " (forced)" : "");
     need(a, &bring);
+    if (copies) { /* the controller authorizes reading, once it has found the source */
+        static const struct action_choice create = {{STREAM("CreateStream")}};
+        a->subject.account = m->account;
+        a->subject.stream = m->as_name;
+        need(a, &create);
+    }
     if (whole) { /* it also sets the cluster's store, with a passphrase */
         backup(a);
     }

@@ -15,6 +15,7 @@
 #include "server/control/reconciler_orders.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams.h"
+#include "server/tiering/control/store_control.h"
 #include "server/tiering/control/store_guard.h"
 
 #include <stdarg.h>
@@ -276,7 +277,10 @@ static void reconcile_stream(struct controller *c, const struct map_stream *s)
     for (unsigned i = 0; i < s->n_shards; i++) {
         led += group_led(c, actual_group(c, s->shards[i].group));
     }
-    if (led == s->n_shards) {
+    if (led == s->n_shards && store_copy_is_pending(c, s)) {
+        char title[STREAM_TITLE_MAX];
+        reconciler_note(c, "%s is being copied from the backup", stream_title(s->name, title));
+    } else if (led == s->n_shards) {
         struct controller_entry e = {.kind = CONTROLLER_STREAM_ACTIVE};
         memcpy(e.stream_id, s->id, 16);
         reconciler_propose(c, &e);

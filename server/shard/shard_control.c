@@ -11,6 +11,7 @@
 #include "server/shard/shard.h"
 #include "server/shard/shard_trim.h"
 #include "server/state/shard_origin.h"
+#include "server/tiering/shard/shard_copy.h"
 #include "server/tiering/shard/tier_guard.h"
 
 enum {
@@ -201,7 +202,11 @@ void shard_control_step(struct shard *s)
     }
     if (m != NULL && m->origin.restored) {
         stay_due(s);
-        shard_restore_step(s, m);
+        if (m->origin.is_copy) {
+            shard_copy_step(s, m);
+        } else {
+            shard_restore_step(s, m);
+        }
         return;
     }
     uint64_t from_ms;

@@ -18,7 +18,7 @@ enum {
     FLAG_RESTORED = 16,
     FLAG_HIGHEST = 256,
     FLAG_KAFKA = 512,
-    FLAG_DELAY = 1024,
+    FLAG_DELAY = 1024, /* u64 expiry_delay_ms follows highest_ms (level 15) */
     FLAG_LOSSES = 2048,
     FLAGS_KNOWN = 31 | FLAG_HIGHEST | FLAG_KAFKA | FLAG_DELAY | FLAG_LOSSES,
     AT_IDENTITY = 8,

@@ -123,6 +123,17 @@ static unsigned begin_restore(struct shard_state *s, uint64_t offset)
     return SHARD_EFFECT_RELEASE;
 }
 
+/* A copy's records go straight to the store, so its extents arrive without batches (level 15). */
+static unsigned append_copied(struct shard_state *s, const struct object_ref *extent)
+{
+    if (s->manifest.released != s->next) {
+        return 0;
+    }
+    manifest_add(&s->manifest, extent, s->time_ms);
+    s->next = s->manifest.stored;
+    return release(s, s->next);
+}
+
 static unsigned end_restore(struct shard_state *s, const struct shard_entry *e)
 {
     struct shard_state next;
@@ -182,6 +193,9 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
         manifest_cap_times(&s->manifest, e->time_ms);
         return 0;
     case SHARD_ENTRY_STORED:
+        if (s->restoring) {
+            return append_copied(s, &e->object);
+        }
         if (e->object.to <= s->next) {
             manifest_add(&s->manifest, &e->object, s->time_ms);
             manifest_trim(&s->manifest, s->first); /* it may overlap an earlier one's last records */

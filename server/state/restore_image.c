@@ -262,7 +262,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
         end_reshards(s);
         set_origins(s, plan);
         const struct internal_kind *kind = internal_stream_find(s->name, NULL);
-        if (kind == NULL || kind->restore == INTERNAL_RESTORE_NEW_SHARDS) {
+        if (!plan->keep_shards && (kind == NULL || kind->restore == INTERNAL_RESTORE_NEW_SHARDS)) {
             replace_open_shards(s, plan);
         }
         uint32_t replicas = (uint32_t)min_u64(s->replicas, STREAM_REPLICAS_MAX);

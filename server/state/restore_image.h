@@ -26,8 +26,9 @@ struct restore_options {
     /* Numbers this restore among all of its store. A stream jumps once for each number since its
      * own last restore, and so passes every abandoned timeline. 0: it jumps `attempts` times. */
     uint64_t number;
-    bool whole;     /* of the whole cluster */
-    uint32_t level; /* the new cluster's feature level */
+    bool keep_shards; /* for a copy (restore_copy.h): no shard is replaced */
+    bool whole;       /* of the whole cluster */
+    uint32_t level;   /* the new cluster's feature level */
     uint64_t now_ms;
     struct planner_cluster *planner; /* has at least one member */
 };

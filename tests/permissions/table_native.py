@@ -521,6 +521,17 @@ CLUSTER = [
         lambda t: {"account": t.account, "url": t.world.store_url, "stream": t.new},
         control=NOT_FOUND,  # the store has no backup
     ),
+    native(
+        "store_restore copy",
+        "sluice:Restore *;kinesis:CreateStream new_stream",
+        lambda t: {
+            "account": t.account,
+            "url": t.world.store_url,
+            "stream": t.stream,
+            "as_name": t.new,
+        },
+        control=NOT_FOUND,  # the store has no backup
+    ),
     for_nodes("store_probe"),
     for_nodes("store_capture"),
     for_nodes("forward", forward),

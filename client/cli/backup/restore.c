@@ -364,6 +364,7 @@ const struct cli_command cli_cluster_restore = {
      {"force", NULL, "take the object store even from a running cluster, which then refuses puts"},
      {"resume-jobs", NULL, "do not pause deliveries, mappings and queries"},
      {"stream", "NAME", "restore only this stream, from the running cluster's own object store"},
+     {"as", "NAME", "with --stream: make a copy with this name, and leave the stream as it is"},
      {"replace", NULL, "with --stream and --at: delete the live stream, and restore it"},
      {"yes", NULL, "with --replace: on a terminal, do not ask before deleting the live stream"},
      {"stream-id", "ID", "with --stream: choose among deleted streams that had the same name"},

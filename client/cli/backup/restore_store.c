@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "client/cli/backup/owner_wait.h"
+#include "client/cli/backup/restore_copy.h"
 #include "client/cli/backup/restore_expiry.h"
 #include "client/cli/backup/restore_losses.h"
 #include "client/cli/backup/restore_point.h"
@@ -23,8 +24,9 @@ bool backup_is_continuous(struct cli *c)
     return strncmp(c->words[0], "file://", strlen("file://")) == 0 ||
            cli_value(c, "connection") != NULL || cli_flag(c, "no-connection") ||
            cli_value(c, "stream") != NULL || cli_value(c, "stream-id") != NULL ||
-           cli_value(c, "at") != NULL || cli_flag(c, "replace") || cli_flag(c, "list") ||
-           cli_flag(c, "read-only") || cli_flag(c, "resume-jobs") || cli_flag(c, "force");
+           cli_value(c, "as") != NULL || cli_value(c, "at") != NULL || cli_flag(c, "replace") ||
+           cli_flag(c, "list") || cli_flag(c, "read-only") || cli_flag(c, "resume-jobs") ||
+           cli_flag(c, "force");
 }
 
 static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **r)
@@ -143,8 +145,10 @@ static void print_shards(const Sluice__StoreRestoreReply *r)
         }
         if (s->n_children == 2) {
             cli_table_cell(&t, "%" PRIu32 ", %" PRIu32, s->children[0], s->children[1]);
+        } else if (s->n_children == 1) {
+            cli_table_cell(&t, "%" PRIu32, s->children[0]);
         } else {
-            cli_table_cell(&t, "%" PRIu32, s->n_children > 0 ? s->children[0] : 0);
+            cli_table_cell(&t, "-");
         }
     }
     cli_table_print(&t, stdout);
@@ -257,6 +261,9 @@ static int check_options(struct cli *c, const Sluice__StoreRestore *m)
     if ((cli_value(c, "stream") != NULL || m->stream_id[0] != '\0') && m->stream[0] == '\0') {
         return cli_usage(c, "specify a stream's name with --stream");
     }
+    if (cli_value(c, "as") != NULL && (m->as_name[0] == '\0' || m->stream[0] == '\0')) {
+        return cli_usage(c, "--as needs the name of the copy, and --stream that of its source");
+    }
     return CLI_DONE;
 }
 
@@ -267,7 +274,10 @@ static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
     if (!c->json) {
         print_plan(r);
     }
-    int status = m->dry_run ? CLI_DONE : await_shards(c, r->map_version);
+    bool copies = m->as_name[0] != '\0';
+    int status = m->dry_run ? CLI_DONE
+                 : copies   ? restore_await_copy(c, m->as_name)
+                            : await_shards(c, r->map_version);
     if (status == CLI_DONE) {
         restore_warn_of_expiry(c, r, m->dry_run);
     }
@@ -279,7 +289,10 @@ static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
     } else {
         restore_losses_print(&losses);
     }
-    if (status == CLI_DONE && !c->json) {
+    if (status == CLI_DONE && !c->json && copies) {
+        printf("%s stream %s as %s%s\n", m->dry_run ? "would restore" : "restored", m->stream,
+               m->as_name, losses.lost ? ", with the losses above" : "");
+    } else if (status == CLI_DONE && !c->json) {
         printf("%s %" PRIu32 " stream%s%s\n", m->dry_run ? "would restore" : "restored", r->streams,
                r->streams == 1 ? "" : "s", losses.lost ? ", with the losses above" : "");
     }
@@ -296,6 +309,7 @@ int backup_restore_continuous(struct cli *c)
     m.connection = cli_value(c, "connection") != NULL ? TEXT(cli_value(c, "connection")) : TEXT("");
     m.stream = cli_value(c, "stream") != NULL ? TEXT(cli_value(c, "stream")) : TEXT("");
     m.stream_id = cli_value(c, "stream-id") != NULL ? TEXT(cli_value(c, "stream-id")) : TEXT("");
+    m.as_name = cli_value(c, "as") != NULL ? TEXT(cli_value(c, "as")) : TEXT("");
     m.dry_run = cli_flag(c, "dry-run");
     m.read_only = cli_flag(c, "read-only");
     m.resume_jobs = cli_flag(c, "resume-jobs");

@@ -4,6 +4,7 @@
 #include "server/control/placement/placement_view.h"
 #include "server/state/replica_count.h"
 #include "server/tiering/control/store_control_impl.h"
+#include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_restore.h"
 
 #include <inttypes.h>
@@ -284,10 +285,11 @@ static void send_description(struct call *call, const struct cluster_map *map, u
         reply.omitted_records += omitted->v[i].end;
     }
     bool whole = m->stream[0] == '\0';
+    const char *name = m->as_name[0] != '\0' ? m->as_name : m->stream;
     for (unsigned i = 0; i < map->n_streams; i++) {
         struct map_stream *s = &map->streams[i];
         if (whole ? !map_stream_hidden(s)
-                  : strcmp(s->name, m->stream) == 0 && strcmp(s->account, m->account) == 0) {
+                  : strcmp(s->name, name) == 0 && strcmp(s->account, m->account) == 0) {
             add_shards(&reply, rows, s, omitted);
         }
     }
@@ -438,11 +440,15 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
     backup_table_deinit(&omitted);
 }
 
-void store_adopt_stream(struct call *call, struct stream_source *source)
+void store_adopt_stream(struct call *call, const Sluice__StoreRestore *m,
+                        struct stream_source *source)
 {
     struct backup_table omitted = {0};
-    const struct restore_options plan = {
-        .table = source->table, .omitted = &omitted, .attempts = 1, .number = source->number};
+    const struct restore_options plan = {.table = source->table,
+                                         .omitted = &omitted,
+                                         .attempts = 1,
+                                         .number = source->number,
+                                         .keep_shards = m->as_name[0] != '\0'};
     source->stream->status = STREAM_CREATING; /* it may be from the moment of its deletion */
     struct controller_machine *image = restore_image_of_stream(source->stream);
     if (source->compacted != NULL) {
@@ -450,9 +456,13 @@ void store_adopt_stream(struct call *call, struct stream_source *source)
         restore_image_add_stream(image, source->compacted);
     }
     source->stream = source->compacted = NULL;
+    char err[ERR_MAX] = "";
     int code = prepare_shards(call->c, image, plan);
+    if (code == SLUICE_E_OK && plan.keep_shards) {
+        code = store_copy_adapt(call, m, image, &omitted, err);
+    }
     if (code != SLUICE_E_OK) {
-        call_error(call, code, NULL);
+        call_error(call, code, err[0] != '\0' ? err : NULL);
     } else {
         propose_image(call, image, 0, 0, &omitted, source->details);
     }

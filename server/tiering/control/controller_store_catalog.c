@@ -3,6 +3,7 @@
 #include "proto/internal_stream.h"
 #include "server/state/deleted_principals.h"
 #include "server/state/map_compaction.h"
+#include "server/state/restore_copy.h"
 
 static bool is_backed_up(const struct controller *c, const struct map_stream *s)
 {
@@ -20,8 +21,9 @@ bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
         for (unsigned k = 0; needed && k < s->n_shards; k++) {
             const struct map_shard *shard = &s->shards[k];
             const struct backup_entry *e = backup_table_find(&x->captured, s->id, shard->shard);
-            if (shard->coming || (e != NULL && e->group == shard->group) ||
-                cluster_map_shard_by_group(current, shard->group) == NULL) {
+            const struct map_shard *now = cluster_map_shard_by_group(current, shard->group);
+            if (shard->coming || (e != NULL && e->group == shard->group) || now == NULL ||
+                map_shard_is_being_copied(now)) {
                 continue;
             }
             if (reason[0] == '\0') {

@@ -11,6 +11,7 @@
 #include "server/state/key_state.h"
 #include "server/state/map_compaction.h"
 #include "server/state/restore_image.h"
+#include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
 
@@ -26,6 +27,9 @@ struct stream_restore {
     bool has_number; /* it is committed */
     uint64_t ticket; /* of the round that backs up the number */
     uint64_t backup_until_ms;
+    /* For the reply, if the source of a copy is a deleted stream. */
+    Sluice__RestorePoint last_point;
+    Sluice__StoreRestoreReply last_details;
 };
 
 /* ---- ending ---- */
@@ -89,6 +93,9 @@ static int check_own_store(struct controller *c, const Sluice__StoreRestore *m, 
 
 static int check_name(struct controller *c, const Sluice__StoreRestore *m, char err[ERR_MAX])
 {
+    if (m->as_name[0] != '\0') {
+        return store_copy_check(c, m, err);
+    }
     const struct map_stream *live = cluster_map_stream(c->map, m->account, m->stream);
     if (live == NULL) {
         return SLUICE_E_OK;
@@ -241,8 +248,33 @@ static int find_in_point(struct stream_restore *x, struct stream_source *out, ch
     return code;
 }
 
+/* Without a time, a live stream is copied from the newest point. */
+static int find_source_of_copy(struct stream_restore *x, struct stream_source *out,
+                               char err[ERR_MAX])
+{
+    const Sluice__StoreRestore *m = x->m;
+    const struct map_stream *live = cluster_map_stream(x->c->map, m->account, m->stream);
+    bool is_live = live != NULL && has_requested_id(m, live);
+    if (m->at_ms == 0 && is_live && live->status == STREAM_DELETING) {
+        return SLUICE_E_NOT_READY;
+    }
+    int code = m->at_ms != 0 || is_live ? find_in_point(x, out, err) : find_deleted(x, out, err);
+    if (code == SLUICE_E_OK && out->details == NULL) {
+        sluice__restore_point__init(&x->last_point);
+        sluice__store_restore_reply__init(&x->last_details);
+        x->last_point.time_ms = out->time_ms;
+        x->last_point.complete = true;
+        x->last_details.point = &x->last_point;
+        out->details = &x->last_details;
+    }
+    return code != SLUICE_E_OK ? code : store_copy_check_source(out->stream, out->table, err);
+}
+
 static int find_source(struct stream_restore *x, struct stream_source *out, char err[ERR_MAX])
 {
+    if (x->m->as_name[0] != '\0') {
+        return find_source_of_copy(x, out, err);
+    }
     return x->m->at_ms != 0 ? find_in_point(x, out, err) : find_deleted(x, out, err);
 }
 
@@ -304,7 +336,7 @@ static void adopt(struct stream_restore *x, struct stream_source *source)
 {
     struct call *call = release_call(x);
     if (call != NULL) {
-        store_adopt_stream(call, source);
+        store_adopt_stream(call, x->m, source);
     }
     free_restore(x);
 }
@@ -322,7 +354,8 @@ static void advance(struct stream_restore *x)
     code = code != SLUICE_E_OK ? code : check_own_store(c, x->m, err);
     code = code != SLUICE_E_OK ? code : check_name(c, x->m, err);
     code = code != SLUICE_E_OK ? code : find_source(x, &source, err);
-    if (code == SLUICE_E_OK && x->number == 0 && c->map->level >= FEATURE_LEVEL_POINTS) {
+    if (code == SLUICE_E_OK && x->number == 0 && c->map->level >= FEATURE_LEVEL_POINTS &&
+        x->m->as_name[0] == '\0') {
         source.number = choose_number(c, source.stream);
         if (!x->m->dry_run) {
             propose_number(x, source.number);

@@ -34,5 +34,7 @@ void controller_store_handle_probe(struct controller *c, uint64_t correlation, c
 void controller_store_handle_capture(struct controller *c, uint64_t correlation,
                                      const void *message, size_t len, control_reply reply,
                                      void *arg);
+/* Returns true while a new stream is a copy that lacks some of its records. */
+bool store_copy_is_pending(struct controller *c, const struct map_stream *s);
 
 #endif

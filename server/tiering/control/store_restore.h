@@ -66,6 +66,7 @@ struct stream_source {
 };
 /* Proposes the restore, or only describes it for a dry run, and replies to the call. Takes over
  * the source's streams. */
-void store_adopt_stream(struct call *call, struct stream_source *source);
+void store_adopt_stream(struct call *call, const Sluice__StoreRestore *m,
+                        struct stream_source *source);
 
 #endif

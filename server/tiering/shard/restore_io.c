@@ -21,7 +21,7 @@ void restore_io_finish(struct restore_io *io)
     object_request_cancel(io->request);
     drop_result(io);
     free(io->error);
-    *io = (struct restore_io){.lane = io->lane, .wake = io->wake};
+    *io = (struct restore_io){.lane = io->lane, .wake = io->wake, .may_read = io->may_read};
 }
 
 bool restore_io_is_paused(const struct restore_io *io)
@@ -58,8 +58,10 @@ static void on_response(struct object_request *r)
 static bool prepare_request(struct restore_io *io, const char *name, uint64_t len)
 {
     struct lane *l = io->lane;
-    uint64_t bytes = len < TRANSFER_SMALL_BYTES ? 0 : l->node->settings.store_extent;
-    if (io->request != NULL || io->result != NULL || restore_io_is_paused(io)) {
+    uint64_t bytes =
+        len < TRANSFER_SMALL_BYTES || io->may_read != NULL ? 0 : l->node->settings.store_extent;
+    if (io->request != NULL || io->result != NULL || restore_io_is_paused(io) ||
+        (io->may_read != NULL && !*io->may_read)) {
         return false;
     }
     if (l->store == NULL || l->store->objects == NULL) {

@@ -8,11 +8,12 @@
 
 #include "server/tiering/store/lane_store.h"
 
-/* Zeroed, except for `lane` and `wake`. */
+/* Zeroed, except for `lane`, `wake` and `may_read`. */
 struct restore_io {
     struct lane *lane;
     void (*wake)(struct restore_io *io);
-    char *error; /* of the current outage, or NULL */
+    const bool *may_read; /* as in struct restore_request */
+    char *error;          /* of the current outage, or NULL */
     struct object_request *result;
     /* The rest is private. */
     struct object_request *request;

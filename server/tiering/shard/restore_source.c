@@ -335,7 +335,8 @@ struct restore_source *restore_source_open(struct shard *s, const struct map_sha
     x->request = *request;
     x->origin = m->origin;
     x->phase = m->origin.section.len > 0 ? READING_SECTION : RESTORE_COMPLETE;
-    x->io = (struct restore_io){.lane = s->lane, .wake = on_response};
+    x->io =
+        (struct restore_io){.lane = s->lane, .wake = on_response, .may_read = request->may_read};
     x->has_items = map_stream_has_items(stream);
     x->rewinds = internal_stream_is(stream->name, INTERNAL_QUERY_ROWS) ||
                  internal_stream_is(stream->name, INTERNAL_COMPACTED_COPY);
@@ -427,6 +428,11 @@ void restore_source_report(const struct restore_source *x, const struct map_shar
 bool restore_source_is_paused(const struct restore_source *x)
 {
     return restore_io_is_paused(&x->io) || tail_query_is_running(&x->query);
+}
+
+bool restore_source_is_idle(const struct restore_source *x)
+{
+    return x->io.request == NULL && x->io.result == NULL;
 }
 
 const char *restore_source_error(const struct restore_source *x)

@@ -18,6 +18,8 @@ struct restore_request {
     struct extent_shard shard; /* in the backup */
     /* Yield every batch. Otherwise the state's manifest has the records before the first one. */
     bool all;
+    /* If not NULL, the caller reserves the memory, and no request starts while this is false. */
+    const bool *may_read;
     /* An earlier leader has already taken the batches in [first, next). */
     bool resume;
     uint64_t first, next;
@@ -43,6 +45,8 @@ void restore_source_report(const struct restore_source *x, const struct map_shar
 
 /* Returns true while it holds no records, and waits for a retry or for the lane's search. */
 bool restore_source_is_paused(const struct restore_source *x);
+/* Returns true if it has neither a request in flight nor a response. */
+bool restore_source_is_idle(const struct restore_source *x);
 /* Returns the outage that delays it, or NULL. */
 const char *restore_source_error(const struct restore_source *x);
 

@@ -1,6 +1,7 @@
 /* tier.c: the life cycle of a lane's and a shard's tiering state; see tier.h. */
 #include "proto/base.h"
 #include "proto/util/heap.h"
+#include "server/tiering/shard/shard_copy.h"
 #include "server/tiering/shard/tier_impl.h"
 
 enum { BEHIND_HOURS = 2, HOLD_ROUNDS = 10, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
@@ -216,6 +217,7 @@ void tier_stop_leading(struct shard *s)
         tier_scrub_stop(s);
         tier_sweep_stop(s);
         shard_restore_stop(s);
+        shard_copy_stop(s);
         s->tier->backup.trim_limit_until_ms = 0;
     }
 }

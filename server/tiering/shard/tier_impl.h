@@ -48,6 +48,7 @@ struct tier_cache {
     uint64_t data_bytes, meta_bytes, unread_bytes, max;
 };
 
+struct shard_copy;
 struct shard_restore;
 struct tail_capture;
 struct tier_upload;
@@ -76,7 +77,7 @@ struct lane_tier {
     TAILQ_HEAD(, tier_check) queued_checks;
     unsigned checks; /* in flight */
     struct tail_capture *capture;
-    unsigned restores;
+    unsigned restores, copies;
     struct tail_search *search;
     TAILQ_HEAD(, shard_tier) queued_restores;
 };
@@ -122,6 +123,7 @@ struct shard_tier {
     struct shard_scrub scrub;
     struct shard_backup backup;
     struct shard_restore *restore;
+    struct shard_copy *copy;
     TAILQ_ENTRY(shard_tier) restore_queue;
     bool restore_queued;
     uint64_t restore_retry_ms;
