@@ -55,8 +55,10 @@ STORY(records_keep_their_lifetime_through_two_restores)
 {
     put_old_and_new(w);
     lose_cluster_for(w, OUTAGE_MS);
-    uint64_t delay_ms = restore_cluster(w)->expiry_delay_ms;
-    CHECK(delay_ms > OUTAGE_MS && delay_ms < OUTAGE_MS + 12000);
+    uint64_t requested_ms = env_wall_ms(w->env);
+    const Sluice__StoreRestoreReply *r = restore_cluster(w);
+    uint64_t delay_ms = r->expiry_delay_ms, restored_ms = r->recovery_ms + delay_ms;
+    CHECK(restored_ms >= requested_ms && restored_ms <= env_wall_ms(w->env));
     await_recovery_point(w);
     lose_cluster_for(w, OUTAGE_MS);
     CHECK(restore_cluster(w)->expiry_delay_ms > delay_ms + OUTAGE_MS);
