@@ -218,7 +218,7 @@ static void on_tails_listed(struct object_request *r)
         return;
     }
     /* A lane may continue a chain that no point has, and a drill may still be reading. */
-    const uint64_t keep_rounds = BACKUP_CHAIN_ROUNDS + 60;
+    const uint64_t keep_rounds = backup_chain_rounds(c->map->level) + 60;
     bool more = r->truncated, needed = false;
     uint64_t checked = UINT64_MAX, round;
     size_t n = 0;

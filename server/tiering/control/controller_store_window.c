@@ -211,7 +211,7 @@ bool store_window_needs_tails(struct controller *c, uint64_t round)
     const struct backup_catalog *catalog = &c->store->rounds.catalog;
     for (size_t i = 0; i < catalog->n_holds; i++) {
         uint64_t held = catalog->holds[i].round;
-        if (round <= held && held - round < HOLD_ROUNDS + BACKUP_CHAIN_ROUNDS) {
+        if (round <= held && held - round < HOLD_ROUNDS + backup_chain_rounds(c->map->level)) {
             return true;
         }
     }

@@ -43,7 +43,14 @@ void extent_builder_init(struct extent_builder *b, const struct extent_shard *sh
     *b = (struct extent_builder){.shard = *shard,
                                  .block_bytes =
                                      (uint32_t)min_u64(bytes / BLOCKS_MIN, EXTENT_BLOCK_BYTES),
+                                 .blocks_max = EXTENT_BLOCKS_MAX,
                                  .first_ms = UINT64_MAX};
+}
+
+static bool is_block_full(const struct extent_builder *b, uint64_t next_ms)
+{
+    return b->blocks[b->n - 1].len >= b->block_bytes ||
+           (b->block_ms > 0 && next_ms > b->block_first_ms + b->block_ms);
 }
 
 bool extent_builder_add(struct extent_builder *b, const void *batch, size_t len)
@@ -53,7 +60,8 @@ bool extent_builder_add(struct extent_builder *b, const void *batch, size_t len)
         (b->n > 0 && h.first_offset != b->blocks[b->n - 1].to)) {
         return false;
     }
-    if (b->n == 0 || (b->blocks[b->n - 1].len >= b->block_bytes && b->n < EXTENT_BLOCKS_MAX)) {
+    if (b->n == 0 || (b->n < b->blocks_max && is_block_full(b, h.time_ms))) {
+        b->block_first_ms = h.time_ms;
         b->blocks[b->n++] =
             (struct extent_block){.from = h.first_offset, .position = (uint32_t)b->out.len};
     }
@@ -100,6 +108,12 @@ void extent_builder_finish(struct extent_builder *b, uint64_t salt, struct objec
 }
 
 /* ---- reading ---- */
+
+uint32_t extent_count_blocks(const struct object_ref *ref)
+{
+    size_t more = ref->meta_len - min_u64(ref->meta_len, index_size(1));
+    return (uint32_t)min_u64(1 + more / INDEX_BLOCK, EXTENT_BLOCKS_MAX);
+}
 
 uint32_t extent_index_decode(const struct object_ref *ref, const struct extent_shard *shard,
                              const uint8_t *data, size_t len,

@@ -32,7 +32,10 @@ struct extent_block {
 
 struct extent_builder {
     struct extent_shard shard;
+    /* A block ends at this size, or once it spans this time (0: no limit). */
     uint32_t block_bytes;
+    uint64_t block_ms, block_first_ms;
+    uint32_t blocks_max;
     struct out_buffer out;
     uint64_t first_ms;
     uint32_t n;
@@ -48,6 +51,8 @@ bool extent_builder_add(struct extent_builder *b, const void *batch, size_t len)
 /* Appends the index, so that b->out is the object. Describes it in *ref, except for the owner. */
 void extent_builder_finish(struct extent_builder *b, uint64_t salt, struct object_ref *ref);
 
+/* Returns the number of blocks of the extent that `ref` names, from the size of its index. */
+uint32_t extent_count_blocks(const struct object_ref *ref);
 /* Decodes the index of the extent that `ref` names. Returns the number of blocks, or 0 if the data
  * is not that index. */
 uint32_t extent_index_decode(const struct object_ref *ref, const struct extent_shard *shard,

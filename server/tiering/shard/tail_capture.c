@@ -18,7 +18,8 @@ enum {
     HELD_EXTENTS = 3, /* a piece, and a tail that was almost full before the previous piece */
     MEMORY_RETRY_MS = 10,
     BACKLOG_EXTENTS = 6, /* a shard with more unstored data waits for its uploads */
-    BACKLOG_MIN_BYTES = 4 << 20
+    BACKLOG_MIN_BYTES = 4 << 20,
+    NONCE_IDLE_ROUNDS = 3
 };
 
 struct captured_shard {
@@ -39,6 +40,7 @@ struct tail_capture {
     size_t n, current;
     size_t pending; /* confirmations and journal reads in flight */
     bool aborted;
+    unsigned level; /* the cluster's feature level when it began */
     char error[ERR_MAX];
     struct env_timer turn;
     /* The tail that is being assembled. */
@@ -140,6 +142,24 @@ static void skip_shard(struct tail_capture *x, const char *reason)
 
 /* ---- tails ---- */
 
+/* A nonce that repeats takes no space in compact sections. A new one is needed if the round is
+ * repeated, and after a pause, which may mean that this is a copy of a running machine. */
+static uint64_t choose_nonce(struct lane *l, const struct capture_request *r, unsigned level)
+{
+    struct tail_series *last = &l->tier->tails[r->items];
+    bool repeats = level >= FEATURE_LEVEL_POINTS && last->round != 0 && r->round > last->round &&
+                   r->began_ms - last->began_ms < NONCE_IDLE_ROUNDS * backup_round_ms(&l->settings);
+    *last = (struct tail_series){.nonce = repeats ? last->nonce : env_random_u64(l->env),
+                                 .round = r->round,
+                                 .began_ms = r->began_ms};
+    return last->nonce;
+}
+
+static bool is_compact(const struct tail_capture *x)
+{
+    return x->level >= FEATURE_LEVEL_POINTS;
+}
+
 static void on_uploaded(struct store_upload *u, const char *name, const char *error)
 {
     struct tail_capture *x = container_of(u, struct tail_capture, upload);
@@ -171,7 +191,7 @@ static void upload_tail(struct tail_capture *x)
     tail_name_format(&place, name);
     store_upload_start(&x->upload, name, x->tail.data, x->tail.len);
     x->tail = (struct out_buffer){0};
-    x->nonce = env_random_u64(x->lane->env);
+    x->nonce++;
 }
 
 /* ---- one shard ---- */
@@ -179,9 +199,7 @@ static void upload_tail(struct tail_capture *x)
 static void end_piece(struct tail_capture *x)
 {
     struct tail_piece piece = {.place = place_at_end(x)};
-    extent_builder_finish(&x->builder, 0, &piece.ref);
-    piece.place.len = (uint32_t)x->builder.out.len;
-    out_append(&x->tail, x->builder.out.data, x->builder.out.len);
+    tail_piece_append(&x->tail, &piece, &x->builder, is_compact(x));
     out_free(&x->builder.out);
     x->builder.n = 0;
     tail_chain_add(&x->shards[x->current].chain, &piece);
@@ -244,6 +262,7 @@ static bool read_batches(struct tail_capture *x, struct shard *s)
     if (x->builder.n == 0) {
         struct extent_shard shard = tier_shard_of(s);
         extent_builder_init(&x->builder, &shard, target);
+        x->builder.blocks_max = is_compact(x) ? 1 : EXTENT_BLOCKS_MAX;
     }
     x->read.max_bytes = (uint32_t)min_u64(READ_BYTES, target - x->builder.out.len);
     x->read.done = on_read;
@@ -260,11 +279,16 @@ static bool read_batches(struct tail_capture *x, struct shard *s)
 static void add_section(struct tail_capture *x, struct captured_shard *c)
 {
     c->entry.section = place_at_end(x);
-    int code = c->chain.n > TAIL_PIECES_MAX
-                   ? SLUICE_E_TOO_LARGE
-                   : tail_section_append(&x->tail, &c->entry, &c->chain,
-                                         (struct crypt_bytes){x->snapshot, x->snapshot_len},
-                                         sealer_keys(x->lane->sealer), x->lane->env);
+    struct crypt_bytes snapshot = {x->snapshot, x->snapshot_len};
+    const struct keyring *ring = sealer_keys(x->lane->sealer);
+    struct env *env = x->lane->env;
+    int code = SLUICE_E_TOO_LARGE;
+    if (c->chain.n <= TAIL_PIECES_MAX) {
+        code =
+            is_compact(x)
+                ? tail_section_append_compact(&x->tail, &c->entry, &c->chain, snapshot, ring, env)
+                : tail_section_append(&x->tail, &c->entry, &c->chain, snapshot, ring, env);
+    }
     if (code != SLUICE_E_OK) {
         skip_shard(x, sluice_error_text(code));
         return;
@@ -274,11 +298,20 @@ static void add_section(struct tail_capture *x, struct captured_shard *c)
 }
 
 /* Returns true if the shard's previous section and its pieces will remain in the store. */
-static bool may_continue(const struct shard_backup *b, const struct capture_request *r)
+static bool may_continue(const struct shard_backup *b, const struct tail_capture *x)
 {
+    const struct capture_request *r = &x->request;
     return b->owner == r->owner && b->entry.section.len > 0 && b->entry.section.round <= r->round &&
-           r->round < b->entry.oldest_round + BACKUP_CHAIN_ROUNDS &&
-           b->chain.n < TAIL_PIECES_MAX / 2;
+           r->round < b->entry.oldest_round + backup_chain_rounds(x->level) &&
+           b->chain.n < TAIL_PIECES_MAX / 2 &&
+           (b->chain.n == 0 || tail_piece_is_compact(&b->chain.pieces[0]) == is_compact(x));
+}
+
+static bool take_snapshot(struct tail_capture *x, const struct shard_state *state)
+{
+    x->snapshot = is_compact(x) ? tail_snapshot_encode_compact(state, &x->snapshot_len)
+                                : tail_snapshot_encode(state, &x->snapshot_len);
+    return x->snapshot != NULL;
 }
 
 /* Copies the pieces that continue the manifest. Returns the offset after them. */
@@ -299,7 +332,7 @@ static void begin_shard(struct tail_capture *x, struct captured_shard *c, struct
 {
     static const struct tail_chain none;
     const struct shard_backup *b = &shard_tier(s)->backup;
-    bool continues = may_continue(b, &x->request);
+    bool continues = may_continue(b, x);
     c->entry.closed = s->state.closed;
     c->entry.first = s->state.first;
     c->entry.end = s->state.next;
@@ -316,7 +349,7 @@ static void begin_shard(struct tail_capture *x, struct captured_shard *c, struct
     } else if (tier_bytes_from(s, x->read.offset) >
                max_u64(BACKLOG_EXTENTS * x->lane->node->settings.store_extent, BACKLOG_MIN_BYTES)) {
         skip_shard(x, "its uploads are behind");
-    } else if ((x->snapshot = tail_snapshot_encode(&s->state, &x->snapshot_len)) == NULL) {
+    } else if (!take_snapshot(x, &s->state)) {
         skip_shard(x, sluice_error_text(SLUICE_E_MEMORY));
     }
 }
@@ -445,7 +478,8 @@ void tail_capture_start(struct lane *l, const struct capture_request *r, capture
     x->request = *r;
     x->done = done;
     x->arg = arg;
-    x->nonce = env_random_u64(l->env);
+    x->level = l->map->level;
+    x->nonce = choose_nonce(l, r, x->level);
     x->upload = (struct store_upload){.store = &l->store->objects, .done = on_uploaded};
     x->shards = xcalloc(l->n_shards + 1, sizeof *x->shards);
     struct shard *s;

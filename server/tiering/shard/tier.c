@@ -4,7 +4,7 @@
 #include "server/tiering/shard/shard_copy.h"
 #include "server/tiering/shard/tier_impl.h"
 
-enum { BEHIND_HOURS = 2, HOLD_ROUNDS = 10, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
+enum { HOLD_ROUNDS = 10, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
 
 struct lane_tier *lane_tier(struct lane *l)
 {
@@ -151,7 +151,7 @@ static void review_shard(struct shard *s)
     if (lane_store_includes(l, s->state.identity.stream_id)) {
         l->metrics.store_backlog_bytes += tier_bytes_from(s, m->stored);
         l->metrics.store_shards_behind +=
-            tier_has_older(s, m->stored, BEHIND_HOURS * tier_hour_ms(l));
+            tier_has_older(s, m->stored, tier_upload_age_ms(s) + tier_hour_ms(l));
         shard_tier(s)->short_of_space = is_short_of_space(s);
         s->tier->unreadable = false;
         tier_upload_review(s);

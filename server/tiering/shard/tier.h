@@ -85,7 +85,7 @@ void tier_read_end(struct tier_object *data);
 enum tier_status tier_find_time(struct shard *s, uint64_t time_ms, struct tier_waiter *w,
                                 uint64_t *offset);
 /* Returns an offset below which all records are older than `time_ms`. Among released records it is
- * the start of an extent, and can be lower until a later call finds the manifest's pages cached. */
+ * the start of an extent or block, and can be lower until a later call finds their index cached. */
 uint64_t tier_older_than(struct shard *s, uint64_t time_ms);
 /* Returns the highest offset that is known to have at least `bytes` of released records after it,
  * or 0. It can be lower until a later call finds the manifest's pages cached. */

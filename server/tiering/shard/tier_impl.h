@@ -53,6 +53,11 @@ struct shard_restore;
 struct tail_capture;
 struct tier_upload;
 
+/* The lane's last capture of streams, or of applications. */
+struct tail_series {
+    uint64_t nonce, round, began_ms;
+};
+
 struct lane_tier {
     struct lane *lane;
     struct tier_cache cache;
@@ -69,13 +74,16 @@ struct lane_tier {
     struct object_entry discards[TIER_DISCARDS_MAX]; /* uploads that no manifest will name */
     unsigned n_discards;
     struct object_request *discarding;
-    /* The deletion of one shard's expired objects. */
-    struct shard *sweeping;
+    /* The deletion of expired objects. */
+    struct shard *sweeping; /* whose objects are being listed */
+    uint64_t sweep_at_ms;   /* no pass begins before this time */
+    bool sweep_singly;      /* after a failure, shards do not share a deletion */
     struct object_request *sweep_request, *sweep_deletion;
     char sweep_after[OBJECT_NAME_MAX]; /* where the listing continues; "": it is complete */
     struct lane_scrub scrub;
     TAILQ_HEAD(, tier_check) queued_checks;
     unsigned checks; /* in flight */
+    struct tail_series tails[2];
     struct tail_capture *capture;
     unsigned restores, copies;
     struct tail_search *search;
@@ -120,6 +128,9 @@ struct shard_tier {
      * be deleted, and those below `swept` are. */
     uint64_t marked, marked_ms, sweep_to, swept;
     uint64_t sweep_began_ms; /* of the last attempt */
+    uint64_t listed_to;      /* `sweep_to` at that time */
+    uint64_t kept_to;        /* the lowest end of the other objects that it listed; 0: none */
+    uint64_t chosen_to;      /* `swept` once the lane's pending deletion is done; 0: unchanged */
     struct shard_scrub scrub;
     struct shard_backup backup;
     struct shard_restore *restore;
@@ -196,6 +207,8 @@ bool tier_upload_entry(struct shard *s, struct shard_entry *e);
 void tier_upload_stop(struct shard *s);
 /* Returns the estimated size of the batches from `offset` on. */
 uint64_t tier_bytes_from(const struct shard *s, uint64_t offset);
+/* Returns the age at which records are normally uploaded: an hour, or more for a quiet shard. */
+uint64_t tier_upload_age_ms(const struct shard *s);
 /* Returns true if the record at `offset` may be older than age_ms. */
 bool tier_has_older(struct shard *s, uint64_t offset, uint64_t age_ms);
 
@@ -213,7 +226,7 @@ void tier_release_stop(struct shard *s);
 void tier_sweep_set_floors(struct lane *l, const uint8_t *floors, size_t len);
 /* Notes how far the shard is trimmed. Call it on every replica. */
 void tier_sweep_review(struct shard *s);
-/* Starts on a shard with objects to delete, unless one is in progress. Shards take turns, so one
+/* Starts a pass over the shards with objects to delete, if one is due. Shards take turns, so one
  * whose deletions fail does not block the others. */
 void tier_sweep_next(struct lane_tier *t);
 void tier_sweep_stop(struct shard *s);

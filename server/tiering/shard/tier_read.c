@@ -271,6 +271,24 @@ static bool lacks_previous(const struct shard *s, uint64_t offset)
            !batch_log_time(s->batches, offset - 1, &earliest_ms, &latest_ms);
 }
 
+/* Returns the start of the extent's first block that reaches `time_ms`, or that of the extent until
+ * its index is cached. An extent of about an hour is not worth the request. */
+static uint64_t locate_block(struct shard *s, struct tier_path *path, uint64_t time_ms)
+{
+    const struct object_ref *ref = &path->ref;
+    uint64_t hour_ms = tier_hour_ms(s->lane);
+    if (ref->from == s->state.manifest.released || ref->level > 0 ||
+        ref->first_ms + hour_ms >= time_ms || extent_count_blocks(ref) == 1 ||
+        tier_cache_meta(s, ref, 0, NULL, &path->meta) != TIER_READY) {
+        return ref->from;
+    }
+    const struct extent_block *block = path->meta->blocks;
+    while (block + 1 < path->meta->blocks + path->meta->n && block->last_ms < time_ms) {
+        block++;
+    }
+    return min_u64(block->from, path->end);
+}
+
 uint64_t tier_older_than(struct shard *s, uint64_t time_ms)
 {
     if (!may_be_released(s, time_ms)) {
@@ -280,7 +298,7 @@ uint64_t tier_older_than(struct shard *s, uint64_t time_ms)
     }
     struct tier_path path;
     locate_time(s, s->state.first, time_ms, NULL, &path);
-    return max_u64(path.ref.from, s->state.first);
+    return max_u64(locate_block(s, &path, time_ms), s->state.first);
 }
 
 bool tier_follower_lacks_previous(const struct shard *s, uint64_t offset)

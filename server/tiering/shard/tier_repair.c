@@ -264,6 +264,8 @@ struct tier_repair *tier_repair_start(struct shard *s, const struct tier_path *p
                                                                        .arg = x});
     } else {
         extent_builder_init(&x->builder, &shard, l->node->settings.store_extent);
+        x->builder.block_ms = tier_hour_ms(l);
+        x->builder.blocks_max = extent_count_blocks(&x->lost);
         x->read = (struct batch_read){.offset = x->lost.from, .limit = x->lost.to};
         env_timer_start_ns(&x->turn, 0);
     }

@@ -1,19 +1,21 @@
 /* tier_sweep.c: a leader deletes the objects of its shard whose records have all expired (T5, T6).
  *
  * It finds them by listing, so it also deletes uploads that never reached the manifest. A lane
- * sweeps one shard at a time: list, choose, check that the cluster owns the store (T11), delete. */
+ * lists one shard after another and chooses the objects. It then checks that the cluster owns the
+ * store (T11), and deletes those of all shards with one request. */
 #include "proto/base.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/backup_floors.h"
 
 enum {
     LIST_NAMES = 200,
+    PASSES_PER_HOUR = 6,
     /* Objects outlive their trim by an hour, for reads in flight and replicas that lag. Scaled time
      * does not make those any faster. */
     GRACE_MIN_MS = 2 * SHARD_STALE_MS
 };
 
-static void list_objects(struct lane_tier *t);
+static void continue_sweep(struct lane_tier *t);
 
 void tier_sweep_set_floors(struct lane *l, const uint8_t *floors, size_t len)
 {
@@ -46,19 +48,30 @@ static void end_sweep(struct lane_tier *t)
     object_request_free(t->sweep_deletion);
     t->sweep_request = t->sweep_deletion = NULL;
     t->sweeping = NULL;
+    struct shard *s;
+    LIST_FOREACH(s, &t->lane->shards, others)
+    {
+        if (s->tier != NULL) {
+            s->tier->chosen_to = 0;
+        }
+    }
 }
 
+/* The next review repeats the pass without this shard. */
 void tier_sweep_stop(struct shard *s)
 {
-    if (s->lane->tier->sweeping == s) {
-        end_sweep(s->lane->tier);
+    struct lane_tier *t = s->lane->tier;
+    if (t->sweeping == s || s->tier->chosen_to != 0) {
+        s->tier->chosen_to = 0;
+        t->sweep_at_ms = 0;
+        end_sweep(t);
     }
 }
 
 /* Takes over the request. */
 static void submit(struct lane_tier *t, struct object_request *r, object_done_cb done)
 {
-    if (tier_may_write(t->sweeping)) {
+    if (t->lane->store->writable) {
         t->sweep_request = r;
         object_store_submit(t->lane->store->objects, r, done, t);
     } else {
@@ -73,21 +86,12 @@ static bool succeeded(struct lane_tier *t, const struct object_request *r)
     t->sweep_request = NULL;
     if (r->status != 0) {
         tier_log_failure(t->lane, "cannot delete expired objects", r->name, r->error);
+        t->sweep_singly = true;
+        t->sweep_at_ms = 0;
         end_sweep(t);
         return false;
     }
     return true;
-}
-
-static void continue_sweep(struct lane_tier *t)
-{
-    if (t->sweep_after[0] != '\0') {
-        list_objects(t);
-        return;
-    }
-    t->sweeping->tier->swept = t->sweeping->tier->sweep_to;
-    end_sweep(t);
-    tier_sweep_next(t);
 }
 
 static void deleted(struct object_request *r)
@@ -95,6 +99,14 @@ static void deleted(struct object_request *r)
     struct lane_tier *t = r->user;
     if (succeeded(t, r)) {
         t->lane->metrics.store_deleted_total += r->n_entries;
+        struct shard *s;
+        LIST_FOREACH(s, &t->lane->shards, others)
+        {
+            if (s->tier != NULL && s->tier->chosen_to != 0) {
+                s->tier->swept = s->tier->chosen_to;
+                s->tier->chosen_to = 0;
+            }
+        }
         continue_sweep(t);
     }
     object_request_free(r);
@@ -114,7 +126,7 @@ static void owners_listed(struct object_request *r)
 }
 
 /* Moves the expired objects to the front of the listing, and returns their number. */
-static size_t choose_expired(struct lane_tier *t, struct object_request *list)
+static size_t choose_expired(struct lane_tier *t, struct object_request *list, uint64_t *kept_to)
 {
     uint64_t first = min_u64(t->sweeping->tier->sweep_to, t->sweeping->state.first);
     size_t prefix = strlen(list->name), n = 0;
@@ -128,6 +140,9 @@ static size_t choose_expired(struct lane_tier *t, struct object_request *list)
         if (strncmp(name, list->name, prefix) != 0 || !object_ref_parse_name(&ref, name + prefix)) {
             continue;
         }
+        if (ref.to > first && (*kept_to == 0 || ref.to < *kept_to)) {
+            *kept_to = ref.to;
+        }
         if (ref.from >= first) {
             t->sweep_after[0] = '\0';
         } else if (ref.to <= first && ref.owner <= t->lane->store->owner) {
@@ -137,20 +152,31 @@ static size_t choose_expired(struct lane_tier *t, struct object_request *list)
     return n;
 }
 
+static void add_to_deletion(struct lane_tier *t, const struct object_request *list, size_t n)
+{
+    if (t->sweep_deletion == NULL) {
+        t->sweep_deletion = object_request_new(OBJECT_DELETE, list->name);
+    }
+    struct object_request *d = t->sweep_deletion;
+    d->entries = xrealloc(d->entries, (d->n_entries + n) * sizeof *d->entries);
+    memcpy(d->entries + d->n_entries, list->entries, n * sizeof *d->entries);
+    d->n_entries += n;
+}
+
 static void objects_listed(struct object_request *r)
 {
     struct lane_tier *t = r->user;
     if (succeeded(t, r)) {
-        size_t n = choose_expired(t, r);
+        struct shard_tier *shard = t->sweeping->tier;
+        size_t n = choose_expired(t, r, &shard->kept_to);
         if (n > 0) {
-            t->sweep_deletion = object_request_new(OBJECT_DELETE, r->name);
-            t->sweep_deletion->entries = r->entries;
-            t->sweep_deletion->n_entries = n;
-            r->entries = NULL;
-            submit(t, store_owners_request(t->lane->store->owner), owners_listed);
-        } else {
-            continue_sweep(t);
+            add_to_deletion(t, r, n);
         }
+        if (t->sweep_after[0] == '\0') {
+            *(t->sweep_deletion != NULL ? &shard->chosen_to : &shard->swept) = shard->sweep_to;
+            t->sweeping = NULL;
+        }
+        continue_sweep(t);
     }
     object_request_free(r);
 }
@@ -166,23 +192,59 @@ static void list_objects(struct lane_tier *t)
     submit(t, r, objects_listed);
 }
 
-void tier_sweep_next(struct lane_tier *t)
+/* A quiet shard is trimmed several times within one extent. It lists again when that extent has
+ * expired, or else after some hours, to find uploads that completed late. */
+static bool is_sweep_due(const struct shard *s, uint64_t now)
+{
+    const struct shard_tier *t = s->tier;
+    if (t == NULL || t->sweep_to <= max_u64(t->swept, t->chosen_to) || !tier_may_write(s)) {
+        return false;
+    }
+    return t->sweep_to >= t->kept_to || t->swept < t->listed_to ||
+           now - t->sweep_began_ms >= 2 * (tier_upload_age_ms(s) - tier_hour_ms(s->lane));
+}
+
+static struct shard *find_next_shard(const struct lane_tier *t, uint64_t now)
 {
     struct shard *s, *next = NULL;
-    if (t->sweeping != NULL) {
-        return;
-    }
     LIST_FOREACH(s, &t->lane->shards, others)
     {
-        if (s->tier != NULL && s->tier->sweep_to > s->tier->swept && tier_may_write(s) &&
+        if (is_sweep_due(s, now) &&
             (next == NULL || s->tier->sweep_began_ms < next->tier->sweep_began_ms)) {
             next = s;
         }
     }
-    if (next != NULL) {
-        next->tier->sweep_began_ms = env_now_ms(t->lane->env);
+    return next;
+}
+
+static void continue_sweep(struct lane_tier *t)
+{
+    uint64_t now = env_now_ms(t->lane->env);
+    struct shard *next = t->sweeping != NULL ? t->sweeping : find_next_shard(t, now);
+    const struct object_request *d = t->sweep_deletion;
+    if (d != NULL &&
+        (next == NULL || t->sweep_singly || d->n_entries + LIST_NAMES > OBJECT_LIST_MAX)) {
+        submit(t, store_owners_request(t->lane->store->owner), owners_listed);
+        return;
+    }
+    if (next == NULL) {
+        t->sweep_singly = false;
+        return;
+    }
+    if (t->sweeping == NULL) {
+        next->tier->sweep_began_ms = now;
+        next->tier->listed_to = next->tier->sweep_to;
+        next->tier->kept_to = 0;
         t->sweeping = next;
         t->sweep_after[0] = '\0';
-        list_objects(t);
+        t->sweep_at_ms = now + tier_hour_ms(t->lane) / PASSES_PER_HOUR;
+    }
+    list_objects(t);
+}
+
+void tier_sweep_next(struct lane_tier *t)
+{
+    if (t->sweep_request == NULL && env_now_ms(t->lane->env) >= t->sweep_at_ms) {
+        continue_sweep(t);
     }
 }

@@ -6,12 +6,18 @@
 
 #include "proto/base.h"
 #include "proto/util/backoff.h"
+#include "server/state/controller_entry.h"
 #include "server/tiering/shard/tier_impl.h"
 
 enum {
     READ_BYTES = 1 << 20,
     READS_PER_TURN = 2,
     URGENT_AGE_MS = 60000, /* replaces the hour while a replica is short of space */
+    /* A shard is quiet while its unstored records fill less than this part of an extent. */
+    QUIET_SHARE = 16,
+    QUIET_HOURS = 4,           /* must stay below backup_chain_rounds() */
+    QUIET_RETENTION_SHARE = 6, /* a quiet shard's extent spans at most this part of the retention */
+    QUIET_PAGE_REFS = 16,      /* each of its sections repeats the references that no page has */
     RETRY_FIRST_MS = 500,
     RETRY_MAX_MS = 30000
 };
@@ -319,23 +325,55 @@ static uint64_t next_offset(const struct shard *s)
     return max_u64(s->state.manifest.stored, last != NULL ? last->ref.to : 0);
 }
 
+static bool is_quiet(const struct shard *s, uint64_t bytes)
+{
+    const struct lane *l = s->lane;
+    return l->store->backs_up && bytes < l->node->settings.store_extent / QUIET_SHARE &&
+           l->map->level >= FEATURE_LEVEL_POINTS;
+}
+
+uint64_t tier_upload_age_ms(const struct shard *s)
+{
+    uint64_t hours = 1;
+    if (is_quiet(s, tier_bytes_from(s, s->state.manifest.stored))) {
+        hours = min_u64(min_u64(QUIET_HOURS, s->lane->store->local_hours),
+                        s->state.settings.retention_hours / QUIET_RETENTION_SHARE);
+    }
+    return max_u64(hours, 1) * tier_hour_ms(s->lane);
+}
+
+/* Records wait for more than an hour only while this leader's tails have them. */
+static uint64_t due_age_ms(struct shard *s)
+{
+    const struct backup_entry *captured = &s->tier->backup.entry;
+    uint64_t hour_ms = tier_hour_ms(s->lane);
+    if (s->tier->short_of_space) {
+        return min_u64(hour_ms, URGENT_AGE_MS);
+    }
+    bool in_tails = captured->term == s->term && captured->captured_ms + hour_ms > shard_time(s);
+    return in_tails ? tier_upload_age_ms(s) : hour_ms;
+}
+
 static bool is_extent_due(struct shard *s)
 {
     const struct tier_upload *last = TAILQ_LAST(&s->tier->extents, tier_uploads);
-    uint64_t from = next_offset(s), age_ms = tier_hour_ms(s->lane);
+    uint64_t from = next_offset(s);
     if ((last != NULL && last->step == BUILDING) || from == s->state.next ||
         s->state.manifest.n >= MANIFEST_REFS_MAX - TIER_UPLOADS_MAX) {
         return false;
     }
     return s->state.closed || tier_bytes_from(s, from) >= s->lane->node->settings.store_extent ||
-           tier_has_older(s, from,
-                          s->tier->short_of_space ? min_u64(age_ms, URGENT_AGE_MS) : age_ms);
+           tier_has_older(s, from, due_age_ms(s));
 }
 
 static uint32_t page_refs(const struct shard *s)
 {
     uint32_t test = s->lane->node->settings.test_page_refs;
-    return test != 0 ? test : MANIFEST_PAGE_REFS;
+    const struct shard_manifest *m = &s->state.manifest;
+    if (test != 0) {
+        return test;
+    }
+    return m->n > 0 && is_quiet(s, m->refs[m->n - 1].bytes) ? QUIET_PAGE_REFS : MANIFEST_PAGE_REFS;
 }
 
 static bool is_page_due(const struct shard *s)
@@ -396,6 +434,9 @@ static bool start_extent(struct shard *s)
     }
     struct extent_shard shard = tier_shard_of(s);
     extent_builder_init(&source->builder, &shard, target);
+    if (l->store->backs_up && l->map->level >= FEATURE_LEVEL_POINTS) {
+        source->builder.block_ms = tier_hour_ms(l); /* released records expire block by block */
+    }
     if (t->n_spares > 0) {
         source->builder.out = t->spares[--t->n_spares];
     }

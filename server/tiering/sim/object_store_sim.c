@@ -32,6 +32,7 @@ struct object_sim {
     size_t n_objects;
     struct sim_store_client clients[OBJECT_SIM_CLIENTS];
     struct object_sim_stats stats;
+    void (*meter)(const struct object_request *r);
     LIST_HEAD(, sim_store_op) ops;
 };
 
@@ -197,7 +198,8 @@ static void execute_list(struct sim_store_op *op)
     /* Short pages make every test use several. The long one limits the time of large listings. */
     static const size_t page_sizes[] = {1, 2, 1, 5, OBJECT_LIST_MAX};
     const struct object_sim *s = op->store;
-    size_t page_size = page_sizes[s->stats.requests[OBJECT_LIST] % ARRAY_LEN(page_sizes)];
+    size_t turn = s->stats.requests[OBJECT_LIST] % ARRAY_LEN(page_sizes);
+    size_t page_size = s->meter != NULL ? OBJECT_LIST_MAX : page_sizes[turn];
     struct object_request *r = &op->copy;
     const char *after = op->faults.ignore_after ? "" : r->after;
     size_t at = find_position(s, strcmp(after, r->name) > 0 ? after : r->name);
@@ -365,6 +367,9 @@ static void submit_request(struct object_store *store, struct object_request *r)
     r->backend = op;
     h->references++;
     op->store->stats.requests[r->op]++;
+    if (op->store->meter != NULL) {
+        op->store->meter(r);
+    }
     LIST_INSERT_HEAD(&op->store->ops, op, link);
     int rc = env_timer_init(h->env, &op->timer, on_reply);
     sluice_assert(rc == 0);
@@ -434,4 +439,9 @@ void object_sim_set_faults(struct object_sim *s, unsigned client,
 const struct object_sim_stats *object_sim_stats(const struct object_sim *s)
 {
     return &s->stats;
+}
+
+void object_sim_set_meter(struct object_sim *s, void (*meter)(const struct object_request *r))
+{
+    s->meter = meter;
 }

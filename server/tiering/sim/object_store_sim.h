@@ -57,6 +57,9 @@ struct object_store *object_sim_open(struct env *env, void *client);
 void object_sim_set_faults(struct object_sim *s, unsigned client,
                            const struct object_sim_faults *faults);
 const struct object_sim_stats *object_sim_stats(const struct object_sim *s);
+/* Shows each request to `meter` when it is submitted. Listings then have full pages, so that the
+ * requests are those that a real store would charge for. */
+void object_sim_set_meter(struct object_sim *s, void (*meter)(const struct object_request *r));
 
 /* ---- direct access for tests, without delays or faults ---- */
 

@@ -26,10 +26,13 @@
 #define STORE_STATES "state/"
 #define STORE_TAILS "tails/"
 
-enum {
-    BACKUP_CHAIN_ROUNDS = 60, /* a section refers to no tail that is more rounds older */
-    BACKUP_DELETED_MAX = 4096
-};
+enum { BACKUP_DELETED_MAX = 4096 };
+
+/* A section refers to no tail that is more rounds older. */
+static inline uint64_t backup_chain_rounds(unsigned level)
+{
+    return level >= FEATURE_LEVEL_POINTS ? 300 : 60;
+}
 
 #define BACKUP_DAMAGED "the object is damaged"
 #define BACKUP_TOO_NEW "the backup was written by a newer version"

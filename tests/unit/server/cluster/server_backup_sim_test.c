@@ -394,7 +394,8 @@ STORY(objects_are_deleted_only_after_the_backup_has_passed_them)
     set_faults(NULL);
     run_ms(w, 20 * (uint64_t)HOUR_MS);
     CHECK(list_extents() == 0 && list_objects(STORE_STATES) <= 2);
-    CHECK(list_objects(STORE_TAILS) <= 4); /* an idle shard is written every 60 rounds */
+    run_ms(w, backup_chain_rounds(FEATURE_LEVEL) * 1000);
+    CHECK(list_objects(STORE_TAILS) <= 4); /* an idle shard is written once per chain */
     lose_cluster(w);
     restore_cluster(w);
     CHECK(tier.batches == 40 && leading_shard(w)->state.first == end_offset());

@@ -100,7 +100,7 @@ STORY(a_window_of_zero_erases_a_deleted_stream)
     set_window(w, 0);
     run_checked(w, 3);
     CHECK(list_extents() == 0 && check_all_points() < 20);
-    run_ms(w, (BACKUP_CHAIN_ROUNDS + 60) * 1000);
+    run_ms(w, (backup_chain_rounds(FEATURE_LEVEL) + 60) * 1000);
     CHECK(list_objects(STORE_TAILS) == 0);
 }
 
@@ -229,8 +229,9 @@ STORY(a_slow_restore_keeps_the_tails_of_an_expired_point)
     set_faults(
         &(struct object_sim_faults){.ops = 1u << OBJECT_GET, .prefix = STORE_TAILS, .deny = true});
     restore_stream(w, before_ms);
-    run_ms(w, (BACKUP_CHAIN_ROUNDS + 60) * 500 + 4 * HOUR_MS); /* incomplete rounds take 0.5 s */
-    CHECK(get_point(0).name.round > BACKUP_CHAIN_ROUNDS + 70);
+    const uint64_t chain_rounds = backup_chain_rounds(FEATURE_LEVEL);
+    run_ms(w, (chain_rounds + 60) * 600 + 4 * HOUR_MS); /* incomplete rounds take 0.5 to 0.6 s */
+    CHECK(get_point(0).name.round > chain_rounds + 70);
     check_all_points();
     set_faults(NULL);
     await_restored(w);
