@@ -105,7 +105,7 @@ struct store_control {
     struct store_rounds rounds;
     struct store_verifier *verifier;
     struct store_window window;
-    struct store_guard *guard; /* store_guard_impl.h */
+    struct store_guard *guard;             /* store_guard_impl.h */
     struct store_restore *restore;         /* the restore that is reading a backup, or NULL */
     struct stream_restore *stream_restore; /* the same for a single stream */
     LIST_HEAD(, store_peer_probe) probes;  /* that this node runs for the leader */
