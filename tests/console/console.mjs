@@ -194,6 +194,14 @@ await step("a user is made, gets a policy and a key, and signs in", async () => 
   await other.context().close();
   clean(page);
 });
+await step("the deletion of a stream first counts its records", async () => {
+  await go(page, "#/streams/orders?tab=settings");
+  const dialog = page.waitForEvent("dialog");
+  await page.getByRole("button", { name: "Delete stream" }).click();
+  const question = (await dialog).message();
+  must(/with \d[\d,]{2,} records\. No backup can undo this/.test(question), question);
+  clean(page);
+});
 await step("a node is drained, and kept after all", async () => {
   await go(page, "#/");
   await page.getByRole("button", { name: "Drain node 3" }).click();

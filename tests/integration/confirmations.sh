@@ -22,6 +22,13 @@ stream_is() { "$sluice" -o json stream describe "$1" | jq -e "$2" >/dev/null; }
 fill() {
     "$sluice" stream create "$1" --shards 2 --retention 365d && seq "$2" | "$sluice" put "$1"
 }
+# logs OPERATION MEMBERS: calls the Logs API for a log stream of the group "app".
+logs() {
+    curl -fsS -o /dev/null --aws-sigv4 aws:amz:us-east-1:logs \
+        --user "${AWS_ACCESS_KEY_ID:-test}:${AWS_SECRET_ACCESS_KEY:-test}" \
+        -H 'Content-Type: application/x-amz-json-1.1' -H "X-Amz-Target: Logs_20140328.$1" \
+        -d "{\"logGroupName\": \"app\", \"logStreamName\": \"s\" ${2:-}}" "${KINESIS_ENDPOINTS%%,*}/"
+}
 # undo: runs the command that the last one has printed.
 undo() {
     local words
@@ -48,7 +55,14 @@ check "nor does --yes" unasked answer n 0 stream update orders --retention 300d 
 check "nor a script" unasked exits 0 "$sluice" stream update orders --retention 200d
 check "a missing stream is reported" unasked answer y 1 stream delete order
 must "a log group is created" exits 0 "$sluice" logs create app
-check "an empty one needs no answer" unasked answer n 0 logs delete app
+check "an empty one needs no answer" unasked answer n 0 logs update app --retention 30
+must "it gets a log stream" logs CreateLogStream
+must "and an event" logs PutLogEvents \
+    ", \"logEvents\": [{\"timestamp\": $(date +%s)000, \"message\": \"m\"}]"
+check "its shorter retention is declined" answer n 1 logs update app --retention 7
+check "after a count" says 'deletes 0 records of log group app now, out of 1'
+check "so is its deletion" answer n 1 logs delete app
+check "after a count" says 'deletes log group app with 1 record\.'
 check "there is no point without a backup" exits 1 "$sluice" store point
 check "which it says" says 'no continuous backup'
 
@@ -76,6 +90,10 @@ check "with the setting" stream_is orders '.retention_hours == 4800 and .records
 
 check "a group's reset takes a point" exits 0 "$sluice" group reset g --stream orders --start oldest
 check "and prints its time" says "sluice cluster restore $url --at 20"
+
+check "a log group is deleted" answer y 0 logs delete app
+check "after a point" says "sluice cluster restore $url --at 20"
+check "its name is free" exits 0 "$sluice" logs create app
 
 must "the store is paused" exits 0 "$sluice" store pause
 seq 6 | "$sluice" put orders

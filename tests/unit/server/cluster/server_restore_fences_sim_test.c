@@ -133,7 +133,11 @@ STORY(t9_a_fence_is_recovered_from_its_batches)
     uint64_t sequence = back_up_result_without_row(w);
     uint8_t key[16];
     memcpy(key, w->nodes[0].node->map->keys->own->id, sizeof key);
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE); /* the deletion would add a section */
     delete_stream(w);
+    Sluice__StoreChange resume = SLUICE__STORE_CHANGE__INIT;
+    resume.change = SLUICE__STORE_CHANGE__CHANGE__RESUME;
+    CHECK(decode(ask(w, 0, FRAME_STORE_CHANGE, &resume)).code == 0);
     for (size_t i = 0, n = list_objects(STORE_TAILS), len; i < n; i++) {
         uint8_t *tail = object_sim_read(tier.store, tier.objects[i].name, &len);
         uint8_t *id = memmem(tail, len, w->stream_id, sizeof w->stream_id);
