@@ -150,6 +150,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
         .connect_ms = o->connect_ms > 0 ? o->connect_ms : CONNECT_MS,
         .timeout_ms = o->timeout_ms > 0 ? o->timeout_ms : TIMEOUT_MS,
         .connections_max = o->connections_max > 0 ? o->connections_max : CONNECTIONS_MAX,
+        .progressed = o->progressed,
     };
     r->idle = xcalloc(r->o.connections_max, sizeof *r->idle);
     *err = parse_address(r, o->address);
@@ -201,6 +202,8 @@ void remote_close(struct remote *r)
 struct remote_transfer {
     const struct remote_request *q;
     struct response_builder builder;
+    const struct remote *remote;
+    curl_off_t reported; /* bytes that had been transferred at the last report of progress */
 };
 
 static bool cancelled(const struct remote_request *q)
@@ -276,10 +279,24 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
                : CURL_WRITEFUNC_ERROR;
 }
 
-static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+static void report_progress(const struct remote_transfer *call)
 {
-    (void)a, (void)b, (void)c, (void)d;
-    return cancelled(((struct remote_transfer *)arg)->q);
+    if (call->remote->o.progressed != NULL && call->q->cancel != NULL) {
+        call->remote->o.progressed(call->q->cancel);
+    }
+}
+
+static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    enum { PROGRESS_BYTES = 16 << 10 };
+    struct remote_transfer *call = arg;
+    (void)to_receive, (void)to_send;
+    if (received + sent - call->reported >= PROGRESS_BYTES) {
+        call->reported = received + sent;
+        report_progress(call);
+    }
+    return cancelled(call->q);
 }
 
 /* ---- calls ---- */
@@ -540,8 +557,11 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
         status = fail_call(a, SLUICE_E_INVALID, "%s: %s", r->origin, err);
     } else {
         struct remote_transfer call = {
-            q,
-            {.a = a, .sink = q->sink, .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX}};
+            .q = q,
+            .builder = {.a = a,
+                        .sink = q->sink,
+                        .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX},
+            .remote = r};
         configure_handle(r, c, &call, url.data, headers, error);
         CURLcode code = curl_easy_perform(c);
         long http = 0;
@@ -554,6 +574,7 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
             a->retry_after_ms =
                 retry_after_s <= 0 ? 0 : min_u64((uint64_t)retry_after_s, RETRY_AFTER_MAX_S) * 1000;
             response_add_body(&call.builder, "", 0); /* ensure that the body is not NULL */
+            report_progress(&call);
         } else {
             status = map_curl_error(r, c, code, &call, error);
         }

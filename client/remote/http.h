@@ -37,6 +37,9 @@ struct remote_options {
     uint32_t timeout_ms; /* timeout for a whole request; 0 means 60,000 */
     /* maximum concurrent connections, beyond which calls wait; 0 means 64 */
     uint32_t connections_max;
+    /* Optional. Runs on a call's thread for every 16 KiB that it transfers, and when it has its
+     * response. Only for requests with a `cancel` flag, which identifies the call. */
+    void (*progressed)(const atomic_bool *cancel);
 };
 /* Creates a remote from a copy of the options, without any I/O. Returns 0, or a SLUICE_E_ code
  * (INVALID for bad options) with a static message in *err. */

@@ -29,7 +29,8 @@ struct s3 {
     struct remote *remote;
     struct aws_credentials *credentials; /* NULL if the remote has its own key */
     bool virtual_hosted;
-    atomic_bool needs_md5; /* the store has refused an upload with another checksum */
+    atomic_bool needs_md5;        /* the store has refused an upload with another checksum */
+    atomic_bool lacks_conditions; /* it has refused an upload because of If-None-Match */
 };
 
 int s3_open(const struct remote_options *o, struct s3 **out, const char **err)
@@ -424,6 +425,25 @@ static int send_with_checksum(struct s3 *s, const struct s3_object *o, struct re
     return send_object(s, o, false, a, err);
 }
 
+/* Omits the condition for a store that does not implement it, such as Backblaze B2. */
+static int send_with_condition(struct s3 *s, const struct s3_object *o, struct remote_response *a,
+                               struct s3_error *err)
+{
+    if (o->if_absent && !atomic_load(&s->lacks_conditions)) {
+        int e = send_with_checksum(s, o, a, err);
+        if (a->status != 501 && strcmp(err->code, "NotImplemented") != 0) {
+            return e;
+        }
+    }
+    struct s3_object unconditional = *o;
+    unconditional.if_absent = false;
+    int e = send_with_checksum(s, &unconditional, a, err);
+    if (e == 0 && o->if_absent) {
+        atomic_store(&s->lacks_conditions, true);
+    }
+    return e;
+}
+
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 {
     if (o->len > (size_t)PART_BYTES * PARTS_MAX) {
@@ -435,7 +455,7 @@ int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
         return put_parts(s, o, err);
     }
     struct remote_response a;
-    int e = send_with_checksum(s, o, &a, err);
+    int e = send_with_condition(s, o, &a, err);
     if (e != 0 && o->if_absent && a.status == 412) {
         return SLUICE_E_EXISTS;
     }

@@ -37,7 +37,7 @@ struct s3_object {
     const atomic_bool *cancel;
     /* Uses one request at any size, and returns SLUICE_E_EXISTS if the key exists. The existing
      * object may be this very one, if a broken connection made libcurl repeat the request. Some
-     * stores ignore the condition. */
+     * stores ignore the condition, and a store that refuses it gets the object without it. */
     bool if_absent;
     /* Signs a CRC-32C of the data instead of its MD5 and SHA-256, which cost more than the rest of
      * an upload. Some stores ignore it, so the caller must verify the object. A store that refuses

@@ -25,6 +25,9 @@ static bool on_listed_key(void *user, const char *key, uint64_t bytes)
 {
     struct s3_list_state *state = user;
     const struct s3_listing *l = state->listing;
+    if (state->n == 0 && strcmp(key, state->last) == 0) {
+        return true; /* SeaweedFS with versioning includes the key that it is to start after */
+    }
     if (strncmp(key, l->prefix, strlen(l->prefix)) != 0 || strcmp(key, state->last) <= 0) {
         state->invalid = true;
         return false;
@@ -151,7 +154,8 @@ static int delete_page(struct s3 *s, const char *bucket, const char *const *keys
                    : s3_fail_unconfirmed(err, "does not confirm the deletion");
     }
     /* The response names only one of the failed keys here, so a missing key could hide others. */
-    if (a.status == 501 || strcmp(err->code, "NotImplemented") == 0 ||
+    if (a.status == 405 || a.status == 501 || strcmp(err->code, "NotImplemented") == 0 ||
+        strcmp(err->code, "InvalidArgument") == 0 || /* Google Cloud Storage */
         strcmp(err->code, "NoSuchKey") == 0) {
         return SLUICE_E_NOT_SUPPORTED;
     }

@@ -24,10 +24,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if not super().parse_request():
             return False
         size = int(self.headers.get("Content-Length", 0))
-        self.body = self.rfile.read(size)
+        self.body = self.read_body(size)
         if len(self.body) < size:
             raise ConnectionError("incomplete request body")
         return True
+
+    def read_body(self, size: int) -> bytes:
+        return self.rfile.read(size)
 
     def respond(
         self, status: int, body: object = b"", headers: Mapping[str, object] | None = None

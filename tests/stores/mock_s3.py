@@ -17,6 +17,7 @@ import socket
 import sys
 import threading
 import time
+from collections import Counter
 from pathlib import Path
 from urllib.parse import parse_qsl, quote, unquote
 from xml.etree import ElementTree
@@ -25,8 +26,11 @@ import mock_http
 
 AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
 TLS_HANDSHAKE = b"\x16"
+SLOW_BYTES, SLOW_SECONDS = 256 << 10, 0.06
 objects: dict[tuple[str, str], bytes] = {}
 lock = threading.Lock()
+attempts: Counter[tuple[str, str, str, bytes]] = Counter()
+written: dict[tuple[str, str], float] = {}
 
 
 class Store(mock_http.Handler):
@@ -36,6 +40,23 @@ class Store(mock_http.Handler):
         self, body: bytes = b"", status: int = 200, headers: dict[str, str] | None = None
     ) -> None:
         self.respond(status, body, {"ETag": '"e"', **(headers or {})})
+
+    def read_body(self, size: int) -> bytes:
+        if not self.path.startswith("/slow/"):
+            return super().read_body(size)
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, SLOW_BYTES)
+        parts = []
+        for start in range(0, size, SLOW_BYTES):
+            parts.append(self.rfile.read(min(SLOW_BYTES, size - start)))
+            time.sleep(SLOW_SECONDS)
+        return b"".join(parts)
+
+    def reply_slowly(self, data: bytes, headers: dict[str, str]) -> None:
+        self.reply(b"", 206, {**headers, "Content-Length": str(len(data))})
+        step = 1 if self.fault == "trickles" else SLOW_BYTES
+        for start in range(0, len(data), step):
+            self.wfile.write(data[start : start + step])
+            time.sleep(SLOW_SECONDS)
 
     def fail(self, status: int, code: str) -> None:
         self.reply(f"<Error><Code>{code}</Code><Message>mock</Message></Error>".encode(), status)
@@ -60,8 +81,14 @@ class Store(mock_http.Handler):
         expected = f"token-{key_id}" if key_id.startswith("ASIA") else None
         return key_id if key.hex() == signature and token == expected else None
 
+    def count_attempt(self) -> int:
+        request = (self.bucket, self.command, self.path, self.body)
+        attempts[request] += 1
+        return attempts[request]
+
     def inject_fault(self, key_id: str) -> bool:
         """Returns True if the bucket's fault takes the place of the response."""
+        signature = self.headers["Authorization"]
         if self.fault == "hangs":
             self.rfile.read(1)  # until the client disconnects
         elif self.fault == "disconnects":
@@ -80,17 +107,31 @@ class Store(mock_http.Handler):
             self.fail(409, "ConditionalRequestConflict")
         elif self.fault == "revokes" and key_id.endswith("-1"):
             self.fail(400, "ExpiredToken")
+        elif self.fault == "flaky" and self.count_attempt() <= 2:
+            self.fail(503, "SlowDown")
+        elif self.fault.startswith("in-") and f"/{self.fault[3:]}/" not in signature:
+            self.fail(400, "AuthorizationHeaderMalformed")
+        elif self.fault == "backblaze" and "If-None-Match" in self.headers:
+            self.fail(501, "NotImplemented")
         else:
             return False
         self.close_connection = self.fault in ("hangs", "disconnects")
         return True
 
     def put_object(self, key: str) -> None:
-        if self.headers["If-None-Match"] == "*" and (self.bucket, key) in objects:
+        if self.fault == "cloudflare":
+            if time.monotonic() < written.get((self.bucket, key), 0) + 1:
+                return self.fail(429, "TooManyRequests")
+            written[self.bucket, key] = time.monotonic()
+        conditional = self.headers["If-None-Match"] == "*" and self.fault != "google"
+        if conditional and (self.bucket, key) in objects:
             return self.fail(412, "PreconditionFailed")
         if self.fault != "forgets":
             objects[self.bucket, key] = self.body
-        self.reply()
+        if self.fault == "loses-reply":
+            self.close_connection = True
+            return None
+        return self.reply()
 
     def get_object(self, key: str) -> None:
         data = objects.get((self.bucket, key))
@@ -111,7 +152,9 @@ class Store(mock_http.Handler):
         if self.fault == "cuts":
             headers["Content-Length"] = str(end - first)
             self.close_connection, end = True, end - 1
-        self.reply(data[first:end], 206, headers)
+        if self.fault in ("slow-reads", "trickles"):
+            return self.reply_slowly(data[first:end], headers)
+        return self.reply(data[first:end], 206, headers)
 
     def list_objects(self, query: dict[str, str]) -> None:
         start = "" if self.fault == "ignores-start" else query.get("start-after", "")
@@ -119,7 +162,7 @@ class Store(mock_http.Handler):
         after = unquote(token.removeprefix("*")) or start
         prefix = query.get("prefix", "")
         keys = sorted(k for b, k in objects if b == self.bucket and k.startswith(prefix))
-        keys = [k for k in keys if k > after]
+        keys = [k for k in keys if k > after or (self.fault == "includes-start" and k == start)]
         page = keys[: 1 if self.fault == "repeats" else min(int(query.get("max-keys", 1000)), 400)]
         xml = "<ListBucketResult><EncodingType>url</EncodingType>"
         if token and token[0] not in "*!":  # S3 returns empty pages while it skips delete markers
@@ -138,6 +181,8 @@ class Store(mock_http.Handler):
     def delete_objects(self) -> None:
         if self.fault == "no-bulk":
             return self.fail(501, "NotImplemented")
+        if self.fault == "google":
+            return self.fail(400, "InvalidArgument")
         keys = [e.text or "" for e in ElementTree.fromstring(self.body).findall(".//{*}Key")]
         if len(keys) > 1000:
             return self.fail(400, "MalformedXML")
@@ -164,7 +209,8 @@ class Store(mock_http.Handler):
         with open(sys.argv[2], "a") as log:
             print(self.command, host, path, key_id, file=log)
         checksum = base64.b64encode(hashlib.md5(self.body).digest()).decode()
-        if self.command in ("PUT", "POST") and self.headers["Content-MD5"] != checksum:
+        needs_md5 = self.command in ("PUT", "POST") and self.fault != "slow"
+        if needs_md5 and self.headers["Content-MD5"] != checksum:
             return self.fail(400, "BadDigest")
         if self.inject_fault(key_id):
             return

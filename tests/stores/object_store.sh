@@ -9,5 +9,6 @@ mkdir "$STORE_DIRECTORY"
 cd "$STORE_DIRECTORY" || exit
 STORE_URL=file://$STORE_DIRECTORY/conformance stories object_store_conformance
 stories object_store_faults
+stories object_store_vendors
 check "a store without a key uses the node's role" \
     grep -q '^PUT 127.0.0.1 /role/a ASIA-machine-1$' "$work/s3.requests"

@@ -14,7 +14,9 @@ static struct object_store *open_bucket(const char *bucket)
 {
     char url[100];
     snprintf(url, sizeof url, "s3://%s", bucket);
-    return open_with(get_options(url));
+    struct store_options options = get_options(url);
+    options.retry_ms = 1;
+    return open_with(options);
 }
 
 static struct object_store *open_directory(const char *name, uint32_t timeout_ms)
@@ -81,7 +83,7 @@ static void test_s3_lies(void **state)
     (void)state;
     static const char *const buckets[] = {"shifts",   "shortens", "ignores-range", "cuts",
                                           "reverses", "repeats",  "ignores-start", "keeps"};
-    enum { FIRST_LISTING = 4, DELETION = 7 };
+    enum { FIRST_LISTING = 4, IGNORES_START = 6, DELETION = 7 };
     for (size_t i = 0; i < ARRAY_LEN(buckets); i++) {
         struct object_store *store = open_bucket(buckets[i]);
         expect_status(store, put_request("a", 100, 0), 0);
@@ -89,7 +91,7 @@ static void test_s3_lies(void **state)
         expect_status(store, put_request("c", 100, 0), 0);
         expect_status(store,
                       i < FIRST_LISTING ? get_request("a", 10, 20)
-                      : i < DELETION    ? list_request("", "a", 10)
+                      : i < DELETION    ? list_request("", i < IGNORES_START ? "a" : "b", 10)
                                         : delete_request("a b"),
                       i < DELETION ? -EIO : -EACCES);
         object_store_close(store);

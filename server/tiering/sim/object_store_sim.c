@@ -160,8 +160,7 @@ static void execute_put(struct sim_store_op *op)
     struct object_sim *s = op->store;
     struct object_request *r = &op->copy;
     const struct sim_object *old = r->replace ? NULL : find_object(s, r->name);
-    if (old != NULL && old->signature != compute_signature(r->data, r->len) &&
-        !str_has_prefix(r->name, "probe/")) { /* a store's test overwrites on purpose */
+    if (old != NULL && old->signature != compute_signature(r->data, r->len)) {
         s->stats.overwrites++;
         memcpy(s->stats.overwritten, r->name, sizeof r->name);
     }

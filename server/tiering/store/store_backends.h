@@ -8,7 +8,7 @@
 /* Both return NULL and fill `err` if their arguments are invalid. `location` is the URL after its
  * scheme and "://". `allowed` is the setting store-directory. */
 struct store_backend *store_s3_open(const char *location, const struct store_options *o,
-                                    char err[ERR_MAX]);
+                                    const char *node_region, char err[ERR_MAX]);
 struct store_backend *store_directory_open(const char *location, const char *allowed,
                                            char err[ERR_MAX]);
 

@@ -11,7 +11,7 @@ struct object_store *store_open(struct env *env, const struct settings *settings
     const char *url = options->url != NULL ? options->url : "";
     struct store_backend *backend = NULL;
     if (strncmp(url, "s3://", 5) == 0) {
-        backend = store_s3_open(url + 5, options, err);
+        backend = store_s3_open(url + 5, options, settings->region, err);
     } else if (strncmp(url, "file:///", 8) == 0) {
         backend = store_directory_open(url + 7, settings->store_directory, err);
     } else {

@@ -10,10 +10,12 @@
 struct store_options {
     const char *url; /* s3://BUCKET[/PREFIX] or file:///PATH */
     /* The rest is for S3, and has the meaning of a connection's fields. Without `user` the node
-     * uses the standard credential chain, and without `address` Amazon S3. */
+     * uses the standard credential chain, and without `address` Amazon S3. store_regions.h says
+     * what happens without `region`. */
     const char *address, *user, *secret, *region, *ca;
     bool no_verify;
-    uint32_t timeout_ms; /* of a request; 0 selects one just below OBJECT_TIMEOUT_MS */
+    uint32_t timeout_ms; /* without progress; 0 selects one just below OBJECT_TIMEOUT_MS */
+    uint32_t retry_ms;   /* the first delay after a transient error; 0 selects the default */
 };
 
 /* Checks and copies the options, without any I/O. A directory must lie under the setting

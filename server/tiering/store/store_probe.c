@@ -14,9 +14,9 @@ enum probe_step {
     STEP_READ_OTHER,
     STEP_PUT_A,
     STEP_PUT_B,
-    STEP_PUT_AGAIN,
     STEP_READ_RANGE,
     STEP_LIST,
+    STEP_LIST_END,
     STEP_DELETE,
     STEP_READ_DELETED
 };
@@ -30,11 +30,10 @@ static const struct {
                          "an object that another node wrote has different bytes here"},
     [STEP_PUT_A] = {0, "write an object", ""},
     [STEP_PUT_B] = {0, "write an object", ""},
-    [STEP_PUT_AGAIN] = {-EEXIST, "test a conditional write",
-                        "the store overwrites existing objects: it must support If-None-Match"},
     [STEP_READ_RANGE] = {0, "read a range of an object",
                          "the store returns wrong bytes for a range of an object"},
     [STEP_LIST] = {0, "list objects", "the store does not list objects correctly from a name"},
+    [STEP_LIST_END] = {0, "list objects", "the store does not list objects correctly from a name"},
     [STEP_DELETE] = {0, "delete an object", ""},
     [STEP_READ_DELETED] = {-ENOENT, "test that an object was deleted",
                            "the store still returns an object after deleting it"},
@@ -79,7 +78,8 @@ static bool has_bytes(const struct store_probe *p, const struct object_request *
 static struct object_request *make_request(const struct store_probe *p)
 {
     struct object_request *r = object_request_new(OBJECT_GET, "");
-    store_probe_name(p->o.nonce, p->o.node, p->step == STEP_PUT_B ? OBJECT_B : OBJECT_A, r->name);
+    bool second = p->step == STEP_PUT_B || p->step == STEP_LIST_END;
+    store_probe_name(p->o.nonce, p->o.node, second ? OBJECT_B : OBJECT_A, r->name);
     r->len = PROBE_BYTES;
     switch (p->step) {
     case STEP_READ_OTHER:
@@ -87,16 +87,16 @@ static struct object_request *make_request(const struct store_probe *p)
         break;
     case STEP_PUT_A:
     case STEP_PUT_B:
-    case STEP_PUT_AGAIN:
         r->op = OBJECT_PUT;
         r->data = xmalloc(r->len);
-        fill_object(r->data, p->o.nonce + (p->step == STEP_PUT_AGAIN), p->o.node);
+        fill_object(r->data, p->o.nonce, p->o.node);
         break;
     case STEP_READ_RANGE:
         r->offset = RANGE_FROM;
         r->len = RANGE_BYTES;
         break;
     case STEP_LIST:
+    case STEP_LIST_END:
         r->op = OBJECT_LIST;
         r->len = STORE_PROBE_OBJECTS;
         memcpy(r->after, r->name, sizeof r->after);
@@ -127,6 +127,8 @@ static bool is_result_correct(const struct store_probe *p, const struct object_r
         store_probe_name(p->o.nonce, p->o.node, OBJECT_B, name);
         return r->n_entries == 1 && strcmp(r->entries[0].name, name) == 0 &&
                r->entries[0].bytes == PROBE_BYTES;
+    case STEP_LIST_END:
+        return r->n_entries == 0;
     default:
         return true;
     }
@@ -136,6 +138,9 @@ static void on_response(struct object_request *r)
 {
     struct store_probe *p = r->user;
     char err[ERR_MAX] = "";
+    if (r->status == -EEXIST) { /* the put was repeated, and later steps read both objects */
+        r->status = 0;
+    }
     if (r->status != 0 && r->status != steps[p->step].status) {
         err_set(err, "cannot %s%s: %s", steps[p->step].operation,
                 p->step == STEP_READ_OTHER ? " (all nodes must share the store)" : "", r->error);

@@ -1,28 +1,39 @@
 /* store_s3.c: the object store in an S3 bucket. See store_backends.h. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "client/remote/aws_credentials.h"
 #include "client/remote/s3.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/backoff.h"
 #include "proto/util/strbuf.h"
 #include "server/tiering/store/store_backends.h"
+#include "server/tiering/store/store_regions.h"
 
 enum {
     BUCKET_MAX = 63,
-    REGION_MAX = 64,
     PREFIX_MAX = 512,
     CRC_BYTES_MIN = 1 << 20, /* objects of this size are read back and compared (T1) */
-    KEY_SIZE = PREFIX_MAX + OBJECT_NAME_MAX + 1
+    KEY_SIZE = PREFIX_MAX + OBJECT_NAME_MAX + 1,
+    /* The delays add up to between one and two seconds. Cloudflare R2 needs that one second
+     * between writes of a key, and a longer outage is for the callers to report. */
+    RETRIES = 4,
+    RETRY_MS = 70,
+    CANCEL_CHECK_MS = 20,
+    TRANSFER_MAX_MS = 3600 * 1000 /* for a request that keeps making progress */
 };
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 struct s3_store {
     struct store_backend base;
-    struct s3 *s3;
+    struct s3 *clients[STORE_REGIONS_MAX]; /* one for each region that the bucket may be in */
+    unsigned n_clients;
+    atomic_uint current; /* the client that the store has not refused */
+    uint32_t retry_ms;
     struct aws_credentials *credentials; /* NULL if the store has a key of its own */
     char bucket[BUCKET_MAX + 1];
     char prefix[PREFIX_MAX + 2]; /* empty, or ends with a slash */
@@ -37,7 +48,8 @@ static char *format_key(const struct s3_store *s, const char *name, char key[KEY
 
 /* ---- requests ---- */
 
-static int put_object(struct s3_store *s, struct object_request *r, struct s3_error *err)
+static int put_object(struct s3_store *s, struct s3 *client, struct object_request *r,
+                      struct s3_error *err)
 {
     char key[KEY_SIZE];
     const struct s3_object o = {.bucket = s->bucket,
@@ -47,7 +59,7 @@ static int put_object(struct s3_store *s, struct object_request *r, struct s3_er
                                 .cancel = &r->cancelled,
                                 .if_absent = !r->replace,
                                 .prefer_crc = r->len >= CRC_BYTES_MIN};
-    return s3_put(s->s3, &o, err);
+    return s3_put(client, &o, err);
 }
 
 static void compare_piece(void *user, size_t position, const void *data, size_t n)
@@ -65,7 +77,8 @@ static void copy_piece(void *user, size_t position, const void *data, size_t n)
     }
 }
 
-static int get_object(struct s3_store *s, struct object_request *r, struct s3_error *err)
+static int get_object(struct s3_store *s, struct s3 *client, struct object_request *r,
+                      struct s3_error *err)
 {
     char key[KEY_SIZE];
     bool compares = r->expected != NULL;
@@ -78,7 +91,7 @@ static int get_object(struct s3_store *s, struct object_request *r, struct s3_er
                                    .sink = compares || r->data != NULL ? &sink : NULL};
     struct s3_part part;
     r->identical = compares;
-    int code = s3_get_range(s->s3, &range, &part, err);
+    int code = s3_get_range(client, &range, &part, err);
     if (code != 0) {
         return code;
     }
@@ -118,7 +131,8 @@ static bool add_entry(void *user, const char *key, uint64_t bytes)
     return true;
 }
 
-static int list_objects(struct s3_store *s, struct object_request *r, struct s3_error *err)
+static int list_objects(struct s3_store *s, struct s3 *client, struct object_request *r,
+                        struct s3_error *err)
 {
     char prefix[KEY_SIZE];
     struct s3_store_listing state = {.request = r, .prefix_len = strlen(s->prefix)};
@@ -133,27 +147,30 @@ static int list_objects(struct s3_store *s, struct object_request *r, struct s3_
         }
         strbuf_printf(&state.after, "%s%s", s->prefix, r->after);
     }
+    free(r->entries); /* of an earlier attempt */
     r->entries = xcalloc(r->len + 1, sizeof *r->entries);
+    r->n_entries = 0;
     int code = 0;
     /* Omitted keys count toward a page's limit, so a full page may not be enough. */
     while (code == 0 && r->n_entries < r->len && state.n_keys == l.max) {
         l.after = state.after.data; /* read before the first key arrives */
         l.max = r->len - r->n_entries;
         state.n_keys = 0;
-        code = s3_list_after(s->s3, &l, err);
+        code = s3_list_after(client, &l, err);
     }
     strbuf_free(&state.after);
     return code;
 }
 
-static int delete_objects(struct s3_store *s, struct object_request *r, struct s3_error *err)
+static int delete_objects(struct s3_store *s, struct s3 *client, struct object_request *r,
+                          struct s3_error *err)
 {
     char *storage = xcalloc(r->n_entries + 1, KEY_SIZE);
     const char **keys = xcalloc(r->n_entries + 1, sizeof *keys);
     for (size_t i = 0; i < r->n_entries; i++) {
         keys[i] = format_key(s, r->entries[i].name, storage + i * KEY_SIZE);
     }
-    int code = s3_delete_many(s->s3, s->bucket, keys, r->n_entries, &r->cancelled, err);
+    int code = s3_delete_many(client, s->bucket, keys, r->n_entries, &r->cancelled, err);
     free(keys);
     free(storage);
     return code;
@@ -173,20 +190,71 @@ static int choose_status(enum object_op op, int code, const struct s3_error *err
     return code == SLUICE_E_EXISTS ? -EEXIST : -EIO;
 }
 
+static const struct {
+    const char *verb;
+    int (*run)(struct s3_store *s, struct s3 *client, struct object_request *r,
+               struct s3_error *err);
+} operations[] = {[OBJECT_PUT] = {"write", put_object},
+                  [OBJECT_GET] = {"read", get_object},
+                  [OBJECT_LIST] = {"list", list_objects},
+                  [OBJECT_DELETE] = {"delete from", delete_objects}};
+
+/* Tries the regions in turn while the store refuses them. If it refuses all, the error is that of
+ * the first. */
+static int run_in_region(struct s3_store *s, struct object_request *r, struct s3_error *err)
+{
+    unsigned first = atomic_load(&s->current);
+    int code = operations[r->op].run(s, s->clients[first], r, err);
+    for (unsigned i = 1; code != 0 && store_region_is_refused(err->code) && i < s->n_clients; i++) {
+        unsigned next = (first + i) % s->n_clients;
+        struct s3_error next_err = {.code = ""};
+        int next_code = operations[r->op].run(s, s->clients[next], r, &next_err);
+        if (next_code == 0 || next_code == SLUICE_E_NOT_FOUND || next_code == SLUICE_E_EXISTS) {
+            atomic_store(&s->current, next);
+        }
+        if (!store_region_is_refused(next_err.code) && next_code != SLUICE_E_NO_CONNECTION) {
+            code = next_code;
+            *err = next_err;
+        }
+    }
+    return code;
+}
+
+/* A server that is no store, or that contradicts the request, would do the same again. */
+static bool is_transient(int code, const struct s3_error *err)
+{
+    return code == SLUICE_E_NO_CONNECTION ||
+           (code == SLUICE_E_BUSY && strcmp(err->code, "InvalidResponse") != 0) ||
+           strcmp(err->code, "ExpiredToken") == 0;
+}
+
+/* Waits between one and two times `delay_ms`. Returns false if the request was cancelled. */
+static bool wait_to_retry(const struct object_request *r, uint64_t delay_ms)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now); /* its nanoseconds are random enough for jitter */
+    uint64_t left_ms = delay_ms + (uint64_t)now.tv_nsec % (delay_ms + 1);
+    while (left_ms > 0 && !atomic_load(&r->cancelled)) {
+        uint64_t step_ms = min_u64(left_ms, CANCEL_CHECK_MS);
+        nanosleep(&(struct timespec){.tv_nsec = (long)step_ms * 1000000}, NULL);
+        left_ms -= step_ms;
+    }
+    return !atomic_load(&r->cancelled);
+}
+
+/* Every operation can be repeated, because a name always stands for the same bytes (T2). */
 static void execute_request(struct store_backend *b, struct store_call *call,
                             struct object_request *r)
 {
-    static const struct {
-        const char *verb;
-        int (*run)(struct s3_store *s, struct object_request *r, struct s3_error *err);
-    } operations[] = {[OBJECT_PUT] = {"write", put_object},
-                      [OBJECT_GET] = {"read", get_object},
-                      [OBJECT_LIST] = {"list", list_objects},
-                      [OBJECT_DELETE] = {"delete from", delete_objects}};
     struct s3_store *s = container_of(b, struct s3_store, base);
     struct s3_error err = {.code = ""};
     (void)call;
-    int code = operations[r->op].run(s, r, &err);
+    int code = run_in_region(s, r, &err);
+    for (unsigned i = 0; code != 0 && i < RETRIES && is_transient(code, &err) &&
+                         wait_to_retry(r, backoff_delay(s->retry_ms, UINT32_MAX, i));
+         i++) {
+        code = run_in_region(s, r, &err);
+    }
     if (code == 0) {
         return;
     }
@@ -203,7 +271,9 @@ static void execute_request(struct store_backend *b, struct store_call *call,
 static void close_backend(struct store_backend *b)
 {
     struct s3_store *s = container_of(b, struct s3_store, base);
-    s3_close(s->s3);
+    for (unsigned i = 0; i < s->n_clients; i++) {
+        s3_close(s->clients[i]);
+    }
     aws_credentials_close(s->credentials);
     free(s);
 }
@@ -256,10 +326,9 @@ static bool parse_location(struct s3_store *s, const char *location, char err[ER
 static bool format_amazon_address(const char *bucket, const char *region, struct strbuf *out,
                                   char err[ERR_MAX])
 {
-    region = is_set(region) ? region : "us-east-1";
-    if (strlen(region) > REGION_MAX || region[strspn(region, HOST_CHARACTERS)] != '\0') {
+    if (!store_region_is_valid(region)) {
         return err_fail(err, "the region must have at most %d characters from a-z 0-9 -",
-                        REGION_MAX);
+                        STORE_REGION_MAX);
     }
     strbuf_printf(out, "https://%ss3.%s.amazonaws.com%s",
                   bucket[strspn(bucket, HOST_CHARACTERS)] == '\0' ? "{bucket}." : "", region,
@@ -267,11 +336,12 @@ static bool format_amazon_address(const char *bucket, const char *region, struct
     return true;
 }
 
-static bool open_client(struct s3_store *s, const struct store_options *o, char err[ERR_MAX])
+static bool add_client(struct s3_store *s, const struct store_options *o, const char *region,
+                       char err[ERR_MAX])
 {
-    char amazon[REGION_MAX + 64];
+    char amazon[STORE_REGION_MAX + 64];
     struct strbuf address = strbuf_fixed(amazon, sizeof amazon);
-    if (!is_set(o->address) && !format_amazon_address(s->bucket, o->region, &address, err)) {
+    if (!is_set(o->address) && !format_amazon_address(s->bucket, region, &address, err)) {
         return false;
     }
     if (!is_set(o->user) && is_set(o->secret)) {
@@ -280,23 +350,43 @@ static bool open_client(struct s3_store *s, const struct store_options *o, char 
     const struct remote_options remote = {.address = is_set(o->address) ? o->address : amazon,
                                           .user = o->user,
                                           .secret = o->secret,
-                                          .region = o->region,
+                                          .region = region,
                                           .ca = o->ca,
                                           .no_verify = o->no_verify,
-                                          .timeout_ms = OBJECT_TIMEOUT_MS};
+                                          .timeout_ms = TRANSFER_MAX_MS,
+                                          .progressed = store_call_note_progress};
     const char *problem = "";
+    if (s3_open_with(&remote, s->credentials, &s->clients[s->n_clients], &problem) != 0) {
+        return err_fail(err, "%s", problem);
+    }
+    s->n_clients++;
+    return true;
+}
+
+static bool open_clients(struct s3_store *s, const struct store_options *o, const char *node_region,
+                         char err[ERR_MAX])
+{
     s->credentials = is_set(o->user) ? NULL : open_credentials();
-    return s3_open_with(&remote, s->credentials, &s->s3, &problem) == 0 ||
-           err_fail(err, "%s", problem);
+    if (is_set(o->region)) {
+        return add_client(s, o, o->region, err);
+    }
+    struct store_regions regions;
+    store_regions_guess(&regions, o->address, node_region);
+    bool ok = true;
+    for (unsigned i = 0; ok && i < regions.n; i++) {
+        ok = add_client(s, o, regions.names[i], err);
+    }
+    return ok;
 }
 
 struct store_backend *store_s3_open(const char *location, const struct store_options *o,
-                                    char err[ERR_MAX])
+                                    const char *node_region, char err[ERR_MAX])
 {
     struct s3_store *s = xcalloc(1, sizeof *s);
     s->base = (struct store_backend){execute_request, close_backend, .interruptible = true,
                                      .fills_buffers = true};
-    if (!parse_location(s, location, err) || !open_client(s, o, err)) {
+    s->retry_ms = o->retry_ms > 0 ? o->retry_ms : RETRY_MS;
+    if (!parse_location(s, location, err) || !open_clients(s, o, node_region, err)) {
         close_backend(&s->base);
         return NULL;
     }

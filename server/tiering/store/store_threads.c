@@ -22,7 +22,8 @@ enum store_call_state { CALL_QUEUED, CALL_RUNNING, CALL_FINISHED };
 
 struct store_call {
     struct store_threads *store;
-    struct object_request work; /* the backend's copy; a put's `data` belongs to `request` */
+    struct object_request work;   /* the backend's copy; a put's `data` belongs to `request` */
+    _Atomic uint64_t progress_ms; /* clock_ms() when it last made progress; 0: never */
     /* Used on the loop only. */
     uint64_t deadline_ms;
     bool timed_out;
@@ -42,7 +43,7 @@ struct store_threads {
     /* Used on the loop only. */
     uint32_t timeout_ms;
     struct env_timer timer;
-    struct store_call_list timed; /* calls in flight that have not timed out, oldest first */
+    struct store_call_list timed; /* calls in flight that have not timed out, by deadline */
     size_t n_in_flight;
     bool closed;
     /* Protected by the lock. */
@@ -141,6 +142,19 @@ bool store_call_copy_data(struct store_call *call, size_t offset, void *out, siz
     }
     pthread_mutex_unlock(&call->store->lock);
     return wanted;
+}
+
+static uint64_t clock_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+void store_call_note_progress(const atomic_bool *cancelled)
+{
+    atomic_bool *flag = (atomic_bool *)(uintptr_t)cancelled;
+    atomic_store(&container_of(flag, struct store_call, work.cancelled)->progress_ms, clock_ms());
 }
 
 /* Returns the next call, or NULL if the thread should exit. Called with the lock. */
@@ -286,6 +300,27 @@ static void on_wakeup(struct env_msg *m)
     unlock_and_release(s);
 }
 
+/* Gives a call that has left `timed` a later deadline, if it has made progress recently. */
+static bool extend_deadline(struct store_threads *s, struct store_call *c)
+{
+    uint64_t progress_ms = atomic_load(&c->progress_ms);
+    uint64_t idle_ms = clock_ms() - progress_ms;
+    if (progress_ms == 0 || idle_ms >= s->timeout_ms) {
+        return false;
+    }
+    c->deadline_ms = env_now_ms(s->env) + s->timeout_ms - idle_ms;
+    struct store_call *later;
+    TAILQ_FOREACH(later, &s->timed, by_deadline)
+    {
+        if (later->deadline_ms > c->deadline_ms) {
+            TAILQ_INSERT_BEFORE(later, c, by_deadline);
+            return true;
+        }
+    }
+    TAILQ_INSERT_TAIL(&s->timed, c, by_deadline);
+    return true;
+}
+
 /* Times out at most one call, because its callback may free the store. */
 static void on_timer(struct env_timer *t)
 {
@@ -301,6 +336,9 @@ static void on_timer(struct env_timer *t)
     }
     env_timer_start_ms(t, 0);
     TAILQ_REMOVE(&s->timed, c, by_deadline);
+    if (extend_deadline(s, c)) {
+        return;
+    }
     c->timed_out = true;
     struct object_request *abandoned = NULL;
     pthread_mutex_lock(&s->lock);

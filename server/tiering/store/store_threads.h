@@ -23,12 +23,16 @@ struct store_backend {
     bool fills_buffers;
 };
 
-/* Takes ownership of the backend, also on failure. Returns NULL and fills `err` on failure. */
+/* Takes ownership of the backend, also on failure. Returns NULL and fills `err` on failure.
+ * A request fails after `timeout_ms` without progress. */
 struct object_store *store_threads_open(struct env *env, struct store_backend *backend,
                                         uint32_t timeout_ms, char err[ERR_MAX]);
 
 /* Copies a part of a put's data. Returns false if the put was cancelled or has timed out. */
 bool store_call_copy_data(struct store_call *call, size_t offset, void *out, size_t n);
+
+/* Restarts the timeout of the running call whose r->cancelled is `cancelled`. */
+void store_call_note_progress(const atomic_bool *cancelled);
 
 /* Returns true for a name of fewer than OBJECT_NAME_MAX bytes whose components consist of letters,
  * digits, '.', '_' and '-', and are neither empty nor "." or "..". Listings omit other names. */

@@ -232,7 +232,6 @@ STORY(a_store_that_fails_on_any_node_is_refused)
     } cases[] = {
         {{.deny = true}, "Permission denied"},
         {{.ops = 1 << OBJECT_PUT, .fail_before_ppm = OBJECT_SIM_ALWAYS}, "cannot write an object"},
-        {{.overwrite = true}, "overwrites existing objects"},
         {{.ignore_ranges = true}, "wrong bytes for a range"},
         {{.ignore_after = true}, "does not list objects correctly"},
         {{.ops = 1 << OBJECT_LIST, .deny = true}, "cannot list objects"},
