@@ -67,6 +67,24 @@ def test_page():
     equal("the service's region", report["region"], "eu-west-1")
 
 
+DEFAULT_ENDPOINT = """
+import boto3
+from sluice.testing import DevCluster
+
+with DevCluster() as cluster, cluster.patch_environment():
+    assert boto3.client("kinesis").meta.endpoint_url == cluster.kinesis_url
+    other = boto3.client("s3", endpoint_url="http://127.0.0.1:1")
+    assert other.meta.endpoint_url == "http://127.0.0.1:1"
+assert boto3.client("kinesis", region_name="eu-west-1").meta.endpoint_url != cluster.kinesis_url
+"""
+
+
+def test_system_boto3():
+    """Debian 12's boto3 does not know AWS_ENDPOINT_URL. The script sends no request."""
+    status, output = run("/usr/bin/python3", "-c", DEFAULT_ENDPOINT, AWS_EC2_METADATA_DISABLED="true")
+    check("the system's boto3 uses the cluster", status == 0, output)
+
+
 ISOLATED = """
 import os, pytest, sluice
 pytestmark = pytest.mark.sluice(streams=["other"], region="eu-north-1")
@@ -190,6 +208,7 @@ def test_lifetime():
     check("and its cluster ends", until(10, no_cluster_is_left))
 
 
+test_system_boto3()
 for test in test_page, test_plugin, test_developer_environment, test_failures, test_lifetime:
     test()
 finish("the pytest fixture")

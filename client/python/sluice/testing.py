@@ -8,6 +8,8 @@ With pytest, use the fixture ``sluice_dev``.
 
 from __future__ import annotations
 
+import importlib
+import importlib.metadata
 import json
 import os
 import selectors
@@ -171,7 +173,8 @@ class DevCluster:
         os.environ.update(variables)
         session = _swap_boto3_session(None)
         try:
-            yield
+            with _direct_old_botocore(self.kinesis_url):
+                yield
         finally:
             _swap_boto3_session(session)
             for name, value in previous.items():
@@ -241,6 +244,35 @@ def _swap_boto3_session(session: object) -> object:
     if boto3 is not None:
         boto3.DEFAULT_SESSION = session
     return previous
+
+
+def _botocore_ignores_endpoint_variables() -> bool:
+    try:
+        major, minor = importlib.metadata.version("botocore").split(".")[:2]
+    except importlib.metadata.PackageNotFoundError:
+        return False
+    return (int(major), int(minor)) < (1, 31)
+
+
+@contextmanager
+def _direct_old_botocore(url: str) -> Iterator[None]:
+    """Makes `url` the default endpoint of a botocore that would otherwise call AWS itself."""
+    if not _botocore_ignores_endpoint_variables():
+        yield
+        return
+    session_class = importlib.import_module("botocore.session").Session
+    create_client = session_class.create_client
+
+    def create_local_client(session: object, *args: object, **options: object) -> object:
+        if options.get("endpoint_url") is None:
+            options["endpoint_url"] = url
+        return create_client(session, *args, **options)
+
+    session_class.create_client = create_local_client
+    try:
+        yield
+    finally:
+        session_class.create_client = create_client
 
 
 def _find_program(program: str | os.PathLike[str] | None) -> str:
