@@ -81,7 +81,8 @@ assert boto3.client("kinesis", region_name="eu-west-1").meta.endpoint_url != clu
 
 def test_system_boto3():
     """Debian 12's boto3 does not know AWS_ENDPOINT_URL. The script sends no request."""
-    status, output = run("/usr/bin/python3", "-c", DEFAULT_ENDPOINT, AWS_EC2_METADATA_DISABLED="true")
+    command = ["/usr/bin/python3", "-c", DEFAULT_ENDPOINT]
+    status, output = run(*command, AWS_EC2_METADATA_DISABLED="true")
     check("the system's boto3 uses the cluster", status == 0, output)
 
 

@@ -3,7 +3,7 @@
 #include "object_store.h"
 
 #include "server/tiering/store/store_probe.h"
-#include "server/tiering/store/store_regions.h"
+#include "client/remote/s3_regions.h"
 
 enum { SLOW_OBJECT_BYTES = 20 << 20, SLOW_TIMEOUT_MS = 3000 };
 
@@ -102,10 +102,10 @@ static void test_region_from_the_environment(void **state)
 static void test_order_of_regions(void **state)
 {
     (void)state;
-    struct store_regions regions;
+    struct s3_regions regions;
     setenv("AWS_REGION", "evil.example/", 1);
     setenv("AWS_DEFAULT_REGION", "eu-west-2", 1);
-    store_regions_guess(&regions, "https://{bucket}.s3.cn-north-1.amazonaws.com.cn", "local");
+    s3_regions_guess(&regions, "https://{bucket}.s3.cn-north-1.amazonaws.com.cn", "local");
     assert_int_equal(regions.n, 4);
     assert_string_equal(regions.names[0], "cn-north-1");
     assert_string_equal(regions.names[1], "eu-west-2");
@@ -113,7 +113,7 @@ static void test_order_of_regions(void **state)
     assert_string_equal(regions.names[3], "local");
     unsetenv("AWS_REGION");
     unsetenv("AWS_DEFAULT_REGION");
-    store_regions_guess(&regions, "https://s3.example.com", "us-east-1");
+    s3_regions_guess(&regions, "https://s3.example.com", "us-east-1");
     assert_int_equal(regions.n, 1);
 }
 

@@ -10,7 +10,7 @@
 struct store_options {
     const char *url; /* s3://BUCKET[/PREFIX] or file:///PATH */
     /* The rest is for S3, and has the meaning of a connection's fields. Without `user` the node
-     * uses the standard credential chain, and without `address` Amazon S3. store_regions.h says
+     * uses the standard credential chain, and without `address` Amazon S3. s3_regions.h says
      * what happens without `region`. */
     const char *address, *user, *secret, *region, *ca;
     bool no_verify;

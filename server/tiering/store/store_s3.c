@@ -1,17 +1,16 @@
 /* store_s3.c: the object store in an S3 bucket. See store_backends.h. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/remote/aws_credentials.h"
 #include "client/remote/s3.h"
+#include "client/remote/s3_regions.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/backoff.h"
 #include "proto/util/strbuf.h"
 #include "server/tiering/store/store_backends.h"
-#include "server/tiering/store/store_regions.h"
 
 enum {
     BUCKET_MAX = 63,
@@ -22,7 +21,6 @@ enum {
      * between writes of a key, and a longer outage is for the callers to report. */
     RETRIES = 4,
     RETRY_MS = 70,
-    CANCEL_CHECK_MS = 20,
     TRANSFER_MAX_MS = 3600 * 1000 /* for a request that keeps making progress */
 };
 
@@ -30,7 +28,7 @@ enum {
 
 struct s3_store {
     struct store_backend base;
-    struct s3 *clients[STORE_REGIONS_MAX]; /* one for each region that the bucket may be in */
+    struct s3 *clients[S3_REGIONS_MAX]; /* one for each region that the bucket may be in */
     unsigned n_clients;
     atomic_uint current; /* the client that the store has not refused */
     uint32_t retry_ms;
@@ -205,14 +203,14 @@ static int run_in_region(struct s3_store *s, struct object_request *r, struct s3
 {
     unsigned first = atomic_load(&s->current);
     int code = operations[r->op].run(s, s->clients[first], r, err);
-    for (unsigned i = 1; code != 0 && store_region_is_refused(err->code) && i < s->n_clients; i++) {
+    for (unsigned i = 1; code != 0 && s3_region_is_refused(err->code) && i < s->n_clients; i++) {
         unsigned next = (first + i) % s->n_clients;
         struct s3_error next_err = {.code = ""};
         int next_code = operations[r->op].run(s, s->clients[next], r, &next_err);
         if (next_code == 0 || next_code == SLUICE_E_NOT_FOUND || next_code == SLUICE_E_EXISTS) {
             atomic_store(&s->current, next);
         }
-        if (!store_region_is_refused(next_err.code) && next_code != SLUICE_E_NO_CONNECTION) {
+        if (!s3_region_is_refused(next_err.code) && next_code != SLUICE_E_NO_CONNECTION) {
             code = next_code;
             *err = next_err;
         }
@@ -228,30 +226,15 @@ static bool is_transient(int code, const struct s3_error *err)
            strcmp(err->code, "ExpiredToken") == 0;
 }
 
-/* Waits between one and two times `delay_ms`. Returns false if the request was cancelled. */
-static bool wait_to_retry(const struct object_request *r, uint64_t delay_ms)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now); /* its nanoseconds are random enough for jitter */
-    uint64_t left_ms = delay_ms + (uint64_t)now.tv_nsec % (delay_ms + 1);
-    while (left_ms > 0 && !atomic_load(&r->cancelled)) {
-        uint64_t step_ms = min_u64(left_ms, CANCEL_CHECK_MS);
-        nanosleep(&(struct timespec){.tv_nsec = (long)step_ms * 1000000}, NULL);
-        left_ms -= step_ms;
-    }
-    return !atomic_load(&r->cancelled);
-}
-
 /* Every operation can be repeated, because a name always stands for the same bytes (T2). */
 static void execute_request(struct store_backend *b, struct store_call *call,
                             struct object_request *r)
 {
     struct s3_store *s = container_of(b, struct s3_store, base);
     struct s3_error err = {.code = ""};
-    (void)call;
     int code = run_in_region(s, r, &err);
     for (unsigned i = 0; code != 0 && i < RETRIES && is_transient(code, &err) &&
-                         wait_to_retry(r, backoff_delay(s->retry_ms, UINT32_MAX, i));
+                         store_call_back_off(call, backoff_delay(s->retry_ms, UINT32_MAX, i));
          i++) {
         code = run_in_region(s, r, &err);
     }
@@ -326,9 +309,9 @@ static bool parse_location(struct s3_store *s, const char *location, char err[ER
 static bool format_amazon_address(const char *bucket, const char *region, struct strbuf *out,
                                   char err[ERR_MAX])
 {
-    if (!store_region_is_valid(region)) {
+    if (!s3_region_is_valid(region)) {
         return err_fail(err, "the region must have at most %d characters from a-z 0-9 -",
-                        STORE_REGION_MAX);
+                        S3_REGION_MAX);
     }
     strbuf_printf(out, "https://%ss3.%s.amazonaws.com%s",
                   bucket[strspn(bucket, HOST_CHARACTERS)] == '\0' ? "{bucket}." : "", region,
@@ -339,7 +322,7 @@ static bool format_amazon_address(const char *bucket, const char *region, struct
 static bool add_client(struct s3_store *s, const struct store_options *o, const char *region,
                        char err[ERR_MAX])
 {
-    char amazon[STORE_REGION_MAX + 64];
+    char amazon[S3_REGION_MAX + 64];
     struct strbuf address = strbuf_fixed(amazon, sizeof amazon);
     if (!is_set(o->address) && !format_amazon_address(s->bucket, region, &address, err)) {
         return false;
@@ -370,8 +353,8 @@ static bool open_clients(struct s3_store *s, const struct store_options *o, cons
     if (is_set(o->region)) {
         return add_client(s, o, o->region, err);
     }
-    struct store_regions regions;
-    store_regions_guess(&regions, o->address, node_region);
+    struct s3_regions regions;
+    s3_regions_guess(&regions, o->address, node_region);
     bool ok = true;
     for (unsigned i = 0; ok && i < regions.n; i++) {
         ok = add_client(s, o, regions.names[i], err);

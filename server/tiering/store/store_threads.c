@@ -15,6 +15,7 @@ enum {
     /* Threads for puts, listings and deletions. The others stay available for gets. */
     BACKGROUND_THREADS_MAX = 16,
     LOOP_BUFFER_MAX = 16 << 20,
+    CANCEL_CHECK_MS = 20,
     IDLE_SECONDS = 120
 };
 
@@ -155,6 +156,19 @@ void store_call_note_progress(const atomic_bool *cancelled)
 {
     atomic_bool *flag = (atomic_bool *)(uintptr_t)cancelled;
     atomic_store(&container_of(flag, struct store_call, work.cancelled)->progress_ms, clock_ms());
+}
+
+bool store_call_back_off(struct store_call *call, uint64_t delay_ms)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now); /* its nanoseconds are random enough for jitter */
+    uint64_t left_ms = delay_ms + (uint64_t)now.tv_nsec % (delay_ms + 1);
+    while (left_ms > 0 && !atomic_load(&call->work.cancelled)) {
+        uint64_t step_ms = min_u64(left_ms, CANCEL_CHECK_MS);
+        nanosleep(&(struct timespec){.tv_nsec = (long)step_ms * 1000000}, NULL);
+        left_ms -= step_ms;
+    }
+    return !atomic_load(&call->work.cancelled);
 }
 
 /* Returns the next call, or NULL if the thread should exit. Called with the lock. */

@@ -31,6 +31,8 @@ struct object_store *store_threads_open(struct env *env, struct store_backend *b
 /* Copies a part of a put's data. Returns false if the put was cancelled or has timed out. */
 bool store_call_copy_data(struct store_call *call, size_t offset, void *out, size_t n);
 
+/* Waits between one and two times `delay_ms`. Returns false if the call was cancelled. */
+bool store_call_back_off(struct store_call *call, uint64_t delay_ms);
 /* Restarts the timeout of the running call whose r->cancelled is `cancelled`. */
 void store_call_note_progress(const atomic_bool *cancelled);
 
