@@ -245,6 +245,33 @@ STORY(a_slow_copy_delays_no_backup_and_is_cancelled_by_its_deletion)
     check_all_readable(w, 0, 0);
 }
 
+STORY(an_unfinished_copy_passes_verification_and_is_restored_as_absent)
+{
+    backup_open(w);
+    put_batches(w, 300, 20);
+    await_recovery_point(w);
+    set_faults(&(struct object_sim_faults){
+        .prefix = STORE_EXTENTS, .ops = 1u << OBJECT_PUT, .delay_ns = {400 * MS, 400 * MS}});
+    CHECK(start_copy(w, "s", "c") == 0);
+    await_recovery_point(w);
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = SLUICE__STORE_CHANGE__CHANGE__VERIFY;
+    CHECK(decode(ask(w, 0, FRAME_STORE_CHANGE, &m)).code == 0);
+    for (unsigned i = 0; describe_store(w)->verification->ended_ms == 0; i++) {
+        CHECK(i < 40);
+        run_ms(w, 250);
+    }
+    const Sluice__StoreVerification *v = describe_store(w)->verification;
+    CHECK(v->error[0] == '\0' && v->damaged == 0);
+    CHECK(find_stream(w, "c")->status == STREAM_CREATING);
+    lose_cluster(w);
+    set_faults(NULL);
+    const Sluice__RestoredShard *row = restore_cluster(w)->ends[0];
+    CHECK(strcmp(row->stream, "c") == 0 && row->captured_ms == 0 && row->end_offset == 0);
+    CHECK(tier.batches == 300);
+    check_all_readable(w, 0, 0);
+}
+
 STORY(a_copy_has_the_records_of_an_earlier_point)
 {
     backup_open(w);
@@ -486,6 +513,7 @@ int main(void)
         cmocka_unit_test(a_copy_survives_changes_of_its_leader),
         cmocka_unit_test(a_copy_takes_puts_and_outlives_its_source_and_its_cluster),
         cmocka_unit_test(a_slow_copy_delays_no_backup_and_is_cancelled_by_its_deletion),
+        cmocka_unit_test(an_unfinished_copy_passes_verification_and_is_restored_as_absent),
         cmocka_unit_test(a_copy_has_the_records_of_an_earlier_point),
         cmocka_unit_test(a_missing_extent_costs_the_copy_only_its_own_records),
         cmocka_unit_test(a_split_topic_keeps_its_shards_and_offsets),
