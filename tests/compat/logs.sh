@@ -30,6 +30,6 @@ check "the groups have their settings" diff "$work/settings" <(settings)
 check "and can be read" until_ok 10 events keyed
 
 must "another cluster starts" cluster_up "$work/recovered" --nodes 3 "${nodes[@]}"
-must "the store is restored" "$sluice" cluster restore "file://$work/store/a"
+must "the store is restored" "$sluice" cluster restore "file://$work/store/a" --force
 same_events() { cmp -s "$work/events" <(events e); }
 check "with the events, and without the deleted ones" until_ok 30 same_events

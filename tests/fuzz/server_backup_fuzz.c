@@ -7,6 +7,7 @@
 #include "server/state/restore_image.h"
 #include "server/tiering/store/backup_point.h"
 #include "server/tiering/store/capture_entries.h"
+#include "server/tiering/store/store_claim.h"
 
 static void prepare_image(struct controller_machine *machine, struct backup_catalog catalog)
 {
@@ -70,6 +71,7 @@ static void read_header(const uint8_t *p, size_t n)
     if (backup_state_read_header(p, n, &header) == NULL) {
         sluice_assert(header.box + KEY_SHARE <= p + n);
     }
+    sluice_assert(store_claim_round_ms(p, n) <= 60000);
 }
 
 static void read_name(const uint8_t *p, size_t n)

@@ -102,7 +102,7 @@ for node in from-file from-store; do
     if [ "$node" = from-file ]; then
         run cluster restore "$work/backup"
     else
-        run cluster restore "${store[@]}"
+        run cluster restore "${store[@]}" --force # without waiting for a round of the old node
     fi
     switch_node "$node"
     create_user bob

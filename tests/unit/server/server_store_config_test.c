@@ -205,12 +205,35 @@ static void test_own_credentials_go_only_to_approved_addresses(void **state)
     assert_false(sends_own_credentials(m, approved[3]));
 }
 
+static void test_the_golden_claim(void **state)
+{
+    (void)state;
+    uint8_t golden[STORE_CLAIM_BYTES_MAX], id[16];
+    memset(id, 0x11, sizeof id);
+    size_t n = golden_read("store_claim", golden, sizeof golden), len;
+    uint8_t *text = store_claim_text(id, 60000, &len);
+    assert_int_equal(len, n);
+    assert_memory_equal(text, golden, n);
+    free(text);
+    assert_int_equal(store_claim_round_ms(golden, n), 60000);
+    assert_int_equal(store_claim_round_ms(golden, n - 2), 0);
+    assert_true(store_claim_is_of(golden, n, id));
+    assert_false(store_claim_is_of(golden, n, (const uint8_t[16]){0x11}));
+
+    text = store_claim_text(id, 0, &len); /* as below level 15 */
+    assert_int_equal(len, strlen("cluster \n") + 2 * sizeof id);
+    assert_memory_equal(text, golden, len);
+    assert_int_equal(store_claim_round_ms(text, len), 0);
+    free(text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_configuration_needs_level_11),
         cmocka_unit_test(test_the_golden_configuration_survives_a_snapshot),
         cmocka_unit_test(test_the_golden_tombstones),
+        cmocka_unit_test(test_the_golden_claim),
         cmocka_unit_test(test_own_credentials_go_only_to_approved_addresses),
         cmocka_unit_test(test_each_claim_is_own_rival_or_ignored),
     };

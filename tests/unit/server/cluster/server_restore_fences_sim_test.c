@@ -77,12 +77,12 @@ static struct client *connect_as_query(struct world *w)
     return c;
 }
 
-/* Returns the fence that the first shard of "s" has for the query's rows. */
-static const Sluice__FenceReply *request_fence_of_rows(struct world *w)
+/* Returns the query's fence for a source stream, from the first shard of "s". */
+static const Sluice__FenceReply *fetch_fence(struct world *w, const char *source)
 {
     uint8_t application[16], rows[16];
     memcpy(application, await_stream(w, "@query:counts")->id, sizeof application);
-    memcpy(rows, await_stream(w, ROWS)->id, sizeof rows);
+    memcpy(rows, await_stream(w, source)->id, sizeof rows);
     run_ms(w, 500); /* until every node has these streams */
     Sluice__Fence m = SLUICE__FENCE__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
@@ -101,7 +101,7 @@ static uint64_t back_up_result_without_row(struct world *w)
     backup_open(w);
     create_query(w);
     struct producer results = {.epoch = 1};
-    memcpy(results.id, request_fence_of_rows(w)->producer_id.data, sizeof results.id);
+    memcpy(results.id, fetch_fence(w, ROWS)->producer_id.data, sizeof results.id);
     await_recovery_point(w);
     uint64_t sequence = first_result_of(5);
     CHECK(put(connect_as_query(w), &results, sequence, RECORDS).code == 0);
@@ -115,7 +115,7 @@ STORY(t9_the_results_of_lost_rows_are_written_again)
     back_up_result_without_row(w);
     lose_cluster(w);
     restore_cluster(w);
-    CHECK(request_fence_of_rows(w)->sequence == first_result_of(0) - 1);
+    CHECK(fetch_fence(w, ROWS)->sequence == first_result_of(0) - 1);
 }
 
 STORY(t9_a_stream_that_is_restored_alone_keeps_its_fences)
@@ -124,7 +124,7 @@ STORY(t9_a_stream_that_is_restored_alone_keeps_its_fences)
     delete_stream(w);
     accept_restore(w, request_stream(w));
     await_restored(w);
-    CHECK(request_fence_of_rows(w)->sequence == sequence);
+    CHECK(fetch_fence(w, ROWS)->sequence == sequence);
 }
 
 /* The earlier section has the fence as it was before the last result. */
@@ -152,7 +152,25 @@ STORY(t9_a_fence_is_recovered_from_its_batches)
     accept_restore(w, request_stream(w));
     await_restored(w);
     CHECK(leading_shard(w)->state.losses != NULL);
-    CHECK(request_fence_of_rows(w)->sequence == sequence);
+    CHECK(fetch_fence(w, ROWS)->sequence == sequence);
+}
+
+STORY(t9_a_fence_outlives_the_deletion_of_its_source)
+{
+    backup_open(w);
+    create_query(w);
+    struct producer results = {.epoch = 1};
+    memcpy(results.id, fetch_fence(w, "in")->producer_id.data, sizeof results.id);
+    CHECK(put(connect_as_query(w), &results, 7, RECORDS).code == 0);
+    await_recovery_point(w);
+    Sluice__StreamDelete deletion = SLUICE__STREAM_DELETE__INIT;
+    Sluice__StoreRestore restore = SLUICE__STORE_RESTORE__INIT;
+    deletion.name = restore.stream = (char *)"in";
+    restore.url = (char *)STORE_URL;
+    CHECK(decode(ask(w, 0, FRAME_STREAM_DELETE, &deletion)).code == 0);
+    run_ms(w, 20000);
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &restore)).code == 0);
+    CHECK(fetch_fence(w, "in")->sequence == 7);
 }
 
 /* ---- several restores from one store ---- */
@@ -246,6 +264,7 @@ int main(void)
         cmocka_unit_test(t9_the_results_of_lost_rows_are_written_again),
         cmocka_unit_test(t9_a_stream_that_is_restored_alone_keeps_its_fences),
         cmocka_unit_test(t9_a_fence_is_recovered_from_its_batches),
+        cmocka_unit_test(t9_a_fence_outlives_the_deletion_of_its_source),
         cmocka_unit_test(a_second_restore_of_one_state_reuses_no_shard_number_and_no_offset),
         cmocka_unit_test(t11_a_restore_yields_to_a_state_of_its_own_owner_number),
         cmocka_unit_test(t11_a_fenced_cluster_restores_no_stream),
