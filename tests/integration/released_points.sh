@@ -22,7 +22,7 @@ has() { "$sluice" get "$1" | cmp -s - <(seq "$2"); }
 restore() { exits 0 "$new/sluice" cluster restore "$url" "${passphrase[@]}" "$@"; }
 salvage() { # NODE
     exits 0 "$new/sluiced" --salvage "$url" "${passphrase[@]}" --data "$dir/node-$1/data" \
-        --store-directory "$work/store"
+        --store-directory "$work/store" --time-scale 60
 }
 
 cluster=$old_cluster must "a node of the release starts" new_cluster old 1

@@ -23,6 +23,12 @@ static bool is_retryable(const struct put_slot *slot)
     return !slot->unknown && sluice_error_retry(slot->code) != SLUICE_RETRY_NEVER;
 }
 
+static void fail_call(struct put_call *p, int code)
+{
+    firehose_error(p->call,
+                   &(struct sluice_result){.code = code, .message = put_explain_error(p, code)});
+}
+
 static void respond_put_record(struct put_call *p)
 {
     const struct put_slot *slot = &p->slots[0];
@@ -36,7 +42,7 @@ static void respond_put_record(struct put_call *p)
     } else if (slot->unknown) {
         call_fail_text(p->call, AWS_E_InternalFailure, "Internal service failure.");
     } else {
-        firehose_error(p->call, &(struct sluice_result){.code = slot->code});
+        fail_call(p, slot->code);
     }
 }
 
@@ -45,10 +51,11 @@ static void respond_put_batch(struct put_call *p)
     uint32_t failed = 0, denied = 0;
     for (uint32_t i = 0; i < p->n; i++) {
         failed += p->slots[i].code != 0;
-        denied += p->slots[i].code == SLUICE_E_DENIED && !p->slots[i].unknown;
+        denied += (p->slots[i].code == SLUICE_E_DENIED || p->slots[i].code == SLUICE_E_REFUSED) &&
+                  !p->slots[i].unknown;
     }
     if (denied == p->n) { /* fail the whole call, because per-record errors would be retried */
-        firehose_error(p->call, &(struct sluice_result){.code = SLUICE_E_DENIED});
+        fail_call(p, p->slots[0].code);
         return;
     }
     struct aws_writer *w = call_writer(p->call);

@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/tiering/store/store_role.h"
 
 enum {
     CALL_BYTES_PUT_MAX = 10 << 20, /* keys and data of one PutRecords */
@@ -168,6 +169,12 @@ static void write_place(struct aws_writer *w, const struct put_slot *slot)
     aws_member_write_text(w, "ShardId", id);
 }
 
+const char *put_explain_error(const struct put_call *p, int code)
+{
+    bool replaced = store_role_in_lane(p->call->k->lane) == STORE_ROLE_REPLACED;
+    return code == SLUICE_E_REFUSED && replaced ? store_role_explain(STORE_ROLE_REPLACED) : NULL;
+}
+
 static void answer_one(struct put_call *p)
 {
     struct call *c = p->call;
@@ -184,14 +191,15 @@ static void answer_one(struct put_call *p)
     } else if (slot->unknown) {
         call_fail_text(c, AWS_E_InternalFailure, internal_failure);
     } else {
-        call_native_error(c, slot->code, NULL, (struct aws_text){p->stream, strlen(p->stream)});
+        call_native_error(c, slot->code, put_explain_error(p, slot->code),
+                          (struct aws_text){p->stream, strlen(p->stream)});
     }
 }
 
 /* What is wrong with the stream, and so with all its records: it was deleted meanwhile, or its key cannot be used. */
 static bool of_stream(int code)
 {
-    return code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED ||
+    return code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED || code == SLUICE_E_REFUSED ||
            kinesis_key_error(code) != AWS_E_NONE;
 }
 
@@ -204,7 +212,8 @@ static void answer_all(struct put_call *p)
         of_all += of_stream(p->slots[i].code) && !p->slots[i].unknown;
     }
     if (of_all == p->n) {
-        call_native_error(c, p->slots[0].code, NULL, (struct aws_text){p->stream, strlen(p->stream)});
+        call_native_error(c, p->slots[0].code, put_explain_error(p, p->slots[0].code),
+                          (struct aws_text){p->stream, strlen(p->stream)});
         return;
     }
     struct aws_writer *w = call_writer(c);

@@ -48,6 +48,8 @@ void put_begin(struct call *c, const struct map_stream *s, const struct aws_valu
 bool put_feed(struct put_call *p, struct sluice_producer *producer);
 /* What is not handed over yet ends with this code: surely nothing happened to it. p may be gone afterwards. */
 void put_give_up(struct put_call *p, int code);
+/* Returns the reason for a record's error code, or NULL if the code's own text is all there is. */
+const char *put_explain_error(const struct put_call *p, int code);
 
 /* Sets p->producer to the caller's producer for the stream, or to NULL if the lane is at a limit.
  * Returns false if the call has failed. */

@@ -13,6 +13,7 @@
 #include "proto/util/str.h"
 #include "server/lane/lane.h"
 #include "server/tiering/control/store_rounds.h"
+#include "server/tiering/store/store_role.h"
 
 enum {
     SCHEDULE_HOURS = 24,
@@ -397,8 +398,8 @@ uint64_t store_verify_stats(struct controller *c, uint64_t *age_s)
     const Sluice__StoreVerification *last = get_last(c);
     uint64_t now = env_wall_ms(c->o.env);
     *age_s = 0;
-    if (m == NULL || m->read_only) { /* a drill raises no alerts for the original's backup */
-        return 0;
+    if (m == NULL || store_role_of(m) == STORE_ROLE_DRILL) {
+        return 0; /* a drill raises no alerts for the original's backup */
     }
     if (store_config_backs_up(m)) {
         *age_s = (now - min_u64(now, last != NULL ? last->ended_ms : m->backup_since_ms)) / 1000;

@@ -4,6 +4,7 @@
 
 #include "server/tiering/store/owner_watch.h"
 #include "server/tiering/store/store_claim.h"
+#include "server/tiering/verify/store_verify.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
@@ -285,6 +286,9 @@ STORY(a_drill_harms_nothing_until_it_is_promoted)
     controller_store_stats(second->nodes[0].node->controller, &stats);
     CHECK(r->read_only && r->state != STATE(FENCED) && r->fenced[0] == '\0');
     CHECK(stats.fenced == 0 && stats.backup_age_s == 0);
+    uint64_t unverified_s;
+    store_verify_stats(second->nodes[0].node->controller, &unverified_s);
+    CHECK(unverified_s == 0);
     CHECK(has_finding(w, SECOND, "read_only_copy"));
     check_jobs_run(w, SECOND, false);
     CHECK(change_function(w, SECOND, SLUICE__JOB_CHANGE__CHANGE__RESUME) == SLUICE_E_REFUSED);
