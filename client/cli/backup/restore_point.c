@@ -5,6 +5,7 @@
 
 #include "client/cli/backup/store_points.h"
 #include "client/cli/request_busy.h"
+#include "client/cli/streams/stream_removal.h"
 #include "client/common/moment.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
@@ -75,16 +76,6 @@ static int find_live_stream(struct cli *c, const char *name, bool *is_live)
     return CLI_DONE;
 }
 
-static int delete_stream(struct cli *c, const char *name)
-{
-    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
-    Sluice__StreamReply *r = NULL;
-    m.name = (char *)(uintptr_t)name;
-    int status = cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &r);
-    cli_free(r);
-    return status;
-}
-
 /* Deletes the live stream if --replace is given and the point is intact. */
 static int clear_name(struct cli *c, const Sluice__StoreRestore *m,
                       const Sluice__StoreRestoreReply *preview, bool *deleted)
@@ -110,7 +101,7 @@ static int clear_name(struct cli *c, const Sluice__StoreRestore *m,
     fprintf(stderr, "%s stream %s by its restore point of %s\n",
             m->dry_run ? "would replace" : "replacing", m->stream,
             calendar_format_iso_ms(time, m->at_ms));
-    status = m->dry_run ? CLI_DONE : delete_stream(c, m->stream);
+    status = m->dry_run ? CLI_DONE : cli_delete_stream(c, m->stream);
     *deleted = status == CLI_DONE && !m->dry_run;
     return status;
 }

@@ -4,6 +4,7 @@
 #include "proto/unpack.h"
 #include "server/access/delegation.h"
 #include "server/kafka/groups/requests.h"
+#include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/summary.h"
 
 enum { RETRY_AFTER_MS = 50 };
@@ -103,6 +104,9 @@ static void apply_query(struct kafka_coordinator_request *q, struct kafka_groups
 {
     Sluice__KafkaCoordinateReply reply = SLUICE__KAFKA_COORDINATE_REPLY__INIT;
     Sluice__KafkaGroupsReply groups = SLUICE__KAFKA_GROUPS_REPLY__INIT;
+    for (size_t i = 0; i < t->groups.n; i++) { /* a restored topic's offsets may still be parked */
+        kafka_group_offsets_prune(t->groups.at[i]);
+    }
     kafka_groups_summarize(t, &q->op, q->message->query, &groups);
     for (size_t i = 0; i < groups.n_groups; i++) {
         groups.groups[i]->coordinator = q->caller.lane->node->identity.node_id;

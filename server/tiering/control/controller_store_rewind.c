@@ -47,7 +47,9 @@ static void on_point_read(struct backup_reader *r, int code, const char *error)
         p->details.damage = p->damage.v;
         p->details.n_damage = p->damage.n;
     }
-    p->done(p);
+    if (p->done != NULL) {
+        p->done(p);
+    }
 }
 
 void point_read_start(struct point_read *p, struct controller *c, struct object_store *const *store,

@@ -14,6 +14,7 @@
 #include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/verify/store_verify.h"
 
 enum { BACKUP_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
 
@@ -23,9 +24,11 @@ struct stream_restore {
     struct restore_pause pause;
     Sluice__StoreRestore *m;
     struct point_read read;
-    uint64_t number; /* proposed for this restore; 0: none yet */
-    bool has_number; /* it is committed */
-    uint64_t ticket; /* of the round that backs up the number */
+    struct cluster_map *point_map;
+    struct stream_check *check; /* of a point that is to replace the live stream, or NULL */
+    uint64_t number;            /* proposed for this restore; 0: none yet */
+    bool has_number;            /* it is committed */
+    uint64_t ticket;            /* of the round that backs up the number */
     uint64_t backup_until_ms;
     /* For the reply, if the source of a copy is a deleted stream. */
     Sluice__RestorePoint last_point;
@@ -44,6 +47,8 @@ static struct call *release_call(struct stream_restore *x)
 static void free_restore(struct stream_restore *x)
 {
     point_read_end(&x->read);
+    cluster_map_unref(x->point_map);
+    stream_check_free(x->check);
     out_free(&x->pause.request);
     sluice__store_restore__free_unpacked(x->m, NULL);
     free(x);
@@ -76,7 +81,7 @@ void stream_restore_cancel(struct controller *c)
 
 static int check_own_store(struct controller *c, const Sluice__StoreRestore *m, char err[ERR_MAX])
 {
-    const Sluice__StoreConfig *config = store_control_config(c);
+    const Sluice__StoreConfig *config = c->store->config.m;
     if (config == NULL || !store_config_backs_up(config)) {
         return err_code(SLUICE_E_NOT_FOUND, err, "this cluster has no continuous backup");
     }
@@ -159,13 +164,6 @@ static int find_deleted(struct stream_restore *x, struct stream_source *out, cha
     return SLUICE_E_OK;
 }
 
-static void advance(struct stream_restore *x);
-
-static void on_point_read(struct point_read *p)
-{
-    advance(container_of(p, struct stream_restore, read));
-}
-
 /* The client deletes the live stream next, so the point must not fail after that. */
 static int check_replacement(struct stream_restore *x, const struct map_stream *s,
                              char err[ERR_MAX])
@@ -185,7 +183,10 @@ static int check_replacement(struct stream_restore *x, const struct map_stream *
                         "the restore point is about to leave the recovery window: lengthen that "
                         "first, with 'sluice store set --recovery-window'");
     }
-    return SLUICE_E_OK;
+    if (x->check == NULL) {
+        x->check = stream_check_start(c, x->read.reader.point.time_ms, s->id);
+    }
+    return stream_check_poll(x->check, err);
 }
 
 static int take_from_point(struct stream_restore *x, const struct cluster_map *map,
@@ -234,7 +235,7 @@ static int find_in_point(struct stream_restore *x, struct stream_source *out, ch
 {
     struct controller *c = x->c;
     if (!x->read.started && c->store->objects != NULL) {
-        point_read_start(&x->read, c, &c->store->objects, NULL, x->m->at_ms, on_point_read);
+        point_read_start(&x->read, c, &c->store->objects, NULL, x->m->at_ms, NULL);
     }
     if (!x->read.finished) {
         return SLUICE_E_NOT_READY;
@@ -242,10 +243,10 @@ static int find_in_point(struct stream_restore *x, struct stream_source *out, ch
     if (x->read.code != SLUICE_E_OK) {
         return err_code(x->read.code, err, "%s", x->read.error);
     }
-    struct cluster_map *map = controller_machine_map(x->read.reader.machine);
-    int code = take_from_point(x, map, out, err);
-    cluster_map_unref(map);
-    return code;
+    if (x->point_map == NULL) {
+        x->point_map = controller_machine_map(x->read.reader.machine);
+    }
+    return take_from_point(x, x->point_map, out, err);
 }
 
 /* Without a time, a live stream is copied from the newest point. */
@@ -376,7 +377,7 @@ void stream_restore_tick(struct controller *c)
     if (x == NULL) {
         return;
     }
-    bool is_working = (x->read.started && !x->read.finished) ||
+    bool is_working = (x->read.started && !x->read.finished) || x->check != NULL ||
                       controller_now(c) <= x->backup_until_ms || x->call == NULL;
     if (is_working ? restore_pause_tick(&x->pause, c, &x->call)
                    : controller_now(c) + RESTORE_REPLY_MARGIN_MS < x->call->deadline_ms) {
@@ -404,6 +405,7 @@ bool stream_restore_resume(struct call *call)
 
 void stream_restore_start(struct call *call, Sluice__StoreRestore *m)
 {
+    store_control_config(call->c); /* a later update that closes the store cancels the restore */
     struct stream_restore *x = xmalloc(sizeof *x);
     *x = (struct stream_restore){.c = call->c, .m = m};
     restore_hold_call(&x->call, call);

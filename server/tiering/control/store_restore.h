@@ -27,7 +27,7 @@ struct point_read {
     struct damage_report damage;
 };
 /* With `root` NULL it uses the cluster's keys, and with `at_ms` 0 the newest point. `done` is
- * called later. */
+ * called later, unless it is NULL. */
 void point_read_start(struct point_read *p, struct controller *c, struct object_store *const *store,
                       const uint8_t *root, uint64_t at_ms, void (*done)(struct point_read *));
 void point_read_end(struct point_read *p);

@@ -12,6 +12,7 @@ struct backup_walk_options {
     struct object_store *const *store; /* as in struct store_upload; not NULL at the start */
     const struct keys *keys;           /* of a cluster that has written or restored the backup */
     uint64_t at_ms;                    /* selects the point; 0: the newest */
+    const uint8_t *stream_id;          /* only this stream and its compacted copy; NULL: all */
     /* The newest objects that the store's owner has committed, or "". */
     char state[OBJECT_NAME_MAX], point[OBJECT_NAME_MAX];
     bool background;

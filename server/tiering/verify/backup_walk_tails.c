@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/error.h"
+#include "server/state/map_compaction.h"
 
 enum {
     BATCH_MEMORY = 16 << 20,
@@ -26,14 +27,22 @@ static int compare_parts(const void *left, const void *right)
                                   : (a->position > b->position) - (a->position < b->position);
 }
 
+static bool is_selected(const struct backup_walk *x, const struct backup_entry *e)
+{
+    const struct map_stream *s = cluster_map_stream_by_id(x->map, e->stream_id);
+    if (s == NULL) { /* an earlier point does not keep the streams that were deleted before it */
+        return x->o.at_ms == 0;
+    }
+    return x->o.stream_id == NULL ||
+           memcmp(map_stream_store_id(x->map, s), x->o.stream_id, sizeof s->id) == 0;
+}
+
 void walk_tails_begin(struct backup_walk *x)
 {
     const struct backup_table *table = &x->reader.catalog.table;
     x->sections = xcalloc(table->n + 1, sizeof *x->sections);
     for (const struct backup_entry *e = table->v; e < table->v + table->n; e++) {
-        /* An earlier point does not keep the streams that were deleted before it. */
-        if (e->section.len > 0 &&
-            (x->o.at_ms == 0 || cluster_map_stream_by_id(x->map, e->stream_id) != NULL)) {
+        if (e->section.len > 0 && is_selected(x, e)) {
             x->sections[x->n_sections++] =
                 (struct walk_part){.piece.place = e->section, .entry = e};
         }

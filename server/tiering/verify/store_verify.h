@@ -39,6 +39,17 @@ uint64_t store_verify_stats(struct controller *c, uint64_t *age_s);
 /* Has this node's shards check and repair the verification's damaged objects. */
 void store_verify_repair_here(struct controller *c, const Sluice__StoreVerification *m);
 
+/* ---- stream_check.c ---- */
+
+/* Reads a stream's tails in a restore point, and looks up its extents. Free the check before the
+ * leader's store is closed. */
+struct stream_check *stream_check_start(struct controller *c, uint64_t at_ms,
+                                        const uint8_t stream_id[16]);
+/* Call it on every tick. Returns SLUICE_E_NOT_READY, then 0 or an error with its message. */
+int stream_check_poll(struct stream_check *x, char err[ERR_MAX]);
+/* Accepts NULL. */
+void stream_check_free(struct stream_check *x);
+
 /* ---- controller_move.c ---- */
 
 /* Starts or resumes the comparison of the store with its copy at the location of `next`. */

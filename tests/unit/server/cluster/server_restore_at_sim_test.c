@@ -148,6 +148,25 @@ STORY(a_time_without_a_point_changes_nothing)
     CHECK(list_objects(STORE_OWNERS "00000002") == 0 && find_stream(w, "s") == NULL);
 }
 
+STORY(a_point_that_lacks_an_object_replaces_no_stream)
+{
+    backup_open(w);
+    put_records(w, 12);
+    run_ms(w, 2000);
+    put_records(w, 1);
+    Sluice__StoreRestore m = stream_request(await_point(w));
+    m.dry_run = true;
+    run_restore(w, &m);
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE); /* so that nothing is repaired */
+    run_ms(w, 1000);
+    CHECK(object_sim_delete(tier.store, object_with(0, false)));
+    CHECK(is_refused(w, &m, SLUICE_E_REFUSED, STORE_EXTENTS));
+    for (size_t n = list_objects(STORE_TAILS); n > 0; n--) {
+        CHECK(object_sim_delete(tier.store, tier.objects[n - 1].name));
+    }
+    CHECK(is_refused(w, &m, SLUICE_E_REFUSED, STORE_TAILS));
+}
+
 STORY(a_slow_store_delays_a_restore_beyond_its_request)
 {
     backup_open(w);
@@ -316,6 +335,7 @@ int main(void)
         cmocka_unit_test(a_cluster_moves_between_timelines_without_reusing_a_number),
         cmocka_unit_test(a_stream_that_is_being_restored_survives_the_loss_of_its_cluster),
         cmocka_unit_test(a_time_without_a_point_changes_nothing),
+        cmocka_unit_test(a_point_that_lacks_an_object_replaces_no_stream),
         cmocka_unit_test(a_slow_store_delays_a_restore_beyond_its_request),
         cmocka_unit_test(revived_credentials_are_listed),
         cmocka_unit_test(a_restored_stream_grants_nothing_to_a_later_user_of_the_same_name),
