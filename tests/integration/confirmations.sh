@@ -27,7 +27,8 @@ logs() {
     curl -fsS -o /dev/null --aws-sigv4 aws:amz:us-east-1:logs \
         --user "${AWS_ACCESS_KEY_ID:-test}:${AWS_SECRET_ACCESS_KEY:-test}" \
         -H 'Content-Type: application/x-amz-json-1.1' -H "X-Amz-Target: Logs_20140328.$1" \
-        -d "{\"logGroupName\": \"app\", \"logStreamName\": \"s\" ${2:-}}" "${KINESIS_ENDPOINTS%%,*}/"
+        -d "{\"logGroupName\": \"app\", \"logStreamName\": \"s\" ${2:-}}" \
+        "${KINESIS_ENDPOINTS%%,*}/"
 }
 # undo: runs the command that the last one has printed.
 undo() {

@@ -8,10 +8,13 @@
 enum { QUICK_MS = 1500, MILLION = 1000000 };
 enum { SIZE_CHECKS_MS = 11000 }; /* the first check of the size may only load the index */
 
+static unsigned feature_level; /* 0: the program's */
+
 static void tune_real_time(struct settings *s, unsigned node)
 {
     tier_tune(s, node);
     s->time_scale = 1;
+    s->test_features = feature_level;
 }
 
 /* Returns just after the first round, so that the next scheduled one is a minute away. */
@@ -143,6 +146,26 @@ static void a_deletion_survives_a_leader_change(void **state)
 {
     (void)state;
     run_seeds(deleted_while_a_leader_fails);
+}
+
+static void deleted_during_a_split(struct world *w)
+{
+    open_with_backup(w);
+    put_batches(w, 4, 10);
+    Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.name = (char *)"s";
+    client_send(dial(w, 0), FRAME_STREAM_RESHARD, &split, NULL, 0);
+    run_ms(w, w->seed * 130 % 900);
+    send_deletion(dial(w, 1));
+    await_removal(w, (uint64_t)2 * QUICK_MS);
+    CHECK(!status_has(w, "missed"));
+    check_undelete_has_all(w);
+}
+
+static void a_deletion_can_interrupt_a_split(void **state)
+{
+    (void)state;
+    run_seeds(deleted_during_a_split);
 }
 
 STORY(a_deletion_waits_for_a_backlog_of_uploads)
@@ -385,11 +408,25 @@ STORY(a_requested_point_has_everything_before_it)
     check_newest_backup_is_untouched(w);
 }
 
+STORY(below_level_15_only_a_deletion_waits)
+{
+    feature_level = FEATURE_LEVEL_POINTS - 1;
+    open_with_backup(w);
+    put_batches(w, 3, 10);
+    uint64_t rounds = count_rounds(w);
+    set_retention(w, RETENTION_HOURS - 1);
+    CHECK(count_rounds(w) == rounds && decode(take_point(w)).code == SLUICE_E_NOT_SUPPORTED);
+    send_deletion(dial(w, 0));
+    await_removal(w, QUICK_MS);
+    check_undelete_has_all(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_stream_is_deleted_quickly_and_restored_to_its_end),
         cmocka_unit_test(a_deletion_survives_a_leader_change),
+        cmocka_unit_test(a_deletion_can_interrupt_a_split),
         cmocka_unit_test(a_deletion_waits_for_a_backlog_of_uploads),
         cmocka_unit_test(a_hanging_store_delays_a_deletion_only_briefly),
         cmocka_unit_test(a_stream_without_a_majority_is_deleted),
@@ -402,6 +439,7 @@ int main(void)
         cmocka_unit_test(an_excluded_stream_waits_for_nothing),
         cmocka_unit_test(another_stream_without_a_leader_delays_no_trim),
         cmocka_unit_test(a_requested_point_has_everything_before_it),
+        cmocka_unit_test(below_level_15_only_a_deletion_waits),
     };
     if (getenv("TEST") != NULL) {
         cmocka_set_test_filter(getenv("TEST"));
