@@ -25,7 +25,8 @@
  *
  * Feature level 1 has exactly these, but for flag 2, which the controller does not give out below level 3, CLOCK, which needs level 5, and flag 4 and ITEMS, which only applications have (level 7), and FENCE and FORGET (level 8); a kind or version that is not known stops the replica (ENV_EXIT_FORMAT), because skipping it would make
  * replicas differ. STORED, PAGED, RELEASE and RETRACT need a store, and thus level 11.
- * RESTORING and RESTORED need level 12, and PRODUCERS needs level 13. */
+ * RESTORING and RESTORED need level 12, and PRODUCERS needs level 13. From level 15, STORED may
+ * extend a shard that is being restored, and CLOSE may mark a deletion. */
 #ifndef SLUICE_SHARD_ENTRY_H
 #define SLUICE_SHARD_ENTRY_H
 

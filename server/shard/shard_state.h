@@ -48,11 +48,12 @@ bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 
 /* ---- snapshot (shard_snapshot.c) ----
  * u16 version | u16 flags (1 opened, 2 closed, 4 manifest, 8 restoring, 16 restored,
- *   256 highest timestamp, 512 Kafka's producers)
+ *   256 highest timestamp, 512 Kafka's producers, 1024 expiry delay, 2048 losses)
  * | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
  * | [flag 4: manifest (manifest.h), if it has references]
  * | [flag 2048: losses (shard_losses.h)]
- * | [flag 256: u64 highest_ms] | [flag 512: Kafka's producers (dedupe.h)]
+ * | [flag 256: u64 highest_ms] | [flag 1024: u64 expiry_delay_ms]
+ * | [flag 512: Kafka's producers (dedupe.h)]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]
  * | [16 B id of the KMS key: shard_entry.h] | u32 CRC32C of all before
  * Version 1 is written where there is neither; nowhere are both. */

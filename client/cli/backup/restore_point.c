@@ -92,7 +92,7 @@ static int clear_name(struct cli *c, const Sluice__StoreRestore *m,
                 m->stream);
         return CLI_DONE;
     }
-    if (preview->lost_records > 0 || preview->omitted_records > 0) {
+    if (preview->omitted_records > 0) {
         return cli_error("the restore point lacks records of stream %s, so nothing was replaced. "
                          "Choose another time, or use --as NAME",
                          m->stream);

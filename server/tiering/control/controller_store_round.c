@@ -221,7 +221,6 @@ static void propose_status(struct controller *c)
         next.oldest_point_ms = oldest_ms != 0              ? oldest_ms
                                : next.oldest_point_ms != 0 ? next.oldest_point_ms
                                                            : x->point.time_ms;
-        next.round_interval_ms = backup_round_ms(c->settings);
     }
     if (store_control_propose(c, STORE_BACKUP_NAME, &next, on_committed)) {
         x->phase = ROUND_COMMITTING;

@@ -2,8 +2,9 @@
  *
  * A store belongs to one loop. Its functions are called there, and `done` runs there, never within
  * the call that submitted the request. A backend does its blocking work on threads of its own, so
- * a store that hangs delays nothing else. Every request, or page of a listing, ends within
- * OBJECT_TIMEOUT_MS and is not retried. Requests are independent and may complete in any order.
+ * a store that hangs delays nothing else. A request, or page of a listing, fails after
+ * OBJECT_TIMEOUT_MS without progress. The S3 backend retries transient errors for two seconds.
+ * Requests are independent and may complete in any order.
  *
  * The backends are store_s3.c and store_directory.c, and the simulator's. Names are
  * relative to the store's prefix, and consist of lower-case letters, digits, '.', '-' and '/'. */
@@ -30,7 +31,8 @@ enum {
 #define OBJECT_STORE_MARKER "sluice-store"
 
 enum object_op {
-    /* Stores `data` durably under `name`. An existing object is kept, with -EEXIST. */
+    /* Stores `data` durably under `name`. An existing object is kept, with -EEXIST, except by
+     * stores without conditional writes. */
     OBJECT_PUT,
     /* Reads up to `len` bytes from `offset` into a new `data`, and sets `len` to their number,
      * which is smaller only at or beyond the object's end. -ENOENT if there is no such object. A
