@@ -148,6 +148,18 @@ STORY(a_time_without_a_point_changes_nothing)
     CHECK(list_objects(STORE_OWNERS "00000002") == 0 && find_stream(w, "s") == NULL);
 }
 
+STORY(a_cluster_at_an_earlier_level_refuses_a_time)
+{
+    tier.level = FEATURE_LEVEL_POINTS - 1;
+    backup_open(w);
+    put_records(w, 2);
+    const Sluice__StoreRestore m = stream_request(await_point(w));
+    delete_stream(w);
+    CHECK(is_refused(w, &m, SLUICE_E_NOT_SUPPORTED, "") && find_stream(w, "s") == NULL);
+    restore_stream_at(w, 0);
+    CHECK(current_stream(w)->open[0]->shard == 10001);
+}
+
 STORY(a_point_that_lacks_an_object_replaces_no_stream)
 {
     backup_open(w);
@@ -219,6 +231,20 @@ static void change_connection(struct world *w, Sluice__ConnectionChange__Change 
     ask_leader(w, FRAME_CONNECTION_CHANGE, &m);
 }
 
+static void set_trust(struct world *w, const char *operation, const char *user)
+{
+    char document[256];
+    snprintf(document, sizeof document,
+             "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Principal\":"
+             "{\"AWS\":\"" ADMIN "%s\"},\"Action\":\"sts:AssumeRole\"}]}",
+             user);
+    Sluice__IamRequest m = SLUICE__IAM_REQUEST__INIT;
+    m.operation = TEXT(operation);
+    m.role = TEXT("deploy");
+    m.document = document;
+    ask_leader(w, FRAME_IAM_CHANGE, &m);
+}
+
 static bool lists(const Sluice__StoreRestoreReply *r, const char *name, const char *key_id,
                   const char *change)
 {
@@ -240,7 +266,9 @@ STORY(revived_credentials_are_listed)
     make_user(admin, "unchanged");
     change_connection(w, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "same", "first");
     change_connection(w, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "rotated", "first");
+    set_trust(w, "CreateRole", "ann");
     uint64_t at_ms = await_point(w);
+    set_trust(w, "UpdateAssumeRolePolicy", "unchanged");
     change_connection(w, SLUICE__CONNECTION_CHANGE__CHANGE__UPDATE, "rotated", "second");
     change_access(w, SLUICE__ACCESS_CHANGE__KIND__KEY_DISABLE, "ann", ann.id);
     change_access(w, SLUICE__ACCESS_CHANGE__KIND__USER_DISABLE, "bob", "");
@@ -255,8 +283,9 @@ STORY(revived_credentials_are_listed)
     replies[1] = restore_cluster_at(w, at_ms);
     for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
         const Sluice__StoreRestoreReply *r = replies[i];
-        CHECK(r->n_revived == 6 && r->revived_total == 6 && r->next_point->time_ms > at_ms);
+        CHECK(r->n_revived == 7 && r->revived_total == 7 && r->next_point->time_ms > at_ms);
         CHECK(lists(r, "rotated", "", "secret changed"));
+        CHECK(lists(r, "deploy", "", "trust policy changed"));
         CHECK(lists(r, "ann", ann.id, "deactivated"));
         CHECK(lists(r, "bob", "", "deactivated") && lists(r, "bob", bob.id, "deactivated"));
         CHECK(lists(r, "eve", "", "deleted") && lists(r, "eve", eve.id, "deleted"));
@@ -335,6 +364,7 @@ int main(void)
         cmocka_unit_test(a_cluster_moves_between_timelines_without_reusing_a_number),
         cmocka_unit_test(a_stream_that_is_being_restored_survives_the_loss_of_its_cluster),
         cmocka_unit_test(a_time_without_a_point_changes_nothing),
+        cmocka_unit_test(a_cluster_at_an_earlier_level_refuses_a_time),
         cmocka_unit_test(a_point_that_lacks_an_object_replaces_no_stream),
         cmocka_unit_test(a_slow_store_delays_a_restore_beyond_its_request),
         cmocka_unit_test(revived_credentials_are_listed),
