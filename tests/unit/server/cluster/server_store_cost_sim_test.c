@@ -142,14 +142,15 @@ STORY(quiet_shards_stay_within_their_requests_and_bytes)
     }
     const struct shard_state *state = &leading_shard(w)->state;
     CHECK(state->first > 0 && state->manifest.released > state->first);
-    CHECK(bill.requests[IN_EXTENTS][OBJECT_DELETE] > 0);
+    const uint64_t *extents = bill.requests[IN_EXTENTS];
+    CHECK(extents[OBJECT_DELETE] > 0 && 2 * extents[OBJECT_DELETE] < extents[OBJECT_PUT]);
     for (size_t i = IN_EXTENTS + 1; i < N_DIRECTORIES; i++) {
         others += count_requests(i);
     }
     CHECK(count_requests(IN_EXTENTS) <= 2 * shard_hours);
-    CHECK(others <= 750 * (uint64_t)hours);
-    CHECK(bill.bytes[IN_TAILS] <= 1350 * (60 * shard_hours));
-    CHECK(bill.bytes[IN_STATES] + bill.bytes[IN_POINTS] <= 600 * (60 * shard_hours));
+    CHECK(others <= 700 * (uint64_t)hours);
+    CHECK(bill.bytes[IN_TAILS] <= 1200 * (60 * shard_hours));
+    CHECK(bill.bytes[IN_STATES] + bill.bytes[IN_POINTS] <= 300 * (60 * shard_hours));
 }
 
 int main(void)
