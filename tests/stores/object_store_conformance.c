@@ -22,6 +22,10 @@ static void test_put_keeps_existing_object(void **state)
     object_request_free(r);
     expect_status(store, put_request("a/b/c", 20, 2), -EEXIST);
     expect_data(store, get_request("a/b/c", 0, 100), 10, 1);
+    r = put_request("a/b/c", 20, 2);
+    r->replace = true;
+    expect_status(store, r, 0);
+    expect_data(store, get_request("a/b/c", 0, 100), 20, 2);
     expect_status(store, get_request("a/b/c/d", 0, 10), -ENOENT);
     expect_status(store, get_request("a/b/d", 0, 0), -ENOENT);
     expect_status(store, put_request("empty", 0, 0), 0);

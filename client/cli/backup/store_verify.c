@@ -113,6 +113,10 @@ void store_verifications_print(Sluice__StoreReply *r)
         cli_time_text(v->began_ms, time);
         printf("verification:  %s%s%sbegun %s: ", v->url[0] != '\0' ? "of the copy at " : "",
                sanitize(v->url), v->url[0] != '\0' ? ", " : "", time);
+        if (v->point_ms != 0) {
+            cli_time_text(v->point_ms, time);
+            printf("restore point %s, ", time);
+        }
         print_result(v);
     }
 }

@@ -4,6 +4,7 @@
 #define SLUICE_BACKUP_WALK_H
 
 #include "server/keys/keys.h"
+#include "server/state/backup_entry.h"
 #include "server/tiering/verify/paced_reader.h"
 #include "server/tiering/verify/verify_report.h"
 
@@ -20,6 +21,8 @@ struct backup_walk_options {
     bool quick;         /* extents are looked up in listings, unless they are suspects */
     bool only_suspects; /* only the offsets of the suspects are checked */
     bool with_deleted;  /* and all of deleted streams */
+    /* If not NULL, also the records that this later table no longer has. */
+    const struct backup_table *later;
     const struct verify_report *suspects;
     struct verify_report *report; /* empty at first */
 };

@@ -36,6 +36,10 @@ static enum walk_depth choose_depth(const struct backup_walk *x, const struct wa
     const struct extent_shard shard = walk_shard_of(e);
     bool wanted = !x->o.only_suspects ||
                   (x->o.with_deleted && cluster_map_stream_by_id(x->map, e->stream_id) == NULL);
+    if (x->o.later != NULL) {
+        const struct backup_entry *later = backup_table_find(x->o.later, e->stream_id, e->shard);
+        wanted |= later == NULL || object->from < later->first;
+    }
     for (size_t i = 0; i < x->o.suspects->n_damage; i++) {
         const struct object_damage *d = &x->o.suspects->damage[i].object;
         if (d->from < object->to && object->from < d->to &&

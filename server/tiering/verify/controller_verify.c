@@ -92,6 +92,23 @@ static void log_result(struct controller *c, const Sluice__StoreVerification *m)
     }
 }
 
+/* After the newest point, a random earlier one is verified. While that is damaged, it is verified
+ * again every hour, which keeps the alert firing. */
+static void choose_earlier_point(struct controller *c)
+{
+    struct store_verifier *x = c->store->verifier;
+    uint64_t oldest_ms = store_backup_status(c)->oldest_point_ms, newest_ms = x->report.point_ms;
+    bool is_damaged = x->report.damaged > x->report.repaired;
+    if (x->at_ms != 0) {
+        x->damaged_earlier_ms = is_damaged && x->report.error[0] == '\0' ? x->at_ms : 0;
+    } else if (x->damaged_earlier_ms != 0) {
+        x->earlier_ms = x->damaged_earlier_ms;
+    } else if (!is_damaged && oldest_ms != 0 && oldest_ms < newest_ms) {
+        uint64_t span_ms = newest_ms - oldest_ms; /* the oldest are about to be deleted */
+        x->earlier_ms = newest_ms - env_random_below(c->o.env, span_ms - span_ms / 16);
+    }
+}
+
 static void finish(struct controller *c)
 {
     struct store_verifier *x = c->store->verifier;
@@ -99,7 +116,12 @@ static void finish(struct controller *c)
     replace_result(&x->ended, verify_report_describe(&x->report, &x->header));
     x->ended_at_ms = controller_now(c);
     log_result(c, x->ended);
-    c->o.node->lanes[0]->metrics.store_damaged_total += x->ended->damaged;
+    if (x->report.error[0] == '\0') {
+        c->o.node->lanes[0]->metrics.store_damaged_total += x->ended->damaged;
+    }
+    if (x->header.scheduled) {
+        choose_earlier_point(c);
+    }
     if (x->report.error[0] == '\0' && x->at_ms == 0) {
         replace_result(&x->last, message_clone(&x->ended->base));
         x->unsaved = true;
@@ -131,6 +153,9 @@ static void start_walk(struct controller *c)
                                     .with_deleted = !again || x->report.truncated,
                                     .suspects = again ? &x->report : &x->suspects,
                                     .report = again ? &x->recheck : &x->report};
+    if (x->header.scheduled && x->at_ms != 0) {
+        o.later = &c->store->rounds.catalog.table;
+    }
     if (is_owner(c)) {
         snprintf(o.state, sizeof o.state, "%s", store_backup_status(c)->state);
         snprintf(o.point, sizeof o.point, "%s", store_backup_status(c)->point);
@@ -227,8 +252,9 @@ static void start(struct controller *c, const Sluice__StoreChange *m, uint64_t i
     x->header.began_ms = controller_time(c);
     x->header.scheduled = m == NULL;
     x->header.quick = m == NULL || m->quick;
-    x->at_ms = m != NULL ? m->at_ms : 0;
-    x->thorough = m != NULL || x->moved;
+    x->at_ms = m != NULL ? m->at_ms : x->earlier_ms;
+    x->earlier_ms = 0;
+    x->thorough = m != NULL || (x->moved && x->at_ms == 0);
     if (last != NULL) {
         verify_add_suspects(&x->suspects, last->damage, last->n_damage);
     }
@@ -258,9 +284,10 @@ static void schedule(struct controller *c)
     if (x->next_ms == 0) {
         x->next_ms = now + (x->moved ? 0 : hour_ms(c));
     }
-    if (now >= x->next_ms && now >= x->ended_at_ms + RESULT_MS && c->store->objects != NULL &&
+    bool is_time = now >= x->next_ms || x->earlier_ms != 0;
+    if (is_time && now >= x->ended_at_ms + RESULT_MS && c->store->objects != NULL &&
         store_config_backs_up(c->store->config.m) && is_owner(c) && !store_move_is_running(c)) {
-        x->next_ms = now + hour_ms(c);
+        x->next_ms = x->earlier_ms != 0 ? x->next_ms : now + hour_ms(c);
         start(c, NULL, env_random_u64(c->o.env));
     }
 }
@@ -274,9 +301,10 @@ void store_verify_tick(struct controller *c)
     if (x->phase == VERIFY_IDLE) {
         schedule(c);
     } else if (x->phase == VERIFY_ASKING && x->replies_pending == 0) {
-        if (!x->header.scheduled || is_due(c)) {
+        if (!x->header.scheduled || x->at_ms != 0 || is_due(c)) {
             start_walk(c);
         } else {
+            x->earlier_ms = x->damaged_earlier_ms;
             clear_work(x);
         }
     } else if (x->phase == VERIFY_WALKING && backup_walk_tick(x->walk)) {

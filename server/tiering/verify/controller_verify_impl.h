@@ -36,6 +36,8 @@ struct store_verifier {
     bool unsaved;
     uint64_t next_ms; /* of the next check whether a scheduled verification is due; 0: not set */
     bool moved;       /* the store has moved to a location that was not verified */
+    /* The time of an earlier point to verify next, and of one that was damaged; 0: none. */
+    uint64_t earlier_ms, damaged_earlier_ms;
     struct store_move *move;
 };
 

@@ -126,10 +126,9 @@ function renderVerification(last: Verification | null | undefined): Child {
 }
 
 function renderDamage(store: StoreReply, name: string | undefined): Child {
-	const all = [
-		...(store.last_verification?.damage ?? []),
-		...store.nodes.flatMap((n) => n.damage),
-	];
+	const all = [store.verification, store.last_verification, ...store.nodes].flatMap(
+    (found) => found?.damage ?? [],
+  );
 	const shown = all.filter(
 		(d) => !d.repaired && (name === undefined || d.stream === name),
 	);

@@ -2,7 +2,9 @@
 #include "server_damage_fixture.h"
 
 #include "server/tiering/store/backup_point.h"
-#include "server/tiering/verify/store_verify.h"
+#define node_up controller_node_up /* the fixture has a function of this name */
+#include "server/tiering/verify/controller_verify_impl.h"
+#undef node_up
 #include "server/tiering/verify/verify_report.h"
 
 #define STORE_CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
@@ -186,6 +188,36 @@ STORY(a_repaired_extent_serves_earlier_points)
     CHECK(describe_store(w)->last_verification->repaired == 1);
 }
 
+STORY(damage_that_only_earlier_points_need_is_reported_every_hour)
+{
+    char trimmed[OBJECT_NAME_MAX];
+    build_store(w);
+    run_ms(w, 2 * (uint64_t)HOUR_MS);
+    const Sluice__StoreReply *r = describe_store(w);
+    CHECK(r->verification->point_ms != 0 && is_intact(r->verification));
+    CHECK(r->verification->id != r->last_verification->id); /* an earlier point was sampled */
+    snprintf(trimmed, sizeof trimmed, "%s", object_with(0, false));
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){16, w->stream_id};
+    trim.offset = small[0].batches * RECORDS;
+    ask_leader(w, FRAME_STREAM_TRIM, &trim, NULL, 0);
+    run_ms(w, HOUR_MS);
+    CHECK(leading_shard(w)->state.first == small[0].batches * RECORDS);
+    CHECK(object_sim_delete(tier.store, trimmed));
+    unsigned node = controller_leader(w);
+    w->nodes[node].node->controller->store->verifier->earlier_ms = r->backup->recovery_ms;
+    for (unsigned i = 0; i < 3; i++) {
+        uint64_t found = metrics_of(w, node)->store_damaged_total;
+        run_ms(w, 3 * (uint64_t)HOUR_MS);
+        CHECK(metrics_of(w, node)->store_damaged_total > found);
+    }
+    r = describe_store(w);
+    CHECK(is_intact(r->last_verification));
+    const Sluice__StoreVerification *v = r->verification;
+    v = v->ended_ms != 0 ? v : await_verification(w, v->id);
+    CHECK(v->n_damage == 1 && strcmp(v->damage[0]->object, trimmed) == 0);
+}
+
 STORY(one_runs_at_a_time_and_an_outage_is_no_damage)
 {
     build_store(w);
@@ -235,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_backup_is_repaired_and_damage_stays_reported_without_a_request),
         cmocka_unit_test(a_repaired_extent_serves_earlier_points),
+        cmocka_unit_test(damage_that_only_earlier_points_need_is_reported_every_hour),
         cmocka_unit_test(one_runs_at_a_time_and_an_outage_is_no_damage),
         cmocka_unit_test(a_drill_verifies_without_writing),
         cmocka_unit_test(each_object_is_repaired_or_reported_and_a_restore_agrees)};
