@@ -508,6 +508,8 @@ CLUSTER = [
     store_change("INCLUDE", lambda t: {"stream": t.stream}),
     store_change("TAKE_OVER"),
     store_change("POINT", control="REFUSED"),  # the store has no passphrase
+    store_change("VERIFY", control=NOT_FOUND),  # the store has no backup
+    store_change("CANCEL_VERIFY", control=NOT_FOUND),
     store_change("KEEP_SERVING", control="REFUSED"),  # no other cluster has replaced this one
     native(
         "store_restore",
