@@ -33,7 +33,7 @@ static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__St
 {
     Sluice__StoreRestore request = *m;
     struct owner_wait wait = {0};
-    request.force = cli_flag(c, "force");
+    request.force = cli_has(c, "force") && cli_flag(c, "force"); /* `store verify` has none */
     request.owner_mark = TEXT(OWNER_WAIT_START);
     for (;;) {
         int status = restore_request(c, &request, r);
