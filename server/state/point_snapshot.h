@@ -2,7 +2,7 @@
  *
  * It lacks the keys and the token key, and consists of two snapshots. The private one has the
  * users, jobs, connections and settings. It must not be compressed, because the compressed size
- * would tell someone who can store a text whether it resembles a secret. */
+ * would show someone who can store a text whether it resembles a secret. */
 #ifndef SLUICE_POINT_SNAPSHOT_H
 #define SLUICE_POINT_SNAPSHOT_H
 

@@ -21,7 +21,7 @@ void shard_origin_set_delay(struct map_shard *shard, const struct map_stream *s,
                             const struct shard_origin *previous, const struct backup_entry *e,
                             uint64_t now_ms);
 /* Returns by how much to lower `horizon_ms`, the time before which records expire. The result is 0
- * once the horizon has passed the restore, so that later records of an open shard expire on time. */
+ * once the horizon has passed the restore, so that an open shard's later records expire on time. */
 uint64_t shard_origin_delay_at(const struct shard_origin *o, uint64_t horizon_ms);
 /* Returns the longest such delay among the stream's shards. */
 uint64_t map_stream_delay_at(const struct map_stream *s, uint64_t horizon_ms);

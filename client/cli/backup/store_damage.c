@@ -16,12 +16,12 @@ json_t *store_damage_json(Sluice__StoreDamage **damage, size_t n)
     json_t *all = json_array();
     for (size_t i = 0; i < n; i++) {
         Sluice__StoreDamage *d = damage[i];
-        json_array_append_new(
-            all, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:b}", "object",
-                           sanitize(d->object), "problem", sanitize(d->problem), "stream",
-                           sanitize(d->stream), "account", sanitize(d->account), "shard",
-                           (json_int_t)d->shard, "from_offset", (json_int_t)d->from_offset,
-                           "to_offset", (json_int_t)d->to_offset, "repaired", d->repaired));
+        json_array_append_new(all, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:b}", "object",
+                                             sanitize(d->object), "problem", sanitize(d->problem),
+                                             "stream", sanitize(d->stream), "account",
+                                             sanitize(d->account), "shard", (json_int_t)d->shard,
+                                             "from_offset", (json_int_t)d->from_offset, "to_offset",
+                                             (json_int_t)d->to_offset, "repaired", d->repaired));
     }
     return all;
 }

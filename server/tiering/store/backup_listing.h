@@ -2,7 +2,7 @@
  *
  * A store lists only forwards, and may have half a million names for each year in which it deleted
  * nothing. The search skips ahead and bisects, which takes about ten requests more than the result
- * itself. It relies on times rising among one owner's points, but not from one owner to the next. */
+ * itself. It relies on times rising among one owner's points, but not between owners. */
 #ifndef SLUICE_BACKUP_LISTING_H
 #define SLUICE_BACKUP_LISTING_H
 
