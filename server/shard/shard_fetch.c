@@ -107,7 +107,7 @@ static void fill_reply(struct shard *s, Sluice__FetchReply *reply, uint64_t next
     reply->log_time_ms = s->state.time_ms;
     reply->shard_created_s = s->state.identity.created_s;
     reply->millis_behind = shard_millis_behind(s, next_offset);
-    if (shard_shows_closed(s) && next_offset == s->state.next) {
+    if (shard_shows_closed(s) && next_offset >= s->state.next) {
         reply->closed = true;
         reply->children = s->state.children;
         reply->n_children = s->state.n_children;
@@ -247,8 +247,9 @@ static void step(struct shard *s, struct request *r, bool may_wait)
 {
     struct fetch *f = &r->u.fetch;
     end_timer(r); /* whatever follows, the request may be gone after it */
-    if (shard_was_cut(s)) {
-        f->offset = min_u64(f->offset, s->state.next);
+    if (shard_was_cut(s) && shard_shows_closed(s) && f->offset > s->state.next) {
+        answer_empty(s, r); /* with its own offset: clients reject a reply that moves them back */
+        return;
     }
     if (shard_answer_if_stale(s, r) || !shard_offset_ready(s, f->offset, resume_step, r)) {
         return;

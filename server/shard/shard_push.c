@@ -114,7 +114,7 @@ static void fill(const struct subscription *u, Sluice__Push *m)
     m->previous_ms = shard_previous_ms(s, u->offset);
     m->end_offset = s->state.next;
     m->millis_behind = shard_millis_behind(s, u->offset);
-    if (u->end == 0 && shard_shows_closed(s) && u->offset == s->state.next) {
+    if (u->end == 0 && shard_shows_closed(s) && u->offset >= s->state.next) {
         m->closed = true;
         m->children = s->state.children;
         m->n_children = s->state.n_children;
@@ -236,7 +236,7 @@ static void step(struct subscription *u)
             end(u, SLUICE_E_EXPIRED, NULL);
             return;
         }
-        if (shard_shows_closed(s) && u->offset == s->state.next) {
+        if (shard_shows_closed(s) && u->offset >= s->state.next) {
             send_empty(u);
             return;
         }
@@ -436,8 +436,9 @@ void shard_subscribe(struct shard *s, struct request *r)
         shard_not_leader(s, r);
         return;
     }
-    if (shard_was_cut(s)) {
-        r->u.subscribe.offset = min_u64(r->u.subscribe.offset, s->state.next);
+    if (shard_was_cut(s) && shard_shows_closed(s) && r->u.subscribe.offset > s->state.next) {
+        take(s, r); /* at its own offset: clients reject a push that moves them back */
+        return;
     }
     if (!shard_index_ready(s, r->u.subscribe.offset, 0, resume_subscribe, r)) {
         return;

@@ -23,7 +23,7 @@ static void check_closed_for_good(struct world *w, uint32_t child_above)
     struct client *c = dial(w, await_leader(w, NO_NODE));
     CHECK(put(c, NULL, 0, 1).code == SLUICE_E_CLOSED);
     struct answer beyond = fetch(c, end_offset() + 30, 0);
-    CHECK(beyond.code == 0 && beyond.closed && beyond.next == end_offset());
+    CHECK(beyond.code == 0 && beyond.closed && beyond.next == end_offset() + 30);
     /* Its producers are not in the backup, so it must not deny a batch. */
     CHECK(resolve(c, &(struct producer){.id = {1}}, 0).outcome ==
           SLUICE__RESOLVE_REPLY__OUTCOME__UNKNOWN);
