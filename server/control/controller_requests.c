@@ -136,6 +136,11 @@ static void lead_create(struct call *call)
         call_error(call, code, why);
         return;
     }
+    if (store_guard_holds_name(c, m->account, m->name)) {
+        sluice__stream_create__free_unpacked(m, NULL);
+        call_error(call, SLUICE_E_EXISTS, "a stream of this name is being restored");
+        return;
+    }
     unsigned all = replica_count_nodes(c->map);
     if (all == 0) {
         sluice__stream_create__free_unpacked(m, NULL);

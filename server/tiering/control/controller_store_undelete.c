@@ -12,11 +12,13 @@
 #include "server/state/map_compaction.h"
 #include "server/state/restore_image.h"
 #include "server/tiering/control/store_copy.h"
+#include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/verify/store_verify.h"
 
 enum { BACKUP_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
+enum { NAME_HOLD_MS = 10000, NAME_WATCH_MS = 600000 };
 
 struct stream_restore {
     struct controller *c;
@@ -73,6 +75,58 @@ void stream_restore_cancel(struct controller *c)
         }
         free_restore(x);
     }
+}
+
+/* ---- the name ----
+ *
+ * To replace a stream, a client checks the point, deletes the stream, and requests the restore.
+ * Kafka clients create a missing topic at once, so they would take the name before the last step. */
+
+static bool is_name_of(const struct replaced_stream *r, const char *account, const char *name)
+{
+    return strcmp(r->name, name) == 0 && strcmp(r->account, account) == 0;
+}
+
+static void watch_name(struct controller *c, const Sluice__StoreRestore *m, uint64_t for_ms)
+{
+    struct replaced_stream *all = c->store->guard->replaced, *r = all;
+    for (size_t i = 0; i < REPLACED_STREAMS_MAX && !is_name_of(r, m->account, m->stream); i++) {
+        if (is_name_of(&all[i], m->account, m->stream) ||
+            all[i].watched_until_ms < r->watched_until_ms) {
+            r = &all[i];
+        }
+    }
+    snprintf(r->account, sizeof r->account, "%s", m->account);
+    snprintf(r->name, sizeof r->name, "%s", m->stream);
+    r->watched_until_ms = controller_now(c) + for_ms;
+    r->held_until_ms = controller_now(c) + NAME_HOLD_MS;
+}
+
+static void renew_held_names(struct controller *c)
+{
+    uint64_t now = controller_now(c);
+    for (size_t i = 0; i < REPLACED_STREAMS_MAX; i++) {
+        struct replaced_stream *r = &c->store->guard->replaced[i];
+        const struct map_stream *s =
+            now < r->held_until_ms ? cluster_map_stream(c->map, r->account, r->name) : NULL;
+        if (s != NULL) {
+            bool is_pending = now < r->watched_until_ms || s->status == STREAM_DELETING;
+            r->held_until_ms = is_pending ? now + NAME_HOLD_MS : 0;
+        }
+    }
+}
+
+bool store_guard_holds_name(struct controller *c, const char *account, const char *name)
+{
+    const struct map_stream *s = cluster_map_stream(c->map, account, name);
+    const struct stream_restore *x = c->store->stream_restore;
+    bool held = x != NULL && !x->m->dry_run && x->m->as_name[0] == '\0' &&
+                strcmp(x->m->stream, name) == 0 && strcmp(x->m->account, account) == 0;
+    for (size_t i = 0; i < REPLACED_STREAMS_MAX && !held; i++) {
+        const struct replaced_stream *r = &c->store->guard->replaced[i];
+        held = controller_now(c) < r->held_until_ms && is_name_of(r, account, name);
+    }
+    return held && (s == NULL || s->status == STREAM_DELETING);
 }
 
 /* ---- the source ---- */
@@ -335,6 +389,10 @@ static bool await_backup(struct stream_restore *x)
 
 static void adopt(struct stream_restore *x, struct stream_source *source)
 {
+    const Sluice__StoreRestore *m = x->m;
+    if (x->check != NULL || (!m->dry_run && m->at_ms != 0 && m->as_name[0] == '\0')) {
+        watch_name(x->c, m, m->dry_run ? NAME_WATCH_MS : 0);
+    }
     struct call *call = release_call(x);
     if (call != NULL) {
         store_adopt_stream(call, x->m, source);
@@ -373,6 +431,7 @@ static void advance(struct stream_restore *x)
 
 void stream_restore_tick(struct controller *c)
 {
+    renew_held_names(c);
     struct stream_restore *x = c->store->stream_restore;
     if (x == NULL) {
         return;

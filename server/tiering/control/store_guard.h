@@ -13,5 +13,7 @@ bool store_guard_holds_retention(struct call *call, const struct map_stream *str
                                  const struct controller_entry *e);
 /* Returns true if a DELETING stream must stay in the map, because the backup lacks its end. */
 bool store_guard_holds_deletion(struct controller *c, const struct map_stream *stream);
+/* Returns true if no stream may be created with this name, because a restore is about to use it. */
+bool store_guard_holds_name(struct controller *c, const char *account, const char *name);
 
 #endif

@@ -16,6 +16,15 @@ struct guard_demand {
     uint64_t began_ms, retry_ms; /* monotonic */
 };
 
+/* A live stream that a client may be about to delete and restore. */
+struct replaced_stream {
+    char account[16], name[NAME_MAX_LEN + 1];
+    uint64_t watched_until_ms; /* monotonic, like the next */
+    uint64_t held_until_ms;    /* its name is kept for the restore */
+};
+
+enum { REPLACED_STREAMS_MAX = 16 };
+
 struct store_guard {
     TAILQ_HEAD(, guard_waiter) waiters;
     unsigned n_waiters;
@@ -27,6 +36,7 @@ struct store_guard {
     Sluice__RestorePoint last; /* of the last round that this node has committed */
     char missed[ERR_MAX];      /* describes the last deletion that did not wait to the end */
     uint64_t missed_until_ms;
+    struct replaced_stream replaced[REPLACED_STREAMS_MAX]; /* controller_store_undelete.c */
 };
 
 /* ---- controller_store_guard.c ---- */

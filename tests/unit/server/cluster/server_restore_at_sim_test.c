@@ -179,6 +179,41 @@ STORY(a_point_that_lacks_an_object_replaces_no_stream)
     CHECK(is_refused(w, &m, SLUICE_E_REFUSED, STORE_TAILS));
 }
 
+static int try_create(struct world *w)
+{
+    uint8_t id[16];
+    env_random(w->env, id, sizeof id);
+    Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+    m.name = TEXT("s");
+    m.shards = 1;
+    m.request_id = ID(id);
+    return decode(ask(w, 2, FRAME_STREAM_CREATE, &m)).code;
+}
+
+STORY(a_client_cannot_take_the_name_during_a_replacement)
+{
+    backup_open(w);
+    put_records(w, 2);
+    Sluice__StoreRestore m = stream_request(await_point(w));
+    struct view before = view_records(w);
+    m.dry_run = true;
+    run_restore(w, &m);
+    run_ms(w, 15000); /* the operator confirms */
+    CHECK(try_create(w) == SLUICE_E_EXISTS);
+    delete_stream(w);
+    CHECK(try_create(w) == SLUICE_E_EXISTS && find_stream(w, "s") == NULL);
+    restore_stream_at(w, m.at_ms);
+    CHECK(views_equal(view_records(w), before));
+    delete_stream(w);
+    CHECK(try_create(w) == SLUICE_E_OK); /* the restore has released the name */
+    run_ms(w, 2000);
+
+    run_restore(w, &m); /* this time no restore follows */
+    delete_stream(w);
+    run_ms(w, 10000);
+    CHECK(try_create(w) == SLUICE_E_OK);
+}
+
 STORY(a_slow_store_delays_a_restore_beyond_its_request)
 {
     backup_open(w);
@@ -366,6 +401,7 @@ int main(void)
         cmocka_unit_test(a_time_without_a_point_changes_nothing),
         cmocka_unit_test(a_cluster_at_an_earlier_level_refuses_a_time),
         cmocka_unit_test(a_point_that_lacks_an_object_replaces_no_stream),
+        cmocka_unit_test(a_client_cannot_take_the_name_during_a_replacement),
         cmocka_unit_test(a_slow_store_delays_a_restore_beyond_its_request),
         cmocka_unit_test(revived_credentials_are_listed),
         cmocka_unit_test(a_restored_stream_grants_nothing_to_a_later_user_of_the_same_name),
