@@ -16,6 +16,12 @@ restore() { "$sluice" cluster restore "$url" "$@"; }
 restore_all() { restore --passphrase-file "$work/passphrase" "$@"; }
 put() { echo "$1" | "$sluice" put orders --key k; }
 records() { "$sluice" get orders | paste -sd,; }
+start_consumer() { # NAME OPTION...
+    "$sluice" consume "$1" orders "${@:2}" >"$work/$1.out" 2>"$work/$1.err" &
+    consumers+=($!)
+    started_pids+=($!)
+}
+consumed() { echo "$(paste -sd, "$work/fetching.out") $(paste -sd, "$work/pushed.out")"; }
 recovery_ms() { "$sluice" -o json store describe | jq .backup.recovery_ms; }
 is_backed_up() { [ "$(recovery_ms)" -gt "$1" ]; }
 # put_and_mark N: puts a record, and sets `mark` to the time of a point that has it.
@@ -44,11 +50,18 @@ check "with both ways" says "--as NAME.*--replace"
 check "a dry run succeeds" exits 0 restore --stream orders --at "$early" --replace --dry-run
 check "and names the point" says "^restore point: $early"
 check "nothing has changed" test "$(records)" = 1,2
+start_consumer fetching
+start_consumer pushed --push
+must "consumers have read past the point" until_prints 20 "1,2 1,2" consumed
 check "the stream is replaced" exits 0 restore --stream orders --at "$early" --replace
 check "it has the early record" until_prints 5 1 records
 put_and_mark 3
+check "the consumers continue with the next record" until_prints 20 "1,2,3 1,2,3" consumed
 check "the abandoned timeline returns" exits 0 restore --stream orders --at "$late" --replace
 check "with its records" until_prints 5 1,2 records
+put_and_mark 6
+check "the consumers continue again" until_prints 20 "1,2,3,6 1,2,3,6" consumed
+kill "${consumers[@]}"
 
 must "the user is deleted" exits 0 "$sluice" user delete ann
 put_and_mark 4
@@ -66,3 +79,25 @@ check "it has the early record" until_prints 5 1 records
 put_and_mark 5
 check "the new cluster undoes that" exits 0 restore --stream orders --at "$late" --replace
 check "from the former owner's point" until_prints 5 1,2 records
+
+must "that cluster stops" exits 0 "$cluster" down --dir "$work/new"
+url=file://$work/store/b
+single_start "$work/auth" --auth on --lanes 1 --store-directory "$work/store" --time-scale 60 \
+    --data "$work/auth/data"
+must "a node with authentication starts" until_ok 30 single_ready
+read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY <"$work/auth/data/administrator"
+export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+must "its backup starts" exits 0 "$sluice" store set "$url" --passphrase-file "$work/passphrase"
+must "it has a stream" exits 0 "$sluice" stream create orders --shards 1
+put_and_mark 1
+must "which is deleted" exits 0 "$sluice" stream delete orders
+echo '{"Statement": [{"Effect": "Allow", "Action": ["sluice:Restore", "kinesis:*"],
+    "Resource": "*"}], "Version": "2012-10-17"}' >"$work/policy"
+must "a policy only allows restores" exits 0 "$sluice" policy set restorer "$work/policy"
+must "a user is created for it" exits 0 "$sluice" user create bob
+must "and gets it" exits 0 "$sluice" policy attach restorer --user bob
+read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY < \
+    <("$sluice" -o json user key create bob | jq -r '"\(.access_key) \(.secret)"')
+check "that user cannot follow a restore" exits 3 restore --stream orders
+check "and is told why" says "need sluice:GetClusterStatus"
+check "but it succeeds" until_prints 10 1 records

@@ -206,13 +206,14 @@ static void report_node_error(const Sluice__StoreReply *r, char error[ERR_MAX])
     }
 }
 
-/* Returns false if the cluster has not replied. `error` is NULL if errors are not to be printed. */
-static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shards, char *error)
+/* Returns 0 if the cluster has counted them. `error` is NULL if errors are not to be printed. */
+static int count_restoring(struct cli *c, uint64_t map_version, uint32_t *shards, char *error)
 {
     Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
     Sluice__StoreReply *r;
-    if (cli_ask(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r, NULL, 0) != SLUICE_E_OK) {
-        return false;
+    int code = cli_ask(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r, NULL, 0);
+    if (code != SLUICE_E_OK) {
+        return code;
     }
     bool known = r->backup != NULL && r->map_version >= map_version;
     *shards = known ? r->backup->restoring_shards : *shards;
@@ -220,19 +221,24 @@ static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shard
         report_node_error(r, error);
     }
     cli_free(r);
-    return known;
+    return known ? SLUICE_E_OK : SLUICE_E_NOT_READY;
 }
 
-static int await_shards(struct cli *c, uint64_t map_version)
+static int await_shards(struct cli *c, const Sluice__StoreRestore *m, uint64_t map_version)
 {
     uint32_t left = UINT32_MAX;
     char error[ERR_MAX] = "";
     for (uint64_t stalled_ms = 0, waited_ms = POLL_MS; stalled_ms < STALL_MS;
          waited_ms += POLL_MS) {
         uint32_t before = left;
-        if (count_restoring(c, map_version, &left, waited_ms % REPORT_MS == 0 ? error : NULL) &&
-            left == 0) {
+        int code =
+            count_restoring(c, map_version, &left, waited_ms % REPORT_MS == 0 ? error : NULL);
+        if (code == SLUICE_E_OK && left == 0) {
             return CLI_DONE;
+        }
+        if (code == SLUICE_E_DENIED && m->stream[0] != '\0') { /* a cluster's users are changing */
+            cli_error("the restore continues, but you need sluice:GetClusterStatus to follow it");
+            return CLI_UNKNOWN;
         }
         if (waited_ms % PROGRESS_MS == 0 && left != UINT32_MAX) {
             fprintf(stderr, "shards still to restore: %" PRIu32 "\n", left);
@@ -277,7 +283,7 @@ static int finish_restore(struct cli *c, const Sluice__StoreRestore *m,
     bool copies = m->as_name[0] != '\0';
     int status = m->dry_run ? CLI_DONE
                  : copies   ? restore_await_copy(c, m->as_name)
-                            : await_shards(c, r->map_version);
+                            : await_shards(c, m, r->map_version);
     if (status == CLI_DONE) {
         restore_warn_of_expiry(c, r, m->dry_run);
     }
