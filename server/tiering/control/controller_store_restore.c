@@ -134,7 +134,7 @@ static const char *find_own_data(const struct cluster_map *map)
 {
     if (map->n_streams > 0 ||
         access_state_jobs_end(map->jobs) > access_state_position(map->jobs, ACCESS_JOB, "", "")) {
-        return "streams, applications or jobs";
+        return "streams, Kafka groups, applications or jobs";
     }
     if (store_find_object(map, STORE_CONFIG_NAME) != NULL) {
         return "an object store";
