@@ -80,7 +80,7 @@ void stream_restore_cancel(struct controller *c)
 /* ---- the name ----
  *
  * To replace a stream, a client checks the point, deletes the stream, and requests the restore.
- * Kafka clients create a missing topic at once, so they would take the name before the last step. */
+ * Kafka clients create a missing topic at once, so they would take the name in between. */
 
 static bool is_name_of(const struct replaced_stream *r, const char *account, const char *name)
 {
