@@ -8,6 +8,8 @@
 
 #include "proto/base.h"
 
+#define DIGITS "0123456789"
+
 /* Returns true if the `len` bytes are the unit's letter, or its name in the singular or plural. */
 static bool is_unit(const char *p, size_t len, const char *name)
 {
@@ -24,7 +26,8 @@ static bool parse_relative_time(const char *text, const char *suffix, uint64_t n
         double ms;
     } units[] = {{"second", 1e3},  {"sec", 1e3},     {"minute", 60e3},  {"min", 60e3},
                  {"hour", 3600e3}, {"day", 86400e3}, {"week", 604800e3}};
-    const char *unit = text + strspn(text, "0123456789.");
+    const char *unit = text + strspn(text, DIGITS);
+    unit += *unit == '.' ? 1 + strspn(unit + 1, DIGITS) : 0;
     unit += *unit == ' ';
     size_t len = strcspn(unit, " ");
     for (size_t i = 0; isdigit((unsigned char)text[0]) && i < ARRAY_LEN(units); i++) {
@@ -37,8 +40,8 @@ static bool parse_relative_time(const char *text, const char *suffix, uint64_t n
     return false;
 }
 
-/* Parses a UTC offset ("+02:00", "+0200", "+02", "Z" or empty) that must end the string. Returns
- * false if it is invalid. */
+/* Parses a UTC offset ("+02:00", "+0200", "+02", "Z", "UTC", "GMT" or empty) that must end the
+ * string. Returns false if it is invalid. */
 static bool read_offset(const char *p, int64_t *offset_s)
 {
     *offset_s = 0;
@@ -46,7 +49,7 @@ static bool read_offset(const char *p, int64_t *offset_s)
         return p[1] == '\0';
     }
     if (*p != '+' && *p != '-') {
-        return *p == '\0';
+        return *p == '\0' || strcmp(p, "UTC") == 0 || strcmp(p, "GMT") == 0;
     }
     unsigned digits[4] = {0}, n = 0;
     for (const char *d = p + 1; *d != '\0'; d++) {
@@ -67,12 +70,15 @@ static bool read_date(const char *rest, struct tm *tm, uint64_t *ms)
     int64_t offset_s = 0;
     if (*rest == 'T' || *rest == 't' || *rest == ' ') {
         char *end = strptime(rest + 1, "%H:%M:%S", tm);
+        if (end != NULL && (*end == '.' || *end == ',') && isdigit((unsigned char)end[1])) {
+            for (double unit = 1; isdigit((unsigned char)*++end);) {
+                unit /= 10;
+                fraction += (*end - '0') * unit;
+            }
+        }
         end = end != NULL ? end : strptime(rest + 1, "%H:%M", tm);
         if (end == NULL) {
             return false;
-        }
-        if (*end == '.') {
-            fraction = strtod(end, &end);
         }
         end += *end == ' ' && end[1] != '\0';
         if (!read_offset(end, &offset_s)) {
