@@ -67,7 +67,8 @@ static const char *find_obstacle(const Sluice__StoreReply *r, const struct cli_u
                : NULL;
 }
 
-static void inspect_backup(struct cli *c, struct cli_undo *u)
+/* Returns true if the backup is known not to keep what the change removes. */
+static bool inspect_backup(struct cli *c, struct cli_undo *u)
 {
     const struct sluice_call_options o = {.timeout_ms = DESCRIBE_TIMEOUT_MS};
     Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
@@ -78,7 +79,7 @@ static void inspect_backup(struct cli *c, struct cli_undo *u)
         err_set(u->obstacle, "It is unknown whether a backup can undo this: %s.",
                 code == SLUICE_E_DENIED ? "you may not describe the object store"
                                         : sluice_error_text(code));
-        return;
+        return false;
     }
     const char *obstacle = find_obstacle(r, u);
     if (obstacle != NULL) {
@@ -95,6 +96,7 @@ static void inspect_backup(struct cli *c, struct cli_undo *u)
         }
     }
     cli_free(r);
+    return obstacle != NULL;
 }
 
 static Sluice__StoreChange make_point_request(const char *reason)
@@ -135,7 +137,7 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    inspect_backup(c, u);
+    bool unprotected = inspect_backup(c, u);
     bool asks = loss != NULL && cli_may_ask(c), promised = u->obstacle[0] == '\0';
     if (asks && promised) {
         fprintf(stderr, "%s\nThe backup can undo this for %" PRIu32 " hour%s.\n", loss, u->hours,
@@ -144,8 +146,14 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
         fprintf(stderr, "%s\n%s\n", loss, u->obstacle);
     }
     bool agreed = !asks || cli_confirm(c, "Continue?");
-    if (agreed && u->url[0] != '\0' && !u->deletion && !take_point(c, u) && asks && promised) {
-        agreed = cli_confirm(c, "Continue anyway?");
+    if (agreed && u->url[0] != '\0' && !u->deletion && !take_point(c, u)) {
+        unprotected = true;
+        agreed = !asks || !promised || cli_confirm(c, "Continue anyway?");
+    }
+    if (unprotected && u->required && !asks) {
+        return cli_error("the later records of stream %s would be lost, so nothing was changed. "
+                         "%s%sUse --as NAME, or delete the stream first",
+                         u->stream, u->obstacle, promised ? "" : " ");
     }
     return agreed ? CLI_DONE : cli_error("canceled: nothing was changed");
 }

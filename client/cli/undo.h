@@ -16,6 +16,7 @@ struct cli_undo {
     /* The caller sets these, and zeroes the rest. */
     const char *stream; /* NULL if only a restore of the whole cluster undoes the change */
     bool deletion;      /* of `stream`, which the backup then keeps without a restore point */
+    bool required;      /* without a restore point, only an answer on a terminal allows it */
 
     char url[CLI_UNDO_URL_SIZE]; /* "" unless the backup is known to have what the change removes */
     char obstacle[ERR_MAX];      /* why it may not undo the change, or "" */

@@ -49,6 +49,13 @@ check "a live stream is refused" exits 1 restore --stream orders --at "$early"
 check "with both ways" says "--as NAME.*--replace"
 check "a dry run succeeds" exits 0 restore --stream orders --at "$early" --replace --dry-run
 check "and names the point" says "^restore point: $early"
+must "the store is paused" exits 0 "$sluice" store pause
+check "later records would be lost" exits 1 restore --stream orders --at "$early" --replace
+check "which it says" says "nothing was changed.*delete the stream first"
+must "the store is resumed" exits 0 "$sluice" store resume
+must "the stream is excluded" exits 0 "$sluice" store exclude orders
+check "they would be lost, too" exits 1 restore --stream orders --at "$early" --replace
+must "the stream is included" exits 0 "$sluice" store include orders
 check "nothing has changed" test "$(records)" = 1,2
 start_consumer fetching
 start_consumer pushed --push

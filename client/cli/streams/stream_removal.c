@@ -118,7 +118,7 @@ int stream_removal_delete(struct cli *c, const Sluice__StreamDelete *m)
 int cli_delete_stream(struct cli *c, const char *name)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
-    struct cli_undo u = {.stream = name};
+    struct cli_undo u = {.stream = name, .required = true};
     Sluice__StreamReply *before = NULL;
     m.name = (char *)(uintptr_t)name;
     int status = cli_open(c) ? confirm_and_delete(c, &m, &u, &before) : CLI_FAILED;
