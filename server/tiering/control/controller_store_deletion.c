@@ -129,7 +129,7 @@ static struct guard_deletion *open_deletion(struct controller *c, const struct m
         uint64_t now = controller_now(c);
         d = xmalloc(sizeof *d);
         *d = (struct guard_deletion){.demand = {.reason = BACKUP_BEFORE_DELETE, .began_ms = now},
-                                     .since_ms = controller_time(c),
+                                     .since_ms = store_round_time(c),
                                      .led_ms = now};
         id_table_put(deletions, s->shards[0].group, d);
     }

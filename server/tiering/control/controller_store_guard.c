@@ -27,7 +27,7 @@ struct guard_waiter {
     struct guard_demand demand;
     bool whole; /* otherwise only `stream_id` is needed */
     uint8_t stream_id[16];
-    uint64_t since_ms; /* by the log's time */
+    uint64_t since_ms; /* by store_round_time() */
 };
 
 /* ---- what the backup has ---- */
@@ -240,7 +240,7 @@ static bool hold_call(struct call *call, const struct map_stream *stream, enum b
         !store_guard_protects(c, stream) || c->store->config.m->paused) {
         return false;
     }
-    add_waiter(call, stream, controller_time(c), reason);
+    add_waiter(call, stream, store_round_time(c), reason);
     return true;
 }
 
@@ -298,7 +298,7 @@ static void lead_point(struct call *call, const Sluice__StoreChange *m)
         refuse_point(call, config->paused ? "the store is paused"
                                           : "this cluster does not own the store");
     } else {
-        add_waiter(call, s, is_dated ? m->at_ms : controller_time(c), parse_reason(m->reason));
+        add_waiter(call, s, is_dated ? m->at_ms : store_round_time(c), parse_reason(m->reason));
     }
 }
 

@@ -34,6 +34,13 @@ static int explain_range(struct point_read *p)
 static void on_point_read(struct backup_reader *r, int code, const char *error)
 {
     struct point_read *p = container_of(r, struct point_read, reader);
+    /* A wrong clock leaves points in the future, which only their own times select. */
+    if (p->is_future && code == SLUICE_E_OK && r->point.time_ms != p->at_ms && r->at_ms != 1) {
+        backup_reader_end(r);
+        r->at_ms = 1; /* no point is that early, so this fails with the range of the points */
+        backup_reader_start(r);
+        return;
+    }
     err_set(p->error, "%s", error);
     bool out_of_range = code == SLUICE_E_NOT_FOUND && p->at_ms != 0;
     p->code = out_of_range ? explain_range(p) : code;
@@ -61,11 +68,10 @@ void point_read_start(struct point_read *p, struct controller *c, struct object_
                              .is_future = at_ms > controller_time(c) + CLOCKS_APART_MS,
                              .done = done,
                              .details = SLUICE__STORE_RESTORE_REPLY__INIT};
-    /* No point is as early as 1 ms, so that search fails, and yields the range of the points. */
     p->reader = (struct backup_reader){.store = store,
                                        .root = root,
                                        .ring = root == NULL ? keys_keyring(c->o.keys) : NULL,
-                                       .at_ms = p->is_future ? 1 : at_ms,
+                                       .at_ms = at_ms,
                                        .done = on_point_read};
     backup_reader_start(&p->reader);
 }

@@ -36,6 +36,16 @@ bool store_has_points(const struct controller *c)
     return controller_machine_level(c->machine) >= FEATURE_LEVEL_POINTS;
 }
 
+uint64_t store_round_time(struct controller *c)
+{
+    struct backup_point committed;
+    uint64_t last_ms = c->store->rounds.capture.began_ms;
+    if (backup_point_parse(store_backup_status(c)->point, &committed)) {
+        last_ms = max_u64(last_ms, committed.time_ms);
+    }
+    return max_u64(controller_time(c), last_ms + 1);
+}
+
 uint64_t store_round_request(struct controller *c, enum backup_reason reason)
 {
     struct store_rounds *x = &c->store->rounds;
@@ -268,6 +278,8 @@ static int encode_point(struct controller *c)
     struct round_object *o = &x->objects[x->n_objects++];
     /* Not every store refuses to overwrite, and a clone counts its attempts alike. */
     x->point.name.attempt = x->attempt << 32 | (uint32_t)env_random_u64(c->o.env);
+    uint64_t ended_ms = max_u64(controller_time(c), x->point.time_ms);
+    x->point.duration_ms = (uint32_t)min_u64(ended_ms - x->point.time_ms, UINT32_MAX);
     backup_point_format(&x->point, o->name);
     store_window_carry_holds(c, &x->next);
     int code = backup_point_encode(o->name, c->machine, &x->next, x->round_map->keys->version,
@@ -363,6 +375,7 @@ static void capture_all(struct controller *c, bool items)
 static void start_round(struct controller *c)
 {
     struct store_rounds *x = &c->store->rounds;
+    const uint64_t began_ms = store_round_time(c);
     const Sluice__StoreBackup *status = store_backup_status(c);
     uint32_t owner = c->store->config.m->owner;
     x->next_ms = controller_now(c) + backup_round_ms(c->settings);
@@ -375,7 +388,7 @@ static void start_round(struct controller *c)
                                           .round = status->round + 1,
                                           .complete_round =
                                               status->owner == owner ? status->complete_round : 0,
-                                          .began_ms = controller_time(c),
+                                          .began_ms = began_ms,
                                           .rewrite = store_verify_wants_rewrite(c)};
     capture_all(c, true);
 }

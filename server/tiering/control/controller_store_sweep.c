@@ -12,6 +12,7 @@
 #include "proto/unpack.h"
 #include "proto/util/str.h"
 #include "server/lane/lane.h"
+#include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_claim.h"
 
@@ -126,7 +127,7 @@ static void add_tombstone(struct store_sweep *x, const struct store_tombstone *t
     }
     if (x->n < TOMBSTONES_MAX) { /* otherwise a later sweep finds the objects again */
         x->tombstones[x->n] = *t;
-        x->tombstones[x->n++].since_ms = controller_time(x->c);
+        x->tombstones[x->n++].since_ms = store_round_time(x->c);
         x->changed = true;
     }
 }
@@ -184,7 +185,7 @@ static void on_scanned(struct object_request *r)
 static bool is_due(struct controller *c, const struct store_tombstone *t)
 {
     uint32_t hours = t->whole_stream ? c->store->config.m->keep_deleted_hours : 1;
-    return controller_time(c) >= t->since_ms + settings_expiry_ms(c->settings, hours) &&
+    return store_round_time(c) >= t->since_ms + settings_expiry_ms(c->settings, hours) &&
            !store_catalog_needs(c, t->stream_id, t->whole_stream ? NULL : &t->shard) &&
            !store_window_needs_extents(c, t->stream_id, t->whole_stream ? NULL : &t->shard,
                                        t->since_ms);

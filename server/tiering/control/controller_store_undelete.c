@@ -264,7 +264,9 @@ static int take_from_point(struct stream_restore *x, const struct cluster_map *m
                         "or had just been created",
                         time, m->stream);
     }
-    if (r->point.time_ms < store_backup_status(c)->oldest_point_ms) {
+    /* A later time is that of a former owner with a wrong clock. */
+    const uint64_t oldest_ms = store_backup_status(c)->oldest_point_ms;
+    if (r->point.time_ms < oldest_ms && oldest_ms < store_round_time(c)) {
         return err_code(SLUICE_E_NOT_FOUND, err, "the restore point of %s has just expired", time);
     }
     bool is_live = cluster_map_stream(c->map, m->account, m->stream) != NULL;

@@ -5,6 +5,7 @@
 #include "server/tiering/control/store_control_impl.h"
 
 #include "server/state/map_compaction.h"
+#include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/backup_floors.h"
 #include "server/tiering/verify/store_verify.h"
 
@@ -88,7 +89,7 @@ static const uint8_t *get_source(const struct map_stream *s, const struct map_sh
 static void hold_origins(struct controller *c, struct backup_catalog *catalog)
 {
     const struct cluster_map *map = controller_fresh_map(c);
-    const uint64_t now = controller_time(c);
+    const uint64_t now = store_round_time(c);
     for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
         for (const struct map_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++) {
             if (depends_on_origin(c, s, shard)) {
@@ -112,7 +113,7 @@ void store_window_carry_holds(struct controller *c, struct backup_catalog *next)
     for (unsigned i = 0; c->store->config.m->excluded.len > 0 && i < c->map->n_streams; i++) {
         const struct map_stream *s = &c->map->streams[i];
         if (is_excluded(c, s) && backup_table_find_stream(&x->catalog.table, s->id) != NULL) {
-            renew_hold(next, s->id, 0, controller_time(c));
+            renew_hold(next, s->id, 0, store_round_time(c));
         }
     }
 }

@@ -6,6 +6,9 @@
 
 struct controller;
 
+/* Returns a time above that of every round so far, and not above the next one's. It differs from
+ * controller_time() while that stalls, after the clocks were set back. */
+uint64_t store_round_time(struct controller *c);
 /* Starts a round as soon as none is running. Requests share rounds. Returns a ticket, which is
  * valid on this node. */
 uint64_t store_round_request(struct controller *c, enum backup_reason reason);

@@ -36,9 +36,10 @@ static bool parse_entry(const struct backup_listing *l, const struct object_entr
     return ok;
 }
 
+/* A round that was running at to_ms can have later changes, so only its own time selects it. */
 static bool is_too_late(const struct backup_listing *l, const struct backup_point *p)
 {
-    return l->to_ms != 0 && p->time_ms > l->to_ms;
+    return l->to_ms != 0 && p->time_ms != l->to_ms && p->time_ms + p->duration_ms > l->to_ms;
 }
 
 /* ---- the result ---- */

@@ -25,7 +25,7 @@ struct backup_listing {
     struct backup_point *points; /* oldest first */
     size_t n;
     bool more;                /* the range has earlier ones */
-    struct backup_point next; /* the first one after to_ms; its time is 0 if there is none */
+    struct backup_point next; /* the first one that is too late; its time is 0 if there is none */
 
     /* The rest is private. */
     struct listing_range *ranges; /* still to be searched, the highest last */

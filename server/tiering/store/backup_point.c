@@ -20,19 +20,21 @@ void backup_point_format(const struct backup_point *p, char out[OBJECT_NAME_MAX]
 {
     snprintf(out, OBJECT_NAME_MAX,
              STORE_POINTS "%08" PRIx32 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64
-                          "-%02x",
+                          "-%08" PRIx32 "-%02x",
              p->name.owner, p->name.round, p->name.term, p->name.attempt, p->time_ms,
-             (unsigned)p->reason * 2 + p->complete);
+             p->duration_ms, (unsigned)p->reason * 2 + p->complete);
 }
 
 bool backup_point_parse(const char *name, struct backup_point *out)
 {
     const char *p = name;
-    uint64_t kind = 0;
+    uint64_t duration_ms = 0, kind = 0;
     *out = (struct backup_point){0};
     bool ok = str_skip_prefix(&p, STORE_POINTS) && backup_state_name_read(&p, &out->name) &&
               str_skip_prefix(&p, "-") && store_parse_hex(&p, 16, &out->time_ms) &&
+              str_skip_prefix(&p, "-") && store_parse_hex(&p, 8, &duration_ms) &&
               str_skip_prefix(&p, "-") && store_parse_hex(&p, 2, &kind) && *p == '\0';
+    out->duration_ms = (uint32_t)duration_ms;
     out->complete = kind % 2 == 1;
     out->reason = (enum backup_reason)(kind / 2);
     return ok;

@@ -2,10 +2,10 @@
  * what a state has (backup_state.h) except for the keys, so no point is rewritten when a key is
  * destroyed or the passphrase changes (T10). No I/O.
  *
- *   points/OWNER-ROUND-TERM-ATTEMPT-TIME-KIND
+ *   points/OWNER-ROUND-TERM-ATTEMPT-TIME-DURATION-KIND
  *
- * TIME has 16 hexadecimal digits. KIND has two: the reason times two, plus one if the round was
- * complete. The low half of ATTEMPT is random.
+ * TIME has 16 hexadecimal digits, and DURATION 8. KIND has two: the reason times two, plus one if
+ * the round was complete. The low half of ATTEMPT is random.
  *
  *   object  = "SLCPOINT" | the content, encrypted with the cluster's own key and bound to the name
  *   content = u8 version = 1 | u64 version of the keys | u64 recovery_ms
@@ -35,8 +35,9 @@ enum backup_reason {
 /* A restore point, as a listing describes it. */
 struct backup_point {
     struct backup_state_name name;
-    uint64_t time_ms; /* when its round began */
-    bool complete;    /* the round captured every shard */
+    uint64_t time_ms;     /* when its round began */
+    uint32_t duration_ms; /* it can have changes from this much later */
+    bool complete;        /* the round captured every shard */
     enum backup_reason reason;
     uint64_t bytes;
 };

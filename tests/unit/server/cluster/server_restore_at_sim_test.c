@@ -116,6 +116,80 @@ STORY(a_stream_that_is_being_restored_survives_the_loss_of_its_cluster)
     CHECK(views_equal(view_records(w), before.view));
 }
 
+/* ---- the times of points ---- */
+
+STORY(a_point_has_nothing_from_after_the_requested_time)
+{
+    uint64_t before_ms[4];
+    backup_open(w);
+    await_point(w);
+    set_faults(
+        &(struct object_sim_faults){.ops = 1u << OBJECT_LIST, .delay_ns = {700 * MS, 700 * MS}});
+    for (unsigned i = 0; i < ARRAY_LEN(before_ms); i++) {
+        run_ms(w, 900);
+        before_ms[i] = env_wall_ms(w->env);
+        run_ms(w, 10);
+        create_stream(w, 0, (char[]){(char)('a' + i), '\0'}, 3);
+    }
+    set_faults(NULL);
+    await_point(w);
+    for (unsigned i = 0; i < ARRAY_LEN(before_ms); i++) {
+        Sluice__StoreRestore m = cluster_request(w, before_ms[i]);
+        m.dry_run = true;
+        CHECK(run_restore(w, &m)->streams <= 1 + i);
+    }
+}
+
+static void set_clocks(struct world *w, int64_t ahead_ms)
+{
+    for (unsigned node = 0; node < 3; node++) {
+        sim_host_set_clock(w->nodes[node].host, ahead_ms, 0);
+    }
+    run_ms(w, 3000);
+}
+
+static struct moment write_and_request_point(struct world *w)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = SLUICE__STORE_CHANGE__CHANGE__POINT;
+    put_records(w, 2);
+    const struct got *g = ask_leader(w, FRAME_STORE_CHANGE, &m);
+    const Sluice__StoreReply *r = sluice__store_reply__unpack(NULL, g->len, g->message);
+    return (struct moment){.at_ms = r->point->time_ms, .view = view_records(w)};
+}
+
+/* The log's time stalls until the corrected clocks have caught up. */
+STORY(points_stay_distinct_after_the_clocks_are_set_back)
+{
+    backup_open(w);
+    set_clocks(w, 10 * (int64_t)HOUR_MS);
+    set_clocks(w, 0);
+    const struct moment first = write_and_request_point(w), second = write_and_request_point(w);
+    restore_stream_at(w, first.at_ms);
+    CHECK(views_equal(view_records(w), first.view));
+    restore_cluster_at(w, second.at_ms);
+    CHECK(views_equal(view_records(w), second.view));
+}
+
+STORY(a_former_owners_wrong_clock_expires_no_later_point)
+{
+    backup_open(w);
+    set_window(w, 2);
+    const struct moment before = write_and_request_point(w);
+    set_clocks(w, 20 * (int64_t)HOUR_MS);
+    run_ms(w, HOUR_MS / 2);
+    set_clocks(w, 0);
+    restore_cluster_at(w, before.at_ms);
+    run_ms(w, 3 * HOUR_MS / 2);
+    set_window(w, 3); /* prunes now */
+    set_window(w, 2);
+    run_ms(w, 3000);
+    CHECK(describe_store(w)->backup->oldest_point_ms > env_wall_ms(w->env));
+    const struct moment after = write_and_request_point(w);
+    restore_stream_at(w, after.at_ms);
+    CHECK(views_equal(view_records(w), after.view));
+}
+
 /* ---- refusals ---- */
 
 STORY(a_time_without_a_point_changes_nothing)
@@ -398,6 +472,9 @@ int main(void)
         cmocka_unit_test(a_stream_moves_between_timelines_without_reusing_a_number),
         cmocka_unit_test(a_cluster_moves_between_timelines_without_reusing_a_number),
         cmocka_unit_test(a_stream_that_is_being_restored_survives_the_loss_of_its_cluster),
+        cmocka_unit_test(a_point_has_nothing_from_after_the_requested_time),
+        cmocka_unit_test(points_stay_distinct_after_the_clocks_are_set_back),
+        cmocka_unit_test(a_former_owners_wrong_clock_expires_no_later_point),
         cmocka_unit_test(a_time_without_a_point_changes_nothing),
         cmocka_unit_test(a_cluster_at_an_earlier_level_refuses_a_time),
         cmocka_unit_test(a_point_that_lacks_an_object_replaces_no_stream),
