@@ -199,7 +199,7 @@ await step("the deletion of a stream first counts its records", async () => {
   const dialog = page.waitForEvent("dialog");
   await page.getByRole("button", { name: "Delete stream" }).click();
   const question = (await dialog).message();
-  must(/with \d[\d,]{2,} records\. No backup can undo this/.test(question), question);
+  must(/with \d[\d,]{2,} records\. The backup can undo this/.test(question), question);
   clean(page);
 });
 await step("a node is drained, and kept after all", async () => {
