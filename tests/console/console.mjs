@@ -196,9 +196,15 @@ await step("a user is made, gets a policy and a key, and signs in", async () => 
 });
 await step("the deletion of a stream first counts its records", async () => {
   await go(page, "#/streams/orders?tab=settings");
-  const dialog = page.waitForEvent("dialog");
-  await page.getByRole("button", { name: "Delete stream" }).click();
-  const question = (await dialog).message();
+  let question = "";
+  // A round of the backup that met a new shard or leader is incomplete, and is repeated in 10 s.
+  for (let attempt = 0; attempt < 30; attempt++) {
+    const dialog = page.waitForEvent("dialog");
+    await page.getByRole("button", { name: "Delete stream" }).click();
+    question = (await dialog).message();
+    if (!question.includes("paused or failing")) break;
+    await page.waitForTimeout(1000);
+  }
   must(/with \d[\d,]{2,} records\. The backup can undo this/.test(question), question);
   clean(page);
 });
