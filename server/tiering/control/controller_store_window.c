@@ -19,7 +19,7 @@ bool store_window_has_expired(struct controller *c, const struct backup_point *p
     const Sluice__StoreConfig *m = c->store->config.m;
     const uint64_t window_ms = settings_expiry_ms(c->settings, store_config_window_hours(m));
     const uint64_t now = controller_time(c), round = store_backup_status(c)->round;
-    /* A time in the future comes from a wrong clock, and must not keep the point for ever. */
+    /* A time in the future comes from a wrong clock, and must not keep the point forever. */
     bool by_time = p->time_ms > now || now - p->time_ms >= window_ms;
     const uint64_t pinned_ms = store_verify_pinned_ms(c);
     if (pinned_ms != 0 && p->time_ms >= pinned_ms) {
