@@ -73,10 +73,13 @@ __attribute__((target("sse4.2,pclmul"))) static inline uint32_t crc_three(uint32
     uint64_t a = crc;
     uint64_t b = 0;
     uint64_t c = 0;
-    for (const uint8_t *end = p + block; p < end; p += 8) {
-        a = _mm_crc32_u64(a, get_u64(p));
-        b = _mm_crc32_u64(b, get_u64(p + block));
-        c = _mm_crc32_u64(c, get_u64(p + 2 * block));
+    for (const uint8_t *end = p + block; p < end; p += 128) { /* every block is a multiple */
+#pragma GCC unroll 16
+        for (size_t i = 0; i < 128; i += 8) {
+            a = _mm_crc32_u64(a, get_u64(p + i));
+            b = _mm_crc32_u64(b, get_u64(p + block + i));
+            c = _mm_crc32_u64(c, get_u64(p + 2 * block + i));
+        }
     }
     return (uint32_t)c ^ (uint32_t)_mm_crc32_u64(0, multiply((uint32_t)a, over_2) ^ multiply((uint32_t)b, over_1));
 }
