@@ -29,6 +29,11 @@ void tier_check_start(struct tier_check *k, struct shard *s, const struct object
 void tier_check_cancel(struct tier_check *k);
 void tier_check_pump(struct lane_tier *t);
 
+/* ---- tier_release.c ---- */
+
+/* Returns true if a release is verifying the extent with this offset, or has just done so. */
+bool tier_release_has_read(const struct shard *s, uint64_t offset);
+
 /* ---- tier_repair.c ---- */
 
 enum repair_outcome {

@@ -39,6 +39,16 @@ static void on_checked(struct tier_check *k, int status)
     propose_release(t->shard);
 }
 
+static bool is_read_recent(const struct shard *s)
+{
+    return env_now_ms(s->lane->env) - s->tier->read_ms < tier_hour_ms(s->lane);
+}
+
+bool tier_release_has_read(const struct shard *s, uint64_t offset)
+{
+    return s->tier->read_from <= offset && offset < s->tier->checking_to && is_read_recent(s);
+}
+
 /* Begins to check the extent at t->checked. Returns false if it cannot be released now. */
 static bool check_next_extent(struct shard *s)
 {
@@ -53,6 +63,10 @@ static bool check_next_extent(struct shard *s)
         status = tier_locate(s, t->checked, t->check_ms, w, &path);
     }
     if (status == TIER_READY) {
+        if (t->checked != t->checking_to || !is_read_recent(s)) {
+            t->read_from = t->checked;
+            t->read_ms = env_now_ms(s->lane->env);
+        }
         t->checking_to = path.end;
         tier_check_start(&t->release_check, s, &path.ref, on_checked);
     }

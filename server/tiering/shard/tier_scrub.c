@@ -357,9 +357,9 @@ static void check_extent(struct lane_scrub *w)
 {
     struct shard *s = w->active;
     const struct extent_shard shard = tier_shard_of(s);
-    enum listed listed = w->is_recheck || s->tier->scrub.reads_left > 0
-                             ? LISTED_NO
-                             : extent_find_listed(w->listing, &shard, &w->ref);
+    bool in_share = s->tier->scrub.reads_left > 0 && !tier_release_has_read(s, w->offset);
+    enum listed listed =
+        w->is_recheck || in_share ? LISTED_NO : extent_find_listed(w->listing, &shard, &w->ref);
     if (listed == LISTED_YES) {
         move_on(w);
     } else if (listed == LISTED_NO) {

@@ -112,6 +112,21 @@ STORY(a_release_verifies_every_record)
     CHECK(metrics_of(w, leader(w))->store_repairs_total == 1);
 }
 
+STORY(a_pass_does_not_read_what_a_release_has_just_verified)
+{
+    tier_open(w);
+    set_local_hours(w, 90);
+    put_batches(w, 3, 0);
+    run_ms(w, 3 * (uint64_t)HOUR_MS);
+    set_local_hours(w, 1);
+    await_released(w, end_offset());
+    const struct lane_metrics *m = metrics_of(w, leader(w));
+    uint64_t verified = m->store_verified_bytes_total, scrubbed = m->store_scrubbed_total;
+    start_pass(w, true);
+    run_ms(w, HOUR_MS);
+    CHECK(m->store_scrubbed_total > scrubbed && m->store_verified_bytes_total == verified);
+}
+
 static void tune_level_14(struct settings *s, unsigned node)
 {
     tier_tune(s, node);
@@ -204,6 +219,7 @@ int main(void)
         cmocka_unit_test(a_store_that_forbids_overwriting_gets_new_objects),
         cmocka_unit_test(a_page_that_lacks_an_extent_is_replaced_by_new_objects),
         cmocka_unit_test(a_release_verifies_every_record),
+        cmocka_unit_test(a_pass_does_not_read_what_a_release_has_just_verified),
         cmocka_unit_test(below_level_15_no_replacement_is_written),
         cmocka_unit_test(every_page_of_released_records_is_rebuilt),
         cmocka_unit_test(a_damaged_released_extent_is_reported_until_it_is_intact)};
