@@ -1,4 +1,4 @@
-/* The formats of a shard's origin and of its expiry delay. */
+/* The formats of a shard's origin, of its expiry delay and of the mark of its deletion. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +9,7 @@
 #include "proto/base.h"
 #include "server/shard/shard_state.h"
 #include "server/state/shard_origin.h"
+#include "server/tiering/shard/tier_guard.h"
 #include "tests/unit/golden.h"
 
 enum { DELAY_MS = 72 * RETENTION_HOUR_MS };
@@ -75,11 +76,24 @@ static void an_open_shard_drops_a_delay_with_the_records_that_had_it(void **stat
     assert_int_equal(shard.origin.expiry_delay_ms, 500);
 }
 
+static void a_deletion_keeps_its_golden_bytes(void **state)
+{
+    (void)state;
+    uint8_t golden[SHARD_ENTRY_MAX], again[SHARD_ENTRY_MAX];
+    size_t len = golden_read("shard_close_deletion", golden, sizeof golden);
+    struct shard_entry e;
+    assert_true(shard_entry_decode(&e, golden, len));
+    assert_true(e.kind == SHARD_ENTRY_CLOSE && e.reshard == SHARD_RESHARD_DELETION);
+    assert_int_equal(shard_entry_encode(&e, again), len);
+    assert_memory_equal(again, golden, len);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_origin_keeps_its_golden_bytes),
         cmocka_unit_test(a_snapshot_keeps_its_delay_through_new_settings),
+        cmocka_unit_test(a_deletion_keeps_its_golden_bytes),
         cmocka_unit_test(an_open_shard_drops_a_delay_with_the_records_that_had_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

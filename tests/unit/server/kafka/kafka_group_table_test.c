@@ -276,6 +276,21 @@ static void offsets_return_with_a_restored_topic(void **state)
     }
 }
 
+static void a_renamed_offset_has_the_golden_key(void **state)
+{
+    (void)state;
+    uint8_t golden[64];
+    size_t len = golden_read("kafka_parked_offset_key", golden, sizeof golden), found = 0;
+    fail_over_with_backup();
+    assert_int_equal(commit(outsider("g"), "a", 1, 400), 0);
+    replace_topic(1);
+    assert_int_equal(commit(outsider("g"), "a", 1, 7), 0);
+    for (struct item last = {0}, item; next_stored_item(&last, &item);) {
+        found += item.key_len == len && memcmp(item.key, golden, len) == 0;
+    }
+    assert_int_equal(found, 1);
+}
+
 static void parked_offsets_expire(void **state)
 {
     (void)state;
@@ -435,6 +450,7 @@ int main(void)
         RIG_TEST(too_many_partitions_are_refused),
         RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
         RIG_TEST(offsets_return_with_a_restored_topic),
+        RIG_TEST(a_renamed_offset_has_the_golden_key),
         RIG_TEST(parked_offsets_expire),
         RIG_TEST(k7_a_partition_is_missing_only_in_a_current_map),
         RIG_TEST(a_group_expires_without_members_and_commits),
