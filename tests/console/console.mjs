@@ -196,16 +196,34 @@ await step("a user is made, gets a policy and a key, and signs in", async () => 
 });
 await step("the deletion of a stream first counts its records", async () => {
   await go(page, "#/streams/orders?tab=settings");
-  let question = "";
-  // A round of the backup that met a new shard or leader is incomplete, and is repeated in 10 s.
-  for (let attempt = 0; attempt < 30; attempt++) {
+  const dialog = page.waitForEvent("dialog");
+  await page.getByRole("button", { name: "Delete stream" }).click();
+  const question = (await dialog).message();
+  must(/with \d[\d,]{2,} records\. The backup can undo this/.test(question), question);
+  clean(page);
+});
+await step("a deletion says what the backup can undo, and ignores one incomplete round", async () => {
+  const ask = async (ageMs, keepDeletedHours) => {
+    await page.route("**/api/store_describe", async (route) => {
+      const response = await route.fetch();
+      const json = { ...(await response.json()), keep_deleted_hours: keepDeletedHours };
+      json.backup = { ...json.backup, error: "shard 0 has no leader", recovery_ms: Date.now() - ageMs, oldest_point_ms: 1, recovery_window_hours: 168 };
+      await route.fulfill({ response, json });
+    });
     const dialog = page.waitForEvent("dialog");
     await page.getByRole("button", { name: "Delete stream" }).click();
-    question = (await dialog).message();
-    if (!question.includes("paused or failing")) break;
-    await page.waitForTimeout(1000);
+    const question = (await dialog).message();
+    await page.unrouteAll({ behavior: "wait" });
+    return question;
+  };
+  for (const [ageMs, keepDeletedHours, expected] of [
+    [30000, 200, "can undo this for 200 hours"],
+    [30000, 0, "can undo this for 168 hours"],
+    [600000, 200, "paused or failing"],
+  ]) {
+    const question = await ask(ageMs, keepDeletedHours);
+    must(question.includes(expected), question);
   }
-  must(/with \d[\d,]{2,} records\. The backup can undo this/.test(question), question);
   clean(page);
 });
 await step("a node is drained, and kept after all", async () => {

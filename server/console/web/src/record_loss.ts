@@ -5,13 +5,20 @@ import { isCompacted } from "./topic";
 import type { StreamInfo } from "./types";
 
 const HOUR_MS = 3600000;
+// A round that meets a new shard or leader is incomplete, and is repeated within seconds.
+const BACKUP_BEHIND_MS = 120000;
 const SHARDS_PER_REQUEST = 64;
 
 interface Backup {
   state: "NONE" | "ACTIVE" | "PAUSED" | "FENCED";
   error: string;
   keep_deleted_hours: number;
-  backup?: { error: string; oldest_point_ms: number; recovery_window_hours: number } | null;
+  backup?: {
+    error: string;
+    recovery_ms: number;
+    oldest_point_ms: number;
+    recovery_window_hours: number;
+  } | null;
   streams: { excluded: boolean }[];
 }
 
@@ -41,9 +48,10 @@ async function describeUndo(name: string, deletion: boolean): Promise<string> {
   if (!store) return "It is unknown whether a backup can undo this.";
   const backup = store.state === "FENCED" || store.streams[0]?.excluded ? null : store.backup;
   const window = backup?.oldest_point_ms ? backup.recovery_window_hours : 0;
-  const hours = deletion ? store.keep_deleted_hours : window;
+  const hours = deletion ? Math.max(store.keep_deleted_hours, window) : window;
   if (!backup || hours === 0) return "No backup can undo this.";
-  if (store.state === "PAUSED" || store.error || backup.error)
+  const behind = backup.error && nodeTime() - backup.recovery_ms > BACKUP_BEHIND_MS;
+  if (store.state === "PAUSED" || store.error || behind)
     return "The backup is paused or failing, so it may lack the latest records.";
   return `The backup can undo this for ${plural(hours, "hour")}.`;
 }
