@@ -312,6 +312,20 @@ static size_t count_expired(struct controller *c, struct object_request *listing
     return n > 0 ? n - 1 : 0;
 }
 
+/* A pruning leaves an expired point as the oldest, so any other later one means a loss. */
+static void report_lost_points(struct controller *c)
+{
+    const struct store_window *x = &c->store->window;
+    const Sluice__StoreBackup *status = store_backup_status(c);
+    uint64_t known_ms = max_u64(status->oldest_point_ms, x->oldest_ms);
+    if (known_ms != 0 && x->oldest.time_ms > known_ms && x->oldest.name.owner == status->owner &&
+        !store_window_has_expired(c, &x->oldest)) {
+        log_error(c->o.log, "the oldest restore points are missing from the store",
+                  "from_ms=%" PRIu64 " to_ms=%" PRIu64, known_ms, x->oldest.time_ms);
+        c->o.node->lanes[0]->metrics.store_damaged_total++;
+    }
+}
+
 static void on_points_listed(struct object_request *r)
 {
     struct controller *c = r->user;
@@ -329,6 +343,9 @@ static void on_points_listed(struct object_request *r)
     } else if (n > 0) {
         delete_listed(c, r, n, list_points);
     } else {
+        if (strcmp(r->entries[0].name, kept) != 0) { /* otherwise this pruning has left it */
+            report_lost_points(c);
+        }
         x->oldest_ms = x->oldest.time_ms;
         x->phase = PRUNE_AWAITING_STATUS;
         /* What the points of an earlier owner need is not known here, so everything is kept. */

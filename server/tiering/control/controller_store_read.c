@@ -44,14 +44,23 @@ static uint32_t count_tombstones(const struct cluster_map *map)
     return n;
 }
 
+/* The backup also knows it while the shard's replicas have not reported to a new leader. */
+static bool has_opened(const struct controller *c, const struct map_stream *s,
+                       const struct map_shard *m)
+{
+    const struct actual_group *a = actual_group(c, m->group);
+    const struct backup_entry *e =
+        backup_table_find(&c->store->rounds.catalog.table, s->id, m->shard);
+    return (a != NULL && a->opened) || (e != NULL && e->group == m->group && e->section.len > 0);
+}
+
 static uint32_t count_restoring(const struct controller *c)
 {
     uint32_t n = 0;
     for (unsigned i = 0; i < c->map->n_streams; i++) {
         const struct map_stream *s = &c->map->streams[i];
         for (unsigned k = 0; k < s->n_shards; k++) {
-            const struct actual_group *a = actual_group(c, s->shards[k].group);
-            n += s->shards[k].origin.restored && (a == NULL || !a->opened);
+            n += s->shards[k].origin.restored && !has_opened(c, s, &s->shards[k]);
         }
     }
     return n;

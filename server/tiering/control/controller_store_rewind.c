@@ -15,6 +15,11 @@ enum {
 
 /* ---- reading a point ---- */
 
+bool point_time_is_future(struct controller *c, uint64_t at_ms)
+{
+    return at_ms > controller_time(c) + CLOCKS_APART_MS;
+}
+
 static int explain_range(struct point_read *p)
 {
     const struct backup_reader *r = &p->reader;
@@ -65,7 +70,7 @@ void point_read_start(struct point_read *p, struct controller *c, struct object_
     point_read_end(p);
     *p = (struct point_read){.started = true,
                              .at_ms = at_ms,
-                             .is_future = at_ms > controller_time(c) + CLOCKS_APART_MS,
+                             .is_future = point_time_is_future(c, at_ms),
                              .done = done,
                              .details = SLUICE__STORE_RESTORE_REPLY__INIT};
     p->reader = (struct backup_reader){.store = store,

@@ -26,6 +26,8 @@ struct point_read {
     Sluice__RestorePoint point, next;
     struct damage_report damage;
 };
+/* Returns true if the time is further ahead than a client's clock may be. */
+bool point_time_is_future(struct controller *c, uint64_t at_ms);
 /* With `root` NULL it uses the cluster's keys, and with `at_ms` 0 the newest point. `done` is
  * called later, unless it is NULL. */
 void point_read_start(struct point_read *p, struct controller *c, struct object_store *const *store,

@@ -35,20 +35,25 @@ struct extent_shard walk_shard_of(const struct backup_entry *e)
     return shard;
 }
 
-void walk_report(struct backup_walk *x, const struct backup_entry *e, const char *name,
-                 const char *problem, uint64_t from, uint64_t to)
+const struct map_stream *walk_find_stream(const struct backup_walk *x, const uint8_t id[16])
 {
     const struct backup_catalog *catalog = &x->reader.catalog;
-    const struct map_stream *stream = cluster_map_stream_by_id(x->map, e->stream_id);
+    const struct map_stream *stream = cluster_map_stream_by_id(x->map, id);
     for (size_t i = 0; stream == NULL && i < catalog->n_deleted; i++) {
-        if (memcmp(catalog->deleted[i].stream->id, e->stream_id, sizeof e->stream_id) == 0) {
+        if (memcmp(catalog->deleted[i].stream->id, id, 16) == 0) {
             stream = catalog->deleted[i].stream;
         }
     }
+    return stream;
+}
+
+void walk_report(struct backup_walk *x, const struct backup_entry *e, const char *name,
+                 const char *problem, uint64_t from, uint64_t to)
+{
     struct object_damage d = {
         .problem = problem, .shard = walk_shard_of(e), .from = min_u64(from, to), .to = to};
     snprintf(d.name, sizeof d.name, "%s", name);
-    verify_report_add(x->o.report, &d, stream);
+    verify_report_add(x->o.report, &d, walk_find_stream(x, e->stream_id));
 }
 
 /* `blob` is a ciphertext of keyring.h. */
@@ -189,6 +194,15 @@ static void on_point_read(struct backup_reader *r, int code, const char *error)
     struct verify_report *report = x->o.report;
     struct backup_point committed;
     bool is_lost = code == SLUICE_E_NOT_FOUND ? r->newest.name.owner == 0 : r->n_skipped > 0;
+    if (code == SLUICE_E_NOT_FOUND && !is_lost && x->o.background && x->o.at_ms != 0) {
+        x->phase = WALK_ENDED;
+        return;
+    }
+    if (code == SLUICE_E_OK && x->o.is_future && r->point.time_ms != x->o.at_ms) {
+        err_set(report->error, "that time is in the future, so a restore would refuse it");
+        x->phase = WALK_ENDED;
+        return;
+    }
     if (r->unavailable || (code != SLUICE_E_OK && !is_lost)) {
         walk_fail(x, "the backup", error);
         return;

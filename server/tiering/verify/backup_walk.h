@@ -16,7 +16,8 @@ struct backup_walk_options {
     const uint8_t *stream_id;          /* only this stream and its compacted copy; NULL: all */
     /* The newest objects that the store's owner has committed, or "". */
     char state[OBJECT_NAME_MAX], point[OBJECT_NAME_MAX];
-    bool background;
+    bool background; /* if the point has expired, the report stays empty */
+    bool is_future;  /* `at_ms` then selects only a point with exactly that time */
     /* Everything but extents and pages is always read. */
     bool quick;         /* extents are looked up in listings, unless they are suspects */
     bool only_suspects; /* only the offsets of the suspects are checked */

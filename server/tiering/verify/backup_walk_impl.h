@@ -74,6 +74,8 @@ void walk_fail(struct backup_walk *x, const char *name, const char *reason);
 /* Returns false, and ends the walk, if the store could not say whether the object exists. */
 bool walk_accept(struct backup_walk *x, const struct object_request *r);
 struct extent_shard walk_shard_of(const struct backup_entry *e);
+/* Returns a stream of the point, which may be a deleted one, or NULL. */
+const struct map_stream *walk_find_stream(const struct backup_walk *x, const uint8_t id[16]);
 void walk_report(struct backup_walk *x, const struct backup_entry *e, const char *name,
                  const char *problem, uint64_t from, uint64_t to);
 /* Returns what prevents a restored cluster from decrypting these verified batches, or NULL. */

@@ -37,11 +37,25 @@ static bool is_selected(const struct backup_walk *x, const struct backup_entry *
            memcmp(map_stream_store_id(x->map, s), x->o.stream_id, sizeof s->id) == 0;
 }
 
+/* A shard that was restored, and not captured since, is restored from its origin again. Its entry
+ * is then empty, or belongs to the timeline that it has left (restore_image.c). */
+static void follow_origin(const struct backup_walk *x, struct backup_entry *e)
+{
+    const struct map_stream *s = walk_find_stream(x, e->stream_id);
+    const struct map_shard *m = s != NULL ? cluster_map_shard(s, e->shard) : NULL;
+    if (m != NULL && m->origin.restored && m->group != e->group) {
+        e->section = m->origin.section;
+        e->end = m->origin.end;
+        e->first = 0;
+    }
+}
+
 void walk_tails_begin(struct backup_walk *x)
 {
-    const struct backup_table *table = &x->reader.catalog.table;
+    struct backup_table *table = &x->reader.catalog.table;
     x->sections = xcalloc(table->n + 1, sizeof *x->sections);
-    for (const struct backup_entry *e = table->v; e < table->v + table->n; e++) {
+    for (struct backup_entry *e = table->v; e < table->v + table->n; e++) {
+        follow_origin(x, e);
         if (e->section.len > 0 && is_selected(x, e)) {
             x->sections[x->n_sections++] =
                 (struct walk_part){.piece.place = e->section, .entry = e};

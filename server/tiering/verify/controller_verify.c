@@ -12,6 +12,7 @@
 #include "proto/unpack.h"
 #include "proto/util/str.h"
 #include "server/lane/lane.h"
+#include "server/tiering/control/store_restore.h"
 #include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/store_role.h"
 
@@ -25,6 +26,12 @@ enum {
     REPAIR_OBJECT_MS = 1000,
     ROUND_WAIT_MS = 60000
 };
+
+/* Returns true for the scheduled verification of an earlier point. */
+static bool is_sample(const struct store_verifier *x)
+{
+    return x->header.scheduled && x->at_ms != 0;
+}
 
 /* ---- results ---- */
 
@@ -65,11 +72,13 @@ static void save_last(struct controller *c)
 static void clear_work(struct store_verifier *x)
 {
     backup_walk_free(x->walk);
+    points_check_free(x->points);
     object_request_cancel(x->marker);
     verify_report_deinit(&x->suspects);
     verify_report_deinit(&x->report);
     verify_report_deinit(&x->recheck);
     x->walk = NULL;
+    x->points = NULL;
     x->marker = NULL;
     x->phase = VERIFY_IDLE;
     x->rewrite = false;
@@ -92,8 +101,8 @@ static void log_result(struct controller *c, const Sluice__StoreVerification *m)
     }
 }
 
-/* After the newest point, a random earlier one is verified. While that is damaged, it is verified
- * again every hour, which keeps the alert firing. */
+/* After the newest point, a random earlier one is verified, and the other points' own objects. That
+ * is repeated every hour while it finds damage, which keeps the alert firing. */
 static void choose_earlier_point(struct controller *c)
 {
     struct store_verifier *x = c->store->verifier;
@@ -153,7 +162,8 @@ static void start_walk(struct controller *c)
                                     .with_deleted = !again || x->report.truncated,
                                     .suspects = again ? &x->report : &x->suspects,
                                     .report = again ? &x->recheck : &x->report};
-    if (x->header.scheduled && x->at_ms != 0) {
+    o.is_future = !x->header.scheduled && point_time_is_future(c, x->at_ms);
+    if (is_sample(x)) {
         o.later = &c->store->rounds.catalog.table;
     }
     if (is_owner(c)) {
@@ -223,6 +233,9 @@ static void end_walk(struct controller *c)
     if (x->report.error[0] == '\0' && left > 0 && promising &&
         store_config_is_writable(c->store->config.m) && c->store->objects != NULL) {
         start_repairs(c);
+    } else if (x->report.error[0] == '\0' && is_sample(x)) {
+        x->phase = VERIFY_CHECKING_POINTS;
+        x->points = points_check_start(c);
     } else {
         finish(c);
     }
@@ -309,6 +322,8 @@ void store_verify_tick(struct controller *c)
         }
     } else if (x->phase == VERIFY_WALKING && backup_walk_tick(x->walk)) {
         end_walk(c);
+    } else if (x->phase == VERIFY_CHECKING_POINTS && points_check_tick(x->points)) {
+        finish(c);
     } else if (x->phase == VERIFY_REPAIRING && now >= x->until_ms) {
         x->phase = VERIFY_AWAITING_ROUND;
         x->until_ms = now + ROUND_WAIT_MS;

@@ -14,7 +14,8 @@ enum verify_phase {
     VERIFY_ASKING,    /* the nodes for their findings */
     VERIFY_WALKING,   /* the whole point, or again what was damaged */
     VERIFY_REPAIRING, /* until the shards have had time */
-    VERIFY_AWAITING_ROUND
+    VERIFY_AWAITING_ROUND,
+    VERIFY_CHECKING_POINTS
 };
 
 struct store_verifier {
@@ -24,6 +25,7 @@ struct store_verifier {
     uint64_t at_ms;
     bool thorough; /* it also checks the extents that the scrub is responsible for */
     struct backup_walk *walk;
+    struct points_check *points;
     struct verify_report suspects, report, recheck;
     unsigned repairs, replies_pending;
     bool rewrite;
@@ -38,6 +40,7 @@ struct store_verifier {
     bool moved;       /* the store has moved to a location that was not verified */
     /* The time of an earlier point to verify next, and of one that was damaged; 0: none. */
     uint64_t earlier_ms, damaged_earlier_ms;
+    char points_read_to[OBJECT_NAME_MAX]; /* the next check of the points reads later ones */
     struct store_move *move;
 };
 
@@ -50,6 +53,15 @@ void verify_add_suspects(struct verify_report *suspects, Sluice__StoreDamage *co
 void verify_ask_nodes(struct controller *c);
 /* Has all nodes check and repair the report's extents and pages. Returns their number. */
 size_t verify_request_repairs(struct controller *c, const struct verify_report *r);
+
+/* ---- controller_verify_points.c ---- */
+
+/* Adds the window's missing and damaged restore points to the report. */
+struct points_check *points_check_start(struct controller *c);
+/* Call it on every tick. Returns true once the check has ended, or the report has an error. */
+bool points_check_tick(struct points_check *x);
+/* Cancels an unfinished check. Accepts NULL. */
+void points_check_free(struct points_check *x);
 
 /* ---- controller_move.c ---- */
 
