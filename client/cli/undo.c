@@ -114,7 +114,9 @@ static bool take_point(struct cli *c, struct cli_undo *u)
     m.stream = (char *)(uintptr_t)(u->stream != NULL ? u->stream : "");
     Sluice__StoreReply *r;
     char message[SLUICE_MESSAGE_MAX];
-    int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, NULL, &r, message, sizeof message);
+    const struct sluice_call_options o = {.no_busy_wait =
+                                              true}; /* each attempt needs a new round */
+    int code = cli_ask(c, FRAME_STORE_CHANGE, &m.base, &o, &r, message, sizeof message);
     if (code == 0) {
         bool complete = r->point != NULL && r->point->complete;
         u->point_ms = r->point != NULL ? r->point->time_ms : 0;

@@ -17,6 +17,7 @@
 #include "server/control/streams/streams.h"
 #include "server/lane/stall.h"
 #include "server/tiering/control/store_control.h"
+#include "server/tiering/store/point_request.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -277,16 +278,18 @@ static void on_forward(void *arg, int code, uint8_t kind, const void *message, s
     if (code == SLUICE_E_OK && reply == NULL) {
         code = SLUICE_E_PROTOCOL;
     }
+    bool awaits_store = call->kind == FRAME_STORE_RESTORE;
     if (reply != NULL && reply->kind == FRAME_ERROR) {
         Sluice__Error *e = sluice__error__unpack(unpack_memory(), reply->message.len, reply->message.data);
         code = e != NULL && e->code != 0 ? (int)e->code : SLUICE_E_INTERNAL;
+        awaits_store = awaits_store || (e != NULL && strcmp(e->message, POINT_IS_LATE) == 0);
         sluice__error__free_unpacked(e, NULL);
     }
     bool again = code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT || code == SLUICE_E_UNKNOWN_OUTCOME
                  || code == SLUICE_E_NOT_READY || code == SLUICE_E_BUSY || code == SLUICE_E_SHUTTING_DOWN || code == SLUICE_E_NO_CONTROLLER
                  || (code == SLUICE_E_CONFLICT && call_conflicts(call));
-    /* The leader is still reading a backup, which may take longer than this node waits. */
-    again = again && !(code == SLUICE_E_BUSY && call->kind == FRAME_STORE_RESTORE);
+    /* The object store may take longer than this node waits. */
+    again = again && !(code == SLUICE_E_BUSY && awaits_store);
     if (call->read && (again || code == SLUICE_E_PROTOCOL)) {
         answer_read(call);
     } else if (again) {

@@ -141,6 +141,10 @@ static void lead_create(struct call *call)
         call_error(call, SLUICE_E_EXISTS, "a stream of this name is being restored");
         return;
     }
+    if (m->by_partition && store_guard_refuses_creation(call)) {
+        sluice__stream_create__free_unpacked(m, NULL);
+        return;
+    }
     unsigned all = replica_count_nodes(c->map);
     if (all == 0) {
         sluice__stream_create__free_unpacked(m, NULL);

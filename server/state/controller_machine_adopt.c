@@ -51,7 +51,7 @@ static int check_streams(const struct controller_machine *m, const struct contro
         for (unsigned k = 0; k < s->n_consumers; k++) {
             valid = valid && s->consumers[k].id <= index;
         }
-        if (!valid || has_stream_like(m, s)) {
+        if (!valid || (!whole && has_stream_like(m, s))) {
             return valid ? SLUICE_E_EXISTS : SLUICE_E_INVALID;
         }
         if (!is_placed(m, s)) {
@@ -67,10 +67,23 @@ static int check_cluster(const struct controller_machine *m, const struct contro
     if (image->keys == NULL || image->index > MACHINE_INDEX_MAX || m->index_base != 0) {
         return SLUICE_E_INVALID;
     }
-    if (m->n_streams > 0) {
-        return SLUICE_E_EXISTS;
+    for (unsigned i = 0; i < m->n_streams; i++) {
+        if (!restore_discards_stream(m->streams[i], m->level)) {
+            return SLUICE_E_EXISTS;
+        }
     }
     return m->keys != NULL && m->keys->version == e->known ? SLUICE_E_OK : SLUICE_E_CONFLICT;
+}
+
+static void discard_streams(struct controller_machine *m)
+{
+    while (m->n_streams > 0) {
+        struct controller_entry deletion = {.done = true};
+        struct controller_result unused = {0};
+        m->streams[0]->status = STREAM_DELETING;
+        memcpy(deletion.stream_id, m->streams[0]->id, sizeof deletion.stream_id);
+        machine_stream_delete(m, &deletion, &unused);
+    }
 }
 
 static void adopt_objects(struct access_state **to, struct access_state **from, uint64_t index)
@@ -147,6 +160,7 @@ void machine_adopt(struct controller_machine *m, const struct controller_entry *
     }
     if (r->code == SLUICE_E_OK) {
         if (whole) {
+            discard_streams(m);
             adopt_cluster(m, image, e->owner);
         }
         adopt_streams(m, image);

@@ -16,6 +16,11 @@
 #include "server/state/replica_count.h"
 #include "server/state/shard_origin.h"
 
+bool restore_discards_stream(const struct map_stream *s, unsigned level)
+{
+    return level >= FEATURE_LEVEL_POINTS && map_stream_has_items(s);
+}
+
 struct controller_machine *restore_image_of_stream(struct map_stream *s)
 {
     struct controller_machine *m = controller_machine_new();

@@ -38,6 +38,10 @@ uint64_t restore_number_of_stream(const struct map_stream *s);
 /* Returns the highest such number of the machine's streams. */
 uint64_t restore_number_of_machine(const struct controller_machine *m);
 
+/* Returns true if the restore of a whole cluster at this feature level removes the new cluster's
+ * stream. Consumers that outlive the old cluster create such streams, which have no records. */
+bool restore_discards_stream(const struct map_stream *s, unsigned level);
+
 /* Returns an image with only this stream, which it takes over. */
 struct controller_machine *restore_image_of_stream(struct map_stream *s);
 /* Adds a stream with another name to such an image, which takes it over. */

@@ -361,7 +361,9 @@ const struct cli_command cli_cluster_restore = {
       "the object store is Amazon S3, with each node's AWS credential chain"},
      {"read-only", NULL,
       "for drills: never write to the object store, and leave it to its cluster"},
-     {"force", NULL, "take the object store even from a running cluster, which then refuses puts"},
+     {"force", NULL,
+      "take the object store even from a running cluster, which then refuses puts; with --stream, "
+      "restore even if the backup is paused or failing"},
      {"resume-jobs", NULL, "do not pause deliveries, mappings and queries"},
      {"stream", "NAME", "restore only this stream, from the running cluster's own object store"},
      {"as", "NAME", "with --stream: make a copy with this name, and leave the stream as it is"},

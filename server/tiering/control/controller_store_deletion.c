@@ -14,9 +14,8 @@
 
 enum {
     LEADERLESS_WAIT_MS = 8000,
-    STORE_WAIT_MS = 20000,     /* for one round */
-    STALLED_WAIT_MS = 2000,    /* if the store had already stalled for that long */
-    BACKLOG_WAIT_MS = 3600000, /* while rounds succeed, but a shard's uploads are behind */
+    PAUSED_WAIT_MS = 2000,
+    BACKLOG_WAIT_MS = 3600000, /* while the store works, but a shard's uploads are behind */
     NOTE_MS = 3600000
 };
 
@@ -90,14 +89,14 @@ static const char *find_timeout(struct controller *c, const struct guard_deletio
 {
     uint64_t now = controller_now(c), waited_ms = now - d->demand.began_ms;
     if (c->store->config.m->paused) {
-        return waited_ms >= STALLED_WAIT_MS ? "the store is paused" : NULL;
+        return waited_ms >= PAUSED_WAIT_MS ? "the store is paused" : NULL;
     }
     if (now - d->led_ms >= LEADERLESS_WAIT_MS) {
         return "a shard has no leader";
     }
-    if (waited_ms >= STALLED_WAIT_MS && store_guard_stalled_ms(c) >= STORE_WAIT_MS) {
-        const char *error = c->store->rounds.error;
-        return error[0] != '\0' ? error : "the store does not respond";
+    const char *outage = store_guard_outage(c, &d->demand);
+    if (outage != NULL) {
+        return outage;
     }
     return waited_ms >= BACKLOG_WAIT_MS ? "its uploads did not finish within an hour" : NULL;
 }

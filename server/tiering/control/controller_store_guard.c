@@ -11,7 +11,7 @@
 
 enum {
     WAITERS_MAX = CALLS_MAX / 4,
-    STALLED_WAIT_MS = 1000, /* enough for a store that has just recovered */
+    DEFERRAL_MS = 120000,
     RETRY_MIN_MS = 200,
     RETRY_MAX_MS = 10000,
     TOKENS_PER_S = 1000 /* so a round's cost is the interval that it needs, in ms */
@@ -74,12 +74,6 @@ bool store_guard_has_stream(const struct controller *c, const struct map_stream 
 
 /* ---- rounds ---- */
 
-uint64_t store_guard_stalled_ms(const struct controller *c)
-{
-    uint64_t since_ms = c->store->guard->unserved_ms;
-    return since_ms != 0 ? controller_now(c) - since_ms : 0;
-}
-
 bool store_guard_request_round(struct controller *c, struct guard_demand *d)
 {
     struct store_guard *g = c->store->guard;
@@ -111,6 +105,48 @@ void store_guard_round_committed(struct controller *c)
     struct store_guard *g = c->store->guard;
     g->unserved_ms = 0;
     backup_point_describe(&c->store->rounds.point, &g->last);
+    const struct access_object *o =
+        store_find_object(c->store->rounds.round_map, STORE_BACKUP_NAME);
+    Sluice__StoreBackup *status =
+        o != NULL ? sluice__store_backup__unpack(unpack_memory(), o->n, o->body) : NULL;
+    g->last_restores = status != NULL ? status->restores : 0;
+    sluice__store_backup__free_unpacked(status, NULL);
+}
+
+/* ---- deferred changes ---- */
+
+/* Returns the stream's entry, or else the one that expires first. */
+static struct deferred_change *find_deferred(struct store_guard *g, const uint8_t stream_id[16])
+{
+    struct deferred_change *oldest = g->deferred;
+    for (struct deferred_change *d = g->deferred; d < g->deferred + DEFERRED_CHANGES_MAX; d++) {
+        if (memcmp(d->stream_id, stream_id, sizeof d->stream_id) == 0) {
+            return d;
+        }
+        oldest = d->until_ms < oldest->until_ms ? d : oldest;
+    }
+    return oldest;
+}
+
+static void defer_change(struct controller *c, const struct guard_waiter *w)
+{
+    struct deferred_change *d = find_deferred(c->store->guard, w->stream_id);
+    *d = (struct deferred_change){.since_ms = w->since_ms,
+                                  .until_ms = controller_now(c) + DEFERRAL_MS};
+    memcpy(d->stream_id, w->stream_id, sizeof d->stream_id);
+}
+
+/* Returns the time from which a round serves the change. */
+static uint64_t resume_change(struct controller *c, const struct map_stream *stream)
+{
+    static const uint8_t whole[16];
+    const uint8_t *id = stream != NULL ? stream->id : whole;
+    struct deferred_change *d = find_deferred(c->store->guard, id);
+    if (memcmp(d->stream_id, id, sizeof whole) != 0 || controller_now(c) >= d->until_ms) {
+        return store_round_time(c);
+    }
+    d->until_ms = 0;
+    return d->since_ms;
 }
 
 /* ---- waiting calls ---- */
@@ -173,17 +209,28 @@ static void refuse_point(struct call *call, const char *reason)
     call_error(call, SLUICE_E_REFUSED, err);
 }
 
-static void end_wait(struct controller *c, struct guard_waiter *w, bool served)
+/* `outage` says why no round can be expected. Without it, an unserved call's time is over. */
+static void end_wait(struct controller *c, struct guard_waiter *w, bool served, const char *outage)
 {
     struct store_guard *g = c->store->guard;
     const char *error = c->store->rounds.error;
-    const char *reason = error[0] != '\0' ? error : "the round did not finish in time";
+    const char *reason = outage != NULL     ? outage
+                         : error[0] != '\0' ? error
+                                            : "the round did not finish in time";
     bool incomplete = w->whole && g->last.time_ms >= w->since_ms;
+    bool is_change = w->call->kind != FRAME_STORE_CHANGE;
+    bool defers = !served && outage == NULL &&
+                  (is_change ? !incomplete : !w->whole && w->demand.reason == BACKUP_BEFORE_TRIM);
+    if (defers && is_change) {
+        defer_change(c, w);
+    }
     struct call *call = remove_waiter(g, w);
     if (call == NULL) {
         return;
     }
-    if (call->kind != FRAME_STORE_CHANGE) {
+    if (defers) {
+        call_error(call, SLUICE_E_BUSY, POINT_IS_LATE);
+    } else if (is_change) {
         if (!served) {
             char quoted[ERR_MAX];
             log_warn(c->o.log, "removing records without a new restore point",
@@ -210,22 +257,16 @@ static bool is_served(struct controller *c, const struct guard_waiter *w)
     return s == NULL || store_guard_has_stream(c, s, w->since_ms);
 }
 
-static bool is_overdue(struct controller *c, const struct guard_waiter *w)
-{
-    uint64_t now = controller_now(c);
-    return now >= w->call->began_ms + POINT_WAIT_MS ||
-           (now >= w->demand.began_ms + STALLED_WAIT_MS &&
-            store_guard_stalled_ms(c) >= POINT_WAIT_MS);
-}
-
 void store_guard_tick(struct controller *c)
 {
     struct store_guard *g = c->store->guard;
+    store_outage_tick(c);
     for (struct guard_waiter *w = TAILQ_FIRST(&g->waiters), *next; w != NULL; w = next) {
         next = TAILQ_NEXT(w, next);
         bool served = is_served(c, w);
-        if (served || is_overdue(c, w)) {
-            end_wait(c, w, served);
+        const char *outage = store_guard_outage(c, &w->demand);
+        if (served || outage != NULL || controller_now(c) >= w->call->began_ms + POINT_WAIT_MS) {
+            end_wait(c, w, served, outage);
         } else {
             store_guard_request_round(c, &w->demand);
         }
@@ -240,7 +281,7 @@ static bool hold_call(struct call *call, const struct map_stream *stream, enum b
         !store_guard_protects(c, stream) || c->store->config.m->paused) {
         return false;
     }
-    add_waiter(call, stream, store_round_time(c), reason);
+    add_waiter(call, stream, resume_change(c, stream), reason);
     return true;
 }
 
@@ -338,7 +379,7 @@ void store_guard_cancel(struct controller *c)
         }
     }
     store_deletions_forget(c, true);
-    g->unserved_ms = 0;
+    store_outage_cancel(c);
 }
 
 void store_guard_free(struct controller *c)

@@ -7,11 +7,14 @@
 
 #include <stdlib.h>
 
+#include "proto/internal_stream.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
 #include "server/state/deleted_principals.h"
+#include "server/state/restore_image.h"
 #include "server/tiering/control/revived_credentials.h"
+#include "server/tiering/control/store_guard_impl.h"
 #include "server/tiering/control/store_restore.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/backup_listing.h"
@@ -129,15 +132,14 @@ static void submit_request(struct store_restore *x, struct object_request *r, ob
     object_store_submit(x->objects, r, done, x);
 }
 
-/* Returns what the cluster has that a restore would replace, or NULL. */
+/* Returns what the cluster has, besides streams, that a restore would replace, or NULL. */
 static const char *find_own_data(const struct cluster_map *map)
 {
-    if (map->n_streams > 0 ||
-        access_state_jobs_end(map->jobs) > access_state_position(map->jobs, ACCESS_JOB, "", "")) {
-        return "streams, Kafka groups, applications or jobs";
-    }
     if (store_find_object(map, STORE_CONFIG_NAME) != NULL) {
         return "an object store";
+    }
+    if (access_state_jobs_end(map->jobs) > access_state_position(map->jobs, ACCESS_JOB, "", "")) {
+        return "jobs";
     }
     if (access_state_position(map->access, ACCESS_POLICY, "", "") > 1) {
         return "more than one user";
@@ -147,6 +149,27 @@ static const char *find_own_data(const struct cluster_map *map)
         return "roles";
     }
     return map->keys->n_keys > 1 ? "keys" : NULL;
+}
+
+/* Returns NULL if no stream prevents a restore. */
+static const char *describe_own_streams(const struct cluster_map *map, char text[ERR_MAX])
+{
+    const struct map_stream *shown = NULL;
+    unsigned n = 0;
+    for (unsigned i = 0; i < map->n_streams; i++) {
+        const struct map_stream *s = &map->streams[i];
+        if (!restore_discards_stream(s, map->level)) {
+            shown = shown == NULL || map_stream_hidden(shown) ? s : shown;
+            n++;
+        }
+    }
+    if (shown == NULL) {
+        return NULL;
+    }
+    char title[STREAM_TITLE_MAX];
+    err_set(text, "%s%s. Save the records that you need, and delete %s",
+            stream_title(shown->name, title), n > 1 ? " and others" : "", n > 1 ? "them" : "it");
+    return text;
 }
 
 /* Once a cluster is in use, STORE_CHANGE reads no foreign object with the nodes' own access. A dry
@@ -161,14 +184,23 @@ static bool may_inspect(struct store_restore *x)
 
 static bool refuse_unless_empty(struct store_restore *x)
 {
-    const char *data =
-        x->m->dry_run && may_inspect(x) ? NULL : find_own_data(controller_fresh_map(x->c));
+    if (x->m->dry_run && may_inspect(x)) {
+        return false;
+    }
+    char streams[ERR_MAX], err[ERR_MAX];
+    const struct cluster_map *map = controller_fresh_map(x->c);
+    const char *data = find_own_data(map);
+    if (data == NULL && !x->m->dry_run) {
+        store_names_await_cluster(x->c);
+    }
+    data = data != NULL ? data : describe_own_streams(map, streams);
     if (data != NULL) {
-        refuse(x, SLUICE_E_IN_USE,
-               x->m->dry_run ? "a dry run of another cluster's backup needs a connection with an "
-                               "access key, or a new cluster; this one has"
-                             : "a backup can only be restored into a new cluster; this one has",
-               data);
+        err_set(err, "%s; this one has %s",
+                x->m->dry_run ? "a dry run of another cluster's backup needs a connection with an "
+                                "access key, or a new cluster"
+                              : "a backup can only be restored into a new cluster",
+                data);
+        refuse(x, SLUICE_E_IN_USE, err, "");
     }
     return data != NULL;
 }

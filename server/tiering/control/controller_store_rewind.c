@@ -102,7 +102,7 @@ bool restore_pause_tick(struct restore_pause *p, struct controller *c, struct ca
         out_append(&p->request, k->message, k->len);
         p->until_ms = controller_now(c) + RESUME_MS;
         if ((k = restore_release_call(call)) != NULL) {
-            call_error(k, SLUICE_E_BUSY, "the cluster is still reading the backup");
+            call_error(k, SLUICE_E_BUSY, "the cluster is still waiting for the object store");
         }
     }
     return true;

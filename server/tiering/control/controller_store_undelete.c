@@ -13,12 +13,10 @@
 #include "server/state/restore_image.h"
 #include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_guard_impl.h"
-#include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/verify/store_verify.h"
 
-enum { BACKUP_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
-enum { NAME_HOLD_MS = 10000, NAME_WATCH_MS = 600000 };
+enum { FORCED_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
 
 struct stream_restore {
     struct controller *c;
@@ -30,8 +28,8 @@ struct stream_restore {
     struct stream_check *check; /* of a point that is to replace the live stream, or NULL */
     uint64_t number;            /* proposed for this restore; 0: none yet */
     bool has_number;            /* it is committed */
-    uint64_t ticket;            /* of the round that backs up the number */
-    uint64_t backup_until_ms;
+    bool is_backed_up;          /* a restore point has it, or the client does without */
+    struct guard_demand demand; /* for that point */
     /* For the reply, if the source of a copy is a deleted stream. */
     Sluice__RestorePoint last_point;
     Sluice__StoreRestoreReply last_details;
@@ -75,58 +73,6 @@ void stream_restore_cancel(struct controller *c)
         }
         free_restore(x);
     }
-}
-
-/* ---- the name ----
- *
- * To replace a stream, a client checks the point, deletes the stream, and requests the restore.
- * Kafka clients create a missing topic at once, so they would take the name in between. */
-
-static bool is_name_of(const struct replaced_stream *r, const char *account, const char *name)
-{
-    return strcmp(r->name, name) == 0 && strcmp(r->account, account) == 0;
-}
-
-static void watch_name(struct controller *c, const Sluice__StoreRestore *m, uint64_t for_ms)
-{
-    struct replaced_stream *all = c->store->guard->replaced, *r = all;
-    for (size_t i = 0; i < REPLACED_STREAMS_MAX && !is_name_of(r, m->account, m->stream); i++) {
-        if (is_name_of(&all[i], m->account, m->stream) ||
-            all[i].watched_until_ms < r->watched_until_ms) {
-            r = &all[i];
-        }
-    }
-    snprintf(r->account, sizeof r->account, "%s", m->account);
-    snprintf(r->name, sizeof r->name, "%s", m->stream);
-    r->watched_until_ms = controller_now(c) + for_ms;
-    r->held_until_ms = controller_now(c) + NAME_HOLD_MS;
-}
-
-static void renew_held_names(struct controller *c)
-{
-    uint64_t now = controller_now(c);
-    for (size_t i = 0; i < REPLACED_STREAMS_MAX; i++) {
-        struct replaced_stream *r = &c->store->guard->replaced[i];
-        const struct map_stream *s =
-            now < r->held_until_ms ? cluster_map_stream(c->map, r->account, r->name) : NULL;
-        if (s != NULL) {
-            bool is_pending = now < r->watched_until_ms || s->status == STREAM_DELETING;
-            r->held_until_ms = is_pending ? now + NAME_HOLD_MS : 0;
-        }
-    }
-}
-
-bool store_guard_holds_name(struct controller *c, const char *account, const char *name)
-{
-    const struct map_stream *s = cluster_map_stream(c->map, account, name);
-    const struct stream_restore *x = c->store->stream_restore;
-    bool held = x != NULL && !x->m->dry_run && x->m->as_name[0] == '\0' &&
-                strcmp(x->m->stream, name) == 0 && strcmp(x->m->account, account) == 0;
-    for (size_t i = 0; i < REPLACED_STREAMS_MAX && !held; i++) {
-        const struct replaced_stream *r = &c->store->guard->replaced[i];
-        held = controller_now(c) < r->held_until_ms && is_name_of(r, account, name);
-    }
-    return held && (s == NULL || s->status == STREAM_DELETING);
 }
 
 /* ---- the source ---- */
@@ -240,7 +186,8 @@ static int check_replacement(struct stream_restore *x, const struct map_stream *
     if (x->check == NULL) {
         x->check = stream_check_start(c, x->read.reader.point.time_ms, s->id);
     }
-    return stream_check_poll(x->check, err);
+    int code = stream_check_poll(x->check, err);
+    return code != SLUICE_E_OK || store_names_reserve(c, x->m) ? code : SLUICE_E_NOT_READY;
 }
 
 static int take_from_point(struct stream_restore *x, const struct cluster_map *map,
@@ -360,8 +307,8 @@ static void on_number_committed(void *arg, int code, const struct controller_res
         return;
     }
     x->has_number = true;
-    x->ticket = store_round_request(c, BACKUP_BEFORE_RESTORE);
-    x->backup_until_ms = controller_now(c) + BACKUP_WAIT_MS;
+    x->demand =
+        (struct guard_demand){.reason = BACKUP_BEFORE_RESTORE, .began_ms = controller_now(c)};
 }
 
 static uint64_t choose_number(struct controller *c, const struct map_stream *s)
@@ -378,13 +325,26 @@ static void propose_number(struct stream_restore *x, uint64_t number)
     }
 }
 
-/* Returns true while the number is not in the backup. The wait is short, because a paused or
- * failing backup must not prevent a restore. */
-static bool await_backup(struct stream_restore *x)
+/* An incomplete point suffices, because the restore of a cluster starts from the newest one. */
+static int await_backup(struct stream_restore *x, char err[ERR_MAX])
 {
     struct controller *c = x->c;
-    return !store_round_reached(c, x->ticket, NULL) && controller_now(c) < x->backup_until_ms &&
-           store_config_is_writable(c->store->config.m);
+    bool paused = c->store->config.m->paused;
+    x->is_backed_up =
+        c->store->guard->last_restores >= x->number ||
+        (x->m->force && (paused || controller_now(c) >= x->demand.began_ms + FORCED_WAIT_MS));
+    if (x->is_backed_up) {
+        return SLUICE_E_OK;
+    }
+    const char *outage = paused ? "the store is paused" : store_guard_outage(c, &x->demand);
+    if (outage != NULL) {
+        return err_code(SLUICE_E_REFUSED, err,
+                        "the backup cannot record this restore, so a later restore of the cluster "
+                        "could reuse its offsets; --force accepts that. Cause: %s",
+                        outage);
+    }
+    store_guard_request_round(c, &x->demand);
+    return SLUICE_E_NOT_READY;
 }
 
 /* ---- progress ---- */
@@ -392,8 +352,8 @@ static bool await_backup(struct stream_restore *x)
 static void adopt(struct stream_restore *x, struct stream_source *source)
 {
     const Sluice__StoreRestore *m = x->m;
-    if (x->check != NULL || (!m->dry_run && m->at_ms != 0 && m->as_name[0] == '\0')) {
-        watch_name(x->c, m, m->dry_run ? NAME_WATCH_MS : 0);
+    if (!m->dry_run && m->as_name[0] == '\0') {
+        store_names_release(x->c, m);
     }
     struct call *call = release_call(x);
     if (call != NULL) {
@@ -405,8 +365,7 @@ static void adopt(struct stream_restore *x, struct stream_source *source)
 static void advance(struct stream_restore *x)
 {
     struct controller *c = x->c;
-    if (x->call == NULL || !controller_ready(c) ||
-        (x->number != 0 && (!x->has_number || await_backup(x)))) {
+    if (x->call == NULL || !controller_ready(c) || (x->number != 0 && !x->has_number)) {
         return;
     }
     char err[ERR_MAX] = "";
@@ -414,6 +373,7 @@ static void advance(struct stream_restore *x)
     int code = call_still_allowed(x->call, err);
     code = code != SLUICE_E_OK ? code : check_own_store(c, x->m, err);
     code = code != SLUICE_E_OK ? code : check_name(c, x->m, err);
+    code = code != SLUICE_E_OK || x->number == 0 || x->is_backed_up ? code : await_backup(x, err);
     code = code != SLUICE_E_OK ? code : find_source(x, &source, err);
     if (code == SLUICE_E_OK && x->number == 0 && c->map->level >= FEATURE_LEVEL_POINTS &&
         x->m->as_name[0] == '\0') {
@@ -433,13 +393,13 @@ static void advance(struct stream_restore *x)
 
 void stream_restore_tick(struct controller *c)
 {
-    renew_held_names(c);
+    store_names_tick(c);
     struct stream_restore *x = c->store->stream_restore;
     if (x == NULL) {
         return;
     }
     bool is_working = (x->read.started && !x->read.finished) || x->check != NULL ||
-                      controller_now(c) <= x->backup_until_ms || x->call == NULL;
+                      x->number != 0 || x->call == NULL;
     if (is_working ? restore_pause_tick(&x->pause, c, &x->call)
                    : controller_now(c) + RESTORE_REPLY_MARGIN_MS < x->call->deadline_ms) {
         advance(x);
@@ -448,6 +408,13 @@ void stream_restore_tick(struct controller *c)
                "the stream's deletion or a round of the backup has not finished; see 'sluice "
                "store describe'");
     }
+}
+
+bool stream_restore_creates(const struct controller *c, const char *account, const char *name)
+{
+    const struct stream_restore *x = c->store->stream_restore;
+    return x != NULL && !x->m->dry_run && x->m->as_name[0] == '\0' &&
+           strcmp(x->m->stream, name) == 0 && strcmp(x->m->account, account) == 0;
 }
 
 bool stream_restore_resume(struct call *call)

@@ -6,7 +6,8 @@
 #include "server/control/controller_impl.h"
 
 /* Returns true if the call must wait for a restore point, which has `stream` or, for NULL, every
- * stream. call_lead() then runs again, and this function returns false. */
+ * stream. call_lead() then runs again, and this function returns false. If the point is late
+ * although the store works, the call fails with BUSY instead. */
 bool store_guard_holds_call(struct call *call, const struct map_stream *stream);
 /* Does the same if the entry shortens the stream's retention or changes its cleanup policy. */
 bool store_guard_holds_retention(struct call *call, const struct map_stream *stream,
@@ -15,5 +16,8 @@ bool store_guard_holds_retention(struct call *call, const struct map_stream *str
 bool store_guard_holds_deletion(struct controller *c, const struct map_stream *stream);
 /* Returns true if no stream may be created with this name, because a restore is about to use it. */
 bool store_guard_holds_name(struct controller *c, const char *account, const char *name);
+/* For the creation of a topic or log group, which running clients request by themselves. Replies
+ * with an error, and returns true, if that would prevent the imminent restore of the cluster. */
+bool store_guard_refuses_creation(struct call *call);
 
 #endif

@@ -23,7 +23,14 @@ struct replaced_stream {
     uint64_t held_until_ms;    /* its name is kept for the restore */
 };
 
-enum { REPLACED_STREAMS_MAX = 16 };
+/* A change that was refused because its round was late. That round serves its next attempt. */
+struct deferred_change {
+    uint8_t stream_id[16]; /* zero: it needs every stream */
+    uint64_t since_ms;     /* by store_round_time() */
+    uint64_t until_ms;     /* monotonic */
+};
+
+enum { REPLACED_STREAMS_MAX = 16, DEFERRED_CHANGES_MAX = 64 };
 
 struct store_guard {
     TAILQ_HEAD(, guard_waiter) waiters;
@@ -34,9 +41,18 @@ struct store_guard {
     uint64_t requested_ms;     /* of the last request for a round */
     uint64_t unserved_ms;      /* since then a demand has seen no committed round; 0: none */
     Sluice__RestorePoint last; /* of the last round that this node has committed */
+    uint64_t last_restores;    /* StoreBackup.restores in that round's point */
     char missed[ERR_MAX];      /* describes the last deletion that did not wait to the end */
     uint64_t missed_until_ms;
-    struct replaced_stream replaced[REPLACED_STREAMS_MAX]; /* controller_store_undelete.c */
+    struct deferred_change deferred[DEFERRED_CHANGES_MAX];
+    /* controller_store_outage.c */
+    struct object_request *probe;
+    uint64_t probed_ms, answered_ms;
+    unsigned earlier_failures; /* of rounds, before `unserved_ms` */
+    /* controller_store_names.c */
+    struct replaced_stream replaced[REPLACED_STREAMS_MAX];
+    uint64_t replaced_term;      /* in which they were read from the map */
+    uint64_t restoring_until_ms; /* a restore of the whole cluster is expected */
 };
 
 /* ---- controller_store_guard.c ---- */
@@ -61,8 +77,22 @@ bool store_guard_has_stream(const struct controller *c, const struct map_stream 
                             uint64_t since_ms);
 /* Requests a round, unless one is running. Returns false if the rate limit prevents it. */
 bool store_guard_request_round(struct controller *c, struct guard_demand *d);
-/* Returns for how long rounds have been needed and none was committed. */
-uint64_t store_guard_stalled_ms(const struct controller *c);
+
+/* ---- controller_store_outage.c ---- */
+/* Returns why the demand will get no round, or NULL while the store works, however slowly. */
+const char *store_guard_outage(const struct controller *c, const struct guard_demand *d);
+void store_outage_tick(struct controller *c);
+void store_outage_cancel(struct controller *c);
+
+/* ---- controller_store_names.c ---- */
+/* Notes that the restore of the whole cluster has been requested. */
+void store_names_await_cluster(struct controller *c);
+/* Keeps the name of the request's live stream from its deletion to its restore. Returns false until
+ * that is committed, and must then be called again. */
+bool store_names_reserve(struct controller *c, const Sluice__StoreRestore *m);
+/* Keeps the name until the restore that is being proposed has been applied. */
+void store_names_release(struct controller *c, const Sluice__StoreRestore *m);
+void store_names_tick(struct controller *c);
 
 /* ---- controller_store_deletion.c ---- */
 /* Forgets the streams that have left the map, or all of them. */

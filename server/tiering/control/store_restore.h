@@ -52,6 +52,8 @@ struct call *restore_release_call(struct call **slot);
 void stream_restore_start(struct call *call, Sluice__StoreRestore *m);
 /* Returns true if a restore without a call has taken this one. Otherwise it ends that restore. */
 bool stream_restore_resume(struct call *call);
+/* Returns true if the running restore will create a stream of this name. */
+bool stream_restore_creates(const struct controller *c, const char *account, const char *name);
 void stream_restore_tick(struct controller *c);
 /* Ends the restore, if there is one, so that its call goes to the next leader. */
 void stream_restore_cancel(struct controller *c);

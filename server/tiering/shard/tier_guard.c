@@ -62,6 +62,16 @@ static struct backup_progress read_progress(const struct lane *l)
     return p;
 }
 
+/* Returns an offset below which all records are in a committed round, or are already counted. */
+static uint64_t find_saved_end(struct shard *s)
+{
+    const struct backup_progress p = read_progress(s->lane);
+    const struct backup_entry *own = find_own_capture(s);
+    uint64_t end = max_u64(s->state.manifest.released, shard_tier(s)->backup.settled_to);
+    end = max_u64(end, tier_older_than(s, p.recovery_ms));
+    return own != NULL && own->section.round <= p.round ? max_u64(end, own->end) : end;
+}
+
 /* ---- trims ---- */
 
 static bool is_leading(const struct shard *s)
@@ -69,16 +79,18 @@ static bool is_leading(const struct shard *s)
     return s->ready && s->phase == SHARD_RUNNING && !s->lane->stopping;
 }
 
-static void end_trim_wait(struct trim_wait *x)
+static void end_trim_wait(struct trim_wait *x, bool is_late)
 {
     if (x->call != NULL) {
         lane_control_forget(x->call);
     }
     env_timer_close(&x->timer);
-    if (is_leading(x->shard)) {
-        x->resume(x->shard, x->request);
-    } else {
+    if (!is_leading(x->shard)) {
         shard_not_leader(x->shard, x->request);
+    } else if (is_late && find_saved_end(x->shard) < x->request->u.cut.offset) {
+        request_error(x->request, SLUICE_E_BUSY, POINT_IS_LATE, 0, 0);
+    } else {
+        x->resume(x->shard, x->request);
     }
     shard_unpin(x->shard);
     free(x);
@@ -97,7 +109,7 @@ static void on_point(void *arg, uint8_t kind, const void *message, size_t len)
         *settled = max_u64(*settled, x->request->u.cut.offset);
     }
     if (!repeat) {
-        end_trim_wait(x);
+        end_trim_wait(x, false);
     }
 }
 
@@ -125,8 +137,9 @@ static void poll_trim_wait(struct env_timer *t)
     struct shard *s = x->shard;
     const struct map_stream *stream =
         is_leading(s) ? cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id) : NULL;
-    if (stream == NULL || env_now_ms(s->lane->env) >= x->deadline_ms || !is_backed_up(s)) {
-        end_trim_wait(x);
+    bool is_guarded = stream != NULL && is_backed_up(s);
+    if (!is_guarded || env_now_ms(s->lane->env) >= x->deadline_ms) {
+        end_trim_wait(x, is_guarded);
         return;
     }
     if (x->call == NULL) {
@@ -165,16 +178,6 @@ bool tier_holds_trim(struct shard *s, struct request *r,
 }
 
 /* ---- counting ---- */
-
-/* Returns an offset below which all records are in a committed round, or are already counted. */
-static uint64_t find_saved_end(struct shard *s)
-{
-    const struct backup_progress p = read_progress(s->lane);
-    const struct backup_entry *own = find_own_capture(s);
-    uint64_t end = max_u64(s->state.manifest.released, shard_tier(s)->backup.settled_to);
-    end = max_u64(end, tier_older_than(s, p.recovery_ms));
-    return own != NULL && own->section.round <= p.round ? max_u64(end, own->end) : end;
-}
 
 void tier_count_missed(struct shard *s, uint64_t to)
 {

@@ -18,7 +18,8 @@ static inline bool shard_shows_closed(const struct shard *s)
 bool tier_closes_for_deletion(const struct shard *s, const struct map_shard *m);
 
 /* Returns true if a trim up to r->u.cut.offset has to wait for a restore point. `resume` then gets
- * the request once there is one, or after POINT_WAIT_MS, unless this replica has ceased to lead. */
+ * the request once there is one, or if the store is paused or down. Otherwise the request fails:
+ * with BUSY after POINT_WAIT_MS, or because this replica has ceased to lead. */
 bool tier_holds_trim(struct shard *s, struct request *r,
                      void (*resume)(struct shard *s, struct request *r));
 

@@ -2,11 +2,15 @@
  *
  * It sends STORE_CHANGE POINT with the reason POINT_FOR_TRIM and its stream's name, so that it
  * waits for no other stream. `at_ms` is the time of a round that suffices once it is committed, or
- * 0 if a new one is needed. */
+ * 0 if a new one is needed. The error is BUSY while the store is slow, and REFUSED if it is paused
+ * or down. */
 #ifndef SLUICE_POINT_REQUEST_H
 #define SLUICE_POINT_REQUEST_H
 
 #define POINT_FOR_TRIM "trim"
+#define POINT_IS_LATE \
+    "the backup does not have the records yet: try again, or run 'sluice store pause' to remove " \
+    "them regardless"
 
 /* The longest wait for a point. It leaves two seconds of the fronts' and the calls' timeouts. */
 enum { POINT_WAIT_MS = 8000 };

@@ -345,11 +345,14 @@ STORY(a_round_precedes_a_lower_retention_but_not_a_higher_one)
 }
 
 /* T7 */
-STORY(a_hanging_store_fails_no_trim_and_no_setting)
+STORY(a_hanging_store_prevents_removals_only_briefly)
 {
     open_with_backup(w);
     put_batches(w, 6, 10);
     set_faults(&(struct object_sim_faults){.hang_ppm = MILLION});
+    CHECK(trim(w, 2 * RECORDS) == SLUICE_E_BUSY); /* so far, the store may only be slow */
+    CHECK(limit_size(w) == SLUICE_E_BUSY);
+    CHECK(leading_shard(w)->state.first == 0 && current_stream(w)->settings.retention_bytes == 0);
     CHECK(trim(w, 2 * RECORDS) == 0 && count_missed(w) == 2 * RECORDS);
     uint64_t began = now_ms(w);
     CHECK(limit_size(w) == 0 && decode(take_point(w)).code == SLUICE_E_REFUSED);
@@ -435,7 +438,7 @@ int main(void)
         cmocka_unit_test(a_round_precedes_a_trim_unless_one_has_its_records),
         cmocka_unit_test(constant_trims_share_few_rounds_and_all_succeed),
         cmocka_unit_test(a_round_precedes_a_lower_retention_but_not_a_higher_one),
-        cmocka_unit_test(a_hanging_store_fails_no_trim_and_no_setting),
+        cmocka_unit_test(a_hanging_store_prevents_removals_only_briefly),
         cmocka_unit_test(an_excluded_stream_waits_for_nothing),
         cmocka_unit_test(another_stream_without_a_leader_delays_no_trim),
         cmocka_unit_test(a_requested_point_has_everything_before_it),
