@@ -14,10 +14,12 @@ bool store_catalog_is_complete(struct controller *c, char reason[ERR_MAX])
 {
     const struct store_rounds *x = &c->store->rounds;
     const struct cluster_map *current = controller_fresh_map(c);
+    const uint64_t now_ms = controller_time(c);
     for (unsigned i = 0; i < x->round_map->n_streams; i++) {
         const struct map_stream *s = &x->round_map->streams[i];
-        bool needed = is_backed_up(c, s) && s->status != STREAM_DELETING &&
-                      s->created_ms <= x->capture.began_ms;
+        /* A time in the future is that of a former owner with a wrong clock. */
+        bool is_new = s->created_ms > x->capture.began_ms && s->created_ms <= now_ms;
+        bool needed = is_backed_up(c, s) && s->status != STREAM_DELETING && !is_new;
         for (unsigned k = 0; needed && k < s->n_shards; k++) {
             const struct map_shard *shard = &s->shards[k];
             const struct backup_entry *e = backup_table_find(&x->captured, s->id, shard->shard);
@@ -148,7 +150,8 @@ static bool needs_complete_round(const struct map_stream *s)
 }
 
 /* A shard that is still being restored has no section yet. Any entry for it makes the next restore
- * use its origin again, instead of taking it for empty (restore_image.c). */
+ * use its origin again, instead of taking it for empty (restore_image.c). A shard that is older
+ * than the last round lacks an entry only after an exclusion, and its origin may be gone. */
 static void add_restoring(struct controller *c, struct backup_catalog *next)
 {
     const struct backup_table *known = &c->store->rounds.catalog.table;
@@ -156,6 +159,7 @@ static void add_restoring(struct controller *c, struct backup_catalog *next)
          s++) {
         for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
             if (m->origin.restored && !m->origin.with_cluster && !m->origin.is_copy &&
+                m->group >= c->store->rounds.next_group &&
                 backup_table_find(known, s->id, m->shard) == NULL && is_backed_up(c, s)) {
                 struct backup_entry e = {.shard = m->shard};
                 memcpy(e.stream_id, s->id, sizeof e.stream_id);

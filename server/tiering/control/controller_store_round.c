@@ -99,7 +99,7 @@ void store_rounds_cancel(struct controller *c)
     store_prune_cancel(c);
     x->states = (struct store_states){0};
     x->loaded = x->has_state = false;
-    x->next_ms = 0;
+    x->next_ms = x->next_group = 0;
     x->error[0] = '\0';
 }
 
@@ -207,6 +207,7 @@ static void on_committed(void *arg, int code, const struct controller_result *r)
         x->catalog = x->next;
         x->next = (struct backup_catalog){0};
         replace_map(&x->catalog_map, x->round_map);
+        x->next_group = x->catalog_map->next_group;
         x->has_state = true;
         note_committed(x);
         store_guard_round_committed(c);
@@ -419,6 +420,7 @@ static void on_backup_read(struct backup_reader *r, int code, const char *error)
         x->catalog = r->catalog;
         r->catalog = (struct backup_catalog){0};
         x->catalog_map = controller_machine_map(r->machine);
+        x->next_group = x->catalog_map->next_group;
     }
     x->loaded = true;
     x->has_state = usable;

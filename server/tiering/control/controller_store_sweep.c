@@ -118,6 +118,11 @@ static struct store_sweep *resume_sweep(struct object_request *r)
 
 static void add_tombstone(struct store_sweep *x, const struct store_tombstone *t)
 {
+    /* Shards that must wait for the recovery window leave room for those that need not. */
+    if (!t->whole_stream && x->n >= TOMBSTONES_MAX / 2 &&
+        store_window_needs_extents(x->c, t->stream_id, &t->shard, store_round_time(x->c))) {
+        return;
+    }
     for (size_t i = 0; i < x->n; i++) {
         const struct store_tombstone *old = &x->tombstones[i];
         if (memcmp(old->stream_id, t->stream_id, 16) == 0 && old->whole_stream == t->whole_stream &&

@@ -99,6 +99,24 @@ static void hold_origins(struct controller *c, struct backup_catalog *catalog)
     }
 }
 
+/* A stream that was deleted during its restore is restored from the same origins again. */
+static void hold_deleted_origins(struct controller *c, struct backup_catalog *catalog)
+{
+    const uint64_t now = store_round_time(c);
+    for (size_t i = 0; i < catalog->n_deleted; i++) {
+        const struct map_stream *s = catalog->deleted[i].stream;
+        for (const struct map_shard *shard = s->shards; shard < s->shards + s->n_shards; shard++) {
+            const struct backup_entry *e =
+                shard->origin.section.len > 0
+                    ? backup_table_find(&catalog->table, s->id, shard->shard)
+                    : NULL;
+            if (e != NULL && e->group != shard->group) {
+                renew_hold(catalog, s->id, shard->origin.section.round, now);
+            }
+        }
+    }
+}
+
 void store_window_carry_holds(struct controller *c, struct backup_catalog *next)
 {
     const struct store_rounds *x = &c->store->rounds;
@@ -109,6 +127,7 @@ void store_window_carry_holds(struct controller *c, struct backup_catalog *next)
     }
     if (x->has_state) { /* an owner's first point is complete */
         hold_origins(c, next);
+        hold_deleted_origins(c, next);
     }
     for (unsigned i = 0; c->store->config.m->excluded.len > 0 && i < c->map->n_streams; i++) {
         const struct map_stream *s = &c->map->streams[i];
@@ -227,10 +246,12 @@ bool store_window_needs_extents(struct controller *c, const uint8_t stream_id[16
     if (!store_config_backs_up(c->store->config.m) || !store_has_points(c)) {
         return false;
     }
-    if (x->base_map == NULL || x->base_ms <= since_ms ||
-        is_held(&c->store->rounds.catalog, stream_id)) {
+    if (x->base_map == NULL || is_held(&c->store->rounds.catalog, stream_id)) {
         return true;
     }
     const struct map_stream *s = cluster_map_stream_by_id(x->base_map, stream_id);
-    return s != NULL && (shard == NULL || cluster_map_shard(s, *shard) != NULL);
+    if (s != NULL && shard != NULL && *shard < s->next_shard) { /* it is older than the base */
+        return cluster_map_shard(s, *shard) != NULL;
+    }
+    return x->base_ms <= since_ms || (s != NULL && shard == NULL);
 }

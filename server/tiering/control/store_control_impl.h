@@ -57,6 +57,7 @@ struct store_rounds {
     bool loaded, has_state;
     struct backup_catalog catalog;
     struct cluster_map *catalog_map;
+    uint64_t next_group; /* of the committed map */
     uint64_t pruned_keys_version;
     uint64_t next_ms;
     unsigned failures, load_failures;
