@@ -15,6 +15,7 @@
 #include "client/cli/backup/store_verify.h"
 #include "client/cli/jobs/job_options.h"
 #include "client/cli/jobs/log_group.h"
+#include "client/cli/streams/app_skip.h"
 #include "client/cli/undo.h"
 #include "proto/util/heap.h"
 #include "proto/version.h"
@@ -25,7 +26,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_put_command, &cli_produce_command, &cli_get_command, &cli_tail_command, &cli_consume_command, &cli_transform_command, &cli_sql_command,
     &cli_shard_list, &cli_shard_heat, &cli_shard_split, &cli_shard_merge, &cli_shard_transfer,
     &cli_consumer_register, &cli_consumer_list, &cli_consumer_remove,
-    &cli_app_list, &cli_app_describe, &cli_app_leases, &cli_app_lag, &cli_app_tables, &cli_app_items, &cli_app_reset, &cli_app_streams, &cli_app_delete,
+    &cli_app_list, &cli_app_describe, &cli_app_leases, &cli_app_lag, &cli_app_tables, &cli_app_items, &cli_app_reset, &cli_app_skip_lost, &cli_app_streams, &cli_app_delete,
     &cli_group_list, &cli_group_describe, &cli_group_lag, &cli_group_reset, &cli_group_delete,
     &cli_delivery_create, &cli_delivery_list, &cli_delivery_describe, &cli_delivery_update, &cli_delivery_pause, &cli_delivery_resume, &cli_delivery_delete, &cli_delivery_logs,
     &cli_delivery_skip, &cli_delivery_test,

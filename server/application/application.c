@@ -14,6 +14,7 @@
 #include "proto/unpack.h"
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
+#include "server/application/lease_skip.h"
 #include "server/state/controller_entry.h"
 #include "server/tiering/store/lane_store.h"
 
@@ -198,7 +199,9 @@ static void apply_request(struct application *a, struct application_batch_reques
         apply_checkpoints(a, q);
     } else if (q->r->kind == FRAME_APPLICATION_RESET) {
         const Sluice__ApplicationReset *m = (const Sluice__ApplicationReset *)q->message;
-        q->code = leases_reset(a->leases, m->start, wall_ms, &q->err);
+        q->code = lease_skip_is_requested(m->start)
+                      ? lease_skip(a->leases, m->start, shard_time(a->shard), &q->err)
+                      : leases_reset(a->leases, m->start, wall_ms, &q->err);
         a->lag_ms = 0;
     } else if (q->r->kind == FRAME_APPLICATION_STREAMS) {
         const Sluice__ApplicationStreams *m = (const Sluice__ApplicationStreams *)q->message;

@@ -14,6 +14,8 @@ void leases_add_note(struct leases *t, const char *note);
 /* Adds and removes leases to match the current map and list of streams. */
 void leases_match_map(struct leases *t);
 void lease_mark_changed(struct leases *t, struct application_lease *l);
+/* Refuses whatever a holder sends under the present counter from now on. */
+void lease_raise_counter(struct leases *t, struct application_lease *l);
 /* copies the note */
 void lease_set_note(struct leases *t, struct application_lease *l, const void *note, size_t len);
 

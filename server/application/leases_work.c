@@ -333,6 +333,14 @@ static uint64_t first_counter(const struct cluster_map *map)
     return min_u64(map->restored_owner, JUMPS_MAX) << JUMP_BITS;
 }
 
+void lease_raise_counter(struct leases *t, struct application_lease *l)
+{
+    l->listed_in_sync = 0;
+    l->counter = max_u64(l->counter, first_counter(t->map)) + 1;
+    l->holder_counts = (struct lease_counts){0};
+    lease_mark_changed(t, l);
+}
+
 static void grant_lease(struct leases *t, struct application_lease *l, struct lease_worker *w,
                         uint64_t now_ms)
 {
@@ -343,14 +351,11 @@ static void grant_lease(struct leases *t, struct application_lease *l, struct le
         l->sub = 0;
         lease_set_note(t, l, NULL, 0);
     }
-    l->listed_in_sync = 0;
-    l->counter = max_u64(l->counter, first_counter(t->map)) + 1;
-    l->holder_counts = (struct lease_counts){0};
     l->worker = w;
     l->to = NULL;
     l->renewed_ms = l->granted_ms = now_ms;
     l->map_version = t->map->version;
-    lease_mark_changed(t, l);
+    lease_raise_counter(t, l);
 }
 
 unsigned leases_grant(struct leases *t, struct lease_worker *w, unsigned n, uint64_t now_ms)

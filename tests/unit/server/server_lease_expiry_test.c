@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/application/lease_expiry.h"
+#include "server/application/lease_skip.h"
 
 enum { NOW_MS = 1000000, WRITES_MAX = 16 };
 static uint8_t stream_id[16] = {9};
@@ -246,6 +247,35 @@ static void test_a_checkpoint_returns_with_its_restored_stream(void **state)
     assert_int_equal(t->n, 0);
 }
 
+static void test_a_skip_moves_only_the_checkpoint_that_its_caller_saw(void **state)
+{
+    struct leases *t = *state;
+    const char *err;
+    assert_int_equal(checkpoint(t, 30, false, 0), 0);
+    const uint64_t counter = t->v[0].counter;
+    Sluice__Position to = SLUICE__POSITION__INIT;
+    to.stream_id = (ProtobufCBinaryData){sizeof stream_id, stream_id};
+    to.offset = 50;
+    assert_int_equal(lease_skip(t, &to, NOW_MS + 1, &err), SLUICE_E_REFUSED);
+    assert_int_equal(t->v[0].offset, 30);
+
+    to.time_ms = NOW_MS;
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(lease_skip(t, &to, NOW_MS + 1, &err), 0);
+        assert_true(t->v[0].changed && t->v[0].counter == counter + 1 && t->run == 1);
+        assert_int_equal(t->v[0].offset, 50);
+        assert_int_equal(t->n_notes, 1);
+    }
+    assert_string_equal(t->notes[0], "offsets 30 to 49 of shard 0 of orders were skipped as lost");
+
+    to.offset = 60;
+    to.shard = 7;
+    assert_int_equal(lease_skip(t, &to, NOW_MS, &err), SLUICE_E_REFUSED);
+    to.shard = 0;
+    assert_int_equal(leases_reset(t, NULL, NOW_MS, &err), 0);
+    assert_int_equal(lease_skip(t, &to, NOW_MS, &err), SLUICE_E_REFUSED);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -257,6 +287,7 @@ int main(void)
         TEST(test_records_before_the_start_do_not_count),
         TEST(test_a_checkpoint_from_before_a_restore_is_refused),
         TEST(test_a_checkpoint_returns_with_its_restored_stream),
+        TEST(test_a_skip_moves_only_the_checkpoint_that_its_caller_saw),
         TEST(test_a_release_only_sets_a_checkpoint_back),
         cmocka_unit_test(test_latest_is_when_the_consumer_was_opened),
     };
