@@ -86,8 +86,8 @@ const char *shard_loss_problem(const struct shard_loss *loss)
         return "several objects were missing or damaged at the restore";
     }
     if (loss->outcome == LOSS_OLDER_STATE) {
-        return loss->missing ? "missing at the restore; checkpoints are from an earlier round"
-                             : "damaged at the restore; checkpoints are from an earlier round";
+        return loss->missing ? "missing at the restore; jobs can repeat records or output"
+                             : "damaged at the restore; jobs can repeat records or output";
     }
     if (loss->outcome == LOSS_NO_STATE) {
         return loss->missing ? "missing at the restore; the shard's metadata is lost"

@@ -138,8 +138,13 @@ static unsigned end_restore(struct shard_state *s, const struct shard_entry *e)
 {
     struct shard_state next;
     shard_state_init(&next);
-    bool valid = !s->opened && shard_snapshot_decode(&next, e->snapshot, e->snapshot_len) &&
-                 next.opened &&
+    bool decoded = !s->opened && shard_snapshot_decode(&next, e->snapshot, e->snapshot_len);
+    if (decoded && s->restoring && next.restoring) { /* a copy saves its losses so far */
+        free(s->losses);
+        s->losses = next.losses;
+        next.losses = NULL;
+    }
+    bool valid = decoded && next.opened &&
                  (s->restoring ? next.next == s->next && next.manifest.released >= s->first
                                : next.manifest.released == next.next);
     if (!valid) {

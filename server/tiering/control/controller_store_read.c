@@ -7,6 +7,7 @@
 
 #include "proto/message.h"
 #include "proto/unpack.h"
+#include "server/state/map_compaction.h"
 #include "server/tiering/control/store_damage_report.h"
 #include "server/tiering/store/store_role.h"
 #include "server/tiering/verify/store_verify.h"
@@ -238,7 +239,8 @@ static void list_damage(struct store_description *d, const Sluice__StoreDescribe
     bool sees_all = all.n > 0 && m->stream[0] == '\0' && may_restore_cluster(d->call, m->account);
     for (size_t i = 0; i < all.n; i++) {
         const struct map_stream *s =
-            cluster_map_stream(d->map, all.v[i]->account, all.v[i]->stream);
+            map_copy_source(d->map, all.v[i]->account, all.v[i]->stream); /* a compacted topic */
+        s = s != NULL ? s : cluster_map_stream(d->map, all.v[i]->account, all.v[i]->stream);
         if (sees_all || all.v[i]->stream[0] == '\0' || (s != NULL && is_listed(d->call, m, s))) {
             damage_report_add(&status->damage, all.v[i]);
         }

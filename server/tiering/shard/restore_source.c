@@ -4,6 +4,8 @@
 
 #include "proto/internal_stream.h"
 #include "server/keys/seal.h"
+#include "server/state/map_compaction.h"
+#include "server/state/restore_image.h"
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/backup_state.h"
@@ -87,7 +89,7 @@ static void use_section(struct restore_source *x, const struct shard_state *stat
     shard_state_deinit(&x->state);
     x->state = *state;
     x->state.losses = NULL;
-    x->own_objects = x->rewinds && state->restored;
+    x->own_objects |= x->rewinds && state->restored;
     for (uint32_t i = 0; earlier != NULL && i < earlier->n; i++) {
         if (earlier->v[i].outcome == LOSS_FILLED) {
             restore_add_suspect(x, &earlier->v[i]);
@@ -155,6 +157,19 @@ static bool read_section(struct restore_source *x)
     return true;
 }
 
+/* A batch does not show whether its producer is fenced, so any application may have written it. */
+static bool may_lack_fences(const struct restore_source *x)
+{
+    const struct cluster_map *map = x->shard->lane->map;
+    bool lacks = dedupe_fences(x->state.dedupe)->n > 0;
+    for (unsigned i = 0; !lacks && x->state.next < x->origin.end && i < map->n_streams; i++) {
+        const struct internal_kind *kind = internal_stream_find(map->streams[i].name, NULL);
+        lacks = kind != NULL &&
+                (kind->owner == INTERNAL_OF_APPLICATION || kind->owner == INTERNAL_OF_JOB);
+    }
+    return lacks && !x->origin.is_copy; /* a copy has no fences */
+}
+
 static bool take_earlier_section(struct restore_source *x)
 {
     struct tail_query *q = &x->query;
@@ -170,8 +185,7 @@ static bool take_earlier_section(struct restore_source *x)
         q->has_section = false;
         use_section(x, &q->state, &q->chain);
         x->outdated_from = x->state.next;
-        bool has_fences = dedupe_fences(x->state.dedupe)->n > 0;
-        note.outcome = x->has_items || has_fences ? LOSS_OLDER_STATE : LOSS_REPAIRED;
+        note.outcome = x->has_items || may_lack_fences(x) ? LOSS_OLDER_STATE : LOSS_REPAIRED;
     }
     shard_losses_add(&x->state.losses, &note);
     if (x->has_items && x->state.items == NULL) {
@@ -242,12 +256,25 @@ static void add_stored_losses(struct restore_source *x)
     for (size_t i = 0; i < x->check.n_ranges && x->check.ranges[i].from < x->start; i++) {
         const struct checked_range *range = &x->check.ranges[i];
         struct shard_loss loss = manifest_check_describe(&x->check, range);
-        loss.outcome = x->request.all ? LOSS_FILLED : LOSS_ABSENT;
+        loss.outcome = LOSS_ABSENT;
         loss.to = min_u64(loss.to, x->start);
         if (range->gap && loss.object[0] != '\0') {
             shard_losses_add(&x->state.losses, &loss);
         } else if (range->gap) {
             restore_add_loss(x, loss.from, loss.to, loss.outcome);
+        }
+    }
+}
+
+/* A copy does not read again what an earlier attempt has stored, which has saved its losses. */
+static void add_copied_losses(struct restore_source *x)
+{
+    const struct shard_losses *saved = x->shard->state.losses;
+    for (uint32_t i = 0; saved != NULL && i < saved->n; i++) {
+        struct shard_loss loss = saved->v[i];
+        loss.to = min_u64(loss.to, x->request.next);
+        if (loss.from < loss.to) {
+            shard_losses_add(&x->state.losses, &loss);
         }
     }
 }
@@ -272,7 +299,11 @@ static void begin_batches(struct restore_source *x)
         state->time_ms = max_u64(state->time_ms, m->refs[m->n - 1].last_ms);
         state->highest_ms = state->highest_ms > state->time_ms ? state->highest_ms : 0;
     }
-    add_stored_losses(x);
+    if (x->request.all) {
+        add_copied_losses(x);
+    } else {
+        add_stored_losses(x);
+    }
     x->phase = READING_BATCHES;
 }
 
@@ -326,6 +357,16 @@ static void on_response(struct restore_io *io)
     shard_control_step(container_of(io, struct restore_source, io)->shard);
 }
 
+/* Such a restore may have used an earlier point, and then stored other records at these offsets. */
+static bool follows_other_restore(const struct cluster_map *map, const struct map_shard *m)
+{
+    if (m->origin.with_cluster) {
+        return map->restored_owner > 2;
+    }
+    const struct map_stream *topic = map_copy_source(map, m->stream->account, m->stream->name);
+    return map->restored_owner > 0 || (topic != NULL && restore_number_of_stream(topic) > 1);
+}
+
 struct restore_source *restore_source_open(struct shard *s, const struct map_shard *m,
                                            const struct restore_request *request)
 {
@@ -338,8 +379,9 @@ struct restore_source *restore_source_open(struct shard *s, const struct map_sha
     x->io =
         (struct restore_io){.lane = s->lane, .wake = on_response, .may_read = request->may_read};
     x->has_items = map_stream_has_items(stream);
-    x->rewinds = internal_stream_is(stream->name, INTERNAL_QUERY_ROWS) ||
-                 internal_stream_is(stream->name, INTERNAL_COMPACTED_COPY);
+    const struct internal_kind *kind = internal_stream_find(stream->name, NULL);
+    x->rewinds = kind != NULL && !kind->has_items && kind->restore == INTERNAL_RESTORE_SAME_SHARDS;
+    x->own_objects = x->rewinds && follows_other_restore(s->lane->map, m);
     x->may_have_expired =
         map_stream_hidden(stream) || m->origin.is_copy ||
         stream->created_ms +

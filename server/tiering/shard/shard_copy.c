@@ -36,6 +36,8 @@ struct shard_copy {
     bool proposing;
     uint8_t *snapshot; /* for RESTORED */
     uint32_t snapshot_len;
+    bool ends;           /* that is the final snapshot; an earlier one only saves the losses */
+    bool unsaved_losses; /* the builder has placeholders that the shard's state does not list */
 };
 
 struct copy_proposal {
@@ -95,9 +97,12 @@ static void on_applied(struct group_propose *p, int status)
     struct shard *s = proposal->shard;
     struct shard_copy *x = proposal->term == s->term ? s->tier->copy : NULL;
     free(proposal);
-    if (x != NULL && (status != 0 || x->snapshot != NULL)) {
+    if (x != NULL && (status != 0 || x->ends)) {
         shard_copy_stop(s);
     } else if (x != NULL) {
+        free(x->snapshot);
+        x->snapshot = NULL;
+        x->snapshot_len = 0;
         x->proposing = false;
         x->entry = (struct shard_entry){0};
         shard_control_step(s);
@@ -157,7 +162,21 @@ static void prepare_end(struct shard_copy *x, const struct map_shard *m)
     x->snapshot = shard_snapshot_encode(&state, &x->snapshot_len);
     if (x->snapshot != NULL) {
         x->entry.kind = SHARD_ENTRY_RESTORED;
+        x->ends = true;
         restore_source_report(x->source, m);
+    }
+}
+
+/* The losses precede their placeholders, because the next attempt does not read those again. */
+static void prepare_losses(struct shard_copy *x)
+{
+    struct shard_state state = x->shard->state;
+    state.losses = restore_source_state(x->source)->losses;
+    x->snapshot = shard_snapshot_encode(&state, &x->snapshot_len);
+    if (x->snapshot != NULL) {
+        x->entry.kind = SHARD_ENTRY_RESTORED;
+        x->unsaved_losses = false;
+        env_timer_start_ns(&x->turn, 0);
     }
 }
 
@@ -203,6 +222,10 @@ static void upload(struct shard_copy *x, const struct map_shard *m, uint8_t *dat
 
 static void upload_extent(struct shard_copy *x, const struct map_shard *m)
 {
+    if (x->unsaved_losses) {
+        prepare_losses(x);
+        return;
+    }
     extent_builder_finish(&x->builder, env_random_u64(x->shard->lane->env), &x->entry.object);
     x->entry.kind = SHARD_ENTRY_STORED;
     x->entry.time_ms = x->entry.object.last_ms;
@@ -242,6 +265,7 @@ static int convert_batch(struct shard_copy *x, const uint8_t *batch, struct batc
     if (lost_batch_is(batch, len)) {
         memcpy(h.stream_id, x->builder.shard.stream_id, sizeof h.stream_id);
         lost_batch_make(&h, out);
+        x->unsaved_losses = true;
         return SLUICE_E_OK;
     }
     int code = sealed ? sealer_unseal(sealer, batch, len, out, reason) : SLUICE_E_OK;
