@@ -150,6 +150,14 @@ static bool park_lease(const struct leases *t, struct application_lease *l)
            t->notes_bytes <= LEASE_NOTES_BYTES_MAX / 2;
 }
 
+/* A restore of a later point can bring back records after the end that an earlier one had. */
+static bool was_extended(const struct application_lease *l)
+{
+    const struct map_shard *m = l->in_map;
+    return m != NULL && m->origin.restored && m->ended &&
+           m->ended_offset > max_u64(l->offset, l->end_offset);
+}
+
 /* Links each lease to its shard in the map, and drops leases whose shard no longer exists. A lease
  * granted under a newer map is kept, because this map may not have its shard yet. */
 static void match_leases(struct leases *t)
@@ -160,6 +168,7 @@ static void match_leases(struct leases *t)
         const struct map_stream *s = cluster_map_stream_by_id(t->map, l->stream_id);
         l->in_map = s != NULL ? cluster_map_shard(s, l->shard) : NULL;
         if (l->in_map != NULL || l->map_version > t->map->version) {
+            l->ended = l->ended && !was_extended(l);
             if (s != NULL && !reads_stream(t, s)) {
                 /* keep the checkpoint, because the stream may be added again */
                 l->in_map = NULL;

@@ -276,6 +276,31 @@ static void test_a_skip_moves_only_the_checkpoint_that_its_caller_saw(void **sta
     assert_int_equal(lease_skip(t, &to, NOW_MS, &err), SLUICE_E_REFUSED);
 }
 
+static void restore_first_shard(struct leases *t, uint64_t end)
+{
+    t->map->streams[0].shards[0].origin.restored = true;
+    t->map->streams[0].shards[0].ended_offset = end;
+    leases_set_map(t, t->map);
+    commit(t);
+}
+
+static void test_a_finished_shard_continues_if_a_restore_extends_it(void **state)
+{
+    struct leases *t = *state;
+    uint32_t parent;
+    set_shards(t, 0, 1);
+    restore_first_shard(t, 60);
+    assert_int_equal(checkpoint(t, 50, true, 0), 0); /* the rest has expired */
+    restore_first_shard(t, 60);
+    assert_true(lease_done(t, &t->v[0]));
+    restore_first_shard(t, 100);
+    assert_false(lease_done(t, &t->v[0]));
+    assert_true(lease_waits_for_parent(t, &t->v[1], &parent));
+    assert_int_equal(checkpoint(t, 100, true, 0), 0);
+    restore_first_shard(t, 100);
+    assert_true(lease_done(t, &t->v[0]));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -288,6 +313,7 @@ int main(void)
         TEST(test_a_checkpoint_from_before_a_restore_is_refused),
         TEST(test_a_checkpoint_returns_with_its_restored_stream),
         TEST(test_a_skip_moves_only_the_checkpoint_that_its_caller_saw),
+        TEST(test_a_finished_shard_continues_if_a_restore_extends_it),
         TEST(test_a_release_only_sets_a_checkpoint_back),
         cmocka_unit_test(test_latest_is_when_the_consumer_was_opened),
     };
