@@ -11,6 +11,7 @@
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/:"
 
 enum { DESCRIBE_TIMEOUT_MS = 3000, ANSWER_SIZE = 16 };
+enum { BEHIND_MS = 120000 }; /* a single incomplete round is normal */
 
 /* ---- asking ---- */
 
@@ -57,14 +58,16 @@ static const char *find_obstacle(const Sluice__StoreReply *r, const struct cli_u
     if (u->stream != NULL && r->n_streams == 1 && r->streams[0]->excluded) {
         return "the stream is excluded from the backup";
     }
-    if (u->deletion) {
-        return r->keep_deleted_hours == 0 ? "the backup does not keep deleted streams" : NULL;
+    if (u->deletion && r->keep_deleted_hours > 0) {
+        return NULL;
     }
     /* A backup that has only just been started has neither a point nor a finished round. */
     bool has_points = r->backup->oldest_point_ms != 0 || r->backup->recovery_ms == 0;
-    return !has_points || r->backup->recovery_window_hours == 0
-               ? "the backup keeps no earlier restore points"
-               : NULL;
+    if (has_points && r->backup->recovery_window_hours > 0) {
+        return NULL;
+    }
+    return u->deletion ? "the backup does not keep deleted streams"
+                       : "the backup keeps no earlier restore points";
 }
 
 /* Returns true if the backup is known not to keep what the change removes. */
@@ -87,9 +90,14 @@ static bool inspect_backup(struct cli *c, struct cli_undo *u)
     } else {
         snprintf(u->url, sizeof u->url, "%s", r->url);
         utf8_tame(u->url, strlen(u->url), "");
-        u->hours = u->deletion ? r->keep_deleted_hours : r->backup->recovery_window_hours;
+        u->by_point = !u->deletion || r->keep_deleted_hours == 0;
+        u->hours = (uint32_t)max_u64(
+            u->deletion ? r->keep_deleted_hours : 0,
+            r->backup->oldest_point_ms != 0 || u->by_point ? r->backup->recovery_window_hours : 0);
         bool paused = r->state == SLUICE__STORE_REPLY__STATE__PAUSED;
-        if (paused || r->error[0] != '\0' || r->backup->error[0] != '\0') {
+        bool is_behind =
+            r->backup->error[0] != '\0' && r->backup->recovery_ms + BEHIND_MS < env_wall_ms(c->env);
+        if (paused || r->error[0] != '\0' || is_behind) {
             err_set(u->obstacle, "The backup may lack the latest records, because %s.",
                     paused ? "the object store is paused"
                            : "it is failing (see 'sluice store describe')");
@@ -148,7 +156,7 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
         fprintf(stderr, "%s\n%s\n", loss, u->obstacle);
     }
     bool agreed = !asks || cli_confirm(c, "Continue?");
-    if (agreed && u->url[0] != '\0' && !u->deletion && !take_point(c, u)) {
+    if (agreed && u->by_point && !take_point(c, u)) {
         unprotected = true;
         agreed = !asks || !promised || cli_confirm(c, "Continue anyway?");
     }
@@ -162,18 +170,23 @@ int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss)
 
 /* ---- afterward ---- */
 
+void cli_print_shell_word(const char *word)
+{
+    if (word[strspn(word, SHELL_SAFE)] == '\0') {
+        fputs(word, stderr);
+        return;
+    }
+    fputc('\'', stderr);
+    for (const char *p = word; *p != '\0'; p++) {
+        fputs(*p == '\'' ? "'\\''" : (char[]){*p, '\0'}, stderr);
+    }
+    fputc('\'', stderr);
+}
+
 void cli_undo_print_restore(const struct cli_undo *u)
 {
     fputs("sluice cluster restore ", stderr);
-    if (u->url[strspn(u->url, SHELL_SAFE)] == '\0') {
-        fputs(u->url, stderr);
-    } else {
-        fputc('\'', stderr);
-        for (const char *p = u->url; *p != '\0'; p++) {
-            fputs(*p == '\'' ? "'\\''" : (char[]){*p, '\0'}, stderr);
-        }
-        fputc('\'', stderr);
-    }
+    cli_print_shell_word(u->url);
     if (u->stream != NULL) {
         fprintf(stderr, " --stream %s", u->stream);
     }
@@ -185,12 +198,15 @@ void cli_undo_print(const struct cli *c, const struct cli_undo *u)
     if (u->point_ms == 0 || c->json) {
         return;
     }
-    fputs(u->stream != NULL ? "To undo this (or use --as NAME, and keep later records): "
-                            : "To get the earlier state, run in a new cluster: ",
+    fputs(u->deletion         ? "To undo this: "
+          : u->stream != NULL ? "To undo this (or use --as NAME, and keep later records): "
+                              : "To get the earlier state, run in a new cluster: ",
           stderr);
     cli_undo_print_restore(u);
-    fprintf(stderr, " --at %s %s\n", calendar_format_iso_ms(time, u->point_ms),
-            u->stream != NULL ? "--replace" : "--read-only");
+    fprintf(stderr, " --at %s%s\n", calendar_format_iso_ms(time, u->point_ms),
+            u->deletion         ? ""
+            : u->stream != NULL ? " --replace"
+                                : " --read-only");
 }
 
 /* ---- sluice store point ---- */

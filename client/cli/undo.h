@@ -15,12 +15,13 @@ enum { CLI_UNDO_URL_SIZE = 1025 };
 struct cli_undo {
     /* The caller sets these, and zeroes the rest. */
     const char *stream; /* NULL if only a restore of the whole cluster undoes the change */
-    bool deletion;      /* of `stream`, which the backup then keeps without a restore point */
+    bool deletion;      /* of `stream`, which the backup may keep without a restore point */
     bool required;      /* without a restore point, only an answer on a terminal allows it */
 
     char url[CLI_UNDO_URL_SIZE]; /* "" unless the backup is known to have what the change removes */
     char obstacle[ERR_MAX];      /* why it may not undo the change, or "" */
     uint32_t hours;              /* for which it can */
+    bool by_point;               /* only a restore point can */
     uint64_t point_ms;           /* 0: no restore point was taken */
 };
 
@@ -34,6 +35,8 @@ bool cli_confirm(struct cli *c, const char *question);
 int cli_undo_prepare(struct cli *c, struct cli_undo *u, const char *loss);
 /* Call this after the change. It prints nothing unless there is a restore point. */
 void cli_undo_print(const struct cli *c, const struct cli_undo *u);
+/* Prints an argument of a command to standard error, quoted if a shell needs that. */
+void cli_print_shell_word(const char *word);
 /* Prints the start of a restore of the stream, without a newline. */
 void cli_undo_print_restore(const struct cli_undo *u);
 

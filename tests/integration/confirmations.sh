@@ -91,10 +91,37 @@ check "with the setting" stream_is orders '.retention_hours == 4800 and .records
 
 check "a group's reset takes a point" exits 0 "$sluice" group reset g --stream orders --start oldest
 check "and prints its time" says "sluice cluster restore $url --at 20"
+offsets_are() { [ "$("$sluice" -o json group lag g | jq -c '[.[].offset]')" = "$1" ]; }
+set_offsets() { exits "$1" "$sluice" group reset g --stream orders --offsets "$2"; }
+check "its offsets are set" set_offsets 0 1:9,0:7
+check "a malformed list is refused" set_offsets 2 0:1,1
+check "so is a missing partition" set_offsets 1 2:0
+check "and an offset past the end" set_offsets 1 0:9000000000000000
+check "the group is reset" exits 0 "$sluice" group reset g --start latest
+check "the printed command undoes it" undo
+check "for both partitions" offsets_are '[7,9]'
+check "the group is deleted" exits 0 "$sluice" group delete g
+check "the printed command undoes it" undo
+check "for both partitions" offsets_are '[7,9]'
 
 check "a log group is deleted" answer y 0 logs delete app
 check "after a point" says "sluice cluster restore $url --at 20"
 check "its name is free" exits 0 "$sluice" logs create app
+
+check "a window needs a unit" exits 2 "$sluice" store set "$url" --recovery-window 7
+check "a shorter window is declined" answer n 1 store set "$url" --recovery-window 0
+check "after a count" says 'from 72 to 0 hours gives up [1-9][0-9]* restore points now'
+check "so is a shorter default" answer n 1 store set "$url" --keep-deleted 0
+check "after a count" says 'from 72 to 0 hours and gives up [1-9][0-9]* restore points now'
+check "also of the streams" says 'deleted streams for 0 hours gives up 1 of them now'
+check "a longer one needs no answer" unasked answer n 0 store set "$url" --recovery-window 7d
+check "nor does --yes" unasked answer n 0 store set "$url" --keep-deleted 0 --yes
+must "another stream is filled" fill brief 20
+check "it is deleted" answer y 0 stream delete brief
+check "with the window's promise" says 'The backup can undo this for 168 hours'
+check "the printed command undoes it" undo
+check "for all records" has brief 20
+must "deleted streams are kept again" exits 0 "$sluice" store set "$url" --keep-deleted 72h
 
 must "the store is paused" exits 0 "$sluice" store pause
 seq 6 | "$sluice" put orders

@@ -10,7 +10,7 @@ url=file://$work/store/a
 echo "a passphrase for the test" >"$work/passphrase"
 start_cluster() {
     cluster_up "$work/$1" --nodes 3 --workers 0 --set lanes=1 --set tls=off \
-        --set store-directory="$work/store" --set time-scale=60
+        --set store-directory="$work/store" --set time-scale=60 --set kafka=on
 }
 restore() { "$sluice" cluster restore "$url" "$@"; }
 restore_all() { restore --passphrase-file "$work/passphrase" "$@"; }
@@ -80,9 +80,19 @@ check "a dry run succeeds in JSON" exits 0 restore_all -o json --at "$early" --d
 check "with the point and the user" test \
     "$(jq -c '[.point.time_ms > 0, (.revived[] | .name, .change)]' "$work/out")" = \
     '[true,"ann","deleted"]'
+kafka_has() { timeout 10 kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -L -t "$1" | grep -q "partition 0"; }
+read_as_group() { timeout 60 kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -q -G g -o beginning "$@" orders; }
+must "a Kafka client creates the topic" until_ok 5 kafka_has orders
+must "and another joins a group" exits 0 read_as_group -e
+check "the topic prevents the restore" exits 1 restore_all --at "$early"
+check "and is named" says "this one has stream orders"
+must "the topic is deleted" exits 0 "$sluice" stream delete orders --force
+kafka_lacks() { ! kafka_has "$1"; }
+check "clients cannot create it again" kafka_lacks orders
 check "the cluster is restored" exits 0 restore_all --at "$early"
 check "it lists the user" says "^user +[0-9]+ +ann +- +deleted"
 check "it has the early record" until_prints 5 1 records
+check "the Kafka group reads it" test "$(read_as_group -c 1)" = 1
 put_and_mark 5
 check "the new cluster undoes that" exits 0 restore --stream orders --at "$late" --replace
 check "from the former owner's point" until_prints 5 1,2 records

@@ -9,6 +9,8 @@
 #include "client/cli/cluster/level.h"
 #include "client/cli/backup/store_damage.h"
 #include "client/cli/backup/store_verify.h"
+#include "client/cli/backup/store_window.h"
+#include "client/cli/undo.h"
 #include "proto/backup_key.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -165,6 +167,10 @@ static int run_set(struct cli *c)
         !cli_duration_in(c, "recovery-window", UNITS_HOUR_MS, 0, 0, WINDOW_HOURS_MAX, &window)) {
         return CLI_USAGE;
     }
+    const char *window_text = cli_value(c, "recovery-window");
+    if (window != 0 && window_text[strspn(window_text, "0123456789")] == '\0') {
+        return cli_usage(c, "--recovery-window needs a unit: %sd or %sh", window_text, window_text);
+    }
     m.no_connection = cli_flag(c, "no-connection");
     if (connection != NULL && (m.no_connection || connection[0] == '\0')) {
         return cli_usage(c, "specify either --connection with a name, or --no-connection");
@@ -175,12 +181,13 @@ static int run_set(struct cli *c)
     m.local_hours = (uint32_t)local;
     m.set_keep_deleted = cli_value(c, "keep-deleted") != NULL;
     m.keep_deleted_hours = (uint32_t)keep;
-    m.set_recovery_window = cli_value(c, "recovery-window") != NULL;
+    m.set_recovery_window = window_text != NULL;
     m.recovery_window_hours = (uint32_t)window;
     m.plain = cli_flag(c, "plain");
     m.force = cli_flag(c, "force");
     int status = m.set_recovery_window ? level_require(c, STORE_POINTS_LEVEL, "--recovery-window")
                                        : CLI_DONE;
+    status = status == CLI_DONE ? store_window_confirm(c, &m) : status;
     if (status != CLI_DONE) {
         return status;
     }
@@ -396,10 +403,11 @@ const struct cli_command cli_store_set = {
      {"keep-deleted", "DURATION",
       "how long a deleted stream's objects are kept, in whole hours (default 72h)"},
      {"recovery-window", "DURATION",
-      "how long restore points are kept, in whole hours up to 35d (default: as --keep-deleted, but "
-      "at most 72h); a shorter window deletes the older points at once"},
+      "how long restore points are kept, such as 12h or 7d, up to 35d (default: as --keep-deleted, "
+      "but at most 72h); a shorter window deletes the older points at once"},
      {"force", NULL, "move without verifying the copy, because the current location is lost"},
-     {"plain", NULL, "accept nodes with encryption = false, which upload unencrypted records"}},
+     {"plain", NULL, "accept nodes with encryption = false, which upload unencrypted records"},
+     {"yes", NULL, "on a terminal, do not ask before giving up restore points"}},
     run_set};
 const struct cli_command cli_store_describe = {
     "store",

@@ -8,6 +8,7 @@
 #include "client/cli/jobs/job.h"
 #include "client/cli/kafka_terms.h"
 #include "client/cli/streams/app.h"
+#include "client/cli/streams/group_offsets.h"
 #include "client/cli/undo.h"
 #include "client/common/json_values.h"
 #include "client/common/moment.h"
@@ -245,31 +246,67 @@ static void print_new_offsets(struct cli *c, const Sluice__KafkaGroupChangeReply
     cli_table_print(&t, stdout);
 }
 
-static int change_group(struct cli *c, Sluice__KafkaGroupChange *m)
+/* Sends one request for each start, and returns all new offsets in one reply. */
+static int send_change(struct cli *c, Sluice__KafkaGroupChange m, size_t n_starts,
+                       Sluice__KafkaGroupChangeReply **out)
+{
+    int status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m.base, NULL, out);
+    for (size_t i = 1; status == CLI_DONE && i < n_starts; i++) {
+        Sluice__KafkaGroupChangeReply *all = *out, *next = NULL;
+        m.start++;
+        status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m.base, NULL, &next);
+        if (status == CLI_DONE && next->n_partitions == 1) {
+            all->partitions = xrealloc(all->partitions, (all->n_partitions + 1) * sizeof(void *));
+            all->partitions[all->n_partitions++] = next->partitions[0];
+            next->partitions[0] = NULL;
+        }
+        cli_free(next);
+    }
+    return status;
+}
+
+static int change_group(struct cli *c, Sluice__KafkaGroupChange *m, size_t n_starts)
 {
     if (!cli_named(c, 0, "group")) {
         return CLI_USAGE;
     }
-    Sluice__KafkaGroupChangeReply *reply;
     m->group = (char *)(uintptr_t)c->words[0];
     struct cli_undo undo = {0};
     int status = cli_undo_prepare(c, &undo, NULL);
-    if (status == CLI_DONE) {
-        status = cli_request(c, FRAME_KAFKA_GROUP_CHANGE, &m->base, NULL, &reply);
-    }
     if (status != CLI_DONE) {
         return status;
     }
-    if (m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
+    Sluice__KafkaGroupsReply *before = c->json ? NULL : group_offsets_fetch(c, m->group);
+    Sluice__KafkaGroupChangeReply *reply = NULL;
+    status = send_change(c, *m, n_starts, &reply);
+    if (reply != NULL && m->change == SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
         print_new_offsets(c, reply);
-    } else if (c->json) {
+        fflush(stdout);
+    } else if (reply != NULL && c->json) {
         cli_print_json(json_pack("{s:o}", "deleted", json_utf8_or_ascii(m->group)));
-    } else {
+    } else if (reply != NULL) {
         fprintf(stderr, "deleted %s\n", m->group);
     }
-    cli_undo_print(c, &undo);
+    if (reply != NULL && !group_offsets_print_undo(before, m->stream)) {
+        cli_undo_print(c, &undo);
+    }
+    cli_free(before);
     cli_free(reply);
-    return CLI_DONE;
+    return status;
+}
+
+static int set_offsets(struct cli *c, Sluice__KafkaGroupChange *m)
+{
+    if (cli_value(c, "start") != NULL || m->stream[0] == '\0') {
+        return cli_usage(c, "--offsets needs --stream, and excludes --start");
+    }
+    size_t n;
+    m->start = group_offsets_parse(cli_value(c, "offsets"), &n);
+    int status = m->start != NULL
+                     ? change_group(c, m, n)
+                     : cli_usage(c, "--offsets: expected PARTITION:OFFSET,... such as 0:15,1:8");
+    free(m->start);
+    return status;
 }
 
 static int run_reset(struct cli *c)
@@ -278,6 +315,9 @@ static int run_reset(struct cli *c)
     Sluice__Position start = SLUICE__POSITION__INIT;
     m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET;
     m.stream = stream_option(c);
+    if (cli_value(c, "offsets") != NULL) {
+        return set_offsets(c, &m);
+    }
     m.start = &start;
     if (cli_value(c, "start") == NULL) {
         return cli_usage(c, "--start is required: oldest, latest or a time");
@@ -287,16 +327,16 @@ static int run_reset(struct cli *c)
     }
     if (cli_resembles_offset(cli_value(c, "start"))) {
         return cli_usage(c, "--start takes a time, not an offset; to set an offset, use "
-                            "'kafka-consumer-groups.sh --reset-offsets --to-offset'");
+                            "--offsets PARTITION:OFFSET");
     }
-    return cli_start_position(c, &start) ? change_group(c, &m) : CLI_USAGE;
+    return cli_start_position(c, &start) ? change_group(c, &m, 1) : CLI_USAGE;
 }
 
 static int run_delete(struct cli *c)
 {
     Sluice__KafkaGroupChange m = SLUICE__KAFKA_GROUP_CHANGE__INIT;
     m.change = SLUICE__KAFKA_GROUP_CHANGE__CHANGE__DELETE;
-    return change_group(c, &m);
+    return change_group(c, &m, 0);
 }
 
 const struct cli_command cli_group_list = {
@@ -328,7 +368,8 @@ const struct cli_command cli_group_reset = {
     1,
     "Move a Kafka group to another position. The group must have no members.",
     {{"start", "POSITION", "the new position: oldest, latest, or a producer time: " MOMENT_FORMS},
-     {"stream", "STREAM", "reset only this stream, and create the group if necessary"}},
+     {"stream", "STREAM", "reset only this stream, and create the group if necessary"},
+     {"offsets", "PARTITION:OFFSET,...", "instead of --start: set these offsets in --stream"}},
     run_reset};
 const struct cli_command cli_group_delete = {
     "group",

@@ -108,7 +108,9 @@ int stream_removal_delete(struct cli *c, const Sluice__StreamDelete *m)
     } else if (status == CLI_DONE) {
         fprintf(stderr, "deleted %s\n", m->name);
     }
-    if (status == CLI_DONE && before != NULL && u.url[0] != '\0') {
+    if (status == CLI_DONE && u.by_point) {
+        cli_undo_print(c, &u);
+    } else if (status == CLI_DONE && before != NULL && u.url[0] != '\0') {
         report_backup(c, &u, before->stream);
     }
     cli_free(before);

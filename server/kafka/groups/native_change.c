@@ -1,5 +1,6 @@
 /* The native request KAFKA_GROUP_CHANGE. It takes the steps of Kafka's own tool: a reset finds the
- * offsets and sends OffsetCommit without a generation, and a deletion sends DeleteGroups. */
+ * offsets and sends OffsetCommit without a generation, and a deletion sends DeleteGroups.
+ * A start of the kind AT_OFFSET resets only the partition in its `shard`. */
 #include "proto/unpack.h"
 #include "proto/utf8.h"
 #include "server/front/front.h"
@@ -62,7 +63,7 @@ static void send_reply(struct kafka_group_change *c)
             Sluice__KafkaGroupPartition *out = kafka_array_new(&c->arena, NULL, sizeof *out, 1);
             sluice__kafka_group_partition__init(out);
             out->stream = kafka_message_string(topic->name);
-            out->partition = (uint32_t)k;
+            out->partition = (uint32_t)topic->partitions[k].partition_index;
             out->offset = topic->partitions[k].committed_offset;
             reply.partitions[reply.n_partitions++] = out;
         }
@@ -164,6 +165,17 @@ static void start_delete(struct kafka_group_change *c)
 
 /* ---- resetting ---- */
 
+/* Such a reset names one partition of one stream. */
+static bool sets_offset(const struct kafka_group_change *c)
+{
+    return c->message->start->kind == SLUICE__POSITION__KIND__AT_OFFSET;
+}
+
+static uint32_t current_partition(const struct kafka_group_change *c)
+{
+    return sets_offset(c) ? c->message->start->shard : (uint32_t)c->partition;
+}
+
 static void add_offset(struct kafka_group_change *c, int code, int64_t offset)
 {
     if (code != 0 || c->request->home->stopping) {
@@ -173,7 +185,8 @@ static void add_offset(struct kafka_group_change *c, int code, int64_t offset)
     }
     struct kafka_offset_commit_request_partition *p =
         &c->commit.topics[c->topic].partitions[c->partition];
-    p->partition_index = c->partition++;
+    p->partition_index = (int32_t)current_partition(c);
+    c->partition++;
     p->committed_offset = offset;
     find_next_offset(c);
 }
@@ -196,7 +209,11 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
     struct kafka_group_change *c = user;
     struct lane *l = c->request->home;
     const Sluice__Position *start = c->message->start;
-    if (result->code != 0 || start->kind != SLUICE__POSITION__KIND__AT_TIME) {
+    if (result->code == 0 && sets_offset(c) && start->offset > (uint64_t)result->end) {
+        fail_change(c, SLUICE_E_INVALID, "the offset is past the end of the partition");
+    } else if (sets_offset(c)) {
+        add_offset(c, result->code, (int64_t)start->offset);
+    } else if (result->code != 0 || start->kind != SLUICE__POSITION__KIND__AT_TIME) {
         bool latest = start->kind == SLUICE__POSITION__KIND__LATEST;
         add_offset(c, result->code, latest ? result->end : result->start);
     } else if (env_timer_init(l->env, &c->search_timeout, on_search_timeout) != 0) {
@@ -223,7 +240,7 @@ static void find_next_offset(struct kafka_group_change *c)
         return;
     }
     const struct kafka_offsets_request request = {.stream_id = c->stream_ids[c->topic],
-                                                  .partition = (uint32_t)c->partition,
+                                                  .partition = current_partition(c),
                                                   .kind = KAFKA_OFFSETS_RANGE};
     kafka_offsets_query(c->request->home, c->exchange.client, &request, on_offsets, c);
 }
@@ -241,7 +258,12 @@ static int add_stream(struct kafka_group_change *c, size_t index, const char *na
         *message = "no such stream";
         return SLUICE_E_NOT_FOUND;
     }
-    c->n_partitions += s->n_partitions;
+    if (sets_offset(c) && current_partition(c) >= s->n_partitions) {
+        *message = "the stream has no such partition";
+        return SLUICE_E_INVALID;
+    }
+    uint32_t n_partitions = sets_offset(c) ? 1 : s->n_partitions;
+    c->n_partitions += n_partitions;
     if (c->n_partitions > RESET_PARTITIONS_MAX) {
         *message = "the group has too many partitions: reset one stream at a time";
         return SLUICE_E_LIMIT;
@@ -249,7 +271,7 @@ static int add_stream(struct kafka_group_change *c, size_t index, const char *na
     struct kafka_offset_commit_request_topic *topic = &c->commit.topics[index];
     char *copy = kafka_array_new(&c->arena, NULL, 1, sizeof s->name);
     topic->name = memcpy(copy, s->name, sizeof s->name);
-    KAFKA_ARENA_ARRAY(&c->arena, topic, partitions, s->n_partitions);
+    KAFKA_ARENA_ARRAY(&c->arena, topic, partitions, n_partitions);
     memcpy(c->stream_ids[index], s->id, sizeof s->id);
     return 0;
 }
@@ -300,10 +322,13 @@ static const char *find_invalid_field(const Sluice__KafkaGroupChange *m)
     if (m->change != SLUICE__KAFKA_GROUP_CHANGE__CHANGE__RESET) {
         return "the change must be RESET or DELETE";
     }
+    if (m->start != NULL && m->start->kind == SLUICE__POSITION__KIND__AT_OFFSET) {
+        return m->stream[0] == '\0' ? "a reset to an offset needs a stream" : NULL;
+    }
     bool valid = m->start != NULL && (m->start->kind == SLUICE__POSITION__KIND__TRIM_HORIZON ||
                                       m->start->kind == SLUICE__POSITION__KIND__LATEST ||
                                       m->start->kind == SLUICE__POSITION__KIND__AT_TIME);
-    return valid ? NULL : "a reset needs a start: TRIM_HORIZON, LATEST or AT_TIME";
+    return valid ? NULL : "a reset needs a start: TRIM_HORIZON, LATEST, AT_TIME or AT_OFFSET";
 }
 
 static void start_change(struct kafka_group_change *c)

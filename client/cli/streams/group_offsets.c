@@ -1,0 +1,71 @@
+/* group_offsets.c: see group_offsets.h. */
+#include "client/cli/streams/group_offsets.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "client/cli/undo.h"
+#include "proto/utf8.h"
+
+static bool parse_pair(char *pair, Sluice__Position *out)
+{
+    const char *partition_text = strsep(&pair, ":");
+    uint64_t partition = 0;
+    sluice__position__init(out);
+    out->kind = SLUICE__POSITION__KIND__AT_OFFSET;
+    bool valid = pair != NULL && cli_parse_number(partition_text, &partition) &&
+                 cli_parse_number(pair, &out->offset);
+    out->shard = (uint32_t)partition;
+    return valid && partition <= INT32_MAX;
+}
+
+Sluice__Position *group_offsets_parse(const char *text, size_t *n)
+{
+    Sluice__Position *all = xcalloc(strlen(text) / strlen("0:0,") + 2, sizeof *all);
+    char *copy = xstrdup(text);
+    bool valid = true;
+    *n = 0;
+    for (char *rest = copy, *pair; valid && (pair = strsep(&rest, ",")) != NULL;) {
+        valid = parse_pair(pair, &all[(*n)++]);
+    }
+    free(copy);
+    if (!valid) {
+        free(all);
+    }
+    return valid ? all : NULL;
+}
+
+Sluice__KafkaGroupsReply *group_offsets_fetch(struct cli *c, const char *group)
+{
+    Sluice__KafkaGroups m = SLUICE__KAFKA_GROUPS__INIT;
+    Sluice__KafkaGroupsReply *reply;
+    m.group = (char *)(uintptr_t)group;
+    return cli_ask(c, FRAME_KAFKA_GROUPS, &m.base, NULL, &reply, NULL, 0) == 0 ? reply : NULL;
+}
+
+bool group_offsets_print_undo(const Sluice__KafkaGroupsReply *before, const char *stream)
+{
+    const Sluice__KafkaGroupInfo *g =
+        before != NULL && before->n_groups == 1 ? before->groups[0] : NULL;
+    const char *current = NULL;
+    for (size_t i = 0; g != NULL && i < g->n_partitions; i++) {
+        const Sluice__KafkaGroupPartition *p = g->partitions[i];
+        if (p->offset < 0 || (stream[0] != '\0' && strcmp(p->stream, stream) != 0)) {
+            continue;
+        }
+        if (current == NULL || strcmp(current, p->stream) != 0) {
+            fprintf(stderr, "%sTo undo this: sluice group reset ", current != NULL ? "\n" : "");
+            utf8_tame(g->name, strlen(g->name), "");
+            cli_print_shell_word(g->name);
+            fprintf(stderr, " --stream %s --offsets ", p->stream);
+            current = p->stream;
+        } else {
+            fputc(',', stderr);
+        }
+        fprintf(stderr, "%" PRIu32 ":%" PRId64, p->partition, p->offset);
+    }
+    if (current != NULL) {
+        fputc('\n', stderr);
+    }
+    return current != NULL;
+}
