@@ -15,6 +15,7 @@ from source import ERRORS, MESSAGES, REQUESTS
 
 ERROR, CREDIT, PUSH = 1, 46, 47
 BINDING_LABEL = b"EXPORTER-Channel-Binding"
+IDLE_MAX_S = 540  # a node closes a connection after 600 s without a request
 NODES = addresses("SLUICE_ENDPOINTS")
 
 
@@ -74,6 +75,7 @@ class Connection:
         if "request_id" in MESSAGES[request.message]:
             message = {"request_id": os.urandom(16).hex(), **message}
         self.correlation += 1
+        self.used = time.monotonic()
         encoded = self.prefix + wire.encode(request.message, message)
         self.socket.sendall(wire.frame(request.number, self.correlation, encoded, payload))
 
@@ -110,6 +112,8 @@ class Connection:
 def connection_of(user, node, job=""):
     """Returns the user's connection to a node. It stays open, so that it outlives revocations."""
     key = ("native", node, job)
+    if key in user.connections and time.monotonic() - user.connections[key].used > IDLE_MAX_S:
+        user.connections.pop(key).close()
     if key not in user.connections:
         connection = Connection(user, node, {"job": job, "jobs": user.shared})
         if connection.hello.outcome != OK:
