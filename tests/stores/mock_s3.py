@@ -27,6 +27,7 @@ import mock_http
 AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
 TLS_HANDSHAKE = b"\x16"
 SLOW_BYTES, SLOW_SECONDS = 256 << 10, 0.06
+BUFFERED_BYTES = 8 << 20  # at most, in the two sockets of a slow upload
 objects: dict[tuple[str, str], bytes] = {}
 lock = threading.Lock()
 attempts: Counter[tuple[str, str, str, bytes]] = Counter()
@@ -48,7 +49,8 @@ class Store(mock_http.Handler):
         parts = []
         for start in range(0, size, SLOW_BYTES):
             parts.append(self.rfile.read(min(SLOW_BYTES, size - start)))
-            time.sleep(SLOW_SECONDS)
+            if size - start > BUFFERED_BYTES:  # a sender sees no progress after its last write
+                time.sleep(2 * SLOW_SECONDS)
         return b"".join(parts)
 
     def reply_slowly(self, data: bytes, headers: dict[str, str]) -> None:
