@@ -173,19 +173,12 @@ def told(what, stream, **wanted):
 def both(what, stream, **wanted):
     """Checks the description in both boto3 and the AWS CLI, which is slower."""
     told(what, stream, **wanted)
-    same = until(
-        5,
-        lambda: (
-            {
-                m: cli("describe-stream-summary", StreamName=stream)[
-                    "StreamDescriptionSummary"
-                ].get(m)
-                for m in wanted
-            }
-            == wanted
-        ),
-    )
-    check("%s: the AWS CLI" % what, same, wanted)
+
+    def same():
+        seen = cli("describe-stream-summary", StreamName=stream)["StreamDescriptionSummary"]
+        return {m: seen.get(m) for m in wanted} == wanted
+
+    check("%s: the AWS CLI" % what, until(5, same), wanted)
 
 
 def create(stream):
