@@ -212,7 +212,8 @@ static const struct shard *find_idle_leader(const struct world *w, uint64_t grou
         }
     }
     bool idle = leader != NULL && leader->ready && !leader->control_busy && leader->tier != NULL &&
-                !leader->tier->release_waiter.waiting && leader->tier->release_to == 0;
+                !leader->tier->release_waiter.waiting &&
+                leader->tier->release_check.shard == NULL && leader->tier->release_to == 0;
     return idle ? leader : NULL;
 }
 
