@@ -27,7 +27,8 @@ static void meter(const struct object_request *r)
 
 static unsigned parameter(const char *name, unsigned otherwise)
 {
-    return getenv(name) != NULL ? (unsigned)strtoul(getenv(name), NULL, 10) : otherwise;
+    const char *text = getenv(name);
+    return text != NULL ? (unsigned)strtoul(text, NULL, 10) : otherwise;
 }
 
 static void tune(struct settings *s, unsigned node)
