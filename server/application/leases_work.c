@@ -125,7 +125,7 @@ static int check_streams(char *const *streams, size_t n, const char **err)
         return invalid(err, "an application must read 1 to 100 streams, without duplicates");
     }
     for (size_t i = 0; i < n; i++) {
-        if (strlen(streams[i]) > NAME_MAX_LEN || streams[i][0] == '\0' ||
+        if (strlen(streams[i]) > SHORT_NAME_MAX || streams[i][0] == '\0' ||
             internal_stream_application(streams[i]) != NULL) {
             return invalid(err, "invalid stream name");
         }

@@ -9,7 +9,7 @@ enum {
     AWS_STREAM_NAME_MAX = 128,
     AWS_CONSUMER_NAME_MAX = 128,
     AWS_SHARD_ID_SIZE = 24, /* NUL included */
-    AWS_ARN_SIZE = 512      /* of the ARNs that are written, NUL included */
+    AWS_ARN_SIZE = 640      /* of the ARNs that are written, NUL included */
 };
 
 /* "shardId-000000000007" */

@@ -14,7 +14,9 @@
 #include "proto/retention.h"
 #include "server/limits.h"
 
-enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 128, CONTROLLER_GROUP = 1 };
+enum { PARENTS_MAX = 2, CHILDREN_MAX = 2, NAME_MAX_LEN = 249, CONTROLLER_GROUP = 1 };
+/* Only a stream's name can exceed SHORT_NAME_MAX, and only from FEATURE_LEVEL_LONG_NAMES. */
+enum { SHORT_NAME_MAX = 128, FEATURE_LEVEL_LONG_NAMES = 15 };
 enum { FEATURE_LEVEL_KAFKA = 13, FEATURE_LEVEL_AWS_RESOURCES = 14, FEATURE_LEVEL_FENCING = 15 };
 enum { FEATURE_LEVEL_CONFIG = 15 };
 

@@ -70,5 +70,7 @@ int machine_retention_ok(const struct map_stream *s, uint32_t hours, enum retent
 /* [a-zA-Z0-9_.-]{1,128}; 12 digits. */
 bool stream_name_ok(const char *name);
 bool account_ok(const char *account);
+/* Like stream_name_ok(), but allows the NAME_MAX_LEN characters of a Kafka topic's name. */
+bool topic_name_ok(const char *name);
 
 #endif

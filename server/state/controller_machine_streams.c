@@ -14,6 +14,11 @@
 
 bool stream_name_ok(const char *name)
 {
+    return strlen(name) <= SHORT_NAME_MAX && topic_name_ok(name);
+}
+
+bool topic_name_ok(const char *name)
+{
     size_t n = strlen(name);
     if (n == 0 || n > NAME_MAX_LEN) {
         return false;

@@ -33,6 +33,7 @@ public class GoldenMessages {
             case "INT16" -> (short) n;
             case "INT32" -> (int) n;
             case "INT64" -> (long) -n;
+            case "FLOAT64" -> (double) n;
             case "UUID" -> new Uuid(n, n);
             case "STRING" -> "s" + n;
             case "BYTES" -> ByteBuffer.wrap(new byte[] {n});

@@ -181,7 +181,7 @@ bool dynamodb_use_table(struct dynamodb_request *w, const char *operation, const
     const char *resource = strncmp(name, "arn:", 4) == 0 ? strstr(name, ":table/") : NULL;
     const char *table = resource != NULL ? resource + strlen(":table/") : name;
     size_t application = front_table_application(table, strlen(table));
-    if (strlen(table) > NAME_MAX_LEN || application >= NAME_MAX_LEN || !stream_name_ok(table)) {
+    if (application >= SHORT_NAME_MAX || !stream_name_ok(table)) {
         return dynamodb_fail_invalid(
             w, "TableName must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
     }

@@ -26,7 +26,7 @@ void replicas_add_stats(const struct controller *c, const struct cluster_map *ma
  * can hold. */
 bool replicas_need_node(const struct cluster_map *map, uint32_t node, char err[ERR_MAX]);
 /* Writes the advice for lowering the stream's count to `nodes`, as an imperative. */
-enum { REPLICAS_ADVICE_MAX = 200 };
+enum { REPLICAS_ADVICE_MAX = 320 };
 const char *replicas_lowering_advice(const struct cluster_map *map, const struct map_stream *s,
                                      unsigned nodes, char advice[REPLICAS_ADVICE_MAX]);
 

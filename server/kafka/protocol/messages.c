@@ -593,6 +593,98 @@ KAFKA_DEFINE(kafka_init_producer_id_response, 2,
     {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 4, 127, -1, NULL},
     {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 4, 127, 0, NULL})
 #undef S
+#define S struct kafka_describe_acls_request
+KAFKA_DEFINE(kafka_describe_acls_request, 2,
+    {offsetof(S, resource_type_filter), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_name_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, pattern_type_filter), KAFKA_KIND_INT8, 0, 1, 3, 127, 3, NULL},
+    {offsetof(S, principal_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, host_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, operation), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, permission_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_acls_response_acl_description
+KAFKA_DEFINE(kafka_describe_acls_response_acl_description, 2,
+    {offsetof(S, principal), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, host), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, operation), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, permission_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_acls_response_resource
+KAFKA_DEFINE(kafka_describe_acls_response_resource, 2,
+    {offsetof(S, resource_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, pattern_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 3, NULL},
+    {offsetof(S, acls), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_describe_acls_response_acl_description_type})
+#undef S
+#define S struct kafka_describe_acls_response
+KAFKA_DEFINE(kafka_describe_acls_response, 2,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, resources), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_describe_acls_response_resource_type})
+#undef S
+#define S struct kafka_create_acls_request_acl_creation
+KAFKA_DEFINE(kafka_create_acls_request_acl_creation, 2,
+    {offsetof(S, resource_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_pattern_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 3, NULL},
+    {offsetof(S, principal), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, host), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, operation), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, permission_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_create_acls_request
+KAFKA_DEFINE(kafka_create_acls_request, 2,
+    {offsetof(S, creations), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_create_acls_request_acl_creation_type})
+#undef S
+#define S struct kafka_create_acls_response_acl_creation_result
+KAFKA_DEFINE(kafka_create_acls_response_acl_creation_result, 2,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL})
+#undef S
+#define S struct kafka_create_acls_response
+KAFKA_DEFINE(kafka_create_acls_response, 2,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, results), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_create_acls_response_acl_creation_result_type})
+#undef S
+#define S struct kafka_delete_acls_request_filter
+KAFKA_DEFINE(kafka_delete_acls_request_filter, 2,
+    {offsetof(S, resource_type_filter), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_name_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, pattern_type_filter), KAFKA_KIND_INT8, 0, 1, 3, 127, 3, NULL},
+    {offsetof(S, principal_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, host_filter), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, operation), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, permission_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_delete_acls_request
+KAFKA_DEFINE(kafka_delete_acls_request, 2,
+    {offsetof(S, filters), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_delete_acls_request_filter_type})
+#undef S
+#define S struct kafka_delete_acls_response_matching_acl
+KAFKA_DEFINE(kafka_delete_acls_response_matching_acl, 2,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, resource_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, resource_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, pattern_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 3, NULL},
+    {offsetof(S, principal), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, host), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, operation), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, permission_type), KAFKA_KIND_INT8, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_delete_acls_response_filter_result
+KAFKA_DEFINE(kafka_delete_acls_response_filter_result, 2,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 1, 3, 0, 0, NULL},
+    {offsetof(S, matching_acls), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_delete_acls_response_matching_acl_type})
+#undef S
+#define S struct kafka_delete_acls_response
+KAFKA_DEFINE(kafka_delete_acls_response, 2,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, filter_results), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_delete_acls_response_filter_result_type})
+#undef S
 #define S struct kafka_describe_configs_request_resource
 KAFKA_DEFINE(kafka_describe_configs_request_resource, 4,
     {offsetof(S, resource_type), KAFKA_KIND_INT8, 0, 1, 4, 127, 0, NULL},
@@ -736,6 +828,39 @@ KAFKA_DEFINE(kafka_create_partitions_response, 2,
     {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 3, 127, 0, NULL},
     {offsetof(S, results), KAFKA_KIND_STRUCT, 1, 0, 3, 127, 0, &kafka_create_partitions_response_topic_result_type})
 #undef S
+#define S struct kafka_describe_delegation_token_request_owner
+KAFKA_DEFINE(kafka_describe_delegation_token_request_owner, 2,
+    {offsetof(S, principal_type), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, principal_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_delegation_token_request
+KAFKA_DEFINE(kafka_describe_delegation_token_request, 2,
+    {offsetof(S, owners), KAFKA_KIND_STRUCT, 1, 1, 3, 0, 0, &kafka_describe_delegation_token_request_owner_type})
+#undef S
+#define S struct kafka_describe_delegation_token_response_described_renewer
+KAFKA_DEFINE(kafka_describe_delegation_token_response_described_renewer, 2,
+    {offsetof(S, principal_type), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, principal_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_delegation_token_response_described
+KAFKA_DEFINE(kafka_describe_delegation_token_response_described, 2,
+    {offsetof(S, principal_type), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, principal_name), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, token_requester_principal_type), KAFKA_KIND_STRING, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, token_requester_principal_name), KAFKA_KIND_STRING, 0, 3, 3, 127, 0, NULL},
+    {offsetof(S, issue_timestamp), KAFKA_KIND_INT64, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, expiry_timestamp), KAFKA_KIND_INT64, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, max_timestamp), KAFKA_KIND_INT64, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, token_id), KAFKA_KIND_STRING, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, hmac), KAFKA_KIND_BYTES, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, renewers), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_describe_delegation_token_response_described_renewer_type})
+#undef S
+#define S struct kafka_describe_delegation_token_response
+KAFKA_DEFINE(kafka_describe_delegation_token_response, 2,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 3, 127, 0, NULL},
+    {offsetof(S, tokens), KAFKA_KIND_STRUCT, 1, 1, 3, 127, 0, &kafka_describe_delegation_token_response_described_type},
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 1, 3, 127, 0, NULL})
+#undef S
 #define S struct kafka_delete_groups_request
 KAFKA_DEFINE(kafka_delete_groups_request, 2,
     {offsetof(S, groups_names), KAFKA_KIND_STRING, 1, 0, 2, 127, 0, NULL})
@@ -749,6 +874,34 @@ KAFKA_DEFINE(kafka_delete_groups_response_deletable_group_result, 2,
 KAFKA_DEFINE(kafka_delete_groups_response, 2,
     {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 2, 127, 0, NULL},
     {offsetof(S, results), KAFKA_KIND_STRUCT, 1, 0, 2, 127, 0, &kafka_delete_groups_response_deletable_group_result_type})
+#undef S
+#define S struct kafka_elect_leaders_request_topic_partitions
+KAFKA_DEFINE(kafka_elect_leaders_request_topic_partitions, 2,
+    {offsetof(S, topic), KAFKA_KIND_STRING, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_INT32, 1, 0, 2, 127, 0, NULL})
+#undef S
+#define S struct kafka_elect_leaders_request
+KAFKA_DEFINE(kafka_elect_leaders_request, 2,
+    {offsetof(S, election_type), KAFKA_KIND_INT8, 0, 1, 2, 127, 0, NULL},
+    {offsetof(S, topic_partitions), KAFKA_KIND_STRUCT, 1, 0, 2, 0, 0, &kafka_elect_leaders_request_topic_partitions_type},
+    {offsetof(S, timeout_ms), KAFKA_KIND_INT32, 0, 0, 2, 127, 60000, NULL})
+#undef S
+#define S struct kafka_elect_leaders_response_partition_result
+KAFKA_DEFINE(kafka_elect_leaders_response_partition_result, 2,
+    {offsetof(S, partition_id), KAFKA_KIND_INT32, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 2, 0, 0, NULL})
+#undef S
+#define S struct kafka_elect_leaders_response_replica_election_result
+KAFKA_DEFINE(kafka_elect_leaders_response_replica_election_result, 2,
+    {offsetof(S, topic), KAFKA_KIND_STRING, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, partition_result), KAFKA_KIND_STRUCT, 1, 0, 2, 127, 0, &kafka_elect_leaders_response_partition_result_type})
+#undef S
+#define S struct kafka_elect_leaders_response
+KAFKA_DEFINE(kafka_elect_leaders_response, 2,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 1, 2, 127, 0, NULL},
+    {offsetof(S, replica_election_results), KAFKA_KIND_STRUCT, 1, 0, 2, 127, 0, &kafka_elect_leaders_response_replica_election_result_type})
 #undef S
 #define S struct kafka_incremental_alter_configs_request_alterable_config
 KAFKA_DEFINE(kafka_incremental_alter_configs_request_alterable_config, 1,
@@ -778,6 +931,70 @@ KAFKA_DEFINE(kafka_incremental_alter_configs_response_resource, 1,
 KAFKA_DEFINE(kafka_incremental_alter_configs_response, 1,
     {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
     {offsetof(S, responses), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_incremental_alter_configs_response_resource_type})
+#undef S
+#define S struct kafka_alter_partition_reassignments_request_reassignable
+KAFKA_DEFINE(kafka_alter_partition_reassignments_request_reassignable, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, replicas), KAFKA_KIND_INT32, 1, 0, 1, 0, -1, NULL})
+#undef S
+#define S struct kafka_alter_partition_reassignments_request_reassignable_topic
+KAFKA_DEFINE(kafka_alter_partition_reassignments_request_reassignable_topic, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_partition_reassignments_request_reassignable_type})
+#undef S
+#define S struct kafka_alter_partition_reassignments_request
+KAFKA_DEFINE(kafka_alter_partition_reassignments_request, 0,
+    {offsetof(S, timeout_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 60000, NULL},
+    {offsetof(S, allow_replication_factor_change), KAFKA_KIND_BOOL, 0, 1, 1, 127, 1, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_partition_reassignments_request_reassignable_topic_type})
+#undef S
+#define S struct kafka_alter_partition_reassignments_response_reassignable
+KAFKA_DEFINE(kafka_alter_partition_reassignments_response_reassignable, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL})
+#undef S
+#define S struct kafka_alter_partition_reassignments_response_reassignable_topic
+KAFKA_DEFINE(kafka_alter_partition_reassignments_response_reassignable_topic, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_partition_reassignments_response_reassignable_type})
+#undef S
+#define S struct kafka_alter_partition_reassignments_response
+KAFKA_DEFINE(kafka_alter_partition_reassignments_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, allow_replication_factor_change), KAFKA_KIND_BOOL, 0, 1, 1, 127, 1, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL},
+    {offsetof(S, responses), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_partition_reassignments_response_reassignable_topic_type})
+#undef S
+#define S struct kafka_list_partition_reassignments_request_topics
+KAFKA_DEFINE(kafka_list_partition_reassignments_request_topics, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, partition_indexes), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_list_partition_reassignments_request
+KAFKA_DEFINE(kafka_list_partition_reassignments_request, 0,
+    {offsetof(S, timeout_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 60000, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 0, -1, &kafka_list_partition_reassignments_request_topics_type})
+#undef S
+#define S struct kafka_list_partition_reassignments_response_ongoing_reassignment
+KAFKA_DEFINE(kafka_list_partition_reassignments_response_ongoing_reassignment, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, replicas), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL},
+    {offsetof(S, adding_replicas), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL},
+    {offsetof(S, removing_replicas), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_list_partition_reassignments_response_ongoing_topic_reassignment
+KAFKA_DEFINE(kafka_list_partition_reassignments_response_ongoing_topic_reassignment, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_list_partition_reassignments_response_ongoing_reassignment_type})
+#undef S
+#define S struct kafka_list_partition_reassignments_response
+KAFKA_DEFINE(kafka_list_partition_reassignments_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 0, 0, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_list_partition_reassignments_response_ongoing_topic_reassignment_type})
 #undef S
 #define S struct kafka_offset_delete_request_partition
 KAFKA_DEFINE(kafka_offset_delete_request_partition, 127,
@@ -809,6 +1026,172 @@ KAFKA_DEFINE(kafka_offset_delete_response, 127,
     {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
     {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_offset_delete_response_topic_type})
 #undef S
+#define S struct kafka_describe_client_quotas_request_component_data
+KAFKA_DEFINE(kafka_describe_client_quotas_request_component_data, 1,
+    {offsetof(S, entity_type), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, match_type), KAFKA_KIND_INT8, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, match), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL})
+#undef S
+#define S struct kafka_describe_client_quotas_request
+KAFKA_DEFINE(kafka_describe_client_quotas_request, 1,
+    {offsetof(S, components), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_client_quotas_request_component_data_type},
+    {offsetof(S, strict), KAFKA_KIND_BOOL, 0, 0, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_client_quotas_response_entity_data
+KAFKA_DEFINE(kafka_describe_client_quotas_response_entity_data, 1,
+    {offsetof(S, entity_type), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, entity_name), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL})
+#undef S
+#define S struct kafka_describe_client_quotas_response_value_data
+KAFKA_DEFINE(kafka_describe_client_quotas_response_value_data, 1,
+    {offsetof(S, key), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, value), KAFKA_KIND_INT64, 0, 0, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_client_quotas_response_entry_data
+KAFKA_DEFINE(kafka_describe_client_quotas_response_entry_data, 1,
+    {offsetof(S, entity), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_client_quotas_response_entity_data_type},
+    {offsetof(S, values), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_client_quotas_response_value_data_type})
+#undef S
+#define S struct kafka_describe_client_quotas_response
+KAFKA_DEFINE(kafka_describe_client_quotas_response, 1,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL},
+    {offsetof(S, entries), KAFKA_KIND_STRUCT, 1, 0, 1, 0, 0, &kafka_describe_client_quotas_response_entry_data_type})
+#undef S
+#define S struct kafka_alter_client_quotas_request_entity_data
+KAFKA_DEFINE(kafka_alter_client_quotas_request_entity_data, 1,
+    {offsetof(S, entity_type), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, entity_name), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL})
+#undef S
+#define S struct kafka_alter_client_quotas_request_op_data
+KAFKA_DEFINE(kafka_alter_client_quotas_request_op_data, 1,
+    {offsetof(S, key), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, value), KAFKA_KIND_INT64, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, remove), KAFKA_KIND_BOOL, 0, 0, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_alter_client_quotas_request_entry_data
+KAFKA_DEFINE(kafka_alter_client_quotas_request_entry_data, 1,
+    {offsetof(S, entity), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_client_quotas_request_entity_data_type},
+    {offsetof(S, ops), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_client_quotas_request_op_data_type})
+#undef S
+#define S struct kafka_alter_client_quotas_request
+KAFKA_DEFINE(kafka_alter_client_quotas_request, 1,
+    {offsetof(S, entries), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_client_quotas_request_entry_data_type},
+    {offsetof(S, validate_only), KAFKA_KIND_BOOL, 0, 0, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_alter_client_quotas_response_entity_data
+KAFKA_DEFINE(kafka_alter_client_quotas_response_entity_data, 1,
+    {offsetof(S, entity_type), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, entity_name), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL})
+#undef S
+#define S struct kafka_alter_client_quotas_response_entry_data
+KAFKA_DEFINE(kafka_alter_client_quotas_response_entry_data, 1,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 1, 0, 0, NULL},
+    {offsetof(S, entity), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_client_quotas_response_entity_data_type})
+#undef S
+#define S struct kafka_alter_client_quotas_response
+KAFKA_DEFINE(kafka_alter_client_quotas_response, 1,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, entries), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_alter_client_quotas_response_entry_data_type})
+#undef S
+#define S struct kafka_describe_user_scram_credentials_request_name
+KAFKA_DEFINE(kafka_describe_user_scram_credentials_request_name, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_user_scram_credentials_request
+KAFKA_DEFINE(kafka_describe_user_scram_credentials_request, 0,
+    {offsetof(S, users), KAFKA_KIND_STRUCT, 1, 0, 0, 0, 0, &kafka_describe_user_scram_credentials_request_name_type})
+#undef S
+#define S struct kafka_describe_user_scram_credentials_response_credential_info
+KAFKA_DEFINE(kafka_describe_user_scram_credentials_response_credential_info, 0,
+    {offsetof(S, mechanism), KAFKA_KIND_INT8, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, iterations), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_user_scram_credentials_response_result
+KAFKA_DEFINE(kafka_describe_user_scram_credentials_response_result, 0,
+    {offsetof(S, user), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 0, 0, 0, NULL},
+    {offsetof(S, credential_infos), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_user_scram_credentials_response_credential_info_type})
+#undef S
+#define S struct kafka_describe_user_scram_credentials_response
+KAFKA_DEFINE(kafka_describe_user_scram_credentials_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 0, 0, 0, NULL},
+    {offsetof(S, results), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_user_scram_credentials_response_result_type})
+#undef S
+#define S struct kafka_alter_user_scram_credentials_request_credential_deletion
+KAFKA_DEFINE(kafka_alter_user_scram_credentials_request_credential_deletion, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, mechanism), KAFKA_KIND_INT8, 0, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_alter_user_scram_credentials_request_credential_upsertion
+KAFKA_DEFINE(kafka_alter_user_scram_credentials_request_credential_upsertion, 0,
+    {offsetof(S, name), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, mechanism), KAFKA_KIND_INT8, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, iterations), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, salt), KAFKA_KIND_BYTES, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, salted_password), KAFKA_KIND_BYTES, 0, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_alter_user_scram_credentials_request
+KAFKA_DEFINE(kafka_alter_user_scram_credentials_request, 0,
+    {offsetof(S, deletions), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_alter_user_scram_credentials_request_credential_deletion_type},
+    {offsetof(S, upsertions), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_alter_user_scram_credentials_request_credential_upsertion_type})
+#undef S
+#define S struct kafka_alter_user_scram_credentials_response_result
+KAFKA_DEFINE(kafka_alter_user_scram_credentials_response_result, 0,
+    {offsetof(S, user), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, error_message), KAFKA_KIND_STRING, 0, 0, 0, 0, 0, NULL})
+#undef S
+#define S struct kafka_alter_user_scram_credentials_response
+KAFKA_DEFINE(kafka_alter_user_scram_credentials_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, results), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_alter_user_scram_credentials_response_result_type})
+#undef S
+#define S struct kafka_describe_quorum_request_partition_data
+KAFKA_DEFINE(kafka_describe_quorum_request_partition_data, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_quorum_request_topic_data
+KAFKA_DEFINE(kafka_describe_quorum_request_topic_data, 0,
+    {offsetof(S, topic_name), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_request_partition_data_type})
+#undef S
+#define S struct kafka_describe_quorum_request
+KAFKA_DEFINE(kafka_describe_quorum_request, 0,
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_request_topic_data_type})
+#undef S
+#define S struct kafka_describe_quorum_response_replica_state
+KAFKA_DEFINE(kafka_describe_quorum_response_replica_state, 0,
+    {offsetof(S, replica_id), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, log_end_offset), KAFKA_KIND_INT64, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, last_fetch_timestamp), KAFKA_KIND_INT64, 0, 1, 1, 127, -1, NULL},
+    {offsetof(S, last_caught_up_timestamp), KAFKA_KIND_INT64, 0, 1, 1, 127, -1, NULL})
+#undef S
+#define S struct kafka_describe_quorum_response_partition_data
+KAFKA_DEFINE(kafka_describe_quorum_response_partition_data, 0,
+    {offsetof(S, partition_index), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, leader_id), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, leader_epoch), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, high_watermark), KAFKA_KIND_INT64, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, current_voters), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_response_replica_state_type},
+    {offsetof(S, observers), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_response_replica_state_type})
+#undef S
+#define S struct kafka_describe_quorum_response_topic_data
+KAFKA_DEFINE(kafka_describe_quorum_response_topic_data, 0,
+    {offsetof(S, topic_name), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_response_partition_data_type})
+#undef S
+#define S struct kafka_describe_quorum_response
+KAFKA_DEFINE(kafka_describe_quorum_response, 0,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_quorum_response_topic_data_type})
+#undef S
 #define S struct kafka_describe_cluster_request
 KAFKA_DEFINE(kafka_describe_cluster_request, 0,
     {offsetof(S, include_cluster_authorized_operations), KAFKA_KIND_BOOL, 0, 0, 1, 127, 0, NULL},
@@ -831,6 +1214,51 @@ KAFKA_DEFINE(kafka_describe_cluster_response, 0,
     {offsetof(S, controller_id), KAFKA_KIND_INT32, 0, 0, 1, 127, -1, NULL},
     {offsetof(S, brokers), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_describe_cluster_response_broker_type},
     {offsetof(S, cluster_authorized_operations), KAFKA_KIND_INT32, 0, 0, 1, 127, -2147483648, NULL})
+#undef S
+#define S struct kafka_describe_transactions_request
+KAFKA_DEFINE(kafka_describe_transactions_request, 0,
+    {offsetof(S, transactional_ids), KAFKA_KIND_STRING, 1, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_transactions_response_topic_data
+KAFKA_DEFINE(kafka_describe_transactions_response_topic_data, 0,
+    {offsetof(S, topic), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, partitions), KAFKA_KIND_INT32, 1, 0, 0, 127, 0, NULL})
+#undef S
+#define S struct kafka_describe_transactions_response_transaction_state
+KAFKA_DEFINE(kafka_describe_transactions_response_transaction_state, 0,
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, transaction_state), KAFKA_KIND_STRING, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, transaction_timeout_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, transaction_start_time_ms), KAFKA_KIND_INT64, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, producer_epoch), KAFKA_KIND_INT16, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, topics), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_transactions_response_topic_data_type})
+#undef S
+#define S struct kafka_describe_transactions_response
+KAFKA_DEFINE(kafka_describe_transactions_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 0, 127, 0, NULL},
+    {offsetof(S, transaction_states), KAFKA_KIND_STRUCT, 1, 0, 0, 127, 0, &kafka_describe_transactions_response_transaction_state_type})
+#undef S
+#define S struct kafka_list_transactions_request
+KAFKA_DEFINE(kafka_list_transactions_request, 0,
+    {offsetof(S, state_filters), KAFKA_KIND_STRING, 1, 0, 2, 127, 0, NULL},
+    {offsetof(S, producer_id_filters), KAFKA_KIND_INT64, 1, 0, 2, 127, 0, NULL},
+    {offsetof(S, duration_filter), KAFKA_KIND_INT64, 0, 1, 2, 127, -1, NULL},
+    {offsetof(S, transactional_id_pattern), KAFKA_KIND_STRING, 0, 2, 2, 2, -1, NULL})
+#undef S
+#define S struct kafka_list_transactions_response_transaction_state
+KAFKA_DEFINE(kafka_list_transactions_response_transaction_state, 0,
+    {offsetof(S, transactional_id), KAFKA_KIND_STRING, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, producer_id), KAFKA_KIND_INT64, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, transaction_state), KAFKA_KIND_STRING, 0, 0, 2, 127, 0, NULL})
+#undef S
+#define S struct kafka_list_transactions_response
+KAFKA_DEFINE(kafka_list_transactions_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 2, 127, 0, NULL},
+    {offsetof(S, unknown_state_filters), KAFKA_KIND_STRING, 1, 0, 2, 127, 0, NULL},
+    {offsetof(S, transaction_states), KAFKA_KIND_STRUCT, 1, 0, 2, 127, 0, &kafka_list_transactions_response_transaction_state_type})
 #undef S
 #define S struct kafka_consumer_group_heartbeat_request_topic_partitions
 KAFKA_DEFINE(kafka_consumer_group_heartbeat_request_topic_partitions, 0,
@@ -914,6 +1342,21 @@ KAFKA_DEFINE(kafka_consumer_group_describe_response_described, 0,
 KAFKA_DEFINE(kafka_consumer_group_describe_response, 0,
     {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
     {offsetof(S, groups), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_consumer_group_describe_response_described_type})
+#undef S
+#define S struct kafka_list_config_resources_request
+KAFKA_DEFINE(kafka_list_config_resources_request, 0,
+    {offsetof(S, resource_types), KAFKA_KIND_INT8, 1, 1, 1, 127, 0, NULL})
+#undef S
+#define S struct kafka_list_config_resources_response_resource
+KAFKA_DEFINE(kafka_list_config_resources_response_resource, 0,
+    {offsetof(S, resource_name), KAFKA_KIND_STRING, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, resource_type), KAFKA_KIND_INT8, 0, 1, 1, 127, 16, NULL})
+#undef S
+#define S struct kafka_list_config_resources_response
+KAFKA_DEFINE(kafka_list_config_resources_response, 0,
+    {offsetof(S, throttle_time_ms), KAFKA_KIND_INT32, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, error_code), KAFKA_KIND_INT16, 0, 0, 1, 127, 0, NULL},
+    {offsetof(S, config_resources), KAFKA_KIND_STRUCT, 1, 0, 1, 127, 0, &kafka_list_config_resources_response_resource_type})
 #undef S
 #define S struct kafka_consumer_protocol_subscription_topic_partition
 KAFKA_DEFINE(kafka_consumer_protocol_subscription_topic_partition, 127,

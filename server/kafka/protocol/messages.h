@@ -506,6 +506,85 @@ struct kafka_init_producer_id_response {
     int64_t producer_id; /* default -1 */
     int16_t producer_epoch;
 };
+struct kafka_describe_acls_request {
+    int8_t resource_type_filter;
+    const char *resource_name_filter; /* nullable */
+    int8_t pattern_type_filter; /* default 3 */
+    const char *principal_filter; /* nullable */
+    const char *host_filter; /* nullable */
+    int8_t operation;
+    int8_t permission_type;
+};
+struct kafka_describe_acls_response_acl_description {
+    const char *principal;
+    const char *host;
+    int8_t operation;
+    int8_t permission_type;
+};
+struct kafka_describe_acls_response_resource {
+    int8_t resource_type;
+    const char *resource_name;
+    int8_t pattern_type; /* default 3 */
+    struct kafka_describe_acls_response_acl_description *acls; int32_t n_acls;
+};
+struct kafka_describe_acls_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_describe_acls_response_resource *resources; int32_t n_resources;
+};
+struct kafka_create_acls_request_acl_creation {
+    int8_t resource_type;
+    const char *resource_name;
+    int8_t resource_pattern_type; /* default 3 */
+    const char *principal;
+    const char *host;
+    int8_t operation;
+    int8_t permission_type;
+};
+struct kafka_create_acls_request {
+    struct kafka_create_acls_request_acl_creation *creations; int32_t n_creations;
+};
+struct kafka_create_acls_response_acl_creation_result {
+    int16_t error_code;
+    const char *error_message; /* nullable */
+};
+struct kafka_create_acls_response {
+    int32_t throttle_time_ms;
+    struct kafka_create_acls_response_acl_creation_result *results; int32_t n_results;
+};
+struct kafka_delete_acls_request_filter {
+    int8_t resource_type_filter;
+    const char *resource_name_filter; /* nullable */
+    int8_t pattern_type_filter; /* default 3 */
+    const char *principal_filter; /* nullable */
+    const char *host_filter; /* nullable */
+    int8_t operation;
+    int8_t permission_type;
+};
+struct kafka_delete_acls_request {
+    struct kafka_delete_acls_request_filter *filters; int32_t n_filters;
+};
+struct kafka_delete_acls_response_matching_acl {
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    int8_t resource_type;
+    const char *resource_name;
+    int8_t pattern_type; /* default 3 */
+    const char *principal;
+    const char *host;
+    int8_t operation;
+    int8_t permission_type;
+};
+struct kafka_delete_acls_response_filter_result {
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_delete_acls_response_matching_acl *matching_acls; int32_t n_matching_acls;
+};
+struct kafka_delete_acls_response {
+    int32_t throttle_time_ms;
+    struct kafka_delete_acls_response_filter_result *filter_results; int32_t n_filter_results;
+};
 struct kafka_describe_configs_request_resource {
     int8_t resource_type;
     const char *resource_name;
@@ -625,6 +704,34 @@ struct kafka_create_partitions_response {
     int32_t throttle_time_ms;
     struct kafka_create_partitions_response_topic_result *results; int32_t n_results;
 };
+struct kafka_describe_delegation_token_request_owner {
+    const char *principal_type;
+    const char *principal_name;
+};
+struct kafka_describe_delegation_token_request {
+    struct kafka_describe_delegation_token_request_owner *owners; int32_t n_owners; /* nullable */
+};
+struct kafka_describe_delegation_token_response_described_renewer {
+    const char *principal_type;
+    const char *principal_name;
+};
+struct kafka_describe_delegation_token_response_described {
+    const char *principal_type;
+    const char *principal_name;
+    const char *token_requester_principal_type; /* v3-3 */
+    const char *token_requester_principal_name; /* v3-3 */
+    int64_t issue_timestamp;
+    int64_t expiry_timestamp;
+    int64_t max_timestamp;
+    const char *token_id;
+    struct kafka_bytes hmac;
+    struct kafka_describe_delegation_token_response_described_renewer *renewers; int32_t n_renewers;
+};
+struct kafka_describe_delegation_token_response {
+    int16_t error_code;
+    struct kafka_describe_delegation_token_response_described *tokens; int32_t n_tokens;
+    int32_t throttle_time_ms;
+};
 struct kafka_delete_groups_request {
     const char **groups_names; int32_t n_groups_names;
 };
@@ -635,6 +742,29 @@ struct kafka_delete_groups_response_deletable_group_result {
 struct kafka_delete_groups_response {
     int32_t throttle_time_ms;
     struct kafka_delete_groups_response_deletable_group_result *results; int32_t n_results;
+};
+struct kafka_elect_leaders_request_topic_partitions {
+    const char *topic;
+    int32_t *partitions; int32_t n_partitions;
+};
+struct kafka_elect_leaders_request {
+    int8_t election_type; /* v1-2 */
+    struct kafka_elect_leaders_request_topic_partitions *topic_partitions; int32_t n_topic_partitions; /* nullable */
+    int32_t timeout_ms; /* default 60000 */
+};
+struct kafka_elect_leaders_response_partition_result {
+    int32_t partition_id;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+};
+struct kafka_elect_leaders_response_replica_election_result {
+    const char *topic;
+    struct kafka_elect_leaders_response_partition_result *partition_result; int32_t n_partition_result;
+};
+struct kafka_elect_leaders_response {
+    int32_t throttle_time_ms;
+    int16_t error_code; /* v1-2 */
+    struct kafka_elect_leaders_response_replica_election_result *replica_election_results; int32_t n_replica_election_results;
 };
 struct kafka_incremental_alter_configs_request_alterable_config {
     const char *name;
@@ -660,6 +790,59 @@ struct kafka_incremental_alter_configs_response {
     int32_t throttle_time_ms;
     struct kafka_incremental_alter_configs_response_resource *responses; int32_t n_responses;
 };
+struct kafka_alter_partition_reassignments_request_reassignable {
+    int32_t partition_index;
+    int32_t *replicas; int32_t n_replicas; /* null by default */
+};
+struct kafka_alter_partition_reassignments_request_reassignable_topic {
+    const char *name;
+    struct kafka_alter_partition_reassignments_request_reassignable *partitions; int32_t n_partitions;
+};
+struct kafka_alter_partition_reassignments_request {
+    int32_t timeout_ms; /* default 60000 */
+    bool allow_replication_factor_change; /* v1-1, default 1 */
+    struct kafka_alter_partition_reassignments_request_reassignable_topic *topics; int32_t n_topics;
+};
+struct kafka_alter_partition_reassignments_response_reassignable {
+    int32_t partition_index;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+};
+struct kafka_alter_partition_reassignments_response_reassignable_topic {
+    const char *name;
+    struct kafka_alter_partition_reassignments_response_reassignable *partitions; int32_t n_partitions;
+};
+struct kafka_alter_partition_reassignments_response {
+    int32_t throttle_time_ms;
+    bool allow_replication_factor_change; /* v1-1, default 1 */
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_alter_partition_reassignments_response_reassignable_topic *responses; int32_t n_responses;
+};
+struct kafka_list_partition_reassignments_request_topics {
+    const char *name;
+    int32_t *partition_indexes; int32_t n_partition_indexes;
+};
+struct kafka_list_partition_reassignments_request {
+    int32_t timeout_ms; /* default 60000 */
+    struct kafka_list_partition_reassignments_request_topics *topics; int32_t n_topics; /* null by default */
+};
+struct kafka_list_partition_reassignments_response_ongoing_reassignment {
+    int32_t partition_index;
+    int32_t *replicas; int32_t n_replicas;
+    int32_t *adding_replicas; int32_t n_adding_replicas;
+    int32_t *removing_replicas; int32_t n_removing_replicas;
+};
+struct kafka_list_partition_reassignments_response_ongoing_topic_reassignment {
+    const char *name;
+    struct kafka_list_partition_reassignments_response_ongoing_reassignment *partitions; int32_t n_partitions;
+};
+struct kafka_list_partition_reassignments_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_list_partition_reassignments_response_ongoing_topic_reassignment *topics; int32_t n_topics;
+};
 struct kafka_offset_delete_request_partition {
     int32_t partition_index;
 };
@@ -684,6 +867,142 @@ struct kafka_offset_delete_response {
     int32_t throttle_time_ms;
     struct kafka_offset_delete_response_topic *topics; int32_t n_topics;
 };
+struct kafka_describe_client_quotas_request_component_data {
+    const char *entity_type;
+    int8_t match_type;
+    const char *match; /* nullable */
+};
+struct kafka_describe_client_quotas_request {
+    struct kafka_describe_client_quotas_request_component_data *components; int32_t n_components;
+    bool strict;
+};
+struct kafka_describe_client_quotas_response_entity_data {
+    const char *entity_type;
+    const char *entity_name; /* nullable */
+};
+struct kafka_describe_client_quotas_response_value_data {
+    const char *key;
+    int64_t value;
+};
+struct kafka_describe_client_quotas_response_entry_data {
+    struct kafka_describe_client_quotas_response_entity_data *entity; int32_t n_entity;
+    struct kafka_describe_client_quotas_response_value_data *values; int32_t n_values;
+};
+struct kafka_describe_client_quotas_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_describe_client_quotas_response_entry_data *entries; int32_t n_entries; /* nullable */
+};
+struct kafka_alter_client_quotas_request_entity_data {
+    const char *entity_type;
+    const char *entity_name; /* nullable */
+};
+struct kafka_alter_client_quotas_request_op_data {
+    const char *key;
+    int64_t value;
+    bool remove;
+};
+struct kafka_alter_client_quotas_request_entry_data {
+    struct kafka_alter_client_quotas_request_entity_data *entity; int32_t n_entity;
+    struct kafka_alter_client_quotas_request_op_data *ops; int32_t n_ops;
+};
+struct kafka_alter_client_quotas_request {
+    struct kafka_alter_client_quotas_request_entry_data *entries; int32_t n_entries;
+    bool validate_only;
+};
+struct kafka_alter_client_quotas_response_entity_data {
+    const char *entity_type;
+    const char *entity_name; /* nullable */
+};
+struct kafka_alter_client_quotas_response_entry_data {
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_alter_client_quotas_response_entity_data *entity; int32_t n_entity;
+};
+struct kafka_alter_client_quotas_response {
+    int32_t throttle_time_ms;
+    struct kafka_alter_client_quotas_response_entry_data *entries; int32_t n_entries;
+};
+struct kafka_describe_user_scram_credentials_request_name {
+    const char *name;
+};
+struct kafka_describe_user_scram_credentials_request {
+    struct kafka_describe_user_scram_credentials_request_name *users; int32_t n_users; /* nullable */
+};
+struct kafka_describe_user_scram_credentials_response_credential_info {
+    int8_t mechanism;
+    int32_t iterations;
+};
+struct kafka_describe_user_scram_credentials_response_result {
+    const char *user;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_describe_user_scram_credentials_response_credential_info *credential_infos; int32_t n_credential_infos;
+};
+struct kafka_describe_user_scram_credentials_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+    struct kafka_describe_user_scram_credentials_response_result *results; int32_t n_results;
+};
+struct kafka_alter_user_scram_credentials_request_credential_deletion {
+    const char *name;
+    int8_t mechanism;
+};
+struct kafka_alter_user_scram_credentials_request_credential_upsertion {
+    const char *name;
+    int8_t mechanism;
+    int32_t iterations;
+    struct kafka_bytes salt;
+    struct kafka_bytes salted_password;
+};
+struct kafka_alter_user_scram_credentials_request {
+    struct kafka_alter_user_scram_credentials_request_credential_deletion *deletions; int32_t n_deletions;
+    struct kafka_alter_user_scram_credentials_request_credential_upsertion *upsertions; int32_t n_upsertions;
+};
+struct kafka_alter_user_scram_credentials_response_result {
+    const char *user;
+    int16_t error_code;
+    const char *error_message; /* nullable */
+};
+struct kafka_alter_user_scram_credentials_response {
+    int32_t throttle_time_ms;
+    struct kafka_alter_user_scram_credentials_response_result *results; int32_t n_results;
+};
+struct kafka_describe_quorum_request_partition_data {
+    int32_t partition_index;
+};
+struct kafka_describe_quorum_request_topic_data {
+    const char *topic_name;
+    struct kafka_describe_quorum_request_partition_data *partitions; int32_t n_partitions;
+};
+struct kafka_describe_quorum_request {
+    struct kafka_describe_quorum_request_topic_data *topics; int32_t n_topics;
+};
+struct kafka_describe_quorum_response_replica_state {
+    int32_t replica_id;
+    int64_t log_end_offset;
+    int64_t last_fetch_timestamp; /* v1-1, default -1 */
+    int64_t last_caught_up_timestamp; /* v1-1, default -1 */
+};
+struct kafka_describe_quorum_response_partition_data {
+    int32_t partition_index;
+    int16_t error_code;
+    int32_t leader_id;
+    int32_t leader_epoch;
+    int64_t high_watermark;
+    struct kafka_describe_quorum_response_replica_state *current_voters; int32_t n_current_voters;
+    struct kafka_describe_quorum_response_replica_state *observers; int32_t n_observers;
+};
+struct kafka_describe_quorum_response_topic_data {
+    const char *topic_name;
+    struct kafka_describe_quorum_response_partition_data *partitions; int32_t n_partitions;
+};
+struct kafka_describe_quorum_response {
+    int16_t error_code;
+    struct kafka_describe_quorum_response_topic_data *topics; int32_t n_topics;
+};
 struct kafka_describe_cluster_request {
     bool include_cluster_authorized_operations;
     int8_t endpoint_type; /* v1-1, default 1 */
@@ -703,6 +1022,44 @@ struct kafka_describe_cluster_response {
     int32_t controller_id; /* default -1 */
     struct kafka_describe_cluster_response_broker *brokers; int32_t n_brokers;
     int32_t cluster_authorized_operations; /* default -2147483648 */
+};
+struct kafka_describe_transactions_request {
+    const char **transactional_ids; int32_t n_transactional_ids;
+};
+struct kafka_describe_transactions_response_topic_data {
+    const char *topic;
+    int32_t *partitions; int32_t n_partitions;
+};
+struct kafka_describe_transactions_response_transaction_state {
+    int16_t error_code;
+    const char *transactional_id;
+    const char *transaction_state;
+    int32_t transaction_timeout_ms;
+    int64_t transaction_start_time_ms;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    struct kafka_describe_transactions_response_topic_data *topics; int32_t n_topics;
+};
+struct kafka_describe_transactions_response {
+    int32_t throttle_time_ms;
+    struct kafka_describe_transactions_response_transaction_state *transaction_states; int32_t n_transaction_states;
+};
+struct kafka_list_transactions_request {
+    const char **state_filters; int32_t n_state_filters;
+    int64_t *producer_id_filters; int32_t n_producer_id_filters;
+    int64_t duration_filter; /* v1-2, default -1 */
+    const char *transactional_id_pattern; /* v2-2, null by default */
+};
+struct kafka_list_transactions_response_transaction_state {
+    const char *transactional_id;
+    int64_t producer_id;
+    const char *transaction_state;
+};
+struct kafka_list_transactions_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    const char **unknown_state_filters; int32_t n_unknown_state_filters;
+    struct kafka_list_transactions_response_transaction_state *transaction_states; int32_t n_transaction_states;
 };
 struct kafka_consumer_group_heartbeat_request_topic_partitions {
     uint8_t topic_id[16];
@@ -776,6 +1133,18 @@ struct kafka_consumer_group_describe_response {
     int32_t throttle_time_ms;
     struct kafka_consumer_group_describe_response_described *groups; int32_t n_groups;
 };
+struct kafka_list_config_resources_request {
+    int8_t *resource_types; int32_t n_resource_types; /* v1-1 */
+};
+struct kafka_list_config_resources_response_resource {
+    const char *resource_name;
+    int8_t resource_type; /* v1-1, default 16 */
+};
+struct kafka_list_config_resources_response {
+    int32_t throttle_time_ms;
+    int16_t error_code;
+    struct kafka_list_config_resources_response_resource *config_resources; int32_t n_config_resources;
+};
 struct kafka_consumer_protocol_subscription_topic_partition {
     const char *topic;
     int32_t *partitions; int32_t n_partitions;
@@ -817,17 +1186,32 @@ struct kafka_consumer_protocol_assignment {
     X(DELETE_TOPICS, delete_topics, "DeleteTopics", 20, 1, 6) \
     X(DELETE_RECORDS, delete_records, "DeleteRecords", 21, 0, 2) \
     X(INIT_PRODUCER_ID, init_producer_id, "InitProducerId", 22, 0, 4) \
+    X(DESCRIBE_ACLS, describe_acls, "DescribeAcls", 29, 1, 3) \
+    X(CREATE_ACLS, create_acls, "CreateAcls", 30, 1, 3) \
+    X(DELETE_ACLS, delete_acls, "DeleteAcls", 31, 1, 3) \
     X(DESCRIBE_CONFIGS, describe_configs, "DescribeConfigs", 32, 1, 4) \
     X(ALTER_CONFIGS, alter_configs, "AlterConfigs", 33, 0, 2) \
     X(DESCRIBE_LOG_DIRS, describe_log_dirs, "DescribeLogDirs", 35, 1, 4) \
     X(SASL_AUTHENTICATE, sasl_authenticate, "SaslAuthenticate", 36, 0, 2) \
     X(CREATE_PARTITIONS, create_partitions, "CreatePartitions", 37, 0, 3) \
+    X(DESCRIBE_DELEGATION_TOKEN, describe_delegation_token, "DescribeDelegationToken", 41, 1, 3) \
     X(DELETE_GROUPS, delete_groups, "DeleteGroups", 42, 0, 2) \
+    X(ELECT_LEADERS, elect_leaders, "ElectLeaders", 43, 0, 2) \
     X(INCREMENTAL_ALTER_CONFIGS, incremental_alter_configs, "IncrementalAlterConfigs", 44, 0, 1) \
+    X(ALTER_PARTITION_REASSIGNMENTS, alter_partition_reassignments, "AlterPartitionReassignments", 45, 0, 1) \
+    X(LIST_PARTITION_REASSIGNMENTS, list_partition_reassignments, "ListPartitionReassignments", 46, 0, 0) \
     X(OFFSET_DELETE, offset_delete, "OffsetDelete", 47, 0, 0) \
+    X(DESCRIBE_CLIENT_QUOTAS, describe_client_quotas, "DescribeClientQuotas", 48, 0, 1) \
+    X(ALTER_CLIENT_QUOTAS, alter_client_quotas, "AlterClientQuotas", 49, 0, 1) \
+    X(DESCRIBE_USER_SCRAM_CREDENTIALS, describe_user_scram_credentials, "DescribeUserScramCredentials", 50, 0, 0) \
+    X(ALTER_USER_SCRAM_CREDENTIALS, alter_user_scram_credentials, "AlterUserScramCredentials", 51, 0, 0) \
+    X(DESCRIBE_QUORUM, describe_quorum, "DescribeQuorum", 55, 0, 1) \
     X(DESCRIBE_CLUSTER, describe_cluster, "DescribeCluster", 60, 0, 1) \
+    X(DESCRIBE_TRANSACTIONS, describe_transactions, "DescribeTransactions", 65, 0, 0) \
+    X(LIST_TRANSACTIONS, list_transactions, "ListTransactions", 66, 0, 2) \
     X(CONSUMER_GROUP_HEARTBEAT, consumer_group_heartbeat, "ConsumerGroupHeartbeat", 68, 0, 1) \
-    X(CONSUMER_GROUP_DESCRIBE, consumer_group_describe, "ConsumerGroupDescribe", 69, 0, 1)
+    X(CONSUMER_GROUP_DESCRIBE, consumer_group_describe, "ConsumerGroupDescribe", 69, 0, 1) \
+    X(LIST_CONFIG_RESOURCES, list_config_resources, "ListConfigResources", 74, 0, 1)
 
 #define KAFKA_STRUCTS(X) \
     X(kafka_produce_request_partition_data) \
@@ -920,6 +1304,19 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_delete_records_response) \
     X(kafka_init_producer_id_request) \
     X(kafka_init_producer_id_response) \
+    X(kafka_describe_acls_request) \
+    X(kafka_describe_acls_response_acl_description) \
+    X(kafka_describe_acls_response_resource) \
+    X(kafka_describe_acls_response) \
+    X(kafka_create_acls_request_acl_creation) \
+    X(kafka_create_acls_request) \
+    X(kafka_create_acls_response_acl_creation_result) \
+    X(kafka_create_acls_response) \
+    X(kafka_delete_acls_request_filter) \
+    X(kafka_delete_acls_request) \
+    X(kafka_delete_acls_response_matching_acl) \
+    X(kafka_delete_acls_response_filter_result) \
+    X(kafka_delete_acls_response) \
     X(kafka_describe_configs_request_resource) \
     X(kafka_describe_configs_request) \
     X(kafka_describe_configs_response_synonym) \
@@ -944,23 +1341,81 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_create_partitions_request) \
     X(kafka_create_partitions_response_topic_result) \
     X(kafka_create_partitions_response) \
+    X(kafka_describe_delegation_token_request_owner) \
+    X(kafka_describe_delegation_token_request) \
+    X(kafka_describe_delegation_token_response_described_renewer) \
+    X(kafka_describe_delegation_token_response_described) \
+    X(kafka_describe_delegation_token_response) \
     X(kafka_delete_groups_request) \
     X(kafka_delete_groups_response_deletable_group_result) \
     X(kafka_delete_groups_response) \
+    X(kafka_elect_leaders_request_topic_partitions) \
+    X(kafka_elect_leaders_request) \
+    X(kafka_elect_leaders_response_partition_result) \
+    X(kafka_elect_leaders_response_replica_election_result) \
+    X(kafka_elect_leaders_response) \
     X(kafka_incremental_alter_configs_request_alterable_config) \
     X(kafka_incremental_alter_configs_request_resource) \
     X(kafka_incremental_alter_configs_request) \
     X(kafka_incremental_alter_configs_response_resource) \
     X(kafka_incremental_alter_configs_response) \
+    X(kafka_alter_partition_reassignments_request_reassignable) \
+    X(kafka_alter_partition_reassignments_request_reassignable_topic) \
+    X(kafka_alter_partition_reassignments_request) \
+    X(kafka_alter_partition_reassignments_response_reassignable) \
+    X(kafka_alter_partition_reassignments_response_reassignable_topic) \
+    X(kafka_alter_partition_reassignments_response) \
+    X(kafka_list_partition_reassignments_request_topics) \
+    X(kafka_list_partition_reassignments_request) \
+    X(kafka_list_partition_reassignments_response_ongoing_reassignment) \
+    X(kafka_list_partition_reassignments_response_ongoing_topic_reassignment) \
+    X(kafka_list_partition_reassignments_response) \
     X(kafka_offset_delete_request_partition) \
     X(kafka_offset_delete_request_topic) \
     X(kafka_offset_delete_request) \
     X(kafka_offset_delete_response_partition) \
     X(kafka_offset_delete_response_topic) \
     X(kafka_offset_delete_response) \
+    X(kafka_describe_client_quotas_request_component_data) \
+    X(kafka_describe_client_quotas_request) \
+    X(kafka_describe_client_quotas_response_entity_data) \
+    X(kafka_describe_client_quotas_response_value_data) \
+    X(kafka_describe_client_quotas_response_entry_data) \
+    X(kafka_describe_client_quotas_response) \
+    X(kafka_alter_client_quotas_request_entity_data) \
+    X(kafka_alter_client_quotas_request_op_data) \
+    X(kafka_alter_client_quotas_request_entry_data) \
+    X(kafka_alter_client_quotas_request) \
+    X(kafka_alter_client_quotas_response_entity_data) \
+    X(kafka_alter_client_quotas_response_entry_data) \
+    X(kafka_alter_client_quotas_response) \
+    X(kafka_describe_user_scram_credentials_request_name) \
+    X(kafka_describe_user_scram_credentials_request) \
+    X(kafka_describe_user_scram_credentials_response_credential_info) \
+    X(kafka_describe_user_scram_credentials_response_result) \
+    X(kafka_describe_user_scram_credentials_response) \
+    X(kafka_alter_user_scram_credentials_request_credential_deletion) \
+    X(kafka_alter_user_scram_credentials_request_credential_upsertion) \
+    X(kafka_alter_user_scram_credentials_request) \
+    X(kafka_alter_user_scram_credentials_response_result) \
+    X(kafka_alter_user_scram_credentials_response) \
+    X(kafka_describe_quorum_request_partition_data) \
+    X(kafka_describe_quorum_request_topic_data) \
+    X(kafka_describe_quorum_request) \
+    X(kafka_describe_quorum_response_replica_state) \
+    X(kafka_describe_quorum_response_partition_data) \
+    X(kafka_describe_quorum_response_topic_data) \
+    X(kafka_describe_quorum_response) \
     X(kafka_describe_cluster_request) \
     X(kafka_describe_cluster_response_broker) \
     X(kafka_describe_cluster_response) \
+    X(kafka_describe_transactions_request) \
+    X(kafka_describe_transactions_response_topic_data) \
+    X(kafka_describe_transactions_response_transaction_state) \
+    X(kafka_describe_transactions_response) \
+    X(kafka_list_transactions_request) \
+    X(kafka_list_transactions_response_transaction_state) \
+    X(kafka_list_transactions_response) \
     X(kafka_consumer_group_heartbeat_request_topic_partitions) \
     X(kafka_consumer_group_heartbeat_request) \
     X(kafka_consumer_group_heartbeat_response_topic_partitions) \
@@ -972,6 +1427,9 @@ struct kafka_consumer_protocol_assignment {
     X(kafka_consumer_group_describe_response_member) \
     X(kafka_consumer_group_describe_response_described) \
     X(kafka_consumer_group_describe_response) \
+    X(kafka_list_config_resources_request) \
+    X(kafka_list_config_resources_response_resource) \
+    X(kafka_list_config_resources_response) \
     X(kafka_consumer_protocol_subscription_topic_partition) \
     X(kafka_consumer_protocol_subscription) \
     X(kafka_consumer_protocol_assignment_topic_partition) \
