@@ -93,7 +93,7 @@ struct lane {
     const struct presence *presence; /* lane 0: the live workers; points into `work`, or is NULL */
     struct lane_store *store;       /* server/tiering/store/lane_store.h; NULL: the cluster has none */
     struct lane_tier *tier;         /* uploads and cached objects (server/tiering/shard/tier.h), or NULL */
-    struct lane_compaction *compaction; /* server/kafka/compaction/; NULL until it leads a copy */
+    struct lane_compaction *compaction; /* server/compaction/; NULL until it leads a copy */
     unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;

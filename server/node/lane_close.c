@@ -6,7 +6,7 @@
 #include "proto/base.h"
 #include "server/front/front.h"
 #include "server/kafka/front.h"
-#include "server/kafka/compaction/compactor.h"
+#include "server/compaction/compactor.h"
 #include "server/native/connection.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_impl.h"

@@ -15,7 +15,7 @@
 #include "server/application/application.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "server/kafka/front.h"
-#include "server/kafka/compaction/compactor.h"
+#include "server/compaction/compactor.h"
 #include "server/kafka/groups/coordinator.h"
 #include "server/lane/node_memory.h"
 #include "server/native/connection.h"

@@ -189,7 +189,7 @@ void request_shard_producers(struct request *r, const struct frame *f);
 void request_fence(struct request *r, const struct frame *f);
 void request_trim(struct request *r, const struct frame *f);
 void request_stream_trim(struct request *r, const struct frame *f);
-void request_compaction(struct request *r, const struct frame *f); /* server/kafka/compaction/ */
+void request_compaction(struct request *r, const struct frame *f); /* server/compaction/ */
 void request_items(struct request *r, const struct frame *f);
 void request_application(struct request *r, const struct frame *f);
 void request_control(struct request *r, const struct frame *f);

@@ -2,7 +2,7 @@
  * within each partition. */
 #include "fuzz.h"
 
-#include "server/kafka/compaction/copy_manifest.h"
+#include "server/compaction/copy_manifest.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -3,7 +3,7 @@
  * decides when those of jobs are created and deleted.
  *
  * A compacted copy outlives a change of the cleanup policy, because it still holds records.
- * server/kafka/compaction/ writes it. */
+ * server/compaction/ writes it. */
 #include "server/control/keys/keys.h"
 #include "server/control/streams/streams.h"
 #include "server/state/key_state.h"

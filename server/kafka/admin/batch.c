@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "server/front/front.h"
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 
 enum { ITEMS_IN_FLIGHT_MAX = 16, START_TIMEOUT_MS = 30000 };
 

@@ -3,7 +3,7 @@
  * leaves a gap. */
 #include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/shard_error.h"
 #include "server/state/map_compaction.h"

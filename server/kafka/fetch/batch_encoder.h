@@ -4,7 +4,7 @@
 #ifndef SLUICE_KAFKA_BATCH_ENCODER_H
 #define SLUICE_KAFKA_BATCH_ENCODER_H
 
-#include "server/kafka/fetch/stored_records.h"
+#include "server/partition/stored_records.h"
 
 /* Initially zero, except for the options. The caller frees `data`. */
 struct batch_encoder {

@@ -3,7 +3,7 @@
 #define SLUICE_KAFKA_FETCH_CONNECTION_H
 
 #include "server/kafka/call.h"
-#include "server/kafka/fetch/partition_read.h"
+#include "server/partition/partition_read.h"
 
 /* A long poll at the end of a shard. It outlives the request that started it, so that the next
  * request costs nothing for partitions without new records. */

@@ -1,5 +1,5 @@
 /* ListOffsets: the earliest and latest offsets of partitions, and searches by timestamp. */
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 #include "server/kafka/fetch/time_search.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"

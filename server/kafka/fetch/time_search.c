@@ -4,7 +4,7 @@
  * result takes precedence. It reads records only if a result is merely a lower limit. */
 #include "server/kafka/fetch/time_search.h"
 
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 
 enum { SCAN_BYTES = 256 << 10 };
 

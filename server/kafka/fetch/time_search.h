@@ -2,7 +2,7 @@
 #ifndef SLUICE_KAFKA_TIME_SEARCH_H
 #define SLUICE_KAFKA_TIME_SEARCH_H
 
-#include "server/kafka/fetch/partition_read.h"
+#include "server/partition/partition_read.h"
 
 enum { TIME_SEARCH_HIGHEST = -3 }; /* as in ListOffsets */
 

@@ -4,7 +4,7 @@
 #include "proto/unpack.h"
 #include "proto/utf8.h"
 #include "server/front/front.h"
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 #include "server/kafka/fetch/time_search.h"
 #include "server/kafka/groups/exchange.h"
 #include "server/kafka/groups/requests.h"

@@ -4,7 +4,7 @@
 
 #include "tests/unit/server/kafka/kafka_fetch_fixture.h"
 
-#include "server/kafka/compaction/compactor_impl.h"
+#include "server/compaction/compactor_impl.h"
 
 enum { KEYS = 100, PARTITIONS_MAX = 10, OFFSETS_MAX = 4000, TOMBSTONE = 0, TIME_BASE = 1000 };
 #define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name

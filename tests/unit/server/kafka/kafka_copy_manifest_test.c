@@ -7,9 +7,9 @@
 #include <cmocka.h>
 
 #include "proto/error.h"
-#include "server/kafka/compaction/copy_manifest.h"
-#include "server/kafka/compaction/key_index.h"
-#include "server/kafka/fetch/stored_records.h"
+#include "server/compaction/copy_manifest.h"
+#include "server/compaction/key_index.h"
+#include "server/partition/stored_records.h"
 #include "tests/unit/golden.h"
 
 enum { GOLDEN_MAX = 512 };

@@ -1,10 +1,10 @@
 /* See partition_offsets.h. A query finds the start in the shards, then in the copy, and then the
  * end. The copy comes second because compaction commits it before it trims the shards. */
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 
 #include <stdlib.h>
 
-#include "server/kafka/fetch/partition_link.h"
+#include "server/partition/partition_link.h"
 #include "server/control/map_confirm.h"
 
 struct kafka_offsets_query {

@@ -3,9 +3,9 @@
  * If the shards lack the offset, the read finds where their records continue, then queries the
  * copy, and then the partition's range. In that order, a concurrent compaction cannot make it skip
  * a record: the copy is committed before the shards are trimmed. */
-#include "server/kafka/fetch/partition_read.h"
+#include "server/partition/partition_read.h"
 
-#include "server/kafka/fetch/partition_offsets.h"
+#include "server/partition/partition_offsets.h"
 #include "server/state/restore_image.h"
 
 enum { EXTRA_STEPS_MAX = 8 }; /* in addition to one for each shard */

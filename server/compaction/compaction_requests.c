@@ -1,7 +1,7 @@
 /* The native requests for a compacted copy: COMPACTION locates records and reports the status, and
  * COMPACTION_TRIM deletes records. Only a confirmed leader knows the newest manifest (K6). */
 #include "proto/unpack.h"
-#include "server/kafka/compaction/compactor_impl.h"
+#include "server/compaction/compactor_impl.h"
 #include "server/shard/shard_trim.h"
 
 enum { RETRY_AFTER_MS = 50, TRIM_WAIT_MS = 7000, TRIMS_MAX = 1024, NS_PER_MS = 1000000 };

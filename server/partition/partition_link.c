@@ -1,5 +1,5 @@
 /* See partition_link.h. */
-#include "server/kafka/fetch/partition_link.h"
+#include "server/partition/partition_link.h"
 
 struct partition_link partition_link_make(struct lane *l, struct front_client *client,
                                           const uint8_t stream_id[16], uint32_t partition)

@@ -2,8 +2,8 @@
  *
  * A query follows the partition's chain of shards and its compacted copy. The start and the end
  * come from leaders that a quorum has confirmed, so they reflect every acknowledged request. */
-#ifndef SLUICE_KAFKA_PARTITION_OFFSETS_H
-#define SLUICE_KAFKA_PARTITION_OFFSETS_H
+#ifndef SLUICE_PARTITION_OFFSETS_H
+#define SLUICE_PARTITION_OFFSETS_H
 
 #include <stdint.h>
 

@@ -1,7 +1,7 @@
 /* The life of compactors: start and end, steps and retries, and loading the manifest. */
-#include "server/kafka/compaction/compactor.h"
+#include "server/compaction/compactor.h"
 
-#include "server/kafka/compaction/compactor_impl.h"
+#include "server/compaction/compactor_impl.h"
 #include "server/control/map_confirm.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* See copy_manifest.h. */
-#include "server/kafka/compaction/copy_manifest.h"
+#include "server/compaction/copy_manifest.h"
 
 #include "proto/error.h"
 #include "proto/util/lower_bound.h"

@@ -1,6 +1,6 @@
 /* Sends native requests, one at a time, to the shards of a partition and to its compacted copy. */
-#ifndef SLUICE_KAFKA_PARTITION_LINK_H
-#define SLUICE_KAFKA_PARTITION_LINK_H
+#ifndef SLUICE_PARTITION_LINK_H
+#define SLUICE_PARTITION_LINK_H
 
 #include "proto/error.h"
 #include "server/front/front.h"

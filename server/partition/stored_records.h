@@ -2,8 +2,8 @@
  *
  * A record of a compacted copy has its origin in its explicit hash key, big-endian:
  *   4 bytes that keep the key in the shard's range | u32 partition | u64 Kafka offset */
-#ifndef SLUICE_KAFKA_STORED_RECORDS_H
-#define SLUICE_KAFKA_STORED_RECORDS_H
+#ifndef SLUICE_STORED_RECORDS_H
+#define SLUICE_STORED_RECORDS_H
 
 #include <sys/uio.h>
 

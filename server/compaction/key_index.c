@@ -1,5 +1,5 @@
 /* See key_index.h. Open addressing with linear probing, at most three quarters full. */
-#include "server/kafka/compaction/key_index.h"
+#include "server/compaction/key_index.h"
 
 #include <stdlib.h>
 

@@ -2,12 +2,12 @@
  *
  * A compactor is a chain of steps. Each step sends at most one request, and is repeated if that
  * fails. It runs from a timer, and only while the lane leads the shard in the compactor's term. */
-#ifndef SLUICE_KAFKA_COMPACTOR_IMPL_H
-#define SLUICE_KAFKA_COMPACTOR_IMPL_H
+#ifndef SLUICE_COMPACTOR_IMPL_H
+#define SLUICE_COMPACTOR_IMPL_H
 
-#include "server/kafka/compaction/copy_manifest.h"
-#include "server/kafka/fetch/partition_offsets.h"
-#include "server/kafka/fetch/partition_read.h"
+#include "server/compaction/copy_manifest.h"
+#include "server/partition/partition_offsets.h"
+#include "server/partition/partition_read.h"
 #include "server/shard/shard.h"
 
 /* Each batch of the copy begins with a control record, whose origin (stored_records.h) has this

@@ -6,8 +6,8 @@
  *               | u32 count | count x partition
  *   partition = u64 start | end | position_limit | newest_ms | tombstones_below | records | bytes
  *               | tombstones | u32 count | count x (u64 offset | u64 position | i64 highest_ms) */
-#ifndef SLUICE_KAFKA_COPY_MANIFEST_H
-#define SLUICE_KAFKA_COPY_MANIFEST_H
+#ifndef SLUICE_COPY_MANIFEST_H
+#define SLUICE_COPY_MANIFEST_H
 
 #include "proto/util/cursor.h"
 

@@ -2,7 +2,7 @@
  *
  * A change of key raises a stream's settings version, and each batch has the version under which it
  * was encrypted. The stored batches alone thus show what remains to be done, also after a crash. */
-#include "server/kafka/compaction/compactor_impl.h"
+#include "server/compaction/compactor_impl.h"
 
 static void check_partition(struct compactor *c, const struct compactor_view *v);
 

@@ -1,7 +1,7 @@
 /* Runs a compactor for each shard of a compacted copy that the lane leads (README.md). It also runs
  * on nodes without a Kafka port. */
-#ifndef SLUICE_KAFKA_COMPACTOR_H
-#define SLUICE_KAFKA_COMPACTOR_H
+#ifndef SLUICE_COMPACTOR_H
+#define SLUICE_COMPACTOR_H
 
 struct lane;
 

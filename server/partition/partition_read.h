@@ -1,10 +1,10 @@
 /* Reads the first records at or after a Kafka offset, from a partition's shards or from its
  * compacted copy. A read of existing records in a shard takes one request and no quorum round. */
-#ifndef SLUICE_KAFKA_PARTITION_READ_H
-#define SLUICE_KAFKA_PARTITION_READ_H
+#ifndef SLUICE_PARTITION_READ_H
+#define SLUICE_PARTITION_READ_H
 
-#include "server/kafka/fetch/partition_link.h"
-#include "server/kafka/fetch/stored_records.h"
+#include "server/partition/partition_link.h"
+#include "server/partition/stored_records.h"
 
 struct partition_read;
 

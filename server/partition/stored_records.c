@@ -1,5 +1,5 @@
 /* See stored_records.h. */
-#include "server/kafka/fetch/stored_records.h"
+#include "server/partition/stored_records.h"
 
 #include <endian.h>
 

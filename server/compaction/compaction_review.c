@@ -1,6 +1,6 @@
 /* A compactor's periodic review: it trims what the committed manifest has replaced, sets a goal for
  * each partition, and decides whether a pass is due. */
-#include "server/kafka/compaction/compactor_impl.h"
+#include "server/compaction/compactor_impl.h"
 #include "server/control/map_confirm.h"
 #include "server/shard/shard_trim.h"
 

@@ -2,8 +2,8 @@
  * appends the records that remain, from the old generation and the source. The manifest comes last
  * and commits the new generation (K14). */
 #include "client/lib/aggregate.h"
-#include "server/kafka/compaction/compactor_impl.h"
-#include "server/kafka/compaction/key_index.h"
+#include "server/compaction/compactor_impl.h"
+#include "server/compaction/key_index.h"
 #include "server/lane/node_memory.h"
 
 enum {

@@ -1,8 +1,8 @@
 /* The newest offset of each key, in a fixed amount of memory. Pure.
  *
  * A key is identified by 128 bits of a salted SHA-256, so producers cannot arrange collisions. */
-#ifndef SLUICE_KAFKA_KEY_INDEX_H
-#define SLUICE_KAFKA_KEY_INDEX_H
+#ifndef SLUICE_KEY_INDEX_H
+#define SLUICE_KEY_INDEX_H
 
 #include <stdbool.h>
 #include <stddef.h>
