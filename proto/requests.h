@@ -108,6 +108,8 @@
       MESSAGE, CHANGES) \
     X(LOG_GROUP_LIST, 184, log_group_list, log_group_list, log_group_list_reply, CALL, control, \
       MESSAGE, READS) \
+    X(TOPIC_CONFIG, 186, topic_config, topic_config, topic_config_reply, CALL, topic_config, \
+      MESSAGE, READS) \
     X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */

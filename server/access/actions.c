@@ -220,6 +220,15 @@ static void stream_delete(struct actions *a)
     need(a, of_application(m->name) ? &application_delete : &delete);
 }
 
+static void topic_config(struct actions *a)
+{
+    static const struct action_choice create = {{STREAM("CreateStream")}};
+    const Sluice__TopicConfig *m = (const Sluice__TopicConfig *)a->message;
+    a->subject.account = m->account;
+    a->subject.stream = m->name;
+    need(a, m->create ? &create : &describe);
+}
+
 static void stream_list(struct actions *a)
 {
     static const struct action_choice list = {{ALL("kinesis:ListStreams")}};

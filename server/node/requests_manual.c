@@ -29,6 +29,7 @@ static const struct {
     {FRAME_COMPACTION_TRIM, "Delete compacted records before an offset"},
     {FRAME_LOG_GROUP_CHANGE, "Create, change or delete a log group"},
     {FRAME_LOG_GROUP_LIST, "List log groups with their settings"},
+    {FRAME_TOPIC_CONFIG, "List a stream's Kafka topic settings, or validate changes to them"},
     {FRAME_STREAM_LOAD, "Get each shard's write load and the stream's scaling state"},
     {FRAME_CLUSTER_STATUS, "Get the status of nodes, leaders and operations in progress"},
     {FRAME_CLUSTER_CHECK, "Check whether the cluster would survive a loss, or nodes can stop"},

@@ -207,6 +207,7 @@ bool request_read_shard(struct request *r, const struct frame *f);
 void request_kafka_coordinate(struct request *r, const struct frame *f);
 void request_kafka_groups(struct request *r, const struct frame *f);
 void request_kafka_group_change(struct request *r, const struct frame *f);
+void request_topic_config(struct request *r, const struct frame *f); /* server/kafka/admin/ */
 /* request_subscribe.c */
 void request_subscribe(struct request *r, const struct frame *f);
 void request_credit(struct connection *c, const struct frame *f);

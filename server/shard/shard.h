@@ -223,6 +223,8 @@ void shard_subscribe(struct shard *s, struct request *r);
 void shard_push_wake(struct shard *s);                /* records or a close were applied, or it is ready again */
 void shard_push_reject(struct shard *s, int code);    /* all of them end; the places are free */
 void shard_push_map(struct shard *s);                 /* the lane has a new map: those of consumers that are gone end */
+/* Writes the ids of up to `max` consumers that have a subscription. Returns their number. */
+size_t shard_push_list_consumers(const struct shard *s, uint64_t *ids, size_t max);
 /* More credit for a subscription of the lane, if it is there; over: its end, nothing more is sent. */
 void shard_push_credit(struct lane *l, uint64_t id, uint64_t bytes, bool over);
 /* Its caller may not have it any more: it ends with DENIED. */

@@ -451,6 +451,18 @@ void shard_subscribe(struct shard *s, struct request *r)
     take(s, r);
 }
 
+size_t shard_push_list_consumers(const struct shard *s, uint64_t *ids, size_t max)
+{
+    size_t n = 0;
+    const struct subscription *u;
+    LIST_FOREACH (u, &s->subscriptions, others) {
+        if (u->place != NULL && n < max) {
+            ids[n++] = u->consumer;
+        }
+    }
+    return n;
+}
+
 /* ---- what happens to the shard and its subscriptions ---- */
 
 void shard_push_credit(struct lane *l, uint64_t id, uint64_t bytes, bool over)

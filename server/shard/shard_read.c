@@ -118,6 +118,9 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.read_bytes = s->read_bytes;
     reply.entries_behind = entries_behind(s, &reply.bytes_behind);
     reply.millis_behind = shard_millis_behind(s, offset);
+    uint64_t subscribed[CONSUMERS_MAX];
+    reply.subscribed = subscribed;
+    reply.n_subscribed = shard_push_list_consumers(s, subscribed, ARRAY_LEN(subscribed));
     request_answer(r, FRAME_POSITION_REPLY, &reply);
 }
 

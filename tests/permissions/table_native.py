@@ -385,6 +385,8 @@ STREAMS = [
     ),
     native("stream_describe application", INSPECT, lambda t: stream(t, name=f"@{t.application}")),
     native("stream_load", DESCRIBE, stream),
+    native("topic_config", DESCRIBE, stream),
+    native("topic_config create", "kinesis:CreateStream stream", lambda t: stream(t, create=True)),
     reshard("SPLIT", "SplitShard", shard=0),
     reshard("MERGE", "MergeShards", shard=0, adjacent=1),
     reshard("COUNT", "UpdateShardCount", target=1),

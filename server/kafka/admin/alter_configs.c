@@ -54,24 +54,9 @@ static void on_settings_stored(struct kafka_call *call, const struct kafka_contr
 static void store_values(struct admin_item *item, const struct topic_values *values,
                          bool validate_only)
 {
-    const struct stream_settings *current = &item->topic.stream->settings;
     struct topic_changes changes;
-    topic_values_encode(values, false, &changes);
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    m.account = (char *)item->call->account;
-    m.name = (char *)item->topic.name;
-    m.stream_id = (ProtobufCBinaryData){sizeof item->topic.id, item->topic.id};
-    m.settings_version = current->version;
-    m.topic = &changes.topic;
-    m.record_max = changes.record_max;
-    if (m.topic->retention_ms != 0) {
-        /* With a direction, the caller needs only the permission for that direction. */
-        bool shorter = m.topic->retention_ms > 0 &&
-                       (uint64_t)m.topic->retention_ms <
-                           retention_period_ms(current->retention_ms, current->retention_hours);
-        m.retention =
-            shorter ? SLUICE__STREAM_UPDATE__RETENTION__DOWN : SLUICE__STREAM_UPDATE__RETENTION__UP;
-    }
+    Sluice__StreamUpdate m;
+    topic_values_to_update(values, item->topic.stream, &changes, &m);
     if (!admin_item_authorize(item, FRAME_STREAM_UPDATE, &m.base)) {
         return;
     }

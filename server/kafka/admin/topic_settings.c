@@ -368,3 +368,28 @@ void topic_values_encode(const struct topic_values *v, bool is_new, struct topic
         }
     }
 }
+
+void topic_values_to_update(const struct topic_values *v, const struct map_stream *s,
+                            struct topic_changes *changes, Sluice__StreamUpdate *out)
+{
+    topic_values_encode(v, false, changes);
+    sluice__stream_update__init(out);
+    out->topic = &changes->topic;
+    out->record_max = changes->record_max;
+    if (s == NULL) {
+        return;
+    }
+    const struct stream_settings *current = &s->settings;
+    out->account = (char *)s->account;
+    out->name = (char *)s->name;
+    out->stream_id = (ProtobufCBinaryData){sizeof s->id, (uint8_t *)s->id};
+    out->settings_version = current->version;
+    if (out->topic->retention_ms != 0) {
+        /* With a direction, the caller needs only the permission for that direction. */
+        bool shorter = out->topic->retention_ms > 0 &&
+                       (uint64_t)out->topic->retention_ms <
+                           retention_period_ms(current->retention_ms, current->retention_hours);
+        out->retention =
+            shorter ? SLUICE__STREAM_UPDATE__RETENTION__DOWN : SLUICE__STREAM_UPDATE__RETENTION__UP;
+    }
+}

@@ -74,5 +74,9 @@ struct topic_changes {
 
 /* Describes the changed values; the result points into `v`. A new topic also gets its retention. */
 void topic_values_encode(const struct topic_values *v, bool is_new, struct topic_changes *out);
+/* Fills in a request that stores the changed values, unless the stream has changed since. It points
+ * into the other arguments. If `s` is NULL, it sets only the fields that a StreamCreate has. */
+void topic_values_to_update(const struct topic_values *v, const struct map_stream *s,
+                            struct topic_changes *changes, Sluice__StreamUpdate *out);
 
 #endif

@@ -180,6 +180,7 @@ STORY(whatever_he_sends)
         {FRAME_KAFKA_COORDINATE, &(Sluice__KafkaCoordinate)SLUICE__KAFKA_COORDINATE__INIT},
         {FRAME_KAFKA_GROUPS, &(Sluice__KafkaGroups)SLUICE__KAFKA_GROUPS__INIT},
         {FRAME_KAFKA_GROUP_CHANGE, &(Sluice__KafkaGroupChange)SLUICE__KAFKA_GROUP_CHANGE__INIT},
+        {FRAME_TOPIC_CONFIG, &(Sluice__TopicConfig)SLUICE__TOPIC_CONFIG__INIT},
         {FRAME_LOG_GROUP_CHANGE, &log_change},
         {FRAME_LOG_GROUP_LIST, &(Sluice__LogGroupList)SLUICE__LOG_GROUP_LIST__INIT},
         {FRAME_JOB_METRICS, &(Sluice__JobMetrics)SLUICE__JOB_METRICS__INIT},
