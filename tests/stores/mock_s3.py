@@ -27,6 +27,7 @@ import mock_http
 AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
 TLS_HANDSHAKE = b"\x16"
 SLOW_BYTES, SLOW_SECONDS = 256 << 10, 0.06
+SLOW_READS = ("slow-reads", "trickles")
 BUFFERED_BYTES = 8 << 20  # at most, in the two sockets of a slow upload
 objects: dict[tuple[str, str], bytes] = {}
 lock = threading.Lock()
@@ -154,7 +155,7 @@ class Store(mock_http.Handler):
         if self.fault == "cuts":
             headers["Content-Length"] = str(end - first)
             self.close_connection, end = True, end - 1
-        if self.fault in ("slow-reads", "trickles"):
+        if self.fault in SLOW_READS:
             return self.reply_slowly(data[first:end], headers)
         return self.reply(data[first:end], 206, headers)
 
@@ -216,6 +217,8 @@ class Store(mock_http.Handler):
             return self.fail(400, "BadDigest")
         if self.inject_fault(key_id):
             return
+        if self.command == "GET" and self.fault in SLOW_READS:
+            return self.get_object(key)  # with the lock, it would stall all other buckets
         with lock:
             if self.command == "PUT":
                 self.put_object(key)
