@@ -322,6 +322,11 @@ static void end_part(struct store_description *d)
     free(d);
 }
 
+static void set_points_error(struct store_description *d, const char *error)
+{
+    err_set(d->points_error, "cannot list the restore points: %s", error);
+}
+
 static void add_points(void *arg, Sluice__RestorePoint **rows, size_t n, bool more,
                        const char *error)
 {
@@ -330,7 +335,7 @@ static void add_points(void *arg, Sluice__RestorePoint **rows, size_t n, bool mo
     d->n_points = n;
     d->more_points = more;
     if (rows == NULL) {
-        err_set(d->points_error, "cannot list the restore points: %s", error);
+        set_points_error(d, error);
     }
     end_part(d);
 }
@@ -341,11 +346,11 @@ static void query_points(struct store_description *d)
     Sluice__StoreDescribe *m =
         sluice__store_describe__unpack(unpack_memory(), d->call->len, d->call->message);
     if (m->max_points > 0 && store_config_backs_up(c->store->config.m)) {
-        d->pending++;
         if (controller_ready(c) && c->store->objects != NULL) {
+            d->pending++;
             store_points_list(c, m, d->call->began_ms + POINTS_TIMEOUT_MS, add_points, d);
         } else {
-            add_points(d, NULL, 0, false, "the controller has no leader that has opened the store");
+            set_points_error(d, "the controller has no leader that has opened the store");
         }
     }
     sluice__store_describe__free_unpacked(m, NULL);
@@ -432,7 +437,8 @@ void read_store(struct call *call)
     }
     call->pending++;
     call->state = CALL_ORDERED;
-    query_node(d, c->self); /* first, because it completes later and so keeps `d` alive */
+    d->pending = 1; /* keeps `d` alive until every query has been sent */
+    query_node(d, c->self);
     query_points(d);
     for (unsigned i = 0; i < d->map->n_nodes; i++) {
         if (d->map->nodes[i].id != c->self && d->map->nodes[i].state != NODE_REMOVED &&
@@ -440,4 +446,5 @@ void read_store(struct call *call)
             query_node(d, d->map->nodes[i].id);
         }
     }
+    end_part(d);
 }

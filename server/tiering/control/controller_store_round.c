@@ -206,6 +206,7 @@ static void on_committed(void *arg, int code, const struct controller_result *r)
         backup_catalog_deinit(&x->catalog);
         x->catalog = x->next;
         x->next = (struct backup_catalog){0};
+        sluice_assert(x->round_map != NULL);
         replace_map(&x->catalog_map, x->round_map);
         x->next_group = x->catalog_map->next_group;
         x->has_state = true;

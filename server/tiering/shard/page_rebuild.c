@@ -235,6 +235,8 @@ struct page_rebuild *page_rebuild_start(const struct page_rebuild_options *o)
     struct page_rebuild *x = xcalloc(1, sizeof *x);
     x->o = *o;
     x->from = o->lost.to;
-    submit(x, extent_listing_request(&o->shard, o->lost.from), on_listed);
+    x->request = extent_listing_request(&o->shard, o->lost.from);
+    sluice_assert(*o->store != NULL);
+    object_store_submit(*o->store, x->request, on_listed, x);
     return x;
 }
