@@ -124,6 +124,14 @@
       "Failed attempts to read a shard's backup during a restore.") \
     X(restore_omitted_records_total, "restore_omitted_records_total", "counter", \
       "Records that a restore omitted because the backup lacks the end of their shard's parent.") \
+    X(kafka_groups_expired_total, "kafka_groups_expired_total", "counter", \
+      "Kafka consumer groups whose offsets have expired after 7 days without use.") \
+    X(kafka_groups_evicted_total, "kafka_groups_evicted_total", "counter", \
+      "Idle Kafka consumer groups that a full coordinator deleted early.") \
+    X(kafka_offsets_evicted_total, "kafka_offsets_evicted_total", "counter", \
+      "Committed offsets that were deleted with evicted Kafka consumer groups.") \
+    X(kafka_patterns_undecided_total, "kafka_patterns_undecided_total", "counter", \
+      "Times that a subscription pattern skipped a topic because matching took too many steps.") \
     X(store_cache_bytes, "store_cache_bytes", "gauge", \
       "Memory used by data read from the object store.") \
     X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")

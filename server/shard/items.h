@@ -27,7 +27,9 @@ enum {
     ITEMS_WRITES_MAX = 1000,   /* writes per log entry */
     ITEMS_ENTRY_MAX = 4 << 20, /* bytes per log entry */
     /* total size of a group's items: each snapshot contains all of them */
-    ITEMS_BYTES_MAX = 12 << 20
+    ITEMS_BYTES_MAX = 12 << 20,
+    /* the same limit for Kafka consumer groups, which use the excess only from feature level 15 */
+    ITEMS_KAFKA_BYTES_MAX = 32 << 20
 };
 #define ITEM_ANY UINT64_MAX /* expected version that matches any version, and a missing item */
 
