@@ -278,6 +278,9 @@ struct sluice_fetch_options {
      * SLUICE_AT_TIME previous_ms + 1. */
     uint64_t previous_ms;
     bool extras; /* keep the batches' extras (batch_extras.h); otherwise they are removed */
+    /* The further kinds of batches that the caller decodes: enum batch_accepts. It needs
+     * BATCH_ACCEPTS_SPARSE to get the records that compaction has kept. */
+    uint32_t accepts;
 };
 struct sluice_fetch;
 /* Fetches once, from the shard's leader (not `shared`: from another replica while that is out of reach); calls back once, unless it is cancelled before.
@@ -325,6 +328,7 @@ struct sluice_subscription_options {
     uint64_t previous_ms;       /* with SLUICE_AT_OFFSET: as in sluice_fetch_options */
     bool end_if_rewound;        /* end with SLUICE_E_REWOUND instead of continuing like a reader */
     bool extras;                /* as in sluice_fetch_options */
+    uint32_t accepts;           /* as in sluice_fetch_options */
 };
 /* Has a shard's records pushed by its leader, in order, none skipped, from `position` on; goes on at the new leader after a failure. 0, SLUICE_E_INVALID or _MEMORY. */
 int sluice_subscription_open(struct sluice_client *c, const char *stream, uint32_t shard, const struct sluice_position *position,
@@ -337,7 +341,8 @@ void sluice_subscription_close(struct sluice_subscription *s);
 
 /* ---- reader ------------------------------------------------------------------------------------------------------------ */
 
-/* Records of one batch, consecutive offsets, in order. */
+/* Records of one batch, consecutive offsets, in order. In a compacted stream, offsets can be absent
+ * between one call of `records` and the next. */
 struct sluice_records {
     uint32_t shard;
     uint64_t shard_created_s;

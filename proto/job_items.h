@@ -54,7 +54,8 @@ enum { JOB_ITEM_PREFIX_LEN = 4, JOB_REPORT_KEY_LEN = 24, JOB_ITEM_KEY_MAX = 32 }
     X(records_dropped) \
     X(records_expired) \
     X(records_duplicate) \
-    X(records_skipped)
+    X(records_skipped) \
+    X(records_absent)
 
 /* The stream id in the keys of reports that are on no single shard. */
 extern const uint8_t job_report_no_stream[16];

@@ -68,7 +68,7 @@ struct sluice_consumer_record {
     const void *key;
     const void *data;
     size_t key_len, data_len;
-    uint64_t offset;  /* position in the shard; offsets have no gaps */
+    uint64_t offset;  /* position in the shard; only expiry and compaction leave gaps */
     uint64_t time_ms; /* arrival time, in ms since the epoch */
     /* User records of an aggregate (AWS's KPL format) are delivered individually, all with the same
      * offset. This record is number `sub` of `subs`. A plain record is 0 of 1. */
@@ -88,6 +88,9 @@ struct sluice_consumer_records {
      * them */
     uint64_t expired;
     uint64_t tip_ms; /* reserved for Sluice's own transforms; otherwise 0 */
+    /* number of offsets directly before this batch whose records compaction has removed */
+    uint64_t absent;
+    uint64_t gap_end; /* reserved for Sluice's own jobs; otherwise 0 */
 };
 /* Writes the record's sequence number to `text` as a decimal string. */
 void sluice_consumer_sequence(const struct sluice_consumer_shard *s,
@@ -182,6 +185,10 @@ struct sluice_consumer_options {
      * released; otherwise it is the fatal error. The threaded API calls it only for a fatal error,
      * on the event loop's thread and with c NULL; sluice_consumer_stop() must still be called. */
     void (*ended)(struct sluice_consumer *c, int code, const char *message, void *user);
+
+    /* true: a batch can span offsets whose records compaction has removed. false: it ends before
+     * them, so the batches of a compacted stream can be small */
+    bool sparse_batches;
 };
 
 /* ---- for use in the shard callbacks ---- */

@@ -11,6 +11,26 @@ static inline int position_compare(struct sluice_consumer_position a,
                                 : (a.sub > b.sub) - (a.sub < b.sub);
 }
 
+/* Returns the offset of the batch's first record, or else the end of the gap that the call reports.
+ * The `absent` offsets directly precede it, and the `expired` ones precede those. */
+static inline uint64_t consumer_records_start(const struct sluice_consumer_records *r)
+{
+    return r->n > 0 ? r->v[0].offset : r->gap_end;
+}
+
+/* Returns the number of absent offsets directly before record i. */
+static inline uint64_t consumer_absent_before(const struct sluice_consumer_records *r, size_t i)
+{
+    uint64_t step = i > 0 ? r->v[i].offset - r->v[i - 1].offset : r->absent + 1;
+    return step > 0 ? step - 1 : 0;
+}
+
+/* Returns a record whose checkpoint makes the consumer resume at `offset`, which is above 0. */
+static inline struct sluice_consumer_record consumer_record_before(uint64_t offset)
+{
+    return (struct sluice_consumer_record){.offset = offset - 1, .subs = 1};
+}
+
 /* Every member is optional. The functions run on the consumer's loop. */
 struct consumer_host {
     /* Arranges for consumer_step_run() on another thread, then consumer_step_finish() on the loop.
@@ -23,6 +43,9 @@ struct consumer_host {
     /* In shard_ended, only a checkpoint whose `last` is NULL ends the shard. The program can then
      * save its position after the last record while it still has work to do. */
     bool explicit_end;
+    /* Absent offsets that no record follows yet get a call of process_records without records, with
+     * their end in `gap_end`. The program counts them, and saves a checkpoint there itself. */
+    bool reports_gaps;
     /* Called after each successful heartbeat. */
     void (*on_heartbeat)(struct consumer_host *h);
     /* Called with the number of records that expired unread at the ends of closed shards. The

@@ -36,6 +36,7 @@ struct consumer_chunk {
     size_t len, pos; /* size of data, and how many bytes of it are unpacked */
     uint64_t offset; /* offset of the first wanted record */
     uint64_t millis_behind, expired;
+    uint64_t previous_ms; /* sluice_fetch_options.previous_ms for the end of the data */
 };
 STAILQ_HEAD(chunks, consumer_chunk);
 
@@ -65,6 +66,8 @@ struct consumer_unpacked {
     void **bodies;               /* decompressed batch bodies and extras that v points into */
     size_t n_bodies, bodies_cap;
     uint64_t millis_behind, expired;
+    uint64_t end;    /* offset after the last unpacked batch; 0 if there was none */
+    uint64_t end_ms; /* sluice_fetch_options.previous_ms for `end` */
 };
 
 /* A shard's checkpoint and note, as the cluster stores them. */
@@ -143,6 +146,9 @@ struct lease {
     /* position after the last record delivered to the program */
     struct sluice_consumer_position given;
     struct lease_checkpoint done, sending, saved;
+    /* How far the library has moved `next` and `done` over offsets without records. For the
+     * program, the position before those offsets is the same one. */
+    uint64_t next_gap, done_gap;
     struct lease_counters *counters; /* NULL until consumer_add_counts() is called */
     /* number of updates to `done`, and its value when `sending` was copied */
     uint64_t marks, sending_mark;
@@ -194,6 +200,7 @@ struct sluice_consumer {
     unsigned n_leases;
     struct sluice_consumer_stats stats;
 
+    bool warned_of_compaction;
     bool adaptive_batches; /* the program runs on threads and has not set records_max */
     bool ending, ended, closing;
     int end_code;
@@ -286,6 +293,9 @@ void consumer_checkpoint_open(struct sluice_consumer *c);
  * is saved according to the checkpoint policy, or immediately if `at_once`. */
 void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position next, bool end,
                               bool at_once);
+/* Moves the lease over offsets without records, up to `end`. The checkpoint follows if it covers
+ * all earlier records. */
+void consumer_checkpoint_pass_gap(struct lease *l, uint64_t end);
 void consumer_checkpoint_now(struct sluice_consumer *c);
 bool consumer_checkpoint_pending(const struct lease *l);
 /* fails all checkpoint waiters with SLUICE_E_SUPERSEDED */

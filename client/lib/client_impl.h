@@ -197,6 +197,8 @@ struct stream {
     unsigned older;       /* maps in a row that were older and of another stream */
     unsigned stale;       /* maps in a row that were older */
     unsigned rewinds;     /* how often the map went back with the cluster */
+    bool never_expires;   /* only compaction removes its records, and the nodes serve the rest */
+    bool hides_compacted; /* it is compacted, but the nodes serve the result only to Kafka */
     struct shard *shards; /* by id */
     size_t n_shards;
     LIST_HEAD(, stream_watch) watches, todo; /* todo: not yet told of the present outcome */

@@ -4,6 +4,9 @@
 
 #include "client/sluice.h"
 
+/* The further kinds of batches that unpack_batch() decodes: enum batch_accepts. */
+#define UNPACK_ACCEPTS (BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD)
+
 /* Memory that is used again from batch to batch. Starts as zeroes. */
 struct unpacker {
     void *scratch;

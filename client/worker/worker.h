@@ -137,6 +137,7 @@ struct job {
     char err[ERR_MAX];
     ProtobufCBinaryData access; /* an encoded FunctionAccess; see job_credentials.h */
     atomic_uint_fast64_t retention_ms, engine_bytes;
+    atomic_bool source_is_compacted, source_never_expires;
     struct job_items items;
     struct job_log log;
     struct job_events *events;   /* job_events.h */
