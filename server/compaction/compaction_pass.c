@@ -71,8 +71,10 @@ void compaction_pass_free(struct compactor *c)
 static void adopt_generation(struct compactor *c)
 {
     copy_manifest_deinit(&c->manifest);
-    c->manifest = c->pass->manifest;
-    c->pass->manifest = (struct copy_manifest){0};
+    struct out_buffer encoded = {0};
+    copy_manifest_encode(&c->pass->manifest, &encoded);
+    sluice_assert(copy_manifest_decode(&c->manifest, encoded.data, encoded.len) == 0);
+    out_free(&encoded);
     c->manifest_end = c->position;
     c->trimmed = false;
     c->restarts = 0;
@@ -236,7 +238,8 @@ static int copy_record(struct compactor *c, const struct stored_record *r,
     }
     int code = pass->builder.count == 0 ? add_control_record(c, NULL) : 0;
     if (pass->builder.count == 1) {
-        pass->batch = (struct copy_index_entry){r->offset, c->position, r->timestamp_ms};
+        pass->batch = (struct copy_index_entry){
+            .offset = r->offset, .position = c->position, .highest_ms = r->timestamp_ms};
     }
     if (code != 0 || r->offset - pass->batch.offset > INT32_MAX) { /* Kafka's offset delta */
         return code != 0 ? code : SLUICE_E_TOO_LARGE;
@@ -382,6 +385,7 @@ void compaction_pass_start(struct compactor *c, const struct compactor_view *v)
         struct compaction_pass *pass = c->pass = xcalloc(1, sizeof *pass);
         c->lane->compaction->has_pass = true;
         pass->manifest.partitions = xcalloc(c->n_goals, sizeof *pass->manifest.partitions);
+        pass->manifest.version = COPY_V1;
         pass->manifest.n_partitions = c->n_goals;
         batch_builder_init(&pass->builder);
         hash_middle(&v->copy->first, &v->copy->last, &pass->origin);

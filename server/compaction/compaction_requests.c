@@ -26,12 +26,22 @@ static void add_status(const struct compactor *c, Sluice__CompactionReply *reply
 static void send_reply(const struct compactor *c, struct request *r, const struct copy_partition *p)
 {
     Sluice__CompactionReply reply = SLUICE__COMPACTION_REPLY__INIT;
+    uint64_t offset = r->u.compaction.offset;
+    int64_t time_ms = r->u.compaction.time_ms;
     reply.start = p->start;
     reply.end = p->end;
-    reply.position = copy_index_find_offset(p, r->u.compaction.offset);
+    reply.position = copy_index_find_offset(p, offset);
     reply.position_limit = p->position_limit;
-    reply.time_offset = copy_index_find_time(p, r->u.compaction.time_ms);
+    reply.time_offset = copy_index_find_time(p, time_ms);
     reply.highest_ms = p->n_index > 0 ? p->index[p->n_index - 1].highest_ms : -1;
+    reply.newest_ms = p->newest_ms;
+    reply.arrival_offset = copy_index_find_arrival(p, time_ms > 0 ? (uint64_t)time_ms : 0);
+    reply.records_before = copy_index_records_before(p, offset);
+    const struct copy_count live = copy_index_count(p, offset, r->u.compaction.limit);
+    reply.live_records = live.records;
+    reply.live_bytes = live.bytes;
+    reply.live_first = live.first;
+    reply.exact = c->manifest.version != COPY_V1;
     add_status(c, &reply);
     request_answer(r, r->kind + 1, &reply);
 }
@@ -135,6 +145,7 @@ void request_compaction(struct request *r, const struct frame *f)
         r->shard = m->shard;
         r->u.compaction.partition = m->partition;
         r->u.compaction.offset = m->offset;
+        r->u.compaction.limit = m->offset_limit;
         r->u.compaction.time_ms = m->time_ms;
     }
     sluice__compaction__free_unpacked(m, NULL);

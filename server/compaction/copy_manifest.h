@@ -1,37 +1,51 @@
 /* The manifest of a compacted copy: what one generation holds of each partition, and where. Pure.
  *
- * An *offset* is Kafka's, and a *position* is an offset of the copy's own shard. Little-endian:
+ * An *offset* is the partition's, and a *position* is an offset of the copy's own shard. The format
+ * is little-endian, and version 2 (feature level 15) adds the fields in brackets:
  *
- *   manifest  = u8 version (1) | u64 first_position | u64 committed_ms | u64 marked_ms
+ *   manifest  = u8 version | u64 first_position | u64 committed_ms | u64 marked_ms
  *               | u32 count | count x partition
  *   partition = u64 start | end | position_limit | newest_ms | tombstones_below | records | bytes
- *               | tombstones | u32 count | count x (u64 offset | u64 position | i64 highest_ms) */
+ *               | tombstones | [oldest_ms | stored_bytes] | u32 count | count x entry
+ *   entry     = u64 offset | position | i64 highest_ms | [u64 end | newest_ms | records | bytes]
+ *
+ * For version 1, the decoder estimates those fields. */
 #ifndef SLUICE_COPY_MANIFEST_H
 #define SLUICE_COPY_MANIFEST_H
 
 #include "proto/util/cursor.h"
 
 enum { COPY_INDEX_ENTRIES = 65536 }; /* shared among a manifest's partitions */
+enum copy_version { COPY_V1 = 1, COPY_V2 = 2 };
 
-/* Covers the batches up to the next entry. */
+/* Covers the batches up to the next entry. In version 2, their records are of one source shard. */
 struct copy_index_entry {
-    uint64_t offset, position; /* of the first one */
-    int64_t highest_ms;        /* of the timestamps in them and in all earlier batches */
+    uint64_t offset, position; /* of the first batch */
+    uint64_t end;              /* the offset after the last record */
+    /* These four also cover all earlier batches of the partition. */
+    int64_t highest_ms; /* of the timestamps */
+    uint64_t newest_ms; /* of the arrival times */
+    uint64_t records, bytes;
+    bool starts_shard; /* not stored: it is never merged into the previous entry */
 };
 
 struct copy_partition {
     uint64_t start, end;       /* the copy replaces the offsets [start, end) */
     uint64_t position_limit;   /* after the partition's last batch */
+    uint64_t oldest_ms;        /* the arrival time of the first record */
     uint64_t newest_ms;        /* the latest arrival time below `end` */
     uint64_t tombstones_below; /* the mark: tombstones below it are the next to be removed */
     uint64_t records, bytes, tombstones;
+    uint64_t stored_bytes; /* of the batches; 0 in version 1 */
     struct copy_index_entry *index;
     uint32_t n_index;
-    uint64_t batches, thinnings; /* not stored: an entry covers 2^thinnings batches */
+    /* Not stored. The last entry has `batches` batches, and is full at 2^thinnings. */
+    uint64_t batches, thinnings, shard_starts;
 };
 
 /* All zero is the manifest of an empty copy. */
 struct copy_manifest {
+    enum copy_version version;
     uint64_t first_position; /* nothing before it is needed */
     uint64_t committed_ms;
     /* Since when the values that the marked tombstones delete are unreadable. 0: not known yet. */
@@ -41,19 +55,35 @@ struct copy_manifest {
     uint32_t n_partitions;
 };
 
+/* The records in a range of offsets. */
+struct copy_count {
+    uint64_t records, bytes;
+    uint64_t first; /* no record of the range is before this offset */
+};
+
 void copy_manifest_deinit(struct copy_manifest *m);
 /* Returns element i, or an empty partition if the manifest has fewer. */
 const struct copy_partition *copy_manifest_partition(const struct copy_manifest *m, uint32_t i);
 bool copy_manifest_has_marks(const struct copy_manifest *m);
+/* Encodes the manifest in the format of m->version. */
 void copy_manifest_encode(const struct copy_manifest *m, struct out_buffer *out);
 /* Returns 0, SLUICE_E_VERSION or SLUICE_E_CORRUPT. On an error, *m is all zero. */
 int copy_manifest_decode(struct copy_manifest *m, const void *data, size_t len);
 
-/* Indexes the next batch. At `max_entries`, which is even, neighboring entries are merged. */
+/* Indexes the next batch, whose times need not cover earlier ones. Neighboring entries are merged
+ * to stay within `max_entries`, to which those that start a shard do not count. */
 void copy_index_add(struct copy_partition *p, struct copy_index_entry batch, uint32_t max_entries);
 /* Returns a position at or before the first record at or after the offset. */
 uint64_t copy_index_find_offset(const struct copy_partition *p, uint64_t offset);
+/* Returns how many of the partition's records precede the result of copy_index_find_offset(). */
+uint64_t copy_index_records_before(const struct copy_partition *p, uint64_t offset);
 /* Returns an offset at or before the first record with at least this timestamp, or else p->end. */
 uint64_t copy_index_find_time(const struct copy_partition *p, int64_t time_ms);
+/* Returns an offset at or before the first record that arrived at this time or later, or else
+ * p->end. */
+uint64_t copy_index_find_arrival(const struct copy_partition *p, uint64_t time_ms);
+/* Counts the records in the offsets [from, limit). In version 2, the result is exact for whole
+ * source shards. An estimate is never 0 if there may be a record. */
+struct copy_count copy_index_count(const struct copy_partition *p, uint64_t from, uint64_t limit);
 
 #endif

@@ -40,8 +40,30 @@ bool stored_records_next_batch(struct stored_records *s)
         return false;
     }
     batch_extras_open(&s->extras, &h, batch);
+    s->note = (struct stored_note){.arrival_ms = s->newest_ms};
     s->position += h.total_len;
     return true;
+}
+
+/* Gives a record of the copy the offset, arrival time and hash key that it had in its source.
+ * Returns false if it is a note, or belongs to another partition. */
+static bool restore_origin(struct stored_records *s, struct stored_record *out)
+{
+    struct batch_record *r = &out->record;
+    uint32_t partition = be32toh(get_u32(r->hash.b + ORIGIN_PARTITION));
+    out->offset = be64toh(get_u64(r->hash.b + ORIGIN_OFFSET));
+    if (partition == STORED_NOTE_PARTITION) {
+        s->note = (struct stored_note){out->offset, r->data_len == sizeof s->note.hash, {{0}}};
+        s->damaged = r->data_len > 0 && !s->note.has_hash;
+        if (s->note.has_hash) {
+            memcpy(&s->note.hash, r->data, sizeof s->note.hash);
+        }
+        return false;
+    }
+    out->arrival_ms = s->note.arrival_ms;
+    r->has_hash = s->note.has_hash;
+    r->hash = s->note.hash;
+    return partition == s->partition;
 }
 
 bool stored_records_next_in_batch(struct stored_records *s, struct stored_record *out)
@@ -53,12 +75,13 @@ bool stored_records_next_in_batch(struct stored_records *s, struct stored_record
             s->damaged = true;
             break;
         }
-        if (s->in_copy && be32toh(get_u32(r->hash.b + ORIGIN_PARTITION)) != s->partition) {
+        out->offset = s->base + r->offset;
+        out->arrival_ms = s->reader.header.time_ms;
+        if (s->in_copy && !restore_origin(s, out)) {
             continue;
         }
-        out->offset =
-            s->in_copy ? be64toh(get_u64(r->hash.b + ORIGIN_OFFSET)) : s->base + r->offset;
-        out->timestamp_ms = batch_timestamp(&s->reader.header, &out->extras);
+        out->timestamp_ms =
+            out->extras.has_timestamp ? out->extras.timestamp_ms : (int64_t)out->arrival_ms;
         if (out->offset >= s->from) {
             return true;
         }

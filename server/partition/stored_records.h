@@ -1,7 +1,11 @@
 /* Iterates over the stored batches of a fetch reply, and gives each record its Kafka offset. Pure.
  *
  * A record of a compacted copy has its origin in its explicit hash key, big-endian:
- *   4 bytes that keep the key in the shard's range | u32 partition | u64 Kafka offset */
+ *   4 bytes that keep the key in the shard's range | u32 partition | u64 Kafka offset
+ *
+ * From feature level 15, a *note* in a batch of the copy describes the records that follow it in
+ * that batch. It is a record whose origin is STORED_NOTE_PARTITION and their arrival time. Its data
+ * is their explicit hash key, or empty. */
 #ifndef SLUICE_STORED_RECORDS_H
 #define SLUICE_STORED_RECORDS_H
 
@@ -9,11 +13,21 @@
 
 #include "proto/batch_extras.h"
 
+#define STORED_NOTE_PARTITION (UINT32_MAX - 1)
+
+/* A record of a compacted copy looks as it did in its source, except for record.offset. */
 struct stored_record {
     uint64_t offset; /* Kafka's */
+    uint64_t arrival_ms;
     int64_t timestamp_ms;
     struct batch_record record;
     struct batch_extras extras;
+};
+
+struct stored_note {
+    uint64_t arrival_ms;
+    bool has_hash;
+    struct hash128 hash;
 };
 
 struct stored_records {
@@ -25,12 +39,14 @@ struct stored_records {
     uint64_t base;      /* of the shard, unless `in_copy` */
     bool in_copy;
     uint32_t partition; /* with `in_copy`: records of other partitions are skipped */
+    uint64_t newest_ms; /* with `in_copy`: the arrival time of records without a note */
     void **scratch;     /* as for batch_reader_open() */
     size_t *scratch_size;
 
     bool damaged;               /* the iteration has ended at a malformed batch */
     struct batch_reader reader; /* its header is the current batch's */
     struct batch_extras_reader extras;
+    struct stored_note note;
     unsigned piece;
     size_t position;
 };

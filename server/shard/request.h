@@ -120,7 +120,7 @@ struct request {
         struct fencing fence;
         struct { uint64_t offset, state_bytes; } trim;
         struct { struct group_propose propose; uint64_t offset; bool to_end, compacted, past_end; } cut;
-        struct { uint32_t partition; uint64_t offset; int64_t time_ms; } compaction;
+        struct { uint32_t partition; uint64_t offset, limit; int64_t time_ms; } compaction;
         struct { struct work_taker it; struct iovec answer; } taker;
         struct iovec answer;      /* INVOKE, STATEMENT */
     } u;

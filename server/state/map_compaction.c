@@ -1,6 +1,13 @@
 /* See map_compaction.h. */
 #include "server/state/map_compaction.h"
 
+bool map_stream_compacts(const struct cluster_map *m, const struct map_stream *s)
+{
+    return s->settings.cleanup == CLEANUP_COMPACT ||
+           (s->settings.cleanup == CLEANUP_COMPACT_DELETE &&
+            m->level >= FEATURE_LEVEL_COMPACTION_V2);
+}
+
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s)
 {
     const struct internal_name name = internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id);

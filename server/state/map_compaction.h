@@ -9,6 +9,10 @@
 #include "proto/internal_stream.h"
 #include "server/state/cluster_map.h"
 
+enum { FEATURE_LEVEL_COMPACTION_V2 = 15 }; /* version 2 of the copy, and "compact,delete" */
+
+/* Returns true if the stream's cleanup policy asks for compaction. */
+bool map_stream_compacts(const struct cluster_map *m, const struct map_stream *s);
 /* Returns the stream's copy, or NULL if it has none. */
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s);
 /* Returns the stream whose copy has this name, or NULL. The copy need not exist. */

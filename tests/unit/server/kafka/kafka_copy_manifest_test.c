@@ -64,7 +64,7 @@ static void test_malformed_manifests_are_refused(void **state)
         assert_int_equal(copy_manifest_decode(&m, bytes, n), SLUICE_E_CORRUPT);
         bytes[limited[i]] ^= 0x80;
     }
-    bytes[0] = 2;
+    bytes[0] = 3;
     assert_int_equal(copy_manifest_decode(&m, bytes, n), SLUICE_E_VERSION);
 }
 
@@ -74,7 +74,12 @@ static void test_a_thinned_index_never_points_past_a_batch(void **state)
     enum { BATCHES = 200, ENTRIES = 6 };
     struct copy_partition p = {.end = INT64_MAX};
     for (uint64_t n = 0; n < BATCHES; n++) {
-        copy_index_add(&p, (struct copy_index_entry){10 * n, n, (int64_t)(n ^ 5)}, ENTRIES);
+        copy_index_add(&p,
+                       (struct copy_index_entry){.offset = 10 * n,
+                                                 .position = n,
+                                                 .end = 10 * n + 10,
+                                                 .highest_ms = (int64_t)(n ^ 5)},
+                       ENTRIES);
         assert_true(p.n_index <= ENTRIES);
         for (uint64_t i = 0; i <= n; i++) {
             assert_true(i - copy_index_find_offset(&p, 10 * i + 9) <= 2 * n / ENTRIES);
