@@ -166,6 +166,7 @@ void node_close(struct node *n);
 
 struct shard {
     uint32_t id;
+    uint32_t partition; /* Kafka's, if the stream is a topic */
     struct hash128 first, last;
     bool open;
     uint32_t leader;

@@ -179,6 +179,7 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
                              .created_s = from->created_s, .first_offset = from->first_offset, .end_offset = from->end_offset,
                              .n_replicas = (uint32_t)from->n_replicas, .n_parents = (uint32_t)from->n_parents,
                              .n_children = (uint32_t)from->n_children};
+        to->partition = from->partition;
         memcpy(to->first.b, from->hash_first.data, 16);
         memcpy(to->last.b, from->hash_last.data, 16);
         to->replicas = ids_copy(from->replicas, from->n_replicas);

@@ -136,6 +136,8 @@ struct sluice_producer {
     LIST_HEAD(, queue) dirty;
     struct env_task task;
     struct env_timer tick;
+    struct env_timer map_timer; /* polls the map of a stream with distribution KAFKA */
+    bool notified;              /* partitions_expect() reports the changes instead */
     bool ticking, blocked, closing;
     size_t buffered;
     uint64_t outstanding; /* batches not completed, open ones included */

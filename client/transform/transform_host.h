@@ -6,7 +6,16 @@
 #include "client/transform/transform.h"
 #include "proto/util/err.h"
 
+/* Whether outputs follow the partitioning of a target with distribution KAFKA. */
+enum transform_routing {
+    /* They do, unless an earlier release has written outputs of the source shard in this run. */
+    TRANSFORM_ROUTING_KEEP,
+    TRANSFORM_ROUTING_HASH_RANGES, /* never */
+    TRANSFORM_ROUTING_AS_TARGET    /* always; requires feature level 15 */
+};
+
 struct transform_more {
+    enum transform_routing routing;
     /* Bits of an output's position that number the outputs of one record; 0: OUTPUT_BITS. The same
      * for as long as the application exists. */
     unsigned output_bits;

@@ -20,6 +20,13 @@ static const char *parse_fence(struct request *r, const Sluice__Fence *m)
     e->source.shard = m->source_shard;
     e->epoch = m->epoch;
     e->run = m->run;
+    e->routing = (struct fence_routing){0};
+    if (m->routing != NULL && m->routing->generation != 0) {
+        e->routing = (struct fence_routing){.generation = m->routing->generation,
+                                            .partitions = m->routing->partitions,
+                                            .last_shard = m->routing->last_shard,
+                                            .since = m->routing->since};
+    }
     return e->epoch == 0 || e->run == 0 ? "epochs and runs must be at least 1" : NULL;
 }
 

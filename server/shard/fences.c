@@ -10,6 +10,7 @@
 #include "proto/util/lower_bound.h"
 
 enum { PRODUCER_SIZE = FENCE_EPOCH_SIZE + 28 };
+static const uint32_t COUNT_HAS_ROUTING = 1u << 31;
 
 void fences_deinit(struct fences *t)
 {
@@ -48,7 +49,29 @@ bool fence_epoch_decode(struct fence_epoch *e, const uint8_t *data)
     e->epoch = get_u32(data + FENCE_SOURCE_SIZE);
     e->run = get_u64(data + FENCE_SOURCE_SIZE + 4);
     e->map_version = get_u64(data + FENCE_SOURCE_SIZE + 12);
+    e->routing = (struct fence_routing){0};
     return e->epoch > 0 && e->run > 0;
+}
+
+size_t fence_routing_encode(const struct fence_routing *r, uint8_t *out)
+{
+    if (r->generation == 0) {
+        return 0;
+    }
+    put_u32(out, r->generation);
+    put_u32(out + 4, r->partitions);
+    put_u32(out + 8, r->last_shard);
+    put_u64(out + 12, r->since);
+    return FENCE_ROUTING_SIZE;
+}
+
+bool fence_routing_decode(struct fence_routing *r, const uint8_t *data)
+{
+    *r = (struct fence_routing){.generation = get_u32(data),
+                                .partitions = get_u32(data + 4),
+                                .last_shard = get_u32(data + 8),
+                                .since = get_u64(data + 12)};
+    return r->generation > 0;
 }
 
 void fence_id(const struct fence_source *source, uint8_t id[FENCE_ID])
@@ -98,14 +121,22 @@ void fences_begin(struct fences *t, const struct fence_epoch *e)
         insert_fence(t, e, id);
         return;
     }
-    if (!fence_may_follow(f->current.run, f->current.epoch, e) || e->epoch == f->current.epoch) {
+    if (!fence_may_follow(f->current.run, f->current.epoch, e)) {
         return;
     }
+    struct fence_routing routing = f->current.routing;
     if (e->run != f->current.run) {
         f->last = 0;
+        routing = (struct fence_routing){0};
     }
-    f->current = *e;
-    f->offset = f->time_ms = f->count = 0;
+    if (e->routing.generation > routing.generation && (e->routing.generation > 1 || f->last == 0)) {
+        routing = e->routing;
+    }
+    if (e->epoch != f->current.epoch) {
+        f->current = *e;
+        f->offset = f->time_ms = f->count = 0;
+    }
+    f->current.routing = routing;
 }
 
 static bool source_matches(const struct fence_source *s, const struct fence_source *pattern)
@@ -132,26 +163,36 @@ void fences_forget(struct fences *t, const struct fence_source *pattern)
 
 size_t fences_encoded_size(const struct fences *t)
 {
-    return (size_t)t->n * PRODUCER_SIZE;
+    size_t size = (size_t)t->n * PRODUCER_SIZE;
+    for (uint32_t i = 0; i < t->n; i++) {
+        size += t->v[i]->current.routing.generation != 0 ? FENCE_ROUTING_SIZE : 0;
+    }
+    return size;
 }
 
 void fences_encode(const struct fences *t, uint8_t *out)
 {
-    for (uint32_t i = 0; i < t->n; i++, out += PRODUCER_SIZE) {
+    for (uint32_t i = 0; i < t->n; i++) {
         const struct fence *f = t->v[i];
         fence_epoch_encode(&f->current, out);
         put_u64(out + FENCE_EPOCH_SIZE, f->last);
         put_u64(out + FENCE_EPOCH_SIZE + 8, f->offset);
         put_u64(out + FENCE_EPOCH_SIZE + 16, f->time_ms);
-        put_u32(out + FENCE_EPOCH_SIZE + 24, f->count);
+        size_t routing = fence_routing_encode(&f->current.routing, out + PRODUCER_SIZE);
+        put_u32(out + FENCE_EPOCH_SIZE + 24, f->count | (routing > 0 ? COUNT_HAS_ROUTING : 0));
+        out += PRODUCER_SIZE + routing;
     }
 }
 
 bool fences_decode(struct fences *t, const uint8_t *data, size_t n)
 {
-    for (; n >= PRODUCER_SIZE; data += PRODUCER_SIZE, n -= PRODUCER_SIZE) {
+    while (n >= PRODUCER_SIZE) {
         struct fence_epoch e;
-        if (!fence_epoch_decode(&e, data)) {
+        uint32_t count = get_u32(data + FENCE_EPOCH_SIZE + 24);
+        bool has_routing = (count & COUNT_HAS_ROUTING) != 0;
+        size_t size = PRODUCER_SIZE + (has_routing ? FENCE_ROUTING_SIZE : 0);
+        if (n < size || !fence_epoch_decode(&e, data) ||
+            (has_routing && !fence_routing_decode(&e.routing, data + PRODUCER_SIZE))) {
             return false;
         }
         uint8_t id[FENCE_ID];
@@ -163,7 +204,9 @@ bool fences_decode(struct fences *t, const uint8_t *data, size_t n)
         f->last = get_u64(data + FENCE_EPOCH_SIZE);
         f->offset = get_u64(data + FENCE_EPOCH_SIZE + 8);
         f->time_ms = get_u64(data + FENCE_EPOCH_SIZE + 16);
-        f->count = get_u32(data + FENCE_EPOCH_SIZE + 24);
+        f->count = count & ~COUNT_HAS_ROUTING;
+        data += size;
+        n -= size;
     }
     return n == 0;
 }

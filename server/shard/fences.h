@@ -21,13 +21,21 @@ enum {
     FENCE_ID = 16,
     FENCES_MAX = 10000, /* maximum number of fenced producers per shard, enforced by the leader */
     FENCE_SOURCE_SIZE = 36,
-    FENCE_EPOCH_SIZE = FENCE_SOURCE_SIZE + 20
+    FENCE_EPOCH_SIZE = FENCE_SOURCE_SIZE + 20,
+    FENCE_ROUTING_SIZE = 20,
+    FENCE_ROUTING_LEVEL = 15 /* the feature level from which routings are stored */
 };
 
 struct fence_source {
     uint8_t application[16]; /* id of the application's hidden stream */
     uint8_t stream[16];
     uint32_t shard;
+};
+/* FenceRouting in sluice.proto. The shard only stores it for the producer's next lease holder. */
+struct fence_routing {
+    uint32_t generation; /* 0: there is none */
+    uint32_t partitions, last_shard;
+    uint64_t since;
 };
 /* The content of a FENCE entry. */
 struct fence_epoch {
@@ -37,6 +45,7 @@ struct fence_epoch {
     /* version of a cluster map that has the application and the source; their absence from an older
      * map does not mean deletion */
     uint64_t map_version;
+    struct fence_routing routing;
 };
 struct fence {
     uint8_t id[FENCE_ID];
@@ -75,14 +84,20 @@ void fences_forget(struct fences *t, const struct fence_source *gone);
 
 /* Encodings (sizes in bytes):
  *   source = 16 application | 16 stream | u32 shard
- *   epoch  = source | u32 epoch | u64 run | u64 map version */
+ *   epoch  = source | u32 epoch | u64 run | u64 map version
+ *   routing = u32 generation | u32 partitions | u32 last shard | u64 since */
 void fence_source_encode(const struct fence_source *s, uint8_t out[FENCE_SOURCE_SIZE]);
 void fence_source_decode(struct fence_source *s, const uint8_t *data);
 void fence_epoch_encode(const struct fence_epoch *e, uint8_t out[FENCE_EPOCH_SIZE]);
-/* Decodes an epoch. Returns false if its epoch or run is 0. */
+/* Decodes an epoch, without a routing. Returns false if its epoch or run is 0. */
 bool fence_epoch_decode(struct fence_epoch *e, const uint8_t *data);
+/* Encodes a routing, unless its generation is 0. Returns the number of bytes written. */
+size_t fence_routing_encode(const struct fence_routing *r, uint8_t *out);
+/* Decodes FENCE_ROUTING_SIZE bytes. Returns false if the generation is 0. */
+bool fence_routing_decode(struct fence_routing *r, const uint8_t *data);
 
-/* Snapshot format, for each producer: epoch | u64 last | u64 offset | u64 time_ms | u32 count */
+/* Snapshot format, for each producer: epoch | u64 last | u64 offset | u64 time_ms | u32 count
+ * | routing, if the highest bit of the count is set */
 size_t fences_encoded_size(const struct fences *t);
 void fences_encode(const struct fences *t, uint8_t *out);
 /* Decodes a snapshot into an empty table. Returns false if it is malformed. */

@@ -110,7 +110,8 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
         return SHARD_ENTRY_HEADER + SHARD_IDENTITY_SIZE + put_settings(&e->settings, body + SHARD_IDENTITY_SIZE);
     case SHARD_ENTRY_FENCE:
         fence_epoch_encode(&e->fence, body);
-        return SHARD_ENTRY_HEADER + FENCE_EPOCH_SIZE;
+        return SHARD_ENTRY_HEADER + FENCE_EPOCH_SIZE +
+               fence_routing_encode(&e->fence.routing, body + FENCE_EPOCH_SIZE);
     case SHARD_ENTRY_FORGET:
         fence_source_encode(&e->gone, body);
         return SHARD_ENTRY_HEADER + FENCE_SOURCE_SIZE;
@@ -190,6 +191,10 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         e->writes_len = len - 8;
         return items_writes_ok(e->writes, e->writes_len);
     case SHARD_ENTRY_FENCE:
+        if (len == FENCE_EPOCH_SIZE + FENCE_ROUTING_SIZE) {
+            return fence_epoch_decode(&e->fence, body) &&
+                   fence_routing_decode(&e->fence.routing, body + FENCE_EPOCH_SIZE);
+        }
         return len == FENCE_EPOCH_SIZE && fence_epoch_decode(&e->fence, body);
     case SHARD_ENTRY_FORGET:
         if (len != FENCE_SOURCE_SIZE) {

@@ -7,7 +7,7 @@
  *   TICK     body = nothing                         log time alone
  *   CLOCK    body = nothing                         log time alone, which this entry may set back
  *   ITEMS    body = u64 bytes_max | writes          of an application's items (items.h); they take no more than bytes_max
- *   FENCE    body = epoch (fences.h)                begins an epoch of a fenced producer
+ *   FENCE    body = epoch | [level 15: routing]     begins an epoch of a fenced producer (fences.h)
  *   FORGET   body = source (fences.h)               fenced producers whose application or source is gone
  *   STORED   body = reference (manifest.h)          adds an extent to the manifest
  *   PAGED    body = reference | u64 salt            replaces references by the page that has them

@@ -12,13 +12,44 @@
 #include "server/tiering/store/lane_store.h"
 #include "sluice.pb-c.h"
 
-static void send_fence_reply(struct shard *s, struct request *r, uint64_t sequence)
+/* A writer that knows no routings would look for its earlier outputs in the wrong shards. Returns
+ * true if the request of such a writer was refused. `f` may be NULL. */
+static bool refuse_old_writer(struct request *r, const struct fence *f)
 {
+    const struct fence_epoch *e = &r->u.fence.epoch;
+    if (f == NULL || f->current.run != e->run || f->current.routing.generation <= 1 ||
+        e->routing.generation != 0) {
+        return false;
+    }
+    request_error(r, SLUICE_E_NOT_SUPPORTED,
+                  "a newer worker has written this application's outputs by Kafka partition: "
+                  "upgrade this worker",
+                  0, 0);
+    return true;
+}
+
+/* `f` is the producer's state in the request's run, or NULL. */
+static void send_fence_reply(struct shard *s, struct request *r, const struct fence *f)
+{
+    if (refuse_old_writer(r, f)) {
+        return;
+    }
     uint8_t id[FENCE_ID];
     fence_id(&r->u.fence.epoch.source, id);
     Sluice__FenceReply reply = SLUICE__FENCE_REPLY__INIT;
     reply.producer_id = (ProtobufCBinaryData){sizeof id, id};
-    reply.sequence = sequence;
+    reply.sequence = f != NULL ? f->last : 0;
+    Sluice__FenceRouting routing = SLUICE__FENCE_ROUTING__INIT;
+    if (f != NULL) {
+        routing.generation = f->current.routing.generation;
+        routing.partitions = f->current.routing.partitions;
+        routing.last_shard = f->current.routing.last_shard;
+        routing.since = f->current.routing.since;
+    }
+    const struct cluster_map *m = s->lane->map;
+    if (routing.generation != 0 || (m != NULL && m->level >= FENCE_ROUTING_LEVEL)) {
+        reply.routing = &routing;
+    }
     reply.closed = s->state.closed;
     request_answer(r, FRAME_FENCE_REPLY, &reply);
 }
@@ -41,7 +72,7 @@ static void reply_for_closed_shard(struct shard *s, struct request *r)
     } else if (f != NULL && !fence_may_follow(f->current.run, f->current.epoch, e)) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
-        send_fence_reply(s, r, f != NULL && f->current.run == e->run ? f->last : 0);
+        send_fence_reply(s, r, f != NULL && f->current.run == e->run ? f : NULL);
     }
 }
 
@@ -68,7 +99,7 @@ static void on_fence_applied(struct group_propose *p, int status)
     } else if (f->current.epoch != r->u.fence.epoch.epoch) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
-        send_fence_reply(s, r, f->last);
+        send_fence_reply(s, r, f);
     }
 }
 
@@ -142,6 +173,10 @@ static int may_fence(struct shard *s, struct fence_epoch *e, const char **err)
         *err = "exactly-once writes between streams require all nodes to be upgraded first";
         return SLUICE_E_NOT_SUPPORTED;
     }
+    if (m->level < FENCE_ROUTING_LEVEL && e->routing.generation > 1) {
+        *err = "this node's cluster map does not have feature level 15 yet";
+        return SLUICE_E_NOT_READY;
+    }
     if (source_is_deleted(m, &e->source, &gone)) {
         *err = "the application or the source shard is not in this node's cluster map: it was "
                "deleted, or only just created";
@@ -171,6 +206,9 @@ static int propose_fence(struct shard *s, struct request *r, const char **err)
         return SLUICE_E_PRODUCER_FENCED;
     }
     struct shard_entry e = {.kind = SHARD_ENTRY_FENCE, .time_ms = shard_time(s), .fence = f->epoch};
+    if (s->lane->map->level < FENCE_ROUTING_LEVEL) {
+        e.fence.routing = (struct fence_routing){0};
+    }
     uint8_t bytes[SHARD_ENTRY_MAX];
     size_t n = shard_entry_encode(&e, bytes);
     void *data = group_buffer_alloc(n);

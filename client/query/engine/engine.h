@@ -46,6 +46,7 @@ struct engine_options {
      * read from its oldest record, and its relations that are not is_changelog skip the records
      * before this time. On other streams the caller chooses the start, and nothing is skipped. */
     uint64_t start_ms;
+    bool kafka_keys; /* the keys of results are those that Kafka clients expect (result_key.h) */
 };
 /* Plans the query. Returns NULL and fills `err` on failure. */
 struct engine *engine_open(const struct engine_options *o, char err[ERR_MAX]);

@@ -36,6 +36,7 @@ struct relation_facts {
 };
 
 struct planner {
+    bool kafka_keys; /* see struct engine_options */
     struct duckdb *duckdb;
     const Sluice__Query *query;
     const char *text; /* SQL of all the query's statements */
