@@ -17,7 +17,7 @@ endif()
 #   libraft      consensus (fixed by the project's charter); used by raft/ alone
 #   libuv        event loop, sockets; used by storage/os alone
 #   protobuf-c   control messages of the wire protocol
-#   lz4          batch compression
+#   lz4, zstd    batch compression; zstd also for the headers of packed segments, in storage
 #   OpenSSL      random numbers (storage/os/env_uv.c alone), TLS (storage/tls alone); signatures and sealed tokens of the Kinesis endpoint;
 #                signed requests of `sluice bench put --kinesis`
 #   ipsec-mb     AES-GCM with VAES on x86-64, linked statically; used by proto/gcm_vector.c alone
@@ -32,8 +32,7 @@ endif()
 #   libcbor      CBOR of the Kinesis endpoint, its streaming decoder alone; used by server/aws
 #   SQLite       checkpoints of the Kinesis Agent, read once by client/agent
 #   zlib         CRC32 of event stream frames, in server/aws; logs that were compressed before they were read, in client/agent
-#   snappy, zstd compressed batches of Kafka producers, in server/kafka (with zlib and lz4);
-#                zstd also for the headers of packed segments, in storage
+#   snappy       compressed batches of Kafka producers, in server/codec (with zlib, lz4 and zstd)
 #   cmocka       unit tests
 option(SLUICE_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(SLUICE_TSAN "ThreadSanitizer" OFF)

@@ -212,6 +212,7 @@ struct sluice_producer_options {
     bool no_space_wait;           /* the same as no_throttle_wait for a full disk (SLUICE_E_NO_SPACE) */
     enum sluice_distribution distribution;
     unsigned rate_percent;        /* what may be sent to a shard, in percent of what Kinesis lets it take: 1 MiB and 1,000 records a second. One second's worth may go at once. 0: no limit */
+    bool zstd;                    /* compresses with zstd instead of LZ4, from feature level 15 */
 };
 /* The stream's map is fetched in the background; until then puts answer SLUICE_E_BUSY. 0, SLUICE_E_INVALID or SLUICE_E_MEMORY. */
 int sluice_producer_open(struct sluice_client *c, const char *stream, const struct sluice_producer_options *o, struct sluice_producer **out);

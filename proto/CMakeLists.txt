@@ -6,7 +6,7 @@ file(GLOB PROTO_SOURCES CONFIGURE_DEPENDS *.c jobs/*.c util/*.c)
 add_library(sluice_proto STATIC ${PROTO_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c
     ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h)
 target_include_directories(sluice_proto PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(sluice_proto PUBLIC PkgConfig::PROTOBUFC PRIVATE PkgConfig::LZ4 PkgConfig::CRYPTO)
+target_link_libraries(sluice_proto PUBLIC PkgConfig::PROTOBUFC PRIVATE PkgConfig::LZ4 PkgConfig::ZSTD PkgConfig::CRYPTO)
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c PROPERTIES COMPILE_OPTIONS "-w")
 
 include(ipsec_mb.cmake)

@@ -3,6 +3,7 @@
 
 #include <lz4.h>
 #include <stdlib.h>
+#include <zstd.h>
 
 #include "proto/base.h"
 #include "proto/batch_layout.h"
@@ -30,14 +31,23 @@ static bool all_zero(const uint8_t *p, size_t n)
 /* Checks the fields of feature level 13. */
 static int check_extended(const struct batch_header *h, bool fresh, const char **why)
 {
-    if ((h->flags & ~(uint32_t)BATCH_KAFKA_SEQUENCE) != 0) {
+    if ((h->flags & ~(uint32_t)(BATCH_KAFKA_SEQUENCE | BATCH_SPARSE)) != 0) {
         return refuse(why, "the batch has an unknown flag", SLUICE_E_NOT_SUPPORTED);
     }
-    if (h->raw_len + h->extras_len > BATCH_RAW_MAX) {
+    if (h->codec < BATCH_KAFKA_PLAIN && h->raw_len + h->extras_len > BATCH_RAW_MAX) {
         return refuse(why, "the batch exceeds the size limit", SLUICE_E_TOO_LARGE);
     }
-    if (h->flags != 0 && (h->producer_sequence > BATCH_KAFKA_SEQUENCE_MAX ||
-                          all_zero(h->producer_id, sizeof(h->producer_id)))) {
+    if ((h->flags & BATCH_SPARSE) != 0 &&
+        (fresh || h->cipher != BATCH_CLEAR || h->codec >= BATCH_KAFKA_PLAIN)) {
+        return refuse(why, "only a reply may have a sparse batch", SLUICE_E_INVALID);
+    }
+    if ((h->flags & BATCH_SPARSE) != 0 &&
+        (h->sparse_end <= h->first_offset || h->sparse_end - h->first_offset <= h->record_count)) {
+        return refuse(why, "the range of a sparse batch has no absent offset", SLUICE_E_INVALID);
+    }
+    if ((h->flags & BATCH_KAFKA_SEQUENCE) != 0 &&
+        (h->producer_sequence > BATCH_KAFKA_SEQUENCE_MAX ||
+         all_zero(h->producer_id, sizeof(h->producer_id)))) {
         return refuse(why, "the Kafka producer id or sequence is invalid", SLUICE_E_INVALID);
     }
     if (fresh && h->highest_ms != 0) {
@@ -46,17 +56,31 @@ static int check_extended(const struct batch_header *h, bool fresh, const char *
     return SLUICE_E_OK;
 }
 
+static bool is_gap(const struct batch_header *h, size_t n)
+{
+    return h->flags == BATCH_SPARSE && h->total_len == BATCH_HEADER_SIZE && n >= h->total_len &&
+           h->codec == BATCH_PLAIN && (h->record_count | h->raw_len | h->extras_len) == 0;
+}
+
+static bool is_kafka_codec(unsigned codec)
+{
+    return codec >= BATCH_KAFKA_PLAIN && codec <= BATCH_KAFKA_ZSTD;
+}
+
 static int check_header(const struct batch_header *h, const uint8_t *p, size_t n, bool fresh, const char **why)
 {
     bool sealed = h->cipher == BATCH_SEALED;
     uint32_t longer = sealed ? BATCH_SEAL_BYTES : 0;
-    if (h->total_len > BATCH_BYTES_MAX + longer || h->raw_len > BATCH_RAW_MAX || h->record_count > BATCH_RECORDS_MAX) {
+    bool kafka = is_kafka_codec(h->codec);
+    if (h->total_len > BATCH_BYTES_MAX + longer ||
+        (kafka ? h->raw_len > BATCH_KAFKA_RAW_MAX
+               : h->raw_len > BATCH_RAW_MAX || h->record_count > BATCH_RECORDS_MAX)) {
         return refuse(why, "the batch exceeds the size limit", SLUICE_E_TOO_LARGE);
     }
     if (h->header_crc != batch_header_crc(p)) {
         return refuse(why, "checksum mismatch in the batch header", SLUICE_E_CORRUPT);
     }
-    if (h->codec != BATCH_PLAIN && h->codec != BATCH_LZ4) {
+    if (h->codec > BATCH_KAFKA_ZSTD) {
         return refuse(why, "unknown codec", SLUICE_E_NOT_SUPPORTED);
     }
     if (sealed && fresh) {
@@ -68,7 +92,7 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
     }
     if (get_u32(p + POS_EXTRAS) != 0 || h->highest_ms != 0) {
         int code = check_extended(h, fresh, why);
-        if (code != SLUICE_E_OK) {
+        if (code != SLUICE_E_OK || is_gap(h, n)) {
             return code;
         }
         longer += h->extras_len;
@@ -82,7 +106,8 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
     if (sealed && !(all_zero(h->hash_min.b, sizeof(h->hash_min.b)) && all_zero(h->hash_max.b, sizeof(h->hash_max.b)))) {
         return refuse(why, "the hash key range of a sealed batch must be zero", SLUICE_E_INVALID);
     }
-    if (h->record_count == 0 || h->raw_len < (uint64_t)h->record_count * (BATCH_RECORD_HEADER + 1)) {
+    uint64_t record_min = kafka ? BATCH_KAFKA_RECORD_MIN : BATCH_RECORD_HEADER + 1;
+    if (h->record_count == 0 || h->raw_len < h->record_count * record_min) {
         return refuse(why, "the record count does not match the body size", SLUICE_E_INVALID);
     }
     if (hash_compare(&h->hash_min, &h->hash_max) > 0) {
@@ -126,6 +151,11 @@ int batch_header_decode(struct batch_header *h, const void *data, size_t n, bool
     h->extras_len = batch_extras_len(p);
     h->flags = p[POS_FLAGS];
     h->highest_ms = get_u64(p + POS_HIGHEST_MS);
+    h->sparse_end = 0;
+    if ((h->flags & BATCH_SPARSE) != 0) {
+        h->sparse_end = h->raft_index;
+        h->raft_index = 0;
+    }
     h->kib = h->put_units = h->n_timestamps = 0;
     h->max_timestamp_ms = 0;
     memcpy(h->producer_id, p + POS_PRODUCER_ID, sizeof(h->producer_id));
@@ -153,7 +183,7 @@ void batch_header_encode(const struct batch_header *h, void *out)
     put_u32(p + POS_PRODUCER_EPOCH, h->producer_epoch);
     put_u32(p + POS_SHARD, h->shard);
     put_u64(p + POS_PRODUCER_SEQUENCE, h->producer_sequence);
-    put_u64(p + POS_RAFT_INDEX, h->raft_index);
+    put_u64(p + POS_RAFT_INDEX, (h->flags & BATCH_SPARSE) != 0 ? h->sparse_end : h->raft_index);
     memcpy(p + POS_STREAM_ID, h->stream_id, sizeof(h->stream_id));
     memcpy(p + POS_HASH_MIN, h->hash_min.b, sizeof(h->hash_min.b));
     memcpy(p + POS_HASH_MAX, h->hash_max.b, sizeof(h->hash_max.b));
@@ -186,6 +216,10 @@ bool batch_body_ok(const void *batch, size_t n)
 static int decompress(const struct batch_header *h, const uint8_t *body, size_t n, void **scratch, size_t *scratch_size,
                       const char **why)
 {
+    if (is_kafka_codec(h->codec)) {
+        return refuse(why, "only a node can open a batch in Kafka's format",
+                      SLUICE_E_NOT_SUPPORTED);
+    }
     if (*scratch_size < h->raw_len) {
         size_t size = ALIGN_UP((size_t)h->raw_len, 64 << 10);
         void *bigger = malloc(size);
@@ -196,7 +230,11 @@ static int decompress(const struct batch_header *h, const uint8_t *body, size_t 
         *scratch = bigger;
         *scratch_size = size;
     }
-    if (LZ4_decompress_safe((const char *)body, *scratch, (int)n, (int)h->raw_len) != (int)h->raw_len) {
+    /* In one step, zstd allocates no window, whichever size the frame requests. */
+    size_t len = h->codec == BATCH_ZSTD ? ZSTD_decompress(*scratch, h->raw_len, body, n)
+                                        : (size_t)LZ4_decompress_safe((const char *)body, *scratch,
+                                                                      (int)n, (int)h->raw_len);
+    if (len != h->raw_len) {
         return refuse(why, "the body does not decompress to its stated length", SLUICE_E_INVALID);
     }
     return SLUICE_E_OK;
@@ -221,7 +259,7 @@ static int reader_open(struct batch_reader *r, const void *batch, size_t n, bool
         return refuse(why, "checksum mismatch in the batch body", SLUICE_E_CORRUPT);
     }
     const uint8_t *body = (const uint8_t *)batch + BATCH_HEADER_SIZE;
-    if (r->header.codec == BATCH_LZ4) {
+    if (r->header.codec != BATCH_PLAIN) {
         size_t body_len = n - BATCH_HEADER_SIZE - r->header.extras_len;
         code = decompress(&r->header, body, body_len, scratch, scratch_size, why);
         if (code != SLUICE_E_OK) {
@@ -247,6 +285,23 @@ int batch_reader_open_verified(struct batch_reader *r, const void *batch, size_t
     return reader_open(r, batch, n, false, true, scratch, scratch_size, why);
 }
 
+/* Reads the skip at r->p and the record that must follow it. */
+static int read_after_skip(struct batch_reader *r, struct batch_record *rec)
+{
+    uint64_t field = get_u64(r->p), skipped = field & ((UINT64_C(1) << SKIP_BITS) - 1);
+    if (field >> SKIP_BITS != RECORD_IS_SKIP || (r->header.flags & BATCH_SPARSE) == 0) {
+        return -SLUICE_E_NOT_SUPPORTED;
+    }
+    const uint8_t *record = r->p + BATCH_RECORD_HEADER;
+    if (skipped == 0 || skipped > r->header.sparse_end - r->next_offset - r->left ||
+        r->end - record < BATCH_RECORD_HEADER || get_u64(record) >> SKIP_BITS > RECORD_HAS_HASH) {
+        return -SLUICE_E_INVALID;
+    }
+    r->p = record;
+    r->next_offset += skipped;
+    return batch_reader_next(r, rec);
+}
+
 int batch_reader_next(struct batch_reader *r, struct batch_record *rec)
 {
     if (r->left == 0) {
@@ -261,7 +316,7 @@ int batch_reader_next(struct batch_reader *r, struct batch_record *rec)
     uint32_t key_len = get_u16(p + 4);
     uint32_t flags = get_u16(p + 6);
     if ((flags & ~(uint32_t)RECORD_HAS_HASH) != 0) {
-        return -SLUICE_E_NOT_SUPPORTED;
+        return read_after_skip(r, rec);
     }
     uint64_t need = batch_record_size(key_len, data_len, flags != 0);
     if (need > have || key_len == 0 || key_len > BATCH_KEY_MAX) {

@@ -1,7 +1,7 @@
 /* batch.h: records committed together; one encoding on the wire, in Raft entries and in the journal.
  *
  *   batch = header (BATCH_HEADER_SIZE bytes) | body | [extras section: batch_extras.h]
- *   body  = LZ4 block (codec 1) or plain (codec 0) of the records, one after another:
+ *   body  = the records, one after another: plain, as an LZ4 block, or as a zstd frame
  *   record = u32 data_len | u16 key_len | u16 flags | [16 bytes explicit hash key, big-endian, if flags & 1] | key | data
  *
  * Header, little-endian but for the hash keys (big-endian 128-bit, so that memcmp orders them):
@@ -15,6 +15,16 @@
  *   128 u24 extras_len         131 u8  flags                     132 12B nonce
  *   144 u64 settings_version   152 u64 highest_ms (given by the leader)
  * extras_len, flags and highest_ms are zero below feature level 13.
+ *
+ * Feature level 15 adds zstd and two kinds of batches. A reader gets them only if it announces them
+ * (enum batch_accepts).
+ * - A sparse batch covers the offsets [first_offset, batch_header_end()), and has records at only
+ *   some of them. With no record it is a gap batch, which is a header alone. The end is stored in
+ *   place of raft_index. Absent offsets before a record are marked in the body:
+ *     skip = u48 number of offsets | u16 flags = 2
+ *   Sparse batches appear only in replies, never in a shard's log.
+ * - With a BATCH_KAFKA_ codec, the body has a Kafka producer's records as they were sent. Only
+ *   nodes write and open such batches (server/codec/kafka_batch.h).
  *
  * The producer leaves first_offset, time_ms, raft_index, settings_version, cipher and nonce zero and fills the rest;
  * the leader fills those (batch_stamp, which renews header_crc) after batch_check() and never touches the body, so body_crc, made
@@ -44,10 +54,27 @@ extern "C" {
 
 enum { BATCH_HEADER_SIZE = 160, BATCH_RECORD_HEADER = 8, BATCH_VERSION = 1 };
 enum batch_cipher { BATCH_CLEAR = 0, BATCH_SEALED = 1 };
-enum batch_codec { BATCH_PLAIN = 0, BATCH_LZ4 = 1 };
+enum batch_codec {
+    BATCH_PLAIN = 0,
+    BATCH_LZ4 = 1,
+    BATCH_ZSTD = 2,
+    BATCH_KAFKA_PLAIN = 3, /* plus Kafka's number of the codec */
+    BATCH_KAFKA_GZIP = 4,
+    BATCH_KAFKA_SNAPPY = 5,
+    BATCH_KAFKA_LZ4 = 6,
+    BATCH_KAFKA_ZSTD = 7
+};
+enum { BATCH_CODECS_FEATURE_LEVEL = 15 }; /* from which a log may have the codecs after LZ4 */
+/* What a reader decodes in addition to dense plain and LZ4 batches: Fetch.accepts and
+ * Subscribe.accepts. The bit of a codec is 1 << codec. */
+enum batch_accepts {
+    BATCH_ACCEPTS_SPARSE = 1,
+    BATCH_ACCEPTS_ZSTD = 1 << BATCH_ZSTD,
+    BATCH_ACCEPTS_KAFKA = 0x1f << BATCH_KAFKA_PLAIN /* all five */
+};
 /* BATCH_KAFKA_SEQUENCE: producer_sequence numbers the batch's first record instead of the batch,
  * and wraps after BATCH_KAFKA_SEQUENCE_MAX. The batch must have a producer id. */
-enum batch_flag { BATCH_KAFKA_SEQUENCE = 1 };
+enum batch_flag { BATCH_KAFKA_SEQUENCE = 1, BATCH_SPARSE = 2 };
 enum { BATCH_KAFKA_SEQUENCE_MAX = INT32_MAX };
 
 /* First two bytes of every Raft command: version, kind. Kind 1 is a batch; the others are listed in server/shard/shard_entry.h and
@@ -79,7 +106,13 @@ struct batch_header {
      * have a timestamp. */
     uint64_t max_timestamp_ms;
     uint32_t n_timestamps;
+    uint64_t sparse_end; /* valid with BATCH_SPARSE; use batch_header_end() */
 };
+/* Returns the offset after the last one that the batch covers. */
+static inline uint64_t batch_header_end(const struct batch_header *h)
+{
+    return (h->flags & BATCH_SPARSE) != 0 ? h->sparse_end : h->first_offset + h->record_count;
+}
 enum { BATCH_PUT_UNIT = 25 << 10 };
 
 /* Bounds that both sides check. */
@@ -88,6 +121,8 @@ enum {
     BATCH_RECORD_BYTES_MAX = 10 << 20,                                 /* key + data of one record: the largest setting */
     BATCH_BYTES_MAX = (10 << 20) + (64 << 10),                         /* total_len */
     BATCH_RAW_MAX = (10 << 20) + (64 << 10),                           /* raw_len + extras_len */
+    BATCH_KAFKA_RAW_MAX = 64 << 20, /* raw_len with a Kafka codec; it also limits record_count */
+    BATCH_KAFKA_RECORD_MIN = 7,     /* bytes of the smallest record in Kafka's format */
     BATCH_KEY_MAX = 1024,                                              /* bytes of a key: 256 characters of UTF-8 */
     BATCH_DATA_KEY = 85,                                               /* a data key as it rides in a sealed batch */
     BATCH_SEAL_BYTES = 4 + 16 + 16 + 16 + BATCH_DATA_KEY               /* that a sealed batch is longer, beyond BATCH_BYTES_MAX if need be */
@@ -120,7 +155,7 @@ static inline uint32_t batch_header_weight(const struct batch_header *h)
 }
 
 struct batch_record {
-    uint64_t offset;      /* first_offset + position in the batch */
+    uint64_t offset;      /* in the shard; consecutive unless the batch is sparse */
     const uint8_t *key;
     const uint8_t *data;
     uint32_t key_len, data_len;
@@ -136,7 +171,8 @@ struct batch_reader {
     uint32_t left;
     uint64_t next_offset;
 };
-/* Checks the header, that n is its total_len, body_crc, and decompresses. 0 or a SLUICE_E_ code. */
+/* Checks the header, that n is its total_len, body_crc, and decompresses. Returns 0 or a SLUICE_E_
+ * code: NOT_SUPPORTED for a Kafka codec. Records point into *scratch unless the codec is plain. */
 int batch_reader_open(struct batch_reader *r, const void *batch, size_t n, void **scratch, size_t *scratch_size, const char **why);
 /* The same without body_crc, for a batch that batch_body_ok() was asked about before. */
 int batch_reader_open_verified(struct batch_reader *r, const void *batch, size_t n, void **scratch, size_t *scratch_size, const char **why);
@@ -179,6 +215,7 @@ struct batch_builder {
     size_t extras_len, extras_cap;
     uint32_t extras_count;
     int64_t timestamp_ms; /* the last one in that section */
+    uint64_t first_offset, next_offset; /* since batch_builder_begin_range() */
 };
 void batch_builder_init(struct batch_builder *b);
 void batch_builder_deinit(struct batch_builder *b);
@@ -200,6 +237,22 @@ struct batch_identity {
 /* Finishes: compresses if that saves at least 1/8 and lz4 is wished, fills the producer's header fields. *out is malloc'ed, the caller's; the
  * builder is reset. At least one record must have been added. 0 or SLUICE_E_MEMORY (nothing changed). */
 int batch_builder_finish(struct batch_builder *b, const struct batch_identity *id, bool lz4, void **out, size_t *out_len);
+/* Works like batch_builder_finish(), with BATCH_PLAIN, BATCH_LZ4 or BATCH_ZSTD. */
+int batch_builder_finish_codec(struct batch_builder *b, const struct batch_identity *id,
+                               enum batch_codec codec, void **out, size_t *out_len);
+
+/* Starts a batch for a reply, which covers the offsets from `first_offset`. The builder must be
+ * empty. Add records with batch_builder_add_at() of batch_extras.h. */
+void batch_builder_begin_range(struct batch_builder *b, uint64_t first_offset);
+/* Finishes that batch so that it ends before `end_offset`, which is above its first offset and all
+ * of its records. It is sparse if an offset has no record. Of `like`, it gets stream_id, shard,
+ * time_ms, highest_ms and settings_version. The rest is as for batch_builder_finish_codec(). */
+int batch_builder_finish_range(struct batch_builder *b, const struct batch_header *like,
+                               uint64_t end_offset, enum batch_codec codec, void **out,
+                               size_t *out_len);
+/* Writes the gap batch for [first_offset, end_offset), with the same fields of `like`. */
+void batch_gap_encode(const struct batch_header *like, uint64_t first_offset, uint64_t end_offset,
+                      uint8_t out[BATCH_HEADER_SIZE]);
 
 /* MD5 of a partition key. */
 void hash_key_of(const void *key, size_t n, struct hash128 *out);

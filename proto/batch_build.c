@@ -2,6 +2,7 @@
  * place and handed over without a copy. */
 #include <lz4.h>
 #include <stdlib.h>
+#include <zstd.h>
 
 #include "proto/base.h"
 #include "proto/batch_extras.h"
@@ -103,22 +104,26 @@ int batch_builder_add(struct batch_builder *b, const void *key, size_t key_len, 
 
 /* A buffer of header room and compressed body if that saves an eighth; NULL otherwise, also when memory is short: the
  * plain form needs none. */
-static uint8_t *compress(const uint8_t *raw, size_t raw_len, size_t extras_len, size_t *len)
+static uint8_t *compress(enum batch_codec codec, const uint8_t *raw, size_t raw_len,
+                         size_t extras_len, size_t *len)
 {
     size_t limit = raw_len - raw_len / 8;
-    if (limit == raw_len) {
+    if (codec == BATCH_PLAIN || limit == raw_len) {
         return NULL;
     }
     uint8_t *out = malloc(BATCH_HEADER_SIZE + limit + extras_len);
     if (out == NULL) {
         return NULL;
     }
-    int n = LZ4_compress_default((const char *)raw, (char *)out + BATCH_HEADER_SIZE, (int)raw_len, (int)limit);
-    if (n <= 0) {
+    char *body = (char *)out + BATCH_HEADER_SIZE;
+    size_t n = codec == BATCH_ZSTD
+                   ? ZSTD_compress(body, limit, raw, raw_len, ZSTD_CLEVEL_DEFAULT)
+                   : (size_t)LZ4_compress_default((const char *)raw, body, (int)raw_len, (int)limit);
+    if (n == 0 || n > limit) { /* zstd's error codes are very large */
         free(out);
         return NULL;
     }
-    *len = BATCH_HEADER_SIZE + (size_t)n;
+    *len = BATCH_HEADER_SIZE + n;
     return out;
 }
 
@@ -135,13 +140,14 @@ static uint8_t *trim_buffer(uint8_t *buf, size_t len, size_t cap)
     return smaller;
 }
 
-int batch_builder_finish(struct batch_builder *b, const struct batch_identity *id, bool lz4, void **out, size_t *out_len)
+int batch_builder_encode(struct batch_builder *b, struct batch_header *h, enum batch_codec codec,
+                         void **out, size_t *out_len)
 {
-    sluice_assert(b->count > 0);
+    sluice_assert(b->count > 0 && codec <= BATCH_ZSTD);
     size_t raw_len = b->len - BATCH_HEADER_SIZE;
     size_t len = 0;
     size_t cap = BATCH_HEADER_SIZE + raw_len + b->extras_len;
-    uint8_t *batch = lz4 ? compress(b->buf + BATCH_HEADER_SIZE, raw_len, b->extras_len, &len) : NULL;
+    uint8_t *batch = compress(codec, b->buf + BATCH_HEADER_SIZE, raw_len, b->extras_len, &len);
     bool compressed = batch != NULL;
     if (!compressed) {
         if (!builder_reserve(b, cap)) {
@@ -155,27 +161,17 @@ int batch_builder_finish(struct batch_builder *b, const struct batch_identity *i
         memcpy(batch + len, b->extras, b->extras_len);
         len += b->extras_len;
     }
-    struct batch_header h = {
-        .version = BATCH_VERSION,
-        .kind = ENTRY_BATCH,
-        .codec = compressed ? BATCH_LZ4 : BATCH_PLAIN,
-        .total_len = (uint32_t)len,
-        .body_crc = crc32c(0, batch + BATCH_HEADER_SIZE, len - BATCH_HEADER_SIZE),
-        .record_count = b->count,
-        .raw_len = (uint32_t)raw_len,
-        .producer_epoch = id->producer_epoch,
-        .shard = id->shard,
-        .producer_sequence = id->producer_sequence,
-        .hash_min = b->min,
-        .hash_max = b->max,
-        .extras_len = (uint32_t)b->extras_len,
-        .flags = id->flags,
-    };
-    memcpy(h.stream_id, id->stream_id, sizeof(h.stream_id));
-    if (id->producer_id != NULL) {
-        memcpy(h.producer_id, id->producer_id, sizeof(h.producer_id));
-    }
-    batch_header_encode(&h, batch);
+    h->version = BATCH_VERSION;
+    h->kind = ENTRY_BATCH;
+    h->codec = compressed ? (uint8_t)codec : BATCH_PLAIN;
+    h->total_len = (uint32_t)len;
+    h->body_crc = crc32c(0, batch + BATCH_HEADER_SIZE, len - BATCH_HEADER_SIZE);
+    h->record_count = b->count;
+    h->raw_len = (uint32_t)raw_len;
+    h->hash_min = b->min;
+    h->hash_max = b->max;
+    h->extras_len = (uint32_t)b->extras_len;
+    batch_header_encode(h, batch);
     if (!compressed) {
         b->hint = len;
         b->buf = NULL;
@@ -185,4 +181,23 @@ int batch_builder_finish(struct batch_builder *b, const struct batch_identity *i
     *out_len = len;
     batch_builder_reset(b);
     return SLUICE_E_OK;
+}
+
+int batch_builder_finish_codec(struct batch_builder *b, const struct batch_identity *id,
+                               enum batch_codec codec, void **out, size_t *out_len)
+{
+    struct batch_header h = {.producer_epoch = id->producer_epoch,
+                             .shard = id->shard,
+                             .producer_sequence = id->producer_sequence,
+                             .flags = id->flags};
+    memcpy(h.stream_id, id->stream_id, sizeof(h.stream_id));
+    if (id->producer_id != NULL) {
+        memcpy(h.producer_id, id->producer_id, sizeof(h.producer_id));
+    }
+    return batch_builder_encode(b, &h, codec, out, out_len);
+}
+
+int batch_builder_finish(struct batch_builder *b, const struct batch_identity *id, bool lz4, void **out, size_t *out_len)
+{
+    return batch_builder_finish_codec(b, id, lz4 ? BATCH_LZ4 : BATCH_PLAIN, out, out_len);
 }

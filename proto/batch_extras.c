@@ -335,6 +335,9 @@ int batch_check_extras(const void *batch, const uint8_t *body, uint32_t record_m
 
 /* ---- for nodes ---- */
 
+/* The flag in the u32 that has extras_len and the flags. */
+#define SPARSE_IN_EXTRAS ((uint32_t)BATCH_SPARSE << 8 * (POS_FLAGS - POS_EXTRAS))
+
 void batch_stamp_highest(void *batch, uint64_t highest_ms)
 {
     put_u64((uint8_t *)batch + POS_HIGHEST_MS, highest_ms);
@@ -348,7 +351,7 @@ uint32_t batch_extras_length(const void *batch)
 bool batch_is_extended(const void *batch)
 {
     const uint8_t *p = batch;
-    return (get_u32(p + POS_EXTRAS) | get_u64(p + POS_HIGHEST_MS)) != 0;
+    return ((get_u32(p + POS_EXTRAS) & ~SPARSE_IN_EXTRAS) | get_u64(p + POS_HIGHEST_MS)) != 0;
 }
 
 size_t batch_strip(void *batch)
@@ -362,7 +365,7 @@ size_t batch_strip(void *batch)
         put_u32(p + POS_BODY_CRC, crc ^ damage);
         put_u32(p + POS_TOTAL_LEN, len);
     }
-    put_u32(p + POS_EXTRAS, 0);
+    put_u32(p + POS_EXTRAS, get_u32(p + POS_EXTRAS) & SPARSE_IN_EXTRAS);
     put_u64(p + POS_HIGHEST_MS, 0);
     put_u32(p + POS_HEADER_CRC, batch_header_crc(p));
     return len;

@@ -64,6 +64,10 @@ size_t batch_builder_extras_size(const struct batch_builder *b, const struct bat
  * r->has_hash stores it. The contents of x->headers are left to batch_check(). */
 int batch_builder_add_extras(struct batch_builder *b, const struct batch_record *r,
                              const struct batch_extras *x);
+/* Works like batch_builder_add_extras(), after batch_builder_begin_range(). The record is at
+ * r->offset. Returns INVALID unless that is after the previous record, by less than 2^48. */
+int batch_builder_add_at(struct batch_builder *b, const struct batch_record *r,
+                         const struct batch_extras *x);
 
 /* ---- reading ---- */
 
@@ -107,7 +111,7 @@ uint32_t batch_extras_length(const void *batch);
 /* Returns true if the batch uses a field that clients without Hello.extras refuse. */
 bool batch_is_extended(const void *batch);
 /* Removes those fields and the extras section from an unsealed batch with a valid header, in place.
- * Returns the new length. A damaged body still fails its checksum afterwards. */
+ * A sparse batch stays sparse. Returns the new length. A damaged body still fails its checksum. */
 size_t batch_strip(void *batch);
 
 #ifdef __cplusplus

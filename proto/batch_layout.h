@@ -33,9 +33,14 @@ enum {
 };
 _Static_assert(POS_HIGHEST_MS + 8 == BATCH_HEADER_SIZE, "the last field ends the header");
 
-enum { RECORD_HAS_HASH = 1 };
+enum { RECORD_HAS_HASH = 1, RECORD_IS_SKIP = 2 };
+enum { SKIP_BITS = 48 }; /* a skip has them in place of a record's two lengths */
 
 uint32_t batch_header_crc(const uint8_t *header);
+/* Finishes a builder that has records. Sets the fields of *h that describe the contents, and
+ * encodes it. Returns 0 or SLUICE_E_MEMORY. */
+int batch_builder_encode(struct batch_builder *b, struct batch_header *h, enum batch_codec codec,
+                         void **out, size_t *out_len);
 /* Checks the extras of a batch whose uncompressed `body` is valid, and completes the sums in *h. */
 int batch_check_extras(const void *batch, const uint8_t *body, uint32_t record_max,
                        struct batch_header *h, const char **err);

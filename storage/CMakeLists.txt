@@ -11,7 +11,7 @@ add_library(sluice_env_tls STATIC ${ENV_TLS_SOURCES})
 target_link_libraries(sluice_env_tls PUBLIC sluice_proto PRIVATE PkgConfig::SSL PkgConfig::CRYPTO)
 add_library(sluice_env_sim STATIC ${ENV_SIM_SOURCES})
 target_link_libraries(sluice_env_sim PUBLIC sluice_proto PRIVATE sluice_storage)
-if(PROJECT_IS_TOP_LEVEL) # the client library needs neither the journal nor zstd
+if(PROJECT_IS_TOP_LEVEL) # the client library does not need the journal
     add_library(sluice_storage STATIC ${STORAGE_SOURCES})
     target_link_libraries(sluice_storage PUBLIC sluice_proto PRIVATE PkgConfig::ZSTD)
 endif()

@@ -189,6 +189,8 @@ struct stream {
     bool known;
     uint8_t id[16];
     uint32_t record_max;  /* 0: not told */
+    bool allows_zstd;     /* by the cluster's feature level */
+    bool wants_zstd;      /* its compression.type is zstd */
     bool on_demand, spread; /* spread: distribution AUTO */
     bool is_topic;          /* it can change to distribution KAFKA */
     /* Only with distribution KAFKA: the open shard of each partition, or NULL if it is idle. */

@@ -8,8 +8,8 @@ set(headers client/sluice.h client/consumer/consumer.h client/publisher/publishe
 set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv>
     $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto> ${IPSEC_MB_OBJECT})
 # sluice.pc.in and sluice-config.cmake list the same dependencies.
-pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libssl
-    libcrypto)
+pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libzstd
+    libssl libcrypto)
 
 list(TRANSFORM headers PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE header_paths)
 list(APPEND header_paths ${PROJECT_BINARY_DIR}/proto/sluice.pb-c.h)

@@ -2,7 +2,7 @@
 include(CMakeFindDependencyMacro)
 find_dependency(PkgConfig)
 if(NOT TARGET PkgConfig::SLUICE_NEEDS)
-    pkg_check_modules(SLUICE_NEEDS QUIET IMPORTED_TARGET libprotobuf-c libuv liblz4 libssl
+    pkg_check_modules(SLUICE_NEEDS QUIET IMPORTED_TARGET libprotobuf-c libuv liblz4 libzstd libssl
         libcrypto)
 endif()
 if(TARGET PkgConfig::SLUICE_NEEDS)
@@ -10,5 +10,5 @@ if(TARGET PkgConfig::SLUICE_NEEDS)
 else()
     set(sluice_FOUND FALSE)
     set(sluice_NOT_FOUND_MESSAGE
-        "libraries that sluice needs are missing: apt-get install libprotobuf-c-dev libuv1-dev liblz4-dev libssl-dev")
+        "libraries that sluice needs are missing: apt-get install libprotobuf-c-dev libuv1-dev liblz4-dev libzstd-dev libssl-dev")
 endif()

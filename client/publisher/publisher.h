@@ -64,6 +64,7 @@ struct sluice_publisher_options {
      * the limit of 1,000 records per second and shard matters */
     uint32_t aggregate_bytes;
     void *user; /* passed to callbacks as producer_user */
+    bool zstd;  /* as in sluice_producer_options */
 };
 
 /* Starts the publisher's thread, without waiting for a connection. NULL options select all

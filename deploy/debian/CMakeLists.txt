@@ -127,7 +127,8 @@ This package has the headers, the static library, and the flags for pkg-config
 and CMake.")
 set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_DEPENDS
-    "${library_package} (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, libssl-dev")
+    "${library_package} (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, \
+libzstd-dev, libssl-dev")
 
 set(CPACK_COMPONENT_SLUICE-AGENT_DESCRIPTION "puts log files into streams of the record-stream platform Sluice
 Follows log files through every way of rotating them, and puts each line into

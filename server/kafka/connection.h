@@ -93,6 +93,7 @@ struct kafka_connection {
 
     struct caller caller; /* CALLER_NOBODY until it is authenticated */
     char account[13];
+    bool has_codecs;             /* by ApiVersions, the client decodes all of Kafka's codecs */
     struct kafka_sasl *sasl;     /* not NULL during a SASL exchange */
     struct front_client *shards; /* not NULL once it is authenticated */
     struct kafka_slot slots[KAFKA_SLOTS];

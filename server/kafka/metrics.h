@@ -24,6 +24,7 @@
     \
     /* fetch/ */ \
     X(fetch_bytes_total, "counter", "Bytes of record batches in Fetch responses.") \
+    X(fetch_codec_fallbacks_total, "counter", "Connections that seemed to lack a codec.") \
     X(fetch_memory_bytes, "gauge", "Kafka responses' part of sluice_fetch_memory_bytes.") \
     X(fetch_long_polls, "gauge", "Partitions at whose end a Kafka connection waits.") \
     X(fetch_out_of_range_total, "counter", "OFFSET_OUT_OF_RANGE errors in Fetch responses.") \

@@ -46,6 +46,8 @@
     X(fetch_bytes_total, "fetch_bytes_total", "counter", "Bytes of batches fetched by readers.") \
     X(extras_stripped_total, "extras_stripped_total", "counter", \
       "Batches sent to older clients without their headers, timestamps and Kafka keys.") \
+    X(batches_converted_total, "batches_converted_total", "counter", \
+      "Stored batches converted for readers that do not decode their format.") \
     X(fetch_waiting, "fetch_waiting", "gauge", "Fetches waiting for new records.") \
     X(fetch_memory_bytes, "fetch_memory_bytes", "gauge", \
       "Memory used by fetch responses that readers have not received yet.") \

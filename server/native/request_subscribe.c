@@ -35,6 +35,7 @@ void request_subscribe(struct request *r, const struct frame *f)
     }
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
+    r->accepts = m->accepts;
     r->u.subscribe = (struct subscribe){ .id = ++l->subscriptions_made * LANES_MAX + l->number, .consumer = m->consumer_id, .offset = m->offset, .credit = m->credit,
                                          .age_ms = m->age_ms, .map_version = m->map_version, .resumed = m->resumed,
                                          .previous_ms = m->previous_ms,

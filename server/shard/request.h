@@ -43,6 +43,7 @@ struct put {
     struct dedupe_pending pending;
     STAILQ_HEAD(, request) followers; /* duplicates that wait for this one, oldest first; linked by queue_next */
     bool pipelined;               /* proto/sluice.proto */
+    uint32_t kafka_bytes, largest_record, kib, put_units; /* proto/sluice.proto */
     bool slowed;                  /* it waited for a replica, which counts once */
     uint64_t first_offset, time_ms;
 };
@@ -94,6 +95,7 @@ struct request {
     bool from_front;              /* a node's front sent it for a user */
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
     bool strip_extras;            /* its client has not sent Hello.extras */
+    uint32_t accepts;             /* FETCH, SUBSCRIBE: enum batch_accepts */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
     struct delegation *delegation; /* owned; NULL unless sent for a user or for a job */

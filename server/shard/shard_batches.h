@@ -24,6 +24,7 @@ struct shard_batches_read {
     unsigned n;
     uint64_t bytes;
     uint64_t stripped;                   /* bytes of removed extras, which are still allocated */
+    bool partial;                        /* it ends inside a stored batch, which was converted */
     struct shard_batches *owner;
     struct tier_object *stored;          /* pins released batches until they are copied, or NULL */
     /* Of sealed ones. */
@@ -41,6 +42,11 @@ struct shard_batches {
     struct tier_waiter store;            /* waits for the object store, without holding any room */
     struct shard *shard;
     bool strip_extras;                   /* the reader refuses the fields of feature level 13 */
+    uint32_t accepts;                    /* enum batch_accepts; other batches are converted */
+    bool remote;                         /* converted batches are compressed with LZ4 */
+    uint64_t connection;                 /* of the last read */
+    /* The batch that has `needs_offset` takes `needs_bytes` of fetch-memory when converted. */
+    uint64_t needs_offset, needs_bytes;
     struct shard_batches_read *read;                                        /* NULL: nothing was begun */
     void (*room)(struct shard_batches *b);                                  /* it has its turn: ask again, or let it pass */
     void (*refused)(struct shard_batches *b, int code, const char *why);    /* it waited too long, or the shard or its connection ends: the owner ends it */

@@ -312,6 +312,8 @@ void shard_fetch(struct shard *s, struct request *r)
     r->shard_at = s;
     r->u.fetch.batches = (struct shard_batches){ .shard = s, .room = room, .refused = refused, .done = read_done };
     r->u.fetch.batches.strip_extras = r->strip_extras;
+    r->u.fetch.batches.accepts = r->accepts;
+    r->u.fetch.batches.remote = r->sender == NULL;
     if (!shard_request_ok(s, r)) {
         return;
     }

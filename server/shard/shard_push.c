@@ -352,6 +352,8 @@ static void begin(struct shard *s, struct request *r)
     LIST_INSERT_HEAD(&s->subscriptions, u, others);
     id_table_put(&l->subscriptions, u->id, u);
     l->metrics.subscriptions++;
+    u->batches.accepts = r->accepts;
+    u->batches.remote = r->sender == NULL;
     l->metrics.subscriptions_total++;
     u->place = take_place(s, q, now);
     u->place->holder = u;

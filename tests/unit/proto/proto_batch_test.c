@@ -205,7 +205,7 @@ static void test_bad_header_fields(void **state)
         {POS_VERSION, 1, 0, SLUICE_E_VERSION},
         {POS_VERSION, 1, 2, SLUICE_E_VERSION},
         {POS_KIND, 1, 2, SLUICE_E_INVALID},
-        {POS_CODEC, 1, 2, SLUICE_E_NOT_SUPPORTED},
+        {POS_CODEC, 1, 8, SLUICE_E_NOT_SUPPORTED},
         {POS_CODEC, 1, BATCH_LZ4, SLUICE_E_INVALID}, /* the body is plain */
         {POS_CIPHER, 1, 1, SLUICE_E_NOT_SUPPORTED},
         {POS_TOTAL_LEN, 4, 0, SLUICE_E_INVALID},
@@ -227,7 +227,7 @@ static void test_bad_header_fields(void **state)
         {POS_TIME_MS, 8, 1, SLUICE_E_INVALID},
         {POS_RAFT_INDEX, 8, 1, SLUICE_E_INVALID},
         {POS_SETTINGS_VERSION, 8, 1, SLUICE_E_INVALID},
-        {POS_FLAGS, 1, 2, SLUICE_E_NOT_SUPPORTED},
+        {POS_FLAGS, 1, 4, SLUICE_E_NOT_SUPPORTED},
         {POS_EXTRAS, 4, 1, SLUICE_E_INVALID},
         {POS_NONCE + 11, 1, 1, SLUICE_E_NOT_SUPPORTED},
         {POS_HIGHEST_MS, 8, 1ULL << 63, SLUICE_E_INVALID},
