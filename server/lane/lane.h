@@ -94,6 +94,7 @@ struct lane {
     struct lane_store *store;       /* server/tiering/store/lane_store.h; NULL: the cluster has none */
     struct lane_tier *tier;         /* uploads and cached objects (server/tiering/shard/tier.h), or NULL */
     struct lane_compaction *compaction; /* server/compaction/; NULL until it leads a copy */
+    struct live_queue *live_queue;  /* its shards' queries of compacted copies, or NULL if none */
     unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;

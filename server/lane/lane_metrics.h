@@ -58,6 +58,10 @@
       "Superseded records and expired tombstones that compaction has removed.") \
     X(compaction_failures_total, "compaction_failures_total", "counter", \
       "Times that a compactor started over after an error.") \
+    X(compacted_reads_total, "compacted_reads_total", "counter", \
+      "Fetches and pushes that were served from a stream's compacted copy.") \
+    X(compacted_orphans, "compacted_orphaned_records", "gauge", \
+      "Compacted records that only Kafka clients can read, because their shard was removed.") \
     X(compactors_failing, "compactors_failing", "gauge", \
       "Compactors that have not recovered from an error yet.") \
     X(compacted_bytes, "compacted_bytes", "gauge", \

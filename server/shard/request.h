@@ -95,7 +95,8 @@ struct request {
     bool from_front;              /* a node's front sent it for a user */
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
     bool strip_extras;            /* its client has not sent Hello.extras */
-    uint32_t accepts;             /* FETCH, SUBSCRIBE: enum batch_accepts */
+    bool log_only;                /* FETCH, POSITION: the stream's compacted copy is ignored */
+    uint32_t accepts;             /* FETCH, POSITION, SUBSCRIBE: enum batch_accepts */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
     struct delegation *delegation; /* owned; NULL unless sent for a user or for a job */

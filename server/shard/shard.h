@@ -95,6 +95,8 @@ struct shard {
     uint64_t lock_map_version;
     bool expired;                  /* closed, and nothing is left that its retention keeps: as last seen while leading */
     bool oversize;                 /* it has filled retention_bytes, as last seen while leading */
+    bool copy_is_empty;            /* closed, and the compacted copy has none of its records */
+    uint64_t copy_check_ms;        /* when that may be checked again, by the monotonic clock */
     uint64_t expired_to;           /* offset below which this leader has found records expired */
     STAILQ_HEAD(, items_proposal) items_in_flight; /* in the order of the log */
     struct shard_above *above;     /* its maker's; NULL: nobody */

@@ -25,6 +25,11 @@ struct shard_batches_read {
     uint64_t bytes;
     uint64_t stripped;                   /* bytes of removed extras, which are still allocated */
     bool partial;                        /* it ends inside a stored batch, which was converted */
+    /* Of a read from the compacted copy (shard_compacted.c). */
+    bool from_copy;
+    uint64_t horizon;                    /* the first offset that the reader can get */
+    uint64_t records, weight;
+    uint64_t arrival_ms;                 /* of the next record, or else the last; 0: unknown */
     struct shard_batches *owner;
     struct tier_object *stored;          /* pins released batches until they are copied, or NULL */
     /* Of sealed ones. */
@@ -44,6 +49,7 @@ struct shard_batches {
     bool strip_extras;                   /* the reader refuses the fields of feature level 13 */
     uint32_t accepts;                    /* enum batch_accepts; other batches are converted */
     bool remote;                         /* converted batches are compressed with LZ4 */
+    bool from_horizon;                   /* a dense run of the copy may begin after the offset */
     uint64_t connection;                 /* of the last read */
     /* The batch that has `needs_offset` takes `needs_bytes` of fetch-memory when converted. */
     uint64_t needs_offset, needs_bytes;

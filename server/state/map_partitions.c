@@ -2,6 +2,7 @@
 #include "server/state/map_partitions.h"
 
 #include "proto/base.h"
+#include "server/state/restore_image.h"
 
 const struct map_partition *map_partition(const struct map_stream *s, int64_t number)
 {
@@ -29,6 +30,28 @@ const struct map_shard *map_partition_end_shard(const struct map_partition *p)
 {
     uint64_t unused;
     return map_partition_locate(p, UINT64_MAX, &unused);
+}
+
+uint64_t map_partition_reported_end(const struct map_stream *s, const struct map_partition *p,
+                                    uint64_t shard_end)
+{
+    const struct map_shard *open = map_partition_end_shard(p);
+    if (open != NULL && shard_end > 0) {
+        return open->base + shard_end;
+    }
+    uint32_t previous = open != NULL ? open->predecessor : p->last_shard;
+    for (unsigned i = p->n_shards; i-- > 0;) {
+        const struct map_shard *shard = p->shards[i];
+        if (shard->shard == previous && shard->ended_offset > 0) {
+            return shard->base + shard->ended_offset;
+        }
+        previous = shard->shard == previous ? shard->predecessor : previous;
+    }
+    /* The previous shard has expired. Shard numbers jump with the offsets, so its number shows how
+     * many jumps came after it. */
+    uint64_t end = open != NULL ? open->base : p->end, jumps = s->first_base / RESTORE_OFFSET_JUMP;
+    jumps -= min_u64(jumps, previous != NO_SHARD ? previous / RESTORE_SHARD_JUMP : 0);
+    return end - min_u64(jumps, end / RESTORE_OFFSET_JUMP) * RESTORE_OFFSET_JUMP;
 }
 
 uint64_t map_partition_start(const struct map_partition *p)

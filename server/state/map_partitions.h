@@ -21,6 +21,11 @@ const struct map_shard *map_partition_open_shard(const struct map_partition *p);
 /* Returns the shard that has the partition's end: the one with a base that has not ended. Returns
  * NULL if all have ended; the partition then ends at p->end. */
 const struct map_shard *map_partition_end_shard(const struct map_partition *p);
+/* Returns the end offset that clients are given, if map_partition_end_shard() has `shard_end`
+ * records; pass 0 if there is no such shard. Until a record follows a restore's gap, this is the
+ * offset before the gap, which consumers can reach. */
+uint64_t map_partition_reported_end(const struct map_stream *s, const struct map_partition *p,
+                                    uint64_t shard_end);
 /* Returns the oldest shard's base, or p->end. That shard may have trimmed later records, too. */
 uint64_t map_partition_start(const struct map_partition *p);
 /* Returns the shard with the first record at or after a Kafka offset, and sets *shard_offset. That
