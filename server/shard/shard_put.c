@@ -17,6 +17,7 @@
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
+#include "server/state/map_timestamps.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {
@@ -202,7 +203,9 @@ static int propose_batch(struct shard *s, struct request *r, uint64_t time_ms, c
         return rc;
     }
     if (put->header.n_timestamps != 0 || s->highest_in_flight != 0) {
-        if (put->header.max_timestamp_ms > time_ms + BATCH_TIMESTAMP_AHEAD_MS) {
+        if (put->header.max_timestamp_ms > time_ms + BATCH_TIMESTAMP_AHEAD_MS &&
+            !map_allows_timestamp_ahead(s->lane->map, s->state.identity.stream_id,
+                                        put->header.max_timestamp_ms - time_ms)) {
             return SLUICE_E_TIMESTAMP;
         }
         put->header.highest_ms = shard_next_highest(s, &put->header, time_ms);

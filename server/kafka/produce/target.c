@@ -2,6 +2,7 @@
 #include "server/kafka/produce/target.h"
 
 #include "proto/md5.h"
+#include "server/state/map_timestamps.h"
 
 /* The stored id covers the user, so that nobody can fence another user's producer or take its
  * sequences. Changing this function would make retries across an upgrade duplicates. */
@@ -21,9 +22,8 @@ static bool config_is(const struct map_stream *s, const char *name, const char *
 }
 
 /* Returns now_ms plus `sign` times the setting, or `unlimited` if the setting has no effect. */
-static int64_t timestamp_limit(const char *setting, int64_t now_ms, int sign, int64_t unlimited)
+static int64_t timestamp_limit(int64_t ms, int64_t now_ms, int sign, int64_t unlimited)
 {
-    int64_t ms = setting != NULL ? strtoll(setting, NULL, 10) : -1;
     return ms < 0 || ms > INT64_MAX - now_ms ? unlimited : now_ms + sign * ms;
 }
 
@@ -34,8 +34,6 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
 {
     const struct map_stream *s = shard->stream;
     int64_t now_ms = (int64_t)env_wall_ms(call->lane->env);
-    const char *before = map_stream_config(s, "message.timestamp.before.max.ms");
-    const char *after = map_stream_config(s, "message.timestamp.after.max.ms");
     bool as_producer = map_stream_config(s, "compression.type") == NULL ||
                        config_is(s, "compression.type", "producer");
     struct kafka_batch_target t = {
@@ -43,8 +41,8 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
         .first = shard->first,
         .last = shard->last,
         .random = env_random_u64(call->lane->env),
-        .earliest_ms = timestamp_limit(before, now_ms, -1, INT64_MIN),
-        .latest_ms = timestamp_limit(after, now_ms, 1, INT64_MAX),
+        .earliest_ms = timestamp_limit(map_timestamp_before_ms(s), now_ms, -1, INT64_MIN),
+        .latest_ms = timestamp_limit(map_timestamp_after_ms(s), now_ms, 1, INT64_MAX),
         .log_append_time = config_is(s, "message.timestamp.type", "LogAppendTime"),
         .keys_required = s->settings.cleanup != CLEANUP_DELETE,
         .compress = as_producer ? batch->codec != KAFKA_CODEC_NONE
