@@ -3,7 +3,7 @@
 #include "client/cli/cli.h"
 #include "client/common/spelling.h"
 
-enum { NAME_MAX_BYTES = 128, PAGES_MAX = 10, PAGE = 1000, LIST_TIMEOUT_MS = 3000 };
+enum { NAME_MAX_BYTES = 249, PAGES_MAX = 10, PAGE = 1000, LIST_TIMEOUT_MS = 3000 };
 
 void cli_nearest_offer(struct cli_nearest *n, const char *name)
 {

@@ -9,7 +9,7 @@ enum {
     BUFFERED_DEFAULT = 64 << 20,
     LIFETIME_DEFAULT_MS = 30000,
     AGGREGATE_MAX = 1 << 20,
-    NAME_MAX_BYTES = 128,
+    NAME_MAX_BYTES = 249,
     GATHER_NS = 100000 /* delay after draining the backlog, so that new records accumulate */
 };
 

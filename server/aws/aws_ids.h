@@ -6,7 +6,7 @@
 #include "server/aws/aws_error.h"
 
 enum {
-    AWS_STREAM_NAME_MAX = 128,
+    AWS_STREAM_NAME_MAX = 249, /* in an ARN, which can also name a Kafka topic */
     AWS_CONSUMER_NAME_MAX = 128,
     AWS_SHARD_ID_SIZE = 24, /* NUL included */
     AWS_ARN_SIZE = 640      /* of the ARNs that are written, NUL included */

@@ -158,7 +158,8 @@ static int check_create(struct call *call, void *message, const char **why)
     if (m->on_demand && m->shards == 0) {
         m->shards = ON_DEMAND_SHARDS;
     }
-    if (!stream_name_ok(m->name)) {
+    bool is_long = m->by_partition && strlen(m->name) > SHORT_NAME_MAX && topic_name_ok(m->name);
+    if (!is_long && !stream_name_ok(m->name)) {
         return invalid(why, "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -");
     }
     if (m->shards < 1 || m->shards > STREAM_SHARDS_MAX) {
@@ -174,6 +175,9 @@ static int check_create(struct call *call, void *message, const char **why)
         return invalid(why, "at most 5 replicas are allowed");
     }
     int code = check_topic(call, m->topic, m->retention_hours, m->record_max, why);
+    if (is_long) {
+        call->level = FEATURE_LEVEL_LONG_NAMES;
+    }
     return code != SLUICE_E_OK ? code : check_tags(m->tags, m->n_tags, why);
 }
 

@@ -136,7 +136,8 @@ static bool name_fits(const struct controller_machine *m, const struct controlle
 {
     const struct internal_kind *kind = internal_stream_validate(e->name);
     if (kind == NULL) {
-        return stream_name_ok(e->name);
+        return m->level >= FEATURE_LEVEL_LONG_NAMES ? topic_name_ok(e->name)
+                                                    : stream_name_ok(e->name);
     }
     bool one_shard = kind->has_items || kind->owner == INTERNAL_OF_LOG_GROUP;
     return m->level >= kind->level && (!one_shard || e->shards == 1) &&

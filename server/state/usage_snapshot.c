@@ -96,7 +96,7 @@ void usage_ledger_encode(const struct usage_ledger *l, struct out_buffer *out)
 
 static bool is_valid_name(const char *name)
 {
-    return stream_name_ok(name) || strcmp(name, USAGE_MERGED_NAME) == 0;
+    return topic_name_ok(name) || strcmp(name, USAGE_MERGED_NAME) == 0;
 }
 
 static char *decode_name(struct cursor *c, bool may_be_empty)

@@ -26,7 +26,7 @@ struct stream_range {
 struct declared_columns; /* see columns.h */
 
 struct stream_table {
-    char name[132];
+    char name[252];
     /* declared columns; NULL if they are inferred from the newest records */
     struct declared_columns *declared;
     /* the last statement's first warning, which continues "stream NAME has"; "" if none */

@@ -205,7 +205,9 @@ static unsigned first_after(const struct cluster_map *m, const char *account, co
 /* From that place on; NULL: none is left. */
 static const struct map_stream *next_listed(const struct cluster_map *m, unsigned i, const char *account)
 {
-    while (i < m->n_streams && map_stream_hidden(&m->streams[i])) {
+    /* Clients pass each listed name as StreamName, which cannot be that of a long Kafka topic. */
+    while (i < m->n_streams &&
+           (map_stream_hidden(&m->streams[i]) || strlen(m->streams[i].name) > SHORT_NAME_MAX)) {
         i++;
     }
     return i < m->n_streams && strcmp(m->streams[i].account, account) == 0 ? &m->streams[i] : NULL;

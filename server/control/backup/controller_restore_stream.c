@@ -41,7 +41,7 @@ static int check_protection(struct restore *x, Sluice__Tag *const *tags, size_t 
 static bool stream_is_valid(const Sluice__StreamInfo *s)
 {
     const struct internal_kind *kind = internal_stream_validate(s->name);
-    bool known = kind == NULL ? stream_name_ok(s->name)
+    bool known = kind == NULL ? topic_name_ok(s->name)
                               : kind->in_backup_file && (kind->type != INTERNAL_LOG_EVENTS ||
                                                          log_group_name_of(s) != NULL);
     bool named = known && account_ok(s->account) && s->id.len == 16;
@@ -126,6 +126,9 @@ static int propose_stream(struct restore *x, const uint8_t origin[16],
         .metrics_on = s->metrics,
         .policy = b->policy,
     };
+    if (strlen(s->name) > SHORT_NAME_MAX && c->map->level < FEATURE_LEVEL_LONG_NAMES) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED, "its long name needs feature level 15");
+    }
     if (!controller_place_shards(c, (uint32_t)max_u64(s->replicas, s->wanted_replicas), &e)) {
         return refuse_stream(x, SLUICE_E_INVALID, "every node is draining: add or undrain one");
     }

@@ -78,8 +78,8 @@ int check_store_change(struct call *call, const Sluice__StoreChange *m, const ch
         *err = "unknown change of the object store";
     } else if (m->change == CHANGE(SET)) {
         *err = check_set(m);
-    } else if (names_stream(m) && !stream_name_ok(m->stream)) {
-        *err = "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -";
+    } else if (names_stream(m) && !topic_name_ok(m->stream)) {
+        *err = "a stream name must have 1 to 249 characters from a-z A-Z 0-9 _ . -";
     }
     return *err != NULL ? SLUICE_E_INVALID : SLUICE_E_OK;
 }

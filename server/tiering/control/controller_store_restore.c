@@ -53,7 +53,7 @@ int check_store_restore(struct call *call, const Sluice__StoreRestore *m, const 
     } else if (m->as_name[0] != '\0' && m->stream[0] == '\0') {
         *err = "only a single stream can be restored under another name";
     } else if (m->stream[0] != '\0') {
-        *err = !stream_name_ok(m->stream) || (m->as_name[0] != '\0' && !stream_name_ok(m->as_name))
+        *err = !topic_name_ok(m->stream) || (m->as_name[0] != '\0' && !stream_name_ok(m->as_name))
                    ? "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -"
                : m->read_only || m->resume_jobs || m->root.len > 0 || m->connection[0] != '\0'
                    ? "a single stream is restored with the cluster's own store and keys"
