@@ -166,6 +166,23 @@ static void add_shards(const struct controller *c, const struct cluster_map *map
     }
 }
 
+/* Only the leader has the progress of the controller's replicas. */
+static void add_controller_progress(const struct controller *c, Sluice__ClusterStatusReply *reply)
+{
+    struct group_peer peers[NODES_MAX];
+    unsigned n = group_peers(c->group, peers, NODES_MAX);
+    reply->controller_term = group_term(c->group);
+    for (size_t i = 0; i < reply->n_nodes; i++) {
+        Sluice__NodeInfo *node = reply->nodes[i];
+        for (unsigned k = 0; k < n; k++) {
+            if (raft_id_node(peers[k].raft_id) == node->id) {
+                node->controller_index =
+                    node->id == c->self ? group_last_index(c->group) : peers[k].match_index;
+            }
+        }
+    }
+}
+
 /* Exact on the controller's leader; on another node (asked because the leader could not be) what it knows itself. */
 void call_status(struct call *call)
 {
@@ -195,6 +212,7 @@ void call_status(struct call *call)
         reply.controller_leader = 0; /* it leads no more, though its time has not run out yet */
     }
     if (c->leading && majority) {
+        add_controller_progress(c, &reply);
         for (unsigned i = 0; i < c->rec.n_notes; i++) {
             notes[reply.n_notes++] = c->rec.notes[i];
         }

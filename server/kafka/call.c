@@ -242,6 +242,7 @@ static bool needs_healthy_node(int api_key)
     case KAFKA_API_CREATE_PARTITIONS:
     case KAFKA_API_ALTER_CONFIGS:
     case KAFKA_API_INCREMENTAL_ALTER_CONFIGS:
+    case KAFKA_API_ALTER_PARTITION_REASSIGNMENTS:
         return true;
     default:
         return false;

@@ -102,6 +102,7 @@ struct kafka_connection {
     unsigned n_calls, n_running;
     bool pipelined; /* the newest call is a Produce, and so are all running ones */
     uint64_t held, unsent;
+    bool deleted_topic; /* one of its DeleteTopics requests has succeeded */
 
     struct env_write write;
     struct out_buffer iovecs;

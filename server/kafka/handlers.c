@@ -41,6 +41,21 @@ static const kafka_handler handlers[KAFKA_API_COUNT] = {
     [KAFKA_INDEX_INCREMENTAL_ALTER_CONFIGS] = kafka_handle_incremental_alter_configs,
     [KAFKA_INDEX_DELETE_RECORDS] = kafka_handle_delete_records,
     [KAFKA_INDEX_DESCRIBE_LOG_DIRS] = kafka_handle_describe_log_dirs,
+    [KAFKA_INDEX_ALTER_PARTITION_REASSIGNMENTS] = kafka_handle_alter_partition_reassignments,
+    [KAFKA_INDEX_LIST_PARTITION_REASSIGNMENTS] = kafka_handle_list_partition_reassignments,
+    [KAFKA_INDEX_ELECT_LEADERS] = kafka_handle_elect_leaders,
+    [KAFKA_INDEX_DESCRIBE_QUORUM] = kafka_handle_describe_quorum,
+    [KAFKA_INDEX_LIST_CONFIG_RESOURCES] = kafka_handle_list_config_resources,
+    [KAFKA_INDEX_DESCRIBE_ACLS] = kafka_handle_describe_acls,
+    [KAFKA_INDEX_CREATE_ACLS] = kafka_handle_create_acls,
+    [KAFKA_INDEX_DELETE_ACLS] = kafka_handle_delete_acls,
+    [KAFKA_INDEX_DESCRIBE_CLIENT_QUOTAS] = kafka_handle_describe_client_quotas,
+    [KAFKA_INDEX_ALTER_CLIENT_QUOTAS] = kafka_handle_alter_client_quotas,
+    [KAFKA_INDEX_DESCRIBE_USER_SCRAM_CREDENTIALS] = kafka_handle_describe_user_scram_credentials,
+    [KAFKA_INDEX_ALTER_USER_SCRAM_CREDENTIALS] = kafka_handle_alter_user_scram_credentials,
+    [KAFKA_INDEX_DESCRIBE_DELEGATION_TOKEN] = kafka_handle_describe_delegation_token,
+    [KAFKA_INDEX_LIST_TRANSACTIONS] = kafka_handle_list_transactions,
+    [KAFKA_INDEX_DESCRIBE_TRANSACTIONS] = kafka_handle_describe_transactions,
 };
 
 kafka_handler kafka_handler_find(const struct kafka_api *api)

@@ -85,7 +85,7 @@ static int16_t resolve_topic(struct kafka_call *call, struct kafka_topic *topic,
     const struct cluster_map *map = call->lane->map;
     const char *name = topic->name;
     topic->stream = NULL;
-    if (name != NULL && !stream_name_ok(name)) {
+    if (name != NULL && !topic_name_ok(name)) {
         return KAFKA_E_INVALID_TOPIC_EXCEPTION;
     }
     const struct map_stream *s = name != NULL ? cluster_map_stream(map, call->account, name)
@@ -101,6 +101,7 @@ static int16_t resolve_topic(struct kafka_call *call, struct kafka_topic *topic,
         return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
     }
     if (s == NULL && kafka_topic_is_internal(call, name)) {
+        topic->internal = true;
         return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
     }
     if (s == NULL && (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)) {

@@ -30,6 +30,7 @@ struct kafka_topic {
     /* Output: 0, TOPIC_AUTHORIZATION_FAILED, INVALID_TOPIC_EXCEPTION (no stream can have the name),
      * UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, or LEADER_NOT_AVAILABLE (no confirmation). */
     int16_t error;
+    bool internal; /* output: see KAFKA_INTERNAL_TOPIC */
     /* Output, NULL on error. It points into the lane's map and is valid only in this turn, so use
      * `id` later. A stream that is being created is found; one that is being deleted is not. */
     const struct map_stream *stream;
@@ -62,7 +63,7 @@ int16_t kafka_topic_read_error(const struct kafka_topic *topic, int32_t partitio
 int16_t kafka_read_error(int code);
 
 /* Stands for the hidden streams of the groups (admin/README.md). Lookups refuse it with
- * TOPIC_AUTHORIZATION_FAILED. */
+ * TOPIC_AUTHORIZATION_FAILED, and set `internal` if the caller has access. */
 #define KAFKA_INTERNAL_TOPIC "__consumer_offsets"
 /* Returns true if `name`, which may be NULL, is that of the internal topic and of no stream. */
 bool kafka_topic_is_internal(const struct kafka_call *call, const char *name);

@@ -104,6 +104,24 @@ def invalid_topics() -> None:
     equal("nothing was created", partition_count("bad"), None)
 
 
+def unusual_topics() -> None:
+    wanted = {
+        "retention.ms": "1000",
+        "retention.bytes": "0",
+        "max.message.bytes": "16000000",
+        "min.insync.replicas": "3",
+        "message.timestamp.after.max.ms": str(2**63 - 1),
+        "unclean.leader.election.enable": "true",
+        "leader.replication.throttled.replicas": "0:1,1:1",
+    }
+    name = "n" * 249
+    equal("a long name and extreme settings", create(name, config=wanted), None)
+    equal("they are described as sent", overrides(name), wanted)
+    defaults = {key: entry.value for key, entry in settings(name).items() if key not in wanted}
+    equal("every default is accepted", create("copy", config=defaults), None)
+    equal("an assignment", create("assigned", 2, replica_assignment=[[1], [1]]), None)
+
+
 def add_partitions() -> None:
     def grow(name: str, count: int, **options: bool) -> str | None:
         return result(admin.create_partitions([NewPartitions(name, count)], **options))
@@ -175,6 +193,7 @@ run(
     cluster,
     create_and_delete,
     invalid_topics,
+    unusual_topics,
     add_partitions,
     change_settings,
     delete_records,

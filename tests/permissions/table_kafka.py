@@ -23,6 +23,8 @@ DELETE = "sluice:DeleteApplication kafka_group"
 FIND = "sluice:UseApplication|DescribeApplication|ResetApplication|DeleteApplication kafka_group"
 TIMEOUT = {"timeout_ms": 60000}
 TOPIC_RESOURCE = 2
+STATUS = "sluice:GetClusterStatus *"
+METADATA_LOG = {"topic_name": "__cluster_metadata", "partitions": [{}]}
 NO_TRANSACTIONS = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
 
 Builder = Callable[[Tenant], Message]
@@ -151,13 +153,33 @@ CLUSTER = [
     kafka("SaslHandshake", "", lambda t: {"mechanism": "PLAIN"}, public=True, own_account=True),
     kafka("SaslAuthenticate", "", lambda t: {}, own_account=True),
     kafka("DescribeCluster", "", lambda t: {}, own_account=True),
-    kafka("DescribeLogDirs", "sluice:GetClusterStatus *", lambda t: {"topics": None}),
+    kafka("DescribeLogDirs", STATUS, lambda t: {"topics": None}),
+    kafka("DescribeQuorum", STATUS, lambda t: {"topics": [METADATA_LOG]}),
     kafka("InitProducerId", "", lambda t: {"transactional_id": None}, own_account=True),
     kafka(
         "InitProducerId transaction",
         "",
         lambda t: {"transactional_id": "t"},
         closed=NO_TRANSACTIONS,
+    ),
+]
+ABSENT_FEATURES = [
+    kafka("DescribeAcls", STATUS, lambda t: {}, control="SECURITY_DISABLED"),
+    kafka("DescribeClientQuotas", STATUS, lambda t: {}),
+    kafka("DescribeUserScramCredentials", STATUS, lambda t: {"users": None}),
+    kafka("ListTransactions", "", lambda t: {}, own_account=True),
+    kafka("CreateAcls", "", lambda t: {"creations": [{}]}, closed="SECURITY_DISABLED"),
+    kafka("DeleteAcls", "", lambda t: {"filters": [{}]}, closed="SECURITY_DISABLED"),
+    kafka("AlterClientQuotas", "", lambda t: {"entries": [{}]}, closed="POLICY_VIOLATION"),
+    kafka(
+        "AlterUserScramCredentials", "", lambda t: {"upsertions": [{}]}, closed="POLICY_VIOLATION"
+    ),
+    kafka("DescribeDelegationToken", "", lambda t: {}, closed="DELEGATION_TOKEN_AUTH_DISABLED"),
+    kafka(
+        "DescribeTransactions",
+        "",
+        lambda t: {"transactional_ids": ["t"]},
+        closed="TRANSACTIONAL_ID_NOT_FOUND",
     ),
 ]
 RECORDS = [
@@ -203,6 +225,23 @@ TOPICS = [
     ),
     change("DeleteTopics by-id", "kinesis:DeleteStream", lambda t: by_id(t) | TIMEOUT),
     change("CreatePartitions", "kinesis:UpdateShardCount", add_partition),
+    change(
+        "AlterPartitionReassignments",
+        "sluice:UpdateStreamReplicas",
+        lambda t: partition(t, replicas=[1, 2]) | TIMEOUT,
+    ),
+    # It lists only visible topics, which kafka_access_test checks during a reassignment.
+    kafka("ListPartitionReassignments", "", lambda t: {}, own_account=True),
+    kafka(
+        "ElectLeaders",
+        DESCRIBE,
+        lambda t: {"election_type": 1, "topic_partitions": [{"topic": t.stream, "partitions": [0]}]},
+        control="ELECTION_NOT_NEEDED",
+    ),
+    kafka(
+        "ElectLeaders all", DESCRIBE, lambda t: {"election_type": 1, "topic_partitions": None}, verdict=lists("topic")
+    ),
+    kafka("ListConfigResources", DESCRIBE, lambda t: {}, verdict=lists("resource_name")),
     kafka("DescribeConfigs", DESCRIBE, lambda t: resource(t, configuration_keys=None)),
     # AlterConfigs also resets the retention to its default of 7 days.
     alter(
@@ -263,4 +302,4 @@ GROUPS = [
         verdict=all_offsets_verdict,
     ),
 ]
-ENTRIES = CLUSTER + RECORDS + TOPICS + GROUPS
+ENTRIES = CLUSTER + ABSENT_FEATURES + RECORDS + TOPICS + GROUPS

@@ -46,6 +46,10 @@ check "cluster cluster-id" exits 0 "${java[@]}" org.apache.kafka.tools.ClusterTo
     --bootstrap-server "$KAFKA_BOOTSTRAP_SERVERS"
 check "producer-perf-test" prints '^1000 records sent' ProducerPerformance --topic t \
     --num-records 1000 --record-size 100 --throughput -1
+check "metadata-quorum" prints '^LeaderId: +[1-3]' MetadataQuorumCommand describe --status
+check "transactions list" prints TransactionalId TransactionsCommand list
+check "reassign-partitions --list" prints 'No partition reassignments' \
+    reassign.ReassignPartitionsCommand --list
 check "topics --describe, with the internal topic" prints __consumer_offsets TopicCommand --describe
 check "topics --delete" kafka_tool 0 TopicCommand --delete --topic t
 kafka_check_nodes

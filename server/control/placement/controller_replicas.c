@@ -1,6 +1,4 @@
 /* The request that changes a stream's replica count, and what the controller reports about it. */
-#include <stdlib.h>
-
 #include "proto/internal_stream.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/state/map_internal.h"
@@ -47,15 +45,6 @@ static bool refuse_count(const struct cluster_map *map, const struct map_stream 
                 "cannot give stream %s %u replicas, because only %u node%s can hold them: add "
                 "nodes first",
                 s->name, replicas, nodes, nodes == 1 ? "" : "s");
-        return true;
-    }
-    const char *in_sync = map_stream_config(s, "min.insync.replicas");
-    uint32_t majority = replicas / 2 + 1;
-    if (in_sync != NULL && min_u64(strtoull(in_sync, NULL, 10), replicas) > majority) {
-        err_set(err,
-                "cannot give stream %s %u replicas, because writes would wait for only %u of them: "
-                "lower its min.insync.replicas first",
-                s->name, replicas, majority);
         return true;
     }
     return false;

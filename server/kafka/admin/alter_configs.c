@@ -87,17 +87,24 @@ static void alter_resolved_topic(struct admin_item *item)
 
 static void alter_topic(struct admin_item *item)
 {
+    if (item->topic.name == NULL) {
+        admin_item_finish(item, 0, NULL);
+        return;
+    }
     item->topic.fresh = true;
     admin_item_lookup(item, KAFKA_TOPIC_DESCRIBE, alter_resolved_topic);
 }
 
-static void select_resource(struct admin_item *item, int8_t type, const char *name)
+/* A broker has no dynamic settings, so their removal succeeds. Tools remove the throttles of all
+ * brokers after a reassignment. */
+static void select_resource(struct admin_item *item, int8_t type, const char *name,
+                            bool only_removes)
 {
     if (type == KAFKA_RESOURCE_TOPIC) {
         item->topic.name = name;
-    } else {
+    } else if (type != KAFKA_RESOURCE_BROKER || !only_removes) {
         item->error = KAFKA_E_INVALID_REQUEST;
-        item->message = "only the settings of topics can be changed: configure the nodes instead";
+        item->message = "only the settings of topics can be changed: see 'sluice cluster config'";
     }
 }
 
@@ -129,7 +136,7 @@ void kafka_handle_alter_configs(struct kafka_call *call)
     struct admin_batch *batch = admin_batch_new(call, (size_t)request->n_resources);
     for (size_t i = 0; i < batch->n; i++) {
         select_resource(&batch->items[i], request->resources[i].resource_type,
-                        request->resources[i].resource_name);
+                        request->resources[i].resource_name, request->resources[i].n_configs == 0);
     }
     alter_all(call, (struct alter_mode){replace_values, request->validate_only},
               report_replacements);
@@ -153,8 +160,12 @@ void kafka_handle_incremental_alter_configs(struct kafka_call *call)
     const struct kafka_incremental_alter_configs_request *request = call->request;
     struct admin_batch *batch = admin_batch_new(call, (size_t)request->n_resources);
     for (size_t i = 0; i < batch->n; i++) {
-        select_resource(&batch->items[i], request->resources[i].resource_type,
-                        request->resources[i].resource_name);
+        const struct kafka_incremental_alter_configs_request_resource *r = &request->resources[i];
+        bool only_removes = true;
+        for (int32_t k = 0; k < r->n_configs; k++) {
+            only_removes = only_removes && r->configs[k].config_operation == TOPIC_DELETE;
+        }
+        select_resource(&batch->items[i], r->resource_type, r->resource_name, only_removes);
     }
     alter_all(call, (struct alter_mode){edit_values, request->validate_only}, report_edits);
 }

@@ -111,7 +111,7 @@ static const char *default_message(int16_t error)
 {
     switch (error) {
     case KAFKA_E_INVALID_TOPIC_EXCEPTION:
-        return "a topic's name must have 1 to 128 characters from a-z A-Z 0-9 _ . -";
+        return "a topic's name must have 1 to 249 characters from a-z A-Z 0-9 _ . -";
     case KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION:
     case KAFKA_E_UNKNOWN_TOPIC_ID:
         return "the topic does not exist";

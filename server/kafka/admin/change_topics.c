@@ -1,5 +1,7 @@
 /* DeleteTopics and CreatePartitions. */
+#include "server/kafka/admin/assignment.h"
 #include "server/kafka/admin/batch.h"
+#include "server/kafka/connection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/controller_machine.h"
 #include "sluice.pb-c.h"
@@ -24,7 +26,7 @@ static void delete_topic(struct admin_item *item)
         admin_item_finish(item, KAFKA_E_INVALID_REQUEST, "specify either a name or a topic id");
     } else if (name == NULL) {
         admin_item_lookup(item, KAFKA_TOPIC_DESCRIBE, delete_resolved_topic);
-    } else if (!stream_name_ok(name)) {
+    } else if (!topic_name_ok(name)) {
         /* The controller would take "@name" for an application (K12). */
         admin_item_finish(item, KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
     } else {
@@ -43,6 +45,7 @@ static void report_deletions(struct kafka_call *call)
         memcpy(response->responses[i].topic_id, item->topic.id, sizeof item->topic.id);
         response->responses[i].error_code = item->error;
         response->responses[i].error_message = item->message;
+        call->connection->deleted_topic |= item->error == 0;
     }
 }
 
@@ -68,12 +71,33 @@ void kafka_handle_delete_topics(struct kafka_call *call)
 
 /* ---- CreatePartitions ---- */
 
+/* Returns 0, or a KAFKA_E_ code with a message. */
+static int16_t check_growth(const struct cluster_map *map, const struct map_stream *s,
+                            const struct kafka_create_partitions_request_topic *t,
+                            char err[ERR_MAX])
+{
+    if (t->count <= (int32_t)s->n_partitions || t->count > STREAM_SHARDS_MAX) {
+        err_set(err, "the topic has %u partitions: the new number must be higher, and at most %d",
+                s->n_partitions, STREAM_SHARDS_MAX);
+        return KAFKA_E_INVALID_PARTITIONS;
+    }
+    if (t->n_assignments > 0 && t->n_assignments != t->count - (int32_t)s->n_partitions) {
+        err_set(err, "the request must have one assignment for each new partition");
+        return KAFKA_E_INVALID_REPLICA_ASSIGNMENT;
+    }
+    int16_t error = 0;
+    for (int32_t i = 0; i < t->n_assignments && error == 0; i++) {
+        error = admin_check_assignment(map, t->assignments[i].broker_ids,
+                                       t->assignments[i].n_broker_ids, (int32_t)s->replicas, err);
+    }
+    return error;
+}
+
 static void grow_resolved_topic(struct admin_item *item)
 {
     struct kafka_call *call = item->call;
     const struct kafka_create_partitions_request *request = call->request;
     const struct kafka_create_partitions_request_topic *t = &request->topics[item->index];
-    unsigned current = item->topic.stream->n_partitions;
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.account = (char *)call->account;
     m.name = (char *)t->name;
@@ -83,14 +107,10 @@ static void grow_resolved_topic(struct admin_item *item)
     if (!admin_item_authorize(item, FRAME_STREAM_RESHARD, &m.base)) {
         return;
     }
-    if (t->count <= (int32_t)current || t->count > STREAM_SHARDS_MAX) {
-        char err[ERR_MAX];
-        err_set(err, "the topic has %u partitions: the new number must be higher, and at most %d",
-                current, STREAM_SHARDS_MAX);
-        admin_item_finish(item, KAFKA_E_INVALID_PARTITIONS, err);
-    } else if (t->n_assignments > 0) {
-        admin_item_finish(item, KAFKA_E_INVALID_REPLICA_ASSIGNMENT,
-                          "replicas are placed automatically: omit the assignment");
+    char err[ERR_MAX];
+    int16_t error = check_growth(call->lane->map, item->topic.stream, t, err);
+    if (error != 0) {
+        admin_item_finish(item, error, err);
     } else if (request->validate_only) {
         admin_item_finish(item, 0, NULL);
     } else {

@@ -1,6 +1,7 @@
 /* CreateTopics. One controller entry creates a topic together with its settings. */
 #include "server/kafka/admin/create_topics.h"
 
+#include "server/kafka/admin/assignment.h"
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
@@ -14,14 +15,39 @@ struct new_topic {
     struct topic_changes changes;
 };
 
+/* Replaces the assignments with the numbers of partitions and replicas that they imply. */
+static int16_t count_assignments(struct kafka_call *call,
+                                 struct kafka_create_topics_request_creatable_topic *t,
+                                 char err[ERR_MAX])
+{
+    if (t->num_partitions != USE_DEFAULT || t->replication_factor != USE_DEFAULT) {
+        err_set(err, "with an assignment, the numbers of partitions and replicas must be -1");
+        return KAFKA_E_INVALID_REQUEST;
+    }
+    bool *named = kafka_call_alloc(call, (size_t)t->n_assignments * sizeof *named);
+    for (int32_t i = 0; i < t->n_assignments; i++) {
+        int32_t partition = t->assignments[i].partition_index;
+        if (partition < 0 || partition >= t->n_assignments || named[partition]) {
+            err_set(err, "the assigned partitions must be numbered consecutively from 0");
+            return KAFKA_E_INVALID_REPLICA_ASSIGNMENT;
+        }
+        named[partition] = true;
+        int16_t error = admin_check_assignment(call->lane->map, t->assignments[i].broker_ids,
+                                               t->assignments[i].n_broker_ids,
+                                               t->assignments[0].n_broker_ids, err);
+        if (error != 0) {
+            return error;
+        }
+    }
+    t->num_partitions = t->n_assignments;
+    t->replication_factor = (int16_t)t->assignments[0].n_broker_ids;
+    return 0;
+}
+
 static int16_t check_layout(const struct lane *l,
                             const struct kafka_create_topics_request_creatable_topic *t,
                             char err[ERR_MAX])
 {
-    if (t->n_assignments > 0) {
-        err_set(err, "replicas are placed automatically: specify a number of partitions instead");
-        return KAFKA_E_INVALID_REPLICA_ASSIGNMENT;
-    }
     if (t->num_partitions != USE_DEFAULT &&
         (t->num_partitions < 1 || t->num_partitions > STREAM_SHARDS_MAX)) {
         err_set(err, "the number of partitions must be from 1 to %d", STREAM_SHARDS_MAX);
@@ -78,7 +104,7 @@ static bool prepare_topic(struct admin_item *item,
                           bool validate_only, struct new_topic *topic)
 {
     const struct kafka_call *call = item->call;
-    if (!stream_name_ok(t->name)) {
+    if (!topic_name_ok(t->name)) {
         admin_item_finish(item, KAFKA_E_INVALID_TOPIC_EXCEPTION, NULL);
         return false;
     }
@@ -94,7 +120,14 @@ static bool prepare_topic(struct admin_item *item,
         return false;
     }
     char err[ERR_MAX];
-    int16_t error = plan_topic(call->lane, t, topic, err);
+    struct kafka_create_topics_request_creatable_topic counted = *t;
+    int16_t error = 0;
+    if (t->n_assignments > 0) {
+        error = count_assignments(item->call, &counted, err);
+    }
+    if (error == 0) {
+        error = plan_topic(call->lane, &counted, topic, err);
+    }
     /* Programs such as Connect accept an existing topic that they could not have created. */
     if ((error != 0 || validate_only) &&
         cluster_map_stream(call->lane->map, call->account, t->name) != NULL) {
@@ -139,12 +172,16 @@ static void describe_new_topic(struct kafka_call *call, const struct new_topic *
     result->num_partitions = (int32_t)topic->message.shards;
     result->replication_factor = (int16_t)topic->values.replicas;
     KAFKA_ARRAY(call, result, configs, TOPIC_SETTINGS);
+    result->n_configs = 0;
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
-        const struct topic_value *value = &topic->values.of[id];
-        result->configs[id].name = topic_settings[id].name;
-        result->configs[id].value = kafka_call_strdup(call, value->text);
-        result->configs[id].config_source =
-            value->is_set ? KAFKA_SOURCE_TOPIC : KAFKA_SOURCE_DEFAULT;
+        bool is_set = topic->values.of[id].is_set;
+        if (is_set || !topic_settings[id].hidden) {
+            int32_t i = result->n_configs++;
+            result->configs[i].name = topic_settings[id].name;
+            result->configs[i].value =
+                kafka_call_strdup(call, topic_value_text(&topic->values, id));
+            result->configs[i].config_source = is_set ? KAFKA_SOURCE_TOPIC : KAFKA_SOURCE_DEFAULT;
+        }
     }
 }
 

@@ -1,5 +1,5 @@
-/* DescribeConfigs. Any user may read a broker's defaults for new topics. Its listeners reveal other
- * networks' addresses, so they need the permission for the cluster's status. */
+/* DescribeConfigs and ListConfigResources. Any user may read a broker's defaults for new topics.
+ * Its listeners reveal other networks' addresses, so they need sluice:GetClusterStatus. */
 #include <inttypes.h>
 
 #include "proto/util/str.h"
@@ -72,12 +72,15 @@ static void add_topic_settings(struct admin_item *item, const struct topic_value
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
         struct topic_setting setting = topic_settings[id];
         bool is_set = values != NULL && values->of[id].is_set;
+        if (setting.hidden && !is_set) {
+            continue;
+        }
         const struct topic_values *fallback = values == NULL || is_set ? &defaults : values;
-        setting.initial = kafka_call_strdup(item->call, fallback->of[id].text);
+        setting.initial = kafka_call_strdup(item->call, topic_value_text(fallback, id));
         if (values == NULL) {
             setting.name = setting.broker_name;
         }
-        add_entry(item, &setting, is_set ? values->of[id].text : NULL);
+        add_entry(item, &setting, is_set ? topic_value_text(values, id) : NULL);
     }
 }
 
@@ -144,8 +147,14 @@ static void describe_broker_settings(struct admin_item *item, const char *name)
         kafka_call_printf(call, "%" PRIu64, call->lane->settings.kafka_partitions);
     const char *replicas = kafka_call_printf(call, "%u", admin_replicas_default(call->lane));
     const char *creates = call->lane->settings.kafka_auto_create ? "true" : "false";
+    const struct map_node *own = cluster_map_node(call->lane->map, node->identity.node_id);
+    const char *rack =
+        own != NULL && own->zone[0] != '\0' ? kafka_call_strdup(call, own->zone) : NULL;
     const struct topic_setting settings[] = {
         {"broker.id", .initial = id, .type = KAFKA_CONFIG_INT},
+        {"broker.rack", .initial = rack, .type = KAFKA_CONFIG_STRING},
+        /* Consoles enable their features by this version. */
+        {"inter.broker.protocol.version", .initial = "3.9-IV0", .type = KAFKA_CONFIG_STRING},
         {"node.id", .initial = id, .type = KAFKA_CONFIG_INT},
         {"num.partitions", .initial = partitions, .type = KAFKA_CONFIG_INT},
         {"default.replication.factor", .initial = replicas, .type = KAFKA_CONFIG_INT},
@@ -200,4 +209,43 @@ void kafka_handle_describe_configs(struct kafka_call *call)
     }
     admin_batch_new(call, (size_t)request->n_resources);
     admin_batch_run(call, describe_resource, report_descriptions);
+}
+
+/* ---- ListConfigResources ---- */
+
+/* Version 0 lists only subscriptions to client metrics, of which there are none. */
+static bool lists_type(const struct kafka_call *call, int8_t type)
+{
+    const struct kafka_list_config_resources_request *request = call->request;
+    size_t n = (size_t)request->n_resource_types;
+    return call->version > 0 && (n == 0 || memchr(request->resource_types, type, n) != NULL);
+}
+
+static void add_resource(struct kafka_call *call, int8_t type, const char *name)
+{
+    struct kafka_list_config_resources_response *response = call->response;
+    response->config_resources[response->n_config_resources++] =
+        (struct kafka_list_config_resources_response_resource){name, type};
+}
+
+void kafka_handle_list_config_resources(struct kafka_call *call)
+{
+    struct kafka_list_config_resources_response *response = call->response;
+    const struct cluster_map *map = call->lane->map;
+    unsigned n_streams = lists_type(call, KAFKA_RESOURCE_TOPIC) ? map->n_streams : 0;
+    unsigned n_nodes = lists_type(call, KAFKA_RESOURCE_BROKER) ? map->n_nodes : 0;
+    KAFKA_ARRAY(call, response, config_resources, n_streams + n_nodes);
+    response->n_config_resources = 0;
+    for (unsigned i = 0; i < n_streams; i++) {
+        if (kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_DESCRIBE)) {
+            add_resource(call, KAFKA_RESOURCE_TOPIC, map->streams[i].name);
+        }
+    }
+    for (unsigned i = 0; i < n_nodes; i++) {
+        if (kafka_node_takes_clients(call, &map->nodes[i])) {
+            add_resource(call, KAFKA_RESOURCE_BROKER,
+                         kafka_call_printf(call, "%u", map->nodes[i].id));
+        }
+    }
+    kafka_call_respond(call);
 }

@@ -1,6 +1,7 @@
 /* DescribeLogDirs: the bytes that this node stores of each partition that the caller may read. */
 #include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
+#include "server/kafka/admin/selection.h"
 #include "server/kafka/handlers.h"
 #include "server/state/map_partitions.h"
 #include "sluice.pb-c.h"
@@ -19,29 +20,6 @@ struct log_dir_survey {
     size_t n_replicas;
 };
 
-/* Returns flags by the stream's position in the map and by partition. A stream that the request
- * does not name has NULL. */
-static bool **select_partitions(struct kafka_call *call)
-{
-    const struct kafka_describe_log_dirs_request *request = call->request;
-    const struct cluster_map *map = call->lane->map;
-    bool **selected = kafka_call_alloc(call, map->n_streams * sizeof(bool *));
-    for (int32_t i = 0; i < request->n_topics; i++) {
-        const struct kafka_describe_log_dirs_request_describable_dir_topic *t = &request->topics[i];
-        const struct map_stream *s = cluster_map_stream(map, call->account, t->topic);
-        for (int32_t k = 0; s != NULL && k < t->n_partitions; k++) {
-            bool **flags = &selected[s - map->streams];
-            if (*flags == NULL) {
-                *flags = kafka_call_alloc(call, s->n_partitions * sizeof(bool));
-            }
-            if (map_partition(s, t->partitions[k]) != NULL) {
-                (*flags)[t->partitions[k]] = true;
-            }
-        }
-    }
-    return selected;
-}
-
 /* Returns false if this node has no shard of the partition. */
 static bool survey_partition(struct log_dir_survey *survey, const struct map_partition *p,
                              struct kafka_describe_log_dirs_response_partition *out)
@@ -59,9 +37,8 @@ static bool survey_partition(struct log_dir_survey *survey, const struct map_par
     return survey->n_replicas > before;
 }
 
-/* `selected` is NULL for all partitions. */
 static void survey_topic(struct log_dir_survey *survey, const struct map_stream *s,
-                         const bool *selected)
+                         const struct admin_selection *selection)
 {
     struct kafka_describe_log_dirs_response_topic *topic =
         &survey->directory->topics[survey->directory->n_topics];
@@ -69,7 +46,7 @@ static void survey_topic(struct log_dir_survey *survey, const struct map_stream 
     KAFKA_ARRAY(survey->call, topic, partitions, s->n_partitions);
     topic->n_partitions = 0;
     for (unsigned i = 0; i < s->n_partitions; i++) {
-        if ((selected == NULL || selected[i]) &&
+        if (admin_selection_has(selection, s, i) &&
             survey_partition(survey, &s->partitions[i], &topic->partitions[topic->n_partitions])) {
             topic->partitions[topic->n_partitions++].partition_index = (int32_t)i;
         }
@@ -89,11 +66,15 @@ static void survey_topics(struct log_dir_survey *survey)
     survey->replicas = kafka_call_alloc(call, shards * sizeof *survey->replicas);
     KAFKA_ARRAY(call, survey->directory, topics, map->n_streams);
     survey->directory->n_topics = 0;
-    bool **selected = select_partitions(call);
+    struct admin_selection selection = admin_selection_make(call, request->n_topics);
+    for (int32_t i = 0; i < request->n_topics; i++) {
+        const struct kafka_describe_log_dirs_request_describable_dir_topic *t = &request->topics[i];
+        admin_selection_add(&selection, t->topic, t->partitions, t->n_partitions);
+    }
     for (unsigned i = 0; i < map->n_streams; i++) {
-        if ((request->n_topics < 0 || selected[i] != NULL) &&
+        if (admin_selection_has_topic(&selection, &map->streams[i]) &&
             kafka_topic_is_visible(call, &map->streams[i], KAFKA_TOPIC_OFFSETS)) {
-            survey_topic(survey, &map->streams[i], selected[i]);
+            survey_topic(survey, &map->streams[i], &selection);
         }
     }
 }

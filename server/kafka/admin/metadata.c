@@ -2,6 +2,7 @@
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/create_topics.h"
 #include "server/kafka/brokers.h"
+#include "server/kafka/connection.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/handlers.h"
 #include "server/lane/leader_hints.h"
@@ -66,12 +67,26 @@ static int32_t choose_broker(const struct kafka_call *call, const struct map_sha
     return node;
 }
 
+/* Tools take the replication factor from every partition, so one without a shard lists as many
+ * nodes as the others. */
+static void add_stand_ins(const struct lane *l, uint32_t replicas,
+                          struct kafka_metadata_response_partition *out)
+{
+    add_replica(l, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
+    for (unsigned i = 0; i < l->map->n_nodes && out->n_replica_nodes < (int32_t)replicas; i++) {
+        const struct map_node *node = &l->map->nodes[i];
+        if (node->state != NODE_REMOVED && (int32_t)node->id != out->leader_id) {
+            add_replica(l, &(struct map_replica){.node = node->id}, out);
+        }
+    }
+}
+
 /* `shard` is NULL for an idle partition whose shards have all expired. */
-static void describe_partition(struct kafka_call *call, unsigned number,
+static void describe_partition(struct kafka_call *call, unsigned number, uint32_t replicas,
                                const struct map_shard *shard,
                                struct kafka_metadata_response_partition *out)
 {
-    size_t capacity = max_u64(shard != NULL ? shard->n_replicas : 0, 1);
+    size_t capacity = max_u64(shard != NULL ? shard->n_replicas : replicas, 1);
     out->partition_index = (int32_t)number;
     out->replica_nodes = kafka_call_alloc(call, 3 * capacity * sizeof(int32_t));
     out->isr_nodes = out->replica_nodes + capacity;
@@ -83,7 +98,7 @@ static void describe_partition(struct kafka_call *call, unsigned number,
     if (out->leader_id < 0) {
         out->error_code = KAFKA_E_LEADER_NOT_AVAILABLE;
     } else if (shard == NULL) {
-        add_replica(call->lane, &(struct map_replica){.node = (uint32_t)out->leader_id}, out);
+        add_stand_ins(call->lane, replicas, out);
     }
 }
 
@@ -117,7 +132,8 @@ static void describe_stream(struct kafka_call *call, const struct map_stream *s,
     memcpy(out->topic_id, s->id, sizeof out->topic_id);
     KAFKA_ARRAY(call, out, partitions, s->n_partitions);
     for (unsigned i = 0; i < s->n_partitions; i++) {
-        describe_partition(call, i, map_partition_last(&s->partitions[i]), &out->partitions[i]);
+        describe_partition(call, i, s->replicas, map_partition_last(&s->partitions[i]),
+                           &out->partitions[i]);
     }
     if (request->include_topic_authorized_operations) {
         out->topic_authorized_operations = topic_operations(call, s);
@@ -134,8 +150,8 @@ static void describe_internal_topic(struct kafka_call *call,
     KAFKA_ARRAY(call, out, partitions, KAFKA_GROUP_STREAMS);
     for (unsigned i = 0; i < KAFKA_GROUP_STREAMS; i++) {
         const struct map_stream *s = kafka_group_stream(call->lane->map, call->account, i);
-        describe_partition(call, i, s != NULL ? cluster_map_shard(s, 0) : NULL,
-                           &out->partitions[i]);
+        describe_partition(call, i, admin_replicas_default(call->lane),
+                           s != NULL ? cluster_map_shard(s, 0) : NULL, &out->partitions[i]);
     }
 }
 
@@ -214,13 +230,17 @@ static void remove_repeated_topics(struct kafka_call *call)
     }
 }
 
-/* A topic that is refused for good stays unknown. After any other outcome it may exist. */
+/* A topic that is refused for good stays unknown. After any other outcome it may exist.
+ *
+ * Kafka reports a topic as unknown in the response that creates it, and a client that checks its
+ * own deletion relies on that. Other clients get the new topic at once, which saves a retry. */
 static void note_creation(const struct admin_item *item)
 {
     struct kafka_topic *topic = item->state;
     if (item->error == KAFKA_E_INVALID_TOPIC_EXCEPTION) {
         topic->error = item->error;
-    } else if (item->error == 0 || item->error == KAFKA_E_TOPIC_ALREADY_EXISTS ||
+    } else if ((item->error == 0 && !item->call->connection->deleted_topic) ||
+               item->error == KAFKA_E_TOPIC_ALREADY_EXISTS ||
                item->error == KAFKA_E_REQUEST_TIMED_OUT) {
         topic->error = 0;
     }

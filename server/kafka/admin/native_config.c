@@ -51,9 +51,9 @@ static void send_reply(struct request *r, const struct topic_values *v,
         list[id] = &rows[id];
         sluice__topic_config_value__init(&rows[id]);
         rows[id].name = (char *)setting->name;
-        rows[id].value = (char *)v->of[id].text;
+        rows[id].value = (char *)topic_value_text(v, id);
         rows[id].is_set = v->of[id].is_set;
-        rows[id].default_value = defaults.of[id].text;
+        rows[id].default_value = (char *)topic_value_text(&defaults, id);
         rows[id].help = (char *)setting->help;
         rows[id].choices = (char *)(setting->choices != NULL ? setting->choices : "");
     }

@@ -13,6 +13,7 @@
 #include "server/settings.h"
 #include "server/state/controller_entry.h"
 #include "server/state/map_compaction.h"
+#include "server/state/map_timestamps.h"
 
 /* The first rows of the table. */
 enum {
@@ -23,10 +24,13 @@ enum {
     STREAM_FIELDS,
     MIN_INSYNC_REPLICAS = STREAM_FIELDS,
     MIN_COMPACTION_LAG_MS,
-    MAX_COMPACTION_LAG_MS
+    MAX_COMPACTION_LAG_MS,
+    LEADER_THROTTLED = TOPIC_SETTINGS - 2, /* the last rows */
+    FOLLOWER_THROTTLED
 };
 
 #define WHITESPACE " \t\n\v\f\r"
+#define DIGITS "0123456789"
 #define WEEK_MS "604800000"
 #define DAY_MS "86400000"
 #define NEVER "9223372036854775807"
@@ -34,21 +38,21 @@ enum {
 #define INT_FROM(least) .type = KAFKA_CONFIG_INT, .min = (least), .max = INT32_MAX
 #define INT_IN(least, most) .type = KAFKA_CONFIG_INT, .min = (least), .max = (most)
 #define LONG_FROM(least) .type = KAFKA_CONFIG_LONG, .min = (least), .max = INT64_MAX
-#define LONG_UP_TO(most) .type = KAFKA_CONFIG_LONG, .max = (most)
 #define ONE_OF(kind, list) .type = KAFKA_CONFIG_##kind, .choices = (list)
+#define FLAG ONE_OF(BOOLEAN, "true,false")
 
 const struct topic_setting topic_settings[] = {
     {"retention.ms", "log.retention.ms", WEEK_MS, "How long records are kept; -1 is forever.",
-     LONG_FROM(RETENTION_MIN_MS), .unlimited = true},
+     LONG_FROM(-1)},
     {"retention.bytes", "log.retention.bytes", "-1", "The size limit of each partition.",
-     LONG_FROM(1), .unlimited = true},
+     LONG_FROM(INT64_MIN)},
     {"cleanup.policy", "log.cleanup.policy", "delete",
      "With compact alone, the newest record of each key is kept, and retention does not apply.",
      ONE_OF(LIST, "compact,delete")},
     {"max.message.bytes", "message.max.bytes", NULL, "The size limit of one uncompressed record.",
-     INT_IN(1, RECORD_MAX_MOST)},
+     INT_FROM(0)},
     {"min.insync.replicas", "min.insync.replicas", NULL,
-     "Every write waits for a majority of the replicas, also if this value is lower.", INT_FROM(1)},
+     "Every write waits for a majority of the replicas, whatever this value is.", INT_FROM(1)},
     {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", DAY_MS,
      "The age below which records are not compacted.", LONG_FROM(0)},
     {"max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", WEEK_MS,
@@ -63,29 +67,44 @@ const struct topic_setting topic_settings[] = {
     {"message.timestamp.type", "log.message.timestamp.type", "CreateTime",
      "Whether records keep the producer's timestamp.", ONE_OF(STRING, "CreateTime,LogAppendTime")},
     {"message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms", "3600000",
-     "How far a timestamp may be in the future.", LONG_UP_TO(RETENTION_HOUR_MS)},
+     "How far a timestamp may be in the future.", LONG_FROM(0)},
     {"message.timestamp.before.max.ms", "log.message.timestamp.before.max.ms", NEVER,
      "How far a timestamp may be in the past.", LONG_FROM(0)},
+    {"message.timestamp.difference.max.ms", NULL, NEVER,
+     "The default of both other limits for timestamps.", LONG_FROM(0), .hidden = true},
     {"unclean.leader.election.enable", "unclean.leader.election.enable", "false",
-     "A replica that lacks acknowledged records never leads.", ONE_OF(BOOLEAN, "false")},
+     "No effect: a replica that lacks acknowledged records never leads.", FLAG},
 
     /* These tune Kafka's storage. */
     {"compression.gzip.level", NULL, "-1", NO_EFFECT, INT_IN(1, 9), .unlimited = true},
     {"compression.lz4.level", NULL, "9", NO_EFFECT, INT_IN(1, 17)},
     {"compression.zstd.level", NULL, "3", NO_EFFECT, INT_IN(-131072, 22)},
+    {"errors.deadletterqueue.group.enable", NULL, "false", NO_EFFECT, FLAG},
     {"file.delete.delay.ms", NULL, "60000", NO_EFFECT, LONG_FROM(0)},
     {"flush.messages", NULL, "1", NO_EFFECT, LONG_FROM(1)},
     {"flush.ms", NULL, "0", NO_EFFECT, LONG_FROM(0)},
     {"index.interval.bytes", NULL, "4096", NO_EFFECT, INT_FROM(0)},
+    {"internal.segment.bytes", NULL, "0", NO_EFFECT, INT_FROM(INT32_MIN), .hidden = true},
     {"local.retention.bytes", NULL, "-2", NO_EFFECT, LONG_FROM(-2)},
     {"local.retention.ms", NULL, "-2", NO_EFFECT, LONG_FROM(-2)},
-    {"preallocate", NULL, "false", NO_EFFECT, ONE_OF(BOOLEAN, "true,false")},
-    {"remote.storage.enable", NULL, "false", NO_EFFECT, ONE_OF(BOOLEAN, "true,false")},
+    {"max.decompressed.message.bytes", NULL, "2147483639", NO_EFFECT, INT_IN(1, 2147483639)},
+    {"message.downconversion.enable", NULL, "true", NO_EFFECT, FLAG, .hidden = true},
+    {"message.format.version", NULL, "3.0-IV1", NO_EFFECT, .type = KAFKA_CONFIG_STRING,
+     .hidden = true},
+    {"preallocate", NULL, "false", NO_EFFECT, FLAG},
+    {"remote.copy.lag.bytes", NULL, "-1", NO_EFFECT, LONG_FROM(-1)},
+    {"remote.copy.lag.ms", NULL, "0", NO_EFFECT, LONG_FROM(-1)},
+    {"remote.log.copy.disable", NULL, "false", NO_EFFECT, FLAG},
+    {"remote.log.delete.on.disable", NULL, "false", NO_EFFECT, FLAG},
+    {"remote.storage.enable", NULL, "false", NO_EFFECT, FLAG},
     {"segment.bytes", "log.segment.bytes", "1073741824", NO_EFFECT, INT_FROM(1)},
     {"segment.index.bytes", NULL, "10485760", NO_EFFECT, INT_FROM(1)},
     {"segment.jitter.ms", NULL, "0", NO_EFFECT, LONG_FROM(0)},
     {"segment.ms", NULL, WEEK_MS, NO_EFFECT, LONG_FROM(1)},
+    {"leader.replication.throttled.replicas", NULL, "", NO_EFFECT, .type = KAFKA_CONFIG_LIST},
+    {"follower.replication.throttled.replicas", NULL, "", NO_EFFECT, .type = KAFKA_CONFIG_LIST},
 };
+_Static_assert((int)TOPIC_SETTINGS <= (int)TAGS_MAX, "a stream can store every setting");
 _Static_assert(ARRAY_LEN(topic_settings) == TOPIC_SETTINGS, "TOPIC_SETTINGS counts the rows");
 
 /* ---- parsing ---- */
@@ -121,22 +140,36 @@ static bool list_contains(const char *list, const char *wanted)
     return false;
 }
 
+/* Returns true for "*" and for PARTITION:BROKER. */
+static bool is_replica(const char *text)
+{
+    const char *colon = text + strspn(text, DIGITS);
+    return strcmp(text, "*") == 0 || (colon > text && *colon == ':' && colon[1] != '\0' &&
+                                      colon[1 + strspn(colon + 1, DIGITS)] == '\0');
+}
+
+static size_t value_capacity(const struct topic_setting *setting)
+{
+    return setting >= &topic_settings[LEADER_THROTTLED] ? TOPIC_LIST_MAX : TOPIC_VALUE_MAX;
+}
+
 /* Appends the elements that are in neither `out` nor `except`. Returns false for an invalid one. */
 static bool extend_list(const struct topic_setting *setting, const char *list, const char *except,
-                        char out[TOPIC_VALUE_MAX])
+                        char *out)
 {
     char element[TOPIC_VALUE_MAX];
     while (next_element(&list, element)) {
-        if (!list_contains(setting->choices, element)) {
+        if (setting->choices != NULL ? !list_contains(setting->choices, element)
+                                     : !is_replica(element)) {
             return false;
         }
-        size_t len = strlen(out), left = TOPIC_VALUE_MAX - len;
+        size_t len = strlen(out), left = value_capacity(setting) - len;
         if (!list_contains(out, element) && !list_contains(except, element) &&
             (size_t)snprintf(out + len, left, "%s%s", len > 0 ? "," : "", element) >= left) {
             return false;
         }
     }
-    return out[0] != '\0';
+    return true;
 }
 
 static bool normalize_integer(const struct topic_setting *setting, char text[TOPIC_VALUE_MAX])
@@ -154,12 +187,16 @@ static bool is_ratio(const char *text)
 {
     char *end;
     double ratio = strtod(text, &end);
-    return *end == '\0' && text[strspn(text, "0123456789.eE-")] == '\0' && ratio >= 0 && ratio <= 1;
+    return *end == '\0' && text[strspn(text, DIGITS ".eE+-")] == '\0' && ratio >= 0 && ratio <= 1;
+}
+
+static bool is_version(const char *text)
+{
+    return isdigit((unsigned char)text[0]) && text[strspn(text, DIGITS ".-IV")] == '\0';
 }
 
 /* Writes a value in the form in which it is stored. Returns false if it is invalid. */
-static bool parse_value(const struct topic_setting *setting, const char *value,
-                        char out[TOPIC_VALUE_MAX])
+static bool parse_value(const struct topic_setting *setting, const char *value, char *out)
 {
     out[0] = '\0';
     if (setting->type == KAFKA_CONFIG_LIST) {
@@ -174,6 +211,9 @@ static bool parse_value(const struct topic_setting *setting, const char *value,
     if (setting->choices != NULL) {
         return list_contains(setting->choices, out);
     }
+    if (setting->type == KAFKA_CONFIG_STRING) {
+        return is_version(out);
+    }
     return setting->type == KAFKA_CONFIG_DOUBLE ? is_ratio(out) : normalize_integer(setting, out);
 }
 
@@ -181,6 +221,11 @@ static int16_t refuse_value(const struct topic_setting *s, char err[ERR_MAX])
 {
     if (s->choices != NULL) {
         err_set(err, "invalid value for %s: the supported values are %s", s->name, s->choices);
+    } else if (s->type == KAFKA_CONFIG_LIST) {
+        err_set(err, "invalid value for %s: it must be * or PARTITION:BROKER,... in %d bytes",
+                s->name, TOPIC_LIST_MAX - 1);
+    } else if (s->type == KAFKA_CONFIG_STRING) {
+        err_set(err, "invalid value for %s: it must be a version such as %s", s->name, s->initial);
     } else if (s->type == KAFKA_CONFIG_DOUBLE) {
         err_set(err, "invalid value for %s: it must be from 0 to 1", s->name);
     } else {
@@ -192,17 +237,44 @@ static int16_t refuse_value(const struct topic_setting *s, char err[ERR_MAX])
 
 /* ---- the fields of the stream ---- */
 
+const char *topic_value_text(const struct topic_values *v, unsigned id)
+{
+    return id >= LEADER_THROTTLED ? v->throttled[id - LEADER_THROTTLED] : v->of[id].text;
+}
+
+static char *value_buffer(struct topic_values *v, unsigned id)
+{
+    return (char *)topic_value_text(v, id);
+}
+
+/* Kafka keeps all records of a topic whose list of cleanup policies is empty. */
+static bool has_no_cleanup(const struct topic_values *v)
+{
+    return v->of[CLEANUP_POLICY].text[0] == '\0';
+}
+
 /* Returns a valid value as the number that a controller request would carry. */
 static int64_t value_number(const struct topic_values *v, unsigned id)
 {
     const char *text = v->of[id].text;
-    if (id == CLEANUP_POLICY) {
+    int64_t number = strtoll(text, NULL, 10);
+    bool unlimited = number < 0 || has_no_cleanup(v);
+    switch (id) {
+    case CLEANUP_POLICY:
         return !list_contains(text, "compact") ? SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE
                : list_contains(text, "delete") ? SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE
                                                : SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+    case RETENTION_MS:
+        return unlimited || number >= (int64_t)RETENTION_FOREVER_MS
+                   ? -1
+                   : (int64_t)max_u64((uint64_t)number, RETENTION_MIN_MS);
+    case RETENTION_BYTES:
+        return unlimited ? -1 : (int64_t)max_u64((uint64_t)number, 1);
+    case MAX_MESSAGE_BYTES:
+        return (int64_t)min_u64(max_u64((uint64_t)number, 1), RECORD_MAX_MOST);
+    default:
+        return number;
     }
-    int64_t number = strtoll(text, NULL, 10);
-    return id == RETENTION_MS && number >= (int64_t)RETENTION_FOREVER_MS ? -1 : number;
 }
 
 static void load_stream_fields(struct topic_values *v, const struct stream_settings *s)
@@ -217,6 +289,13 @@ static void load_stream_fields(struct topic_values *v, const struct stream_setti
                    s->retention_bytes != 0 ? (int64_t)s->retention_bytes : -1);
     snprintf(actual.of[CLEANUP_POLICY].text, TOPIC_VALUE_MAX, "%s", policies[s->cleanup]);
     format_integer(actual.of[MAX_MESSAGE_BYTES].text, s->record_max);
+    if (has_no_cleanup(v) &&
+        (s->cleanup != CLEANUP_DELETE || value_number(&actual, RETENTION_MS) != -1 ||
+         value_number(&actual, RETENTION_BYTES) != -1)) {
+        v->of[CLEANUP_POLICY] = actual.of[CLEANUP_POLICY];
+        v->of[CLEANUP_POLICY].is_set = true;
+    }
+    v->had_no_cleanup = has_no_cleanup(v);
     for (unsigned id = 0; id < STREAM_FIELDS; id++) {
         if (value_number(&actual, id) != value_number(v, id)) {
             v->of[id] = actual.of[id];
@@ -237,7 +316,7 @@ static void set_default(struct topic_values *v, unsigned id)
     struct topic_value *value = &v->of[id];
     value->is_set = false;
     if (topic_settings[id].initial != NULL) {
-        snprintf(value->text, sizeof value->text, "%s", topic_settings[id].initial);
+        snprintf(value_buffer(v, id), TOPIC_VALUE_MAX, "%s", topic_settings[id].initial);
     } else {
         format_integer(value->text,
                        id == MAX_MESSAGE_BYTES ? v->default_record_max : majority_of(v));
@@ -259,6 +338,13 @@ void topic_values_init(struct topic_values *v, const struct settings *node, uint
     topic_values_reset(v);
 }
 
+static void inherit_limit(struct topic_values *v, const char *name, int64_t ms)
+{
+    if (ms >= 0) {
+        format_integer(v->of[ARRAY_INDEX_OF(topic_settings, TOPIC_SETTINGS, .name, name)].text, ms);
+    }
+}
+
 void topic_values_load(struct topic_values *v, const struct settings *node,
                        const struct map_stream *s)
 {
@@ -267,19 +353,22 @@ void topic_values_load(struct topic_values *v, const struct settings *node,
     const struct compaction_settings lags = map_compaction_settings(s);
     format_integer(v->of[MIN_COMPACTION_LAG_MS].text, (int64_t)min_u64(lags.min_lag_ms, INT64_MAX));
     format_integer(v->of[MAX_COMPACTION_LAG_MS].text, (int64_t)min_u64(lags.max_lag_ms, INT64_MAX));
+    inherit_limit(v, "message.timestamp.before.max.ms", map_timestamp_before_ms(s));
+    inherit_limit(v, "message.timestamp.after.max.ms", map_timestamp_after_ms(s));
     for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
         const char *stored = map_stream_config(s, topic_settings[id].name);
-        struct topic_value value = {.is_set = true};
+        char text[TOPIC_LIST_MAX];
         /* A native client can store any string. */
-        if (stored != NULL && parse_value(&topic_settings[id], stored, value.text)) {
-            v->of[id] = value;
+        if (stored != NULL && parse_value(&topic_settings[id], stored, text)) {
+            memcpy(value_buffer(v, id), text, strlen(text) + 1);
+            v->of[id].is_set = true;
         }
     }
     load_stream_fields(v, &s->settings);
 }
 
 static bool apply_operation(const struct topic_setting *setting, int operation, const char *value,
-                            char text[TOPIC_VALUE_MAX])
+                            char *text)
 {
     if (operation == TOPIC_SET) {
         return parse_value(setting, value, text);
@@ -287,8 +376,8 @@ static bool apply_operation(const struct topic_setting *setting, int operation, 
     if (operation == TOPIC_APPEND) {
         return extend_list(setting, value, "", text);
     }
-    char before[TOPIC_VALUE_MAX];
-    memcpy(before, text, sizeof before);
+    char before[TOPIC_LIST_MAX];
+    memcpy(before, text, strlen(text) + 1);
     text[0] = '\0';
     return extend_list(setting, before, value, text);
 }
@@ -316,7 +405,9 @@ int16_t topic_values_change(struct topic_values *v, int operation, const char *n
         err_set(err, "cannot append to or subtract from %s, which is not a list", name);
         return KAFKA_E_INVALID_CONFIG;
     }
-    if (value == NULL || !apply_operation(setting, operation, value, v->of[id].text)) {
+    /* The length limits the work of comparing the elements of lists. */
+    if (value == NULL || strlen(value) >= 2 * TOPIC_LIST_MAX ||
+        !apply_operation(setting, operation, value, value_buffer(v, id))) {
         return refuse_value(setting, err);
     }
     v->of[id].is_set = true;
@@ -325,14 +416,6 @@ int16_t topic_values_change(struct topic_values *v, int operation, const char *n
 
 int16_t topic_values_check(const struct topic_values *v, char err[ERR_MAX])
 {
-    /* Kafka, too, never waits for more replicas than the topic has. */
-    if (min_u64((uint64_t)value_number(v, MIN_INSYNC_REPLICAS), v->replicas) > majority_of(v)) {
-        err_set(err,
-                "min.insync.replicas must be at most %u: writes wait for a majority of the %u "
-                "replicas",
-                majority_of(v), v->replicas);
-        return KAFKA_E_INVALID_CONFIG;
-    }
     if (v->of[MIN_COMPACTION_LAG_MS].is_set && v->of[MAX_COMPACTION_LAG_MS].is_set &&
         value_number(v, MIN_COMPACTION_LAG_MS) > value_number(v, MAX_COMPACTION_LAG_MS)) {
         err_set(err, "min.compaction.lag.ms must not exceed max.compaction.lag.ms");
@@ -341,9 +424,15 @@ int16_t topic_values_check(const struct topic_values *v, char err[ERR_MAX])
     return 0;
 }
 
+static bool is_changed(const struct topic_values *v, unsigned id)
+{
+    bool is_retention = id == RETENTION_MS || id == RETENTION_BYTES;
+    return v->of[id].changed || (is_retention && has_no_cleanup(v) != v->had_no_cleanup);
+}
+
 static int64_t number_if_changed(const struct topic_values *v, unsigned id)
 {
-    return v->of[id].changed ? value_number(v, id) : 0;
+    return is_changed(v, id) ? value_number(v, id) : 0;
 }
 
 void topic_values_encode(const struct topic_values *v, bool is_new, struct topic_changes *out)
@@ -360,10 +449,10 @@ void topic_values_encode(const struct topic_values *v, bool is_new, struct topic
         Sluice__Tag *tag = &out->tags[id];
         sluice__tag__init(tag);
         tag->key = (char *)topic_settings[id].name;
-        tag->value = (char *)v->of[id].text;
-        if (v->of[id].changed && v->of[id].is_set) {
+        tag->value = (char *)topic_value_text(v, id);
+        if (is_changed(v, id) && v->of[id].is_set) {
             m->configs[m->n_configs++] = tag;
-        } else if (v->of[id].changed) {
+        } else if (is_changed(v, id)) {
             m->unset[m->n_unset++] = tag->key;
         }
     }

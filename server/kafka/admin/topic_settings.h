@@ -1,7 +1,8 @@
 /* The table of Kafka's topic settings, and the values that one topic has. Pure.
  *
  * The stream stores each setting that a client has set, as a string. The first four are also
- * fields of the stream, which other APIs can change, so those fields take precedence. */
+ * fields of the stream, which get the nearest value that they can have. Other APIs can change those
+ * fields, which then take precedence. */
 #ifndef SLUICE_KAFKA_TOPIC_SETTINGS_H
 #define SLUICE_KAFKA_TOPIC_SETTINGS_H
 
@@ -34,22 +35,28 @@ struct topic_setting {
     const char *choices; /* of a boolean, string or list, separated by commas */
     enum kafka_config_type type;
     bool unlimited;
+    bool hidden; /* Kafka 4 does not list it, so it is described only if it is set */
 };
 
-enum { TOPIC_SETTINGS = 29, TOPIC_VALUE_MAX = 32 };
+enum { TOPIC_SETTINGS = 41, TOPIC_VALUE_MAX = 32, TOPIC_LIST_MAX = TAG_VALUE_BYTES + 1 };
 extern const struct topic_setting topic_settings[];
 
 struct topic_value {
-    char text[TOPIC_VALUE_MAX];
-    bool is_set;  /* it overrides the default */
-    bool named;   /* the current request has named it */
-    bool changed; /* the current request has named or reset it */
+    char text[TOPIC_VALUE_MAX]; /* read it with topic_value_text() */
+    bool is_set;                /* it overrides the default */
+    bool named;                 /* the current request has named it */
+    bool changed;               /* the current request has named or reset it */
 };
 
 struct topic_values {
     uint32_t replicas, default_record_max;
     struct topic_value of[TOPIC_SETTINGS];
+    char throttled[2][TOPIC_LIST_MAX]; /* the only values that can be long */
+    bool had_no_cleanup;               /* the stored cleanup.policy is the empty list */
 };
+
+/* Returns the value of the table's row `id`. */
+const char *topic_value_text(const struct topic_values *v, unsigned id);
 
 /* Sets the defaults of a new topic. */
 void topic_values_init(struct topic_values *v, const struct settings *node, uint32_t replicas);

@@ -1,5 +1,6 @@
 /* Fetch: reads all partitions of a request without waiting, and then waits in long polls until the
  * response has min_bytes. fetch_partition.c fills the partitions. */
+#include "proto/internal_stream.h"
 #include "server/kafka/fetch/fetch_impl.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
@@ -66,7 +67,7 @@ static void fill_partition(struct fetch_partition *p, bool timed_out)
     struct kafka_fetch_response_partition_data *out = p->out;
     bool unread = p->state == PARTITION_QUEUED || p->state == PARTITION_READING;
     p->skipped |= p->state == PARTITION_QUEUED && p->encoder.len == 0;
-    if (p->topic->error != 0) {
+    if (p->topic->error != 0 && !p->topic->internal) {
         out->error_code = kafka_topic_read_error(p->topic, out->partition_index);
     } else if (unread && timed_out && p->encoder.len == 0) {
         out->error_code = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
@@ -285,8 +286,24 @@ static void choose_first_partition(struct kafka_fetch *f)
     }
 }
 
+/* The internal topic is empty for ever, so its partitions only wait for the request's deadline. */
+static void serve_internal_partition(struct fetch_partition *p)
+{
+    if ((uint32_t)p->out->partition_index >= KAFKA_GROUP_STREAMS) {
+        fetch_fail_partition(p, KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION);
+    } else if (p->read.offset != 0) {
+        fetch_fail_partition(p, KAFKA_E_OFFSET_OUT_OF_RANGE);
+    } else {
+        p->out->high_watermark = p->out->log_start_offset = 0;
+    }
+}
+
 static void queue_partition(struct kafka_fetch *f, struct fetch_partition *p)
 {
+    if (p->topic->internal) {
+        serve_internal_partition(p);
+        return;
+    }
     int16_t error = kafka_topic_read_error(p->topic, p->out->partition_index);
     if (error != 0 || p->read.offset > INT64_MAX) {
         fetch_fail_partition(p, error != 0 ? error : (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE);

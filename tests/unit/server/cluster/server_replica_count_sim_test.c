@@ -233,17 +233,6 @@ STORY(bad_requests_change_nothing)
     m.replicas = 3;
     m.retention_hours = 48;
     CHECK(decode(send_request(w, FRAME_STREAM_UPDATE, &m)).code == SLUICE_E_INVALID);
-
-    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
-    Sluice__Tag in_sync = SLUICE__TAG__INIT;
-    in_sync.key = (char *)"min.insync.replicas";
-    in_sync.value = (char *)"3";
-    topic.configs = (Sluice__Tag *[]){&in_sync};
-    topic.n_configs = 1;
-    m.replicas = m.retention_hours = 0;
-    m.topic = &topic;
-    CHECK(decode(send_request(w, FRAME_STREAM_UPDATE, &m)).code == 0);
-    CHECK(request_replicas(w, "s", 3) == SLUICE_E_INVALID && strstr(run.message, "min.insync"));
     CHECK(has_replicas(w, "s", 2) && stream_named(w, "s")->wanted_replicas == 2);
     CHECK(stream_named(w, "s")->settings.retention_hours == 24 && has_replicas(w, "@app", 3));
 }

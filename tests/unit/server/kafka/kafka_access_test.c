@@ -5,7 +5,7 @@
 #include "server/kafka/protocol/fields.h"
 #include "server/state/key_state.h"
 #include "tests/unit/server/cluster/server_tls_fixture.h"
-#include "tests/unit/server/kafka/kafka_produce_fixture.h"
+#include "tests/unit/server/kafka/kafka_admin_fixture.h"
 
 #define ACCOUNT "000000000000"
 #define POLICY(actions) \
@@ -186,8 +186,25 @@ static bool is_public(int key)
 
 static bool needs_permission(int key)
 {
-    return !is_public(key) && key != KAFKA_API_DESCRIBE_CLUSTER &&
-           key != KAFKA_API_INIT_PRODUCER_ID && key != KAFKA_API_LIST_GROUPS;
+    switch (key) {
+    case KAFKA_API_DESCRIBE_CLUSTER:
+    case KAFKA_API_INIT_PRODUCER_ID:
+    /* These omit what the caller may not see. */
+    case KAFKA_API_LIST_GROUPS:
+    case KAFKA_API_LIST_PARTITION_REASSIGNMENTS:
+    case KAFKA_API_LIST_CONFIG_RESOURCES:
+    /* These have the same result for every caller. */
+    case KAFKA_API_CREATE_ACLS:
+    case KAFKA_API_DELETE_ACLS:
+    case KAFKA_API_ALTER_CLIENT_QUOTAS:
+    case KAFKA_API_ALTER_USER_SCRAM_CREDENTIALS:
+    case KAFKA_API_DESCRIBE_DELEGATION_TOKEN:
+    case KAFKA_API_LIST_TRANSACTIONS:
+    case KAFKA_API_DESCRIBE_TRANSACTIONS:
+        return false;
+    default:
+        return !is_public(key);
+    }
 }
 
 /* ---- stories ---- */
@@ -257,6 +274,16 @@ STORY(every_node_denies_every_request_without_a_permission)
     const struct map_stream *after = cluster_map_stream_by_id(w->nodes[0].node->map, before.id);
     CHECK(after->status == STREAM_ACTIVE && after->n_shards == 1);
     CHECK(after->settings.version == before.settings.version);
+}
+
+STORY(a_user_sees_only_the_reassignments_of_visible_topics)
+{
+    struct kafka_client *owner = open_cluster(w);
+    const struct user ann = create_user(ACCOUNT, "ann", ALL_BUT("*"));
+    node_down(w, 2, SIM_CRASH_KILL); /* so that the reassignment cannot finish */
+    run_ms(w, 5000);
+    CHECK(reassign(owner, 1, (int32_t[]){1, 2, 3}, 3) == 0 && count_changing(owner) == 1);
+    CHECK(count_changing(connect_as(0, &ann)) == 0);
 }
 
 STORY(another_account_has_its_own_names)
@@ -359,6 +386,7 @@ int main(void)
         cmocka_unit_test(no_request_is_served_without_credentials),
         cmocka_unit_test(handshake_version_0_is_followed_by_bare_tokens),
         cmocka_unit_test(every_node_denies_every_request_without_a_permission),
+        cmocka_unit_test(a_user_sees_only_the_reassignments_of_visible_topics),
         cmocka_unit_test(another_account_has_its_own_names),
         cmocka_unit_test(strict_keys_require_the_permissions_of_the_key),
         cmocka_unit_test(a_revocation_reaches_waiting_fetches_and_open_connections),

@@ -117,4 +117,38 @@ static inline int64_t delete_records(struct kafka_client *c, int32_t partition, 
     return p->error_code != 0 ? -p->error_code : p->low_watermark;
 }
 
+/* Gives the first `partitions` partitions of "s" the same nodes. Returns their common error. */
+static inline int reassign(struct kafka_client *c, int32_t partitions, const int32_t *nodes,
+                           int32_t n)
+{
+    struct kafka_alter_partition_reassignments_request *q =
+        KAFKA_NEW(c, alter_partition_reassignments_request);
+    KAFKA_ARRAY(c, q, topics, 1)->name = "s";
+    KAFKA_ARRAY(c, q->topics, partitions, partitions);
+    for (int32_t i = 0; i < partitions; i++) {
+        q->topics->partitions[i] =
+            (struct kafka_alter_partition_reassignments_request_reassignable){i, (int32_t *)nodes,
+                                                                              n};
+    }
+    const struct kafka_alter_partition_reassignments_response *r = KAFKA_CALL(c, 0, q);
+    const struct kafka_alter_partition_reassignments_response_reassignable_topic *t = r->responses;
+    CHECK(r->error_code == 0 && t->n_partitions == partitions);
+    CHECK(t->partitions[partitions - 1].error_code == t->partitions->error_code);
+    return t->partitions->error_code;
+}
+
+/* Returns the number of partitions that are listed as gaining or losing replicas. */
+static inline int32_t count_changing(struct kafka_client *c)
+{
+    const struct kafka_list_partition_reassignments_request q = {.n_topics = -1};
+    const struct kafka_list_partition_reassignments_response *r = KAFKA_CALL(c, 0, &q);
+    int32_t n = r->n_topics > 0 ? r->topics->n_partitions : 0;
+    for (int32_t i = 0; i < n; i++) {
+        const struct kafka_list_partition_reassignments_response_ongoing_reassignment *p =
+            &r->topics->partitions[i];
+        CHECK(p->n_adding_replicas + p->n_removing_replicas > 0);
+    }
+    return n;
+}
+
 #endif

@@ -137,6 +137,7 @@ STORY(each_topic_of_a_request_has_its_own_outcome)
     q.topics[1].name = "s";
     q.topics[1].replication_factor = q.topics[2].replication_factor = 3;
     KAFKA_ARRAY(c, &q.topics[3], assignments, 1);
+    q.topics[3].num_partitions = -1;
     static const int expected[TOPICS] = {
         KAFKA_E_INVALID_REQUEST, KAFKA_E_TOPIC_ALREADY_EXISTS, KAFKA_E_INVALID_REPLICATION_FACTOR,
         KAFKA_E_INVALID_REPLICA_ASSIGNMENT, KAFKA_E_INVALID_REQUEST};
@@ -180,19 +181,87 @@ STORY(whitespace_around_a_value_is_ignored)
     CHECK(set_setting(c, "segment.ms", "1\t2") == KAFKA_E_INVALID_CONFIG);
 }
 
-STORY(a_setting_that_cannot_be_honored_is_refused)
+STORY(a_value_beyond_the_limits_of_a_stream_is_described_as_sent)
 {
-    static const char *const refused[][2] = {{"min.insync.replicas", "3"},
-                                             {"unclean.leader.election.enable", "TRUE"},
-                                             {"message.timestamp.after.max.ms", "3600001"},
-                                             {"max.message.bytes", "10485761"},
-                                             {"retention.ms", "59999"},
-                                             {"retention.ms", ""},
-                                             {"retention.ms", NULL},
-                                             {"retention.bytes", "0"},
-                                             {"cleanup.policy", ""},
-                                             {"compression.type", "lz4,gzip"},
-                                             {"min.cleanable.dirty.ratio", "nan"}};
+    static const char *const accepted[][2] = {
+        {"min.insync.replicas", "3"},
+        {"unclean.leader.election.enable", "true"},
+        {"message.format.version", "0.10.2-IV0"},
+        {"leader.replication.throttled.replicas", "0:1,1:2,2:3,3:1,4:2,5:3,6:1,7:2,8:3,9:1,10:2"},
+        {"follower.replication.throttled.replicas", "*"},
+        {"max.message.bytes", "2147483647"},
+        {"retention.ms", "0"},
+        {"retention.bytes", "-7"},
+        {"retention.bytes", "0"}};
+    struct kafka_client *c = open_topic(w, 1);
+    CHECK(!setting_is(c, "message.format.version", "3.0-IV1"));
+    for (size_t i = 0; i < ARRAY_LEN(accepted); i++) {
+        CHECK(set_setting(c, accepted[i][0], accepted[i][1]) == 0);
+        CHECK(setting_is(c, accepted[i][0], accepted[i][1]));
+    }
+    run_ms(w, 500);
+    const struct stream_settings *s = &stream_named(w, "s")->settings;
+    CHECK(s->record_max == 10 << 20 && s->retention_ms == 60000 && s->retention_bytes == 1);
+}
+
+STORY(an_empty_cleanup_policy_suspends_retention)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    CHECK(set_setting(c, "retention.bytes", "5000") == 0 &&
+          set_setting(c, "cleanup.policy", "") == 0);
+    CHECK(setting_is(c, "cleanup.policy", "") && setting_is(c, "retention.ms", "86400000"));
+    run_ms(w, 500);
+    CHECK(map_stream_retention_ms(stream_named(w, "s")) == RETENTION_FOREVER_MS);
+    CHECK(stream_named(w, "s")->settings.retention_bytes == 0);
+    CHECK(set_setting(c, "cleanup.policy", "delete") == 0);
+    run_ms(w, 500);
+    CHECK(map_stream_retention_ms(stream_named(w, "s")) == 86400000);
+    CHECK(stream_named(w, "s")->settings.retention_bytes == 5000);
+
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.retention_hours = 48;
+    CHECK(set_setting(c, "cleanup.policy", "") == 0);
+    change_stream(w, FRAME_STREAM_UPDATE, &m);
+    CHECK(setting_is(c, "cleanup.policy", "delete") && setting_is(c, "retention.bytes", "-1"));
+}
+
+STORY(timestamps_are_limited_by_the_settings)
+{
+    enum { HOUR_MS = 3600000 };
+    struct kafka_client *c = kafka_dial(w, (open_topic(w, 3)->node + 1) % 3);
+    int64_t now = (int64_t)env_wall_ms(w->env);
+    CHECK(set_setting(c, "message.timestamp.difference.max.ms", "10800000") == 0);
+    CHECK(setting_is(c, "message.timestamp.before.max.ms", "10800000"));
+    run_ms(w, 500);
+    for (int64_t hours = -4; hours <= 4; hours += 2) {
+        CHECK(produce(c, numbered(now + hours * HOUR_MS, 1))->error_code ==
+              (hours % 4 == 0 && hours != 0 ? KAFKA_E_INVALID_TIMESTAMP : 0));
+    }
+    CHECK(set_setting(c, "message.timestamp.after.max.ms", "9223372036854775807") == 0);
+    run_ms(w, 500);
+    CHECK(produce(c, numbered(INT64_MAX, 1))->error_code == 0);
+    CHECK(produce(c, numbered(now, 1))->error_code == 0);
+    struct test_log log = read_log(c, 0);
+    CHECK(log.n == 5 && log.records[3].timestamp_ms == INT64_MAX);
+}
+
+STORY(a_value_that_kafka_refuses_is_refused)
+{
+    char many[4000] = "0:0";
+    for (int i = 1; i < 250; i++) {
+        sprintf(many + strlen(many), ",%d:1", i);
+    }
+    const char *const refused[][2] = {{"retention.ms", "-2"},
+                                      {"retention.ms", ""},
+                                      {"retention.ms", NULL},
+                                      {"max.message.bytes", "2147483648"},
+                                      {"cleanup.policy", "delete,,compact"},
+                                      {"compression.type", "lz4,gzip"},
+                                      {"message.format.version", "new"},
+                                      {"leader.replication.throttled.replicas", "0:"},
+                                      {"leader.replication.throttled.replicas", many},
+                                      {"min.cleanable.dirty.ratio", "nan"}};
     struct kafka_client *c = open_topic(w, 3);
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
         CHECK(set_setting(c, refused[i][0], refused[i][1]) == KAFKA_E_INVALID_CONFIG);
@@ -344,7 +413,10 @@ int main(void)
         cmocka_unit_test(each_topic_of_a_request_has_its_own_outcome),
         cmocka_unit_test(settings_are_those_of_the_stream),
         cmocka_unit_test(whitespace_around_a_value_is_ignored),
-        cmocka_unit_test(a_setting_that_cannot_be_honored_is_refused),
+        cmocka_unit_test(a_value_beyond_the_limits_of_a_stream_is_described_as_sent),
+        cmocka_unit_test(an_empty_cleanup_policy_suspends_retention),
+        cmocka_unit_test(timestamps_are_limited_by_the_settings),
+        cmocka_unit_test(a_value_that_kafka_refuses_is_refused),
         cmocka_unit_test(concurrent_changes_are_validated_against_each_other),
         cmocka_unit_test(records_are_deleted_along_a_chain_of_shards),
         cmocka_unit_test(a_node_stops_while_changes_are_pending),

@@ -1,0 +1,155 @@
+/* Requests for ACLs, quotas, SCRAM users, delegation tokens and transactions, which Sluice lacks.
+ * Tools list them at their start, so a listing gets the response of a Kafka cluster on which the
+ * feature is off or unused. A change is refused with the name of Sluice's counterpart. */
+#include "proto/util/str.h"
+#include "server/kafka/handlers.h"
+
+#define NO_ACLS "No Authorizer is configured: Sluice uses policies instead; see 'sluice policy'"
+#define NO_QUOTAS "Sluice has no client quotas: limit the throughput of streams instead"
+#define NO_SCRAM_USERS "SCRAM credentials are derived from access keys; see 'sluice user'"
+
+/* Kafka, too, lists these only for those who may describe the cluster. */
+static int16_t authorize_listing(struct kafka_call *call)
+{
+    return kafka_call_allowed(call, "sluice:GetClusterStatus", KAFKA_ON_CLUSTER, "")
+               ? KAFKA_E_NONE
+               : KAFKA_E_CLUSTER_AUTHORIZATION_FAILED;
+}
+
+/* ---- ACLs ---- */
+
+void kafka_handle_describe_acls(struct kafka_call *call)
+{
+    struct kafka_describe_acls_response *response = call->response;
+    response->error_code = authorize_listing(call);
+    response->error_message = NULL;
+    if (response->error_code == 0) {
+        response->error_code = KAFKA_E_SECURITY_DISABLED;
+        response->error_message = NO_ACLS;
+    }
+    kafka_call_respond(call);
+}
+
+void kafka_handle_create_acls(struct kafka_call *call)
+{
+    const struct kafka_create_acls_request *request = call->request;
+    struct kafka_create_acls_response *response = call->response;
+    KAFKA_ARRAY(call, response, results, request->n_creations);
+    for (int32_t i = 0; i < response->n_results; i++) {
+        response->results[i].error_code = KAFKA_E_SECURITY_DISABLED;
+        response->results[i].error_message = NO_ACLS;
+    }
+    kafka_call_respond(call);
+}
+
+void kafka_handle_delete_acls(struct kafka_call *call)
+{
+    const struct kafka_delete_acls_request *request = call->request;
+    struct kafka_delete_acls_response *response = call->response;
+    KAFKA_ARRAY(call, response, filter_results, request->n_filters);
+    for (int32_t i = 0; i < response->n_filter_results; i++) {
+        response->filter_results[i].error_code = KAFKA_E_SECURITY_DISABLED;
+        response->filter_results[i].error_message = NO_ACLS;
+    }
+    kafka_call_respond(call);
+}
+
+/* ---- quotas ---- */
+
+void kafka_handle_describe_client_quotas(struct kafka_call *call)
+{
+    struct kafka_describe_client_quotas_response *response = call->response;
+    response->error_code = authorize_listing(call);
+    response->error_message = NULL;
+    kafka_call_respond(call);
+}
+
+void kafka_handle_alter_client_quotas(struct kafka_call *call)
+{
+    const struct kafka_alter_client_quotas_request *request = call->request;
+    struct kafka_alter_client_quotas_response *response = call->response;
+    KAFKA_ARRAY(call, response, entries, request->n_entries);
+    for (int32_t i = 0; i < request->n_entries; i++) {
+        const struct kafka_alter_client_quotas_request_entry_data *in = &request->entries[i];
+        struct kafka_alter_client_quotas_response_entry_data *out = &response->entries[i];
+        out->error_code = KAFKA_E_POLICY_VIOLATION;
+        out->error_message = NO_QUOTAS;
+        KAFKA_ARRAY(call, out, entity, in->n_entity);
+        for (int32_t k = 0; k < in->n_entity; k++) {
+            out->entity[k].entity_type = in->entity[k].entity_type;
+            out->entity[k].entity_name = in->entity[k].entity_name;
+        }
+    }
+    kafka_call_respond(call);
+}
+
+/* ---- credentials ---- */
+
+void kafka_handle_describe_user_scram_credentials(struct kafka_call *call)
+{
+    const struct kafka_describe_user_scram_credentials_request *request = call->request;
+    struct kafka_describe_user_scram_credentials_response *response = call->response;
+    response->error_code = authorize_listing(call);
+    response->error_message = NULL;
+    KAFKA_ARRAY(call, response, results,
+                response->error_code == 0 && request->n_users > 0 ? request->n_users : 0);
+    for (int32_t i = 0; i < response->n_results; i++) {
+        response->results[i].user = request->users[i].name;
+        response->results[i].error_code = KAFKA_E_RESOURCE_NOT_FOUND;
+        response->results[i].error_message = NO_SCRAM_USERS;
+    }
+    kafka_call_respond(call);
+}
+
+void kafka_handle_alter_user_scram_credentials(struct kafka_call *call)
+{
+    const struct kafka_alter_user_scram_credentials_request *request = call->request;
+    struct kafka_alter_user_scram_credentials_response *response = call->response;
+    KAFKA_ARRAY(call, response, results, request->n_deletions + request->n_upsertions);
+    for (int32_t i = 0; i < response->n_results; i++) {
+        response->results[i] = (struct kafka_alter_user_scram_credentials_response_result){
+            i < request->n_deletions ? request->deletions[i].name
+                                     : request->upsertions[i - request->n_deletions].name,
+            KAFKA_E_POLICY_VIOLATION, NO_SCRAM_USERS};
+    }
+    kafka_call_respond(call);
+}
+
+void kafka_handle_describe_delegation_token(struct kafka_call *call)
+{
+    struct kafka_describe_delegation_token_response *response = call->response;
+    response->error_code = KAFKA_E_DELEGATION_TOKEN_AUTH_DISABLED;
+    kafka_call_respond(call);
+}
+
+/* ---- transactions ---- */
+
+void kafka_handle_list_transactions(struct kafka_call *call)
+{
+    static const char *const states[] = {"Empty",        "Ongoing",          "PrepareCommit",
+                                         "PrepareAbort", "CompleteCommit",   "CompleteAbort",
+                                         "Dead",         "PrepareEpochFence"};
+    const struct kafka_list_transactions_request *request = call->request;
+    struct kafka_list_transactions_response *response = call->response;
+    KAFKA_ARRAY(call, response, unknown_state_filters, request->n_state_filters);
+    response->n_unknown_state_filters = 0;
+    for (int32_t i = 0; i < request->n_state_filters; i++) {
+        if (!str_in_list(request->state_filters[i], states, ARRAY_LEN(states))) {
+            response->unknown_state_filters[response->n_unknown_state_filters++] =
+                request->state_filters[i];
+        }
+    }
+    kafka_call_respond(call);
+}
+
+void kafka_handle_describe_transactions(struct kafka_call *call)
+{
+    const struct kafka_describe_transactions_request *request = call->request;
+    struct kafka_describe_transactions_response *response = call->response;
+    KAFKA_ARRAY(call, response, transaction_states, request->n_transactional_ids);
+    for (int32_t i = 0; i < request->n_transactional_ids; i++) {
+        response->transaction_states[i].error_code = KAFKA_E_TRANSACTIONAL_ID_NOT_FOUND;
+        response->transaction_states[i].transactional_id = request->transactional_ids[i];
+    }
+    kafka_call_respond(call);
+}
