@@ -8,6 +8,29 @@ enum { RETRY_AFTER_MS = 50, TRIM_WAIT_MS = 7000, TRIMS_MAX = 1024, NS_PER_MS = 1
 
 static void run_compaction_request(struct shard *s, struct request *r);
 
+static uint64_t count_outside_shards(const struct copy_partition *copy,
+                                     const struct map_partition *p)
+{
+    uint64_t from = 0, records = 0;
+    for (unsigned i = 0; i < p->n_shards && p->shards[i]->has_base; i++) {
+        const struct map_shard *shard = p->shards[i];
+        records += copy_index_count(copy, from, shard->base).records;
+        from = shard->ended ? shard->base + shard->ended_offset : UINT64_MAX;
+    }
+    return records + copy_index_count(copy, from, UINT64_MAX).records;
+}
+
+uint64_t compaction_count_orphans(const struct compactor *c)
+{
+    const struct map_stream *source = partition_link_stream(&c->read.link);
+    uint64_t records = 0;
+    for (uint32_t i = 0; source != NULL && i < c->manifest.n_partitions; i++) {
+        const struct map_partition *p = map_partition(source, c->shard + i * c->n_shards);
+        records += p != NULL ? count_outside_shards(&c->manifest.partitions[i], p) : 0;
+    }
+    return records;
+}
+
 static void add_status(const struct compactor *c, Sluice__CompactionReply *reply)
 {
     for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
@@ -15,6 +38,7 @@ static void add_status(const struct compactor *c, Sluice__CompactionReply *reply
         reply->bytes += c->manifest.partitions[i].bytes;
         reply->tombstones += c->manifest.partitions[i].tombstones;
     }
+    reply->orphaned = compaction_count_orphans(c);
     reply->committed_ms = c->manifest.committed_ms;
     reply->running = c->pass != NULL;
     reply->waits_for_backup = c->waits_for_backup;

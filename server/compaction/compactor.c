@@ -250,6 +250,7 @@ static void tick_compactor(struct compactor *c)
     }
     compaction_retry_trims(c);
     c->lane->metrics.compactors_failing += c->code != 0;
+    c->lane->metrics.compacted_orphans += compaction_count_orphans(c);
     for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
         c->lane->metrics.compacted_bytes += c->manifest.partitions[i].bytes;
     }
@@ -263,6 +264,7 @@ void compaction_tick(struct lane *l)
         }
     }
     l->metrics.compactors_failing = l->metrics.compacted_bytes = 0;
+    l->metrics.compacted_orphans = 0;
     struct compactor *c = l->compaction != NULL ? LIST_FIRST(&l->compaction->compactors) : NULL;
     while (c != NULL) {
         struct compactor *next = LIST_NEXT(c, others);

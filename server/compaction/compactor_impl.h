@@ -129,6 +129,8 @@ void compaction_pass_free(struct compactor *c);
 
 /* ---- compaction_requests.c ---- */
 
+/* Returns how many records of the copy have offsets that no shard of the source has. */
+uint64_t compaction_count_orphans(const struct compactor *c);
 /* Replies to the waiting trims that are complete or have timed out, and sets goals for the rest. */
 void compaction_retry_trims(struct compactor *c);
 void compaction_abort_trims(struct compactor *c);

@@ -19,6 +19,7 @@ void request_fetch(struct request *r, const struct frame *f)
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
     r->accepts = m->accepts;
+    r->log_only = m->log_only;
     r->u.fetch = (struct fetch){ .offset = m->offset, .max_bytes = m->max_bytes, .wait_ms = (uint32_t)min_u64(m->wait_ms, SHARD_WAIT_MAX_MS),
                                  .max_records = m->max_records, .fresh = m->mode == SLUICE__READ_MODE__FRESH, .shared = m->shared, .continued = m->continued,
                                  .from_horizon = m->from_horizon, .previous_ms = m->previous_ms };

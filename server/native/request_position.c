@@ -18,6 +18,8 @@ void request_position(struct request *r, const struct frame *f)
     }
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
+    r->accepts = m->accepts;
+    r->log_only = m->log_only;
     r->u.position.kind = (int)m->kind;
     r->u.position.shared = m->shared;
     r->u.position.time_ms = m->time_ms;

@@ -413,6 +413,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
         return SHARD_BATCHES_NO_MEMORY;
     }
     read->owner = b;
+    read->from_copy = false;
     read->stored = stored;
     read->n = read->n_opened = 0;
     read->bytes = read->stripped = 0;
@@ -457,6 +458,9 @@ int shard_batches_code(const struct shard_batches *b, const char **why)
 uint64_t shard_batches_weight(const struct shard_batches *b, uint64_t from)
 {
     const struct shard_batches_read *read = b->read;
+    if (read->from_copy) {
+        return read->weight;
+    }
     uint64_t bytes = 0, to = read->read.limit;
     for (unsigned i = 0; i < read->n; i++) {
         const uint8_t *batch = read->iov[i].iov_base, *over = batch + read->iov[i].iov_len;

@@ -8,8 +8,9 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/shard/shard.h"
+#include "server/shard/shard_compacted.h"
 #include "server/shard/shard_trim.h"
+#include "server/state/map_compaction.h"
 #include "server/state/shard_origin.h"
 #include "server/tiering/shard/shard_copy.h"
 #include "server/tiering/shard/tier_guard.h"
@@ -253,9 +254,11 @@ static void look_whether_expired(struct shard *s, const struct map_shard *m, uin
     }
     bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended &&
                    now_ms > map_shard_retained_from(m) + retention_ms;
-    if (expired && has_parent(m) && map_stream_delay_at(m->stream, 0) > 0) {
-        expired = false; /* a restored ancestor can have a longer delay, and must go first */
+    if (expired && has_parent(m) &&
+        (map_stream_delay_at(m->stream, 0) > 0 || map_stream_copy(s->lane->map, m->stream) != NULL)) {
+        expired = false; /* an ancestor with a longer delay or compacted records must go first */
     }
+    expired = expired && shard_compacted_is_empty(s);
     if (expired != s->expired) {
         s->expired = expired;
         lane_status_changed(s->lane);

@@ -1,7 +1,7 @@
 /* shard_fetch.c: reading records: committed ones only, as whole batches.
  *
  *   shard_fetch   stale replica -> STALE; mode fresh -> one quorum round first
- *   step          below the first readable offset -> EXPIRED; below the end -> read; at or beyond the end -> wait for records, at most wait_ms
+ *   step          below the first readable offset -> the compacted copy, or EXPIRED; below the end -> read; at or beyond the end -> wait for records, at most wait_ms
  *   start_read    no room for the answer in the lane's memory (shard_batches.h) -> waits for it, then steps again
  *   read_done     the batches, opened or pinned in the journal's memory, are the answer's payload; given back when it was sent
  *
@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "proto/base.h"
-#include "server/shard/shard.h"
+#include "server/shard/shard_compacted.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
@@ -140,11 +140,11 @@ static void fail(struct shard *s, struct request *r, int code, const char *why, 
     request_error(r, code, why, node, code == SLUICE_E_BUSY ? 1000 : 0);
 }
 
-static void fail_expired(struct shard *s, struct request *r)
+static void fail_expired(struct shard *s, struct request *r, uint64_t horizon)
 {
     char why[120];
     snprintf(why, sizeof why, "offset %llu is before the trim horizon %llu",
-             (unsigned long long)r->u.fetch.offset, (unsigned long long)shard_first_readable(s));
+             (unsigned long long)r->u.fetch.offset, (unsigned long long)horizon);
     fail(s, r, SLUICE_E_EXPIRED, why, 0);
 }
 
@@ -175,40 +175,57 @@ static uint64_t limit_from(const struct shard *s, const struct fetch *f, uint64_
     return f->max_records != 0 ? min_u64(s->state.next, offset + f->max_records) : s->state.next;
 }
 
+static void read_failed(struct shard *s, struct request *r, int code, const char *why)
+{
+    struct fetch *f = &r->u.fetch;
+    struct shard_batches *b = &f->batches;
+    uint64_t horizon = b->read->from_copy ? b->read->horizon : shard_first_readable(s);
+    bool retries = shard_compacted_retries(b, r, code);
+    if (!retries && code == SLUICE_E_EXPIRED && f->from_horizon && f->offset < horizon) {
+        f->offset = horizon;
+        f->previous_ms = 0;
+        retries = true;
+    }
+    if (retries) {
+        shard_batches_end(b);
+        step(s, r, false);
+    } else if (code == SLUICE_E_EXPIRED && why == NULL) {
+        fail_expired(s, r, horizon);
+    } else {
+        fail(s, r, code, why, code == SLUICE_E_STALE || code == SLUICE_E_CORRUPT ? leader_node(s) : 0);
+    }
+}
+
 static void read_done(struct shard_batches *b)
 {
     struct request *r = container_of(b, struct request, u.fetch.batches);
     struct shard *s = r->shard_at;
     const char *why;
     int code = shard_batches_code(b, &why);
-    if (code == SLUICE_E_EXPIRED && r->u.fetch.from_horizon && r->u.fetch.offset < shard_first_readable(s)) {
-        shard_batches_end(b);
-        step(s, r, false); /* the horizon moved on while it was read */
-        return;
-    }
-    if (code == SLUICE_E_EXPIRED) {
-        fail_expired(s, r);
-        return;
-    }
     if (code != 0) {
-        fail(s, r, code, why, code == SLUICE_E_STALE || code == SLUICE_E_CORRUPT ? leader_node(s) : 0);
+        read_failed(s, r, code, why);
         return;
     }
     const struct shard_batches_read *read = b->read;
+    uint64_t records = read->from_copy ? read->records : read->read.next_offset - r->u.fetch.offset;
     struct lane_metrics *m = &s->lane->metrics;
     shard_used_read(s, &s->usage, 0, b, r->u.fetch.offset);
     if (r->u.fetch.shared) {
         quota_take(&s->read_payload, min_u64(shard_batches_weight(b, r->u.fetch.offset), SHARD_FETCH_BYTES_MAX), env_now_ms(s->lane->env));
     }
     s->read_bytes += read->bytes;
-    s->read_records += read->read.next_offset - r->u.fetch.offset;
+    s->read_records += records;
     m->fetch_bytes_total += read->bytes;
-    m->fetch_records_total += read->read.next_offset - r->u.fetch.offset;
+    m->fetch_records_total += records;
     metrics_observe(&m->fetch_latency, env_now_ns(s->lane->env) - r->arrived_ns);
     end_timer(r);
     Sluice__FetchReply reply = SLUICE__FETCH_REPLY__INIT;
     fill_reply(s, &reply, read->read.next_offset);
-    if (reply.next_offset < s->state.next) {
+    /* A reader skips what precedes first_offset, so a trim during the read must not raise it. */
+    reply.first_offset = read->from_copy ? read->horizon : min_u64(reply.first_offset, r->u.fetch.offset);
+    if (read->from_copy) {
+        reply.millis_behind = shard_compacted_millis_behind(s, reply.next_offset, read->arrival_ms);
+    } else if (reply.next_offset < s->state.next) {
         reply.following_offset = batch_log_reach(s->batches, reply.next_offset, wanted_bytes(&r->u.fetch), limit_from(s, &r->u.fetch, reply.next_offset));
     }
     request_answer_body(r, FRAME_FETCH_REPLY, &reply, read->iov, read->n, release);
@@ -218,6 +235,16 @@ static void start_read(struct shard *s, struct request *r)
 {
     struct fetch *f = &r->u.fetch;
     if (shard_batches_read(&f->batches, r->conn_id, f->offset, wanted_bytes(f), limit_from(s, f, f->offset)) == SHARD_BATCHES_NO_MEMORY) {
+        fail(s, r, SLUICE_E_MEMORY, NULL, 0);
+    }
+}
+
+static void start_compacted_read(struct shard *s, struct request *r)
+{
+    struct fetch *f = &r->u.fetch;
+    f->batches.from_horizon = f->from_horizon;
+    if (shard_compacted_read(&f->batches, r->conn_id, f->offset, wanted_bytes(f), f->max_records) ==
+        SHARD_BATCHES_NO_MEMORY) {
         fail(s, r, SLUICE_E_MEMORY, NULL, 0);
     }
 }
@@ -264,12 +291,16 @@ static void step(struct shard *s, struct request *r, bool may_wait)
         return;
     }
     uint64_t first = shard_first_readable(s);
+    if (f->offset < first && shard_compacted_serves(s, r)) {
+        start_compacted_read(s, r);
+        return;
+    }
     if (f->offset < first && f->from_horizon) {
         f->offset = first;
         f->previous_ms = 0;
     }
     if (f->offset < first) {
-        fail_expired(s, r);
+        fail_expired(s, r, first);
         return;
     }
     if (f->offset < s->state.next) {
@@ -286,7 +317,7 @@ static void step(struct shard *s, struct request *r, bool may_wait)
     if (f->offset == s->state.next) {
         answer_empty(s, r);
     } else if ((s->lane->node->settings.test_disable_server & SERVER_RULE_F28) != 0) {
-        fail_expired(s, r);
+        fail_expired(s, r, first);
     } else if (s->ready) {
         group_fresh_read(s->group, &r->fresh, beyond_confirmed);
     } else {

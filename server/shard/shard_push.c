@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/shard/shard.h"
+#include "server/shard/shard_compacted.h"
 #include "server/shard/shard_settings.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
@@ -38,6 +38,7 @@ struct subscription {
     struct push_place *place;       /* NULL: it lost it, or it is ending */
     struct request *request;
     uint64_t id, consumer, offset;
+    uint64_t arrival_ms;            /* among compacted records: of the next one; 0: unknown */
     int64_t credit;                 /* below 0 by no more than a batch */
     uint32_t heartbeat_ms;
     uint64_t pushed_ms;             /* when the last push went */
@@ -84,6 +85,9 @@ static void end(struct subscription *u, int code, const char *why)
         u->why = why != NULL ? why : sluice_error_text(code);
         bool elsewhere = sluice_error_retry(code) == SLUICE_RETRY_ELSEWHERE && s->group != NULL && !s->leading;
         u->leader = elsewhere ? raft_id_node(group_leader(s->group)) : 0;
+        if (code == SLUICE_E_EXPIRED && u->place != NULL) { /* it may subscribe again at once */
+            u->place->began_ms -= SHARD_PUSH_IN_USE_MS;
+        }
         leave_place(u);
     }
     step(u);
@@ -113,7 +117,9 @@ static void fill(const struct subscription *u, Sluice__Push *m)
     m->next_offset = u->offset;
     m->previous_ms = shard_previous_ms(s, u->offset);
     m->end_offset = s->state.next;
-    m->millis_behind = shard_millis_behind(s, u->offset);
+    m->millis_behind = u->arrival_ms != 0
+                           ? shard_compacted_millis_behind(s, u->offset, u->arrival_ms)
+                           : shard_millis_behind(s, u->offset);
     if (u->end == 0 && shard_shows_closed(s) && u->offset >= s->state.next) {
         m->closed = true;
         m->children = s->state.children;
@@ -155,8 +161,9 @@ static void read_done(struct shard_batches *b)
     const char *why;
     int code = shard_batches_code(b, &why);
     if (code != 0 || u->gone || u->end != 0) {
+        bool retries = code != 0 && shard_compacted_retries(b, u->request, code);
         shard_batches_end(b);
-        if (code != 0) {
+        if (code != 0 && !retries) {
             end(u, code, why);
         } else {
             step(u);
@@ -164,7 +171,9 @@ static void read_done(struct shard_batches *b)
         return;
     }
     const struct shard_batches_read *read = b->read;
-    uint64_t now = env_now_ms(s->lane->env), records = read->read.next_offset - u->offset;
+    uint64_t now = env_now_ms(s->lane->env);
+    uint64_t records = read->from_copy ? read->records : read->read.next_offset - u->offset;
+    u->arrival_ms = read->from_copy ? read->arrival_ms : 0;
     u->credit -= (int64_t)read->bytes;
     shard_used_read(s, &u->place->usage, u->consumer, b, u->offset);
     if (shard_limited(s)) {
@@ -194,11 +203,13 @@ static void refused(struct shard_batches *b, int code, const char *why)
     end(container_of(b, struct subscription, batches), code, why);
 }
 
-static void read_more(struct subscription *u)
+static void read_more(struct subscription *u, bool compacted)
 {
     struct shard *s = u->shard;
     uint64_t want = min_u64((uint64_t)u->credit, shard_limited(s) ? SHARD_PUSH_LIMITED_BYTES : SHARD_PUSH_BYTES);
-    switch (shard_batches_read(&u->batches, u->request->conn_id, u->offset, want, s->state.next)) {
+    uint64_t connection = u->request->conn_id;
+    switch (compacted ? shard_compacted_read(&u->batches, connection, u->offset, want, 0)
+                      : shard_batches_read(&u->batches, connection, u->offset, want, s->state.next)) {
     case SHARD_BATCHES_NO_MEMORY: end(u, SLUICE_E_MEMORY, NULL); break;
     case SHARD_BATCHES_WAITS: step(u); break; /* heartbeats meanwhile */
     case SHARD_BATCHES_READS: break;
@@ -232,7 +243,8 @@ static void step(struct subscription *u)
     bool serving = s->ready && s->phase == SHARD_RUNNING;
     group_note_reader(s->group);
     if (serving && !shard_batches_waits(&u->batches)) {
-        if (u->offset < shard_first_readable(s)) {
+        bool below_log = u->offset < shard_first_readable(s);
+        if (below_log && !shard_compacted_serves(s, u->request)) {
             end(u, SLUICE_E_EXPIRED, NULL);
             return;
         }
@@ -243,7 +255,7 @@ static void step(struct subscription *u)
         if (u->offset < s->state.next && u->credit > 0) {
             uint64_t rate_ms = shard_limited(s) ? quota_wait_ms(&u->place->bytes, 1, now) : 0;
             if (rate_ms == 0) {
-                read_more(u);
+                read_more(u, below_log);
                 return;
             }
             wait_ms = min_u64(wait_ms, rate_ms);
@@ -363,7 +375,7 @@ static void begin(struct shard *s, struct request *r)
     r->release = release;
     u->away = true;
     Sluice__SubscribeReply reply = SLUICE__SUBSCRIBE_REPLY__INIT;
-    reply.first_offset = shard_first_readable(s);
+    reply.first_offset = min_u64(shard_first_readable(s), u->offset);
     reply.end_offset = s->state.next;
     reply.shard_created_s = s->state.identity.created_s;
     request_answer(r, FRAME_SUBSCRIBE_REPLY, &reply);
@@ -381,7 +393,7 @@ static void take(struct shard *s, struct request *r)
                       0, old ? 50 : 0);
         return;
     }
-    if (q->offset < shard_first_readable(s)) {
+    if (q->offset < shard_first_readable(s) && !shard_compacted_serves(s, r)) {
         request_error(r, SLUICE_E_EXPIRED, NULL, 0, 0);
         return;
     }

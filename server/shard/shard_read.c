@@ -5,7 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/seqno.h"
-#include "server/shard/shard.h"
+#include "server/shard/shard_compacted.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 
@@ -100,12 +100,16 @@ static uint64_t entries_behind(const struct shard *s, uint64_t *bytes)
     return behind;
 }
 
-static void answer_position(struct shard *s, struct request *r, uint64_t offset)
+void shard_send_position(struct shard *s, struct request *r,
+                         const struct shard_compacted_position *p)
 {
     Sluice__PositionReply reply = SLUICE__POSITION_REPLY__INIT;
-    reply.offset = offset;
-    reply.previous_ms = shard_previous_ms(s, offset);
-    reply.first_offset = shard_first_readable(s);
+    reply.offset = p->offset;
+    reply.previous_ms = shard_previous_ms(s, p->offset);
+    reply.first_offset = p->horizon;
+    reply.absent = p->absent;
+    reply.orphaned = p->orphaned;
+    reply.reads_copy = true;
     reply.end_offset = s->state.next;
     reply.timestamp_ms = r->u.position.found_ms;
     reply.closed = shard_shows_closed(s);
@@ -117,11 +121,21 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.read_records = s->read_records;
     reply.read_bytes = s->read_bytes;
     reply.entries_behind = entries_behind(s, &reply.bytes_behind);
-    reply.millis_behind = shard_millis_behind(s, offset);
+    reply.millis_behind = p->millis_behind;
     uint64_t subscribed[CONSUMERS_MAX];
     reply.subscribed = subscribed;
     reply.n_subscribed = shard_push_list_consumers(s, subscribed, ARRAY_LEN(subscribed));
     request_answer(r, FRAME_POSITION_REPLY, &reply);
+}
+
+static void answer_position(struct shard *s, struct request *r, uint64_t offset)
+{
+    if (!shard_compacted_find(s, r, offset)) {
+        const struct shard_compacted_position p = {.offset = offset,
+                                                   .horizon = shard_first_readable(s),
+                                                   .millis_behind = shard_millis_behind(s, offset)};
+        shard_send_position(s, r, &p);
+    }
 }
 
 void shard_reply_position(struct shard *s, struct request *r, uint64_t offset)
@@ -191,7 +205,7 @@ static void at_sequence(struct shard *s, struct request *r, bool sure)
         return;
     }
     uint64_t first = shard_first_readable(s);
-    if (offset < first) {
+    if (offset < first && !shard_compacted_serves(s, r)) {
         request_error(r, SLUICE_E_EXPIRED, NULL, 0, 0);
         return;
     }

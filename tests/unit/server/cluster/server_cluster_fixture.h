@@ -236,7 +236,7 @@ static inline size_t client_buffer(struct env_conn *conn, void **base) { return 
 static inline void check_batches(const uint8_t *payload, size_t n)
 {
     for (size_t pos = 0; pos < n; pos += get_u32(payload + pos + 4)) {
-        CHECK(n - pos > BATCH_HEADER_SIZE && get_u32(payload + pos + 4) <= n - pos && batch_body_ok(payload + pos, get_u32(payload + pos + 4)));
+        CHECK(n - pos >= BATCH_HEADER_SIZE && get_u32(payload + pos + 4) <= n - pos && batch_body_ok(payload + pos, get_u32(payload + pos + 4)));
     }
 }
 

@@ -1,0 +1,382 @@
+/* See live_query.h.
+ *
+ * The log's first offset is known before the copy is queried. A generation is committed before its
+ * source is trimmed, so the copy then covers all that compaction has taken from the log (K14). */
+#include "server/compaction/live_query.h"
+
+#include "server/partition/copy_read.h"
+#include "server/shard/shard.h"
+
+enum {
+    RUNNING_MAX = 8, /* per lane; each holds one reply of the copy and one of its own */
+    QUEUED_MAX = 4096,
+    QUEUE_WAIT_MS = 10000,
+    RESTARTS_MAX = 8, /* because a pass has replaced the generation */
+    SCAN_READ_BYTES = 256 << 10,
+    SCAN_BYTES_MAX = 32 << 20
+};
+
+struct live_query {
+    STAILQ_ENTRY(live_query) queued;
+    struct shard *shard;
+    struct live_request request;
+    struct live_result result;
+    struct copy_read read;
+    uint64_t began_ms;
+    bool running;
+    uint64_t base;
+    unsigned restarts;
+    uint64_t generation;    /* the position limit that `records_below` belongs to */
+    uint64_t records_below; /* of the partition, below the log */
+    uint64_t scanned_bytes;
+};
+
+struct live_queue {
+    STAILQ_HEAD(, live_query) waiting;
+    unsigned n_running, n_waiting;
+};
+
+static void begin_query(struct lane *l, void *arg);
+static void locate_start(struct live_query *q);
+
+static struct live_query *live_query_of(struct copy_read *read)
+{
+    return container_of(read, struct live_query, read);
+}
+
+/* Returns NULL if the lane's map is older than the shard's log, as after a start. */
+static const struct map_shard *find_current_shard(const struct shard *s)
+{
+    const struct cluster_map *map = s->lane->map;
+    const struct map_shard *m = map != NULL ? cluster_map_shard_by_group(map, s->group_id) : NULL;
+    return m != NULL && m->stream->settings.version >= s->state.settings.version ? m : NULL;
+}
+
+bool live_query_applies(const struct shard *s)
+{
+    if (s->direct >= DIRECT_PUTS) {
+        return false;
+    }
+    const struct map_shard *m = find_current_shard(s);
+    return m == NULL || map_stream_compacts(s->lane->map, m->stream) ||
+           map_stream_copy(s->lane->map, m->stream) != NULL;
+}
+
+bool live_query_reports_orphans(const struct shard *s)
+{
+    const struct map_shard *m = find_current_shard(s);
+    return m != NULL && m == m->stream->shards && copy_may_have_orphans(m->stream) &&
+           map_stream_copy(s->lane->map, m->stream) != NULL;
+}
+
+/* ---- the end ---- */
+
+static void release_slot(struct lane *l)
+{
+    struct live_queue *queue = l->live_queue;
+    struct live_query *next = STAILQ_FIRST(&queue->waiting);
+    if (next != NULL) {
+        STAILQ_REMOVE_HEAD(&queue->waiting, queued);
+        queue->n_waiting--;
+        next->running = true;
+        lane_run(l, begin_query, next);
+    } else if (--queue->n_running == 0) {
+        free(queue);
+        l->live_queue = NULL;
+    }
+}
+
+static void end_query(struct live_query *q, int code, const char *err)
+{
+    struct shard *s = q->shard;
+    if (q->running) {
+        release_slot(s->lane);
+    }
+    q->result.code = code;
+    q->result.err = err;
+    q->request.done(s, &q->request, &q->result);
+    live_batches_deinit(&q->result.batches);
+    front_client_close(q->read.link.client);
+    free(q);
+    shard_unpin(s);
+}
+
+/* Returns true if it has ended or restarted the query. Most errors of the copy, such as NOT_LEADER,
+ * would mislead the reader about its own shard. */
+static bool handle_error(struct live_query *q, int code)
+{
+    if (q->shard->phase != SHARD_RUNNING || q->shard->lane->closing) {
+        end_query(q, q->shard->remove ? SLUICE_E_NOT_LEADER : SLUICE_E_SHUTTING_DOWN, NULL);
+        return true;
+    }
+    if (code == SLUICE_E_EXPIRED && q->restarts++ < RESTARTS_MAX) {
+        locate_start(q);
+        return true;
+    }
+    switch (code) {
+    case SLUICE_E_OK:
+        return false;
+    case SLUICE_E_KEY_NOT_FOUND:
+    case SLUICE_E_KEY_DISABLED:
+    case SLUICE_E_KEY_STATE:
+    case SLUICE_E_KEY_UNAVAILABLE:
+    case SLUICE_E_MEMORY:
+    case SLUICE_E_BUSY:
+        end_query(q, code, NULL);
+        return true;
+    case SLUICE_E_CORRUPT:
+        end_query(q, code, "the stream's compacted copy is damaged");
+        return true;
+    default:
+        end_query(q, SLUICE_E_NOT_READY, "the stream's compacted copy is unavailable");
+        return true;
+    }
+}
+
+/* A copy that ends before the log has lost later records to retention, and these may have deleted
+ * its keys. None of it is readable then. */
+static void set_horizon(struct live_query *q)
+{
+    const Sluice__CompactionReply *copy = &q->read.located;
+    bool usable = copy->start < copy->end && copy->end >= q->read.limit;
+    uint64_t start = usable ? max_u64(copy->start, q->base) : q->read.limit;
+    q->result.horizon = min_u64(start, q->read.limit) - q->base;
+}
+
+/* ---- batches ---- */
+
+static void begin_batches(struct live_query *q, uint64_t offset)
+{
+    const struct shard_state *state = &q->shard->state;
+    struct batch_header like = {.shard = state->identity.shard,
+                                .time_ms = q->read.located.newest_ms,
+                                .settings_version = state->settings.version};
+    memcpy(like.stream_id, state->identity.stream_id, sizeof like.stream_id);
+    live_batches_init(&q->result.batches, &q->request.reply, &like, offset);
+}
+
+static bool next_record(struct live_query *q, struct stored_records *records,
+                        struct stored_record *r, uint64_t *offset)
+{
+    bool found = records != NULL && stored_records_next(records, r);
+    if (found) {
+        *offset = min_u64(r->offset, q->read.limit) - q->base;
+    } else if (records == NULL || copy_read_at_end(&q->read)) {
+        *offset = q->request.log_first;
+    } else {
+        *offset = q->result.batches.next_offset;
+    }
+    return found && r->offset < q->read.limit;
+}
+
+static void on_batch_records(struct copy_read *read, int code, struct stored_records *records)
+{
+    struct live_query *q = live_query_of(read);
+    if (handle_error(q, code)) {
+        return;
+    }
+    struct stored_record r;
+    uint64_t offset;
+    bool more = next_record(q, records, &r, &offset), dense = q->request.reply.dense;
+    begin_batches(q, dense ? offset : q->request.offset);
+    bool refused = dense && offset > q->request.offset && (!more || !q->request.from_horizon);
+    q->result.horizon = dense ? offset : q->result.horizon;
+    while (more && !refused) {
+        r.record.offset = offset;
+        q->result.arrival_ms = r.arrival_ms;
+        more = live_batches_add(&q->result.batches, &r.record, &r.extras, r.arrival_ms) &&
+               next_record(q, records, &r, &offset);
+    }
+    if (records != NULL && records->damaged) {
+        handle_error(q, SLUICE_E_CORRUPT);
+    } else if (refused) {
+        end_query(q, SLUICE_E_EXPIRED,
+                  "compaction has removed the record at this offset, and this client cannot skip "
+                  "it: upgrade the client to read the records that follow");
+    } else {
+        end_query(q, live_batches_finish(&q->result.batches, offset), NULL);
+    }
+}
+
+static void on_batches_located(struct copy_read *read, int code, struct stored_records *records)
+{
+    (void)records;
+    struct live_query *q = live_query_of(read);
+    if (handle_error(q, code)) {
+        return;
+    }
+    set_horizon(q);
+    if (q->request.offset < q->result.horizon) {
+        end_query(q, SLUICE_E_EXPIRED, NULL);
+    } else {
+        copy_read_fetch(read, on_batch_records);
+    }
+}
+
+/* ---- orphans ---- */
+
+static void count_orphans(struct live_query *q);
+
+static void on_orphans_counted(struct copy_read *read, int code, struct stored_records *records)
+{
+    (void)records;
+    struct live_query *q = live_query_of(read);
+    if (!handle_error(q, code)) {
+        q->result.orphaned += read->located.orphaned;
+        read->link.partition++;
+        count_orphans(q);
+    }
+}
+
+/* Shard i of the copy has partition i, and reports the sum of all its partitions. */
+static void count_orphans(struct live_query *q)
+{
+    const struct map_shard *copy = partition_link_copy(&q->read.link);
+    if (q->request.counts_orphans && copy != NULL && copy->shard == q->read.link.partition) {
+        copy_read_locate(&q->read, on_orphans_counted);
+    } else {
+        end_query(q, 0, NULL);
+    }
+}
+
+/* ---- searches ---- */
+
+/* `r` is NULL if no record matches. */
+static void finish_search(struct live_query *q, const struct stored_record *r)
+{
+    struct live_result *result = &q->result;
+    result->offset = q->request.log_first;
+    if (r != NULL) {
+        uint64_t before = q->read.located.records_before + q->read.skipped;
+        uint64_t offsets = q->read.limit - r->offset;
+        uint64_t records = q->records_below - min_u64(before, q->records_below);
+        result->offset = r->offset - q->base;
+        result->timestamp_ms = r->timestamp_ms;
+        result->arrival_ms = r->arrival_ms;
+        result->records =
+            copy_read_has_counts(&q->read) ? min_u64(max_u64(records, 1), offsets) : offsets;
+    }
+    q->read.link.partition = 0;
+    count_orphans(q);
+}
+
+static bool record_matches(const struct live_query *q, const struct stored_record *r)
+{
+    if (q->request.goal == LIVE_TIMESTAMP) {
+        return r->timestamp_ms >= q->read.time_ms || q->scanned_bytes >= SCAN_BYTES_MAX;
+    }
+    return q->request.goal == LIVE_OFFSET || r->arrival_ms >= q->request.time_ms;
+}
+
+static void on_search_records(struct copy_read *read, int code, struct stored_records *records)
+{
+    struct live_query *q = live_query_of(read);
+    if (handle_error(q, code)) {
+        return;
+    }
+    struct stored_record r;
+    while (records != NULL && stored_records_next(records, &r)) {
+        if (r.offset >= read->limit || record_matches(q, &r)) {
+            finish_search(q, r.offset < read->limit ? &r : NULL);
+            return;
+        }
+        read->skipped++;
+    }
+    if (records == NULL) {
+        finish_search(q, NULL);
+    } else if (records->damaged) {
+        handle_error(q, SLUICE_E_CORRUPT);
+    } else {
+        q->scanned_bytes += read->bytes;
+        read->max_bytes = SCAN_READ_BYTES;
+        copy_read_fetch(read, on_search_records);
+    }
+}
+
+static void on_search_located(struct copy_read *read, int code, struct stored_records *records)
+{
+    (void)records;
+    struct live_query *q = live_query_of(read);
+    bool replaced = code == 0 && read->located.position_limit != q->generation;
+    if (!handle_error(q, replaced ? SLUICE_E_EXPIRED : code)) {
+        copy_read_fetch(read, on_search_records);
+    }
+}
+
+static void on_range_located(struct copy_read *read, int code, struct stored_records *records)
+{
+    (void)records;
+    struct live_query *q = live_query_of(read);
+    if (handle_error(q, code)) {
+        return;
+    }
+    set_horizon(q);
+    q->generation = read->located.position_limit;
+    q->records_below = read->located.live_records;
+    uint64_t hint = q->request.goal == LIVE_ARRIVAL     ? read->located.arrival_offset
+                    : q->request.goal == LIVE_TIMESTAMP ? read->located.time_offset
+                                                        : q->base + q->request.offset;
+    read->offset = max_u64(hint, q->base + q->result.horizon);
+    if (read->offset < read->limit) {
+        copy_read_locate(read, on_search_located);
+    } else {
+        finish_search(q, NULL);
+    }
+}
+
+/* ---- the beginning ---- */
+
+static void locate_start(struct live_query *q)
+{
+    struct copy_read *read = &q->read;
+    if (q->request.goal == LIVE_BATCHES) {
+        read->offset = q->base + q->request.offset;
+        read->max_bytes = (uint32_t)(q->request.reply.max_bytes / 2); /* they are compressed */
+        copy_read_locate(read, on_batches_located);
+    } else {
+        read->offset = 0;
+        copy_read_locate(read, on_range_located);
+    }
+}
+
+static void begin_query(struct lane *l, void *arg)
+{
+    struct live_query *q = arg;
+    const struct map_shard *m = find_current_shard(q->shard);
+    bool overdue = !q->running || env_now_ms(l->env) - q->began_ms > QUEUE_WAIT_MS;
+    bool known = m != NULL && m->has_base;
+    if (handle_error(q, overdue ? SLUICE_E_BUSY : known ? 0 : SLUICE_E_NOT_READY) || !known) {
+        return;
+    }
+    /* The reader was authorized for its own request, which may permit no fetch of the copy. */
+    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
+    struct front_client *client = front_client_open_for_lane(l, &node, m->stream->account);
+    q->base = m->base;
+    q->read.link = partition_link_make(l, client, m->stream->id, m->partition);
+    q->read.limit = m->base + q->request.log_first;
+    q->read.time_ms = (int64_t)min_u64(q->request.time_ms, INT64_MAX);
+    locate_start(q);
+}
+
+void live_query_start(struct shard *s, const struct live_request *request)
+{
+    struct lane *l = s->lane;
+    if (l->live_queue == NULL) {
+        l->live_queue = xcalloc(1, sizeof *l->live_queue);
+        STAILQ_INIT(&l->live_queue->waiting);
+    }
+    struct live_queue *queue = l->live_queue;
+    struct live_query *q = xmalloc(sizeof *q);
+    *q = (struct live_query){.shard = s,
+                             .request = *request,
+                             .began_ms = env_now_ms(l->env),
+                             .running = queue->n_running < RUNNING_MAX};
+    shard_pin(s);
+    queue->n_running += q->running;
+    if (q->running || queue->n_waiting == QUEUED_MAX) {
+        lane_run(l, begin_query, q);
+    } else {
+        STAILQ_INSERT_TAIL(&queue->waiting, q, queued);
+        queue->n_waiting++;
+    }
+}
