@@ -30,10 +30,13 @@ static struct kafka_offsets_query *query_of(struct partition_link *link)
 
 static void finish_query(struct kafka_offsets_query *q, int code)
 {
-    const struct kafka_offsets result = {
-        .code = code,
-        .start = code == 0 ? q->result.start : -1,
-        .end = code == 0 && q->kind != KAFKA_OFFSETS_START ? q->result.end : -1};
+    const struct kafka_offsets *found = &q->result;
+    bool has_end = code == 0 && q->kind != KAFKA_OFFSETS_START;
+    int64_t start = found->end >= 0 && found->end < found->start ? found->end : found->start;
+    const struct kafka_offsets result = {.code = code,
+                                         .start = code == 0 ? start : -1,
+                                         .end = has_end ? found->end : -1,
+                                         .limit = has_end ? found->limit : -1};
     kafka_offsets_cb cb = q->cb;
     void *user = q->user;
     free(q);
@@ -51,6 +54,41 @@ static void confirm_map(struct kafka_offsets_query *q, const char *name, map_con
 
 /* ---- the end ---- */
 
+/* `base` and `records` are those of the last shard, or else the idle partition's end and 0. */
+static void set_end(struct kafka_offsets_query *q, uint64_t base, uint64_t records)
+{
+    const struct map_partition *p = partition_link_partition(&q->link);
+    uint64_t end = base + records;
+    q->result.limit = (int64_t)end;
+    if (records == 0 && p != NULL) {
+        end = min_u64(end, map_partition_reported_end(partition_link_stream(&q->link), p, 0));
+    }
+    q->result.end = (int64_t)end;
+}
+
+static void on_copy_end(struct partition_link *link, const struct front_shard_result *r)
+{
+    struct kafka_offsets_query *q = query_of(link);
+    if (r->code == 0) {
+        uint64_t end = ((const Sluice__CompactionReply *)r->reply)->end;
+        q->result.end =
+            (int64_t)max_u64((uint64_t)q->result.end, min_u64(end, (uint64_t)q->result.limit));
+    }
+    finish_query(q, r->code);
+}
+
+/* A restored copy can be ahead of its source, and so have records in the gap. */
+static void finish_with_end(struct kafka_offsets_query *q)
+{
+    const struct map_shard *copy =
+        q->result.end < q->result.limit ? partition_link_copy(&q->link) : NULL;
+    if (copy != NULL) {
+        partition_link_locate(&q->link, copy, 0, 0, on_copy_end);
+    } else {
+        finish_query(q, 0);
+    }
+}
+
 static void on_shard_end(struct partition_link *link, const struct front_shard_result *r)
 {
     struct kafka_offsets_query *q = query_of(link);
@@ -59,8 +97,8 @@ static void on_shard_end(struct partition_link *link, const struct front_shard_r
         finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_READY);
         return;
     }
-    q->result.end = (int64_t)(q->base + reply->end_offset);
-    finish_query(q, 0);
+    set_end(q, q->base, reply->end_offset);
+    finish_with_end(q);
 }
 
 static void on_idle_confirmed(int code, void *user)
@@ -81,16 +119,16 @@ static void find_end(struct kafka_offsets_query *q)
     const struct map_shard *shard = p != NULL ? map_partition_end_shard(p) : NULL;
     if (p == NULL) {
         finish_query(q, SLUICE_E_NOT_FOUND);
-    } else if (q->kind == KAFKA_OFFSETS_START || q->result.end >= 0) {
-        finish_query(q, 0);
+    } else if (q->result.end >= 0 || (q->kind == KAFKA_OFFSETS_START && shard != NULL)) {
+        finish_with_end(q);
     } else if (shard != NULL) {
         q->base = shard->base;
         partition_link_position(&q->link, shard, SLUICE__POSITION__KIND__LATEST, 0, on_shard_end);
-    } else if (!q->map_confirmed) {
+    } else if (q->kind != KAFKA_OFFSETS_START && !q->map_confirmed) {
         confirm_map(q, NULL, on_idle_confirmed);
     } else {
-        q->result.end = (int64_t)p->end;
-        finish_query(q, 0);
+        set_end(q, p->end, 0);
+        finish_with_end(q);
     }
 }
 
@@ -132,7 +170,7 @@ static void find_start_in_copy(struct kafka_offsets_query *q)
     const struct map_shard *copy = partition_link_copy(&q->link);
     if (q->result.start > 0 && copy != NULL) {
         partition_link_locate(&q->link, copy, 0, 0, on_copy_range);
-    } else if (q->result.start > 0 && s != NULL && s->settings.cleanup == CLEANUP_COMPACT) {
+    } else if (q->result.start > 0 && s != NULL && map_stream_compacts(q->link.lane->map, s)) {
         confirm_map(q, internal_stream_name_by_id(INTERNAL_COMPACTED_COPY, s->id).text,
                     on_copy_confirmed);
     } else {
@@ -154,7 +192,7 @@ static void on_shard_start(struct partition_link *link, const struct front_shard
         q->result.start = (int64_t)(q->base + reply->first_offset);
     }
     if (!reply->closed) {
-        q->result.end = (int64_t)(q->base + reply->end_offset);
+        set_end(q, q->base, reply->end_offset);
     }
     /* A later shard may have deleted records while this one keeps older ones. The start follows the
      * last deleted record, except under compaction, which must copy everything that is left. */
@@ -204,7 +242,7 @@ struct kafka_offsets_query *kafka_offsets_query(struct lane *l, struct front_cli
     *q = (struct kafka_offsets_query){
         .link = partition_link_make(l, client, request->stream_id, request->partition),
         .kind = request->kind,
-        .result = {.start = -1, .end = -1},
+        .result = {.start = -1, .end = -1, .limit = -1},
         .cb = cb,
         .user = user};
     lane_run(l, start_query, q);

@@ -25,8 +25,9 @@ struct kafka_offsets_request {
 
 /* Values that were not requested are -1. */
 struct kafka_offsets {
-    int code; /* 0 or a SLUICE_E_ code, which kafka_shard_error(code, false) translates */
-    int64_t start, end;
+    int code;           /* 0 or a SLUICE_E_ code, which kafka_shard_error(code, false) translates */
+    int64_t start, end; /* no record is at or after `end` (map_partition_reported_end()) */
+    int64_t limit;      /* the next record's offset; only a restore's gap lies after `end` */
 };
 
 typedef void (*kafka_offsets_cb)(const struct kafka_offsets *result, void *user);

@@ -1,17 +1,17 @@
 /* See partition_read.h.
  *
- * If the shards lack the offset, the read finds where their records continue, then queries the
- * copy, and then the partition's range. In that order, a concurrent compaction cannot make it skip
- * a record: the copy is committed before the shards are trimmed. */
+ * Shards serve their own compacted records. The read goes to the copy itself only for offsets that
+ * no shard serves: those of a removed shard, or of a node before feature level 15. It finds where
+ * the shards' records continue, then queries the copy, and then the partition's range. In that
+ * order, a concurrent compaction cannot make it skip a record. */
 #include "server/partition/partition_read.h"
 
 #include "server/partition/partition_offsets.h"
 #include "server/state/restore_image.h"
 
-enum { EXTRA_STEPS_MAX = 8 }; /* in addition to one for each shard */
+enum { EXTRA_STEPS_MAX = 8 }; /* in addition to two for each shard */
 
 static void read_step(struct partition_read *read);
-static void fetch_from_copy(struct partition_read *read);
 
 static struct partition_read *read_of(struct partition_link *link)
 {
@@ -23,35 +23,24 @@ static void fail_read(struct partition_read *read, int code)
     read->cb(read, &(struct partition_records){.code = code, .start = -1, .end = -1});
 }
 
-static struct partition_records make_result(const struct partition_read *read,
-                                            const struct front_shard_result *r, bool in_copy)
+/* Returns the partition's end as clients see it, while no open shard of it has a record. */
+static int64_t reported_end(const struct partition_read *read)
 {
-    struct lane *l = read->link.lane;
-    return (struct partition_records){.bytes = r->body_len,
-                                      .records = {.pieces = r->body,
-                                                  .n_pieces = r->n_body,
-                                                  .authenticated = r->authenticated,
-                                                  .from = read->offset,
-                                                  .base = read->base,
-                                                  .in_copy = in_copy,
-                                                  .partition = read->link.partition,
-                                                  .scratch = &l->scratch,
-                                                  .scratch_size = &l->scratch_size},
-                                      .start = in_copy ? read->copy_start : -1,
-                                      .end = -1};
+    uint64_t end = map_partition_reported_end(partition_link_stream(&read->link),
+                                              partition_link_partition(&read->link), 0);
+    return (int64_t)max_u64(end, read->copy.located.end); /* a restored copy can be ahead */
 }
 
-/* Reads from a shard's own offset. A `max_records` of 0 means no limit, and allows waiting. */
 static void send_fetch(struct partition_read *read, const struct map_shard *shard, uint64_t offset,
-                       uint32_t max_records, partition_link_cb cb)
+                       partition_link_cb cb)
 {
     Sluice__Fetch m = SLUICE__FETCH__INIT;
     m.stream_id = shard_stream_id(shard);
     m.shard = shard->shard;
     m.offset = offset;
     m.max_bytes = (uint32_t)max_u64(read->max_bytes, 1);
-    m.max_records = max_records;
-    m.wait_ms = max_records == 0 ? read->wait_ms : 0;
+    m.wait_ms = read->wait_ms;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     const struct front_shard_request request = {.kind = FRAME_FETCH,
                                                 .message = &m.base,
                                                 .route = read->from_leader ? FRONT_ROUTE_LEADER
@@ -75,16 +64,24 @@ static bool retry_at_leader(struct partition_read *read, int code)
 
 /* ---- offsets that no shard has ---- */
 
-/* Returns true if only a restore's jump lies between the offset and the start. The restored shard
- * has expired by then, but shard numbers have jumped as many times as offsets. */
-static bool is_restored_end(const struct partition_read *read, uint64_t start)
+/* Returns true if only the jumps of restores lie between the offset and the start. The restored
+ * shard has expired by then. Shard numbers jump with the offsets, and show where it ended. */
+static bool is_in_restore_gap(const struct partition_read *read, uint64_t start)
 {
+    const struct map_partition *p = partition_link_partition(&read->link);
     const struct map_shard *first = partition_link_shard_from(&read->link, 0);
-    if (first == NULL || first->base != start || !map_shard_has_predecessor(first)) {
+    if (p == NULL || (first != NULL && first->base < start)) {
         return false;
     }
-    uint64_t jumps = (first->shard - first->predecessor) / RESTORE_SHARD_JUMP;
-    return read->offset + jumps * RESTORE_OFFSET_JUMP == start;
+    uint64_t base = first != NULL ? first->base : p->end;
+    uint64_t gap = map_partition_reported_end(partition_link_stream(&read->link), p, 0);
+    if (first != NULL) {
+        uint64_t numbers = map_shard_has_predecessor(first) ? first->shard - first->predecessor : 0;
+        gap = base - RESTORE_OFFSET_JUMP *
+                         min_u64(numbers / RESTORE_SHARD_JUMP, base / RESTORE_OFFSET_JUMP);
+    }
+    /* Earlier restores with no record after them have added whole jumps. */
+    return read->offset >= gap || (gap < base && (gap - read->offset) % RESTORE_OFFSET_JUMP == 0);
 }
 
 /* A start that is a multiple of a restore's jump has no deleted records before it. Groups read such
@@ -92,7 +89,7 @@ static bool is_restored_end(const struct partition_read *read, uint64_t start)
 static bool was_deleted(const struct partition_read *read, int64_t start)
 {
     return (int64_t)read->offset < start && (uint64_t)start % RESTORE_OFFSET_JUMP != 0 &&
-           !is_restored_end(read, (uint64_t)start);
+           !is_in_restore_gap(read, (uint64_t)start);
 }
 
 static void on_range(const struct kafka_offsets *range, void *user)
@@ -102,13 +99,13 @@ static void on_range(const struct kafka_offsets *range, void *user)
     read->range = NULL;
     if (range->code != 0) {
         fail_read(read, range->code);
-    } else if (was_deleted(read, range->start) || (range->end >= 0 && offset > range->end)) {
+    } else if (was_deleted(read, range->start) || (range->end >= 0 && offset > range->limit)) {
         struct partition_records result = {
             .code = SLUICE_E_EXPIRED, .out_of_range = true, .start = -1, .end = -1};
         read->cb(read, &result);
     } else {
         /* A copy that has only just appeared in the map may cover the gap. */
-        if (read->copy_start >= 0 || partition_link_copy(&read->link) == NULL) {
+        if (read->copy_located || partition_link_copy(&read->link) == NULL) {
             read->offset = max_u64(read->offset, read->gap_end);
         }
         read_step(read);
@@ -122,73 +119,51 @@ static void check_range(struct partition_read *read, enum kafka_offsets_kind kin
     read->range = kafka_offsets_query(link->lane, link->client, &request, on_range, read);
 }
 
-static void on_copy_fetched(struct partition_link *link, const struct front_shard_result *r)
+static void on_copy_records(struct copy_read *copy, int code, struct stored_records *records)
 {
-    struct partition_read *read = read_of(link);
-    int code = r->code == 0 && r->body_len == 0 ? SLUICE_E_AHEAD : r->code;
-    if (code == SLUICE_E_EXPIRED) { /* a newer copy has replaced this one */
+    struct partition_read *read = container_of(copy, struct partition_read, copy);
+    if (code != 0 && code != SLUICE_E_EXPIRED) {
+        fail_read(read, code);
+    } else if (records == NULL) {
+        read->offset = code == 0 ? copy->located.end : read->offset;
         read_step(read);
-        return;
-    }
-    if (code != 0) {
-        if (!retry_at_leader(read, code)) {
-            fail_read(read, code);
-        }
-        return;
-    }
-    struct partition_records result = make_result(read, r, true);
-    struct stored_records probe = result.records;
-    struct stored_record first;
-    if (stored_records_next(&probe, &first) || probe.damaged) {
+    } else {
+        struct partition_records result = {.bytes = copy->bytes,
+                                           .records = *records,
+                                           .start = (int64_t)copy->located.start,
+                                           .end = -1};
         read->cb(read, &result);
-    } else { /* the index is sparse, so it can point to earlier batches */
-        read->copy_position = ((const Sluice__FetchReply *)r->reply)->next_offset;
-        fetch_from_copy(read);
     }
 }
 
-static void fetch_from_copy(struct partition_read *read)
+static void on_copy_located(struct copy_read *copy, int code, struct stored_records *records)
 {
-    const struct map_shard *copy = partition_link_copy(&read->link);
-    if (copy == NULL) {
-        fail_read(read, SLUICE_E_NOT_FOUND);
-    } else if (read->copy_position < read->copy_limit) {
-        uint64_t count = min_u64(read->copy_limit - read->copy_position, UINT32_MAX);
-        send_fetch(read, copy, read->copy_position, (uint32_t)count, on_copy_fetched);
-    } else {
-        read->offset = read->copy_end;
-        read_step(read);
-    }
-}
-
-static void on_copy_located(struct partition_link *link, const struct front_shard_result *r)
-{
-    struct partition_read *read = read_of(link);
-    const Sluice__CompactionReply *copy = (const Sluice__CompactionReply *)r->reply;
-    if (r->code != 0) {
-        fail_read(read, r->code);
-        return;
-    }
-    read->copy_start = (int64_t)copy->start;
-    if (read->offset >= copy->end || copy->start == copy->end) {
+    (void)records;
+    struct partition_read *read = container_of(copy, struct partition_read, copy);
+    const Sluice__CompactionReply *range = &copy->located;
+    read->copy_located = true;
+    if (code != 0) {
+        fail_read(read, code);
+    } else if (read->offset >= range->end || range->start == range->end) {
         check_range(read, KAFKA_OFFSETS_START);
-    } else if (read->offset < copy->start) {
-        read->gap_end = copy->start;
+    } else if (read->offset < range->start) {
+        read->gap_end = range->start;
         check_range(read, KAFKA_OFFSETS_START);
     } else {
-        read->copy_position = copy->position;
-        read->copy_limit = copy->position_limit;
-        read->copy_end = copy->end;
-        fetch_from_copy(read);
+        copy_read_fetch(copy, on_copy_records);
     }
 }
 
 static void resolve_gap(struct partition_read *read, uint64_t gap_end)
 {
-    const struct map_shard *copy = partition_link_copy(&read->link);
     read->gap_end = gap_end;
-    if (copy != NULL) {
-        partition_link_locate(&read->link, copy, read->offset, 0, on_copy_located);
+    if (partition_link_copy(&read->link) != NULL) {
+        read->copy = (struct copy_read){.link = read->link,
+                                        .offset = read->offset,
+                                        .limit = UINT64_MAX,
+                                        .max_bytes = read->max_bytes,
+                                        .from_leader = read->from_leader};
+        copy_read_locate(&read->copy, on_copy_located);
     } else {
         check_range(read, KAFKA_OFFSETS_START);
     }
@@ -210,14 +185,26 @@ static void deliver_from_shard(struct partition_read *read, const struct map_sha
                                const struct front_shard_result *r)
 {
     const Sluice__FetchReply *reply = (const Sluice__FetchReply *)r->reply;
-    struct partition_records result = make_result(read, r, false);
+    struct lane *l = read->link.lane;
+    struct partition_records result = {.bytes = r->body_len,
+                                       .records = {.pieces = r->body,
+                                                   .n_pieces = r->n_body,
+                                                   .authenticated = r->authenticated,
+                                                   .from = read->offset,
+                                                   .base = read->base,
+                                                   .scratch = &l->scratch,
+                                                   .scratch_size = &l->scratch_size},
+                                       .start = -1,
+                                       .end = -1};
     uint64_t first = shard->base + reply->first_offset;
     if (shard == shard->stream->partitions[shard->partition].shards[0] &&
         (first == 0 || partition_link_copy(&read->link) == NULL)) {
         result.start = (int64_t)first;
     }
     if (!shard->ended) {
-        result.end = (int64_t)(shard->base + reply->end_offset);
+        result.end =
+            reply->end_offset > 0 ? (int64_t)(shard->base + reply->end_offset) : reported_end(read);
+        result.start = result.start < result.end ? result.start : result.end;
         result.following_offset =
             reply->following_offset > 0 ? shard->base + reply->following_offset : 0;
     }
@@ -235,6 +222,9 @@ static void on_shard_fetched(struct partition_link *link, const struct front_sha
         read_step(read);
     } else if (empty && ((const Sluice__FetchReply *)r->reply)->closed) {
         fail_read(read, SLUICE_E_NOT_READY); /* until the map shows how the partition continues */
+    } else if (r->code == 0 && r->body_len == BATCH_HEADER_SIZE) { /* a gap batch */
+        read->offset = read->base + ((const Sluice__FetchReply *)r->reply)->next_offset;
+        read_step(read);
     } else if (r->code == 0) {
         deliver_from_shard(read, shard, r);
     } else if (r->code == SLUICE_E_EXPIRED) {
@@ -251,7 +241,7 @@ static void on_shard_fetched(struct partition_link *link, const struct front_sha
 static void read_step(struct partition_read *read)
 {
     const struct map_partition *p = partition_link_partition(&read->link);
-    if (p == NULL || read->steps++ > p->n_shards + EXTRA_STEPS_MAX) {
+    if (p == NULL || read->steps++ > 2 * p->n_shards + EXTRA_STEPS_MAX) {
         fail_read(read, p == NULL ? SLUICE_E_NOT_FOUND : SLUICE_E_NOT_READY);
         return;
     }
@@ -259,17 +249,17 @@ static void read_step(struct partition_read *read)
     const struct map_shard *shard = map_partition_locate(p, read->offset, &shard_offset);
     uint64_t next = shard != NULL ? shard->base + shard_offset : p->end;
     read->gap_end = 0;
-    read->copy_start = -1;
+    read->copy_located = false;
     if (read->offset < next || read->offset < read->copy_below) {
         resolve_gap(read, next);
     } else if (shard != NULL) {
         read->shard = shard->shard;
         read->base = shard->base;
-        send_fetch(read, shard, shard_offset, 0, on_shard_fetched);
+        send_fetch(read, shard, shard_offset, on_shard_fetched);
     } else if (read->offset > p->end) {
         check_range(read, KAFKA_OFFSETS_END);
     } else {
-        read->cb(read, &(struct partition_records){.start = -1, .end = (int64_t)p->end});
+        read->cb(read, &(struct partition_records){.start = -1, .end = reported_end(read)});
     }
 }
 
@@ -283,6 +273,7 @@ void partition_read_start(struct partition_read *read, partition_read_cb cb)
 void partition_read_cancel(struct partition_read *read)
 {
     partition_link_cancel(&read->link);
+    copy_read_cancel(&read->copy);
     kafka_offsets_cancel(read->range);
     read->range = NULL;
 }

@@ -1,10 +1,9 @@
-/* Reads the first records at or after a Kafka offset, from a partition's shards or from its
- * compacted copy. A read of existing records in a shard takes one request and no quorum round. */
+/* Reads the first records at or after a Kafka offset from a partition's shards. A read of records
+ * in a shard's log takes one request and no quorum round. */
 #ifndef SLUICE_PARTITION_READ_H
 #define SLUICE_PARTITION_READ_H
 
-#include "server/partition/partition_link.h"
-#include "server/partition/stored_records.h"
+#include "server/partition/copy_read.h"
 
 struct partition_read;
 
@@ -12,9 +11,9 @@ struct partition_read;
 struct partition_records {
     int code;          /* 0 or a SLUICE_E_ code */
     bool out_of_range; /* with an error: confirmed leaders have found the offset invalid (K6) */
-    size_t bytes;      /* as stored; 0 at the partition's end, which then is the read's `offset` */
+    size_t bytes;      /* as stored; 0 if no record follows the read's `offset` */
     struct stored_records records; /* it uses the lane's scratch memory */
-    int64_t start, end;            /* of the partition; -1 if the read has not revealed them */
+    int64_t start, end;            /* as in kafka_offsets; -1 if the read has not revealed them */
     uint64_t following_offset;     /* where the next read of the same size will end; 0 if unknown */
 };
 
@@ -34,9 +33,9 @@ struct partition_read {
     partition_read_cb cb;
     uint32_t shard;
     uint64_t base;
-    uint64_t gap_end; /* the shards have no records from `offset` up to here */
-    uint64_t copy_position, copy_limit, copy_end;
-    int64_t copy_start;
+    uint64_t gap_end;      /* the shards have no records from `offset` up to here */
+    struct copy_read copy; /* for compacted records that no shard serves */
+    bool copy_located;
     unsigned steps;
     struct kafka_offsets_query *range;
 };

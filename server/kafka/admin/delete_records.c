@@ -118,10 +118,10 @@ static void on_partition_end(const struct kafka_offsets *offsets, void *user)
     item->query = NULL;
     if (offsets->code != 0) {
         admin_item_finish(item, kafka_shard_error(offsets->code, false), NULL);
-    } else if (deletion->target < UP_TO_END || deletion->target > offsets->end) {
+    } else if (deletion->target < UP_TO_END || deletion->target > offsets->limit) {
         admin_item_finish(item, KAFKA_E_OFFSET_OUT_OF_RANGE, NULL);
     } else {
-        if (deletion->target == UP_TO_END) {
+        if (deletion->target == UP_TO_END || deletion->target > offsets->end) {
             deletion->target = offsets->end;
         }
         trim_compacted_copy(item);

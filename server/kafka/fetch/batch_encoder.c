@@ -107,7 +107,7 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
 {
     uint8_t *p = e->data + e->len;
     size_t len = plain_len;
-    if (e->lz4 && b->count > 0) {
+    if (e->lz4 && (b->attributes & CONTROL) == 0) {
         len = HEADER_SIZE + compress_records(p + HEADER_SIZE, plain_len - HEADER_SIZE);
     }
     uint16_t attributes = b->attributes | (len < plain_len ? ATTRIBUTE_LZ4 : 0);
@@ -160,21 +160,33 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
     if (records->damaged) {
         return SLUICE_E_CORRUPT;
     }
+    if ((h->flags & BATCH_SPARSE) != 0 && !e->marks_gaps) {
+        b.last_offset =
+            min_u64(records->base + batch_header_end(h) - 1, b.first_offset + INT32_MAX);
+    }
     finish_batch(e, &b, (size_t)(p - start));
     return 0;
 }
 
 int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t limit)
 {
-    if (limit < HEADER_SIZE) {
+    /* A transaction's COMMIT marker: its length, no attributes, time or offset, the key (version 0,
+     * type 1), the value (version and epoch 0), and no headers. */
+    static const uint8_t marker[] = {32, 0, 0, 0, 8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 0, 0};
+    size_t len = HEADER_SIZE + sizeof marker;
+    if (limit < len) {
         return SLUICE_E_TOO_LARGE;
     }
-    if (!batch_encoder_reserve(e, HEADER_SIZE)) {
+    if (!batch_encoder_reserve(e, len)) {
         return SLUICE_E_MEMORY;
     }
-    uint64_t last = next_offset - 1;
-    const struct batch_summary b = {
-        .first_offset = last, .last_offset = last, .first_ms = -1, .max_ms = -1};
-    finish_batch(e, &b, HEADER_SIZE);
+    memcpy(e->data + e->len + HEADER_SIZE, marker, sizeof marker);
+    const struct batch_summary b = {.first_offset = next_offset - 1,
+                                    .last_offset = next_offset - 1,
+                                    .first_ms = -1,
+                                    .max_ms = -1,
+                                    .count = 1,
+                                    .attributes = TRANSACTIONAL | CONTROL};
+    finish_batch(e, &b, len);
     return 0;
 }

@@ -10,6 +10,8 @@
 struct batch_encoder {
     bool lz4;         /* compresses each batch that gets smaller by it */
     bool append_time; /* marks batches without producer timestamps as LogAppendTime */
+    /* The consumer gets batch_encoder_add_gap(). Otherwise a batch covers the gap after it. */
+    bool marks_gaps;
     uint8_t *data;
     size_t len, capacity;
     size_t plain_len;         /* `len` without compression */
@@ -24,8 +26,8 @@ void batch_encoder_shrink(struct batch_encoder *e);
 /* Appends the remaining records of the current stored batch, if it has any. Returns 0, TOO_LARGE if
  * they need more than `limit` bytes uncompressed, CORRUPT or MEMORY. An error appends nothing. */
 int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit);
-/* Appends a batch without records, which moves a consumer to `next_offset`. Returns 0, TOO_LARGE or
- * MEMORY. */
+/* Appends a control record at the offset before `next_offset`. A consumer moves past it without
+ * delivering it. Returns 0, TOO_LARGE or MEMORY. */
 int batch_encoder_add_gap(struct batch_encoder *e, uint64_t next_offset, size_t limit);
 
 #endif

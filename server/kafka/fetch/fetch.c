@@ -1,6 +1,7 @@
 /* Fetch: reads all partitions of a request without waiting, and then waits in long polls until the
  * response has min_bytes. fetch_partition.c fills the partitions. */
 #include "proto/internal_stream.h"
+#include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_impl.h"
 #include "server/kafka/fetch/read_ahead.h"
 #include "server/kafka/handlers.h"
@@ -241,6 +242,14 @@ static bool topic_has_setting(const struct kafka_topic *topic, const char *name,
     return actual != NULL && strcmp(actual, value) == 0;
 }
 
+/* kafka-go passes a control record to the application. Like KafkaJS, it does not name its software,
+ * and it sends an older version. */
+static bool skips_control_records(const struct kafka_call *call)
+{
+    enum { FLEXIBLE_VERSION = 12 };
+    return call->version >= FLEXIBLE_VERSION || call->connection->has_codecs;
+}
+
 static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
                       const struct kafka_fetch_request_topic *in,
                       struct kafka_fetch_response_fetchable_topic *out)
@@ -265,6 +274,7 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
         p->out->high_watermark = -1;
         p->max_bytes = clamp_field(wanted->partition_max_bytes, f->max_bytes);
         p->encoder = encoder;
+        p->encoder.marks_gaps = skips_control_records(call);
         p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
         p->read.link = partition_link_make(call->lane, kafka_call_shards(call), topic->id,
                                            (uint32_t)wanted->partition);

@@ -24,7 +24,7 @@ struct fetch_partition {
     TAILQ_ENTRY(fetch_partition) same_state;
     struct partition_read read;
     struct fetch_watch *watch;
-    struct batch_encoder encoder; /* its next_offset is where the next read starts */
+    struct batch_encoder encoder; /* its next_offset is the consumer's next position */
     size_t max_bytes;
     size_t reserved; /* of the response, for the read in flight */
     unsigned reads;

@@ -49,12 +49,19 @@ static void raise_watermark(struct fetch_partition *p, int64_t end)
     p->out->high_watermark = end > p->out->high_watermark ? end : p->out->high_watermark;
 }
 
+static uint64_t reported_end(const struct fetch_partition *p, const struct map_partition *partition)
+{
+    return map_partition_reported_end(partition_link_stream(&p->read.link), partition, 0);
+}
+
 static void on_watermark(struct partition_link *link, const struct front_shard_result *r)
 {
     struct fetch_partition *p = container_of(link, struct fetch_partition, read.link);
-    if (r->code == 0) {
-        const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
-        raise_watermark(p, (int64_t)(p->read.base + reply->end_offset));
+    const struct map_partition *partition = partition_link_partition(link);
+    if (r->code == 0 && partition != NULL) {
+        uint64_t records = ((const Sluice__PositionReply *)r->reply)->end_offset;
+        raise_watermark(
+            p, (int64_t)(records > 0 ? p->read.base + records : reported_end(p, partition)));
     }
     fetch_partition_set_state(p, PARTITION_DONE);
     fetch_schedule(p->fetch);
@@ -71,7 +78,7 @@ static void finish_partition(struct fetch_partition *p)
     }
     const struct map_shard *shard = map_partition_end_shard(partition);
     if (shard == NULL) {
-        raise_watermark(p, (int64_t)partition->end);
+        raise_watermark(p, (int64_t)reported_end(p, partition));
         return;
     }
     p->read.base = shard->base;
@@ -93,14 +100,21 @@ static void stop_for_space(struct fetch_partition *p)
 
 /* ---- records ---- */
 
-/* Appends the current stored batch, or with NULL a batch that skips to the read's offset. */
+/* Returns the position that the consumer can take after a read that has found no record. */
+static uint64_t gap_end(const struct fetch_partition *p)
+{
+    return p->out->high_watermark > 0 ? min_u64((uint64_t)p->out->high_watermark, p->read.offset)
+                                      : 0;
+}
+
+/* Appends the current stored batch, or with NULL a marker at the end of a gap. */
 static int append_batch(struct fetch_partition *p, struct stored_records *records)
 {
     struct kafka_fetch *f = p->fetch;
     struct batch_encoder *e = &p->encoder;
     size_t before = e->plain_len, limit = batch_limit(p);
     int code = records != NULL ? batch_encoder_add(e, records, limit)
-                               : batch_encoder_add_gap(e, p->read.offset, limit);
+                               : batch_encoder_add_gap(e, gap_end(p), limit);
     size_t added = e->plain_len - before;
     f->bytes += added;
     fetch_memory_charge(f->connection, (int64_t)added);
@@ -114,7 +128,7 @@ static int append_result(struct fetch_partition *p, struct partition_records *re
 {
     struct batch_encoder *e = &p->encoder;
     if (result->bytes == 0) {
-        return p->read.offset > e->next_offset ? append_batch(p, NULL) : 0;
+        return e->marks_gaps && gap_end(p) > e->next_offset ? append_batch(p, NULL) : 0;
     }
     /* One allocation for the expected size avoids copies. */
     size_t expected =
@@ -140,10 +154,11 @@ static bool wants_another_read(const struct fetch_partition *p)
 static void on_partition_read(struct partition_read *read, struct partition_records *result)
 {
     struct fetch_partition *p = container_of(read, struct fetch_partition, read);
+    raise_watermark(p, result->end);
     int code = result->code != 0 ? result->code : append_result(p, result);
+    bool at_end = code == 0 && result->bytes == 0;
     p->watch = NULL;
     fetch_partition_unreserve(p);
-    raise_watermark(p, result->end);
     if (result->start >= 0) {
         p->out->log_start_offset = result->start;
     }
@@ -153,14 +168,15 @@ static void on_partition_read(struct partition_read *read, struct partition_reco
     } else if (code != 0 && p->encoder.len == 0) {
         fetch_fail_partition(p, result->out_of_range ? (int16_t)KAFKA_E_OFFSET_OUT_OF_RANGE
                                                      : kafka_read_error(code));
-    } else if (code == 0 && result->end >= 0 && p->encoder.next_offset >= (uint64_t)result->end) {
+    } else if (at_end ||
+               (code == 0 && result->end >= 0 && p->encoder.next_offset >= (uint64_t)result->end)) {
         fetch_partition_set_state(p, PARTITION_AT_END);
     } else if (code == 0 && wants_another_read(p)) {
         fetch_partition_set_state(p, PARTITION_QUEUED);
     } else {
         finish_partition(p); /* the next request reports any error */
     }
-    read->offset = p->encoder.next_offset;
+    read->offset = at_end ? read->offset : p->encoder.next_offset; /* a long poll follows a gap */
     fetch_schedule(p->fetch);
 }
 
@@ -192,6 +208,6 @@ void fetch_partition_watch(struct fetch_partition *p, struct fetch_watch *w)
     p->watch = w;
     p->read.cb = on_partition_read;
     w->waiter = &p->read;
-    raise_watermark(p, (int64_t)p->read.offset);
+    raise_watermark(p, (int64_t)p->encoder.next_offset);
     fetch_partition_set_state(p, PARTITION_WATCHING);
 }

@@ -18,7 +18,8 @@ struct offset_lookup {
 struct list_offsets {
     struct kafka_call *call;
     struct kafka_topic *topics;
-    int32_t topic, partition; /* the next position in the request */
+    struct front_client *searcher; /* NULL until a search by timestamp needs it */
+    int32_t topic, partition;      /* the next position in the request */
     unsigned in_flight;
     struct env_timer timer;
     struct offset_lookup lookups[LOOKUPS_MAX];
@@ -33,6 +34,7 @@ static void finish_list(struct kafka_call *call)
         kafka_offsets_cancel(list->lookups[i].query);
         time_search_cancel(&list->lookups[i].search);
     }
+    front_client_close(list->searcher);
     env_timer_close(&list->timer);
     kafka_call_respond(call);
 }
@@ -69,11 +71,23 @@ static void on_time_found(struct time_search *search, int code)
                   search->timestamp_ms);
 }
 
+/* A search may have to read records, but reveals only an offset and a timestamp. The node therefore
+ * runs it, once the caller may list the topic's offsets. */
+static struct front_client *open_searcher(struct list_offsets *list)
+{
+    struct lane *l = list->call->lane;
+    const struct caller node = {.kind = CALLER_NODE, .node = l->node->identity.node_id};
+    if (list->searcher == NULL) {
+        list->searcher = front_client_open_for_lane(l, &node, list->call->account);
+    }
+    return list->searcher;
+}
+
 static void start_lookup(struct offset_lookup *x, const uint8_t stream_id[16], int64_t time_ms)
 {
     struct kafka_call *call = x->list->call;
-    const struct partition_link link = partition_link_make(
-        call->lane, kafka_call_shards(call), stream_id, (uint32_t)x->out->partition_index);
+    struct partition_link link = partition_link_make(call->lane, kafka_call_shards(call), stream_id,
+                                                     (uint32_t)x->out->partition_index);
     x->list->in_flight++;
     if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
         const struct kafka_offsets_request request = {stream_id, link.partition,
@@ -81,6 +95,7 @@ static void start_lookup(struct offset_lookup *x, const uint8_t stream_id[16], i
                                                                              : KAFKA_OFFSETS_START};
         x->query = kafka_offsets_query(link.lane, link.client, &request, on_offsets, x);
     } else {
+        link.client = call->lane->closing ? link.client : open_searcher(x->list);
         time_search_start(&x->search, &link, time_ms, on_time_found);
     }
 }

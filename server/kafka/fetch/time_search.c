@@ -1,7 +1,8 @@
 /* See time_search.h.
  *
- * A search confirms the partition's range, queries the shards in order, and then the copy, whose
- * result takes precedence. It reads records only if a result is merely a lower limit. */
+ * A search confirms the partition's range and queries the shards in order. If the compacted copy
+ * can have records that they have not searched, its result takes precedence. A search reads records
+ * only if a result is merely a lower limit. */
 #include "server/kafka/fetch/time_search.h"
 
 #include "server/partition/partition_offsets.h"
@@ -89,6 +90,7 @@ static void on_shard_searched(struct partition_link *link, const struct front_sh
         t->cb(t, r->code);
         return;
     }
+    t->shards_lack_copy |= !reply->reads_copy;
     if (reply->offset < reply->end_offset && t->base + reply->offset >= t->start) {
         t->offset = (int64_t)(t->base + reply->offset);
         t->timestamp_ms = reply->timestamp_ms;
@@ -116,7 +118,8 @@ static void search_shards(struct time_search *t)
         return;
     }
     const struct map_shard *copy = partition_link_copy(&t->read.link);
-    if (copy != NULL) {
+    if (copy != NULL &&
+        (t->shards_lack_copy || copy_may_have_orphans(partition_link_stream(&t->read.link)))) {
         partition_link_locate(&t->read.link, copy, 0, t->time_ms, on_copy_searched);
     } else {
         use_shard_result(t);

@@ -17,6 +17,7 @@ struct time_search {
     int64_t time_ms;
     bool highest;   /* time_ms is an upper limit of all timestamps */
     bool full_scan; /* no record has that timestamp, so the highest one is tracked */
+    bool shards_lack_copy; /* a node before feature level 15 has replied */
     uint64_t start, end, base;
     uint32_t next_shard;
     time_search_cb cb;

@@ -14,6 +14,7 @@ struct kafka_lag_probe {
     struct kafka_group_row *row;
     struct front_shard_call *call; /* NULL: the probe is free */
     uint64_t base;                 /* of the shard */
+    uint64_t empty_end;            /* of the partition, if the shard is its last and is empty */
     uint64_t next;                 /* the Kafka offset after the shard; 0 if it has not ended */
 };
 
@@ -46,14 +47,16 @@ static void send_probe(struct kafka_lag_probe *probe, uint64_t offset)
     Sluice__Position m = SLUICE__POSITION__INIT;
     const struct map_shard *shard = map_partition_locate(p, offset, &m.offset);
     if (shard == NULL) {
-        row->end_offset = p->end;
+        row->end_offset = map_partition_reported_end(s, p, 0);
         row->lag_known = true;
         return;
     }
     m.stream_id = (ProtobufCBinaryData){sizeof row->stream_id, row->stream_id};
     m.shard = shard->shard;
     m.kind = SLUICE__POSITION__KIND__AT_OFFSET;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     probe->base = shard->base;
+    probe->empty_end = shard->ended ? 0 : map_partition_reported_end(s, p, 0);
     probe->next = shard->ended ? shard->base + shard->ended_offset : 0;
     const struct front_shard_request request = {
         .kind = FRAME_POSITION,
@@ -124,9 +127,9 @@ static void on_position(const struct front_shard_result *result, void *user)
     probe->call = NULL;
     if (result->code == 0) {
         const Sluice__PositionReply *m = (const Sluice__PositionReply *)result->reply;
-        row->records_behind += m->end_offset - min_u64(m->offset, m->end_offset);
+        row->records_behind += m->end_offset - min_u64(m->offset + m->absent, m->end_offset);
         row->millis_behind = max_u64(row->millis_behind, m->millis_behind);
-        row->end_offset = probe->base + m->end_offset;
+        row->end_offset = m->end_offset > 0 ? probe->base + m->end_offset : probe->empty_end;
         row->lag_known = probe->next == 0;
         if (!row->lag_known) {
             send_probe(probe, probe->next);

@@ -209,7 +209,7 @@ static void on_offsets(const struct kafka_offsets *result, void *user)
     struct kafka_group_change *c = user;
     struct lane *l = c->request->home;
     const Sluice__Position *start = c->message->start;
-    if (result->code == 0 && sets_offset(c) && start->offset > (uint64_t)result->end) {
+    if (result->code == 0 && sets_offset(c) && start->offset > (uint64_t)result->limit) {
         fail_change(c, SLUICE_E_INVALID, "the offset is past the end of the partition");
     } else if (sets_offset(c)) {
         add_offset(c, result->code, (int64_t)start->offset);

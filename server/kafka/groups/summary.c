@@ -120,9 +120,10 @@ static void attach_lag(const struct kafka_group *g, struct kafka_group_row *row)
     }
     row->lag_known = true;
     row->end_offset = measured->end_offset;
-    row->records_behind = row->offset == measured->offset
-                              ? measured->records_behind
-                              : row->end_offset - min_u64(row->end_offset, (uint64_t)row->offset);
+    row->records_behind = row->end_offset - min_u64(row->end_offset, (uint64_t)row->offset);
+    if (row->offset >= measured->offset) { /* some offsets may have no record */
+        row->records_behind = min_u64(row->records_behind, measured->records_behind);
+    }
     row->millis_behind = row->records_behind > 0 ? measured->millis_behind : 0;
 }
 

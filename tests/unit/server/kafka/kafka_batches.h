@@ -78,7 +78,7 @@ struct fetched {
     int64_t start, end;
     int64_t next; /* after the last batch; -1 if there is none */
     struct fetched_record *records;
-    size_t n;
+    size_t n, markers; /* control records are not in `records` */
 };
 
 static inline void decode_fetched_batch(struct cursor *c, struct fetched *f)
@@ -87,7 +87,7 @@ static inline void decode_fetched_batch(struct cursor *c, struct fetched *f)
     CHECK(h != NULL && h[16] == 2);
     size_t len = 12 + be32toh(get_u32(h + 8)), count = be32toh(get_u32(h + 57));
     int64_t base = (int64_t)be64toh(get_u64(h));
-    CHECK(len <= BATCH_HEADER + c->left && base >= f->next);
+    CHECK(len <= BATCH_HEADER + c->left && base >= f->next && count > 0);
     CHECK(crc32c(0, h + 21, len - 21) == be32toh(get_u32(h + 17)));
     f->next = base + be32toh(get_u32(h + 23)) + 1;
     f->records = xrealloc(f->records, (f->n + count + 1) * sizeof *f->records);
@@ -98,7 +98,8 @@ static inline void decode_fetched_batch(struct cursor *c, struct fetched *f)
         int64_t time_ms = (int64_t)(be64toh(get_u64(h + 27)) + unzigzag(cursor_varint(&r)));
         int64_t offset = base + (int64_t)unzigzag(cursor_varint(&r));
         CHECK(offset < f->next && time_ms <= (int64_t)be64toh(get_u64(h + 35)));
-        f->records[f->n++] = (struct fetched_record){offset, time_ms, {r.p, r.left}};
+        f->records[f->n] = (struct fetched_record){offset, time_ms, {r.p, r.left}};
+        *((h[22] & 0x20) != 0 ? &f->markers : &f->n) += 1;
     }
     CHECK(c->p == h + len);
 }

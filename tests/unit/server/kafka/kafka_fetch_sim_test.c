@@ -127,13 +127,25 @@ static struct kafka_client *open_restored_topic(struct world *w)
 STORY(k6_an_offset_in_the_gap_of_a_restore_returns_the_next_record)
 {
     struct kafka_client *c = open_restored_topic(w);
-    int64_t end = offset_for(c, 0, LATEST);
-    struct fetched f = fetch_at(c, 0, 7);
-    CHECK(end > 7 && f.n == 0 && f.next == end);
-    write_to(c, 0, numbered(100, 1));
+    int64_t end = (int64_t)current_stream(w)->open[0]->base;
+    CHECK(end > 7 && offset_for(c, 0, LATEST) == 5 && fetch_at(c, 0, 0).end == 5);
+    struct fetched f = fetch_at(c, 0, 5);
+    CHECK(f.error == 0 && f.next < 0 && f.end == 5);
+    CHECK(fetch_at(c, 0, 7).error == 0 && fetch_at(c, 0, 7).next < 0);
+    CHECK(fetch_at(c, 0, end).error == 0);
+    CHECK(fetch_at(c, 0, end + 1).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+
+    struct kafka_fetch_request *q = fetch_request(c, 1, 20000);
+    q->topics->partitions->fetch_offset = 5;
+    int32_t waiting = KAFKA_SEND(c, FETCH_VERSION, q);
+    CHECK(kafka_await(c, waiting, 8000) == NULL);
+    write_to(kafka_dial(w, 0), 0, numbered(100, 1));
+    f = fetched_of(kafka_await(c, waiting, 500), 0);
+    CHECK(f.n == 1 && f.records->offset == end && f.end == end + 1);
     run_ms(w, 500);
     f = fetch_at(c, 0, 7);
     CHECK(f.n == 1 && f.records->offset == end && fetch_at(c, 0, 0).n == 6);
+    CHECK(offset_for(c, 0, LATEST) == end + 1);
 
     /* K7: a group reads a new partition from 0, which is out of range only after a deletion. */
     reshard(w, current_stream(w)->open[0]->shard, NO_SHARD);
@@ -159,14 +171,17 @@ static void await_shard_expiry(struct world *w, uint32_t shard)
 STORY(k6_the_end_of_a_restored_shard_stays_valid_after_it_expires)
 {
     struct kafka_client *c = open_restored_topic(w);
-    int64_t end = offset_for(c, 0, LATEST);
+    int64_t end = (int64_t)current_stream(w)->open[0]->base;
     uint32_t successor = current_stream(w)->open[0]->shard;
     w->group = current_stream(w)->open[0]->group;
     await_shard_expiry(w, 0);
+    CHECK(offset_for(c, 0, EARLIEST) == 5 && offset_for(c, 0, LATEST) == 5);
+    CHECK(fetch_at(c, 0, 5).error == 0 && fetch_at(c, 0, 5).end == 5);
+    CHECK(fetch_at(c, 0, 7).error == 0);
     write_to(c, 0, numbered(100, 1));
     run_ms(w, 500);
     struct fetched f = fetch_at(c, 0, 5);
-    CHECK(f.n == 1 && f.records->offset == end);
+    CHECK(f.n == 1 && f.records->offset == end && fetch_at(c, 0, 7).n == 1);
     CHECK(fetch_at(c, 0, 4).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 
     reshard(w, successor, NO_SHARD);
