@@ -163,6 +163,7 @@ static void fetch_samples(struct schema_discovery *d, uint64_t from)
                                            .from_horizon = true,
                                            .max_records = RECORDS_PER_SHARD,
                                            .max_bytes = FETCH_BYTES,
+                                           .accepts = BATCH_ACCEPTS_SPARSE,
                                            .timeout_ms = CALL_NATIVE_MS};
     call_hold(d->call);
     int code = front_fetch(d->client, d->stream, d->shards[d->at++], &o, on_fetched, d, NULL);

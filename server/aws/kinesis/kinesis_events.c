@@ -151,7 +151,7 @@ static bool gather_batch(struct subscriber *s, struct push *p, struct gathering 
         s->next_offset = r.offset + 1;
     }
     p->pos += got == 0 ? len : 0;
-    if (br.header.codec == BATCH_LZ4 && s->call->format == AWS_CBOR) {
+    if (br.header.codec != BATCH_PLAIN && s->call->format == AWS_CBOR) {
         struct kept_memory *k = xcalloc(1, sizeof *k);
         *k = (struct kept_memory){.next = g->kept, .memory = g->scratch};
         g->kept = k;

@@ -201,7 +201,7 @@ static bool write_batch(struct get *g, const uint8_t *batch, size_t len, uint64_
         write_record(g, &at, &r);
         refers = refers || (g->call->format == AWS_CBOR && r.data_len >= AWS_BLOB_BY_REFERENCE);
     }
-    if (refers && br.header.codec == BATCH_LZ4) {
+    if (refers && br.header.codec != BATCH_PLAIN) {
         gather(g, g->scratch_size);
         keep(g, g->scratch);
         g->scratch = NULL;
@@ -298,7 +298,8 @@ static int fetch_more(struct get *g)
 {
     const struct sluice_fetch_options o = {.offset = g->next, .from_horizon = true, .stream_id = g->it.stream, .max_records = g->limit - g->records, .timeout_ms = GET_MS, .shared = true,
                                            .max_bytes = crowded(g->k) ? FETCH_BYTES_CROWDED : FETCH_BYTES, .continued = g->rounds > 0,
-                                           .previous_ms = g->it.previous_ms};
+                                           .previous_ms = g->it.previous_ms,
+                                           .accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD};
     g->rounds++;
     int code = front_fetch(g->client, g->stream, g->it.shard, &o, fetched, g, &g->fetch);
     if (code == 0) {
@@ -353,6 +354,10 @@ static void fetched(struct sluice_fetched *f, void *user)
         uint32_t len = get_u32(f->data + pos + 4); /* checked when it came */
         sound = write_batch(g, f->data + pos, len, f->shard_created_s, &referred);
         pos += len;
+    }
+    if (!g->full && g->next < f->next_offset) { /* compaction has removed the records between */
+        g->next = f->next_offset;
+        g->it.previous_ms = f->previous_ms;
     }
     if (referred) {
         keep(g, sluice_fetched_take(f));
