@@ -298,18 +298,43 @@ static void end_known(const struct sluice_result *r, void *user)
     }
 }
 
-void cli_ask_ends(struct cli *c, Sluice__StreamInfo *s)
+static void on_compacted_start(const struct sluice_result *r, void *user)
+{
+    struct end *e = user;
+    e->shard->absent = CLI_NO_OFFSET;
+    if (r->code == 0) {
+        const Sluice__PositionReply *p = (const Sluice__PositionReply *)r->reply;
+        e->shard->first_offset = p->offset;
+        e->shard->end_offset = max_u64(e->shard->end_offset, p->end_offset);
+        e->shard->absent = p->absent;
+    }
+    if (--e->all->waiting == 0) {
+        env_stop(e->all->cli->env);
+    }
+}
+
+/* Queries the end of each shard, or else the start of each that may have compacted records. */
+static void query_shards(struct cli *c, Sluice__StreamInfo *s, bool ends)
 {
     struct ends all = {.cli = c};
     struct end *each = xcalloc(s->n_shards + 1, sizeof *each);
     for (size_t i = 0; i < s->n_shards; i++) {
+        uint64_t first = s->shards[i]->first_offset;
+        if (!ends && (first == 0 || first == CLI_NO_OFFSET)) {
+            continue;
+        }
         Sluice__Position m = SLUICE__POSITION__INIT;
         m.shard = s->shards[i]->shard;
-        m.kind = SLUICE__POSITION__KIND__LATEST;
+        m.kind = ends ? SLUICE__POSITION__KIND__LATEST : SLUICE__POSITION__KIND__TRIM_HORIZON;
+        m.accepts = BATCH_ACCEPTS_SPARSE;
         const struct sluice_call_options o = {.stream = s->name, .shard = m.shard, .timeout_ms = 2000};
         each[i] = (struct end){.all = &all, .shard = s->shards[i]};
-        s->shards[i]->first_offset = s->shards[i]->end_offset = CLI_NO_OFFSET;
-        if (sluice_call(c->client, FRAME_POSITION, &m.base, &o, end_known, &each[i]) == 0) {
+        if (ends) {
+            s->shards[i]->first_offset = s->shards[i]->end_offset = CLI_NO_OFFSET;
+            s->shards[i]->absent = 0;
+        }
+        if (sluice_call(c->client, FRAME_POSITION, &m.base, &o, ends ? end_known : on_compacted_start,
+                        &each[i]) == 0) {
             all.waiting++;
         }
     }
@@ -319,14 +344,23 @@ void cli_ask_ends(struct cli *c, Sluice__StreamInfo *s)
     free(each);
 }
 
+void cli_ask_ends(struct cli *c, Sluice__StreamInfo *s)
+{
+    query_shards(c, s, true);
+    if (s->topic != NULL) {
+        query_shards(c, s, false);
+    }
+}
+
 bool cli_records(const Sluice__StreamInfo *s, uint64_t *n)
 {
     bool known = true;
     *n = 0;
     for (size_t i = 0; i < s->n_shards; i++) {
         const Sluice__ShardInfo *sh = s->shards[i];
-        known = known && sh->end_offset != CLI_NO_OFFSET;
-        *n += sh->end_offset - min_u64(sh->first_offset, sh->end_offset);
+        uint64_t absent = sh->absent != CLI_NO_OFFSET ? sh->absent : 0;
+        known = known && sh->end_offset != CLI_NO_OFFSET && sh->absent != CLI_NO_OFFSET;
+        *n += sh->end_offset - min_u64(sh->first_offset + absent, sh->end_offset);
     }
     return known;
 }

@@ -10,6 +10,7 @@
 #include "server/application/application_impl.h"
 #include "server/application/lease_expiry.h"
 #include "server/front/front.h"
+#include "server/shard/shard_compacted.h"
 
 enum { QUERIES_IN_FLIGHT_MAX = 64 /* per application */, REPLY_TIMEOUT_MS = 1000 };
 
@@ -55,6 +56,17 @@ static void on_query_done(struct lane *l, void *arg)
 /* ---- local replica ---- */
 
 static void query_local_replica(struct lane *l, void *arg);
+static void query_node(struct lag_query *q, uint32_t node);
+
+/* Only a request can wait for the stream's compacted copy. */
+static void query_own_node(struct lane *l, void *arg)
+{
+    if (l->closing) {
+        on_query_done(l, arg);
+    } else {
+        query_node(arg, l->node->identity.node_id);
+    }
+}
 
 static void resume_local_query(void *arg)
 {
@@ -78,6 +90,14 @@ static void query_local_replica(struct lane *l, void *arg)
         uint64_t offset = q->offset;
         q->known = shard_place(s, q->kind, &offset, q->time_ms, NULL) == TIER_READY;
         offset = min_u64(offset, s->state.next);
+        bool reaches_log_start =
+            offset == shard_first_readable(s) &&
+            offset > (q->kind == SLUICE__POSITION__KIND__AT_OFFSET ? q->offset : 0);
+        if (q->known && reaches_log_start && shard_may_have_copy(s)) {
+            q->known = false;
+            lane_run(q->from, query_own_node, q);
+            return;
+        }
         q->readable_offset = offset;
         q->records = s->state.next - offset;
         q->millis = shard_millis_behind(s, offset);
@@ -85,23 +105,23 @@ static void query_local_replica(struct lane *l, void *arg)
     lane_run(q->from, on_query_done, q);
 }
 
-/* ---- remote node ---- */
+/* ---- requests ---- */
 
 static void on_position_reply(const struct front_shard_result *r, void *arg)
 {
     struct lag_query *q = arg;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
-    q->known = m != NULL && m->end_offset >= m->offset;
+    q->known = m != NULL && m->end_offset >= m->offset + m->absent;
     if (q->known) {
         q->readable_offset = m->offset;
-        q->records = m->end_offset - m->offset;
+        q->records = m->end_offset - m->offset - m->absent;
         q->millis = m->millis_behind;
     }
     front_shard_call_free(r->call);
     on_query_done(q->from, q);
 }
 
-static void query_remote_node(struct lag_query *q, uint32_t node)
+static void query_node(struct lag_query *q, uint32_t node)
 {
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof q->stream_id, q->stream_id};
@@ -109,6 +129,7 @@ static void query_remote_node(struct lag_query *q, uint32_t node)
     m.kind = (Sluice__Position__Kind)q->kind;
     m.offset = q->offset;
     m.time_ms = q->time_ms;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     const struct front_shard_request request = {.kind = FRAME_POSITION,
                                                 .message = &m.base,
                                                 .route = FRONT_ROUTE_NODE,
@@ -149,7 +170,7 @@ static void start_query(struct application *a, const struct application_lease *l
     } else if (lane->closing) {
         lane_run(lane, on_query_done, q);
     } else {
-        query_remote_node(q, cluster_map_node_with(t->map, l->in_map));
+        query_node(q, cluster_map_node_with(t->map, l->in_map));
     }
 }
 

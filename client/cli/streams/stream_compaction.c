@@ -61,6 +61,7 @@ static int sum_status(struct cli *c, const Sluice__StreamInfo *copy, Sluice__Com
         }
         sum->records += reply->records;
         sum->bytes += reply->bytes;
+        sum->orphaned += reply->orphaned;
         sum->tombstones += reply->tombstones;
         sum->committed_ms = max_u64(sum->committed_ms, reply->committed_ms);
         sum->running |= reply->running;
@@ -96,10 +97,11 @@ json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s)
                         : compact              ? "idle"
                                                : "off";
     cli_time_text(sum.committed_ms, last_pass);
-    return json_pack("{s:s, s:s?, s:s?, s:I, s:I, s:I}", "state", state, "error",
+    return json_pack("{s:s, s:s?, s:s?, s:I, s:I, s:I, s:I}", "state", state, "error",
                      err[0] != '\0' ? err : NULL, "last_pass",
                      sum.committed_ms != 0 ? last_pass : NULL, "records", (json_int_t)sum.records,
-                     "tombstones", (json_int_t)sum.tombstones, "bytes", (json_int_t)sum.bytes);
+                     "tombstones", (json_int_t)sum.tombstones, "bytes", (json_int_t)sum.bytes,
+                     "orphaned_records", (json_int_t)sum.orphaned);
 }
 
 void stream_compaction_print(const json_t *status)
@@ -113,9 +115,15 @@ void stream_compaction_print(const json_t *status)
     printf("compaction  %s%s%s\n", json_string_value(json_object_get(status, "state")),
            error != NULL ? ": " : "", error != NULL ? error : "");
     if (last_pass != NULL) {
-        printf("compacted   %lld records (%s) as of %s; only Kafka clients read them\n",
+        printf("compacted   %lld records (%s) as of %s\n",
                (long long)json_integer_value(json_object_get(status, "records")),
                cli_bytes(json_number_value(json_object_get(status, "bytes")), size), last_pass);
+    }
+    long long orphaned = json_integer_value(json_object_get(status, "orphaned_records"));
+    if (orphaned > 0) {
+        printf("warning     only Kafka clients can read %lld of them, because their shards were "
+               "removed; write these keys again\n",
+               orphaned);
     }
 }
 
