@@ -15,8 +15,8 @@ struct time_search {
     struct partition_read read;
     struct kafka_offsets_query *range;
     int64_t time_ms;
-    bool highest;   /* time_ms is an upper limit of all timestamps */
-    bool full_scan; /* no record has that timestamp, so the highest one is tracked */
+    bool highest;          /* time_ms is an upper limit of all timestamps */
+    bool full_scan;        /* no record has that timestamp, so the highest one is tracked */
     bool shards_lack_copy; /* a node before feature level 15 has replied */
     uint64_t start, end, base;
     uint32_t next_shard;
