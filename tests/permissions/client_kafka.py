@@ -171,7 +171,7 @@ def send_once(user: User, node: int, operation: str, request: Message) -> Respon
 
 
 def list_groups(user: User, nodes: list[int], request: Message) -> Response:
-    """Queries every node, because each lists only the groups that it coordinates."""
+    """Queries every node, because each lists only some of the groups."""
     parts = [send_once(user, node, "ListGroups", request) for node in nodes]
     outcome = next((part.outcome for part in parts if part.outcome != OK), OK)
     return Response(outcome, {"nodes": [p.body for p in parts]}, b"".join(p.raw for p in parts))

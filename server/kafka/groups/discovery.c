@@ -1,5 +1,5 @@
 /* FindCoordinator and ListGroups. Every node relays requests for every group, so a group's broker
- * is only the one that saves a hop, and the one that lists the group. */
+ * is only the one that saves a hop. */
 #include "server/kafka/brokers.h"
 #include "server/kafka/groups/authorize.h"
 #include "server/kafka/groups/relay.h"
@@ -96,15 +96,18 @@ void kafka_handle_find_coordinator(struct kafka_call *call)
 
 /* ---- ListGroups, which clients send to every broker ---- */
 
+/* The broker that lists a slot does not depend on the coordinator. Otherwise a move between the
+ * client's requests, or brokers that disagree about the leader, would omit or repeat its groups. */
 static bool lists_slot(struct kafka_call *call, int32_t slot, void *request)
 {
     (void)request;
     const struct lane *l = call->lane;
     const struct kafka_list_groups_response *r = call->response;
     const struct map_stream *s = kafka_group_stream(l->map, call->account, (unsigned)slot);
-    const struct map_node *node = find_leading_broker(call, s);
+    const struct map_node *node = NULL;
     for (unsigned i = 0; node == NULL && i < l->map->n_nodes; i++) {
-        node = kafka_node_is_broker(call, &l->map->nodes[i]) ? &l->map->nodes[i] : NULL;
+        node = &l->map->nodes[((unsigned)slot + i) % l->map->n_nodes];
+        node = kafka_node_is_broker(call, node) ? node : NULL;
     }
     return r->error_code == 0 && s != NULL &&
            (node == NULL || node->id == l->node->identity.node_id);
