@@ -4,6 +4,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/internal_stream.h"
+#include "server/kafka/admin/cluster.h"
 #include "server/kafka/groups/requests.h"
 
 static void audit_denial(const struct kafka_group_caller *c, int code,
@@ -77,6 +78,28 @@ bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_gro
         audit_denial(c, code, &asked, reason);
     }
     return code == 0;
+}
+
+int32_t kafka_group_operations(const struct kafka_group_caller *c, const char *group)
+{
+    static const struct {
+        enum kafka_group_action action;
+        int32_t bits;
+    } operations[] = {{KAFKA_GROUP_USE, KAFKA_MAY_READ},
+                      {KAFKA_GROUP_DESCRIBE, KAFKA_MAY_DESCRIBE | KAFKA_MAY_DESCRIBE_CONFIGS},
+                      {KAFKA_GROUP_RESET, KAFKA_MAY_ALTER_CONFIGS},
+                      {KAFKA_GROUP_DELETE, KAFKA_MAY_DELETE}};
+    const struct rights rights = lane_rights(c->lane);
+    struct rights_asked asked;
+    char reason[ERR_MAX];
+    int32_t bits = 0;
+    for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
+        if (rights_kafka_group(&rights, c->caller, operations[i].action, c->account, group, &asked,
+                               reason) == 0) {
+            bits |= operations[i].bits;
+        }
+    }
+    return bits;
 }
 
 void kafka_group_audit_change(const struct kafka_group_caller *c, enum kafka_group_action action,

@@ -19,6 +19,8 @@ bool kafka_group_allows_request(const struct kafka_group_caller *c, const struct
 /* Implements kafka_group_op.allows. Denials of listed topics and groups are not audited. */
 bool kafka_group_passes_check(const struct kafka_group_caller *c, enum kafka_group_check check,
                               const char *name);
+/* Returns the bits of `authorized_operations` for the group. */
+int32_t kafka_group_operations(const struct kafka_group_caller *c, const char *group);
 /* Writes a change to the audit log. `failure` is NULL if it succeeded. */
 void kafka_group_audit_change(const struct kafka_group_caller *c, enum kafka_group_action action,
                               const char *group, const char *detail, const char *failure);

@@ -1,4 +1,5 @@
 /* The Kafka front's handlers for requests that name groups. */
+#include "server/kafka/groups/authorize.h"
 #include "server/kafka/groups/relay.h"
 #include "server/kafka/handlers.h"
 #include "server/kafka/topic_lookup.h"
@@ -69,15 +70,28 @@ DEFINE_PLAN(consumer_group_describe, group_ids, groups)
 DEFINE_PLAN(delete_groups, groups_names, results)
 DEFINE_PLAN(offset_fetch, groups, groups)
 
-void kafka_handle_describe_groups(struct kafka_call *call)
-{
-    kafka_relay_start(call, plan_describe_groups(call));
-}
+/* Defines a handler whose merged descriptions have the caller's operations, if it requests them. */
+#define DEFINE_DESCRIBE(name) \
+    static void merge_authorized_##name(struct kafka_call *call, int32_t index, void *response) \
+    { \
+        const struct kafka_##name##_request *q = call->request; \
+        const struct kafka_group_caller caller = {call->lane, call->caller, call->account}; \
+        struct kafka_##name##_response *r = call->response; \
+        merge_##name(call, index, response); \
+        if (q->include_authorized_operations && r->groups[index].error_code == 0) { \
+            r->groups[index].authorized_operations = \
+                kafka_group_operations(&caller, r->groups[index].group_id); \
+        } \
+    } \
+    void kafka_handle_##name(struct kafka_call *call) \
+    { \
+        struct kafka_relay_plan plan = plan_##name(call); \
+        plan.merge = merge_authorized_##name; \
+        kafka_relay_start(call, plan); \
+    }
 
-void kafka_handle_consumer_group_describe(struct kafka_call *call)
-{
-    kafka_relay_start(call, plan_consumer_group_describe(call));
-}
+DEFINE_DESCRIBE(describe_groups)
+DEFINE_DESCRIBE(consumer_group_describe)
 
 void kafka_handle_delete_groups(struct kafka_call *call)
 {
