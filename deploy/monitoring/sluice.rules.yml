@@ -176,8 +176,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "At 100, the coordinator refuses new groups, members and offsets."
+          summary: "At 100, new groups may lose their offsets when they are idle."
           description: "Delete Kafka consumer groups that you no longer need."
+      - alert: SluiceKafkaOffsetsEvicted
+        expr: increase(sluice_kafka_offsets_evicted_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Idle groups have lost their offsets."
+          description: "The log names them. Delete groups that you no longer need."
       - alert: SluiceClockWrong
         expr: sluice_shards_time_ahead > 0
         for: 10m

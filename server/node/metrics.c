@@ -454,6 +454,9 @@ static void print_kafka_groups(struct strbuf *t, const struct kafka_group_stats 
 {
     say_one(t, "kafka_groups", "gauge", "Kafka consumer groups that this node coordinates.",
             s->groups);
+    say_one(t, "kafka_groups_provisional", "gauge",
+            "Kafka consumer groups whose offsets a full coordinator may evict while they are idle.",
+            s->provisional_groups);
     say_one(t, "kafka_coordinator_used_percent", "gauge",
             "Used capacity of this node's fullest coordinator of Kafka consumer groups.",
             s->fullest_percent);

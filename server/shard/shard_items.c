@@ -106,7 +106,8 @@ int shard_items_write(struct shard *s, struct items_proposal *p, struct item_wri
         return SLUICE_E_MEMORY;
     }
     uint64_t time_ms = shard_time(s);
-    shard_entry_items(time_ms, ITEMS_BYTES_MAX, data);
+    bool has_groups = shard_kafka_groups_stream(s) != NULL; /* their table has its own limits */
+    shard_entry_items(time_ms, has_groups ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX, data);
     items_writes_encode(writes, n, data + SHARD_ENTRY_ITEMS_HEADER);
     free(sealed);
     p->done = done;

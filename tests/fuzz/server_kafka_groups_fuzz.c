@@ -12,15 +12,20 @@ static bool next_item(void *arg, struct item *item)
 
 static void check_round_trip(struct kafka_group *g, const uint8_t *data, size_t size)
 {
-    /* Chunk boundaries are not kept, and offsets can raise the group's time. */
-    bool exact = g->stored_chunks == 1 && g->offsets.n == 0;
+    /* Offsets can raise the group's time, and a table writes only one version. */
+    bool exact = g->offsets.n == 0 && g->stored.bytes.data[0] == 1 + g->table->extended;
+    struct out_buffer loaded = {0};
+    out_append(&loaded, g->stored.bytes.data, g->stored.bytes.len);
     g->table->wall_ms = g->active_ms;
     kafka_group_mark_dirty(g);
     for (size_t i = 0; i < g->offsets.n; i++) {
         ((struct kafka_group_offset *)g->offsets.at[i])->dirty = true;
     }
     struct kafka_group_list writes = kafka_groups_collect_writes(g->table);
-    for (size_t i = exact ? 0 : writes.n - g->offsets.n; i < writes.n; i++) {
+    sluice_assert(!exact || (loaded.len == g->stored.bytes.len &&
+                             memcmp(loaded.data, g->stored.bytes.data, loaded.len) == 0));
+    out_free(&loaded);
+    for (size_t i = writes.n - g->offsets.n; i < writes.n; i++) {
         const struct kafka_group_write *w = writes.at[i];
         sluice_assert(memmem(data, size, w->value.data, w->value.len) != NULL);
     }

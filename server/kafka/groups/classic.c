@@ -1,6 +1,8 @@
 /* Rebalances and timeouts of the classic protocol. */
 #include "server/kafka/groups/classic.h"
 
+#include "server/kafka/groups/capacity.h"
+
 /* ---- member ids that have not joined yet ---- */
 
 bool kafka_classic_add_pending(struct kafka_group *g, const char *id, uint32_t timeout_ms)
@@ -55,7 +57,7 @@ bool kafka_classic_all_support(const struct kafka_group *g, const char *protocol
 {
     for (size_t i = 0; i < g->members.n; i++) {
         const struct kafka_member *m = g->members.at[i];
-        if (kafka_profile_metadata(&m->profile, protocol) == NULL) {
+        if (kafka_member_is_classic(m) && kafka_profile_metadata(&m->profile, protocol) == NULL) {
             return false;
         }
     }
@@ -146,13 +148,22 @@ void kafka_classic_fill_join(const struct kafka_group *g, const struct kafka_mem
     }
 }
 
-/* Keeps the leader if it has rejoined. Returns false if no member has. */
+/* Keeps the leader if it has rejoined, and otherwise prefers a member that has completed a
+ * rebalance before. Returns false if no member has rejoined. */
 static bool elect_leader(struct kafka_group *g)
 {
-    for (size_t i = 0; i < g->members.n && (g->leader == NULL || g->leader->join == NULL); i++) {
-        g->leader = g->members.at[i];
+    if (g->leader != NULL && g->leader->join != NULL) {
+        return true;
     }
-    return g->leader != NULL && g->leader->join != NULL;
+    struct kafka_member *best = NULL;
+    for (size_t i = 0; i < g->members.n; i++) {
+        struct kafka_member *m = g->members.at[i];
+        bool is_better =
+            best == NULL || (best->profile.assignment.len == 0 && m->profile.assignment.len > 0);
+        best = m->join != NULL && is_better ? m : best;
+    }
+    g->leader = best != NULL ? best : g->leader;
+    return best != NULL;
 }
 
 static void start_generation(struct kafka_group *g)

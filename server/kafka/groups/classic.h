@@ -25,7 +25,7 @@ void kafka_classic_rebalance(struct kafka_group *g);
 void kafka_classic_resume(struct kafka_group *g);
 void kafka_classic_tick(struct kafka_group *g);
 
-/* Returns true if all members offer the protocol. */
+/* Returns true if all classic members offer the protocol. */
 bool kafka_classic_all_support(const struct kafka_group *g, const char *protocol);
 /* Returns the common protocol that most members prefer. */
 const char *kafka_classic_select_protocol(const struct kafka_group *g);

@@ -1,6 +1,8 @@
 /* JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
+#include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
+#include "server/kafka/groups/mixed.h"
 
 enum {
     JOIN_NEEDS_ID_VERSION = 4,
@@ -14,10 +16,13 @@ static int16_t identify_member(const struct kafka_group *g, const char *id, cons
 {
     *member =
         instance_id != NULL ? kafka_member_find_static(g, instance_id) : kafka_member_find(g, id);
-    if (*member == NULL || g->consumer_protocol) {
+    if (*member == NULL) {
         return KAFKA_E_UNKNOWN_MEMBER_ID;
     }
-    return strcmp((*member)->profile.id, id) == 0 ? 0 : KAFKA_E_FENCED_INSTANCE_ID;
+    if (strcmp((*member)->profile.id, id) != 0) {
+        return KAFKA_E_FENCED_INSTANCE_ID;
+    }
+    return kafka_member_is_classic(*member) ? 0 : KAFKA_E_UNKNOWN_MEMBER_ID;
 }
 
 int16_t kafka_classic_validate(struct kafka_group *g, const char *id, const char *instance_id,
@@ -27,7 +32,7 @@ int16_t kafka_classic_validate(struct kafka_group *g, const char *id, const char
     if (error != 0) {
         return error;
     }
-    if (generation != g->generation) {
+    if (generation != (g->consumer_protocol ? (*member)->epoch : g->generation)) {
         return KAFKA_E_ILLEGAL_GENERATION;
     }
     kafka_member_renew(g, *member);
@@ -43,8 +48,8 @@ static bool protocols_are_compatible(const struct kafka_group *g,
         q->n_protocols > KAFKA_GROUP_PROTOCOLS_MAX) {
         return false;
     }
-    if (g->members.n > 0 &&
-        (g->consumer_protocol || strcmp(g->protocol_type, q->protocol_type) != 0)) {
+    if (g->members.n > 0 && ((g->consumer_protocol && !g->table->extended) ||
+                             strcmp(g->protocol_type, q->protocol_type) != 0)) {
         return false;
     }
     bool common = false;
@@ -100,6 +105,9 @@ static int16_t add_member(struct kafka_group *g, struct kafka_group_op *op, cons
 {
     const struct kafka_join_group_request *q = op->request;
     const struct kafka_profile profile = make_profile(op, NULL, id);
+    if (g->consumer_protocol && g->members.n > 0) {
+        return kafka_mixed_join(g, NULL, op, profile);
+    }
     if (!kafka_member_fits(g, NULL, &profile)) {
         return KAFKA_E_GROUP_MAX_SIZE_REACHED;
     }
@@ -116,6 +124,9 @@ static int16_t replace_static_member(struct kafka_group *g, struct kafka_member 
                                      struct kafka_group_op *op, const char *id)
 {
     const struct kafka_profile profile = make_profile(op, m, id);
+    if (g->consumer_protocol) {
+        return kafka_mixed_join(g, m, op, profile);
+    }
     if (!kafka_member_fits(g, m, &profile)) {
         return KAFKA_E_GROUP_MAX_SIZE_REACHED;
     }
@@ -160,6 +171,9 @@ static int16_t join_without_id(struct kafka_group *g, struct kafka_group_op *op)
 static int16_t rejoin(struct kafka_group *g, struct kafka_member *m, struct kafka_group_op *op)
 {
     const struct kafka_profile profile = make_profile(op, m, m->profile.id);
+    if (g->consumer_protocol) {
+        return kafka_mixed_join(g, m, op, profile);
+    }
     /* The leader of a stable group rejoins to force a rebalance, such as for new partitions. */
     bool may_be_retry = g->state == KAFKA_CLASSIC_COMPLETING ||
                         (g->state == KAFKA_CLASSIC_STABLE && m != g->leader);
@@ -257,12 +271,15 @@ int16_t kafka_classic_sync(struct kafka_group *g, struct kafka_group_op *op)
     if (error != 0) {
         return error;
     }
+    if (g->consumer_protocol) {
+        return kafka_mixed_sync(g, m, op);
+    }
+    if (g->state == KAFKA_CLASSIC_PREPARING) { /* first: a conversion may change the protocol */
+        return KAFKA_E_REBALANCE_IN_PROGRESS;
+    }
     if ((q->protocol_type != NULL && strcmp(q->protocol_type, g->protocol_type) != 0) ||
         (q->protocol_name != NULL && strcmp(q->protocol_name, g->protocol) != 0)) {
         return KAFKA_E_INCONSISTENT_GROUP_PROTOCOL;
-    }
-    if (g->state == KAFKA_CLASSIC_PREPARING) {
-        return KAFKA_E_REBALANCE_IN_PROGRESS;
     }
     if (g->state == KAFKA_CLASSIC_COMPLETING && m == g->leader) {
         if (!set_assignments(g, op)) {
@@ -289,6 +306,9 @@ int16_t kafka_classic_heartbeat(struct kafka_group *g, struct kafka_group_op *op
     struct kafka_member *m;
     int16_t error =
         kafka_classic_validate(g, q->member_id, q->group_instance_id, q->generation_id, &m);
+    if (error == 0 && g->consumer_protocol) {
+        return kafka_mixed_heartbeat(g, m);
+    }
     if (error == 0 && g->state == KAFKA_CLASSIC_PREPARING) {
         return KAFKA_E_REBALANCE_IN_PROGRESS;
     }

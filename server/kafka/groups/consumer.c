@@ -4,14 +4,12 @@
 #include <stdio.h>
 
 #include "server/kafka/groups/assignors.h"
+#include "server/kafka/groups/capacity.h"
 
-struct kafka_partition_cursor {
-    size_t topic;
-    uint32_t partition;
-};
+enum { TOPIC_FIELDS_SIZE = 32 }; /* stored with the name */
 
-static struct kafka_group_partition *next_partition(const struct kafka_group *g,
-                                                    struct kafka_partition_cursor *c)
+struct kafka_group_partition *kafka_consumer_next_partition(const struct kafka_group *g,
+                                                            struct kafka_partition_cursor *c)
 {
     for (; c->topic < g->topics.n; c->topic++, c->partition = 0) {
         const struct kafka_group_topic *topic = g->topics.at[c->topic];
@@ -30,9 +28,19 @@ static int compare_id(const void *id, const void *element)
     return memcmp(id, topic->id, sizeof topic->id);
 }
 
-static size_t topic_bytes(uint32_t n_partitions)
+size_t kafka_consumer_topic_bytes(const char *name, uint32_t n_partitions)
 {
-    return n_partitions > 0 ? KAFKA_TOPIC_COST + (size_t)n_partitions * KAFKA_PARTITION_COST : 0;
+    size_t overhead = max_u64(KAFKA_TOPIC_COST, TOPIC_FIELDS_SIZE + strlen(name));
+    return n_partitions > 0 ? overhead + (size_t)n_partitions * KAFKA_PARTITION_COST : 0;
+}
+
+void kafka_consumer_remove_topic(struct kafka_group *g, size_t index)
+{
+    struct kafka_group_topic *topic = g->topics.at[index];
+    kafka_group_resize(g, kafka_consumer_topic_bytes(topic->name, topic->n_partitions), 0);
+    kafka_group_list_remove(&g->topics, index);
+    free(topic->partitions);
+    free(topic);
 }
 
 struct kafka_group_topic *kafka_consumer_add_topic(struct kafka_group *g, const uint8_t id[16],
@@ -47,7 +55,8 @@ struct kafka_group_topic *kafka_consumer_add_topic(struct kafka_group *g, const 
         kafka_group_list_insert(&g->topics, index, topic);
     }
     if (n_partitions > topic->n_partitions) {
-        kafka_group_resize(g, topic_bytes(topic->n_partitions), topic_bytes(n_partitions));
+        kafka_group_resize(g, kafka_consumer_topic_bytes(topic->name, topic->n_partitions),
+                           kafka_consumer_topic_bytes(topic->name, n_partitions));
         topic->partitions = xrealloc(topic->partitions, n_partitions * sizeof *topic->partitions);
         while (topic->n_partitions < n_partitions) {
             topic->partitions[topic->n_partitions++] = (struct kafka_group_partition){0};
@@ -56,7 +65,7 @@ struct kafka_group_topic *kafka_consumer_add_topic(struct kafka_group *g, const 
     return topic;
 }
 
-const struct kafka_group_partition *
+struct kafka_group_partition *
 kafka_consumer_partition(const struct kafka_group *g, const uint8_t topic_id[16], int32_t partition)
 {
     size_t index;
@@ -129,10 +138,7 @@ static size_t retire_topics(struct kafka_group *g, const struct kafka_group_list
         if (subscribed || has_owners(topic)) {
             partitions += topic->n_partitions;
         } else {
-            kafka_group_resize(g, topic_bytes(topic->n_partitions), 0);
-            kafka_group_list_remove(&g->topics, i);
-            free(topic->partitions);
-            free(topic);
+            kafka_consumer_remove_topic(g, i);
         }
     }
     return partitions;
@@ -148,7 +154,8 @@ static struct kafka_group_topic *extend_topic(struct kafka_group *g, const struc
     uint32_t known = topic != NULL ? topic->n_partitions : 0;
     if (s->n_partitions > known &&
         *partitions + s->n_partitions - known <= KAFKA_GROUP_PARTITIONS_MAX &&
-        kafka_group_fits(g, topic_bytes(known), topic_bytes(s->n_partitions))) {
+        kafka_group_fits(g, kafka_consumer_topic_bytes(s->name, known),
+                         kafka_consumer_topic_bytes(s->name, s->n_partitions))) {
         *partitions += s->n_partitions - known;
         topic = kafka_consumer_add_topic(g, s->id, s->name, s->n_partitions);
         topic->subscribed = g->subscriptions_changed = true;
@@ -209,7 +216,7 @@ bool kafka_consumer_update_target(struct kafka_group *g)
 void kafka_consumer_release_revoked(struct kafka_group *g, struct kafka_member *m)
 {
     struct kafka_partition_cursor c = {0};
-    for (struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (struct kafka_group_partition *p; (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->owner == m && p->revoking) {
             *p = (struct kafka_group_partition){.target = p->target};
             kafka_group_mark_dirty(g);
@@ -221,7 +228,7 @@ void kafka_consumer_release_revoked(struct kafka_group *g, struct kafka_member *
 static bool revoke_surplus(struct kafka_group *g, struct kafka_member *m)
 {
     struct kafka_partition_cursor c = {0};
-    for (struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (struct kafka_group_partition *p; (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->owner == m && p->target != m) {
             p->revoking = true;
             m->rebalance_deadline_ms =
@@ -235,7 +242,7 @@ static bool grant_free(struct kafka_group *g, struct kafka_member *m)
 {
     bool granted = false;
     struct kafka_partition_cursor c = {0};
-    for (struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (struct kafka_group_partition *p; (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->target == m && p->owner == NULL) {
             p->owner = m;
             p->epoch = m->epoch;
@@ -265,7 +272,7 @@ bool kafka_consumer_reconcile(struct kafka_group *g, struct kafka_member *m)
 void kafka_consumer_remove(struct kafka_group *g, struct kafka_member *m)
 {
     struct kafka_partition_cursor c = {0};
-    for (struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (struct kafka_group_partition *p; (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->target == m) {
             p->target = NULL;
         }
@@ -286,7 +293,8 @@ bool kafka_consumer_is_stable(const struct kafka_group *g)
         }
     }
     struct kafka_partition_cursor c = {0};
-    for (const struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (const struct kafka_group_partition *p;
+         (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->owner != p->target) {
             return false;
         }
@@ -297,7 +305,8 @@ bool kafka_consumer_is_stable(const struct kafka_group *g)
 void kafka_consumer_resume(struct kafka_group *g)
 {
     struct kafka_partition_cursor c = {0};
-    for (const struct kafka_group_partition *p; (p = next_partition(g, &c)) != NULL;) {
+    for (const struct kafka_group_partition *p;
+         (p = kafka_consumer_next_partition(g, &c)) != NULL;) {
         if (p->revoking) {
             p->owner->rebalance_deadline_ms =
                 kafka_groups_deadline(g->table, p->owner->profile.rebalance_timeout_ms);
@@ -310,6 +319,7 @@ void kafka_consumer_tick(struct kafka_group *g)
     for (size_t i = g->members.n; i-- > 0;) {
         struct kafka_member *m = g->members.at[i];
         if (kafka_groups_is_due(g->table, m->session_deadline_ms) ||
+            kafka_groups_is_due(g->table, m->rejoin_deadline_ms) ||
             kafka_groups_is_due(g->table, m->rebalance_deadline_ms)) {
             kafka_consumer_remove(g, m);
         }

@@ -28,13 +28,24 @@ bool kafka_consumer_is_stable(const struct kafka_group *g);
 void kafka_consumer_resume(struct kafka_group *g);
 void kafka_consumer_tick(struct kafka_group *g);
 
+struct kafka_partition_cursor {
+    size_t topic;
+    uint32_t partition;
+};
+
+/* Iterates over the group's partitions, starting with a zeroed cursor. Returns NULL at the end. */
+struct kafka_group_partition *kafka_consumer_next_partition(const struct kafka_group *g,
+                                                            struct kafka_partition_cursor *c);
+/* Returns what a topic adds to the size of a group. */
+size_t kafka_consumer_topic_bytes(const char *name, uint32_t n_partitions);
+void kafka_consumer_remove_topic(struct kafka_group *g, size_t index);
 /* Adds a topic or extends it to `n_partitions`, whatever the limits. */
 struct kafka_group_topic *kafka_consumer_add_topic(struct kafka_group *g, const uint8_t id[16],
                                                    const char *name, uint32_t n_partitions);
 /* Returns NULL if the group does not have the partition. */
-const struct kafka_group_partition *kafka_consumer_partition(const struct kafka_group *g,
-                                                             const uint8_t topic_id[16],
-                                                             int32_t partition);
+struct kafka_group_partition *kafka_consumer_partition(const struct kafka_group *g,
+                                                       const uint8_t topic_id[16],
+                                                       int32_t partition);
 /* Returns the number of the member's assigned or target partitions of a topic, and lists them. */
 int32_t kafka_consumer_list_partitions(const struct kafka_group_topic *topic,
                                        const struct kafka_member *m, bool target,

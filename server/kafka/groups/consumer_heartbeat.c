@@ -1,6 +1,7 @@
 /* ConsumerGroupHeartbeat, with which a member joins, subscribes, reconciles and leaves. */
 #include "server/kafka/groups/assignors.h"
 #include "server/kafka/groups/consumer.h"
+#include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/topic_regex.h"
 
 enum {
@@ -57,7 +58,8 @@ static int16_t validate_request(const struct kafka_group *g, struct kafka_group_
             return KAFKA_E_TOPIC_AUTHORIZATION_FAILED;
         }
     }
-    if (!g->consumer_protocol && g->members.n > 0) {
+    if (!g->consumer_protocol && g->members.n > 0 &&
+        (!g->table->extended || strcmp(g->protocol_type, KAFKA_CONSUMER_PROTOCOL_TYPE) != 0)) {
         return refuse(op, KAFKA_E_GROUP_ID_NOT_FOUND,
                       "the group has members with the classic protocol: stop them first");
     }
@@ -76,12 +78,15 @@ static int16_t identify_member(const struct kafka_group *g,
         return joins && by_id == NULL ? 0 : KAFKA_E_UNKNOWN_MEMBER_ID;
     }
     if (*member == by_id) {
-        return 0;
+        return kafka_member_is_classic(by_id) ? KAFKA_E_UNKNOWN_MEMBER_ID : 0;
     }
     if (!joins || by_id != NULL) {
         return KAFKA_E_FENCED_INSTANCE_ID;
     }
-    return (*member)->epoch == KAFKA_EPOCH_STATIC_LEAVE ? 0 : KAFKA_E_UNRELEASED_INSTANCE_ID;
+    /* A static member with the classic protocol stops without a request. */
+    bool released =
+        (*member)->epoch == KAFKA_EPOCH_STATIC_LEAVE || kafka_member_is_classic(*member);
+    return released ? 0 : KAFKA_E_UNRELEASED_INSTANCE_ID;
 }
 
 /* What the partitions that a client reports include. A missing list may include anything. */
@@ -125,7 +130,9 @@ static bool strings_are_equal(const char *a, const char *b)
 static struct kafka_profile merge_profile(const struct kafka_member *m, struct kafka_group_op *op)
 {
     const struct kafka_consumer_group_heartbeat_request *q = op->request;
-    struct kafka_profile p = {.instance_id = m != NULL ? m->profile.instance_id : q->instance_id,
+    bool inherits_instance = m != NULL && q->instance_id == NULL;
+    struct kafka_profile p = {.instance_id =
+                                  inherits_instance ? m->profile.instance_id : q->instance_id,
                               .session_timeout_ms = KAFKA_CONSUMER_SESSION_MS};
     if (m != NULL && q->member_epoch != KAFKA_EPOCH_JOIN) {
         p = m->profile;
@@ -153,35 +160,81 @@ static struct kafka_profile merge_profile(const struct kafka_member *m, struct k
     return p;
 }
 
-/* Updates or adds the member. Nothing changes on error. */
+/* Continues or starts a pass of the pattern over the topics, unless p->matched is current. Returns
+ * NULL or a message about the pattern. scan->regex stays NULL if nothing was matched. */
+static const char *match_pattern(const struct kafka_group *g, const struct kafka_member *m,
+                                 struct kafka_group_op *op, struct kafka_profile *p,
+                                 struct kafka_regex_scan *scan)
+{
+    const struct kafka_consumer_group_heartbeat_request *q = op->request;
+    bool same = m != NULL && strings_are_equal(p->regex, m->profile.regex);
+    if (p->regex == NULL || (same && q->subscribed_topic_regex == NULL && m->regex_next == NULL &&
+                             m->regex_map_version == g->table->map->version &&
+                             m->regex_access_version == op->access_version)) {
+        return NULL;
+    }
+    scan->regex = p->regex;
+    if (same) {
+        scan->from = m->regex_next;
+        scan->previous = m->profile.matched;
+    }
+    const char *message = kafka_topic_regex_scan(g, op, scan);
+    p->matched = scan->matched;
+    return message;
+}
+
+static void save_scan(const struct kafka_group *g, struct kafka_member *m,
+                      const struct kafka_group_op *op, const struct kafka_regex_scan *scan)
+{
+    if (scan->regex != NULL && scan->from == NULL) {
+        m->regex_map_version = g->table->map->version;
+        m->regex_access_version = op->access_version;
+    }
+    free(m->regex_next);
+    m->regex_next = scan->next != NULL ? xstrdup(scan->next) : NULL;
+}
+
+/* Makes a classic group a consumer group that can take the profile. */
+static int16_t convert_group(struct kafka_group *g, const struct kafka_member *m,
+                             struct kafka_group_op *op, const struct kafka_profile *p)
+{
+    if (g->members.n == 0) {
+        g->consumer_protocol = true;
+        kafka_group_set_string(g, &g->protocol_type, KAFKA_CONSUMER_PROTOCOL_TYPE);
+        return 0;
+    }
+    const char *message = NULL;
+    int16_t error = kafka_mixed_upgrade(g, op, &message);
+    if (error == 0 && !kafka_member_fits(g, m, p)) { /* the group then changes back */
+        return refuse(op, KAFKA_E_GROUP_MAX_SIZE_REACHED, SIZE_LIMIT_MESSAGE);
+    }
+    return refuse(op, error, message);
+}
+
+/* Updates or adds the member, which does not change on error. */
 static int16_t update_member(struct kafka_group *g, struct kafka_member **member,
                              struct kafka_group_op *op)
 {
-    const struct kafka_consumer_group_heartbeat_request *q = op->request;
     struct kafka_member *m = *member;
     struct kafka_profile p = merge_profile(m, op);
-    bool matches_are_current = m != NULL && q->subscribed_topic_regex == NULL &&
-                               m->regex_map_version == g->table->map->version &&
-                               m->regex_access_version == op->access_version;
-    if (p.regex != NULL && !matches_are_current) {
-        const char *message = kafka_topic_regex_match(g->table, op, p.regex, &p.matched);
-        if (message != NULL) {
-            return refuse(op, KAFKA_E_INVALID_REGULAR_EXPRESSION, message);
-        }
+    struct kafka_regex_scan scan = {0};
+    const char *message = match_pattern(g, m, op, &p, &scan);
+    if (message != NULL) {
+        return refuse(op, KAFKA_E_INVALID_REGULAR_EXPRESSION, message);
     }
     if (!kafka_member_fits(g, m, &p)) {
         return refuse(op, KAFKA_E_GROUP_MAX_SIZE_REACHED, SIZE_LIMIT_MESSAGE);
     }
+    int16_t error = g->consumer_protocol ? 0 : convert_group(g, m, op, &p);
+    if (error != 0) {
+        return error;
+    }
     g->subscriptions_changed |= m == NULL || !strings_are_equal(p.assignor, m->profile.assignor) ||
                                 !kafka_topic_names_equal(&p.topics, &m->profile.topics) ||
                                 !kafka_topic_names_equal(&p.matched, &m->profile.matched);
-    if (!g->consumer_protocol) {
-        g->consumer_protocol = true;
-        kafka_group_set_string(g, &g->protocol_type, KAFKA_CONSUMER_PROTOCOL_TYPE);
-    }
     *member = m = kafka_member_set(g, m, &p);
-    m->regex_map_version = g->table->map->version;
-    m->regex_access_version = op->access_version;
+    m->rejoin_deadline_ms = 0;
+    save_scan(g, m, op, &scan);
     kafka_member_renew(g, m);
     return 0;
 }
@@ -223,8 +276,8 @@ static void reconcile_member(struct kafka_group *g, struct kafka_member *m,
     }
     r->member_id = m->profile.id;
     r->member_epoch = m->epoch;
-    r->heartbeat_interval_ms =
-        kafka_consumer_is_stable(g) ? KAFKA_CONSUMER_HEARTBEAT_MS : RECONCILING_HEARTBEAT_MS;
+    bool settled = m->regex_next == NULL && kafka_consumer_is_stable(g);
+    r->heartbeat_interval_ms = settled ? KAFKA_CONSUMER_HEARTBEAT_MS : RECONCILING_HEARTBEAT_MS;
     if (changed || has_all_fields(q) || q->member_epoch != old_epoch) {
         fill_assignment(g, m, op);
     }

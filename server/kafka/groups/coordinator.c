@@ -7,6 +7,7 @@
 #include "server/kafka/groups/coordinator.h"
 
 #include "server/kafka/groups/coordinator_request.h"
+#include "server/kafka/groups/events.h"
 #include "server/kafka/groups/items.h"
 #include "server/kafka/groups/lag.h"
 #include "server/shard/shard_trim.h"
@@ -42,6 +43,7 @@ struct kafka_coordinator {
     struct env_timer timer;
     struct kafka_lag_run *lag; /* the periodic measurement */
     struct log_limit log_limit;
+    struct kafka_event_log events;
 };
 
 static void start_batch(struct kafka_coordinator *c);
@@ -128,6 +130,8 @@ static int load_table(struct kafka_coordinator *c, const char *account)
 {
     struct kafka_groups *t = kafka_groups_new(account);
     t->now_ms = env_now_ms(c->shard->lane->env);
+    t->report = kafka_event_log_report;
+    t->report_arg = &c->events;
     struct kafka_item_reader reader = {.shard = c->shard, .last.key = (const uint8_t *)""};
     bool valid = kafka_groups_load(t, read_next_item, &reader);
     free(reader.decrypted);
@@ -319,6 +323,7 @@ static struct kafka_coordinator *open_coordinator(struct shard *s)
     }
     c->above = (struct shard_above){.role = on_role_change, .closed = on_shard_closed};
     c->shard = s;
+    c->events.lane = s->lane;
     c->term = s->term;
     STAILQ_INIT(&c->measuring);
     STAILQ_INIT(&c->waiting);

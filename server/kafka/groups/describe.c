@@ -4,7 +4,8 @@
 #include "proto/util/str.h"
 #include "server/kafka/groups/consumer.h"
 
-enum { FILTER_VALUES_MAX = 64, DESCRIBE_REPORTS_MISSING_VERSION = 6, MEMBER_TYPE_CONSUMER = 1 };
+enum { FILTER_VALUES_MAX = 64, DESCRIBE_REPORTS_MISSING_VERSION = 6 };
+enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
 
 const char *kafka_group_state_name(const struct kafka_group *g)
 {
@@ -121,7 +122,7 @@ static void describe_member(const struct kafka_group *g, const struct kafka_memb
     out->subscribed_topic_names = m->profile.topics.names;
     out->n_subscribed_topic_names = (int32_t)m->profile.topics.n;
     out->subscribed_topic_regex = m->profile.regex;
-    out->member_type = MEMBER_TYPE_CONSUMER;
+    out->member_type = kafka_member_is_classic(m) ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER;
     describe_assignment(g, m, false, arena, &out->assignment);
     describe_assignment(g, m, true, arena, &out->target_assignment);
 }

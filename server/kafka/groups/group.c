@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/util/lower_bound.h"
+#include "server/kafka/groups/capacity.h"
 
 enum { ID_PREFIX_MAX = 1024 };
 
@@ -40,42 +41,40 @@ void *kafka_group_list_search(const struct kafka_group_list *list, const void *k
 
 bool kafka_group_is_new(const struct kafka_group *g)
 {
-    return g->stored_chunks == 0 && !g->in_changed;
+    return g->stored.n == 0 && !g->in_changed;
 }
 
-void kafka_group_mark_active(struct kafka_group *g)
+bool kafka_group_is_live(const struct kafka_group *g)
 {
-    g->active_ms = g->table->wall_ms;
+    return g->members.n > 0 || g->active_ms + KAFKA_UNUSED_GROUP_RETENTION_MS > g->table->wall_ms;
+}
+
+void kafka_group_report(const struct kafka_group *g, enum kafka_group_event event,
+                        const char *topic)
+{
+    if (g->table->report != NULL) {
+        g->table->report(g->table->report_arg, g, event, topic);
+    }
+}
+
+void kafka_group_mark_changed(struct kafka_group *g)
+{
     if (!g->in_changed) {
         g->in_changed = true;
         kafka_group_list_append(&g->table->changed, g);
     }
 }
 
+void kafka_group_mark_active(struct kafka_group *g)
+{
+    g->active_ms = g->table->wall_ms;
+    kafka_group_mark_changed(g);
+}
+
 void kafka_group_mark_dirty(struct kafka_group *g)
 {
     g->dirty = true;
     kafka_group_mark_active(g);
-}
-
-bool kafka_group_table_fits(const struct kafka_group *g, size_t bytes)
-{
-    const struct kafka_groups *t = g->table;
-    return t->groups.n <= KAFKA_GROUPS_MAX && t->bytes + bytes <= KAFKA_GROUPS_BYTES_MAX;
-}
-
-bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_bytes)
-{
-    return new_bytes <= old_bytes || (g->bytes + new_bytes - old_bytes <= KAFKA_GROUP_BYTES_MAX &&
-                                      kafka_group_table_fits(g, new_bytes - old_bytes));
-}
-
-/* Space becomes free only with the group's next write, which other writes may precede. */
-void kafka_group_resize(struct kafka_group *g, size_t old_bytes, size_t new_bytes)
-{
-    g->table->bytes -= max_u64(g->bytes, g->stored_bytes);
-    g->bytes = g->bytes + new_bytes - old_bytes;
-    g->table->bytes += max_u64(g->bytes, g->stored_bytes);
 }
 
 void kafka_group_set_string(struct kafka_group *g, char **field, const char *value)
@@ -87,6 +86,11 @@ void kafka_group_set_string(struct kafka_group *g, char **field, const char *val
 }
 
 /* ---- members ---- */
+
+bool kafka_member_is_classic(const struct kafka_member *m)
+{
+    return m->profile.n_protocols > 0;
+}
 
 struct kafka_member *kafka_member_find(const struct kafka_group *g, const char *id)
 {
@@ -144,6 +148,9 @@ struct kafka_member *kafka_member_set(struct kafka_group *g, struct kafka_member
     struct out_buffer encoded = {0};
     kafka_profile_encode(profile, &encoded);
     if (m == NULL) {
+        if (g->members.n == 0 && kafka_group_is_provisional(g)) {
+            g->tenure = KAFKA_TENURE_RESUMED;
+        }
         m = xcalloc(1, sizeof *m);
         m->index = g->members.n;
         kafka_group_list_append(&g->members, m);
@@ -173,15 +180,16 @@ void kafka_member_free(struct kafka_member *m)
 {
     kafka_profile_free(&m->profile);
     out_free(&m->stored);
+    free(m->regex_next);
     free(m);
 }
 
 void kafka_member_remove(struct kafka_group *g, struct kafka_member *m)
 {
-    kafka_group_list_remove(&g->members, m->index);
-    for (size_t i = m->index; i < g->members.n; i++) {
-        ((struct kafka_member *)g->members.at[i])->index = i;
-    }
+    /* Items refer to members by index, so only one other member moves. */
+    struct kafka_member *last = g->members.at[--g->members.n];
+    g->members.at[m->index] = last;
+    last->index = m->index;
     if (g->leader == m) {
         g->leader = NULL;
     }

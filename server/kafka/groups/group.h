@@ -2,6 +2,7 @@
 #ifndef SLUICE_KAFKA_GROUPS_GROUP_H
 #define SLUICE_KAFKA_GROUPS_GROUP_H
 
+#include "server/kafka/groups/pieces.h"
 #include "server/kafka/groups/profile.h"
 #include "server/kafka/groups/table.h"
 
@@ -30,10 +31,12 @@ struct kafka_member {
 
     /* The classic protocol. */
     struct kafka_group_op *join, *sync; /* waiting requests */
+    uint64_t rejoin_deadline_ms;        /* in a consumer group (mixed.h); 0: none */
 
     /* The consumer protocol. */
     int32_t epoch, previous_epoch;
-    uint64_t regex_map_version, regex_access_version; /* of profile.matched */
+    uint64_t regex_map_version, regex_access_version; /* when the pattern's last pass started */
+    char *regex_next; /* the topic with which that pass continues; NULL: it is complete */
 };
 
 /* A member id that was issued but has not joined yet. It is not stored. */
@@ -47,6 +50,7 @@ struct kafka_group_partition {
     struct kafka_member *owner, *target;
     int32_t epoch; /* the owner's, when it received the partition */
     bool revoking; /* the owner was asked to release it */
+    bool reported; /* only while a classic owner's JoinGroup is handled */
 };
 
 struct kafka_group_topic {
@@ -80,6 +84,13 @@ enum kafka_classic_state {
     KAFKA_CLASSIC_STABLE = 3
 };
 
+/* Whether a group's offsets may be evicted (capacity.c). The values are stored. */
+enum kafka_tenure {
+    KAFKA_TENURE_GUARANTEED = 0,
+    KAFKA_TENURE_PROVISIONAL = 1,
+    KAFKA_TENURE_RESUMED = 2 /* provisional, but evicted last, because a member has returned */
+};
+
 struct kafka_group_row;
 
 struct kafka_group {
@@ -89,7 +100,7 @@ struct kafka_group {
     int32_t generation;              /* or the group epoch */
     char *protocol_type, *protocol;  /* never NULL; the protocol is the assignor */
     uint64_t active_ms;              /* wall time of the last commit or change of members */
-    struct kafka_group_list members; /* in the order of joining */
+    struct kafka_group_list members; /* in no order */
     struct kafka_group_list offsets; /* by topic and partition */
     struct kafka_group_list parked;  /* likewise: those of deleted topics that may be restored */
 
@@ -105,8 +116,11 @@ struct kafka_group {
     bool subscriptions_changed;
 
     uint64_t topics_map_version, offsets_map_version; /* that they were last compared with */
-    size_t bytes, stored_bytes;                       /* without the offsets */
-    unsigned stored_chunks;
+    size_t bytes, offset_bytes;                       /* the first is without the offsets */
+    size_t stored_bytes,
+        charged_bytes; /* with the items' overhead: at the last write, and in t->bytes */
+    enum kafka_tenure tenure;
+    struct kafka_pieces stored; /* what the items have */
     bool dirty, in_changed;
 
     /* The last measurement of the lag (summary.h). */
@@ -138,18 +152,22 @@ struct kafka_group *kafka_group_next(const struct kafka_groups *t, const char *n
 struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name);
 /* Returns true if nothing of the group is stored or about to be stored. */
 bool kafka_group_is_new(const struct kafka_group *g);
-/* Schedules the writes of the group's dirty offsets. */
+/* Returns true if the group has members, or has recently had members or a commit. */
+bool kafka_group_is_live(const struct kafka_group *g);
+/* Deletes a group without members, and its offsets. */
+void kafka_group_delete(struct kafka_group *g);
+void kafka_group_report(const struct kafka_group *g, enum kafka_group_event event,
+                        const char *topic);
+/* Schedules the writes of the group's dirty parts. */
+void kafka_group_mark_changed(struct kafka_group *g);
+/* Restarts the group's retention period, too. */
 void kafka_group_mark_active(struct kafka_group *g);
 /* Schedules a write of the group's members, too. */
 void kafka_group_mark_dirty(struct kafka_group *g);
-/* Returns true if the table has capacity for the group and for `bytes` more. */
-bool kafka_group_table_fits(const struct kafka_group *g, size_t bytes);
-/* Returns true if a part of the group's members or assignments may change its size. */
-bool kafka_group_fits(const struct kafka_group *g, size_t old_bytes, size_t new_bytes);
-void kafka_group_resize(struct kafka_group *g, size_t old_bytes, size_t new_bytes);
 /* Replaces g->protocol_type or g->protocol with a copy of `value`. */
 void kafka_group_set_string(struct kafka_group *g, char **field, const char *value);
 
+bool kafka_member_is_classic(const struct kafka_member *m);
 struct kafka_member *kafka_member_find(const struct kafka_group *g, const char *id);
 /* Returns NULL if there is no such static member, or if `instance_id` is NULL. */
 struct kafka_member *kafka_member_find_static(const struct kafka_group *g, const char *instance_id);

@@ -1,19 +1,27 @@
 /* How a table is stored as the items of its hidden stream, from feature level 13 on. Pure.
  *
- *   key                                               value
- *   "g/" group NUL | u8 chunk                         up to 256 KiB of `group`
- *   "o/" group NUL | topic NUL | big-endian u32 partition   `offset`
+ *   key                                                       value
+ *   "g/" group NUL | u8 chunk                                 up to 256 KiB of `group`
+ *   "g/" group NUL | u8 section | big-endian u16 page | u8 chunk      likewise, from level 15 on
+ *   "o/" group NUL | topic NUL | big-endian u32 partition     `offset`
  *
- *   group     = u8 version 1 | u8 consumer protocol | u8 classic state | i32 generation
- *               | u64 active ms | string protocol type | string protocol
- *               | u32 n | n * (profile | i32 epoch | i32 previous epoch) | member leader
- *               | u32 n | n * topic
+ * A group is the concatenation of its values in the order of their keys. The sections (pieces.h)
+ * only decide which values a change rewrites. Version 2 is written from feature level 15 on.
+ *
+ *   group     = u8 version 1 | head | u32 n | n * (profile | epochs) | member leader
+ *               | u32 n | n * (topic | u32 n | n * (member owner | member target | ownership))
+ *             | u8 version 2 | head | u8 tenure | u32 members | members * profile | member leader
+ *               | u32 n | n * (topic | u32 n | n * member target)
+ *               | members * (epochs | u32 n | n * (u16 topic index | u16 partition | ownership))
+ *   head      = u8 consumer protocol | u8 classic state | i32 generation | u64 active ms
+ *               | string protocol type | string protocol
+ *   epochs    = i32 epoch | i32 previous epoch
+ *   ownership = i32 epoch | u8 revoking
  *   profile   = string id, client id, host, instance id | u32 session ms | u32 rebalance ms
  *               | u32 n | n * (string protocol | bytes metadata) | bytes assignment
  *               | string rack, assignor, regex | u32 n | n * string topic
  *               | u32 n | n * string matched topic
  *   topic     = 16 bytes id | string name | u8 subscribed
- *               | u32 n | n * (member owner | member target | i32 epoch | u8 revoking)
  *   offset    = u8 version 1 | i64 offset | i32 leader epoch | u64 committed ms
  *               | u32 first partitions | 16 bytes topic id | u64 topic created ms
  *               | u64 map version | bytes metadata

@@ -1,6 +1,7 @@
 /* OffsetCommit, OffsetFetch and OffsetDelete. */
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
+#include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/requests.h"
 
@@ -37,11 +38,10 @@ static bool has_owned_since_epoch(const struct kafka_group *g, const struct kafk
     return true;
 }
 
-static int16_t validate_consumer_commit(const struct kafka_group *g,
+static int16_t validate_consumer_commit(const struct kafka_group *g, const struct kafka_member *m,
                                         const struct kafka_group_op *op)
 {
     const struct kafka_offset_commit_request *q = op->request;
-    const struct kafka_member *m = kafka_member_find(g, q->member_id);
     int32_t epoch = q->generation_id_or_member_epoch;
     if (m == NULL) {
         return KAFKA_E_UNKNOWN_MEMBER_ID;
@@ -65,10 +65,10 @@ static int16_t validate_commit(struct kafka_group *g, const struct kafka_group_o
         return op->version >= COMMIT_HAS_EPOCH_VERSION ? KAFKA_E_GROUP_ID_NOT_FOUND
                                                        : KAFKA_E_ILLEGAL_GENERATION;
     }
-    if (g->consumer_protocol) {
-        return validate_consumer_commit(g, op);
+    struct kafka_member *m = g->consumer_protocol ? kafka_member_find(g, q->member_id) : NULL;
+    if (g->consumer_protocol && (m == NULL || !kafka_member_is_classic(m))) {
+        return validate_consumer_commit(g, m, op);
     }
-    struct kafka_member *m;
     int16_t error = kafka_classic_validate(g, q->member_id, q->group_instance_id, generation, &m);
     if (error == 0 && g->state == KAFKA_CLASSIC_COMPLETING) {
         return KAFKA_E_REBALANCE_IN_PROGRESS;
@@ -103,7 +103,7 @@ static int16_t commit_partition(struct kafka_group *g, const struct kafka_group_
                                         .map_version = g->table->map->version,
                                         .dirty = true};
     memcpy(offset.topic_id, s->id, sizeof s->id);
-    if (!kafka_group_offset_fits(g, &offset)) {
+    if (!kafka_group_offset_admit(g, &offset)) {
         return KAFKA_E_INVALID_COMMIT_OFFSET_SIZE;
     }
     kafka_group_offset_set(g, &offset);
@@ -254,8 +254,7 @@ static bool mark_subscribed(const struct kafka_group *g, const struct kafka_prof
     arena_init(&arena, SIZE_MAX);
     struct kafka_consumer_protocol_subscription subscription;
     bool known = strcmp(g->protocol_type, KAFKA_CONSUMER_PROTOCOL_TYPE) == 0 &&
-                 kafka_decode_embedded(&kafka_consumer_protocol_subscription_type,
-                                       p->protocols[0].metadata, &arena, &subscription) == 0;
+                 kafka_mixed_subscription(p, &arena, &subscription);
     if (known) {
         mark_topics(g->table, subscription.topics, (size_t)subscription.n_topics, by_stream);
     }

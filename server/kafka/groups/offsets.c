@@ -3,6 +3,7 @@
  * While the backup can restore a deleted topic, its offsets are parked: hidden, but stored. */
 #include "server/kafka/groups/offsets.h"
 
+#include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/items.h"
 
 #define RENAMED_MARK '~' /* no topic's name has it */
@@ -63,13 +64,13 @@ static size_t offset_bytes(const struct kafka_group *g, const struct kafka_group
     return o != NULL ? KAFKA_ITEM_COST + strlen(g->name) + strlen(o->topic) + o->metadata.len : 0;
 }
 
-bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_group_offset *offset)
+bool kafka_group_offset_admit(struct kafka_group *g, const struct kafka_group_offset *offset)
 {
     size_t index;
     size_t old_bytes =
         offset_bytes(g, kafka_group_offset_find(g, offset->topic, offset->partition, &index));
     size_t new_bytes = offset_bytes(g, offset);
-    return new_bytes <= old_bytes || kafka_group_table_fits(g, new_bytes - old_bytes);
+    return new_bytes <= old_bytes || kafka_group_admit_offsets(g, new_bytes - old_bytes);
 }
 
 static void put_offset(struct kafka_group *g, struct kafka_group_list *list,
@@ -85,7 +86,7 @@ static void put_offset(struct kafka_group *g, struct kafka_group_list *list,
         memcpy(metadata, offset->metadata.data, offset->metadata.len);
     }
     struct kafka_group_offset *old = kafka_group_list_search(list, copy, compare_offsets, &index);
-    g->table->bytes = g->table->bytes + offset_bytes(g, copy) - offset_bytes(g, old);
+    kafka_group_resize_offsets(g, offset_bytes(g, old), offset_bytes(g, copy));
     g->lag_ms = 0;
     if (old == NULL) {
         kafka_group_list_insert(list, index, copy);
@@ -102,7 +103,7 @@ static void remove_offset(struct kafka_group *g, struct kafka_group_list *list, 
     if (o->stored) {
         kafka_group_items_remove_offset(g, o);
     }
-    g->table->bytes -= offset_bytes(g, o);
+    kafka_group_resize_offsets(g, offset_bytes(g, o), 0);
     kafka_group_list_remove(list, index);
     free(o);
 }

@@ -26,7 +26,8 @@ kafka_group_offset_next_topic(const struct kafka_group *g,
  * partition was added after the first commit (K7), and otherwise at the offset -1. */
 struct kafka_group_offset kafka_group_position(const struct kafka_group *g, const char *topic,
                                                int32_t partition);
-bool kafka_group_offset_fits(const struct kafka_group *g, const struct kafka_group_offset *offset);
+/* Returns true if the table has capacity for the offset, which the caller then sets. */
+bool kafka_group_offset_admit(struct kafka_group *g, const struct kafka_group_offset *offset);
 /* Copies an offset into the group. */
 void kafka_group_offset_set(struct kafka_group *g, const struct kafka_group_offset *offset);
 void kafka_group_offset_remove(struct kafka_group *g, size_t index);

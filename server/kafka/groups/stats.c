@@ -1,6 +1,7 @@
 /* Collects the metrics from the tables and their last lag measurements. */
 #include "server/kafka/groups/stats.h"
 
+#include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/coordinator.h"
 #include "server/kafka/groups/summary.h"
 #include "server/shard/shard.h"
@@ -19,6 +20,7 @@ static void escape_label(const char *name, char *out)
 static struct kafka_group_sample sample_group(const struct kafka_group *g)
 {
     struct kafka_group_sample sample = {.members = g->members.n,
+                                        .live = kafka_group_is_live(g),
                                         .generation = (uint64_t)g->generation};
     escape_label(g->name, sample.label);
     memcpy(sample.account, g->table->account, sizeof sample.account);
@@ -30,10 +32,23 @@ static struct kafka_group_sample sample_group(const struct kafka_group *g)
     return sample;
 }
 
+static void add_samples(const struct lane *l, bool live, struct out_buffer *samples)
+{
+    const size_t limit = l->settings.stream_metrics * sizeof(struct kafka_group_sample);
+    for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
+        const struct kafka_groups *t = kafka_coordinator_table(s);
+        for (size_t i = 0; t != NULL && i < t->groups.n && samples->len < limit; i++) {
+            if (kafka_group_is_live(t->groups.at[i]) == live) {
+                const struct kafka_group_sample sample = sample_group(t->groups.at[i]);
+                out_bytes(samples, &sample, sizeof sample);
+            }
+        }
+    }
+}
+
 struct kafka_group_stats kafka_group_stats_collect(const struct lane *l)
 {
     struct kafka_group_stats stats = {0};
-    struct out_buffer samples = {0};
     for (const struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
         const struct kafka_groups *t = kafka_coordinator_table(s);
         if (t == NULL) {
@@ -41,27 +56,38 @@ struct kafka_group_stats kafka_group_stats_collect(const struct lane *l)
         }
         uint64_t percent =
             max_u64(100 * t->bytes / KAFKA_GROUPS_BYTES_MAX, 100 * t->groups.n / KAFKA_GROUPS_MAX);
-        stats.fullest_percent = max_u64(stats.fullest_percent, percent);
+        stats.fullest_percent = max_u64(stats.fullest_percent, min_u64(percent, 100));
         stats.groups += t->groups.n;
-        for (size_t i = 0; i < t->groups.n && stats.n_samples < l->settings.stream_metrics; i++) {
-            const struct kafka_group_sample sample = sample_group(t->groups.at[i]);
-            out_bytes(&samples, &sample, sizeof sample);
-            stats.n_samples++;
+        for (size_t i = 0; i < t->groups.n; i++) {
+            stats.provisional_groups += kafka_group_is_provisional(t->groups.at[i]);
         }
     }
+    struct out_buffer samples = {0};
+    add_samples(l, true, &samples);
+    add_samples(l, false, &samples);
     stats.samples = (struct kafka_group_sample *)samples.data;
+    stats.n_samples = samples.len / sizeof *stats.samples;
     return stats;
+}
+
+static int compare_samples(const void *a, const void *b)
+{
+    const struct kafka_group_sample *x = a, *y = b;
+    int order = x->live != y->live ? y->live - x->live : strcmp(x->label, y->label);
+    return order != 0 ? order : strcmp(x->account, y->account);
 }
 
 void kafka_group_stats_merge(struct kafka_group_stats *sum, struct kafka_group_stats *part)
 {
     sum->groups += part->groups;
+    sum->provisional_groups += part->provisional_groups;
     sum->fullest_percent = max_u64(sum->fullest_percent, part->fullest_percent);
     if (part->n_samples > 0) {
         size_t size = sizeof *sum->samples;
         sum->samples = xrealloc(sum->samples, (sum->n_samples + part->n_samples) * size);
         memcpy(sum->samples + sum->n_samples, part->samples, part->n_samples * size);
         sum->n_samples += part->n_samples;
+        qsort(sum->samples, sum->n_samples, size, compare_samples);
     }
     free(part->samples);
 }

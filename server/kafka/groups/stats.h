@@ -10,18 +10,20 @@ struct kafka_group_sample {
     char label[2 * KAFKA_GROUP_NAME_MAX + 1]; /* the name, escaped for Prometheus */
     char account[16];
     uint64_t members, generation;
+    bool live;
     bool lag_known; /* of at least one partition */
     uint64_t records_behind, millis_behind;
 };
 
 struct kafka_group_stats {
-    uint64_t groups;
-    uint64_t fullest_percent;           /* of a coordinator's limit on bytes or groups */
+    uint64_t groups, provisional_groups;
+    uint64_t fullest_percent;           /* of a coordinator's guaranteed capacity */
     struct kafka_group_sample *samples; /* malloc'ed */
     size_t n_samples;
 };
 
-/* Returns the lane's numbers, with samples for at most `stream-metrics` groups. */
+/* Returns the lane's numbers, with samples for at most `stream-metrics` groups. Live groups
+ * come first, here and in a merged result, so that abandoned ones do not displace them. */
 struct kafka_group_stats kafka_group_stats_collect(const struct lane *l);
 /* Adds `part` to `sum`, and frees its samples. */
 void kafka_group_stats_merge(struct kafka_group_stats *sum, struct kafka_group_stats *part);

@@ -1,10 +1,12 @@
 /* The table of groups: their lifetime, and the dispatch of operations and ticks. */
 #include <stdio.h>
 
+#include "server/kafka/groups/capacity.h"
 #include "server/kafka/groups/classic.h"
 #include "server/kafka/groups/consumer.h"
 #include "server/kafka/groups/describe.h"
 #include "server/kafka/groups/items.h"
+#include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/requests.h"
 
@@ -39,6 +41,7 @@ static void free_group(struct kafka_group *g)
     free_elements(&g->offsets);
     free_elements(&g->parked);
     free_elements(&g->pending);
+    kafka_pieces_free(&g->stored);
     free(g->members.at);
     free(g->lags);
     free(g->protocol);
@@ -118,8 +121,7 @@ struct kafka_group *kafka_group_open(struct kafka_groups *t, const char *name)
     return g;
 }
 
-/* Deletes a group without members, and its offsets. */
-static void kafka_group_delete(struct kafka_group *g)
+void kafka_group_delete(struct kafka_group *g)
 {
     struct kafka_groups *t = g->table;
     while (g->offsets.n > 0) {
@@ -135,14 +137,24 @@ static void kafka_group_delete(struct kafka_group *g)
     size_t index;
     kafka_group_list_search(&t->groups, g->name, compare_name, &index);
     kafka_group_list_remove(&t->groups, index);
-    t->bytes -= max_u64(g->bytes, g->stored_bytes);
+    t->bytes -= g->charged_bytes;
     free_group(g);
 }
 
-static void delete_if_unused(struct kafka_group *g)
+/* Completes an operation or a tick for the group, which may be NULL or be deleted. */
+static void settle_group(struct kafka_group *g)
 {
     if (g != NULL && kafka_group_is_new(g) && g->pending.n == 0) {
         kafka_group_delete(g);
+    } else if (g != NULL) {
+        kafka_mixed_try_downgrade(g);
+    }
+}
+
+static void follow_feature_level(struct kafka_groups *t)
+{
+    if (t->map->level >= FEATURE_LEVEL_KAFKA_GROUP_PAGES) {
+        kafka_groups_extend(t);
     }
 }
 
@@ -213,11 +225,13 @@ void kafka_groups_apply(struct kafka_groups *t, struct kafka_group_op *op)
 {
     const char *name = kafka_group_request_name(op->api, op->request);
     op->response = kafka_array_new(&op->arena, op->api->response, op->api->response->size, 1);
+    follow_feature_level(t);
     int16_t result = dispatch(t, op, name);
     if (result != KAFKA_GROUP_DEFERRED) {
         kafka_groups_finish(t, op, result);
     }
-    delete_if_unused(kafka_group_find(t, name));
+    settle_group(kafka_group_find(t, name));
+    kafka_groups_evict(t);
 }
 
 void kafka_groups_tick(struct kafka_groups *t)
@@ -231,12 +245,13 @@ void kafka_groups_tick(struct kafka_groups *t)
         } else {
             kafka_classic_tick(g);
         }
-        delete_if_unused(g);
+        settle_group(g);
     }
 }
 
 void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
 {
+    follow_feature_level(t);
     for (size_t i = t->groups.n; i-- > 0;) {
         struct kafka_group *g = t->groups.at[i];
         kafka_group_offsets_prune(g);
@@ -245,7 +260,12 @@ void kafka_groups_expire(struct kafka_groups *t, uint64_t expiry_ms)
                                     ? KAFKA_GROUP_RETENTION_MS + t->expiry_delay_ms
                                     : KAFKA_UNUSED_GROUP_RETENTION_MS;
         if (g->members.n == 0 && g->pending.n == 0 && g->active_ms + retention_ms <= expiry_ms) {
+            if (g->offsets.n > 0) {
+                kafka_group_report(g, KAFKA_EVENT_EXPIRED, NULL);
+            }
             kafka_group_delete(g);
         }
     }
+    kafka_groups_promote(t);
+    kafka_groups_evict(t);
 }

@@ -16,8 +16,12 @@ enum {
     KAFKA_GROUP_PARTITIONS_MAX = 50000, /* that the coordinator assigns in one group */
     KAFKA_GROUP_BYTES_MAX = 3 << 20,    /* of members and assignments, which fit one log entry */
     KAFKA_GROUP_METADATA_MAX = 4096,    /* bytes with one committed offset */
-    KAFKA_GROUPS_MAX = 4096,            /* in one table */
-    KAFKA_GROUPS_BYTES_MAX = 11 << 20,  /* of one table; safely below ITEMS_BYTES_MAX */
+
+    /* The capacity of one table in which no offset is evicted (capacity.c). */
+    KAFKA_GROUPS_MAX = 4096,
+    KAFKA_GROUPS_BYTES_MAX = 11 << 20,
+
+    FEATURE_LEVEL_KAFKA_GROUP_PAGES = 15, /* and eviction, and groups with both protocols */
 
     KAFKA_INITIAL_REBALANCE_DELAY_MS = 500, /* so that members that start together join together */
 
@@ -61,6 +65,15 @@ struct kafka_group_list {
     size_t n;
 };
 
+enum kafka_group_event {
+    KAFKA_EVENT_EXPIRED,   /* the group is about to be deleted with its offsets */
+    KAFKA_EVENT_EVICTED,   /* the group is about to be deleted early */
+    KAFKA_EVENT_UNDECIDED, /* a member's pattern has skipped a topic */
+    KAFKA_EVENT_KINDS
+};
+
+struct kafka_group;
+
 struct kafka_groups {
     /* The owner sets these before each call. */
     const struct cluster_map *map;
@@ -68,14 +81,21 @@ struct kafka_groups {
     uint64_t expiry_delay_ms; /* extends the retention of offsets after a restore */
     uint64_t keep_deleted_ms; /* for which a deleted topic can be restored */
 
+    /* Optional. It must not change the table. `topic` is set only for KAFKA_EVENT_UNDECIDED. */
+    void (*report)(void *arg, const struct kafka_group *g, enum kafka_group_event event,
+                   const char *topic);
+    void *report_arg;
+
     struct kafka_group_ops finished; /* the owner removes them */
     uint64_t deadline_ms;            /* when a tick is due; UINT64_MAX: never */
 
     char account[16];
-    struct kafka_group_list groups;   /* by name */
-    struct kafka_group_list changed;  /* groups that need writes */
-    struct kafka_group_list removals; /* of items (struct kafka_group_write) */
-    size_t bytes;                     /* at least the size of the items */
+    struct kafka_group_list groups;             /* by name */
+    struct kafka_group_list changed;            /* groups that need writes */
+    struct kafka_group_list removals;           /* of items (struct kafka_group_write) */
+    size_t bytes;                               /* at least the size of the items */
+    size_t guaranteed_bytes, guaranteed_groups; /* of offsets that are never evicted */
+    bool extended;                              /* FEATURE_LEVEL_KAFKA_GROUP_PAGES is active */
 };
 
 struct kafka_groups *kafka_groups_new(const char *account);

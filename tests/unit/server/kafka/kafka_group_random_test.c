@@ -273,6 +273,9 @@ static void run_histories(void (*step)(struct random_client *c), void (*check_co
             if (fault(10)) {
                 fail_over();
             }
+            if (rig.level < FEATURE_LEVEL_KAFKA_GROUP_PAGES && fault(STEPS / 2)) {
+                set_level(FEATURE_LEVEL_KAFKA_GROUP_PAGES);
+            }
             unsigned topic = random_below(TOPICS);
             if (fault(10) && rig.partitions[topic] < PARTITIONS) {
                 set_partitions(topic, rig.partitions[topic] + 1);
@@ -289,7 +292,7 @@ static void run_histories(void (*step)(struct random_client *c), void (*check_co
         advance(KAFKA_GROUP_RETENTION_MS);
         HOLDS(rig.table->groups.n == 0);
         close_rig(NULL);
-        open_rig(NULL);
+        open_rig_at(FEATURE_LEVEL_KAFKA_GROUP_PAGES - seed % 2);
     }
 }
 

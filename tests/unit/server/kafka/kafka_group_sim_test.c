@@ -1,4 +1,5 @@
 /* Tests groups in simulated clusters: K7, K8, failover, permissions and native requests. */
+#include "server/kafka/admin/cluster.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/stats.h"
 #include "tests/unit/server/kafka/kafka_fixture.h"
@@ -271,6 +272,102 @@ STORY(every_group_is_listed_once)
     CHECK(first->more && !rest->more && first->n_groups + rest->n_groups == GROUPS);
 }
 
+/* Returns the number of groups that the nodes list, with a move of a coordinator after the first. */
+static int32_t list_during_move(struct world *w, struct kafka_client *clients[3])
+{
+    const struct kafka_list_groups_request list = {0};
+    int32_t n = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        const struct kafka_list_groups_response *r = KAFKA_CALL(clients[i], 5, &list);
+        CHECK(r->error_code == 0);
+        n += r->n_groups;
+        if (i == 0) {
+            unsigned old = select_coordinator(w);
+            cut_off(w, old, true);
+            await_leader(w, old);
+            cut_off(w, old, false);
+            run_ms(w, 3000);
+        }
+    }
+    return n;
+}
+
+STORY(a_move_between_two_listings_neither_omits_nor_repeats_a_group)
+{
+    CHECK(commit(open_cluster(w), outsider("g"), 1) == 0);
+    for (unsigned first = 0; first < 6; first++) {
+        struct kafka_client *clients[3];
+        for (unsigned i = 0; i < 3; i++) {
+            clients[i] = kafka_dial(w, (first + i) % 3);
+        }
+        CHECK(list_during_move(w, clients) == 1);
+    }
+}
+
+static const char *find_name_in_slot_of_g(unsigned *next)
+{
+    char *name = arena_alloc(&request_arena, 32);
+    do {
+        snprintf(name, 32, "abandoned-%u", ++*next);
+    } while (kafka_group_slot(name) != kafka_group_slot("g"));
+    return name;
+}
+
+STORY(abandoned_groups_yield_and_a_returning_node_gets_the_large_table)
+{
+    enum { PARTITIONS = 16, GROUPS = 330 }; /* 22 MiB */
+    struct kafka_client *c = open_cluster(w);
+    create_shards(w, 0, "wide", PARTITIONS, 3);
+    CHECK(commit(c, outsider("g"), 7) == 0);
+    unsigned leader = select_coordinator(w), absent = (leader + 1) % 3, next = 0;
+    node_down(w, absent, SIM_CRASH_KILL);
+    c = kafka_dial(w, leader);
+    const struct kafka_bytes metadata = zero_bytes(KAFKA_GROUP_METADATA_MAX);
+    for (unsigned i = 0; i < GROUPS; i++) {
+        struct test_member m = {find_name_in_slot_of_g(&next), "x", NULL, 0};
+        const struct kafka_consumer_group_heartbeat_response *joined =
+            KAFKA_CALL(c, 1, consumer_request(m, "wide"));
+        m.generation = joined->member_epoch;
+        struct kafka_offset_commit_request *q = commit_request(m, "wide", 0, 1);
+        NEW_ARRAY(q->topics, partitions, PARTITIONS);
+        for (int32_t k = 0; k < PARTITIONS; k++) {
+            q->topics->partitions[k].partition_index = k;
+            q->topics->partitions[k].committed_metadata = metadata;
+        }
+        CHECK(joined->error_code == 0 && commit_error(KAFKA_CALL(c, 9, q)) == 0);
+        KAFKA_CALL(c, 5, leave_request(m));
+        if (i % 100 == 99) {
+            c = kafka_dial(w, leader);
+        }
+    }
+    const struct lane *l = w->nodes[leader].node->shared.lanes[0];
+    CHECK(l->metrics.kafka_groups_evicted_total > 0);
+    CHECK(l->metrics.kafka_offsets_evicted_total ==
+          PARTITIONS * l->metrics.kafka_groups_evicted_total);
+    node_up(w, absent);
+    run_ms(w, 20000);
+    node_down(w, leader, SIM_CRASH_KILL);
+    await_leader(w, leader);
+    c = kafka_dial(w, absent);
+    CHECK(committed(c, "g", 0) == 7 && commit(c, join_alone(c, outsider("g")), 8) == 0);
+    CHECK(commit(c, join_alone(c, outsider(find_name_in_slot_of_g(&next))), 1) == 0);
+}
+
+STORY(abandoned_groups_do_not_displace_the_metrics_of_live_ones)
+{
+    kafka_world_open(w, 1);
+    create_stream(w, 0, "t", 1);
+    struct kafka_client *c = kafka_dial(w, 0);
+    unsigned next = 0;
+    CHECK(commit(c, outsider(find_name_in_slot_of_g(&next)), 1) == 0);
+    run_ms(w, KAFKA_UNUSED_GROUP_RETENTION_MS + 20000);
+    join_alone(kafka_dial(w, 0), outsider("g"));
+    struct lane *l = w->nodes[0].node->shared.lanes[0];
+    l->settings.stream_metrics = 1;
+    struct kafka_group_stats stats = kafka_group_stats_collect(l);
+    CHECK(stats.groups == 2 && stats.n_samples == 1 && strcmp(stats.samples->label, "g") == 0);
+}
+
 STORY(metrics_have_the_lag_and_an_escaped_name)
 {
     kafka_world_open(w, 1);
@@ -281,6 +378,14 @@ STORY(metrics_have_the_lag_and_an_escaped_name)
     struct kafka_group_stats stats = kafka_group_stats_collect(w->nodes[0].node->shared.lanes[0]);
     CHECK(stats.groups == 1 && stats.samples->records_behind == 2);
     CHECK(strcmp(stats.samples->label, "a\\\"\\\\\\n/é") == 0);
+}
+
+static int32_t authorized_operations(struct kafka_client *c, bool include)
+{
+    const struct kafka_describe_groups_request q = {
+        .groups = (const char *[]){"g"}, .n_groups = 1, .include_authorized_operations = include};
+    const struct kafka_describe_groups_response *r = KAFKA_CALL(c, 5, &q);
+    return r->groups->authorized_operations;
 }
 
 #define POLICY(actions, resource) \
@@ -321,6 +426,11 @@ STORY(a_user_needs_permissions_on_the_group_and_the_topic)
     const struct kafka_delete_groups_response *deleted = KAFKA_CALL(c, 2, delete_request("g"));
     CHECK(listed->n_groups == 1);
     CHECK(deleted->results->error_code == KAFKA_E_GROUP_AUTHORIZATION_FAILED);
+    const int32_t reading = KAFKA_MAY_READ | KAFKA_MAY_DESCRIBE | KAFKA_MAY_DESCRIBE_CONFIGS;
+    CHECK(authorized_operations(c, true) == reading &&
+          authorized_operations(c, false) == INT32_MIN);
+    CHECK(authorized_operations(all, true) ==
+          (reading | KAFKA_MAY_DELETE | KAFKA_MAY_ALTER_CONFIGS));
 }
 
 STORY(find_coordinator_names_the_leader_and_refuses_transactions)
@@ -372,6 +482,9 @@ int main(void)
         cmocka_unit_test(members_continue_after_all_nodes_lose_power),
         cmocka_unit_test(the_native_requests_describe_reset_and_delete),
         cmocka_unit_test(every_group_is_listed_once),
+        cmocka_unit_test(a_move_between_two_listings_neither_omits_nor_repeats_a_group),
+        cmocka_unit_test(abandoned_groups_yield_and_a_returning_node_gets_the_large_table),
+        cmocka_unit_test(abandoned_groups_do_not_displace_the_metrics_of_live_ones),
         cmocka_unit_test(metrics_have_the_lag_and_an_escaped_name),
         cmocka_unit_test(a_user_needs_permissions_on_the_group_and_the_topic),
         cmocka_unit_test(find_coordinator_names_the_leader_and_refuses_transactions),

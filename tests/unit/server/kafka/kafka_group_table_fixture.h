@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "server/kafka/groups/describe.h"
+#include "server/kafka/groups/group_format.h"
 #include "server/kafka/groups/items.h"
 #include "server/keys/keyring.h"
 #include "tests/unit/server/kafka/kafka_group_requests.h"
@@ -27,6 +28,8 @@ static struct {
     unsigned partitions[TOPICS]; /* 0: the topic does not exist */
     uint8_t incarnation;
     const char *forbidden; /* a topic or group */
+    unsigned level;
+    size_t written_bytes, events[KAFKA_EVENT_KINDS];
 } rig;
 
 struct test_operation {
@@ -39,6 +42,7 @@ static inline void publish_map(uint64_t version)
 {
     struct cluster_map *map = cluster_map_new();
     map->version = version;
+    map->level = rig.level;
     map->streams = xcalloc(TOPICS, sizeof *map->streams);
     for (unsigned i = 0; i < TOPICS; i++) {
         if (rig.partitions[i] > 0) {
@@ -63,6 +67,12 @@ static inline void set_partitions(unsigned topic, unsigned n)
     publish_map(rig.map->version + 1);
 }
 
+static inline void set_level(unsigned level)
+{
+    rig.level = level;
+    publish_map(rig.map->version + 1);
+}
+
 static inline void deliver_responses(struct kafka_group_ops *ops)
 {
     for (struct kafka_group_op *op = STAILQ_FIRST(ops); op != NULL; op = STAILQ_NEXT(op, next)) {
@@ -83,6 +93,7 @@ static inline void deliver_responses(struct kafka_group_ops *ops)
 static inline void store_changes(void)
 {
     static struct item_write entry[ITEMS_WRITES_MAX];
+    size_t limit = rig.table->extended ? ITEMS_KAFKA_BYTES_MAX : ITEMS_BYTES_MAX;
     struct kafka_group_list writes = kafka_groups_collect_writes(rig.table);
     for (size_t first = 0, n; first < writes.n; first += n) {
         const char *err;
@@ -91,11 +102,13 @@ static inline void store_changes(void)
         size_t size = items_writes_size(entry, n);
         uint8_t *data = xmalloc(size);
         items_writes_encode(entry, n, data);
-        assert_int_equal(items_apply(rig.items, data, size, ITEMS_BYTES_MAX), ITEMS_DONE);
+        assert_int_equal(items_apply(rig.items, data, size, limit), ITEMS_DONE);
+        rig.written_bytes += size;
         free(data);
     }
     kafka_group_writes_free(&writes);
-    assert_true(items_bytes(rig.items) + items_count(rig.items) * KEYRING_BLOB <= ITEMS_BYTES_MAX);
+    size_t sealed_bytes = items_bytes(rig.items) + items_count(rig.items) * KEYRING_BLOB;
+    assert_true(sealed_bytes <= limit && sealed_bytes <= rig.table->bytes / 4 * 5);
     assert_true(rig.table->groups.n > 0 || (rig.table->bytes == 0 && items_count(rig.items) == 0));
     deliver_responses(&rig.table->finished);
 }
@@ -115,14 +128,50 @@ static inline void free_table(struct kafka_groups *t)
     deliver_responses(&abandoned);
 }
 
-/* Replaces the table by one that is loaded from the items, as a new coordinator does. */
-static inline void fail_over(void)
+static inline void count_event(void *arg, const struct kafka_group *g, enum kafka_group_event event,
+                               const char *topic)
 {
-    free_table(rig.table);
+    (void)arg;
+    (void)g;
+    assert_true((topic != NULL) == (event == KAFKA_EVENT_UNDECIDED));
+    rig.events[event]++;
+}
+
+static inline void open_table(void)
+{
     rig.table = kafka_groups_new(ACCOUNT);
     rig.table->map = rig.map;
     rig.table->now_ms = rig.table->wall_ms = rig.now_ms;
+    rig.table->report = count_event;
+}
+
+/* The time of the last commit is stored with its offset, which may have been deleted since. */
+static inline void check_loaded_group(struct kafka_group *old)
+{
+    const struct kafka_group *loaded = kafka_group_find(rig.table, old->name);
+    assert_non_null(loaded);
+    old->active_ms = loaded->active_ms;
+    old->table->extended = rig.table->extended;
+    struct kafka_pieces a = kafka_group_encode(old), b = kafka_group_encode(loaded);
+    assert_int_equal(a.bytes.len, b.bytes.len);
+    assert_true(memcmp(a.bytes.data, b.bytes.data, a.bytes.len) == 0);
+    kafka_pieces_free(&a);
+    kafka_pieces_free(&b);
+}
+
+/* Replaces the table by one that is loaded from the items, as a new coordinator does. */
+static inline void fail_over(void)
+{
+    struct kafka_groups *old = rig.table;
+    open_table();
     assert_true(kafka_groups_load(rig.table, next_stored_item, &(struct item){0}));
+    for (size_t i = 0; i < old->groups.n; i++) {
+        if (!kafka_group_is_new(old->groups.at[i])) {
+            check_loaded_group(old->groups.at[i]);
+        }
+    }
+    assert_int_equal(old->guaranteed_bytes, rig.table->guaranteed_bytes);
+    free_table(old);
 }
 
 static inline void advance(uint64_t ms)
@@ -187,16 +236,28 @@ static inline const char *group_state(void)
     return g != NULL ? kafka_group_state_name(g) : "Dead";
 }
 
-static inline int open_rig(void **state)
+static inline int open_rig_at(unsigned level)
 {
-    (void)state;
     memset(&rig, 0, sizeof rig);
-    rig.table = kafka_groups_new(ACCOUNT);
+    open_table();
+    rig.level = level;
     rig.items = items_new();
     rig.partitions[0] = rig.partitions[1] = 2;
     publish_map(10);
     advance(1000);
     return 0;
+}
+
+static inline int open_rig(void **state)
+{
+    (void)state;
+    return open_rig_at(FEATURE_LEVEL_KAFKA_GROUP_PAGES);
+}
+
+static inline int open_level_14_rig(void **state)
+{
+    (void)state;
+    return open_rig_at(14);
 }
 
 static inline int close_rig(void **state)
@@ -210,5 +271,6 @@ static inline int close_rig(void **state)
 }
 
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
+#define LEVEL_14_TEST(name) cmocka_unit_test_setup_teardown(name, open_level_14_rig, close_rig)
 
 #endif

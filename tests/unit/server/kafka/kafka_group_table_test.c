@@ -129,7 +129,7 @@ static int32_t subscribe(struct test_member *m, const char *topic, const char *r
     return n;
 }
 
-static void only_an_empty_group_changes_its_protocol(void **state)
+static void below_level_15_only_an_empty_group_changes_its_protocol(void **state)
 {
     (void)state;
     struct test_member m[2], x = {"g", "x", NULL, 0};
@@ -204,9 +204,70 @@ static void a_pattern_matches_whole_names_that_the_caller_may_read(void **state)
     struct kafka_consumer_group_heartbeat_request *q = consumer_request(x, NULL);
     q->subscribed_topic_regex = "(";
     EXPECT(KAFKA_E_INVALID_REGULAR_EXPRESSION, 1, q);
-    q->subscribed_topic_regex = "(c+)+[de]"; /* 2^40 steps */
-    EXPECT(KAFKA_E_INVALID_REGULAR_EXPRESSION, 1, q);
     assert_int_equal(subscribe(&x, NULL, "c"), 0);
+}
+
+/* Returns the number of partitions that a new group gets with the pattern. */
+static int32_t count_matched(const char *regex)
+{
+    struct test_member x = {regex, "x", NULL, 0};
+    return subscribe(&x, NULL, regex);
+}
+
+static void a_name_that_needs_much_backtracking_harms_no_pattern(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0};
+    assert_int_equal(subscribe(&x, NULL, "(c+)+[de]|a"), 2);
+    const int32_t epoch = x.generation;
+    set_partitions(2, 5); /* its name takes 2^40 steps */
+    assert_int_equal(subscribe(&x, NULL, NULL), 2);
+    assert_int_equal(x.generation, epoch);
+    assert_int_equal(count_matched("(c+)+[de]|c{40}"), 5);
+    assert_int_equal(count_matched("(c+)+[de]|c{39}"), 0);
+    assert_int_equal(count_matched("(?<x>c)\\k<x>+"), 5); /* RE2 has no back references */
+    assert_int_equal(count_matched("(?>c|cc)(c{39}|(c+)+[de])"), 5);
+    assert_int_equal(rig.events[KAFKA_EVENT_UNDECIDED], 0);
+    assert_int_equal(count_matched("(?<x>c+)+\\k<x>[de]|b"), 2);
+    assert_int_equal(rig.events[KAFKA_EVENT_UNDECIDED], 1);
+}
+
+/* Publishes topics of one partition, whose names are a number and 40 letters. */
+static void publish_numbered_topics(unsigned n)
+{
+    struct cluster_map *map = cluster_map_new();
+    map->version = rig.map->version + 1;
+    map->streams = xcalloc(n, sizeof *map->streams);
+    for (unsigned i = 0; i < n; i++) {
+        struct map_stream *s = &map->streams[map->n_streams++];
+        *s = (struct map_stream){.id = {(uint8_t)i, (uint8_t)(i >> 8)},
+                                 .account = ACCOUNT,
+                                 .n_partitions = 1,
+                                 .partitions = xcalloc(1, sizeof *s->partitions)};
+        snprintf(s->name, sizeof s->name, "%04u%s", i, topic_names[2]);
+    }
+    cluster_map_finish(map);
+    cluster_map_unref(rig.map);
+    rig.table->map = rig.map = map;
+}
+
+static void many_topics_are_matched_over_several_heartbeats(void **state)
+{
+    (void)state;
+    enum { COUNT = 300, HEARTBEATS = 8 };
+    const char *regex = "[0-9]+(c+)+[de]|...0c+";
+    struct test_member x = {"g", "x", NULL, 0};
+    publish_numbered_topics(COUNT);
+    int32_t n = subscribe(&x, NULL, regex);
+    assert_in_range(n, 1, COUNT / 10 - 1);
+    for (unsigned i = 0; i < HEARTBEATS; i++) {
+        publish_numbered_topics(COUNT); /* a busy cluster does not restart the pass */
+        n = subscribe(&x, NULL, NULL);
+    }
+    assert_int_equal(n, COUNT / 10);
+    fail_over();
+    assert_int_equal(subscribe(&x, NULL, regex), COUNT / 10); /* nor does a pass drop topics */
+    assert_int_equal(rig.events[KAFKA_EVENT_UNDECIDED], 0);
 }
 
 static void too_many_partitions_are_refused(void **state)
@@ -331,6 +392,7 @@ static void a_group_expires_without_members_and_commits(void **state)
     assert_int_equal(committed("a", 0), 5);
     advance(1);
     assert_int_equal(items_count(rig.items), 0);
+    assert_int_equal(rig.events[KAFKA_EVENT_EXPIRED], 1);
 }
 
 static void deletion_spares_what_members_use(void **state)
@@ -358,7 +420,7 @@ static void deletion_spares_what_members_use(void **state)
     assert_true(committed("a", 0) == -1 && committed("a", 1) == 7);
 }
 
-static void a_full_table_refuses_only_growth(void **state)
+static void below_level_15_a_full_table_refuses_only_growth(void **state)
 {
     (void)state;
     struct kafka_join_group_request *join = join_request(outsider("large"));
@@ -398,27 +460,15 @@ static bool loads(const uint8_t *data, size_t len)
     return ok;
 }
 
-static void items_match_the_golden_file(void **state)
+static void check_golden_items(const char *name)
 {
-    (void)state;
-    struct test_member x = {"g", "x", "i", 0}, classic = outsider("k");
-    subscribe(&x, "a", "b");
-    struct kafka_offset_commit_request *q = commit_request(x, "a", 1, 5);
-    q->topics->partitions->committed_metadata = bytes_of("m");
-    SUBMIT(9, q);
-    struct test_operation *join = SUBMIT(3, join_request(classic));
-    advance(4000);
-    struct kafka_sync_group_request *sync = sync_request(&classic, join->response);
-    sync->assignments->assignment = bytes_of("p");
-    SUBMIT(5, sync);
-
     struct out_buffer actual = {0};
     for (struct item last = {0}, item; next_stored_item(&last, &item);) {
         kafka_item_write_bytes(&actual, (struct kafka_bytes){item.key, item.key_len});
         kafka_item_write_bytes(&actual, (struct kafka_bytes){item.value, item.value_len});
     }
-    uint8_t golden[1024];
-    size_t len = golden_read("server_kafka_groups_fuzz.items", golden, sizeof golden);
+    uint8_t golden[8192];
+    size_t len = golden_read(name, golden, sizeof golden);
     assert_int_equal(actual.len, len);
     assert_memory_equal(actual.data, golden, len);
     out_free(&actual);
@@ -435,6 +485,43 @@ static void items_match_the_golden_file(void **state)
     }
 }
 
+static void form_golden_groups(void)
+{
+    struct test_member x = {"g", "x", "i", 0}, classic = outsider("k");
+    subscribe(&x, "a", "b");
+    struct kafka_offset_commit_request *q = commit_request(x, "a", 1, 5);
+    q->topics->partitions->committed_metadata = bytes_of("m");
+    SUBMIT(9, q);
+    struct test_operation *join = SUBMIT(3, join_request(classic));
+    advance(4000);
+    struct kafka_sync_group_request *sync = sync_request(&classic, join->response);
+    sync->assignments->assignment = bytes_of("p");
+    SUBMIT(5, sync);
+}
+
+static void level_14_items_match_the_golden_file(void **state)
+{
+    (void)state;
+    form_golden_groups();
+    check_golden_items("server_kafka_groups_fuzz.items");
+}
+
+static void items_match_the_golden_file(void **state)
+{
+    (void)state;
+    form_golden_groups();
+    for (unsigned i = 0; i < 16;
+         i++) { /* ids that are never stored make "g" large enough for pages */
+        EXPECT(KAFKA_E_MEMBER_ID_REQUIRED, 4, join_request(outsider("g")));
+    }
+    struct kafka_join_group_request *join = join_request(outsider("g"));
+    join->n_protocols = 1;
+    join->protocols->metadata =
+        (struct kafka_bytes){(const uint8_t *)"\0\0\0\0\0\1\0\1a\0\0\0\0", 13};
+    EXPECT(0, 3, join);
+    check_golden_items("server_kafka_groups_fuzz.pages");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -442,11 +529,13 @@ int main(void)
         RIG_TEST(a_rebalance_selects_a_common_protocol_and_expels_absent_members),
         RIG_TEST(a_follower_starts_a_rebalance_only_with_new_metadata),
         RIG_TEST(a_static_member_restarts_without_a_rebalance),
-        RIG_TEST(only_an_empty_group_changes_its_protocol),
+        LEVEL_14_TEST(below_level_15_only_an_empty_group_changes_its_protocol),
         RIG_TEST(an_old_epoch_commits_only_to_partitions_that_it_kept),
         RIG_TEST(a_member_that_does_not_revoke_is_expelled),
         RIG_TEST(a_static_consumer_keeps_its_partitions),
         RIG_TEST(a_pattern_matches_whole_names_that_the_caller_may_read),
+        RIG_TEST(a_name_that_needs_much_backtracking_harms_no_pattern),
+        RIG_TEST(many_topics_are_matched_over_several_heartbeats),
         RIG_TEST(too_many_partitions_are_refused),
         RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
         RIG_TEST(offsets_return_with_a_restored_topic),
@@ -455,7 +544,8 @@ int main(void)
         RIG_TEST(k7_a_partition_is_missing_only_in_a_current_map),
         RIG_TEST(a_group_expires_without_members_and_commits),
         RIG_TEST(deletion_spares_what_members_use),
-        RIG_TEST(a_full_table_refuses_only_growth),
+        LEVEL_14_TEST(below_level_15_a_full_table_refuses_only_growth),
+        LEVEL_14_TEST(level_14_items_match_the_golden_file),
         RIG_TEST(items_match_the_golden_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
