@@ -5,7 +5,13 @@ import subprocess
 from collections.abc import Callable
 
 from checks import TIMEOUT_FACTOR, check, equal, until
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    ConsumerGroupType,
+    KafkaError,
+    Producer,
+)
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 from harness import run
 
@@ -14,10 +20,11 @@ ON_SLUICE = os.environ["KAFKA_SERVER"] == "sluice"
 TOPIC = "shared"
 TIMEOUT_S = 120
 CLASSIC = {"heartbeat.interval.ms": 200}
+CONSUMER_GROUP = 'KIP-848 "ü"/*'
 GROUPS = {
     "eager": CLASSIC | {"partition.assignment.strategy": "range"},
     "cooperative": CLASSIC | {"partition.assignment.strategy": "cooperative-sticky"},
-    'KIP-848 "ü"/*': {"group.protocol": "consumer"},
+    CONSUMER_GROUP: {"group.protocol": "consumer"},
 }
 
 # Once librdkafka has seen every broker fail, it discards them all and bootstraps again. Its cache
@@ -29,7 +36,7 @@ received: dict[str, list[int]] = {group: [] for group in GROUPS}
 
 
 class Member:
-    def __init__(self, group: str, subscription: str) -> None:
+    def __init__(self, group: str, subscription: str, like: str = "") -> None:
         self.group = group
         self.rebalances = 0
         settings = {
@@ -38,7 +45,7 @@ class Member:
             "auto.commit.interval.ms": 200,
             "topic.metadata.refresh.interval.ms": 1000,
         }
-        self.consumer = Consumer(SERVER | GROUPS[group] | settings)
+        self.consumer = Consumer(SERVER | GROUPS[like or group] | settings)
         self.consumer.subscribe([subscription], on_assign=self.count, on_revoke=self.count)
 
     def count(self, _consumer: Consumer, partitions: list) -> None:
@@ -128,6 +135,30 @@ def members_outlive_their_coordinator() -> None:
     equal("no group has rebalanced", [m.rebalances for m in members], before)
 
 
+def members_change_their_protocol() -> None:
+    """Replaces the members of the classic groups one by one, with KIP-848 and back."""
+    for like in (CONSUMER_GROUP, ""):
+        for _ in range(2):
+            for group in GROUPS:
+                old = next(m for m in members if m.group == group)
+                members.remove(old)
+                if group == CONSUMER_GROUP:
+                    members.append(old)
+                else:
+                    old.consumer.close()
+                    members.append(Member(group, TOPIC, like))
+            await_shares(3)
+            transfer_records(6)
+        expected = ConsumerGroupType.CONSUMER if like else ConsumerGroupType.CLASSIC
+        poll_until(
+            f"the groups have the type {expected.name}",
+            lambda t=expected: all(
+                future.result().type == t
+                for future in admin.describe_consumer_groups(["eager", "cooperative"]).values()
+            ),
+        )
+
+
 def only_empty_groups_are_deleted() -> None:
     for group, future in admin.delete_consumer_groups(list(GROUPS)).items():
         equal(f"{group} is in use", future.exception().args[0].code(), KafkaError.NON_EMPTY_GROUP)
@@ -148,5 +179,6 @@ run(
     "consumer groups",
     members_share_partitions,
     members_outlive_their_coordinator,
+    members_change_their_protocol,
     only_empty_groups_are_deleted,
 )

@@ -4,5 +4,6 @@
 
 must "the clients are installed" kafka_python_ready
 must "the server starts" kafka_up
-program 120 "$python" "$kafka_tests/groups.py"
+program 120 "$python" "$kafka_tests/groups.py" members_share_partitions \
+    members_outlive_their_coordinator only_empty_groups_are_deleted
 kafka_check_nodes

@@ -123,7 +123,7 @@ static void encode_topics(const struct kafka_group *g, int version, struct kafka
     }
 }
 
-/* Writes each owned partition at its owner's position, unless `bytes` is NULL, and advances that. */
+/* Writes each owned partition at its owner's position, which advances. `bytes` may be NULL. */
 static void place_owned(const struct kafka_group *g, size_t *positions, uint8_t *bytes)
 {
     for (size_t i = 0; i < g->topics.n; i++) {

@@ -10,7 +10,7 @@
 
 /* ---- mixed_conversion.c ---- */
 
-/* Converts a classic group with members. Returns 0, or an error and its message without a change. */
+/* Converts a classic group with members. Returns 0, or an error and changes nothing. */
 int16_t kafka_mixed_upgrade(struct kafka_group *g, struct kafka_group_op *op, const char **message);
 /* Converts a consumer group if all members are classic and have reached its epoch. */
 void kafka_mixed_try_downgrade(struct kafka_group *g);

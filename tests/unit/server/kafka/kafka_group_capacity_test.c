@@ -59,7 +59,7 @@ static void a_consumer_rebalance_writes_little_for_each_member(void **state)
     fail_over();
 }
 
-/* Each member joins with metadata of a new size, as a sticky one does. Returns the written bytes. */
+/* Each member joins with metadata of a new size, as sticky ones do. Returns the written bytes. */
 static size_t rebalance_classic(struct test_member *members, unsigned n, size_t metadata_size)
 {
     size_t before = rig.written_bytes;

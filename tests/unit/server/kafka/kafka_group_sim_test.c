@@ -272,7 +272,7 @@ STORY(every_group_is_listed_once)
     CHECK(first->more && !rest->more && first->n_groups + rest->n_groups == GROUPS);
 }
 
-/* Returns the number of groups that the nodes list, with a move of a coordinator after the first. */
+/* Returns the number of groups that the nodes list. A coordinator moves after the first node. */
 static int32_t list_during_move(struct world *w, struct kafka_client *clients[3])
 {
     const struct kafka_list_groups_request list = {0};
