@@ -4,8 +4,8 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/internal_stream.h"
-#include "server/kafka/admin/cluster.h"
 #include "server/kafka/groups/requests.h"
+#include "server/kafka/protocol/operations.h"
 
 static void audit_denial(const struct kafka_group_caller *c, int code,
                          const struct rights_asked *asked, const char *reason)

@@ -1,7 +1,7 @@
 /* Tests groups in simulated clusters: K7, K8, failover, permissions and native requests. */
-#include "server/kafka/admin/cluster.h"
 #include "server/kafka/groups/requests.h"
 #include "server/kafka/groups/stats.h"
+#include "server/kafka/protocol/operations.h"
 #include "tests/unit/server/kafka/kafka_fixture.h"
 #include "tests/unit/server/kafka/kafka_group_requests.h"
 
