@@ -13,10 +13,11 @@ static void fetch_batch(struct compactor *c, ProtobufCBinaryData stream_id,
     m.stream_id = stream_id;
     m.shard = at.shard;
     m.offset = at.offset;
-    m.from_horizon = true;
+    m.from_horizon = m.log_only = true;
+    m.accepts = BATCH_ACCEPTS_ZSTD | BATCH_ACCEPTS_KAFKA; /* only the header is read */
     m.max_records = 1;
     const struct front_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
-    partition_link_send(&c->read.link, &request, cb);
+    partition_link_send(&c->link, &request, cb);
 }
 
 /* Sets *outdated if the result has a batch of another settings version. Returns false after a
@@ -35,7 +36,7 @@ static bool compare_version(struct compactor *c, const struct front_shard_result
     return code == 0;
 }
 
-/* ---- the source, whose records never expire ---- */
+/* ---- the source, whose records may never expire ---- */
 
 static ProtobufCBinaryData source_id(const struct compactor_view *v)
 {

@@ -74,7 +74,7 @@ static void send_reply(const struct compactor *c, struct request *r, const struc
 static void trim_copy(struct compactor *c, struct request *r)
 {
     uint32_t slot = r->u.compaction.partition / c->n_shards;
-    const struct map_stream *source = partition_link_stream(&c->read.link);
+    const struct map_stream *source = partition_link_stream(&c->link);
     const struct copy_partition *p = copy_manifest_partition(&c->manifest, slot);
     uint64_t start = min_u64(r->u.compaction.offset, p->end);
     if (source->settings.cleanup == CLEANUP_COMPACT) {
@@ -84,7 +84,10 @@ static void trim_copy(struct compactor *c, struct request *r)
     }
     /* Until a review under these settings, an earlier pass could still copy the records. */
     bool reviewed = c->settings_version == source->settings.version;
-    if (reviewed && start <= p->start) {
+    /* A pass that was planned before the source's trim could copy records past the copy's end. */
+    bool may_copy = c->compacts && r->u.compaction.offset > p->end && !c->idle &&
+                    (c->pass != NULL || c->planned_ns < r->arrived_ns);
+    if (reviewed && start <= p->start && !may_copy) {
         send_reply(c, r, p);
         return;
     }

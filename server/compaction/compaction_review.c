@@ -1,18 +1,18 @@
-/* A compactor's periodic review: it trims what the committed manifest has replaced, sets a goal for
- * each partition, and decides whether a pass is due. */
+/* A compactor's periodic review: it trims what the committed manifest has replaced, has the goals
+ * planned, and decides whether a pass is due. Every deadline is computed from stored times. */
 #include "server/compaction/compactor_impl.h"
 #include "server/control/map_confirm.h"
 #include "server/shard/shard_trim.h"
 
-enum { REVIEW_MIN_MS = 5000, REVIEW_MAX_MS = 300000, REVIEWS_PER_LAG = 10 };
+enum {
+    REVIEW_MIN_MS = 5000,
+    REVIEW_MAX_MS = 300000,
+    REVIEWS_PER_LAG = 10,
+    PASSES_PER_RETENTION = 10,
+    BACKOFF_REPORTED_MS = 60000
+};
 
 static void trim_source(struct compactor *c, const struct compactor_view *v);
-static void plan_partition(struct compactor *c, const struct compactor_view *v);
-
-static const struct copy_partition *current_partition(const struct compactor *c)
-{
-    return copy_manifest_partition(&c->manifest, c->slot);
-}
 
 static void on_source_confirmed(int code, void *user)
 {
@@ -27,25 +27,41 @@ static void on_source_confirmed(int code, void *user)
 
 static void confirm_source(struct compactor *c, const struct compactor_view *v, compactor_step next)
 {
-    const struct map_question q = {front_client_caller(c->read.link.client), v->source->account,
-                                   NULL, v->source->id};
+    const struct map_question q = {front_client_caller(c->link.client), v->source->account, NULL,
+                                   v->source->id};
     c->after_confirm = next;
     c->confirm = map_confirm_start(c->lane, &q, on_source_confirmed, c);
 }
 
 /* ---- the decision ---- */
 
-static bool deletion_is_due(const struct compactor *c)
+/* A pass rewrites the whole shard, so expired records accumulate for a part of the period. */
+static bool expiry_is_due(const struct compactor *c, const struct copy_partition *p,
+                          uint64_t retention_ms)
 {
-    for (uint32_t i = 0; i < c->n_goals; i++) {
-        if (c->goals[i].start > copy_manifest_partition(&c->manifest, i)->start) {
+    uint64_t slack_ms = retention_ms / PASSES_PER_RETENTION;
+    return p->start < p->end && (p->newest_ms < c->expired_ms ||
+                                 (p->records > 0 && p->oldest_ms + slack_ms < c->expired_ms));
+}
+
+static bool deletion_is_due(const struct compactor *c, uint64_t retention_ms)
+{
+    uint64_t position = c->manifest.first_position;
+    for (uint32_t i = 0; i < c->manifest.n_partitions; i++) {
+        const struct copy_partition *p = &c->manifest.partitions[i];
+        /* Retention has overtaken the last pass, which had already written these batches. */
+        bool has_remnants = p->records == 0 && p->position_limit > position;
+        if (min_u64(c->goals[i].start, p->end) > p->start || c->goals[i].oversize ||
+            expiry_is_due(c, p, retention_ms) || has_remnants) {
             return true;
         }
+        position = p->position_limit;
     }
     return false;
 }
 
-static bool compaction_is_due(const struct compactor *c, const struct compaction_settings *settings)
+static bool compaction_is_due(const struct compactor *c, const struct compaction_settings *settings,
+                              uint64_t now_ms)
 {
     uint64_t dirty = 0, clean = 0;
     bool overdue = false;
@@ -53,156 +69,92 @@ static bool compaction_is_due(const struct compactor *c, const struct compaction
         const struct copy_partition *p = copy_manifest_partition(&c->manifest, i);
         dirty += c->goals[i].dirty;
         clean += p->records;
-        overdue |= c->goals[i].dirty > 0 && c->now_ms >= p->newest_ms + settings->max_lag_ms;
+        overdue |= c->goals[i].dirty > 0 && now_ms >= p->newest_ms + settings->max_lag_ms;
     }
     return overdue ||
            (dirty > 0 && (double)dirty >= settings->dirty_ratio * (double)(dirty + clean));
 }
 
-static void finish_review(struct compactor *c, const struct compactor_view *v)
+/* A pass also frees the space of abandoned ones, and converts the copy to the current format. */
+static bool rewrite_is_due(const struct compactor *c)
+{
+    return c->position > c->manifest_end ||
+           (c->manifest.version == COPY_V1 && c->level >= FEATURE_LEVEL_COMPACTION_V2);
+}
+
+void compaction_review_decide(struct compactor *c, const struct compactor_view *v)
 {
     const struct compaction_settings settings = map_compaction_settings(v->source);
     compaction_retry_trims(c);
     uint64_t kept_ms = shard_delayed_period(v->shard, settings.delete_retention_ms, c->now_ms);
     c->removes_tombstones =
         c->compacts && c->manifest.marked_ms != 0 && c->now_ms >= c->manifest.marked_ms + kept_ms;
-    if (c->removes_tombstones || deletion_is_due(c) || compaction_is_due(c, &settings)) {
+    if (c->removes_tombstones || deletion_is_due(c, map_stream_retention_ms(v->source)) ||
+        compaction_is_due(c, &settings, shard_time(v->shard)) || rewrite_is_due(c)) {
         compaction_review_accept(c, v);
     } else {
         compactor_next(c, compaction_check_keys);
     }
 }
 
+static void await_review(struct compactor *c, uint64_t delay_ms)
+{
+    compactor_wait(c, compaction_review, min_u64(delay_ms, REVIEW_MAX_MS));
+    c->idle = true;
+}
+
 void compaction_review_accept(struct compactor *c, const struct compactor_view *v)
 {
-    /* An outdated map must not compact records that were written under another policy. */
-    confirm_source(c, v, compaction_pass_start);
+    uint64_t backoff_ms = compaction_backoff_ms(c, v);
+    if (backoff_ms == 0) {
+        /* An outdated map must not compact records that were written under another policy. */
+        confirm_source(c, v, compaction_pass_start);
+        return;
+    }
+    if (c->code == 0 && backoff_ms >= BACKOFF_REPORTED_MS) {
+        c->code = err_code(SLUICE_E_TIMEOUT, c->error,
+                           "earlier passes were interrupted, so the next one is delayed");
+    }
+    await_review(c, backoff_ms);
+}
+
+/* Returns the shortest period that the stream's settings promise to observe. */
+static uint64_t shortest_period_ms(const struct compactor *c, const struct map_stream *source)
+{
+    const struct compaction_settings settings = map_compaction_settings(source);
+    uint64_t ms = min_u64(settings.min_lag_ms, map_stream_retention_ms(source));
+    if (c->compacts) {
+        ms = min_u64(ms, settings.max_lag_ms - settings.min_lag_ms);
+    }
+    if (c->compacts && copy_manifest_has_marks(&c->manifest)) {
+        ms = min_u64(ms, settings.delete_retention_ms);
+    }
+    return c->deletes && source->settings.retention_bytes != 0 ? 0 : ms;
 }
 
 void compaction_review_decline(struct compactor *c, const struct compactor_view *v)
 {
-    const struct compaction_settings settings = map_compaction_settings(v->source);
-    uint64_t lag_ms = min_u64(settings.min_lag_ms, map_stream_retention_ms(v->source));
-    uint64_t delay_ms = c->trimmed ? min_u64(lag_ms / REVIEWS_PER_LAG, REVIEW_MAX_MS) : 0;
-    compactor_wait(c, compaction_review, max_u64(delay_ms, REVIEW_MIN_MS));
-    c->idle = true;
+    uint64_t delay_ms = c->trimmed ? shortest_period_ms(c, v->source) / REVIEWS_PER_LAG : 0;
+    await_review(c, max_u64(delay_ms, REVIEW_MIN_MS));
     c->code = 0;
 }
 
-/* ---- goals ---- */
+/* ---- tombstones ---- */
 
-static void plan_next_partition(struct compactor *c)
-{
-    compactor_select(c, c->slot + 1);
-    compactor_next(c, plan_partition);
-}
-
-static void on_cutoff_found(struct partition_link *link, const struct front_shard_result *r)
-{
-    struct compactor *c = compactor_of(link);
-    if (r->code != 0) {
-        compactor_retry(c, "find the records to compact", r->code);
-        return;
-    }
-    const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
-    struct compaction_goal *goal = &c->goals[c->slot];
-    uint64_t from = max_u64(goal->end, c->base + reply->first_offset), to = c->base + reply->offset;
-    goal->cutoff = (struct compaction_position){c->next_shard, reply->offset};
-    if (goal->dirty == 0) {
-        goal->first_dirty = (struct compaction_position){c->next_shard, from - c->base};
-    }
-    if (to > from) {
-        goal->dirty += to - from;
-        goal->end = to;
-    }
-    if (reply->closed && reply->offset == reply->end_offset) {
-        c->next_shard++;
-        compactor_next(c, plan_partition);
-    } else {
-        plan_next_partition(c);
-    }
-}
-
-static void plan_compaction(struct compactor *c, const struct compactor_view *v)
-{
-    const struct map_shard *shard = partition_link_shard_from(&c->read.link, c->next_shard);
-    if (shard == NULL) {
-        plan_next_partition(c);
-        return;
-    }
-    uint64_t lag_ms = map_compaction_settings(v->source).min_lag_ms;
-    c->next_shard = shard->shard;
-    c->base = shard->base;
-    partition_link_position(&c->read.link, shard, SLUICE__POSITION__KIND__AT_TIME,
-                            c->now_ms - min_u64(lag_ms, c->now_ms), on_cutoff_found);
-}
-
-static void on_start_found(const struct kafka_offsets *range, void *user)
-{
-    struct compactor *c = user;
-    c->range = NULL;
-    if (range->code != 0) {
-        compactor_retry(c, "find the start of a partition", range->code);
-        return;
-    }
-    struct compaction_goal *goal = &c->goals[c->slot];
-    goal->start = max_u64(goal->start, min_u64((uint64_t)range->start, goal->end));
-    plan_next_partition(c);
-}
-
-/* The copy of a stream that is no longer compacted expires with its newest record. */
-static void plan_expiry(struct compactor *c, const struct compactor_view *v)
-{
-    const struct copy_partition *p = current_partition(c);
-    uint64_t period_ms = map_stream_retention_ms(v->source);
-    if (c->now_ms > p->newest_ms + shard_delayed_period(v->shard, period_ms, c->now_ms)) {
-        c->goals[c->slot].start = p->end;
-    }
-    compactor_query_start(c, on_start_found);
-}
-
-static void plan_partition(struct compactor *c, const struct compactor_view *v)
-{
-    const struct copy_partition *p = current_partition(c);
-    if (c->slot == c->n_goals) {
-        finish_review(c, v);
-    } else if (c->compacts) {
-        plan_compaction(c, v);
-    } else if (v->source->settings.cleanup != CLEANUP_COMPACT && p->start < p->end) {
-        plan_expiry(c, v);
-    } else {
-        plan_next_partition(c);
-    }
-}
-
-/* Keeps the goals' starts, which requests may have set, and the results of checking their keys,
- * unless the settings have changed. */
-static void reset_goals(struct compactor *c, const struct map_stream *source)
-{
-    uint32_t n = (source->n_partitions + c->n_shards - 1 - c->shard) / c->n_shards;
-    n = (uint32_t)max_u64(n, c->manifest.n_partitions); /* the map may be older than the manifest */
-    uint32_t kept = c->settings_version == source->settings.version ? c->n_goals : 0;
-    c->goals = xrealloc(c->goals, (n + 1) * sizeof *c->goals);
-    for (uint32_t i = 0; i < n; i++) {
-        c->goals[i] =
-            (struct compaction_goal){.start = i < kept ? c->goals[i].start : 0,
-                                     .end = copy_manifest_partition(&c->manifest, i)->end,
-                                     .has_current_key = i < kept && c->goals[i].has_current_key};
-    }
-    c->n_goals = n;
-    c->settings_version = source->settings.version;
-}
-
+/* Starts the retention of the marked tombstones once the values that they delete are unreadable.
+ * The time is stored, because a new leader would otherwise start the period again. */
 static void start_planning(struct compactor *c, const struct compactor_view *v)
 {
-    reset_goals(c, v->source);
-    c->now_ms = shard_expiry_time(v->shard);
-    c->compacts = v->source->settings.cleanup == CLEANUP_COMPACT && c->trimmed && c->now_ms != 0;
-    if (c->compacts && c->manifest.marked_ms == 0 && copy_manifest_has_marks(&c->manifest)) {
-        c->manifest.marked_ms = c->now_ms;
+    uint64_t now_ms = shard_expiry_time(v->shard);
+    if (c->trimmed && now_ms != 0 && c->manifest.marked_ms == 0 &&
+        copy_manifest_has_marks(&c->manifest)) {
+        c->manifest.marked_ms = now_ms;
+        if (c->position == c->manifest_end) { /* otherwise a pass is due, and will store it */
+            compaction_write_manifest(c, v, &c->manifest);
+            return;
+        }
     }
-    compactor_select(c, 0);
-    compactor_next(c, plan_partition);
+    compaction_plan(c, v);
 }
 
 /* ---- trimming ---- */
@@ -225,8 +177,8 @@ static void trim_source(struct compactor *c, const struct compactor_view *v)
         start_planning(c, v);
         return;
     }
-    uint64_t end = current_partition(c)->end;
-    const struct map_shard *shard = partition_link_shard_from(&c->read.link, c->next_shard);
+    uint64_t end = committed_partition(c)->end;
+    const struct map_shard *shard = partition_link_shard_from(&c->link, c->next_shard);
     if (shard == NULL || shard->base >= end) {
         compactor_select(c, c->slot + 1);
         compactor_next(c, trim_source);
@@ -238,7 +190,7 @@ static void trim_source(struct compactor *c, const struct compactor_view *v)
     m.shard = c->next_shard = shard->shard;
     m.offset = min_u64(end - shard->base, shard->ended ? shard->ended_offset : UINT64_MAX);
     const struct front_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
-    partition_link_send(&c->read.link, &request, on_source_trimmed);
+    partition_link_send(&c->link, &request, on_source_trimmed);
 }
 
 /* A restore must not find a trimmed source without the copy that replaces its records. */

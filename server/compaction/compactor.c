@@ -1,4 +1,4 @@
-/* The life of compactors: start and end, steps and retries, and loading the manifest. */
+/* The life of compactors: start and end, steps and retries. */
 #include "server/compaction/compactor.h"
 
 #include "server/compaction/compactor_impl.h"
@@ -8,10 +8,8 @@ enum {
     STEP_PAUSE_MS = 1, /* lets the lane serve clients between the steps */
     RETRY_MS = 500,
     RETRIES_MAX = 60,
-    RESTART_DOUBLINGS_MAX = 13 /* about an hour: each abandoned pass leaves data on the disk */
+    RESTART_PASS_MS = 5000
 };
-
-static void load_manifest(struct compactor *c, const struct compactor_view *v);
 
 static bool make_view(struct shard *s, struct compactor_view *v)
 {
@@ -36,10 +34,10 @@ static void free_compactor(struct compactor *c)
 {
     compaction_abort_trims(c);
     compaction_pass_free(c);
-    partition_read_cancel(&c->read);
-    kafka_offsets_cancel(c->range);
+    compaction_writer_deinit(c);
+    partition_link_cancel(&c->link);
     map_confirm_cancel(c->confirm);
-    front_client_close(c->read.link.client);
+    front_client_close(c->link.client);
     env_timer_close(&c->timer);
     copy_manifest_deinit(&c->manifest);
     id_table_take(&c->lane->compaction->by_group, c->group);
@@ -60,7 +58,7 @@ static void run_step(struct env_timer *timer)
     }
     if (c->pass != NULL && v.source->settings.version != c->settings_version) {
         compaction_pass_free(c); /* the policy or the key may have changed */
-        c->step = compaction_review;
+        c->step = compaction_load;
     }
     c->idle = false;
     c->step(c, &v);
@@ -81,16 +79,15 @@ void compactor_next(struct compactor *c, compactor_step step)
 
 void compactor_restart(struct compactor *c, const char *action, int code)
 {
-    const struct map_stream *source = partition_link_stream(&c->read.link);
+    const struct map_stream *source = partition_link_stream(&c->link);
     c->code = err_code(code, c->error, "cannot %s: %s", action, sluice_error_text(code));
     log_warn(&c->lane->log, "compaction failed and will start over",
              "stream=%s group=%llu reason=\"%s\"", source != NULL ? source->name : "",
              (unsigned long long)c->group, c->error);
     c->lane->metrics.compaction_failures_total++;
-    unsigned doublings = c->pass != NULL ? c->restarts++ : 0;
+    uint64_t delay_ms = c->pass != NULL ? RESTART_PASS_MS : RETRY_MS;
     compaction_pass_free(c);
-    compactor_wait(c, load_manifest,
-                   (uint64_t)RETRY_MS << min_u64(doublings, RESTART_DOUBLINGS_MAX));
+    compactor_wait(c, compaction_load, delay_ms);
 }
 
 void compactor_retry(struct compactor *c, const char *action, int code)
@@ -107,90 +104,7 @@ void compactor_select(struct compactor *c, uint32_t slot)
 {
     c->slot = slot;
     c->next_shard = 0;
-    c->read.link.partition = c->shard + slot * c->n_shards;
-    c->read.from_leader = false;
-}
-
-void compactor_query_start(struct compactor *c, kafka_offsets_cb cb)
-{
-    const struct partition_link *link = &c->read.link;
-    const struct kafka_offsets_request request = {link->stream_id, link->partition,
-                                                  KAFKA_OFFSETS_START};
-    c->range = kafka_offsets_query(c->lane, link->client, &request, cb, c);
-}
-
-/* ---- loading ---- */
-
-static void read_control_record(struct compactor *c, const struct compactor_view *v);
-
-static void finish_loading(struct compactor *c)
-{
-    c->loaded = true;
-    c->trimmed = false;
-    compactor_next(c, compaction_review);
-}
-
-static int follow_control_record(struct compactor *c, const struct stored_record *control)
-{
-    if (control->offset <= control->record.offset) { /* the last pass was abandoned */
-        c->manifest_end = control->offset;
-        compactor_next(c, read_control_record);
-        return 0;
-    }
-    struct copy_manifest manifest;
-    int code = copy_manifest_decode(&manifest, control->record.data, control->record.data_len);
-    if (code == 0) {
-        copy_manifest_deinit(&c->manifest);
-        c->manifest = manifest;
-        finish_loading(c);
-    }
-    return code;
-}
-
-static void on_control_record(struct partition_link *link, const struct front_shard_result *r)
-{
-    struct compactor *c = compactor_of(link);
-    struct stored_records records = {.pieces = r->body,
-                                     .n_pieces = r->n_body,
-                                     .in_copy = true,
-                                     .partition = CONTROL_PARTITION,
-                                     .scratch = &c->lane->scratch,
-                                     .scratch_size = &c->lane->scratch_size};
-    struct stored_record control;
-    int code = r->code;
-    if (code == 0) {
-        code = stored_records_next(&records, &control) ? follow_control_record(c, &control)
-                                                       : SLUICE_E_CORRUPT;
-    }
-    if (code != 0) {
-        compactor_retry(c, "read the manifest of the compacted copy", code);
-    }
-}
-
-static void read_control_record(struct compactor *c, const struct compactor_view *v)
-{
-    if (c->manifest_end == 0) {
-        finish_loading(c);
-        return;
-    }
-    Sluice__Fetch m = SLUICE__FETCH__INIT;
-    m.stream_id = shard_stream_id(v->copy);
-    m.shard = c->shard;
-    m.offset = c->manifest_end - 1;
-    m.max_records = 1;
-    const struct front_shard_request request = {.kind = FRAME_FETCH, .message = &m.base};
-    partition_link_send(&c->read.link, &request, on_control_record);
-}
-
-static void load_manifest(struct compactor *c, const struct compactor_view *v)
-{
-    if (v->shard->next_in_flight != v->shard->state.next || !STAILQ_EMPTY(&v->shard->queue)) {
-        compactor_wait(c, load_manifest, RETRY_MS); /* a put that timed out may still commit */
-        return;
-    }
-    c->position = c->manifest_end = v->shard->state.next;
-    c->step = read_control_record;
-    read_control_record(c, v);
+    c->link.partition = c->shard + slot * c->n_shards;
 }
 
 /* ---- the lane's compactors ---- */
@@ -209,11 +123,13 @@ static struct compactor *start_compactor(struct lane *l, const struct compactor_
     c->term = v->shard->term;
     c->shard = v->copy->shard;
     c->n_shards = v->copy->stream->n_shards;
-    c->read.link = partition_link_make(l, client, v->source->id, 0);
+    c->link = partition_link_make(l, client, v->source->id, 0);
+    hash_middle(&v->copy->first, &v->copy->last, &c->writer.origin);
+    batch_builder_init(&c->writer.builder);
     STAILQ_INIT(&c->trims);
     LIST_INSERT_HEAD(&l->compaction->compactors, c, others);
     id_table_put(&l->compaction->by_group, c->group, c);
-    load_manifest(c, v);
+    compaction_load(c, v);
     return c;
 }
 
@@ -244,8 +160,9 @@ static void tick_compactor(struct compactor *c)
         free_compactor(c);
         return;
     }
-    if (c->idle && (v.source->settings.version != c->settings_version ||
-                    v.shard->state.settings.version != c->copy_version)) {
+    if (c->idle &&
+        (v.source->settings.version != c->settings_version ||
+         v.shard->state.settings.version != c->copy_version || c->lane->map->level != c->level)) {
         compactor_next(c, compaction_review);
     }
     compaction_retry_trims(c);

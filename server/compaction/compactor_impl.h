@@ -5,9 +5,11 @@
 #ifndef SLUICE_COMPACTOR_IMPL_H
 #define SLUICE_COMPACTOR_IMPL_H
 
+#include "client/lib/aggregate.h"
 #include "server/compaction/copy_manifest.h"
-#include "server/partition/partition_offsets.h"
-#include "server/partition/partition_read.h"
+#include "server/compaction/key_index.h"
+#include "server/partition/partition_link.h"
+#include "server/partition/stored_records.h"
 #include "server/shard/shard.h"
 
 /* Each batch of the copy begins with a control record, whose origin (stored_records.h) has this
@@ -32,12 +34,61 @@ struct compaction_position {
 
 /* What the next pass does with one partition. */
 struct compaction_goal {
-    uint64_t start; /* it deletes the records below this offset */
-    uint64_t end;   /* it compacts those below this one */
-    uint64_t dirty; /* how many of them are not in the copy yet */
+    uint64_t start;        /* it deletes the records below this offset */
+    uint64_t excess_bytes; /* and up to this many bytes of the oldest ones, for the size limit */
+    uint64_t end;          /* it compacts those below this one */
+    uint64_t dirty;        /* how many of them are not in the copy yet */
+    bool oversize;         /* the size limit makes a pass due */
     /* If any are dirty: where they begin and end in the source. */
     struct compaction_position first_dirty, cutoff;
     bool has_current_key; /* all of the source's records, as of the compactor's settings_version */
+};
+
+/* What a review has learned so far from the shards of one partition. */
+struct partition_survey {
+    uint64_t base;                     /* of the shard that is being queried */
+    uint64_t dirty_bytes, young_bytes; /* stored before and after the goal's end */
+    bool has_records;                  /* an earlier shard has some that the copy lacks */
+    bool has_young;                    /* and some of them are too young to be compacted */
+};
+
+/* Receives the records that compaction_read() reads. */
+struct record_handler {
+    const char *action; /* for error messages */
+    /* Returns 0 if it has consumed the record. TOO_LARGE ends the step before the record. */
+    int (*visit)(struct compactor *c, const struct stored_record *r);
+    /* The source has deleted the records before this offset, including some that were to be read. */
+    void (*on_deleted)(struct compactor *c, uint64_t offset);
+    compactor_step next, after_too_large;
+};
+
+struct compaction_reader {
+    uint64_t offset, end;
+    uint64_t position; /* in the copy: no record at or after `offset` is before it */
+    uint64_t base;     /* of the source's shard that is being read */
+    bool from_leader;
+    const struct record_handler *handler;
+};
+
+struct compaction_writer {
+    enum copy_version version;
+    struct batch_builder builder;
+    struct hash128 origin;         /* any origin can be written into this hash key */
+    bool has_records;              /* the builder has more than control records and notes */
+    struct copy_index_entry batch; /* describes those records */
+    struct stored_note note;       /* the last one in the builder */
+    uint64_t shard_end;            /* a record at or after this offset is of another shard */
+    struct copy_manifest manifest; /* of the put in flight, if its version is not 0 */
+    compactor_step after_put;
+};
+
+/* The keys whose tombstones must stay, because one of their values cannot be removed. */
+struct pinned_keys {
+    struct key_index keys;
+    bool overflowed; /* every key counts as pinned */
+    struct aggregate_reader aggregate;
+    uint64_t ancestor_offset; /* the next one to read in the shard c->next_shard */
+    compactor_step after_ancestors;
 };
 
 struct compactor {
@@ -50,6 +101,8 @@ struct compactor {
     struct copy_manifest manifest;
     uint64_t manifest_end; /* 1 + the manifest's position, or 0 */
     uint64_t position;     /* where the next batch must be appended */
+    /* If position > manifest_end: when the first and the last abandoned batch were written. */
+    uint64_t abandoned_from_ms, abandoned_to_ms;
     bool trimmed;          /* the source has been trimmed to the manifest */
     bool waits_for_backup; /* before it trims the source */
 
@@ -60,9 +113,18 @@ struct compactor {
     struct compaction_goal *goals;
     uint32_t n_goals;
     uint64_t settings_version; /* of the source */
+    unsigned level;            /* the cluster's feature level */
+    uint64_t planned_ns;       /* when the review began to query the source */
     uint64_t now_ms;           /* as retention sees it; 0 while the clocks are in doubt */
+    uint64_t expired_ms;       /* retention deletes the records that arrived earlier */
     bool compacts, removes_tombstones;
+    bool deletes; /* the cleanup policy includes retention */
+    struct partition_survey survey;
+
     struct compaction_pass *pass;
+    struct compaction_reader reader;
+    struct compaction_writer writer;
+    struct pinned_keys pins;
     STAILQ_HEAD(, request) trims; /* COMPACTION_TRIM requests that wait for a pass */
     unsigned n_trims;
 
@@ -71,12 +133,10 @@ struct compactor {
     bool idle;                  /* the timer waits for the next regular review */
     uint32_t slot;              /* the goal that the step works on */
     uint32_t next_shard;        /* of that goal's partition */
-    uint64_t base;              /* of that shard */
-    struct partition_read read; /* its link carries all requests */
-    struct kafka_offsets_query *range;
+    struct partition_link link; /* carries all requests */
     struct map_confirm *confirm;
-    unsigned retries, restarts; /* of the step, and of the whole chain, since they last succeeded */
-    int code;                   /* of the last failure; 0 after a complete review or pass */
+    unsigned retries; /* of the step, since it last succeeded */
+    int code;         /* of the last failure; 0 after a complete review or pass */
     char error[ERR_MAX];
 };
 
@@ -88,7 +148,19 @@ struct lane_compaction {
 
 static inline struct compactor *compactor_of(struct partition_link *link)
 {
-    return container_of(link, struct compactor, read.link);
+    return container_of(link, struct compactor, link);
+}
+
+/* Returns what the committed manifest has of the selected partition. */
+static inline const struct copy_partition *committed_partition(const struct compactor *c)
+{
+    return copy_manifest_partition(&c->manifest, c->slot);
+}
+
+/* Returns the size of a record, as the manifest counts it. */
+static inline uint64_t stored_record_bytes(const struct stored_record *r)
+{
+    return (uint64_t)r->record.key_len + r->record.data_len + r->extras.headers_len;
 }
 
 /* ---- compactor.c ---- */
@@ -101,20 +173,35 @@ void compactor_next(struct compactor *c, compactor_step step);
 void compactor_wait(struct compactor *c, compactor_step step, uint64_t delay_ms);
 /* Repeats the current step after a delay, or restarts if it keeps failing. */
 void compactor_retry(struct compactor *c, const char *action, int code);
-/* Abandons any pass, and starts over from the stored manifest after a growing delay. */
+/* Abandons any pass, and starts over from the stored manifest after a delay. */
 void compactor_restart(struct compactor *c, const char *action, int code);
 /* Points the link to the partition of a goal. */
 void compactor_select(struct compactor *c, uint32_t slot);
-/* Queries the start of that partition. The callback must clear c->range. */
-void compactor_query_start(struct compactor *c, kafka_offsets_cb cb);
+
+/* ---- compaction_load.c ---- */
+
+/* Reads the newest manifest from the copy, and continues with a review. */
+void compaction_load(struct compactor *c, const struct compactor_view *v);
+/* Returns how long the next pass must wait because earlier ones were abandoned. */
+uint64_t compaction_backoff_ms(const struct compactor *c, const struct compactor_view *v);
 
 /* ---- compaction_review.c ---- */
 
 /* Trims what the manifest has replaced, and starts a pass if one is due. */
 void compaction_review(struct compactor *c, const struct compactor_view *v);
+/* Continues a review whose goals are set. */
+void compaction_review_decide(struct compactor *c, const struct compactor_view *v);
 /* These end a review: with a pass, or by waiting for the next review. */
 void compaction_review_accept(struct compactor *c, const struct compactor_view *v);
 void compaction_review_decline(struct compactor *c, const struct compactor_view *v);
+
+/* ---- compaction_plan.c ---- */
+
+/* Sets the goals, and continues with compaction_review_decide(). */
+void compaction_plan(struct compactor *c, const struct compactor_view *v);
+/* Returns true if the source's deletion of the records from this offset of a shard also deletes
+ * all earlier records of the partition. They may be values whose tombstones were among them. */
+bool compaction_deletion_extends_back(const struct compactor *c, uint64_t shard_offset);
 
 /* ---- compaction_keys.c ---- */
 
@@ -126,6 +213,57 @@ void compaction_check_keys(struct compactor *c, const struct compactor_view *v);
 /* Writes and commits a new generation by the goals, and continues with a review. */
 void compaction_pass_start(struct compactor *c, const struct compactor_view *v);
 void compaction_pass_free(struct compactor *c);
+/* Counts a committed pass and frees it. It does nothing if no pass is running. */
+void compaction_pass_finish(struct compactor *c);
+
+/* ---- compaction_reader.c ---- */
+
+/* Prepares to read the offsets [from, end) of the selected partition. */
+void compaction_read_seek(struct compactor *c, uint64_t from, uint64_t end);
+/* Passes some of those records to the handler, and continues with one of its steps. They come from
+ * the committed generation as far as it reaches, and then from the source's logs. */
+void compaction_read(struct compactor *c, const struct compactor_view *v,
+                     const struct record_handler *handler);
+/* Returns an iterator over a fetch reply, with only the fields that every source has. */
+struct stored_records compaction_reply_records(const struct compactor *c,
+                                               const struct front_shard_result *r);
+
+/* ---- compaction_writer.c ---- */
+
+/* Appends the batch that precedes a generation, and continues with `next`. */
+void compaction_write_leading_batch(struct compactor *c, const struct compactor_view *v,
+                                    enum copy_version version, compactor_step next);
+/* Discards the unwritten records. The next record starts a partition. */
+void compaction_writer_reset(struct compactor *c);
+/* Returns true if the unwritten records should be flushed before this many bytes are added. */
+bool compaction_writer_is_full(const struct compactor *c, size_t bytes);
+/* Adds a record to the unwritten ones, and counts it in *p. Returns 0, MEMORY, or TOO_LARGE if
+ * those must be flushed first. */
+int compaction_write_record(struct compactor *c, struct copy_partition *p,
+                            const struct stored_record *r);
+/* Appends the unwritten records, indexes them in *p, and continues with `next`. */
+void compaction_write_flush(struct compactor *c, const struct compactor_view *v,
+                            struct copy_partition *p, compactor_step next);
+/* Commits a manifest, makes it the compactor's, and continues with a review. */
+void compaction_write_manifest(struct compactor *c, const struct compactor_view *v,
+                               const struct copy_manifest *m);
+/* Releases the writer's memory. It can be used again. */
+void compaction_writer_deinit(struct compactor *c);
+
+/* ---- compaction_pins.c ---- */
+
+/* Returns the part of the lane's compaction memory that the pinned keys may use. */
+uint64_t compaction_pins_memory(const struct compactor *c);
+/* Returns true if the record's value is a KPL aggregate. c->pins.aggregate then iterates over it. */
+bool compaction_open_aggregate(struct compactor *c, const struct stored_record *r);
+/* Pins the record's key, and those in it if it is an aggregate. */
+void compaction_pin_record(struct compactor *c, const struct stored_record *r);
+/* Pins the keys that the selected partition has taken over from other partitions' closed shards,
+ * and continues with `next`. */
+void compaction_pin_ancestors(struct compactor *c, compactor_step next);
+bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len);
+/* Unpins all keys, and releases their memory. */
+void compaction_pins_clear(struct compactor *c);
 
 /* ---- compaction_requests.c ---- */
 

@@ -44,6 +44,7 @@ static void encode_partition(const struct copy_partition *p, enum copy_version v
     out_u64(out, p->tombstones);
     if (version == COPY_V2) {
         out_u64(out, p->oldest_ms);
+        out_u64(out, p->oldest_bytes);
         out_u64(out, p->stored_bytes);
     }
     out_u32(out, p->n_index);
@@ -86,19 +87,32 @@ static uint64_t share_of(uint64_t total, uint64_t part, uint64_t whole)
     return (uint64_t)(__extension__(unsigned __int128) total * part / whole);
 }
 
-/* Fills the fields that version 1 lacks. Arrival times are never too early. */
-static void estimate_version_2(struct copy_partition *p)
+/* Returns how many batches each entry of version 1 covers, except the last. */
+static uint64_t batches_per_entry(const struct copy_partition *p)
 {
+    uint64_t positions = p->position_limit - p->index[0].position;
+    uint64_t batches = positions - min_u64(positions, p->records); /* one control record in each */
+    uint64_t n = 1;
+    while (n < batches / p->n_index + (batches % p->n_index != 0) && n <= UINT32_MAX) {
+        n *= 2;
+    }
+    return n;
+}
+
+/* Fills the fields that version 1 lacks. Arrival times are never too early. */
+static void derive_version_2(struct copy_partition *p)
+{
+    uint64_t batches = p->n_index > 0 ? batches_per_entry(p) : 0, records = 0;
     p->oldest_ms = p->newest_ms;
     for (uint32_t i = 0; i < p->n_index; i++) {
         struct copy_index_entry *e = &p->index[i];
         bool is_last = i + 1 == p->n_index;
-        uint64_t positions = p->position_limit - p->index[0].position;
-        uint64_t covered = is_last ? positions : e[1].position - p->index[0].position;
+        uint64_t positions = (is_last ? p->position_limit : e[1].position) - e->position;
+        records += min_u64(positions - min_u64(positions, batches), p->records - records);
         e->end = is_last ? p->end : e[1].offset;
         e->newest_ms = p->newest_ms;
-        e->records = share_of(p->records, covered, positions);
-        e->bytes = share_of(p->bytes, covered, positions);
+        e->records = is_last ? p->records : records;
+        e->bytes = share_of(p->bytes, e->records, p->records);
     }
 }
 
@@ -130,7 +144,7 @@ static void decode_index(struct copy_partition *p, struct cursor *c, enum copy_v
     if (version == COPY_V2) {
         c->bad |= previous.records != p->records || previous.bytes != p->bytes;
     } else if (!c->bad) {
-        estimate_version_2(p);
+        derive_version_2(p);
     }
 }
 
@@ -147,6 +161,7 @@ static void decode_partition(struct copy_partition *p, struct cursor *c, enum co
     p->tombstones = cursor_u64(c);
     if (version == COPY_V2) {
         p->oldest_ms = cursor_u64(c);
+        p->oldest_bytes = cursor_u64(c);
         p->stored_bytes = cursor_u64(c);
     }
     p->n_index = decode_count(c, version == COPY_V2 ? ENTRY_SIZE_V2 : ENTRY_SIZE_V1);

@@ -6,10 +6,11 @@
  *   manifest  = u8 version | u64 first_position | u64 committed_ms | u64 marked_ms
  *               | u32 count | count x partition
  *   partition = u64 start | end | position_limit | newest_ms | tombstones_below | records | bytes
- *               | tombstones | [oldest_ms | stored_bytes] | u32 count | count x entry
+ *               | tombstones | [oldest_ms | oldest_bytes | stored_bytes] | u32 count
+ *               | count x entry
  *   entry     = u64 offset | position | i64 highest_ms | [u64 end | newest_ms | records | bytes]
  *
- * For version 1, the decoder estimates those fields. */
+ * For version 1, the decoder derives or estimates those fields. */
 #ifndef SLUICE_COPY_MANIFEST_H
 #define SLUICE_COPY_MANIFEST_H
 
@@ -33,6 +34,7 @@ struct copy_partition {
     uint64_t start, end;       /* the copy replaces the offsets [start, end) */
     uint64_t position_limit;   /* after the partition's last batch */
     uint64_t oldest_ms;        /* the arrival time of the first record */
+    uint64_t oldest_bytes;     /* the size of that record; 0 in version 1 */
     uint64_t newest_ms;        /* the latest arrival time below `end` */
     uint64_t tombstones_below; /* the mark: tombstones below it are the next to be removed */
     uint64_t records, bytes, tombstones;

@@ -13,6 +13,7 @@ struct kafka_offsets_query {
     struct kafka_offsets result;
     uint32_t next_shard; /* the search for the start continues at this number */
     uint64_t base;       /* of the shard that is being queried */
+    uint64_t start_base; /* of the shard in which the start was found */
     struct map_confirm *confirm;
     bool started, map_confirmed;
     kafka_offsets_cb cb; /* NULL: canceled before it started */
@@ -143,9 +144,12 @@ static void on_copy_range(struct partition_link *link, const struct front_shard_
         finish_query(q, r->code != 0 ? r->code : SLUICE_E_NOT_FOUND);
         return;
     }
-    /* The copy has expired once retention has deleted a later record. */
+    /* The copy has expired once a later record is deleted. Without retention, only a deletion in
+     * the shard in which the copy ends counts (compaction_deletion_extends_back()). */
     uint64_t start = (uint64_t)q->result.start;
-    if (copy->start < copy->end && (s->settings.cleanup == CLEANUP_COMPACT || start <= copy->end)) {
+    bool has_expired =
+        start > copy->end && (s->settings.cleanup != CLEANUP_COMPACT || q->start_base < copy->end);
+    if (copy->start < copy->end && !has_expired) {
         q->result.start = (int64_t)min_u64(start, copy->start);
     }
     find_end(q);
@@ -190,6 +194,7 @@ static void on_shard_start(struct partition_link *link, const struct front_shard
     }
     if (reply->first_offset > 0) {
         q->result.start = (int64_t)(q->base + reply->first_offset);
+        q->start_base = q->base;
     }
     if (!reply->closed) {
         set_end(q, q->base, reply->end_offset);
@@ -229,7 +234,8 @@ static void start_query(struct lane *l, void *arg)
     if (p == NULL || q->kind == KAFKA_OFFSETS_END) {
         find_end(q);
     } else {
-        q->result.start = (int64_t)map_partition_start(p);
+        q->start_base = map_partition_start(p);
+        q->result.start = (int64_t)q->start_base;
         find_start(q);
     }
 }

@@ -16,6 +16,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint64_t offset = copy_index_find_time(p, (int64_t)m.marked_ms);
         sluice_assert(position >= m.first_position && position <= p->position_limit);
         sluice_assert(offset >= p->start && offset <= p->end);
+        offset = copy_index_find_arrival(p, m.marked_ms);
+        sluice_assert(offset >= p->start && offset <= p->end);
+        sluice_assert(copy_index_records_before(p, m.marked_ms) <= p->records);
+        const struct copy_count count = copy_index_count(p, m.marked_ms, m.committed_ms);
+        sluice_assert(count.records <= p->records && count.bytes <= p->bytes);
     }
     struct out_buffer out = {0};
     copy_manifest_encode(&m, &out);

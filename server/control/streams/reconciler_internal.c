@@ -123,7 +123,7 @@ void reconcile_internal_streams(struct controller *c, const struct cluster_map *
         const struct map_stream *s = &map->streams[i];
         const struct internal_kind *kind = internal_stream_find(s->name, NULL);
         if (kind == NULL) {
-            if (s->settings.cleanup == CLEANUP_COMPACT && s->status != STREAM_DELETING &&
+            if (map_stream_compacts(map, s) && s->status != STREAM_DELETING &&
                 s->n_partitions > 0 && map_stream_copy(map, s) == NULL) {
                 create_copy(c, s);
             }

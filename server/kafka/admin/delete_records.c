@@ -1,6 +1,6 @@
 /* DeleteRecords. The offset is checked against the partition's confirmed end before anything is
- * deleted. Any compacted copy is then trimmed, and the shards oldest first, so a failure never
- * leaves a gap. */
+ * deleted. The shards are then trimmed oldest first, so a failure never leaves a gap. Any compacted
+ * copy comes last, because a pass can move records into it until the shards have deleted them. */
 #include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
 #include "server/partition/partition_offsets.h"
@@ -41,20 +41,54 @@ static void on_new_start(const struct kafka_offsets *offsets, void *user)
     admin_item_finish(item, 0, NULL);
 }
 
+/* Ends a trim request. Returns false if it has failed, which finishes the item. */
+static bool finish_trim(struct admin_item *item, const struct front_shard_result *r)
+{
+    int code = r->code;
+    item->shard_call = NULL;
+    if (code == SLUICE_E_REFUSED) {
+        admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
+    } else if (code != 0) {
+        admin_item_finish(item, kafka_shard_error(code, r->unknown), NULL);
+    }
+    front_shard_call_free(r->call);
+    return code == 0;
+}
+
+static void on_copy_trimmed(const struct front_shard_result *r, void *user)
+{
+    if (finish_trim(user, r)) {
+        query_offsets(user, KAFKA_OFFSETS_START, on_new_start);
+    }
+}
+
+static void trim_compacted_copy(struct admin_item *item)
+{
+    const struct record_deletion *deletion = item->state;
+    const struct cluster_map *map = item->call->lane->map;
+    const struct map_stream *s = cluster_map_stream_by_id(map, item->topic.id);
+    const struct map_stream *copy = s != NULL ? map_stream_copy(map, s) : NULL;
+    if (copy == NULL) {
+        query_offsets(item, KAFKA_OFFSETS_START, on_new_start);
+        return;
+    }
+    Sluice__Compaction m = SLUICE__COMPACTION__INIT;
+    m.stream_id = (ProtobufCBinaryData){sizeof copy->id, (uint8_t *)copy->id};
+    m.partition = (uint32_t)item->topic.last_partition;
+    m.shard = m.partition % copy->n_shards;
+    m.offset = (uint64_t)deletion->target;
+    const struct front_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
+    item->shard_call =
+        front_shard_call(kafka_call_shards(item->call), &request, on_copy_trimmed, item);
+}
+
 static void trim_next_shard(struct admin_item *item);
 
 static void on_shard_trimmed(const struct front_shard_result *r, void *user)
 {
-    struct admin_item *item = user;
-    item->shard_call = NULL;
-    if (r->code == 0) {
-        trim_next_shard(item);
-    } else if (r->code == SLUICE_E_REFUSED) {
-        admin_item_finish(item, KAFKA_E_POLICY_VIOLATION, NULL);
-    } else {
-        admin_item_finish(item, kafka_shard_error(r->code, r->unknown), NULL);
+    if (finish_trim(user, r)) {
+        trim_next_shard(user);
     }
-    front_shard_call_free(r->call);
 }
 
 /* Returns the oldest shard that still has records to delete, or NULL. */
@@ -76,7 +110,7 @@ static void trim_next_shard(struct admin_item *item)
     struct record_deletion *deletion = item->state;
     const struct map_shard *shard = find_next_shard(item);
     if (shard == NULL) {
-        query_offsets(item, KAFKA_OFFSETS_START, on_new_start);
+        trim_compacted_copy(item);
         return;
     }
     Sluice__StreamTrim m = SLUICE__STREAM_TRIM__INIT;
@@ -86,27 +120,6 @@ static void trim_next_shard(struct admin_item *item)
                        shard->ended ? shard->ended_offset : UINT64_MAX);
     deletion->trimmed_to = (int64_t)(shard->base + m.offset);
     const struct front_shard_request request = {.kind = FRAME_STREAM_TRIM, .message = &m.base};
-    item->shard_call =
-        front_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
-}
-
-/* A topic that was compacted earlier has its oldest records in a copy. */
-static void trim_compacted_copy(struct admin_item *item)
-{
-    const struct record_deletion *deletion = item->state;
-    const struct cluster_map *map = item->call->lane->map;
-    const struct map_stream *s = cluster_map_stream_by_id(map, item->topic.id);
-    const struct map_stream *copy = s != NULL ? map_stream_copy(map, s) : NULL;
-    if (copy == NULL) {
-        trim_next_shard(item);
-        return;
-    }
-    Sluice__Compaction m = SLUICE__COMPACTION__INIT;
-    m.stream_id = (ProtobufCBinaryData){sizeof copy->id, (uint8_t *)copy->id};
-    m.partition = (uint32_t)item->topic.last_partition;
-    m.shard = m.partition % copy->n_shards;
-    m.offset = (uint64_t)deletion->target;
-    const struct front_shard_request request = {.kind = FRAME_COMPACTION_TRIM, .message = &m.base};
     item->shard_call =
         front_shard_call(kafka_call_shards(item->call), &request, on_shard_trimmed, item);
 }
@@ -124,7 +137,7 @@ static void on_partition_end(const struct kafka_offsets *offsets, void *user)
         if (deletion->target == UP_TO_END || deletion->target > offsets->end) {
             deletion->target = offsets->end;
         }
-        trim_compacted_copy(item);
+        trim_next_shard(item);
     }
 }
 

@@ -143,7 +143,7 @@ static bool write_state(struct salvage *x)
 static void warn_if_compacted(const struct salvage *x, const struct map_stream *s)
 {
     if (s->status != STREAM_DELETING &&
-        (s->settings.cleanup == CLEANUP_COMPACT || map_stream_copy(x->map, s) != NULL)) {
+        (map_stream_compacts(x->map, s) || map_stream_copy(x->map, s) != NULL)) {
         fprintf(stderr,
                 "warning: stream %s (account %s): its compacted records may be missing or outdated "
                 "if this node was lagging. Salvage any other surviving node too.\n",

@@ -88,6 +88,9 @@ static inline void await_records(struct kafka_client *c, int partition, int64_t 
     }
 }
 
+/* request_settings() sends these with every change. */
+static int64_t topic_retention_ms = 600000, topic_retention_bytes;
+
 /* Changes the policy, and the settings in "name=value name=value". */
 static inline void request_settings(struct client *admin, Sluice__TopicSettings__Cleanup cleanup,
                                     const char *text)
@@ -102,7 +105,8 @@ static inline void request_settings(struct client *admin, Sluice__TopicSettings_
     }
     topic.configs = list;
     topic.cleanup = cleanup;
-    topic.retention_ms = 600000;
+    topic.retention_ms = topic_retention_ms;
+    topic.retention_bytes = topic_retention_bytes;
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = TEXT("s");
     m.topic = &topic;
@@ -136,7 +140,8 @@ static inline struct compactor *find_compactor(struct world *w)
 {
     struct compactor *newest = NULL;
     for (unsigned i = 0; i < w->first; i++) {
-        const struct lane_compaction *x = w->nodes[i].node->shared.lanes[0]->compaction;
+        const struct node *node = w->nodes[i].node;
+        const struct lane_compaction *x = node != NULL ? node->shared.lanes[0]->compaction : NULL;
         struct compactor *c = x != NULL ? LIST_FIRST(&x->compactors) : NULL;
         newest = c != NULL && (newest == NULL || c->term > newest->term) ? c : newest;
     }
@@ -150,6 +155,73 @@ static inline struct compactor *await_pass(struct world *w)
         run_ms(w, 1);
     }
     return find_compactor(w);
+}
+
+static inline unsigned node_of(const struct compactor *c)
+{
+    return c->lane->node->identity.node_id - 1;
+}
+
+static inline struct compactor *await_compactor(struct world *w)
+{
+    for (unsigned i = 0; find_compactor(w) == NULL || !find_compactor(w)->loaded; i++) {
+        CHECK(i < 3000);
+        run_ms(w, 10);
+    }
+    return find_compactor(w);
+}
+
+/* Kills a node and starts it again. Returns a connection to another one. */
+static inline struct kafka_client *crash_node(struct world *w, unsigned node)
+{
+    node_down(w, node, SIM_CRASH_POWER);
+    run_ms(w, 3000);
+    node_up(w, node);
+    run_ms(w, 3000);
+    return kafka_dial(w, (node + 1) % 3);
+}
+
+static inline struct kafka_client *crash_compactor(struct world *w)
+{
+    return crash_node(w, node_of(await_compactor(w)));
+}
+
+/* Checks that the copy's log has nothing but the newest generation. */
+static inline void check_one_generation(struct world *w, uint64_t records)
+{
+    const struct compactor *c = find_compactor(w);
+    w->group = copy_stream(w)->shards->group;
+    CHECK(c->manifest.partitions->records == records);
+    CHECK(leading_shard(w)->state.first == c->manifest.partitions->index->position);
+    CHECK(leading_shard(w)->state.next == c->manifest_end);
+}
+
+static unsigned highest_level; /* of the nodes that start; 0: the newest */
+
+static inline void kafka_at_level(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    s->test_features = highest_level;
+}
+
+static inline void start_before_version_2(struct world *w)
+{
+    highest_level = FEATURE_LEVEL_COMPACTION_V2 - 1;
+    w->tune = kafka_at_level;
+}
+
+/* Restarts each node with the newest feature level, and waits until that is active. */
+static inline struct kafka_client *upgrade_nodes(struct world *w)
+{
+    highest_level = 0;
+    for (unsigned node = 0; node < 3; node++) {
+        crash_node(w, node);
+    }
+    for (unsigned i = 0; w->nodes[0].node->map->level < FEATURE_LEVEL_COMPACTION_V2; i++) {
+        CHECK(i < 200);
+        run_ms(w, 1000);
+    }
+    return kafka_dial(w, 0);
 }
 
 #endif

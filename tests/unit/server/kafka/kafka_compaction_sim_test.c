@@ -4,11 +4,6 @@
 #include "client/lib/aggregate.h"
 #include "server/state/key_state.h"
 
-static unsigned node_of(const struct compactor *c)
-{
-    return c->lane->node->identity.node_id - 1;
-}
-
 /* Returns the offset of the first record that a fetch from partition 0 receives. */
 static int64_t first_offset_from(struct kafka_client *c, int64_t offset)
 {
@@ -40,9 +35,8 @@ STORY(k14_the_compactor_is_killed_at_each_step)
         CHECK(round < 100 && (round > 15 || !complete));
     }
     CHECK(leading_shard(w)->state.first == (uint64_t)model->n);
-    w->group = copy_stream(w)->shards->group;
-    run_ms(w, 6000); /* only the last generation remains, with two control records */
-    CHECK(leading_shard(w)->state.next - leading_shard(w)->state.first == 22);
+    run_ms(w, 6000);
+    check_one_generation(w, 20);
 }
 
 STORY(k14_a_deposed_compactor_changes_nothing)
@@ -107,21 +101,21 @@ STORY(k14_lags_and_tombstones_follow_the_settings)
     run_ms(w, 19000);
     CHECK(check_table(c, 0) == 25);
     await_records(c, 0, 20);
-    write_keys(c, 0, 9, 1, TOMBSTONE); /* too little for min.cleanable.dirty.ratio */
+    write_keys(c, 0, 9, 2, TOMBSTONE); /* too little for min.cleanable.dirty.ratio */
     run_ms(w, 28000);
-    CHECK(check_table(c, 0) == 21);
+    CHECK(check_table(c, 0) == 22);
     struct table_reader slow = {0};
     read_once(c, &slow);
     CHECK(slow.table[9] != 0);
     run_ms(w, 32000);
-    CHECK(check_table(c, 0) == 20 && first_offset_from(c, 9) == 10);
+    CHECK(check_table(c, 0) == 20 && first_offset_from(c, 9) == 11);
     finish_table(c, &slow);
     await_records(c, 0, 19);
-    struct fetched f = fetch_at(c, 0, 25);
-    CHECK(f.n == 0 && f.next == 26 && f.end == 26);
-    CHECK(offset_for(c, 0, EARLIEST) == 0 && offset_for(c, 0, LATEST) == 26);
-    CHECK(offset_for(c, 0, 0) == 5 && offset_for(c, 0, TIME_BASE + 9) == 10);
-    CHECK(offset_for(c, 0, HIGHEST) == 24 && offset_for(c, 0, TIME_BASE + 25) == -1);
+    struct fetched f = fetch_at(c, 0, 25); /* the last record stays */
+    CHECK(f.n == 1 && f.records->offset == 26 && f.next == 27 && f.end == 27);
+    CHECK(offset_for(c, 0, EARLIEST) == 0 && offset_for(c, 0, LATEST) == 27);
+    CHECK(offset_for(c, 0, 0) == 5 && offset_for(c, 0, TIME_BASE + 9) == 11);
+    CHECK(offset_for(c, 0, HIGHEST) == 26 && offset_for(c, 0, TIME_BASE + 27) == -1);
 }
 
 STORY(k14_a_tombstone_is_not_removed_with_an_older_one)
@@ -129,9 +123,11 @@ STORY(k14_a_tombstone_is_not_removed_with_an_older_one)
     struct kafka_client *c = open_compacted(w, EAGER " delete.retention.ms=60000");
     write_keys(c, 0, 0, 10, 10);
     write_keys(c, 0, 1, 1, TOMBSTONE);
+    write_keys(c, 0, 9, 1, 10);
     await_records(c, 0, 10);
     run_ms(w, 30000);
     write_keys(c, 0, 2, 1, TOMBSTONE); /* at the first offset that the older mark does not cover */
+    write_keys(c, 0, 9, 1, 10);
     await_records(c, 0, 10);
     uint64_t compacted_ms = now_ms(w);
     await_records(c, 0, 9);
@@ -186,6 +182,7 @@ STORY(k14_many_keys_partitions_and_shards_fit_into_little_memory)
     for (int i = 0; i < PARTITIONS_MAX; i++) {
         write_keys(c, i, 0, KEYS, 10);
         write_keys(c, i, 10, i + 1, TOMBSTONE);
+        write_keys(c, i, 0, 1, 10);
     }
     reshard(w, 1, 2);
     for (int i = 0; i < PARTITIONS_MAX; i++) {
@@ -459,8 +456,7 @@ STORY(an_idle_copy_gets_each_new_key_although_its_compactor_is_killed)
         }
         previous = key;
         CHECK(check_table(kafka_dial(w, victim), 0) == 10 && find_compactor(w)->code == 0);
-        w->group = copy_stream(w)->shards->group;
-        CHECK(leading_shard(w)->state.next - leading_shard(w)->state.first == 12);
+        check_one_generation(w, 10);
     }
 }
 

@@ -39,6 +39,100 @@ static void test_the_golden_manifest_is_read_and_written(void **state)
     copy_manifest_deinit(&m);
 }
 
+static void test_version_1_yields_counts_and_no_early_arrival_time(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX];
+    struct copy_manifest m;
+    size_t n = golden_read("server_copy_manifest", bytes, sizeof bytes);
+    assert_int_equal(copy_manifest_decode(&m, bytes, n), 0);
+    const struct copy_partition *p = m.partitions;
+    assert_int_equal(copy_index_records_before(p, 50), 7);
+    assert_int_equal(copy_index_count(p, 0, UINT64_MAX).records, 11);
+    assert_int_equal(copy_index_count(p, 99, 100).records, 1);
+    assert_int_equal(copy_index_count(p, 0, 12).records, 0);
+    assert_true(p->oldest_ms == 5000 && p->stored_bytes == 0);
+    assert_int_equal(copy_index_find_arrival(p, 5000), 12);
+    assert_int_equal(copy_index_find_arrival(p, 5001), 100);
+    copy_manifest_deinit(&m);
+}
+
+static void test_version_2_is_read_and_written(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX];
+    size_t n = golden_read("server_copy_manifest.v2", bytes, sizeof bytes);
+    struct copy_manifest m;
+    for (size_t len = 0; len <= n + 1; len++) {
+        assert_true(len == n || copy_manifest_decode(&m, bytes, len) == SLUICE_E_CORRUPT);
+    }
+    assert_int_equal(copy_manifest_decode(&m, bytes, n), 0);
+    const struct copy_partition *p = m.partitions;
+    assert_true(p->oldest_ms == 1000 && p->oldest_bytes == 20 && p->stored_bytes == 500);
+    const struct copy_count second = copy_index_count(p, 40, 100);
+    assert_true(second.records == 4 && second.bytes == 100 && second.first == 50);
+    assert_int_equal(copy_index_count(p, 0, 40).records, 7);
+    assert_int_equal(copy_index_count(p, 30, 50).records, 0);
+    assert_int_equal(copy_index_find_offset(p, 30), 16);
+    assert_int_equal(copy_index_find_arrival(p, 2000), 12);
+    assert_int_equal(copy_index_find_arrival(p, 2001), 50);
+    struct out_buffer out = {0};
+    copy_manifest_encode(&m, &out);
+    assert_int_equal(out.len, n);
+    assert_memory_equal(out.data, bytes, n);
+    out_free(&out);
+    copy_manifest_deinit(&m);
+}
+
+static void test_the_golden_note_describes_the_following_record(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX];
+    size_t n = golden_read("copy_note", bytes, sizeof bytes);
+    assert_int_equal(n, 2 * sizeof(struct hash128));
+    struct hash128 origin;
+    struct batch_builder b;
+    batch_builder_init(&b);
+    memcpy(&origin, bytes, sizeof origin);
+    assert_int_equal(batch_builder_add(&b, "#", 1, bytes + 16, 16, &origin, true), 0);
+    stored_origin_encode(&origin, 3, 77);
+    assert_int_equal(batch_builder_add(&b, "k", 1, "v", 1, &origin, true), 0);
+    struct iovec batch;
+    const struct batch_identity id = {.stream_id = bytes};
+    assert_int_equal(batch_builder_finish(&b, &id, false, &batch.iov_base, &batch.iov_len), 0);
+    struct stored_records records = {
+        .pieces = &batch, .n_pieces = 1, .in_copy = true, .partition = 3, .newest_ms = 9};
+    struct stored_record r;
+    assert_true(stored_records_next(&records, &r));
+    assert_true(r.offset == 77 && r.arrival_ms == 5000 && r.timestamp_ms == 5000);
+    assert_true(r.record.has_hash && !r.extras.has_timestamp);
+    assert_memory_equal(&r.record.hash, bytes + 16, 16);
+    assert_false(stored_records_next(&records, &r) || records.damaged);
+    free(batch.iov_base);
+    batch_builder_deinit(&b);
+}
+
+static void test_thinning_keeps_the_counts_of_shards_exact(void **state)
+{
+    (void)state;
+    enum { BATCHES = 300, PER_SHARD = 25, ENTRIES = 4 };
+    struct copy_partition p = {.end = INT64_MAX};
+    for (uint64_t n = 0; n < BATCHES; n++) {
+        const struct copy_index_entry batch = {.offset = 10 * n + 1,
+                                               .position = n,
+                                               .end = 10 * n + 9,
+                                               .records = 3 * (n + 1),
+                                               .starts_shard = n % PER_SHARD == 0};
+        copy_index_add(&p, batch, ENTRIES);
+        assert_true(p.n_index <= ENTRIES + n / PER_SHARD + 1);
+    }
+    for (uint64_t n = 0; n < BATCHES; n += PER_SHARD) {
+        const struct copy_count shard = copy_index_count(&p, 10 * n, 10 * (n + PER_SHARD));
+        assert_true(shard.records == 3ull * PER_SHARD && shard.first == 10 * n + 1);
+    }
+    free(p.index);
+}
+
 static void test_the_golden_origin_is_written(void **state)
 {
     (void)state;
@@ -109,6 +203,10 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_golden_manifest_is_read_and_written),
+        cmocka_unit_test(test_version_1_yields_counts_and_no_early_arrival_time),
+        cmocka_unit_test(test_version_2_is_read_and_written),
+        cmocka_unit_test(test_the_golden_note_describes_the_following_record),
+        cmocka_unit_test(test_thinning_keeps_the_counts_of_shards_exact),
         cmocka_unit_test(test_the_golden_origin_is_written),
         cmocka_unit_test(test_malformed_manifests_are_refused),
         cmocka_unit_test(test_a_thinned_index_never_points_past_a_batch),

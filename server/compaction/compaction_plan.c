@@ -1,0 +1,182 @@
+/* The middle of a review: it queries the leaders of each partition's shards, and sets the goal of
+ * the next pass. The source applies retention to its own logs, and the goals do so for the copy. */
+#include "server/compaction/compactor_impl.h"
+#include "server/shard/shard_trim.h"
+
+enum { SIZE_SLACK_DIVISOR = 10 }; /* a partition may exceed its size limit by this part of it */
+
+static void plan_partition(struct compactor *c, const struct compactor_view *v);
+
+/* Without retention, records that a shard's trim has left in earlier shards are all kept. */
+bool compaction_deletion_extends_back(const struct compactor *c, uint64_t shard_offset)
+{
+    return c->deletes || shard_offset > 0;
+}
+
+static void select_partition(struct compactor *c, uint32_t slot)
+{
+    c->survey = (struct partition_survey){0};
+    compactor_select(c, slot);
+    compactor_next(c, plan_partition);
+}
+
+/* Handles a shard that has deleted records which the copy never had. */
+static void plan_deletion(struct compactor *c, uint64_t first)
+{
+    const struct copy_partition *p = committed_partition(c);
+    struct compaction_goal *goal = &c->goals[c->slot];
+    uint64_t base = c->survey.base;
+    bool nothing_precedes = p->start == p->end && !c->survey.has_records;
+    if (nothing_precedes || compaction_deletion_extends_back(c, p->end - min_u64(p->end, base))) {
+        goal->start = max_u64(goal->start, first);
+        goal->end = p->end;
+        goal->dirty = 0;
+        c->survey = (struct partition_survey){.base = base};
+    }
+}
+
+/* Estimates the stored size of `count` of the shard's records. */
+static uint64_t stored_bytes_of(const Sluice__PositionReply *shard, uint64_t count)
+{
+    double share = (double)count / (double)max_u64(shard->end_offset - shard->first_offset, 1);
+    return (uint64_t)((double)shard->stored_bytes * share);
+}
+
+static void plan_compaction(struct compactor *c, const Sluice__PositionReply *reply)
+{
+    struct compaction_goal *goal = &c->goals[c->slot];
+    struct partition_survey *survey = &c->survey;
+    uint64_t base = survey->base, end = base + reply->end_offset;
+    uint64_t from = min_u64(max_u64(goal->end, base + reply->first_offset), end), to = from;
+    if (c->compacts && !survey->has_young) {
+        to = max_u64(from, base + reply->offset);
+        goal->cutoff = (struct compaction_position){c->next_shard, reply->offset};
+    }
+    if (to > from) {
+        if (goal->dirty == 0) {
+            goal->first_dirty = (struct compaction_position){c->next_shard, from - base};
+        }
+        goal->dirty += to - from;
+        goal->end = to;
+    }
+    survey->dirty_bytes += stored_bytes_of(reply, to - from);
+    survey->young_bytes += stored_bytes_of(reply, end - min_u64(to, end));
+    survey->has_records |= end > from;
+    survey->has_young |= end > to || !reply->closed;
+}
+
+static void on_shard_surveyed(struct partition_link *link, const struct front_shard_result *r)
+{
+    struct compactor *c = compactor_of(link);
+    if (r->code != 0) {
+        compactor_retry(c, "find the records to compact", r->code);
+        return;
+    }
+    const Sluice__PositionReply *reply = (const Sluice__PositionReply *)r->reply;
+    uint64_t first = c->survey.base + reply->first_offset;
+    if (reply->first_offset > 0 && first > committed_partition(c)->end) {
+        plan_deletion(c, first);
+    }
+    plan_compaction(c, reply);
+    c->next_shard++;
+    compactor_next(c, plan_partition);
+}
+
+static void survey_shard(struct compactor *c, const struct compactor_view *v,
+                         const struct map_shard *shard)
+{
+    const struct copy_partition *p = committed_partition(c);
+    if (c->next_shard == 0 && p->start == p->end) { /* the copy begins where the partition does */
+        c->goals[c->slot].start = max_u64(c->goals[c->slot].start, shard->base);
+    }
+    c->next_shard = shard->shard;
+    c->survey.base = shard->base;
+    uint64_t lag_ms = map_compaction_settings(v->source).min_lag_ms;
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.stream_id = shard_stream_id(shard);
+    m.shard = shard->shard;
+    m.kind = c->compacts && lag_ms > 0 ? SLUICE__POSITION__KIND__AT_TIME
+                                       : SLUICE__POSITION__KIND__LATEST;
+    m.time_ms = c->now_ms - min_u64(lag_ms, c->now_ms);
+    m.log_only = true;
+    const struct front_shard_request request = {.kind = FRAME_POSITION, .message = &m.base};
+    partition_link_send(&c->link, &request, on_shard_surveyed);
+}
+
+/* Records that are ready for compaction may shrink, so they do not displace older ones yet. */
+static void plan_size_limit(struct compactor *c, uint64_t limit)
+{
+    const struct copy_partition *p = committed_partition(c);
+    struct compaction_goal *goal = &c->goals[c->slot];
+    if (!c->deletes || limit == 0 || p->stored_bytes == 0) {
+        return;
+    }
+    uint64_t size = p->stored_bytes + c->survey.young_bytes, slack = limit / SIZE_SLACK_DIVISOR;
+    uint64_t excess = size - min_u64(size, limit);
+    double share = (double)excess / (double)p->stored_bytes;
+    goal->excess_bytes = share < 1 ? (uint64_t)((double)p->bytes * share) : p->bytes;
+    bool shrinks = goal->excess_bytes >= p->oldest_bytes || c->survey.dirty_bytes > slack;
+    goal->oversize = shrinks && size + c->survey.dirty_bytes > limit + slack;
+}
+
+/* Returns the partition's next shard that may have offsets past the copy's end, or NULL. */
+static const struct map_shard *next_shard_to_survey(const struct compactor *c)
+{
+    const struct copy_partition *p = committed_partition(c);
+    const struct map_shard *shard = partition_link_shard_from(&c->link, c->next_shard);
+    while (shard != NULL && shard->ended && p->start < p->end &&
+           shard->base + shard->ended_offset <= p->end) {
+        shard = partition_link_shard_from(&c->link, shard->shard + 1);
+    }
+    return shard;
+}
+
+static void plan_partition(struct compactor *c, const struct compactor_view *v)
+{
+    if (c->slot == c->n_goals) {
+        compaction_review_decide(c, v);
+        return;
+    }
+    const struct copy_partition *p = committed_partition(c);
+    const struct map_shard *shard = next_shard_to_survey(c);
+    if (shard != NULL && (c->compacts || p->start < p->end)) {
+        survey_shard(c, v, shard);
+    } else {
+        plan_size_limit(c, v->source->settings.retention_bytes);
+        select_partition(c, c->slot + 1);
+    }
+}
+
+/* Keeps the goals' starts, which requests may have set, and the results of checking their keys,
+ * unless the settings have changed. */
+static void reset_goals(struct compactor *c, const struct map_stream *source)
+{
+    uint32_t n = (source->n_partitions + c->n_shards - 1 - c->shard) / c->n_shards;
+    n = (uint32_t)max_u64(n, c->manifest.n_partitions); /* the map may be older than the manifest */
+    uint32_t kept = c->settings_version == source->settings.version ? c->n_goals : 0;
+    c->goals = xrealloc(c->goals, (n + 1) * sizeof *c->goals);
+    for (uint32_t i = 0; i < n; i++) {
+        c->goals[i] =
+            (struct compaction_goal){.start = i < kept ? c->goals[i].start : 0,
+                                     .end = copy_manifest_partition(&c->manifest, i)->end,
+                                     .has_current_key = i < kept && c->goals[i].has_current_key};
+    }
+    c->n_goals = n;
+    c->settings_version = source->settings.version;
+}
+
+void compaction_plan(struct compactor *c, const struct compactor_view *v)
+{
+    reset_goals(c, v->source);
+    c->level = c->lane->map->level;
+    c->planned_ns = env_now_ns(c->lane->env);
+    c->now_ms = shard_expiry_time(v->shard);
+    bool needs_clock = map_compaction_settings(v->source).min_lag_ms > 0;
+    c->compacts = map_stream_compacts(c->lane->map, v->source) && c->trimmed &&
+                  (c->now_ms != 0 || !needs_clock);
+    c->deletes = v->source->settings.cleanup != CLEANUP_COMPACT;
+    uint64_t period_ms =
+        shard_delayed_period(v->shard, map_stream_retention_ms(v->source), c->now_ms);
+    c->expired_ms = c->now_ms - min_u64(c->now_ms, period_ms);
+    select_partition(c, 0);
+}

@@ -1,0 +1,370 @@
+/* Compaction together with retention, changes of the cleanup policy, and upgrades. */
+#include "tests/unit/server/kafka/kafka_compaction_fixture.h"
+
+enum { RETENTION_MS = 100000 };
+
+static struct kafka_client *open_with_retention(struct world *w, const char *settings)
+{
+    topic_retention_ms = RETENTION_MS;
+    struct kafka_client *c = open_topic(w, 3);
+    configure(dial(w, 0), CLEANUP(COMPACT_DELETE), settings);
+    return c;
+}
+
+/* Reads partition 0 from its start. Returns false after an error, such as that the start moved. */
+static bool try_read_all(struct kafka_client *c, struct table_reader *r, int64_t *start)
+{
+    const struct kafka_list_offsets_response_partition *p = list_offset(c, 0, EARLIEST);
+    *r = (struct table_reader){.offset = *start = p->offset};
+    int64_t last = *start - 1;
+    while (p->error_code == 0 && r->offset < model->n) {
+        struct fetched f = fetch_at(c, 0, r->offset);
+        if (f.error != 0 || f.next < 0) {
+            return false;
+        }
+        for (size_t i = 0; i < f.n; i++, r->records++) {
+            CHECK(f.records[i].offset > last);
+            last = f.records[i].offset;
+            struct kafka_bytes actual = f.records[i].fields, written = model->records[last].fields;
+            CHECK(actual.len == written.len && memcmp(actual.data, written.data, actual.len) == 0);
+            r->table[model->records[last].key] = model->records[last].tombstone ? 0 : last + 1;
+        }
+        r->offset = f.next;
+    }
+    CHECK(p->error_code != 0 || last == model->n - 1);
+    return p->error_code == 0;
+}
+
+/* Checks that a reader gets exactly the keys whose newest value is at or after the partition's
+ * start. Returns the number of records. */
+static int64_t check_retained(struct kafka_client *c, int64_t *start)
+{
+    struct table_reader r;
+    for (unsigned i = 0; !try_read_all(c, &r, start); i++) {
+        CHECK(i < RETRIES_MAX);
+        run_ms(c->w, 100);
+    }
+    for (int key = 0; key < KEYS; key++) {
+        CHECK(r.table[key] == (model->table[key] > *start ? model->table[key] : 0));
+    }
+    return r.records;
+}
+
+static bool has_retained(struct kafka_client *c, int64_t start, int64_t records)
+{
+    int64_t actual;
+    return check_retained(c, &actual) == records && actual == start;
+}
+
+STORY(records_expire_from_the_copy_by_their_own_arrival_times)
+{
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    write_keys(c, 0, 0, 10, 10);
+    run_ms(w, 50000);
+    write_keys(c, 0, 5, 10, 10);
+    run_ms(w, 45000);
+    CHECK(has_retained(c, 0, 15));
+    for (int i = 0; i < 5; i++) {
+        c = crash_compactor(w);
+    }
+    CHECK(has_retained(c, 5, 10) && fetch_at(c, 0, 4).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
+    run_ms(w, 35000);
+    CHECK(has_retained(c, 20, 0) && find_compactor(w)->manifest.partitions->records == 0);
+    write_keys(c, 0, 0, 1, 10);
+    write_keys(c, 0, 0, 1, 10);
+    run_ms(w, 10000);
+    CHECK(has_retained(c, 20, 1));
+}
+
+static void write_incompressible(struct kafka_client *c, int key, size_t bytes)
+{
+    uint8_t *value = xmalloc(bytes);
+    for (size_t i = 0; i < bytes; i++) {
+        value[i] = (uint8_t)sim_random(c->w->sim);
+    }
+    char name[16];
+    snprintf(name, sizeof name, "%d", key);
+    model->records[model->n].key = key;
+    model->records[model->n].fields = fields_of(name, value, bytes);
+    struct test_batch b = {0};
+    add_record(&b, TIME_BASE, model->records[model->n].fields);
+    model->table[key] = ++model->n;
+    write_to(c, 0, b);
+}
+
+STORY(the_size_limit_deletes_the_oldest_keys_but_counts_no_superseded_value)
+{
+    enum { VALUE_BYTES = 10000, FITTING = 20 };
+    topic_retention_bytes = (int64_t)FITTING * VALUE_BYTES;
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    for (int i = 0; i < 45; i++) {
+        write_incompressible(c, i % 15, VALUE_BYTES);
+        run_ms(w, i % 5 == 4 ? 6000 : 0);
+    }
+    CHECK(has_retained(c, 0, 15));
+    topic_retention_ms = -1;
+    configure(dial(w, 0), CLEANUP(SAME), NULL);
+    for (int key = 15; key < 60; key++) {
+        write_incompressible(c, key, VALUE_BYTES);
+        run_ms(w, key % 5 == 4 ? 6000 : 0);
+    }
+    int64_t start, records = check_retained(c, &start);
+    CHECK(records >= FITTING && records <= FITTING + 2 && start == model->n - records);
+}
+
+STORY(a_record_above_the_size_limit_is_kept_without_endless_passes)
+{
+    topic_retention_bytes = 2000;
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    write_incompressible(c, 0, 10000);
+    run_ms(w, 60000);
+    CHECK(has_retained(c, 0, 1));
+    CHECK(metrics_of(w, node_of(find_compactor(w)))->compactions_total == 1);
+}
+
+STORY(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile)
+{
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    for (uint64_t delay_ms = 0; delay_ms < 16; delay_ms++) {
+        write_keys(c, 0, 0, 10, 10);
+        await_pass(w);
+        run_ms(w, delay_ms);
+        CHECK(delete_before(c, model->n - 3) == 0);
+        run_ms(w, 2000);
+        CHECK(has_retained(c, model->n - 3, 3));
+    }
+}
+
+/* The trim leaves the copy alone, as the source's retention does. */
+STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
+{
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    for (uint64_t delay_ms = 0; delay_ms < 16; delay_ms++) {
+        write_keys(c, 0, 0, 10, 10);
+        run_ms(w, 6000);
+        write_keys(c, 0, 1, 1, TOMBSTONE);
+        write_keys(c, 0, 20, 1, 10);
+        struct client *admin = dial(w, await_leader(w, NO_NODE));
+        await_pass(w);
+        run_ms(w, delay_ms);
+        Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+        trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+        trim.offset = (uint64_t)model->n - 1;
+        CHECK(request_code(admin, FRAME_STREAM_TRIM, &trim) == 0);
+        run_ms(w, 2000);
+        int64_t start;
+        check_retained(c, &start);
+    }
+}
+
+STORY(each_change_of_policy_starts_and_stops_compaction_and_retention)
+{
+    static const Sluice__TopicSettings__Cleanup policies[] = {
+        CLEANUP(COMPACT), CLEANUP(COMPACT_DELETE), CLEANUP(DELETE), CLEANUP(COMPACT),
+        CLEANUP(DELETE),  CLEANUP(COMPACT_DELETE), CLEANUP(COMPACT)};
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    int64_t start = 0;
+    for (size_t i = 0; i < ARRAY_LEN(policies); i++) {
+        bool compacts = policies[i] != CLEANUP(DELETE), deletes = policies[i] != CLEANUP(COMPACT);
+        configure(dial(w, 0), policies[i], NULL);
+        run_ms(w, RETENTION_MS + 20000);
+        int64_t previous = start, records = check_retained(c, &start);
+        CHECK(deletes ? start == model->n : start == previous && (i == 0 || records > 0));
+        int first_key = 10 * (int)i;
+        write_keys(c, 0, first_key, 5, 10);
+        write_keys(c, 0, first_key, 5, 10);
+        run_ms(w, 10000);
+        CHECK(has_retained(c, start, records + (compacts ? 5 : 10)));
+        if (!compacts && policies[i + 1] == CLEANUP(COMPACT)) {
+            configure(dial(w, 0), CLEANUP(COMPACT), NULL);
+            run_ms(w, 10000);
+            CHECK(has_retained(c, start, records + 5));
+        }
+    }
+}
+
+STORY(compact_and_delete_begins_to_compact_at_its_feature_level)
+{
+    start_before_version_2(w);
+    struct kafka_client *c = open_topic(w, 3);
+    configure(dial(w, 0), CLEANUP(COMPACT_DELETE), EAGER);
+    write_keys(c, 0, 0, 5, 10);
+    write_keys(c, 0, 0, 5, 10);
+    run_ms(w, 30000);
+    CHECK(check_table(c, 0) == 10 && copy_stream(w) == NULL);
+    await_records(upgrade_nodes(w), 0, 5);
+}
+
+STORY(a_copy_of_version_1_is_converted_at_its_feature_level)
+{
+    start_before_version_2(w);
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_keys(c, 0, 0, 10, 10);
+    write_keys(c, 0, 0, 5, 10);
+    await_records(c, 0, 10);
+    const struct compactor *x = find_compactor(w);
+    CHECK(x->manifest.version == COPY_V1 && x->position - x->manifest.first_position == 12);
+    uint64_t newest_ms = x->manifest.partitions->newest_ms;
+    c = upgrade_nodes(w);
+    run_ms(w, 10000);
+    x = find_compactor(w);
+    CHECK(x->manifest.version == COPY_V2 && x->manifest.partitions->oldest_ms == newest_ms);
+    CHECK(check_table(c, 0) == 10);
+}
+
+STORY(the_manifest_counts_the_records_of_each_source_shard)
+{
+    struct kafka_client *c = open_compacted(w, "min.compaction.lag.ms=3600000");
+    write_keys(c, 0, 0, 10, 10);
+    reshard(w, 0, NO_SHARD);
+    write_keys(c, 0, 0, 10, 10);
+    reshard(w, 1, 2);
+    write_keys(c, 0, 0, 4, 10);
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    await_records(c, 0, 10);
+    const struct copy_partition *p = find_compactor(w)->manifest.partitions;
+    CHECK(copy_index_count(p, 0, 10).records == 0 && copy_index_count(p, 20, 24).records == 4);
+    CHECK(copy_index_count(p, 10, 20).records == 6 && copy_index_count(p, 10, 20).first == 14);
+}
+
+/* ---- random operations against the model ---- */
+
+struct random_run {
+    struct kafka_client *client;
+    Sluice__TopicSettings__Cleanup policy;
+    int64_t start;     /* as last seen */
+    int64_t deletable; /* a request or retention may have deleted the offsets below this one */
+    uint64_t written_ms[OFFSETS_MAX];
+};
+
+static unsigned random_below(struct world *w, unsigned n)
+{
+    return (unsigned)(sim_random(w->sim) % n);
+}
+
+static void write_randomly(struct world *w, struct random_run *run)
+{
+    int64_t first = model->n;
+    uint64_t began_ms = now_ms(w);
+    write_keys(run->client, 0, (int)random_below(w, 20), 1 + (int)random_below(w, 5),
+               random_below(w, 3) == 0 ? TOMBSTONE : 10);
+    for (int64_t offset = first; offset < model->n; offset++) {
+        run->written_ms[offset] = began_ms;
+    }
+}
+
+static void note_expiry(struct world *w, struct random_run *run)
+{
+    while (run->policy != CLEANUP(COMPACT) && run->deletable < model->n &&
+           run->written_ms[run->deletable] + RETENTION_MS <= now_ms(w)) {
+        run->deletable++;
+    }
+}
+
+static void delete_randomly(struct world *w, struct random_run *run)
+{
+    int64_t offset = run->start + random_below(w, (unsigned)(model->n - run->start) / 2 + 1);
+    int error = delete_before(run->client, offset);
+    CHECK((error == KAFKA_E_POLICY_VIOLATION) == (run->policy == CLEANUP(COMPACT)));
+    run->start = error == 0 ? offset : run->start;
+    if (error != KAFKA_E_POLICY_VIOLATION && offset > run->deletable) {
+        run->deletable = offset;
+    }
+}
+
+static void crash_during_a_pass(struct world *w, struct random_run *run)
+{
+    write_randomly(w, run);
+    for (int ms = 0; ms < 6000 && (find_compactor(w) == NULL || find_compactor(w)->idle); ms += 2) {
+        run_ms(w, 2);
+    }
+    run_ms(w, random_below(w, 40));
+    const struct compactor *x = find_compactor(w);
+    run->client =
+        crash_node(w, x != NULL && random_below(w, 4) > 0 ? node_of(x) : random_below(w, 3));
+}
+
+static void change_policy(struct world *w, struct random_run *run,
+                          Sluice__TopicSettings__Cleanup policy)
+{
+    configure(dial(w, 0), policy, EAGER " delete.retention.ms=8000");
+    note_expiry(w, run);
+    run->policy = policy;
+}
+
+static void run_random_operation(struct world *w, struct random_run *run)
+{
+    unsigned choice = random_below(w, 20);
+    if (choice < 9) {
+        write_randomly(w, run);
+    } else if (choice < 13) {
+        run_ms(w, random_below(w, choice == 9 ? 60000 : 8000));
+    } else if (choice < 16) {
+        crash_during_a_pass(w, run);
+    } else if (choice < 18) {
+        change_policy(w, run, CLEANUP(DELETE) + random_below(w, 3));
+    } else if (choice < 19) {
+        delete_randomly(w, run);
+    } else if (highest_level != 0) {
+        run->client = upgrade_nodes(w);
+    }
+}
+
+static void run_random_operations(struct world *w)
+{
+    if (w->seed % 2 == 0) {
+        start_before_version_2(w);
+    }
+    struct random_run *run = xcalloc(1, sizeof *run);
+    run->client = open_with_retention(w, EAGER);
+    change_policy(w, run, CLEANUP(COMPACT));
+    int64_t start;
+    for (int i = 0; i < 80; i++) {
+        run_random_operation(w, run);
+        check_retained(run->client, &start);
+        note_expiry(w, run);
+        CHECK(start >= run->start && start <= run->deletable);
+        run->start = start;
+    }
+    change_policy(w, run, CLEANUP(COMPACT));
+    run_ms(w, 200000); /* for any backoff */
+    int64_t records = check_retained(run->client, &start);
+    for (int key = 0; key < KEYS; key++) {
+        records -= model->table[key] > start;
+    }
+    CHECK(records == (start < model->n && model->records[model->n - 1].tombstone));
+}
+
+/* SEEDS=n runs the first n seeds, and SEED=n only that one. */
+static void k14_random_operations_agree_with_the_model(void **state)
+{
+    (void)state;
+    const char *count = getenv("SEEDS"), *only = getenv("SEED");
+    uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
+    uint64_t last = only != NULL ? first : count != NULL ? strtoull(count, NULL, 10) : 6;
+    for (uint64_t seed = first; seed <= last; seed++) {
+        if (!story_holds(run_random_operations, seed)) {
+            fail_msg("seed %llu", (unsigned long long)seed);
+        }
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(records_expire_from_the_copy_by_their_own_arrival_times),
+        cmocka_unit_test(the_size_limit_deletes_the_oldest_keys_but_counts_no_superseded_value),
+        cmocka_unit_test(a_record_above_the_size_limit_is_kept_without_endless_passes),
+        cmocka_unit_test(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile),
+        cmocka_unit_test(k14_a_pass_that_meets_a_deletion_keeps_nothing_older),
+        cmocka_unit_test(each_change_of_policy_starts_and_stops_compaction_and_retention),
+        cmocka_unit_test(compact_and_delete_begins_to_compact_at_its_feature_level),
+        cmocka_unit_test(a_copy_of_version_1_is_converted_at_its_feature_level),
+        cmocka_unit_test(the_manifest_counts_the_records_of_each_source_shard),
+        cmocka_unit_test(k14_random_operations_agree_with_the_model),
+    };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
