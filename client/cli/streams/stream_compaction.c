@@ -7,9 +7,20 @@
 
 enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
 
+struct partition_range {
+    uint32_t first, limit;
+};
+
 bool stream_is_compacted(const Sluice__StreamInfo *s)
 {
     return s->topic != NULL && s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+}
+
+bool stream_compacts(const Sluice__StreamInfo *s)
+{
+    return stream_is_compacted(s) ||
+           (s->topic != NULL &&
+            s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE);
 }
 
 /* Returns 0 with a reply for cli_free(), or an error code. NOT_FOUND: there is no copy. */
@@ -17,8 +28,7 @@ static int describe_copy(struct cli *c, const Sluice__StreamInfo *s, Sluice__Str
                          char err[ERR_MAX])
 {
     err_set(err, "the copy has not been created yet");
-    bool never_compacted =
-        s->topic == NULL || (!stream_is_compacted(s) && s->settings_version == 1);
+    bool never_compacted = s->topic == NULL || (!stream_compacts(s) && s->settings_version == 1);
     if (never_compacted || s->id.len != 16) {
         return SLUICE_E_NOT_FOUND;
     }
@@ -76,7 +86,7 @@ static int sum_status(struct cli *c, const Sluice__StreamInfo *copy, Sluice__Com
 
 json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s)
 {
-    bool compact = stream_is_compacted(s);
+    bool compact = stream_compacts(s);
     Sluice__CompactionReply sum = SLUICE__COMPACTION_REPLY__INIT;
     Sluice__StreamReply *copy;
     char err[ERR_MAX], last_pass[FIELD_SIZE];
@@ -127,27 +137,52 @@ void stream_compaction_print(const json_t *status)
     }
 }
 
-int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
+/* Deletes the records before a Kafka offset from some partitions of the stream's
+ * copy. Returns the exit status, and sets *has_copy. */
+static int trim_copy(struct cli *c, const Sluice__StreamInfo *s, struct partition_range range,
+                     uint64_t offset, bool *has_copy)
 {
     Sluice__StreamReply *copy;
     char err[ERR_MAX];
     int code = describe_copy(c, s, &copy, err), status = CLI_DONE;
+    *has_copy = code == 0;
     if (code != 0) {
         return code == SLUICE_E_NOT_FOUND
                    ? CLI_DONE
                    : cli_error("cannot check for compacted records: %s", err);
     }
-    for (uint32_t i = 0; i < s->partitions && status == CLI_DONE; i++) {
+    for (uint32_t i = range.first; i < range.limit && status == CLI_DONE; i++) {
         Sluice__Compaction m = request_for(copy->stream, i);
         const struct sluice_call_options options = {.stream = copy->stream->name, .shard = m.shard};
         Sluice__CompactionReply *reply = NULL;
-        m.offset = UINT64_MAX;
+        m.offset = offset;
         status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
         cli_free(reply);
     }
-    if (status == CLI_DONE && !c->json) {
-        fprintf(stderr, "deleted all compacted records\n");
-    }
     cli_free(copy);
     return status;
+}
+
+int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
+{
+    bool has_copy;
+    int status = trim_copy(c, s, (struct partition_range){0, s->partitions}, UINT64_MAX, &has_copy);
+    if (status == CLI_DONE && has_copy && !c->json) {
+        fprintf(stderr, "deleted all compacted records\n");
+    }
+    return status;
+}
+
+int stream_compaction_trim_shard(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                 uint64_t offset)
+{
+    for (size_t i = 0; i < s->n_shards && offset > 0; i++) {
+        const Sluice__ShardInfo *x = s->shards[i];
+        if (x->shard == shard && x->has_base) {
+            const struct partition_range range = {x->partition, x->partition + 1};
+            bool has_copy;
+            return trim_copy(c, s, range, x->base_offset + offset, &has_copy);
+        }
+    }
+    return CLI_DONE;
 }

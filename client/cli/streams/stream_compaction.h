@@ -6,11 +6,17 @@
 
 /* Returns true if the cleanup policy is `compact` alone. */
 bool stream_is_compacted(const Sluice__StreamInfo *s);
+/* Returns true if the cleanup policy includes `compact`. */
+bool stream_compacts(const Sluice__StreamInfo *s);
 /* Returns the status of the stream's compaction as a JSON object, or NULL if it has none. */
 json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s);
 /* Prints such a status. NULL is allowed. */
 void stream_compaction_print(const json_t *status);
 /* Deletes all records of the stream's copy, if it has one. Returns the exit status. */
 int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s);
+/* Deletes the compacted records of a shard's partition that precede an offset of the shard. Call it
+ * after trimming the shard. Returns the exit status. */
+int stream_compaction_trim_shard(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                 uint64_t offset);
 
 #endif

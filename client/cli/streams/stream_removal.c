@@ -174,14 +174,13 @@ static int prepare_described(struct cli *c, const struct stream_topic_options *o
     apply_settings(&o->settings, &next, &cleanup);
     char title[TITLE_SIZE], text[LOSS_TEXT_MAX];
     snprintf(title, sizeof title, "stream %s", s->name);
-    if (cleanup == CLEANUP(COMPACT)) {
-        return stream_is_compacted(s)
+    bool lowers = cleanup != CLEANUP(COMPACT) &&
+                  retention_is_lower(stream_is_compacted(s) ? &none : &old, &next);
+    if (!lowers) {
+        return cleanup == CLEANUP(DELETE) || stream_compacts(s)
                    ? CLI_DONE
                    : cli_undo_prepare(c, u,
                                       cli_may_ask(c) ? describe_compaction(c, s, text) : NULL);
-    }
-    if (!retention_is_lower(stream_is_compacted(s) ? &none : &old, &next)) {
-        return CLI_DONE;
     }
     return cli_undo_prepare(
         c, u, cli_may_ask(c) ? stream_loss_of_retention(c, s, title, &next, text) : NULL);

@@ -84,7 +84,8 @@ static bool parse_cleanup(struct cli *c, Sluice__TopicSettings *t)
         }
     }
     if (t->cleanup == 0 && cli_value(c, "cleanup") != NULL) {
-        cli_usage(c, "--cleanup: expected delete or compact, not '%s'", cli_value(c, "cleanup"));
+        cli_usage(c, "--cleanup: expected delete, compact or compact,delete, not '%s'",
+                  cli_value(c, "cleanup"));
         return false;
     }
     return true;
@@ -148,9 +149,7 @@ void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice
         if (o->retention_hours > 0 || given->retention_ms > 0 || given->retention_bytes > 0) {
             warning = "retention has no effect while the stream has --cleanup compact";
         }
-    } else if (given->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE) {
-        warning = "with --cleanup compact,delete, records expire but are not compacted";
-    } else if (given->n_configs > 0) {
+    } else if (given->n_configs > 0 && !stream_compacts(s)) {
         warning = "the compaction options have no effect until the stream has --cleanup compact";
     }
     if (warning != NULL) {

@@ -10,9 +10,9 @@
 #define STREAM_TOPIC_OPTIONS \
     {"retention-size", "SIZE|unlimited", \
      "delete the oldest records of each partition above this size (initially unlimited)"}, \
-    {"cleanup", "delete|compact", \
-     "delete (initially): records expire; compact: the newest record of each key is kept for " \
-     "Kafka clients, and retention does not apply"}, \
+    {"cleanup", "delete|compact|compact,delete", \
+     "delete (initially): records expire; compact: only the newest record of each key is kept, " \
+     "without expiry; compact,delete: both"}, \
     {"min-compaction-lag", "DURATION", "how long a record is exempt from compaction"}, \
     {"max-compaction-lag", "DURATION", "how long a record can wait for compaction"}, \
     {"tombstone-retention", "DURATION", "how long compaction keeps a key's null value"}
