@@ -57,7 +57,7 @@ struct record_handler {
     const char *action; /* for error messages */
     /* Returns 0 if it has consumed the record. TOO_LARGE ends the step before the record. */
     int (*visit)(struct compactor *c, const struct stored_record *r);
-    /* The source has deleted the records before this offset, including some that were to be read. */
+    /* The source has deleted the records before this offset, including some yet to be read. */
     void (*on_deleted)(struct compactor *c, uint64_t offset);
     compactor_step next, after_too_large;
 };
@@ -254,7 +254,7 @@ void compaction_writer_deinit(struct compactor *c);
 
 /* Returns the part of the lane's compaction memory that the pinned keys may use. */
 uint64_t compaction_pins_memory(const struct compactor *c);
-/* Returns true if the record's value is a KPL aggregate. c->pins.aggregate then iterates over it. */
+/* Returns true if the record is a KPL aggregate. c->pins.aggregate then iterates over it. */
 bool compaction_open_aggregate(struct compactor *c, const struct stored_record *r);
 /* Pins the record's key, and those in it if it is an aggregate. */
 void compaction_pin_record(struct compactor *c, const struct stored_record *r);

@@ -204,6 +204,7 @@ static int propose_batch(struct shard *s, struct request *r, uint64_t time_ms, c
     }
     if (put->header.n_timestamps != 0 || s->highest_in_flight != 0) {
         if (put->header.max_timestamp_ms > time_ms + BATCH_TIMESTAMP_AHEAD_MS &&
+            s->direct != DIRECT_COPY && /* its source has accepted the record */
             !map_allows_timestamp_ahead(s->lane->map, s->state.identity.stream_id,
                                         put->header.max_timestamp_ms - time_ms)) {
             return SLUICE_E_TIMESTAMP;

@@ -227,6 +227,73 @@ STORY(the_manifest_counts_the_records_of_each_source_shard)
     CHECK(copy_index_count(p, 10, 20).records == 6 && copy_index_count(p, 10, 20).first == 14);
 }
 
+/* Returns an iterator over the copy's records of partition 0. */
+static struct stored_records read_copy(struct world *w)
+{
+    static void *scratch;
+    static size_t scratch_size;
+    static struct iovec body;
+    const struct compactor *x = find_compactor(w);
+    Sluice__Fetch m = SLUICE__FETCH__INIT;
+    m.stream_id = shard_stream_id(copy_stream(w)->shards);
+    m.offset = x->manifest.first_position;
+    m.max_bytes = 1 << 20;
+    m.accepts = BATCH_ACCEPTS_ZSTD;
+    Sluice__Hello hello = SLUICE__HELLO__INIT;
+    hello.version_min = hello.version_max = 1;
+    hello.extras = true;
+    const struct got *g;
+    struct client *c = dial_as(w, node_of(x), &hello, &g);
+    g = client_await(c, client_send(c, FRAME_FETCH, &m, NULL, 0), 5000);
+    body = (struct iovec){g->payload, g->payload_len};
+    return (struct stored_records){.pieces = &body,
+                                   .n_pieces = 1,
+                                   .in_copy = true,
+                                   .scratch = &scratch,
+                                   .scratch_size = &scratch_size};
+}
+
+STORY(arrival_times_hash_keys_and_the_type_of_timestamps_outlast_passes)
+{
+    enum { PUTS = 3 };
+    struct kafka_client *c = open_compacted(w, EAGER);
+    struct extended_put puts[PUTS] = {{.bytes = 1, .hash = {{1}}},
+                                      {.hash = {{2}}, .timestamps_ms = {0, 77}},
+                                      {.bytes = 3, .hash = {{2}}}};
+    uint64_t arrival_ms[PUTS];
+    for (int i = 0; i < PUTS; i++) {
+        arrival_ms[i] = put_extended(w, &puts[i]).time_ms;
+        run_ms(w, 7000);
+    }
+    CHECK(offset_for(c, 0, LATEST) == (int64_t)leading_shard(w)->state.first);
+    struct stored_records records = read_copy(w);
+    struct stored_record r;
+    for (uint64_t offset = 0; offset < (uint64_t)PUTS * RECORDS; offset++) {
+        const struct extended_put *written = &puts[offset / RECORDS];
+        int64_t timestamp_ms = written->timestamps_ms[offset % RECORDS];
+        CHECK(stored_records_next(&records, &r) && r.offset == offset);
+        CHECK(r.arrival_ms == arrival_ms[offset / RECORDS]);
+        CHECK(r.extras.has_timestamp == (timestamp_ms != 0));
+        CHECK(r.timestamp_ms == (timestamp_ms != 0 ? timestamp_ms : (int64_t)r.arrival_ms));
+        CHECK(r.record.has_hash && hash_compare(&r.record.hash, &written->hash) == 0);
+        CHECK(r.record.data_len == written->bytes && !r.extras.null_value);
+    }
+    CHECK(!stored_records_next(&records, &r) && !records.damaged);
+}
+
+STORY(a_timestamp_far_ahead_does_not_stop_compaction)
+{
+    struct kafka_client *c =
+        open_compacted(w, EAGER " message.timestamp.after.max.ms=9223372036854775807");
+    struct test_batch b = {0};
+    add_record(&b, INT64_MAX / 2, fields_of("k", "v", 1));
+    write_to(c, 0, b);
+    run_ms(w, 10000);
+    struct fetched f = fetch_at(c, 0, 0);
+    CHECK(leading_shard(w)->state.first == 1 && f.n == 1);
+    CHECK(f.records->timestamp_ms == INT64_MAX / 2);
+}
+
 /* ---- random operations against the model ---- */
 
 struct random_run {
@@ -361,6 +428,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(compact_and_delete_begins_to_compact_at_its_feature_level),
         cmocka_unit_test(a_copy_of_version_1_is_converted_at_its_feature_level),
         cmocka_unit_test(the_manifest_counts_the_records_of_each_source_shard),
+        cmocka_unit_test(arrival_times_hash_keys_and_the_type_of_timestamps_outlast_passes),
+        cmocka_unit_test(a_timestamp_far_ahead_does_not_stop_compaction),
         cmocka_unit_test(k14_random_operations_agree_with_the_model),
     };
     if (argc > 1) {
