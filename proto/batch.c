@@ -103,6 +103,9 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
     if (h->codec == BATCH_PLAIN && h->raw_len != h->total_len - BATCH_HEADER_SIZE - longer) {
         return refuse(why, "the uncompressed body has the wrong length", SLUICE_E_INVALID);
     }
+    if (h->codec == BATCH_ZSTD && BATCH_HEADER_SIZE + h->raw_len + h->extras_len > BATCH_BYTES_MAX) {
+        return refuse(why, "the batch exceeds the size limit", SLUICE_E_TOO_LARGE); /* as plain */
+    }
     if (sealed && !(all_zero(h->hash_min.b, sizeof(h->hash_min.b)) && all_zero(h->hash_max.b, sizeof(h->hash_max.b)))) {
         return refuse(why, "the hash key range of a sealed batch must be zero", SLUICE_E_INVALID);
     }

@@ -1,6 +1,8 @@
 /* The table of handlers, and ApiVersions, which announces it. */
 #include "server/kafka/handlers.h"
 
+#include "server/kafka/connection.h"
+
 static const kafka_handler handlers[KAFKA_API_COUNT] = {
     /* connections */
     [KAFKA_INDEX_API_VERSIONS] = kafka_handle_api_versions,
@@ -63,8 +65,26 @@ kafka_handler kafka_handler_find(const struct kafka_api *api)
     return handlers[api - kafka_apis];
 }
 
+/* Returns true for clients that come with all of Kafka's codecs. Confluent's are built on
+ * librdkafka, and "kgo" is franz-go. */
+static bool software_has_codecs(const char *name)
+{
+    static const char *const prefixes[] = {"apache-kafka-java", "librdkafka", "confluent-kafka-",
+                                           "kgo", "sarama"};
+    for (size_t i = 0; name != NULL && i < ARRAY_LEN(prefixes); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void kafka_handle_api_versions(struct kafka_call *call)
 {
+    const struct kafka_api_versions_request *request = call->request;
+    if (request != NULL) { /* NULL: the request's version is unsupported */
+        call->connection->has_codecs = software_has_codecs(request->client_software_name);
+    }
     struct kafka_api_versions_response *response = call->response;
     KAFKA_ARRAY(call, response, api_keys, KAFKA_API_COUNT);
     response->n_api_keys = 0;

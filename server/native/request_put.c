@@ -20,6 +20,10 @@ void request_put(struct request *r, const struct frame *f)
     r->shard = m->shard;
     r->u.put.from = m->from;
     r->u.put.pipelined = m->pipelined;
+    r->u.put.kafka_bytes = m->kafka_bytes;
+    r->u.put.largest_record = m->largest_record;
+    r->u.put.kib = m->kib;
+    r->u.put.put_units = m->put_units;
     sluice__put__free_unpacked(m, NULL);
     if (r->payload_len < BATCH_HEADER_SIZE) {
         request_error(r, SLUICE_E_INVALID, "the batch is missing", 0, 0);

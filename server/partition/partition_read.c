@@ -40,7 +40,7 @@ static void send_fetch(struct partition_read *read, const struct map_shard *shar
     m.offset = offset;
     m.max_bytes = (uint32_t)max_u64(read->max_bytes, 1);
     m.wait_ms = read->wait_ms;
-    m.accepts = BATCH_ACCEPTS_SPARSE;
+    m.accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD | read->accepts;
     const struct front_shard_request request = {.kind = FRAME_FETCH,
                                                 .message = &m.base,
                                                 .route = read->from_leader ? FRONT_ROUTE_LEADER

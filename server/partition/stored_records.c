@@ -4,6 +4,7 @@
 #include <endian.h>
 
 #include "proto/base.h"
+#include "proto/error.h"
 
 enum { ORIGIN_PARTITION = 4, ORIGIN_OFFSET = 8 };
 
@@ -13,8 +14,14 @@ void stored_origin_encode(struct hash128 *hash, uint32_t partition, uint64_t off
     put_u64(hash->b + ORIGIN_OFFSET, htobe64(offset));
 }
 
-static int open_batch(struct stored_records *s, const uint8_t *batch, size_t len)
+static int open_batch(struct stored_records *s, const struct batch_header *h, const uint8_t *batch)
 {
+    size_t len = h->total_len;
+    s->kafka_batch = h->codec >= BATCH_KAFKA_PLAIN ? batch : NULL;
+    if (s->kafka_batch != NULL) {
+        s->reader = (struct batch_reader){.header = *h};
+        return s->authenticated || batch_body_ok(batch, len) ? 0 : SLUICE_E_CORRUPT;
+    }
     if (s->authenticated) {
         return batch_reader_open_verified(&s->reader, batch, len, s->scratch, s->scratch_size,
                                           NULL);
@@ -35,7 +42,7 @@ bool stored_records_next_batch(struct stored_records *s)
     size_t available = s->pieces[s->piece].iov_len - s->position;
     struct batch_header h;
     if (batch_header_decode(&h, batch, available, false, NULL) != 0 ||
-        open_batch(s, batch, h.total_len) != 0) {
+        open_batch(s, &h, batch) != 0) {
         s->damaged = true;
         return false;
     }

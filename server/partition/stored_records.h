@@ -45,6 +45,9 @@ struct stored_records {
 
     bool damaged;               /* the iteration has ended at a malformed batch */
     struct batch_reader reader; /* its header is the current batch's */
+    /* The current batch if it has a Kafka codec, which the read must have accepted. Its records
+     * cannot be iterated. Otherwise NULL. */
+    const uint8_t *kafka_batch;
     struct batch_extras_reader extras;
     struct stored_note note;
     unsigned piece;

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/batch_extras.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_convert.h"
 #include "server/shard/shard_losses.h"
 #include "server/tiering/shard/tier_damage.h"
 
@@ -176,7 +177,7 @@ static bool took_batch(struct shard_batches_read *read, void *at, size_t len)
         }
         read->bytes += len;
         read->opened_to += r->counts[read->n_opened++];
-        return read->n_opened < r->n;
+        return read->n_opened < r->n && read->opened_to < r->limit;
     }
     if (lost_batch_is(r->reads[read->n_opened].data, r->reads[read->n_opened].place.len)) {
         read->code = SLUICE_E_CORRUPT;
@@ -210,7 +211,7 @@ static void all_opened(struct shard_batches_read *read)
     }
     read->read.next_offset = read->opened_to;
     unpin_batches(read);
-    read_over(read);
+    shard_convert(read, read_over);
 }
 
 static void open_here(struct shard_batches_read *read)
@@ -301,7 +302,8 @@ static void open_elsewhere(struct shard_batches_read *read)
     struct opening *o = xcalloc(1, sizeof *o);
     o->read = read;
     uint64_t key_calls = shard_key_calls(s);
-    for (; o->n < read->read.n; o->n++) {
+    uint64_t offset = read->opened_to;
+    for (; o->n < read->read.n && offset < read->read.limit; offset += read->read.counts[o->n++]) {
         const struct journal_read *jr = &read->read.reads[o->n];
         o->batches[o->n].sealed = batch_is_sealed(jr->data);
         o->code = o->batches[o->n].sealed ? sealer_key(s->lane->sealer, jr->data, jr->place.len, o->batches[o->n].key, &read->why) : 0;
@@ -316,13 +318,30 @@ static void open_elsewhere(struct shard_batches_read *read)
 
 /* ---- reading ---- */
 
+/* Releases the read, and lets its owner claim the memory that the conversion needs. */
+static void read_again(struct shard_batches *b)
+{
+    struct shard *s = b->shard;
+    shard_pin(s);
+    shard_batches_end(b);
+    b->claim.turn = true;
+    b->room(b);
+    shard_unpin(s);
+}
+
 static void read_finished(struct shard_batches_read *read)
 {
     struct batch_read *r = &read->read;
     if (r->status == 0 && r->n == 0) {
         r->status = -EIO;
     }
-    bool copy = false;
+    enum shard_convert_plan plan =
+        r->status == 0 ? shard_convert_plan(read) : SHARD_CONVERT_NOTHING;
+    if (plan == SHARD_CONVERT_NEEDS_MORE) {
+        read_again(read->owner);
+        return;
+    }
+    bool copy = plan == SHARD_CONVERT_SOME;
     uint64_t bytes = 0;
     read->opened_to = r->next_offset;
     read->all_sealed = true;
@@ -399,6 +418,9 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     } else if (batch_log_find(s->batches, offset, &first)) {
         least = first.place.len;
     }
+    if (offset == b->needs_offset) {
+        least = (uint32_t)max_u64(least, b->needs_bytes);
+    }
     uint64_t want = max_u64(max_bytes, 1);
     uint64_t room = fetch_room_claim(&l->fetch_room, &b->claim, connection, least, want, env_now_ms(l->env));
     room_changed(l);
@@ -417,6 +439,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     read->stored = stored;
     read->n = read->n_opened = 0;
     read->bytes = read->stripped = 0;
+    read->partial = false;
     read->opened = NULL;
     read->code = 0;
     read->why = NULL;

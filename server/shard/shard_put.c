@@ -11,8 +11,10 @@
 
 #include "proto/base.h"
 #include "proto/batch_extras.h"
+#include "proto/batch_layout.h"
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_put_kafka.h"
 #include "server/tiering/shard/tier_guard.h"
 #include "sluice.pb-c.h"
 #include "server/tiering/store/lane_store.h"
@@ -440,6 +442,18 @@ static int check_feature_level(const struct shard *s, const struct request *r, c
     return map == NULL || r->from_front ? SLUICE_E_NOT_READY : SLUICE_E_NOT_SUPPORTED;
 }
 
+/* Returns 0 if every node can read the codecs after LZ4. A front uses them only if its own map
+ * has that level, and the level never falls. */
+static int check_codec_level(const struct shard *s, const struct request *r, const char **why)
+{
+    const struct cluster_map *map = s->lane->map;
+    if ((map != NULL && map->level >= BATCH_CODECS_FEATURE_LEVEL) || r->from_front) {
+        return 0;
+    }
+    *why = "zstd batches need feature level 15: finish the cluster's upgrade";
+    return SLUICE_E_NOT_READY; /* the producer may have a newer map */
+}
+
 /* A split or a lower size limit must not reject the retry of a stored Kafka batch. Returns true if
  * the put was such a retry. */
 static bool settle_refused_retry(struct shard *s, struct request *r)
@@ -465,8 +479,16 @@ static bool check_batch(struct shard *s, struct request *r)
     const char *why = NULL;
     struct batch_draws *draws = heat_begin_batch(heat_of(s), env_now_ms(l->env));
     struct batch_header *h = &r->u.put.header;
-    int rc = batch_check_and_draw(r->payload, r->payload_len, state->settings.record_max,
-                                  &l->scratch, &l->scratch_size, h, draws, &why);
+    int rc = ((const uint8_t *)r->payload)[POS_CODEC] >= BATCH_KAFKA_PLAIN
+                 ? shard_check_kafka_batch(s, r, draws, &why)
+                 : batch_check_and_draw(r->payload, r->payload_len, state->settings.record_max,
+                                        &l->scratch, &l->scratch_size, h, draws, &why);
+    if (rc == 0 && r->u.put.kafka_bytes != 0) {
+        rc = shard_check_kafka_size(s, &r->u.put, &why);
+    }
+    if (rc == 0 && h->codec > BATCH_LZ4) {
+        rc = check_codec_level(s, r, &why);
+    }
     if (rc == 0 && (memcmp(h->stream_id, state->identity.stream_id, 16) != 0 || h->shard != state->identity.shard)) {
         rc = SLUICE_E_INVALID;
         why = "the batch's stream or shard does not match the request";

@@ -71,7 +71,9 @@ static void scan_batch(struct timestamp_search *x, const struct batch_header *h,
             return;
         }
     }
-    x->scanned_bytes += (uint64_t)h->total_len + h->record_count;
+    if (!x->batches.read->partial) { /* the match may be in the rest of a large batch */
+        x->scanned_bytes += (uint64_t)h->total_len + h->record_count;
+    }
     x->low = end;
 }
 
@@ -112,6 +114,7 @@ static void start_read(struct timestamp_search *x)
     bool bisecting = x->low < x->high;
     uint64_t offset = bisecting ? x->low + (x->high - x->low) / 2 : x->low;
     uint64_t bytes = bisecting || x->scanned_bytes == 0 ? 1 : SCAN_READ_BYTES;
+    x->batches.accepts = BATCH_ACCEPTS_ZSTD | (bisecting ? BATCH_ACCEPTS_KAFKA : 0);
     x->waiting = true;
     if (shard_batches_read(&x->batches, x->request->conn_id, offset, bytes,
                            x->batches.shard->state.next) == SHARD_BATCHES_NO_MEMORY) {

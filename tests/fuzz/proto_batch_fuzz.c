@@ -38,6 +38,8 @@ static void read_all(const uint8_t *p, size_t n, bool must_work)
         while ((more = batch_reader_next(&r, &rec)) > 0) {
             bytes += rec.key_len + (uint64_t)rec.data_len;
             count++;
+            sluice_assert(rec.offset - r.header.first_offset <
+                          batch_header_end(&r.header) - r.header.first_offset);
             /* every byte is there */
             (void)crc32c(crc32c(0, rec.key, rec.key_len), rec.data, rec.data_len);
         }

@@ -1,38 +1,52 @@
 /* Kafka's record batches. The first byte, which is part of the ignored base offset, has flags. A
- * converted batch must pass the shard's check and have as many records as the producer's. */
+ * converted batch must be readable and have as many records as the producer's. */
 #include "fuzz.h"
 
 #include "proto/crc32c.h"
 #include "proto/error.h"
+#include "server/codec/batch_convert.h"
 #include "server/kafka/produce/record_batch.h"
 
-enum { KEEP_CHECKSUM = 1, COMPRESS = 2, LOG_APPEND_TIME = 4, KEYS_REQUIRED = 8 };
+enum { KEEP_CHECKSUM = 1, NATIVE_FORMAT = 2, LOG_APPEND_TIME = 4, KEYS_REQUIRED = 8 };
+enum { CODEC_SHIFT = 4 }; /* the other bits select another codec than the producer's */
 enum { AT_LENGTH = 8, AFTER_LENGTH = 12, AT_CRC = 17, AFTER_CRC = 21 };
+
+static void check_stored(const struct kafka_converted *out, uint32_t count)
+{
+    struct batch_conversion c = {.limit = UINT64_MAX, .max_bytes = SIZE_MAX};
+    if (batch_needs_conversion(&c, out->data)) {
+        sluice_assert(batch_convert(&c, out->data, out->len) == 0 && c.next_offset == count);
+        free(c.out.data);
+        return;
+    }
+    void *scratch = NULL;
+    size_t size = 0;
+    struct batch_header h;
+    int code = batch_check(out->data, out->len, BATCH_RECORD_BYTES_MAX, &scratch, &size, &h, NULL);
+    sluice_assert(code == SLUICE_E_TOO_LARGE || (code == 0 && h.record_count == count));
+    free(scratch);
+}
 
 static void check_conversion(const struct kafka_record_batch *batch, uint8_t flags)
 {
     static const uint8_t stream_id[16] = {1};
-    static struct kafka_decompressor decompressor;
+    static uint8_t buffer[KAFKA_LANE_BUFFER_SIZE];
     const struct kafka_batch_target target = {.identity.stream_id = stream_id,
                                               .last = {{0x80}},
                                               .earliest_ms = INT64_MIN,
                                               .latest_ms = INT64_MAX,
-                                              .compress = (flags & COMPRESS) != 0,
+                                              .codec = (batch->codec + (flags >> CODEC_SHIFT)) %
+                                                       KAFKA_CODECS,
+                                              .kafka_format = (flags & NATIVE_FORMAT) == 0,
                                               .log_append_time = (flags & LOG_APPEND_TIME) != 0,
                                               .keys_required = (flags & KEYS_REQUIRED) != 0};
     struct kafka_converted out;
-    if (kafka_record_batch_convert(batch, &target, &decompressor, &out).error != 0) {
+    if (kafka_record_batch_convert(batch, &target, buffer, &out).error != 0) {
         sluice_assert(out.data == NULL);
         return;
     }
-    void *scratch = NULL;
-    size_t scratch_size = 0;
-    struct batch_header h;
-    int code =
-        batch_check(out.data, out.len, BATCH_RECORD_BYTES_MAX, &scratch, &scratch_size, &h, NULL);
-    sluice_assert(code == SLUICE_E_TOO_LARGE || (code == 0 && h.record_count == batch->count));
+    check_stored(&out, batch->count);
     memset((uint8_t *)out.data + out.len, 0, BATCH_SEAL_BYTES);
-    free(scratch);
     free(out.data);
 }
 

@@ -2,14 +2,14 @@
 #include "server/kafka/fetch/batch_encoder.h"
 
 #include <endian.h>
-#include <lz4frame.h>
 
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/util/varint.h"
+#include "server/codec/kafka_batch.h"
 #include "server/kafka/protocol/batch_header.h"
 
-enum { ATTRIBUTE_LZ4 = 3 };
+enum { GZIP_INPUT_MAX = 512 << 10 }; /* of one response's partition; it takes the lane 10 ms */
 enum { RECORD_OVERHEAD_MAX = 1 + VARINT_BYTES_MAX + 5 * 5 }; /* attributes, time and five int32 */
 
 struct batch_summary {
@@ -88,18 +88,15 @@ static void prefetch_following(const void *source, const void *target, size_t n)
 }
 
 /* Compresses in place and returns the new length, which is n if that gains nothing. */
-static size_t compress_records(uint8_t *records, size_t n)
+static size_t compress_records(enum kafka_codec codec, uint8_t *records, size_t n)
 {
-    /* The Java client refuses linked blocks. */
-    const LZ4F_preferences_t options = {.frameInfo.blockMode = LZ4F_blockIndependent};
-    size_t capacity = LZ4F_compressFrameBound(n, &options);
-    void *frame = malloc(capacity);
-    size_t len = frame != NULL ? LZ4F_compressFrame(frame, capacity, records, n, &options) : n;
-    if (!LZ4F_isError(len) && len < n) {
-        memcpy(records, frame, len);
+    size_t len = 0;
+    uint8_t *compressed = kafka_compress(codec, true, records, n, &len);
+    if (compressed != NULL && len < n) {
+        memcpy(records, compressed, len);
         n = len;
     }
-    free(frame);
+    free(compressed);
     return n;
 }
 
@@ -107,10 +104,11 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
 {
     uint8_t *p = e->data + e->len;
     size_t len = plain_len;
-    if (e->lz4 && (b->attributes & CONTROL) == 0) {
-        len = HEADER_SIZE + compress_records(p + HEADER_SIZE, plain_len - HEADER_SIZE);
+    if (e->codec != KAFKA_CODEC_NONE && (b->attributes & (CONTROL | CODEC_MASK)) == 0) {
+        len = HEADER_SIZE + compress_records(e->codec, p + HEADER_SIZE, plain_len - HEADER_SIZE);
+        e->gzip_input += e->codec == KAFKA_CODEC_GZIP ? plain_len : 0;
     }
-    uint16_t attributes = b->attributes | (len < plain_len ? ATTRIBUTE_LZ4 : 0);
+    uint16_t attributes = b->attributes | (len < plain_len ? e->codec : 0);
     memset(p, 0xff, HEADER_SIZE); /* the other fields are -1 */
     put_u64(p + AT_BASE_OFFSET, htobe64(b->first_offset));
     put_u32(p + AT_LENGTH, htobe32((uint32_t)(len - AT_LEADER_EPOCH)));
@@ -127,8 +125,42 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
     e->next_offset = b->last_offset + 1;
 }
 
+/* Gives the producer's records a new header. Clients skip those before the requested offset. */
+static int pass_kafka_batch(struct batch_encoder *e, const struct stored_records *records,
+                            size_t limit)
+{
+    const struct batch_header *h = &records->reader.header;
+    uint64_t first = records->base + h->first_offset;
+    struct kafka_batch k;
+    if (!kafka_batch_open(&k, h, records->kafka_batch)) {
+        return SLUICE_E_CORRUPT;
+    }
+    if (HEADER_SIZE + k.len > limit || (e->len > 0 && first < e->next_offset)) {
+        return SLUICE_E_TOO_LARGE;
+    }
+    if (!batch_encoder_reserve(e, HEADER_SIZE + k.len)) {
+        return SLUICE_E_MEMORY;
+    }
+    const struct batch_summary b = {
+        .first_offset = first,
+        .last_offset = first + h->record_count - 1,
+        .first_ms = k.base_timestamp_ms,
+        .max_ms = k.append_time ? (int64_t)h->time_ms : k.max_timestamp_ms,
+        .count = h->record_count,
+        .attributes = (uint16_t)(k.codec | (k.append_time ? LOG_APPEND_TIME : 0))};
+    memcpy(e->data + e->len + HEADER_SIZE, k.records, k.len);
+    finish_batch(e, &b, HEADER_SIZE + k.len);
+    return 0;
+}
+
 int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit)
 {
+    if (records->kafka_batch != NULL) {
+        return pass_kafka_batch(e, records, limit);
+    }
+    if (e->gzip_input >= GZIP_INPUT_MAX) {
+        return SLUICE_E_TOO_LARGE;
+    }
     struct stored_record r;
     if (!stored_records_next_in_batch(records, &r)) {
         return records->damaged ? SLUICE_E_CORRUPT : 0;

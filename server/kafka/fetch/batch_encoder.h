@@ -4,19 +4,23 @@
 #ifndef SLUICE_KAFKA_BATCH_ENCODER_H
 #define SLUICE_KAFKA_BATCH_ENCODER_H
 
+#include "server/codec/kafka_codec.h"
 #include "server/partition/stored_records.h"
 
 /* Initially zero, except for the options. The caller frees `data`. */
 struct batch_encoder {
-    bool lz4;         /* compresses each batch that gets smaller by it */
+    /* Compresses each native batch that gets smaller by it. Batches in Kafka's format are
+     * passed as they are. */
+    enum kafka_codec codec;
     bool append_time; /* marks batches without producer timestamps as LogAppendTime */
     /* The consumer gets batch_encoder_add_gap(). Otherwise a batch covers the gap after it. */
     bool marks_gaps;
     uint8_t *data;
     size_t len, capacity;
-    size_t plain_len;         /* `len` without compression */
+    size_t plain_len;         /* `len` without the encoder's own compression */
     uint64_t next_offset;     /* after the last batch */
     size_t largest_plain_len; /* of one batch */
+    size_t gzip_input;        /* bytes that it has compressed with gzip */
 };
 
 /* Makes space for n more bytes. It is optional, and returns false if memory is short. */

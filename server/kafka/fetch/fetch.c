@@ -101,7 +101,10 @@ static void send_response(struct kafka_fetch *f, bool timed_out)
         fill_partition(p, timed_out);
         c->metrics->fetch_bytes_total += p->out->records.len;
         c->metrics->fetch_out_of_range_total += p->out->error_code == KAFKA_E_OFFSET_OUT_OF_RANGE;
-        served = p->out->records.len > 0 ? p : served;
+        if (p->out->records.len > 0) {
+            served = p;
+            fetch_codecs_note_response(p);
+        }
         if (p->skipped) {
             skipped = true;
             memcpy(c->skipped.stream_id, p->topic->id, sizeof c->skipped.stream_id);
@@ -256,7 +259,6 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
 {
     struct kafka_call *call = f->call;
     const struct batch_encoder encoder = {
-        .lz4 = topic_has_setting(topic, "compression.type", "lz4"),
         .append_time = topic_has_setting(topic, "message.timestamp.type", "LogAppendTime")};
     /* The error makes the client refresh its metadata, and so discover the new partitions. */
     if (topic->error == 0 && fetch_connection_sees_growth(f->connection, topic->stream)) {
@@ -278,6 +280,7 @@ static void add_topic(struct kafka_fetch *f, struct kafka_topic *topic,
         p->read.offset = p->encoder.next_offset = (uint64_t)wanted->fetch_offset;
         p->read.link = partition_link_make(call->lane, kafka_call_shards(call), topic->id,
                                            (uint32_t)wanted->partition);
+        fetch_codecs_choose(p);
         TAILQ_INSERT_TAIL(&f->lists[PARTITION_DONE], p, same_state);
     }
 }

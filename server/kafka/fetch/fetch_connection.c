@@ -68,10 +68,15 @@ static uint64_t watched_group(const struct partition_read *read)
     return shard != NULL && read->offset >= shard->base ? shard->group : 0;
 }
 
+static bool is_same_read(const struct partition_read *a, const struct partition_read *b)
+{
+    return a->offset == b->offset && a->accepts == b->accepts;
+}
+
 struct fetch_watch *fetch_watch_find(struct fetch_connection *c, const struct partition_read *read)
 {
     struct fetch_watch *w = id_table_get(&c->watches, watched_group(read));
-    return w != NULL && w->waiter == NULL && w->read.offset == read->offset ? w : NULL;
+    return w != NULL && w->waiter == NULL && is_same_read(&w->read, read) ? w : NULL;
 }
 
 static void on_watch_result(struct partition_read *read, struct partition_records *result)
@@ -89,7 +94,7 @@ struct fetch_watch *fetch_watch_start(struct fetch_connection *c, const struct p
 {
     uint64_t group = watched_group(read);
     struct fetch_watch *w = id_table_get(&c->watches, group);
-    if (group == 0 || (w != NULL && (w->waiter != NULL || w->read.offset == read->offset))) {
+    if (group == 0 || (w != NULL && (w->waiter != NULL || is_same_read(&w->read, read)))) {
         return fetch_watch_find(c, read);
     }
     if (w != NULL) {
@@ -99,6 +104,7 @@ struct fetch_watch *fetch_watch_start(struct fetch_connection *c, const struct p
     *w = (struct fetch_watch){.read = {.link = read->link,
                                        .offset = read->offset,
                                        .max_bytes = WATCH_BYTES,
+                                       .accepts = read->accepts,
                                        .wait_ms = WATCH_MS,
                                        .from_leader = read->from_leader},
                               .connection = c,

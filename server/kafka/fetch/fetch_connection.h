@@ -3,6 +3,7 @@
 #define SLUICE_KAFKA_FETCH_CONNECTION_H
 
 #include "server/kafka/call.h"
+#include "server/kafka/fetch/fetch_codecs.h"
 #include "server/partition/partition_read.h"
 
 /* A long poll at the end of a shard. It outlives the request that started it, so that the next
@@ -25,6 +26,7 @@ struct fetch_connection {
     uint64_t stored, encoded;         /* the size of recent batches before and after encoding */
     struct read_ahead *ahead;         /* read_ahead.h; or NULL */
     uint64_t ahead_paused_until_ms;
+    struct fetch_codecs codecs;
     uint64_t sent_ms; /* when the socket had taken the last response */
     /* The first partition that did not fit into the last response. The next one begins with it. */
     struct {

@@ -25,6 +25,7 @@ struct fetch_partition {
     struct partition_read read;
     struct fetch_watch *watch;
     struct batch_encoder encoder; /* its next_offset is the consumer's next position */
+    uint64_t requested_offset;
     size_t max_bytes;
     size_t reserved; /* of the response, for the read in flight */
     unsigned reads;
@@ -41,7 +42,7 @@ struct kafka_fetch {
     TAILQ_HEAD(, fetch_partition) lists[PARTITION_STATES];
     unsigned n_reading;
     unsigned burst; /* reads started since the request last waited for its timer */
-    size_t min_bytes, max_bytes, bytes, reserved; /* of records, without compression */
+    size_t min_bytes, max_bytes, bytes, reserved; /* of records, as in plain_len */
     bool full;                                    /* records were left for the next request */
     uint64_t began_ms, deadline_ms, tick_ms;      /* by the monotonic clock */
     uint64_t access_version, map_version;         /* by which the topics were authorized */

@@ -160,11 +160,12 @@ static void start_read(struct read_ahead **link, const struct read_ahead *plan)
         .connection = c,
         .read = {.link = partition_link_make(l, to->client, to->stream_id, to->partition),
                  .offset = offset,
-                 .max_bytes = plan->read.max_bytes},
+                 .max_bytes = plan->read.max_bytes,
+                 .accepts = plan->read.accepts},
         .offset = offset,
         .map_version = plan->map_version,
         .limit = plan->limit,
-        .encoder = {.lz4 = plan->encoder.lz4, .append_time = plan->encoder.append_time},
+        .encoder = {.codec = plan->encoder.codec, .append_time = plan->encoder.append_time},
         .end = plan->end,
         .depth = plan->depth,
         .next_offset = plan->following_offset};
@@ -203,8 +204,8 @@ static bool can_serve(const struct read_ahead *a, const struct fetch_partition *
     const struct partition_link *link = &p->read.link;
     return a != NULL && a->waiter == NULL && link->partition == a->read.link.partition &&
            memcmp(link->stream_id, a->read.link.stream_id, sizeof link->stream_id) == 0 &&
-           p->read.offset == a->offset && p->max_bytes >= a->limit &&
-           p->fetch->map_version == a->map_version;
+           p->read.offset == a->offset && p->read.accepts == a->read.accepts &&
+           p->max_bytes >= a->limit && p->fetch->map_version == a->map_version;
 }
 
 void read_ahead_continue(const struct fetch_partition *p)
@@ -230,7 +231,9 @@ void read_ahead_continue(const struct fetch_partition *p)
     bool pipelined = prompt && f->min_bytes <= limit / 2;
     const struct read_ahead plan = {
         .connection = c,
-        .read = {.link = p->read.link, .max_bytes = fetch_estimate_stored(c, limit)},
+        .read = {.link = p->read.link,
+                 .max_bytes = fetch_estimate_stored(c, limit),
+                 .accepts = p->read.accepts},
         .map_version = f->map_version,
         .limit = limit,
         .encoder = p->encoder,

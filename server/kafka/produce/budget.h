@@ -1,5 +1,5 @@
 /* Limits the memory and the time that a lane spends on converted batches. A small request can hold
- * thousands of compressed batches of 10 MiB each, so the limits on requests do not suffice. */
+ * thousands of compressed batches of 64 MiB each, so the limits on requests do not suffice. */
 #ifndef SLUICE_KAFKA_BUDGET_H
 #define SLUICE_KAFKA_BUDGET_H
 

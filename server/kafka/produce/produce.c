@@ -69,7 +69,7 @@ static void report_refusal(struct kafka_produce *p, const struct kafka_write *wr
     call->metrics->produce_errors_total++;
     if (!write->wants_response) {
         call->metrics->produce_dropped_records_total +=
-            min_u64(write->batch.count, BATCH_RECORDS_MAX);
+            min_u64(write->batch.count, BATCH_KAFKA_RAW_MAX / BATCH_KAFKA_RECORD_MIN);
     }
     if (!write->wants_response && p->failure == NULL) {
         p->failure = kafka_call_printf(

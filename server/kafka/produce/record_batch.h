@@ -3,7 +3,9 @@
 #ifndef SLUICE_KAFKA_RECORD_BATCH_H
 #define SLUICE_KAFKA_RECORD_BATCH_H
 
-#include "server/kafka/produce/decompress.h"
+#include "proto/batch.h"
+#include "server/codec/kafka_codec.h"
+#include "server/kafka/protocol/types.h"
 
 #define KAFKA_NO_TRANSACTIONS "Sluice does not support transactions; remove transactional.id"
 
@@ -36,23 +38,28 @@ struct kafka_batch_target {
     int64_t earliest_ms, latest_ms; /* the range of valid timestamps */
     bool log_append_time;           /* the arrival time replaces the producer's */
     bool keys_required;
-    bool compress;
+    enum kafka_codec codec; /* in which the records are stored */
+    bool kafka_format;      /* the feature level allows batches with a Kafka codec */
 };
 
 struct kafka_converted {
     void *data; /* malloc'ed with BATCH_SEAL_BYTES to spare; NULL after a refusal */
     size_t len;
     uint64_t work; /* bytes that were decompressed or hashed, also after a refusal */
+    bool deferred; /* nothing was done, because the batch takes too long for a lane */
+    uint32_t kafka_bytes, largest_record, kib, put_units; /* as in Put of proto/sluice.proto */
 };
 
-/* Decompresses, checks and converts the records.
+enum { KAFKA_LANE_BUFFER_SIZE = (1 << 20) + 1 };
+
+/* Decompresses and checks the records, and builds the stored batch. A lane passes a buffer of
+ * KAFKA_LANE_BUFFER_SIZE bytes. If that sets out->deferred, a helper thread calls it with NULL.
  *
  * Each record gets an explicit hash key in the shard's range. The exception is a KPL aggregate with
  * a key outside that range, which gets that hash key. The shard then refuses the batch, unless it
  * is a retry of one that was stored before a split (K9). */
 struct kafka_refusal kafka_record_batch_convert(const struct kafka_record_batch *batch,
                                                 const struct kafka_batch_target *target,
-                                                struct kafka_decompressor *d,
-                                                struct kafka_converted *out);
+                                                uint8_t *lane_buffer, struct kafka_converted *out);
 
 #endif

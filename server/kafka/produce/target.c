@@ -34,8 +34,6 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
 {
     const struct map_stream *s = shard->stream;
     int64_t now_ms = (int64_t)env_wall_ms(call->lane->env);
-    bool as_producer = map_stream_config(s, "compression.type") == NULL ||
-                       config_is(s, "compression.type", "producer");
     struct kafka_batch_target t = {
         .identity = {.stream_id = s->id, .shard = shard->shard},
         .first = shard->first,
@@ -45,8 +43,9 @@ struct kafka_batch_target kafka_target_for(const struct kafka_call *call,
         .latest_ms = timestamp_limit(map_timestamp_after_ms(s), now_ms, 1, INT64_MAX),
         .log_append_time = config_is(s, "message.timestamp.type", "LogAppendTime"),
         .keys_required = s->settings.cleanup != CLEANUP_DELETE,
-        .compress = as_producer ? batch->codec != KAFKA_CODEC_NONE
-                                : !config_is(s, "compression.type", "uncompressed")};
+        .codec = batch->codec,
+        .kafka_format = call->lane->map->level >= BATCH_CODECS_FEATURE_LEVEL};
+    kafka_codec_from_setting(map_stream_config(s, "compression.type"), &t.codec);
     if (batch->producer_id >= 0) {
         derive_producer_id(call->caller, batch->producer_id, producer_id);
         t.identity.producer_id = producer_id;

@@ -25,18 +25,20 @@ enum {
     RETRY_DEFAULT_MS = 25,
     RETRY_MAX_MS = 1000,
     FORWARDS_BEFORE_REDIRECT = 200,
-    DECOMPRESSOR_KEPT_MAX = 2 << 20
+    /* A conversion on the helper thread counts as the largest batch, so at most two are pending. */
+    LARGE_BYTES_MAX = 2 * BATCH_BYTES_MAX
 };
 
 #define AFTER_FAILURE "an earlier batch of this producer failed; retry in order"
+#define TIMED_OUT "the request timed out before the batch could be written"
 
 struct kafka_writers {
     struct lane *lane;
     uint64_t salt; /* keeps clients from choosing keys that collide */
     struct id_table by_key;
     struct kafka_producers producers;
-    struct kafka_budget budget;
-    struct kafka_decompressor decompressor;
+    struct kafka_budget budget, large_budget; /* large batches do not delay the others */
+    uint8_t *buffer;                          /* KAFKA_LANE_BUFFER_SIZE bytes */
 };
 
 struct kafka_writer {
@@ -47,13 +49,29 @@ struct kafka_writer {
     unsigned in_flight;
     size_t in_flight_bytes;
     bool draining;            /* a started write has failed */
-    bool paused;              /* until retry_timer runs */
+    bool paused;              /* until retry_timer runs, or a large batch is converted */
     uint64_t single_until_ms; /* after throttling, only one write is in flight */
     struct env_timer retry_timer;
     struct kafka_budget_waiter waiter;
 };
 
+/* The conversion of a write for one shard. */
+struct write_conversion {
+    struct env_job job;
+    struct kafka_write *write;
+    struct kafka_batch_target target;
+    uint8_t producer_id[16];
+    struct kafka_converted stored;
+    struct kafka_refusal refusal;
+};
+
 static void writer_step(struct kafka_writer *w);
+
+static struct kafka_budget *budget_of(const struct kafka_write *write)
+{
+    struct kafka_writers *all = write->writer->all;
+    return write->large ? &all->large_budget : &all->budget;
+}
 
 static uint64_t now_ms(const struct kafka_write *write)
 {
@@ -110,7 +128,7 @@ static void put_replied(const struct front_shard_result *r, void *user)
     a->maybe_stored = r->code == 0 || r->unknown;
     w->in_flight--;
     w->in_flight_bytes -= a->bytes;
-    kafka_budget_release(&w->all->budget, a->bytes);
+    kafka_budget_release(budget_of(write), a->bytes);
     if (r->code == 0) {
         const Sluice__PutReply *reply = (const Sluice__PutReply *)r->reply;
         write->response->base_offset = (int64_t)(a->base + reply->first_offset);
@@ -123,47 +141,36 @@ static void put_replied(const struct front_shard_result *r, void *user)
     writer_step(w);
 }
 
-/* Returns the stored form of the batch, or NULL with write->refusal set. */
-static void *convert_batch(struct kafka_write *write, const struct map_shard *shard)
+/* Sends the converted batch, unless the conversion has refused it. */
+static void send_put(const struct write_conversion *c)
 {
-    struct kafka_writers *all = write->writer->all;
-    struct kafka_attempt *a = &write->attempt;
-    uint8_t producer_id[16];
-    struct kafka_batch_target target =
-        kafka_target_for(write->call, shard, &write->batch, producer_id);
-    struct kafka_converted stored;
-    write->refusal =
-        kafka_record_batch_convert(&write->batch, &target, &all->decompressor, &stored);
-    a->bytes = stored.len;
-    a->log_append_time = target.log_append_time;
-    kafka_budget_charge(&all->budget, stored.len, stored.work);
-    if (all->decompressor.len > DECOMPRESSOR_KEPT_MAX) {
-        kafka_decompressor_reset(&all->decompressor);
-    }
-    return stored.data;
-}
-
-static void send_put(struct kafka_write *write, const struct map_shard *shard)
-{
+    struct kafka_write *write = c->write;
     struct kafka_writer *w = write->writer;
     struct kafka_attempt *a = &write->attempt;
-    void *stored = convert_batch(write, shard);
-    if (stored == NULL) {
+    write->refusal = c->refusal;
+    if (c->refusal.error != 0) {
         return;
     }
+    a->bytes = c->stored.len;
+    a->log_append_time = c->target.log_append_time;
+    kafka_budget_charge(budget_of(write), a->bytes, 0);
     Sluice__Put put = SLUICE__PUT__INIT;
     if (kafka_producer_resumes(producer_of(write), &write->batch)) {
         put.from = write->batch.sequence;
     }
     put.stream_id = (ProtobufCBinaryData){sizeof write->stream_id, write->stream_id};
-    put.shard = shard->shard;
+    put.shard = c->target.identity.shard;
+    put.kafka_bytes = c->stored.kafka_bytes;
+    put.largest_record = c->stored.largest_record;
+    put.kib = c->stored.kib;
+    put.put_units = c->stored.put_units;
     put.pipelined = w->in_flight > 0 && write->batch.producer_id < 0;
     uint64_t end_ms = write->arrived_ms + write->timeout_ms;
     uint64_t left_ms = end_ms - min_u64(end_ms, now_ms(write));
     const struct front_shard_request request = {
         .kind = FRAME_PUT,
         .message = &put.base,
-        .payload = stored,
+        .payload = c->stored.data,
         .payload_len = a->bytes,
         .route = FRONT_ROUTE_NODE,
         .node = a->node,
@@ -172,6 +179,64 @@ static void send_put(struct kafka_write *write, const struct map_shard *shard)
     w->in_flight++;
     w->in_flight_bytes += a->bytes;
     front_shard_call(kafka_call_shards(write->call), &request, put_replied, write);
+}
+
+static void prepare_conversion(struct write_conversion *c, struct kafka_write *write,
+                               const struct map_shard *shard)
+{
+    c->write = write;
+    c->target = kafka_target_for(write->call, shard, &write->batch, c->producer_id);
+    c->target.identity.stream_id = write->stream_id; /* a helper thread may outlast the map */
+}
+
+static void convert_in_helper(struct env_job *job)
+{
+    struct write_conversion *c = container_of(job, struct write_conversion, job);
+    c->refusal = kafka_record_batch_convert(&c->write->batch, &c->target, NULL, &c->stored);
+}
+
+static void on_converted(struct env_job *job)
+{
+    struct write_conversion *c = container_of(job, struct write_conversion, job);
+    struct kafka_write *write = c->write;
+    struct kafka_writer *w = write->writer;
+    kafka_budget_release(budget_of(write), BATCH_BYTES_MAX);
+    write->attempt.in_flight = false;
+    w->paused = false;
+    if (c->refusal.error == 0 && now_ms(write) >= send_deadline_ms(write)) {
+        free(c->stored.data);
+        refuse_for_now(write, TIMED_OUT);
+    } else {
+        send_put(c);
+    }
+    w->draining = write->refusal.error != 0;
+    free(c);
+    writer_step(w);
+}
+
+/* The write is the first one, and no other starts until it is sent. */
+static void start_large_write(struct kafka_write *write, const struct map_shard *shard)
+{
+    struct write_conversion *c = xcalloc(1, sizeof *c);
+    prepare_conversion(c, write, shard);
+    kafka_budget_charge(budget_of(write), BATCH_BYTES_MAX, 0);
+    write->attempt.in_flight = true;
+    write->writer->paused = true;
+    env_job_submit(write->call->lane->env, ENV_QUEUE_ASK, &c->job, convert_in_helper, on_converted);
+}
+
+/* Converts the write on the lane, and sends or refuses it. Otherwise it sets write->large. */
+static void start_small_write(struct kafka_write *write, const struct map_shard *shard)
+{
+    struct kafka_writers *all = write->writer->all;
+    struct write_conversion c;
+    prepare_conversion(&c, write, shard);
+    c.refusal = kafka_record_batch_convert(&write->batch, &c.target, all->buffer, &c.stored);
+    kafka_budget_charge(&all->budget, 0, c.stored.work);
+    write->large = c.stored.deferred;
+    if (!write->large) {
+        send_put(&c);
+    }
 }
 
 /* Finds the partition's open shard and its leader. Returns NULL if there is no such shard now. */
@@ -222,12 +287,13 @@ static bool should_redirect(const struct kafka_write *write, struct kafka_produc
 static bool try_write(struct kafka_writer *w, struct kafka_write *write)
 {
     if (now_ms(write) >= send_deadline_ms(write)) {
-        refuse_for_now(write, "the request timed out before the batch could be written");
+        refuse_for_now(write, TIMED_OUT);
         return true;
     }
     const struct map_shard *shard = locate_shard(write);
     struct kafka_producer *producer = producer_of(write);
-    if (write != TAILQ_FIRST(&w->writes) && (shard == NULL || !may_pipeline(write, producer))) {
+    if (write != TAILQ_FIRST(&w->writes) &&
+        (shard == NULL || write->large || !may_pipeline(write, producer))) {
         return false;
     }
     if (kafka_producer_is_blocked(producer, &write->batch)) {
@@ -235,12 +301,15 @@ static bool try_write(struct kafka_writer *w, struct kafka_write *write)
     } else if (shard == NULL) {
         refuse_for_now(write, "the partition has no open shard yet");
         write->attempt.code = SLUICE_E_NOT_READY;
-    } else if (!kafka_budget_admit(&w->all->budget, &w->waiter)) {
+    } else if (!kafka_budget_admit(budget_of(write), &w->waiter)) {
         return false;
-    } else if (should_redirect(write, producer)) {
+    } else if (!write->large && should_redirect(write, producer)) {
         refuse_for_now(write, "another node leads the partition");
+    } else if (write->large) {
+        start_large_write(write, shard);
     } else {
-        send_put(write, shard);
+        start_small_write(write, shard);
+        return !write->large;
     }
     return true;
 }
@@ -256,8 +325,9 @@ static bool start_next(struct kafka_writer *w)
         return false;
     }
     if (write->refusal.error == 0) {
+        bool was_large = write->large;
         if (!try_write(w, write)) {
-            return false;
+            return write->large != was_large; /* then it starts again as a large one */
         }
         write->attempt.tried = true;
     }
@@ -381,7 +451,8 @@ static void writers_free(void *state)
     id_table_deinit(&all->by_key);
     kafka_producers_deinit(&all->producers);
     kafka_budget_deinit(&all->budget);
-    kafka_decompressor_reset(&all->decompressor);
+    kafka_budget_deinit(&all->large_budget);
+    free(all->buffer);
     free(all);
 }
 
@@ -389,7 +460,7 @@ uint64_t kafka_writers_memory(const struct lane *l)
 {
     const struct kafka_writers *all =
         l->kafka != NULL ? l->kafka->slots[KAFKA_SLOT_PRODUCE].state : NULL;
-    return all != NULL ? all->budget.held : 0;
+    return all != NULL ? all->budget.held + all->large_budget.held : 0;
 }
 
 static struct kafka_writers *writers_of(struct kafka_call *call)
@@ -401,6 +472,8 @@ static struct kafka_writers *writers_of(struct kafka_call *call)
         all->salt = env_random_u64(call->lane->env);
         kafka_producers_init(&all->producers);
         kafka_budget_init(&all->budget, call->lane->env, call->lane->bytes_max);
+        kafka_budget_init(&all->large_budget, call->lane->env, LARGE_BYTES_MAX);
+        all->buffer = xmalloc(KAFKA_LANE_BUFFER_SIZE);
         *slot = (struct kafka_slot){all, writers_free};
     }
     return slot->state;

@@ -24,6 +24,7 @@ struct kafka_write {
     TAILQ_ENTRY(kafka_write) queue;
     struct kafka_writer *writer;
     uint64_t producer_key;
+    bool large; /* it is converted on a helper thread */
     struct kafka_attempt {
         bool tried; /* false for a write that arrived with a refusal */
         bool in_flight, maybe_stored;

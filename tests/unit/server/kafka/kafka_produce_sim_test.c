@@ -23,11 +23,13 @@ static void split_first_shard(struct world *w)
 STORY(k2_a_batch_is_stored_whole_or_not_at_all)
 {
     struct kafka_client *c = open_topic(w, 1);
-    CHECK(produce(c, zeros(65537, 0))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    CHECK(produce(c, zeros(40, 1000000))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    CHECK(produce(c, zeros(1, 2000000))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    /* This batch fits in Kafka's format, but not in the stored one. */
-    CHECK(produce(c, zeros(65536, 145))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
+    CHECK(produce(c, zeros(68, 1000000))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
+    /* No native reader could get this record. */
+    CHECK(produce(c, zeros(1, BATCH_RECORD_BYTES_MAX))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
+    /* A record with an attribute needs the native format, which has too few records. */
+    struct test_batch irregular = zeros(65537, 0);
+    irregular.records.data[1] = 1;
+    CHECK(produce(c, irregular)->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
     struct test_batch b = numbered(0, 9);
     add_record(&b, 9, (struct kafka_bytes){(const uint8_t *)"\x7e", 1});
     const struct kafka_produce_response_partition *r = produce(c, b);
@@ -40,7 +42,7 @@ STORY(k2_many_bombs_do_not_block_the_lane)
 {
     enum { BOMBS = 30 };
     struct kafka_client *c = open_topic(w, 1), *other = kafka_dial(w, 0);
-    int32_t id = KAFKA_SEND(c, PRODUCE_VERSION, request_for(c, zeros(11, 1000000), BOMBS));
+    int32_t id = KAFKA_SEND(c, PRODUCE_VERSION, request_for(c, zeros(1, 11000000), BOMBS));
     run_ms(w, 2);
     CHECK(produce(other, numbered(0, 1))->base_offset == 0);
     CHECK(kafka_await(c, id, 0) == NULL);

@@ -122,7 +122,7 @@ STORY(a_prompt_client_has_three_responses_prepared_until_it_stops_or_seeks)
 }
 
 /* The stored size of these batches says little about how many fit into a response. */
-STORY(wrong_predictions_skip_no_record)
+static void read_batches_of_mixed_ratios(struct world *w)
 {
     struct kafka_client *c = open_topic(w, 1);
     uint8_t *value = xmalloc(VALUE_BYTES);
@@ -143,7 +143,25 @@ STORY(wrong_predictions_skip_no_record)
     }
     run_ms(w, 10);
     CHECK(held_bytes(w) == 0);
+}
+
+static void tune_lz4_storage(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    s->test_features = BATCH_CODECS_FEATURE_LEVEL - 1;
+}
+
+STORY(wrong_predictions_skip_no_record)
+{
+    w->tune = tune_lz4_storage;
+    read_batches_of_mixed_ratios(w);
     CHECK(w->nodes[0].node->shared.lanes[0]->metrics.fetch_records_total > TOTAL);
+}
+
+STORY(converted_batches_skip_no_record)
+{
+    read_batches_of_mixed_ratios(w);
+    CHECK(w->nodes[0].node->shared.lanes[0]->metrics.batches_converted_total >= TOTAL);
 }
 
 int main(void)
@@ -154,6 +172,7 @@ int main(void)
         cmocka_unit_test(only_prompt_clients_get_smaller_responses),
         cmocka_unit_test(a_prompt_client_has_three_responses_prepared_until_it_stops_or_seeks),
         cmocka_unit_test(wrong_predictions_skip_no_record),
+        cmocka_unit_test(converted_batches_skip_no_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,11 +15,13 @@
 #include "proto/batch_extras.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
+#include "server/codec/batch_convert.h"
+#include "server/codec/kafka_batch.h"
 #include "server/kafka/produce/record_batch.h"
 #include "server/kafka/protocol/errors.h"
 #include "tests/unit/golden.h"
 
-enum { SAMPLE_MAX = 512, HEADER = 61, CODECS = 5, COMPRESSED_MAX = 16 << 20 };
+enum { SAMPLE_MAX = 512, HEADER = 61, CODECS = 5, COMPRESSED_MAX = 16 << 20, LIMIT = 10 << 20 };
 
 struct sample_batch {
     uint8_t bytes[SAMPLE_MAX];
@@ -33,14 +35,27 @@ static const struct kafka_batch_target any_record = {.identity.stream_id = strea
                                                      .earliest_ms = INT64_MIN,
                                                      .latest_ms = INT64_MAX};
 
-static struct sample_batch read_sample(unsigned codec)
+static struct sample_batch read_golden(const char *prefix, unsigned codec)
 {
     static const char *const names[] = {"none", "gzip", "snappy", "lz4", "zstd"};
     char name[64];
-    snprintf(name, sizeof name, "server_kafka_records_fuzz.%s", names[codec]);
+    snprintf(name, sizeof name, "%s%s", prefix, names[codec]);
     struct sample_batch s = {0};
     s.len = golden_read(name, s.bytes, sizeof s.bytes);
     return s;
+}
+
+static struct sample_batch read_sample(unsigned codec)
+{
+    return read_golden("server_kafka_records_fuzz.", codec);
+}
+
+static struct kafka_batch_target in_kafka_format(enum kafka_codec codec)
+{
+    struct kafka_batch_target t = any_record;
+    t.kafka_format = true;
+    t.codec = codec;
+    return t;
 }
 
 static struct sample_batch with_valid_framing(struct sample_batch s)
@@ -54,27 +69,31 @@ static struct kafka_refusal convert(struct sample_batch s, const struct kafka_ba
                                     struct kafka_converted *out)
 {
     struct kafka_record_batch b;
-    struct kafka_decompressor d = {0};
+    static uint8_t buffer[KAFKA_LANE_BUFFER_SIZE];
     struct kafka_refusal r = kafka_record_batch_parse((struct kafka_bytes){s.bytes, s.len}, &b);
     if (r.error == 0) {
-        r = kafka_record_batch_convert(&b, t, &d, out);
+        r = kafka_record_batch_convert(&b, t, buffer, out);
     }
-    kafka_decompressor_reset(&d);
     return r;
 }
 
 static int16_t error_of(struct sample_batch s)
 {
     struct kafka_converted out = {0};
+    const struct kafka_batch_target t = in_kafka_format(KAFKA_CODEC_LZ4);
     int16_t error = convert(s, &any_record, &out).error;
+    free(out.data);
+    assert_int_equal(convert(s, &t, &out).error, error);
     free(out.data);
     return error;
 }
 
-static void check_sample_records(struct sample_batch s)
+/* Checks what a native reader gets of a stored sample. */
+static void check_stored_records(const void *stored, size_t len)
 {
-    struct kafka_converted out;
-    assert_int_equal(convert(s, &any_record, &out).error, 0);
+    struct batch_conversion c = {.limit = UINT64_MAX, .max_bytes = SIZE_MAX};
+    assert_int_equal(batch_convert(&c, stored, len), 0);
+    const struct out_buffer out = c.out;
     void *scratch = NULL;
     size_t size = 0;
     struct batch_header h;
@@ -100,6 +119,74 @@ static void check_sample_records(struct sample_batch s)
     assert_true(x[2].null_value && x[2].timestamp_ms == 1700000000005);
     free(scratch);
     free(out.data);
+}
+
+/* Stores the sample with each codec, in both formats. */
+static void check_sample_records(struct sample_batch s)
+{
+    for (unsigned i = 0; i < 2 * CODECS; i++) {
+        struct kafka_batch_target t = in_kafka_format(i % CODECS);
+        t.kafka_format = i >= CODECS;
+        struct kafka_converted out;
+        assert_int_equal(convert(s, &t, &out).error, 0);
+        check_stored_records(out.data, out.len);
+        free(out.data);
+    }
+}
+
+static void test_golden_stored_batches(void **state)
+{
+    (void)state;
+    for (unsigned codec = 0; codec < CODECS; codec++) {
+        const struct sample_batch golden = read_golden("batch_kafka_", codec);
+        check_stored_records(golden.bytes, golden.len);
+        if (codec != KAFKA_CODEC_NONE) { /* so small a batch would be stored as a native one */
+            const struct kafka_batch_target t = in_kafka_format(codec);
+            struct kafka_converted out;
+            assert_int_equal(convert(read_sample(codec), &t, &out).error, 0);
+            assert_int_equal(out.len, golden.len);
+            assert_memory_equal(out.data, golden.bytes, golden.len);
+            assert_true(out.kib == 3 && out.put_units == 3 && out.largest_record == 33);
+            free(out.data);
+        }
+    }
+}
+
+static void test_irregular_batches_are_not_passed_on(void **state)
+{
+    (void)state;
+    struct kafka_converted out;
+    const struct sample_batch plain = read_sample(KAFKA_CODEC_NONE);
+    for (enum kafka_codec codec = KAFKA_CODEC_GZIP; codec < KAFKA_CODECS; codec++) {
+        struct sample_batch s = read_sample(codec);
+        s.len = HEADER;
+        for (size_t at = HEADER, n = 10; at < plain.len; at += n, n = plain.len - at) {
+            size_t len; /* two frames */
+            uint8_t *frame = kafka_compress(codec, true, plain.bytes + at, n, &len);
+            memcpy(s.bytes + s.len, frame, len);
+            s.len += len;
+            free(frame);
+        }
+        const struct kafka_batch_target t = in_kafka_format(codec);
+        assert_int_equal(convert(with_valid_framing(s), &t, &out).error, 0);
+        uint8_t records[SAMPLE_MAX];
+        struct kafka_decompressed d = {.data = records, .limit = SAMPLE_MAX - 1};
+        const size_t start = BATCH_HEADER_SIZE + KAFKA_BATCH_PREFIX;
+        assert_int_equal(kafka_decompress(codec, (uint8_t *)out.data + start, out.len - start, &d),
+                         0);
+        assert_true(!d.irregular && d.len == plain.len - HEADER);
+        free(out.data);
+    }
+    static const uint8_t attributes_and_offset_delta[] = {HEADER + 1, HEADER + 3};
+    for (size_t i = 0; i < 2; i++) {
+        struct sample_batch s = plain;
+        s.bytes[attributes_and_offset_delta[i]] = 2;
+        const struct kafka_batch_target t = in_kafka_format(KAFKA_CODEC_ZSTD);
+        assert_int_equal(convert(with_valid_framing(s), &t, &out).error, 0);
+        assert_true(((uint8_t *)out.data)[2] <= BATCH_LZ4);
+        check_stored_records(out.data, out.len);
+        free(out.data);
+    }
 }
 
 static void test_every_codec(void **state)
@@ -165,8 +252,8 @@ static void test_invalid_fields(void **state)
         assert_int_equal(error_of(with_valid_framing(s)), cases[i].error);
     }
     struct sample_batch many = read_sample(KAFKA_CODEC_NONE);
-    many.bytes[24] = many.bytes[58] = 1; /* 65,539 records */
-    assert_int_equal(error_of(with_valid_framing(many)), KAFKA_E_MESSAGE_TOO_LARGE);
+    many.bytes[24] = many.bytes[58] = 1; /* it claims 65,539 records */
+    assert_int_equal(error_of(with_valid_framing(many)), KAFKA_E_INVALID_RECORD);
 }
 
 static void test_topic_rules_name_the_record(void **state)
@@ -213,18 +300,17 @@ static void test_bombs_stop_at_the_limit(void **state)
     (void)state;
     static const size_t excess[] = {1 << 20, 1, 0};
     uint8_t *frames = xmalloc(COMPRESSED_MAX);
-    struct kafka_decompressor d = {0};
+    struct kafka_decompressed d = {.data = xmalloc(LIMIT + 1), .limit = LIMIT};
     for (enum kafka_codec codec = KAFKA_CODEC_GZIP; codec <= KAFKA_CODEC_ZSTD; codec++) {
-        size_t first = compress_zeros(codec, KAFKA_DECOMPRESSED_MAX / 2, frames);
+        size_t first = compress_zeros(codec, LIMIT / 2, frames);
         for (size_t i = 0; i < 3; i++) {
-            struct kafka_bytes in = {frames, first}, out = {0};
-            in.len += compress_zeros(codec, KAFKA_DECOMPRESSED_MAX / 2 + excess[i], frames + first);
-            int code = kafka_decompress(&d, codec, in, &out);
+            size_t len = first + compress_zeros(codec, LIMIT / 2 + excess[i], frames + first);
+            int code = kafka_decompress(codec, frames, len, &d);
             assert_int_equal(code, excess[i] > 0 ? SLUICE_E_TOO_LARGE : 0);
-            assert_true(code != 0 || out.len == KAFKA_DECOMPRESSED_MAX);
+            assert_true(code != 0 || d.len == LIMIT);
         }
     }
-    kafka_decompressor_reset(&d);
+    free(d.data);
     free(frames);
 }
 
@@ -232,6 +318,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_codec),
+        cmocka_unit_test(test_golden_stored_batches),
+        cmocka_unit_test(test_irregular_batches_are_not_passed_on),
         cmocka_unit_test(test_wrong_lengths_and_flipped_bits),
         cmocka_unit_test(test_invalid_fields),
         cmocka_unit_test(test_topic_rules_name_the_record),
