@@ -219,7 +219,8 @@ static bool open_publisher(struct agent *a)
                                                /* the send queues have their own limits */
                                                .buffered_bytes_max = SIZE_MAX / 4,
                                                .when_full = SLUICE_FULL_FAILS,
-                                               .lifetime_ms = UINT64_MAX};
+                                               .lifetime_ms = UINT64_MAX,
+                                               .zstd = s->zstd};
     int code = sluice_publisher_open(&o, &a->publisher);
     if (code != 0) {
         agent_log("cannot start: %s. Endpoints: %s", sluice_error_text(code),

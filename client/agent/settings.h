@@ -49,6 +49,7 @@ struct agent_settings {
     /* paths of the checkpoint and metrics files; NULL if not set */
     char *checkpoint_file, *metrics_file;
     long checkpoint_days, stop_ms;
+    bool zstd;
     struct flow_settings *flows;
     size_t n_flows;
     struct json_file file; /* the parsed configuration file */

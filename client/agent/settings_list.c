@@ -47,6 +47,7 @@ const struct agent_setting agent_settings_list[] = {
     NUMBER("checkpointTimeToLiveDays", AGENT(checkpoint_days), 1, 3650, 7),
     NUMBER("shutdownTimeoutMillis", AGENT(stop_ms), 0, 3600000, 10000),
     TEXT("metricsFile", AGENT(metrics_file)),
+    WORD("compression", AGENT(zstd), "LZ4", "ZSTD"),
     VOID("assumeRoleARN", roles),
     VOID("assumeRoleExternalId", roles),
     VOID("userDefinedCredentialsProvider.classname", classes),

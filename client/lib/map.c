@@ -137,6 +137,16 @@ static int shard_by_id(const void *a, const void *b)
 }
 
 /* Takes the map over. NULL or what is wrong with it. */
+static bool has_zstd_setting(const Sluice__TopicSettings *topic)
+{
+    for (size_t i = 0; topic != NULL && i < topic->n_configs; i++) {
+        if (strcmp(topic->configs[i]->key, "compression.type") == 0) {
+            return strcmp(topic->configs[i]->value, "zstd") == 0;
+        }
+    }
+    return false;
+}
+
 static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
 {
     const Sluice__StreamInfo *info = reply->stream;
@@ -169,6 +179,8 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     s->map_version = info->map_version;
     s->map_ns = s->refreshed_ns;
     s->record_max = info->record_max;
+    s->allows_zstd = reply->feature_level >= BATCH_CODECS_FEATURE_LEVEL;
+    s->wants_zstd = has_zstd_setting(info->topic);
     s->on_demand = info->on_demand;
     s->spread = info->spread;
     struct shard *shards = xcalloc(info->n_shards + 1, sizeof *shards);

@@ -81,7 +81,9 @@ void queue_seal(struct queue *q)
                                           p->options.not_idempotent ? 0 : q->next_sequence};
     void *data;
     size_t len, raw = q->builder.len + q->builder.extras_len;
-    int code = batch_builder_finish(&q->builder, &id, try_lz4, &data, &len);
+    bool zstd = p->stream->allows_zstd && (p->options.zstd || p->stream->wants_zstd);
+    enum batch_codec codec = !try_lz4 ? BATCH_PLAIN : zstd ? BATCH_ZSTD : BATCH_LZ4;
+    int code = batch_builder_finish_codec(&q->builder, &id, codec, &data, &len);
     if (code != 0) {
         batch_builder_reset(&q->builder);
         producer_complete(q, b, code, SLUICE_REJECTED, "out of memory while building the batch");

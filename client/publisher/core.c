@@ -154,6 +154,7 @@ static bool producer_begin(struct sluice_publisher_stream *s)
     const struct sluice_producer_options o = {.buffered_bytes_max = SIZE_MAX / 2,
                                               .delivery_timeout_ms = c->options.lifetime_ms,
                                               .rate_percent = c->options.rate_percent,
+                                              .zstd = c->options.zstd,
                                               .writable = on_writable,
                                               .user = c->options.user};
     s->failed_ns = 0;

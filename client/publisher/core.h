@@ -13,6 +13,7 @@ struct sluice_publisher_stream;
 struct publisher_core_options {
     uint64_t lifetime_ms;
     unsigned rate_percent;
+    bool zstd;
     uint32_t aggregate_bytes; /* size limit of an aggregate; 0 disables aggregation */
     void *user;               /* passed as producer_user in every result */
     /* Receives the number of bytes that the core buffers, at the end of each loop iteration in

@@ -339,6 +339,7 @@ static void loop_main(struct env *env, void *arg)
     if (p->code == 0) {
         const struct publisher_core_options o = {.lifetime_ms = p->options.lifetime_ms,
                                                  .rate_percent = p->options.rate_percent,
+                                                 .zstd = p->options.zstd,
                                                  .aggregate_bytes = p->options.aggregate_bytes,
                                                  .user = p->options.user,
                                                  .holds = on_core_buffered_bytes,

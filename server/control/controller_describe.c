@@ -195,7 +195,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
         if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
             info.scaling_paused_until_ms = s->scaling_paused_until_ms;
         }
-        reply.feature_level = call_wants_columns(call) ? call->c->map->level : 0;
+        reply.feature_level = call->c->map->level;
         reply.stream = &info;
     }
     reply.map_version = call->c->map->version;

@@ -293,8 +293,10 @@ static void on_task(struct env_task *t)
 static void run_loop(struct produce_context *p, uint64_t timeout_s, uint64_t aggregate)
 {
     struct cli *c = p->cli;
-    const struct publisher_core_options o = {
-        .lifetime_ms = timeout_s * 1000, .aggregate_bytes = (uint32_t)aggregate, .user = p};
+    const struct publisher_core_options o = {.lifetime_ms = timeout_s * 1000,
+                                             .zstd = cli_flag(c, "zstd"),
+                                             .aggregate_bytes = (uint32_t)aggregate,
+                                             .user = p};
     p->input =
         (struct cli_input){.env = c->env, .fd = STDIN_FILENO, .raw = true, .ready = input_ready};
     p->slots = xcalloc(p->n_slots, sizeof *p->slots);
@@ -361,6 +363,7 @@ const struct cli_command cli_produce_command = {
       "then the key and the data. Records with an empty key are spread evenly"},
      {"unanswered", "N", "stop reading while N records await an outcome (default 65536)"},
      {"timeout", "DURATION", "stop retrying a record after this time (default 30s)"},
+     {"zstd", NULL, "compress with zstd instead of LZ4"},
      {"aggregate", "SIZE",
       "aggregate records up to this size (default 0: no aggregation). The last field of 'done' is "
       "then the record's index in its aggregate"}},

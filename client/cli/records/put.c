@@ -562,7 +562,8 @@ static int put(struct cli *c)
     }
     p->start_ns = env_now_ns(c->env);
     p->waiting_max = timeout_s == 0 ? UINT64_MAX : min_u64(timeout_s * WAITING_PER_S, WAITING_MAX);
-    const struct sluice_producer_options o = {.writable = writable, .user = p, .delivery_timeout_ms = timeout_s == 0 ? UINT64_MAX : timeout_s * 1000, .stop_at_failure = true};
+    const struct sluice_producer_options o = {.writable = writable, .user = p, .delivery_timeout_ms = timeout_s == 0 ? UINT64_MAX : timeout_s * 1000, .stop_at_failure = true,
+                                              .zstd = cli_flag(c, "zstd")};
     int code = sluice_producer_open(c->client, c->words[0], &o, &p->producer);
     if (code != 0) {
         return cli_failed(c, "put", code, SLUICE_REJECTED, "", "");
@@ -635,6 +636,7 @@ const struct cli_command cli_put_command = {
      {"rest", "FILE",
       "save the unacknowledged lines and the unread input to this file. To resume, use that file "
       "as the input"},
+     {"zstd", NULL, "compress with zstd instead of LZ4"},
      {"crlf", NULL, "lines end with CR LF; remove both characters"},
      {"raw", NULL, "do not convert the input from UTF-16 or remove its byte order mark"}},
     put};

@@ -87,6 +87,7 @@ def producer_open(
     lifetime_ms: int,
     rate_percent: int,
     aggregate_bytes: int,
+    zstd: bool,
     pending: set[Any],
     /,
 ) -> tuple[ProducerHandle, int]: ...

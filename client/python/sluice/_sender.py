@@ -43,6 +43,7 @@ class SenderOptions(NamedTuple):
     lifetime_ms: int
     rate_percent: int
     aggregate_bytes: int
+    zstd: bool
     waits_when_full: bool
     on_error: Callable[[FailedPut], object] | None
 
@@ -70,6 +71,7 @@ class Sender:
             options.lifetime_ms,
             options.rate_percent,
             options.aggregate_bytes,
+            options.zstd,
             self._pending,
         )
         self.keeps_records = options.on_error is not None

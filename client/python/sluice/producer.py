@@ -41,6 +41,7 @@ class Producer:
         lifetime_s: float = 30,
         rate_percent: int = 0,
         aggregate_bytes: int = 0,
+        compression: Literal["lz4", "zstd"] = "lz4",
         on_error: Callable[[FailedPut], object] | None = None,
     ) -> None:
         """Creates a producer.
@@ -50,11 +51,14 @@ class Producer:
         lifetime_s       delivery timeout of a record, counted from when it enters the buffer
         rate_percent     share of a shard's write limit that this producer may use; 0: all of it
         aggregate_bytes  maximum size of an aggregated record in AWS's KPL format; 0: no aggregation
+        compression      zstd makes smaller batches than LZ4, and costs more CPU time
         on_error         receives each record whose future fails, on the thread that completes
                          futures. Like their callbacks, it must not wait for another future
         """
         if when_full not in ("wait", "fail"):
             raise ValueError(f'when_full must be "wait" or "fail", not {when_full!r}')
+        if compression not in ("lz4", "zstd"):
+            raise ValueError(f'compression must be "lz4" or "zstd", not {compression!r}')
         require_plain_function(on_error)
         self._options = SenderOptions(
             endpoints=endpoints,
@@ -62,6 +66,7 @@ class Producer:
             lifetime_ms=int(lifetime_s * 1000),
             rate_percent=rate_percent,
             aggregate_bytes=aggregate_bytes,
+            zstd=compression == "zstd",
             waits_when_full=when_full == "wait",
             on_error=on_error,
         )

@@ -472,17 +472,19 @@ static void producer_destroy(PyObject *capsule)
     }
 }
 
-/* producer_open(endpoints, buffered_bytes, lifetime_ms, rate_percent, aggregate_bytes, pending):
- * returns the handle, and a descriptor that is readable when the result thread has work. */
+/* producer_open(endpoints, buffered_bytes, lifetime_ms, rate_percent, aggregate_bytes, zstd,
+ * pending): returns the handle, and a descriptor that is readable when the result thread has
+ * work. */
 static PyObject *producer_open(PyObject *self, PyObject *args)
 {
     (void)self;
     const char *endpoints;
     unsigned long long buffered, lifetime_ms;
     unsigned rate, aggregate;
+    int zstd;
     PyObject *pending;
-    if (!PyArg_ParseTuple(args, "zKKIIO!", &endpoints, &buffered, &lifetime_ms, &rate, &aggregate,
-                          &PySet_Type, &pending)) {
+    if (!PyArg_ParseTuple(args, "zKKIIpO!", &endpoints, &buffered, &lifetime_ms, &rate, &aggregate,
+                          &zstd, &PySet_Type, &pending)) {
         return NULL;
     }
     struct py_producer *p = calloc(1, sizeof *p);
@@ -501,6 +503,7 @@ static PyObject *producer_open(PyObject *self, PyObject *args)
                                          .lifetime_ms = lifetime_ms,
                                          .rate_percent = rate,
                                          .aggregate_bytes = aggregate,
+                                         .zstd = zstd != 0,
                                          .user = p};
     int code = sluice_publisher_open(&o, &p->publisher);
     if (code != 0) {
