@@ -22,7 +22,7 @@ static uint64_t count_outside_shards(const struct copy_partition *copy,
 
 uint64_t compaction_count_orphans(const struct compactor *c)
 {
-    const struct map_stream *source = partition_link_stream(&c->read.link);
+    const struct map_stream *source = partition_link_stream(&c->link);
     uint64_t records = 0;
     for (uint32_t i = 0; source != NULL && i < c->manifest.n_partitions; i++) {
         const struct map_partition *p = map_partition(source, c->shard + i * c->n_shards);
