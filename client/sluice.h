@@ -295,7 +295,7 @@ void sluice_fetch_cancel(struct sluice_fetch *f);
 /* How a reader or a subscription ended. */
 struct sluice_read_end {
     int code;               /* SLUICE_OK: the end of the shard, or with `follow` off the end as of the start */
-    const char *message;
+    const char *message;    /* with SLUICE_OK: "", or a warning that compacted records are omitted */
     bool closed;            /* the shard is closed and all of it was delivered */
     uint64_t next_offset;   /* where to go on */
     const uint32_t *children;
@@ -401,7 +401,8 @@ int sluice_connect_with(const struct sluice_client_options *o, struct sluice **o
 void sluice_disconnect(struct sluice *s);
 struct env *sluice_env(struct sluice *s);
 struct sluice_client *sluice_handle(struct sluice *s);
-/* What the last failed function had to say; "" if nothing. Valid until the next call. */
+/* Returns the last function's error message, or a successful get's warning, or "". Valid until the
+ * next call. */
 const char *sluice_message(const struct sluice *s);
 /* Returns SLUICE_UNKNOWN if the last put or request failed but may have taken effect, and
  * SLUICE_REJECTED if it failed without effect. */

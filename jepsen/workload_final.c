@@ -241,6 +241,7 @@ static int batches_add(struct replica *r, const struct frame *f, uint64_t create
                 memcpy(&r->last, record.data, min_u64(record.data_len, sizeof r->last));
             }
         }
+        *next = max_u64(*next, batch_header_end(&reader.header));
         p += len;
         left -= len;
     }
@@ -255,6 +256,7 @@ static int replica_read(struct replica *r, struct wire *w, const Sluice__StreamI
     m.shard = shard;
     m.max_bytes = 1 << 20;
     m.from_horizon = true;
+    m.accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD;
     for (uint64_t next = 0;;) {
         struct frame f;
         m.offset = next;

@@ -46,11 +46,38 @@ static const char *get_described_config(const void *topic, const char *name)
     return i < t->n_configs ? t->configs[i]->value : NULL;
 }
 
-uint64_t compaction_readable_ms(const Sluice__StreamInfo *info)
+static bool has_cleanup(const Sluice__StreamReply *r, Sluice__TopicSettings__Cleanup cleanup)
 {
-    const Sluice__TopicSettings *t = info->topic;
-    if (t == NULL || t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT) {
-        return retention_period_ms(info->retention_ms, info->retention_hours);
+    return r->stream->topic != NULL && r->stream->topic->cleanup == cleanup;
+}
+
+bool compaction_never_expires(const Sluice__StreamReply *description)
+{
+    return description->feature_level >= COMPACTED_READS_FEATURE_LEVEL &&
+           has_cleanup(description, SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT);
+}
+
+bool compaction_leaves_gaps(const Sluice__StreamReply *description)
+{
+    return compaction_never_expires(description) ||
+           (description->feature_level >= COMPACTED_READS_FEATURE_LEVEL &&
+            has_cleanup(description, SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE));
+}
+
+bool compaction_hides_records(const Sluice__StreamReply *description)
+{
+    return description->feature_level < COMPACTED_READS_FEATURE_LEVEL &&
+           has_cleanup(description, SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT);
+}
+
+uint64_t compaction_readable_ms(const Sluice__StreamReply *description)
+{
+    const Sluice__StreamInfo *info = description->stream;
+    if (compaction_hides_records(description)) {
+        return max_u64(compaction_settings_read(get_described_config, info->topic).min_lag_ms,
+                       RETENTION_MIN_MS);
     }
-    return max_u64(compaction_settings_read(get_described_config, t).min_lag_ms, RETENTION_MIN_MS);
+    return compaction_never_expires(description)
+               ? RETENTION_FOREVER_MS
+               : retention_period_ms(info->retention_ms, info->retention_hours);
 }

@@ -14,9 +14,24 @@ typedef const char *(*topic_config_get)(const void *stream, const char *name);
 /* Reads the settings, with defaults for those that are missing or invalid. */
 struct compaction_settings compaction_settings_read(topic_config_get get, const void *stream);
 
-struct Sluice__StreamInfo;
-/* Returns the age from which records can vanish for readers other than Kafka's: the retention
- * period, or a compacted stream's minimum lag, but at least RETENTION_MIN_MS. */
-uint64_t compaction_readable_ms(const struct Sluice__StreamInfo *info);
+enum { COMPACTED_READS_FEATURE_LEVEL = 15 }; /* from which all readers get compacted records */
+#define COMPACTED_HIDDEN_WARNING \
+    "compacted records may be omitted: nodes below feature level 15 serve them only to Kafka " \
+    "clients"
+#define COMPACTED_ORPHANS_WARNING \
+    "some compacted records are omitted: an earlier release removed their shards, so only Kafka " \
+    "clients can read them"
+
+/* These take the description of a stream, which must be present. */
+struct Sluice__StreamReply;
+/* Returns true if reading the same offsets again can give fewer records. */
+bool compaction_leaves_gaps(const struct Sluice__StreamReply *description);
+/* Returns true if readers get the newest record of each key, however old it is. */
+bool compaction_never_expires(const struct Sluice__StreamReply *description);
+/* Returns true if the stream is compacted, but only Kafka clients get the compacted records. */
+bool compaction_hides_records(const struct Sluice__StreamReply *description);
+/* Returns the age from which live records can vanish for readers other than Kafka's. Where they are
+ * hidden, that is the minimum compaction lag, but at least RETENTION_MIN_MS. */
+uint64_t compaction_readable_ms(const struct Sluice__StreamReply *description);
 
 #endif

@@ -108,6 +108,7 @@ void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position n
 {
     struct sluice_consumer *c = l->consumer;
     l->done.position = next;
+    l->done_gap = 0;
     l->done.end = l->done.end || end;
     lease_checkpoint_set_note(&l->done, NULL, 0);
     commit_counts(l);
@@ -118,6 +119,29 @@ void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position n
         consumer_checkpoint_now(c);
     } else if (!c->saving && !c->save_armed) {
         save_after(c, c->options.checkpoint_ms);
+    }
+}
+
+void consumer_checkpoint_pass_gap(struct lease *l, uint64_t end)
+{
+    /* A note describes the program's work after the checkpoint, and a mark would clear it. */
+    bool follows = l->consumer->options.checkpoints != SLUICE_CONSUMER_MANUAL ||
+                   (position_compare(l->done.position, l->next) == 0 && l->done.note_len == 0);
+    l->next_gap += end - l->next.offset;
+    l->next = (struct sluice_consumer_position){.offset = end};
+    if (follows) {
+        consumer_checkpoint_mark(l, l->next, false,
+                                 l->consumer->options.checkpoints != SLUICE_CONSUMER_TIMED);
+        l->done_gap = l->next_gap;
+    }
+}
+
+/* Moves *position to `end` if it is among the `gap` offsets before that. */
+static void skip_gap(struct sluice_consumer_position *position, struct sluice_consumer_position end,
+                     uint64_t gap)
+{
+    if (position->offset < end.offset && end.offset - position->offset <= gap) {
+        *position = end;
     }
 }
 
@@ -182,6 +206,8 @@ int sluice_consumer_checkpoint_begin(struct sluice_consumer_shard *shard,
                                                 ? position_after(&l->records.v[l->records.n - 1])
                                                 : l->next,
                                     next = last != NULL ? position_after(last) : given;
+    skip_gap(&next, l->done.position, l->done_gap);
+    skip_gap(&next, l->next, l->next_gap);
     bool seen = position_compare(next, given) <= 0 || position_compare(next, l->given) <= 0;
     if (!may_save(l) || !seen || position_compare(next, l->done.position) < 0) {
         return SLUICE_E_INVALID;
@@ -191,7 +217,11 @@ int sluice_consumer_checkpoint_begin(struct sluice_consumer_shard *shard,
     }
     const struct consumer_host *host = l->consumer->host;
     bool may_end = l->step == STEP_ENDED && (last == NULL || host == NULL || !host->explicit_end);
+    uint64_t gap = position_compare(next, l->next) == 0            ? l->next_gap
+                   : position_compare(next, l->done.position) == 0 ? l->done_gap
+                                                                   : 0;
     consumer_checkpoint_mark(l, next, may_end && position_compare(next, given) == 0, true);
+    l->done_gap = gap;
     wait_for_mark(l, cb, user);
     return 0;
 }

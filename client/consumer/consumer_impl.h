@@ -200,7 +200,6 @@ struct sluice_consumer {
     unsigned n_leases;
     struct sluice_consumer_stats stats;
 
-    bool warned_of_compaction;
     bool adaptive_batches; /* the program runs on threads and has not set records_max */
     bool ending, ended, closing;
     int end_code;

@@ -10,6 +10,9 @@
 
 #include <stdlib.h>
 
+#include "client/lib/compacted.h"
+#include "client/lib/unpack.h"
+
 enum { TIP_MS = 2000 /* timeout of the request for tip_ms, which is then reported as unknown */ };
 
 static void lease_next(struct lease *l);
@@ -236,14 +239,20 @@ static void finish_process(struct lease *l)
     if (r->expired > 0) {
         consumer_report_expired(c, l, r->expired);
     }
-    if (r->n == 0) {
-        l->unpacked.expired -= r->expired; /* a batch that was shortened to 0 has reported them */
+    if (r->n == 0) { /* a gap, or a batch that was shortened to 0, has reported its offsets */
+        uint64_t passed = r->expired + r->absent;
+        l->unpacked.expired -= r->expired;
+        if (passed > 0) {
+            l->next = (struct sluice_consumer_position){.offset = l->next.offset + passed};
+            l->next_gap += r->gap_end == 0 ? passed : 0;
+        }
         return;
     }
     if (c->adaptive_batches) {
         batch_limit_update(&l->batch_limit, r->n, (l->processed_ns - l->step_ns) / 1000);
     }
     l->next = position_after(&r->v[r->n - 1]);
+    l->next_gap = 0;
     l->unpacked.at += r->n;
     l->unpacked.expired = 0;
     c->stats.records += r->n;
@@ -351,6 +360,11 @@ static void on_position(const struct sluice_result *r, void *user)
     l->failures = 0;
     l->started = true;
     const Sluice__PositionReply *at = (const Sluice__PositionReply *)r->reply;
+    const char *warning = compacted_get_warning(l->stream, l->start.kind, at);
+    if (warning != NULL) {
+        consumer_report_error(l->consumer, "stream '%s', shard %u: warning: %s", l->shard.stream,
+                              l->shard.shard, warning);
+    }
     /* Start before the trim horizon if records have expired there, so that they are counted. */
     bool expired = l->start_known && at->offset == at->first_offset && l->start_offset < at->offset;
     l->next.offset = expired ? l->start_offset : at->offset;
@@ -371,6 +385,7 @@ static void find_start(struct lease *l)
     m.shard = l->shard.shard;
     m.kind = (Sluice__Position__Kind)l->start.kind;
     m.time_ms = l->start.time_ms;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     m.sequence = l->start_sequence != NULL ? l->start_sequence : m.sequence;
     const struct sluice_call_options o = {.stream = l->shard.stream, .shard = l->shard.shard};
     l->asking = sluice_call(l->consumer->client, FRAME_POSITION, &m.base, &o, on_position, l) == 0;
@@ -436,6 +451,9 @@ static size_t batch_size(const struct lease *l)
     while (l->consumer->above != NULL && n < left && v[n - 1].sub + 1 < v[n - 1].subs) {
         n++; /* include the rest of the aggregate */
     }
+    for (size_t i = 1; !l->consumer->options.sparse_batches && i < n; i++) {
+        n = v[i].offset > v[i - 1].offset + 1 ? i : n;
+    }
     return n;
 }
 
@@ -476,6 +494,7 @@ static bool request_tip(struct lease *l)
                                            .from_horizon = true,
                                            .stream_id = l->stream_id,
                                            .fresh = true,
+                                           .accepts = UNPACK_ACCEPTS,
                                            .previous_ms = l->previous_ms,
                                            .timeout_ms = TIP_MS};
     return l->tip != NULL ||
@@ -493,6 +512,35 @@ static bool wait_for_host(struct lease *l)
     return ms > 0;
 }
 
+/* Returns the number of absent offsets between the lease's position and `offset`. */
+static uint64_t count_absent(const struct lease *l, uint64_t offset)
+{
+    return offset - min_u64(offset, l->next.offset + l->unpacked.expired);
+}
+
+/* Passes the absent offsets after the last record, or has the host's program pass them. */
+static void pass_final_gap(struct lease *l)
+{
+    struct sluice_consumer *c = l->consumer;
+    struct consumer_unpacked *u = &l->unpacked;
+    l->previous_ms = u->end_ms;
+    if (c->host == NULL || !c->host->reports_gaps) {
+        if (u->expired > 0) {
+            consumer_report_expired(c, l, u->expired);
+        }
+        u->expired = 0;
+        consumer_checkpoint_pass_gap(l, u->end);
+        consumer_lease_schedule(l);
+    } else if (!wait_for_host(l)) {
+        l->records = (struct sluice_consumer_records){.millis_behind = u->millis_behind,
+                                                      .expired = u->expired,
+                                                      .absent = count_absent(l, u->end),
+                                                      .gap_end = u->end};
+        l->given = (struct sluice_consumer_position){.offset = u->end};
+        lease_run(l, STEP_PROCESS);
+    }
+}
+
 static void process_next(struct lease *l)
 {
     consumer_source_prefetch(l);
@@ -508,9 +556,12 @@ static void process_next(struct lease *l)
                                                       .v = u->v + u->at,
                                                       .millis_behind = u->millis_behind,
                                                       .expired = u->expired};
+        l->records.absent = count_absent(l, l->records.v[0].offset);
         l->given = position_after(&l->records.v[l->records.n - 1]);
         l->previous_ms = max_u64(l->previous_ms, l->records.v[l->records.n - 1].time_ms);
         lease_run(l, STEP_PROCESS);
+    } else if (l->unpacked.end > l->next.offset) {
+        pass_final_gap(l);
     } else if (l->source.closed && STAILQ_EMPTY(&l->source.chunks)) {
         lease_run(l, STEP_ENDED);
     } else if (idle_time_elapsed(l) && !request_tip(l)) {
@@ -557,6 +608,7 @@ static void lease_next(struct lease *l)
         if (l->restart) {
             l->restart = false;
             l->next = l->saved.position;
+            l->next_gap = l->done_gap;
         }
         if (!l->source.open) {
             consumer_source_open(l, l->next.offset);

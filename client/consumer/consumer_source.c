@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/lib/unpack.h"
+
 enum {
     BUFFER_BYTES_MIN = 64 << 10,
     BUFFER_BYTES_MAX = 8 << 20,
@@ -72,7 +74,8 @@ static void add_chunk(struct lease *l, uint8_t *data, size_t len, uint64_t from,
                                      .len = len,
                                      .offset = from,
                                      .millis_behind = millis_behind,
-                                     .expired = s->expired};
+                                     .expired = s->expired,
+                                     .previous_ms = s->previous_ms};
         STAILQ_INSERT_TAIL(&s->chunks, k, next);
         s->bytes += len;
         s->expired = 0;
@@ -115,6 +118,7 @@ static void start_fetch(struct lease *l)
         .previous_ms = s->previous_ms,
         .from_horizon = true,
         .extras = true,
+        .accepts = UNPACK_ACCEPTS,
         .stream_id = l->stream_id,
         .max_bytes = (uint32_t)min_u64(capacity, FETCH_BYTES_MAX),
         .wait_ms = s->fetch_once ? 0 : WAIT_MS,
@@ -205,6 +209,7 @@ static void subscribe(struct lease *l)
         .consumer = l->consumer->registered,
         .credit = s->bytes < capacity ? capacity - s->bytes : 1,
         .extras = true,
+        .accepts = UNPACK_ACCEPTS,
         .pushed = on_pushed,
         .ended = push_ended,
         .user = l,
@@ -284,6 +289,7 @@ void consumer_source_restart(struct lease *l, uint64_t offset, const char *err)
 {
     stop_reading(l);
     l->source.offset = offset;
+    l->source.expired = 0;
     l->source.previous_ms = l->previous_ms;
     l->source.closed = false;
     report_and_retry(l, SLUICE_E_CORRUPT, err);

@@ -104,13 +104,13 @@ static uint32_t add_batch(struct lease *l, const uint8_t *data, uint64_t from,
     }
     struct batch_record r;
     int got;
-    while ((got = batch_reader_next(&br, &r)) == 1) {
+    for (size_t i = 0; (got = batch_reader_next(&br, &r)) == 1; i++) {
         if (r.offset >= from) {
-            size_t i = r.offset - br.header.first_offset;
             add_stored(l, &r, br.header.time_ms, extras != NULL ? extras_or_null(&extras[i]) : NULL,
                        a);
         }
     }
+    u->end = batch_header_end(&br.header);
     return got < 0 ? 0 : len;
 }
 
@@ -151,10 +151,12 @@ bool consumer_unpack_next(struct lease *l)
         uint32_t len = add_batch(l, k->data + k->pos, k->offset, &a, &err);
         good = len > 0;
         k->pos += len;
+        u->end_ms = k->previous_ms;
     }
     aggregate_reader_deinit(&a);
     if (!good) { /* deliver none of it: reading again may give an intact copy */
         release_unpacked(l, true);
+        u->end = u->expired = 0;
         consumer_source_restart(l, l->next.offset, err);
         return false;
     }

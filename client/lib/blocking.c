@@ -486,8 +486,15 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
               shard_by_number); /* a child's number is above its parents' */
     }
     struct each_of e = {.each = each, .user = user};
+    char warning[sizeof s->message] = "";
     for (size_t i = 0; i < n && code == 0 && !e.stopped; i++) {
         code = sluice_get(s, stream, info->shards[i]->shard, from, each_record, &e);
+        if (s->message[0] != '\0') {
+            memcpy(warning, s->message, sizeof warning);
+        }
+    }
+    if (code == 0) {
+        memcpy(s->message, warning, sizeof warning);
     }
     protobuf_c_message_free_unpacked(answer, NULL);
     return code;

@@ -52,7 +52,7 @@ const char *batches_check(const uint8_t stream_id[16], uint32_t shard, uint64_t 
         if (h.shard != shard || memcmp(h.stream_id, stream_id, sizeof h.stream_id) != 0) {
             return "a batch of another shard was delivered";
         }
-        uint64_t end = h.first_offset + h.record_count;
+        uint64_t end = batch_header_end(&h);
         if (pos == 0 ? h.first_offset > at || end <= at : h.first_offset != at) {
             return "the offsets have a gap: a record would be skipped";
         }
@@ -226,6 +226,7 @@ static void fetch_pack(struct sluice_fetch *f)
     m.shared = f->options.shared;
     m.continued = f->options.continued;
     m.from_horizon = f->options.from_horizon;
+    m.accepts = f->options.accepts;
     m.mode = f->options.fresh ? SLUICE__READ_MODE__FRESH : SLUICE__READ_MODE__COMMITTED;
     f->packed = message_pack(&m.base, &f->request.packed_len);
     f->request.packed = f->packed;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "proto/compaction.h"
 #include "client/lib/partitions.h"
 #include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
@@ -183,6 +184,8 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
     s->wants_zstd = has_zstd_setting(info->topic);
     s->on_demand = info->on_demand;
     s->spread = info->spread;
+    s->never_expires = compaction_never_expires(reply);
+    s->hides_compacted = compaction_hides_records(reply);
     struct shard *shards = xcalloc(info->n_shards + 1, sizeof *shards);
     for (size_t i = 0; i < info->n_shards; i++) {
         const Sluice__ShardInfo *from = info->shards[i];

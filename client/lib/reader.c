@@ -3,14 +3,17 @@
  *   MAP -> (no_follow: END, asks where the shard ends now) -> POSITION -> FETCH <-> deliver -> ... -> ENDED
  *
  * The next fetches are sent as soon as the present answer tells where it ends, before its records have arrived, so that the node
- * works while they travel and the caller takes them. Should they be damaged, those are cancelled. Offsets must continue: an answer
- * that would skip a record is damage and is never delivered. What may get better elsewhere (a lagging, stale or damaged replica,
+ * works while they travel and the caller takes them. Should they be damaged, those are cancelled. The batches must cover every
+ * offset, with a record or as absent: an answer that would skip a record is damage and is never
+ * delivered. What may get better elsewhere (a lagging, stale or damaged replica,
  * a dead node) is tried at the other replicas at the same offset. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
+#include "client/lib/compacted.h"
 #include "client/lib/unpack.h"
+#include "proto/util/lower_bound.h"
 
 enum {
     ASKS = 3,
@@ -56,12 +59,15 @@ struct sluice_reader {
     uint64_t good_ns;        /* last success, by client_now_ns() */
     bool waiting; /* the timer runs: nothing is asked before */
     bool paused, caught_up, delivering, closing, closed_shard, starting, answered;
+    const char *warning;     /* of records that the nodes cannot serve, or NULL */
     uint32_t *children;
     size_t n_children;
     STAILQ_HEAD(, chunk) chunks;
     unsigned n_chunks;
     unsigned map_tries;      /* maps that did not have the shard */
     struct unpacker unpacker;
+    struct sluice_records rest; /* the undelivered records of the unpacked batch */
+    uint32_t batch_len;         /* of that batch */
     struct env_timer timer;
     uint64_t due_ns;         /* when it was to run */
     struct env_task task;
@@ -178,6 +184,7 @@ static void pack(struct ask *q)
         m.previous_ms = q == r->ask && !position_is_checked(r) ? r->previous_ms : 0;
         m.max_bytes = q->max_bytes = r->max_bytes;
         m.max_records = r->options.max_records;
+        m.accepts = UNPACK_ACCEPTS;
         m.wait_ms = r->options.no_follow || !r->answered ? 0 : r->options.wait_ms; /* the first answer tells how far the shard goes: at once */
         m.mode = r->options.fresh ? SLUICE__READ_MODE__FRESH : SLUICE__READ_MODE__COMMITTED;
         /* A bound saves the pass that measures the message: a number takes at most 12 bytes. */
@@ -195,6 +202,7 @@ static void pack(struct ask *q)
         m.kind = r->state == READER_END ? SLUICE__POSITION__KIND__LATEST : (Sluice__Position__Kind)r->position.kind;
         if (r->state == READER_POSITION) {
             m.time_ms = r->position.time_ms;
+            m.accepts = BATCH_ACCEPTS_SPARSE;
             if (r->sequence != NULL) {
                 m.sequence = r->sequence;
             }
@@ -269,25 +277,43 @@ static void reader_fetch_more(struct sluice_reader *r)
 
 /* ---- delivering ------------------------------------------------------------------------------------------------------------ */
 
-/* One batch. False: the reader has ended. */
+/* Removes the first run of consecutive offsets from `rest`, and returns it. */
+static struct sluice_records take_run(struct sluice_records *rest)
+{
+    struct sluice_records run = *rest;
+    run.n = LOWER_BOUND(i, rest->n, rest->v[i].offset - rest->v[0].offset == i);
+    rest->n -= run.n;
+    rest->v += run.n;
+    rest->extras = rest->extras != NULL ? rest->extras + run.n : NULL;
+    return run;
+}
+
+/* Delivers the next consecutive records of a batch. Returns false if the reader has ended. */
 static bool deliver_batch(struct sluice_reader *r, struct chunk *k)
 {
-    struct sluice_records records = {.shard = r->shard, .shard_created_s = k->shard_created_s, .millis_behind = k->millis_behind};
-    uint32_t len; /* checked when the answer came, as the checksum was */
-    const char *why = "";
-    int code = unpack_batch(&r->unpacker, k->data + k->pos, r->next_offset, r->options.no_follow ? r->until : UINT64_MAX, &records, &len, &why);
-    if (code != 0) {
-        reader_end(r, code, why);
-        return false;
+    uint64_t until = r->options.no_follow ? r->until : UINT64_MAX;
+    if (r->rest.n == 0) {
+        r->rest = (struct sluice_records){.shard = r->shard,
+                                          .shard_created_s = k->shard_created_s,
+                                          .millis_behind = k->millis_behind};
+        const char *err = "";
+        int code = unpack_batch(&r->unpacker, k->data + k->pos, r->next_offset, until, &r->rest,
+                                &r->batch_len, &err);
+        if (code != 0) {
+            reader_end(r, code, err);
+            return false;
+        }
     }
-    k->pos += len;
-    if (records.n == 0) {
-        return true;
+    if (r->rest.n > 0) {
+        const struct sluice_records run = take_run(&r->rest);
+        r->next_offset = run.v[0].offset + run.n;
+        r->caught_up = false;
+        r->options.records(r, &run, r->options.user);
     }
-    sluice_assert(records.v[0].offset == r->next_offset);
-    r->next_offset += records.n;
-    r->caught_up = false;
-    r->options.records(r, &records, r->options.user);
+    if (r->rest.n == 0) {
+        k->pos += r->batch_len;
+        r->next_offset = max_u64(r->next_offset, min_u64(r->unpacker.end, until));
+    }
     return r->state != READER_ENDED;
 }
 
@@ -323,7 +349,7 @@ static void deliver(struct sluice_reader *r)
     }
     bool all = STAILQ_EMPTY(&r->chunks) && r->next_offset == r->fetch_offset;
     if ((r->options.no_follow && r->next_offset >= r->until) || (all && r->closed_shard)) {
-        reader_end(r, 0, "");
+        reader_end(r, 0, r->warning != NULL ? r->warning : "");
         return;
     }
     reader_fetch_more(r);
@@ -447,6 +473,9 @@ static void take_position(struct sluice_reader *r, const struct answer *a)
     }
     uint64_t offset = m->offset;
     r->previous_ms = m->previous_ms;
+    if (r->state == READER_POSITION) {
+        r->warning = compacted_get_warning(r->stream, r->position.kind, m);
+    }
     sluice__position_reply__free_unpacked(m, NULL);
     r->failures = 0;
     r->good_ns = client_now_ns(r->client);
@@ -532,6 +561,25 @@ static void reader_step(struct sluice_reader *r)
     }
 }
 
+/* Ends the reader of a shard that has left the map because compaction has removed all of its
+ * records. Nothing is lost, and its children follow. */
+static void reader_end_superseded(struct sluice_reader *r)
+{
+    const struct stream *s = r->stream;
+    r->children = xmalloc((s->n_shards + 1) * sizeof *r->children);
+    for (const struct shard *child = s->shards; child < s->shards + s->n_shards; child++) {
+        for (uint32_t i = 0; i < child->n_parents; i++) {
+            if (child->parents[i] == r->shard) {
+                r->children[r->n_children++] = child->id;
+                break;
+            }
+        }
+    }
+    r->closed_shard = true;
+    r->next_offset = r->fetch_offset;
+    reader_end(r, 0, "");
+}
+
 static void reader_map_changed(struct stream_watch *w, int code, const char *message)
 {
     struct sluice_reader *r = container_of(w, struct sluice_reader, watch);
@@ -555,6 +603,9 @@ static void reader_map_changed(struct stream_watch *w, int code, const char *mes
         reader_end(r, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
     } else if (stream_shard(r->stream, r->shard) == NULL && r->rewinds != r->stream->rewinds) {
         reader_end(r, SLUICE_E_REWOUND, SHARD_REWOUND_MESSAGE);
+    } else if (stream_shard(r->stream, r->shard) == NULL && !r->closed_shard &&
+               r->stream->never_expires) {
+        reader_end_superseded(r);
     } else if (stream_shard(r->stream, r->shard) == NULL && !r->closed_shard) {
         reader_end(r, SLUICE_E_EXPIRED, "the shard expired before it was read to its end");
     }

@@ -444,6 +444,7 @@ static void pack(struct sluice_subscription *s)
         m.shard = s->shard;
         m.kind = (Sluice__Position__Kind)s->position.kind;
         m.time_ms = s->position.time_ms;
+        m.accepts = s->options.accepts;
         if (s->sequence != NULL) {
             m.sequence = s->sequence;
         }
@@ -464,6 +465,7 @@ static void pack(struct sluice_subscription *s)
         m.subscriber = (ProtobufCBinaryData){.len = sizeof s->subscriber, .data = s->subscriber};
         m.resumed = s->perhaps;
         m.heartbeat_ms = s->options.heartbeat_ms;
+        m.accepts = s->options.accepts;
         s->debt = s->unread >= s->options.credit ? s->unread + 1 - s->options.credit : 0;
         s->to_tell = 0;
         s->packed = message_pack(&m.base, &s->request.packed_len);

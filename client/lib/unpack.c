@@ -52,10 +52,11 @@ int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_
         *why = "out of memory for the records of a batch";
         return SLUICE_E_MEMORY;
     }
-    size_t n = 0;
+    size_t n = 0, before = 0;
     struct batch_record rec;
     int got;
     while ((got = batch_reader_next(&br, &rec)) == 1) {
+        before += rec.offset < from;
         if (rec.offset >= from && rec.offset < until) {
             u->v[n++] = rec;
         }
@@ -72,8 +73,9 @@ int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_
             *why = "a batch's extras are malformed";
             return SLUICE_E_CORRUPT;
         }
-        out->extras = u->extras + (u->v[0].offset - br.header.first_offset);
+        out->extras = u->extras + before;
     }
+    u->end = batch_header_end(&br.header);
     out->time_ms = br.header.time_ms;
     out->n = n;
     out->v = u->v;

@@ -77,6 +77,7 @@ static struct sluice_transform *transform_new(const struct sluice_transform_opti
     t->initialize = o->consumer.initialize;
     t->options.consumer.initialize = transform_initialize;
     t->options.consumer.process_records = transform_process;
+    t->options.consumer.sparse_batches |= o->process != NULL; /* it does not see the batches */
     t->more = more != NULL ? *more : (struct transform_more){0};
     t->names = xstrdup(o->target);
     for (char *rest = t->names, *one; (one = strsep(&rest, ",")) != NULL;) {

@@ -85,6 +85,16 @@ uint64_t job_retention_ms(const struct job *j)
     return atomic_load(&j->retention_ms);
 }
 
+bool job_source_is_compacted(const struct job *j)
+{
+    return atomic_load(&j->source_is_compacted);
+}
+
+bool job_source_never_expires(const struct job *j)
+{
+    return atomic_load(&j->source_never_expires);
+}
+
 unsigned job_get_cluster_level(const struct job *j)
 {
     return atomic_load(&j->feature_level);
@@ -159,11 +169,11 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char err[ERR_M
 }
 
 /* A mapping discards failed records of this age, which compaction may not have removed yet. */
-static uint64_t source_retention_ms(const struct job *j, const Sluice__StreamInfo *s)
+static uint64_t source_retention_ms(const struct job *j, const Sluice__StreamReply *r)
 {
     return j->kind->kind == SLUICE__JOB_KIND__MAPPING
-               ? retention_period_ms(s->retention_ms, s->retention_hours)
-               : compaction_readable_ms(s);
+               ? retention_period_ms(r->stream->retention_ms, r->stream->retention_hours)
+               : compaction_readable_ms(r);
 }
 
 /* Checks that `stream` exists and can be described, and lowers *retention_ms (0: unset) to its
@@ -177,7 +187,11 @@ static int check_source_stream(struct job *j, const char *stream, uint64_t *rete
     int code = job_request(j, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code == 0) {
         const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply.message;
-        uint64_t ms = r->stream != NULL ? source_retention_ms(j, r->stream) : 0;
+        uint64_t ms = r->stream != NULL ? source_retention_ms(j, r) : 0;
+        if (r->stream != NULL) {
+            atomic_store(&j->source_is_compacted, compaction_leaves_gaps(r));
+            atomic_store(&j->source_never_expires, compaction_never_expires(r));
+        }
         *retention_ms = *retention_ms == 0 ? ms : min_u64(*retention_ms, ms);
         protobuf_c_message_free_unpacked(reply.message, NULL);
         return 0;
@@ -209,6 +223,17 @@ static void check_source_streams(struct job *j, const Sluice__JobInfo *job, int 
                    (code == 0 || code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED))) {
         report_job_state(j, code == 0 ? NULL : err);
         *last_code = code;
+    }
+}
+
+/* A delivery must know before its first batch whether its source is compacted. A failure is left to
+ * check_source_streams(). */
+static void check_compaction(struct job *j, const Sluice__JobInfo *job)
+{
+    uint64_t retention_ms = 0;
+    char ignored[ERR_MAX];
+    if (job->delivery != NULL && job->stream[0] != '\0') {
+        check_source_stream(j, job->stream, &retention_ms, ignored);
     }
 }
 
@@ -352,6 +377,7 @@ static void job_step_start(struct job *j)
         err_set(err, "cannot save its configuration with its checkpoints");
     } else if (r->task != NULL) {
         adopt_credentials(j, r->task);
+        check_compaction(j, r->task->job);
         r->running = j->kind->start(j, r->task, err);
     }
     if (r->running == NULL) {

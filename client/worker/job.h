@@ -113,9 +113,10 @@ struct memory *job_memory(struct job *j);
 /* Returns the shortest retention of the job's source streams, or 0 if it is not known yet.
  * Thread-safe. */
 uint64_t job_retention_ms(const struct job *j);
-/* Returns true if compaction can remove records of a source stream between two reads. */
+/* For a job with one source stream. Returns true if compaction can remove records between two
+ * reads. Thread-safe. */
 bool job_source_is_compacted(const struct job *j);
-/* Returns true if a source stream keeps its live records beyond its retention period. */
+/* Returns true if that stream keeps its live records beyond its retention period. Thread-safe. */
 bool job_source_never_expires(const struct job *j);
 /* Returns the cluster's feature level, as last seen; 0 below level 14. Thread-safe. */
 unsigned job_get_cluster_level(const struct job *j);

@@ -176,7 +176,8 @@ static void take_seat(struct seat *t)
     struct subscriber *u = xcalloc(1, sizeof *u);
     *u = (struct subscriber){.seat = t, .session = ++a->sessions, .next = t->list, .offset = t->offset, .begun = t->begun, .last_read = now(a)};
     struct sluice_subscription_options o = {.consumer = names[t->consumer], .heartbeat_ms = HEARTBEAT_MS, .credit = t->consumer == SLOW ? CREDIT_SMALL : 0,
-                                            .started = on_started, .pushed = on_pushed, .ended = on_ended, .user = u};
+                                            .started = on_started, .pushed = on_pushed, .ended = on_ended, .user = u,
+                                            .accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD};
     struct sluice_position from = {.kind = t->begun ? SLUICE_AT_OFFSET : SLUICE_TRIM_HORIZON, .offset = t->offset};
     t->list = u;
     sluice_assert(sluice_subscription_open(a->client, "s", t->shard, &from, &o, &u->subscription) == 0);

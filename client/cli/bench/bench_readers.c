@@ -77,7 +77,8 @@ static int open_one(struct bench *b, struct bench_reading *g, struct bench_reade
         return sluice_reader_open(g->clients[r->consumer], b->stream, shard, from, &o, &r->reader);
     }
     const struct sluice_subscription_options o = {.consumer_id = g->push->ids[r->consumer], .map_version = g->push->map_version, .timeout_ms = 60000,
-                                                  .credit = g->credit, .pushed = pushed, .ended = push_ended, .user = r};
+                                                  .credit = g->credit, .pushed = pushed, .ended = push_ended, .user = r,
+                                                  .accepts = UNPACK_ACCEPTS};
     return sluice_subscription_open(g->clients[r->consumer], b->stream, shard, from, &o, &r->subscription);
 }
 

@@ -107,6 +107,7 @@ static int run_consume(struct cli *c)
                                             c->program != NULL ? lines_process : print_records,
                                         .trouble = consume_on_error,
                                         .user = &m,
+                                        .sparse_batches = true,
                                         .push = cli_flag(c, "push"),
                                         .worker = cli_value(c, "worker"),
                                         .client = &client};

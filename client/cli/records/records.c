@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "client/cli/streams/stream_compaction.h"
+#include "proto/compaction.h"
 #include "client/common/moment.h"
 #include "proto/jobs/option.h"
 
@@ -254,6 +254,14 @@ static bool reopen_parents(struct records *g, struct records_shard *s)
     return any;
 }
 
+static void warn_of_omission(struct records *g, const char *warning)
+{
+    if (!g->warned && warning[0] != '\0') {
+        g->warned = true;
+        fprintf(stderr, "sluice: warning: %s\n", warning);
+    }
+}
+
 void records_ended(struct records_shard *s, const struct sluice_read_end *end)
 {
     struct records *g = s->all;
@@ -264,6 +272,7 @@ void records_ended(struct records_shard *s, const struct sluice_read_end *end)
         fail(g, end->code, end->message, s, end->next_offset);
         return;
     }
+    warn_of_omission(g, end->code == 0 ? end->message : "");
     add_children(g, end);
     start_ready(g); /* before the parent ends, so that its children hold the others up */
     merge_source_end(g->merge, s->source);
@@ -446,9 +455,8 @@ int records_run(struct records *g)
     if (g->from.kind == SLUICE_LATEST) {
         g->from.time_ms = env_wall_ms(g->cli->env); /* for resume_ms */
         cli_ask_ends(g->cli, reply->stream);
-    } else if (stream_is_compacted(reply->stream)) {
-        fputs("sluice: warning: this omits the records that have been compacted, which only Kafka "
-              "clients can read\n", stderr);
+    } else if (compaction_hides_records(reply)) {
+        warn_of_omission(g, COMPACTED_HIDDEN_WARNING);
     }
     g->merge = merge_open();
     records_out_open(&g->out, g->out.json);

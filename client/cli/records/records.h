@@ -50,6 +50,7 @@ struct records {
     uint64_t limit, given;
     bool direct;            /* one shard, nothing to merge */
     bool asking;            /* for the map */
+    bool warned;            /* that compacted records are omitted */
     bool done;
     int status;
     int failed_code;        /* 0, or why it ended: told when the loop has ended */

@@ -171,7 +171,8 @@ static int subscribe(struct tail_shard *t, const struct sluice_position *from)
     const struct records *g = t->shard->all;
     const struct tail *all = g->user;
     const struct sluice_subscription_options o = {.consumer = all->consumer, .consumer_id = all->consumer_id, .map_version = all->map_version, .started = started, .pushed = pushed,
-                                                  .ended = ended, .user = t, .extras = true};
+                                                  .ended = ended, .user = t, .extras = true,
+                                                  .accepts = UNPACK_ACCEPTS};
     return sluice_subscription_open(g->cli->client, g->cli->words[0], t->shard->shard, from, &o, &t->subscription);
 }
 

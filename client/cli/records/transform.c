@@ -200,6 +200,7 @@ static int run_transform(struct cli *c)
                                                       .streams = c->words[1],
                                                       .trouble = consume_on_error,
                                                       .user = &t,
+                                                      .sparse_batches = true,
                                                       .push = cli_flag(c, "push"),
                                                       .worker = cli_value(c, "worker"),
                                                       .client = &client},

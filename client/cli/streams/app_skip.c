@@ -39,8 +39,11 @@ static uint64_t parse_loss_end(const char *message)
  * be read. Returns the exit status. */
 static int probe_offset(struct cli *c, const Sluice__LeaseId *id, uint64_t offset, uint64_t *end)
 {
-    const struct sluice_fetch_options o = {
-        .offset = offset, .from_horizon = true, .stream_id = id->stream_id.data, .max_records = 1};
+    const struct sluice_fetch_options o = {.offset = offset,
+                                           .from_horizon = true,
+                                           .stream_id = id->stream_id.data,
+                                           .max_records = 1,
+                                           .accepts = BATCH_ACCEPTS_SPARSE};
     struct offset_probe p = {.env = c->env};
     int code = sluice_fetch(c->client, id->stream, id->shard, &o, on_probed, &p, NULL);
     sluice_assert(code == 0);

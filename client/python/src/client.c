@@ -356,7 +356,9 @@ static PyObject *client_read(PyObject *self, PyObject *args)
         return NULL;
     }
     if (code == 0) {
-        return Py_NewRef(Py_None);
+        const char *warning = sluice_message(s);
+        bool raised = warning[0] != '\0' && PyErr_WarnEx(PyExc_RuntimeWarning, warning, 1) < 0;
+        return raised ? NULL : Py_NewRef(Py_None);
     }
     /* "not found" may refer to the shard, so do not blame the stream */
     return shard < 0 ? raise_stream_error(s, stream, code) : native_raise(code, sluice_message(s));

@@ -233,7 +233,8 @@ static PyObject *consumer_start(PyObject *self, PyObject *args)
                                         .shard_ended = shard_ended,
                                         .shutdown_requested = shutdown_requested,
                                         .trouble = on_error,
-                                        .ended = on_ended};
+                                        .ended = on_ended,
+                                        .sparse_batches = true};
     if (!PyArg_ParseTuple(args, "OzssO!iIpKIIIIzz", &handler, &endpoints, &o.application,
                           &o.streams, &PyTuple_Type, &position, &checkpoints, &o.checkpoint_ms,
                           &push, &prefetch, &o.records_max, &o.leases_max, &o.lease_ms, &o.threads,

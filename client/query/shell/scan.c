@@ -81,7 +81,8 @@ static void on_ended(struct sluice_reader *r, const struct sluice_read_end *end,
     struct shard_reader *x = user;
     x->ended = true;
     x->code = end->code;
-    err_set(x->err, "%s", end->message[0] != '\0' ? end->message : sluice_error_text(end->code));
+    bool described = end->code == 0 || end->message[0] != '\0';
+    err_set(x->err, "%s", described ? end->message : sluice_error_text(end->code));
     env_stop(sluice_env(x->s));
 }
 

@@ -28,7 +28,8 @@ struct scan_options {
  * different threads. Returns 0 or a SLUICE_E_ code. */
 int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reader **out);
 /* Waits for the next batch of rows, which are valid until the next call. Returns their number, 0 at
- * the end, or -1 on failure; *err is then valid until scan_close(). */
+ * the end, or -1 on failure; *err is then valid until scan_close(). At the end, it is "" or a
+ * warning of omitted records. */
 int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const char **err);
 /* for sequence numbers; valid after the first batch */
 uint64_t scan_shard_created_s(const struct shard_reader *x);

@@ -228,6 +228,15 @@ static bool next_shard(struct stream_scan_local *o, struct stream_scan_global *a
     return code == 0;
 }
 
+static void note_omitted(const struct stream_bind_data *b, const char *warning)
+{
+    if (warning[0] != '\0') {
+        pthread_mutex_lock(&b->streams->lock);
+        err_set(b->table->omitted, "%s", warning);
+        pthread_mutex_unlock(&b->streams->lock);
+    }
+}
+
 /* Makes at least one unread row available, moving on to the next batch or shard as needed. Returns
  * false at the end, or on failure, which fills err. */
 static bool more_rows(struct stream_scan_local *o, struct stream_scan_global *all,
@@ -248,6 +257,7 @@ static bool more_rows(struct stream_scan_local *o, struct stream_scan_global *al
         }
         if (o->n == 0) {
             o->shard->reached = scan_next_offset(o->scan);
+            note_omitted(o->bind_data, scan_err);
             scan_close(o->scan);
             o->scan = NULL;
         }

@@ -10,6 +10,7 @@
 #include "client/query/shell/scan.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/compaction.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 
@@ -126,8 +127,7 @@ static int refresh_stream_info(struct streams *s, struct sluice *handle, struct 
     free(t->shards);
     t->shards = now;
     t->n_shards = info->n_shards;
-    t->compacted =
-        info->topic != NULL && info->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+    t->has_gaps = compaction_leaves_gaps((Sluice__StreamReply *)reply);
     bool ok = update_declared(s, t, info, err);
     protobuf_c_message_free_unpacked(reply, NULL);
     return ok ? 0 : SLUICE_E_INTERNAL;
@@ -160,11 +160,15 @@ static int sample_shards(struct sluice *handle, struct stream_table *t, uint64_t
                                  .shard = t->shards[i].shard,
                                  .open = t->shards[i].open,
                                  .until_ms = UINT64_MAX,
-                                 .from = {.kind = SLUICE_AT_OFFSET}};
+                                 .from = {.kind = SLUICE_TRIM_HORIZON}};
         struct shard_reader *x;
         const struct scan_row *rows;
         const char *scan_err;
-        int code = find_sample_offset(handle, t->name, o.shard, each, &o.from.offset);
+        int code = 0;
+        if (each != UINT64_MAX) {
+            o.from.kind = SLUICE_AT_OFFSET;
+            code = find_sample_offset(handle, t->name, o.shard, each, &o.from.offset);
+        }
         code = code == 0 ? scan_open(handle, &o, &x) : code;
         if (code != 0) {
             format_stream_error(handle, t->name, code, err);
@@ -189,7 +193,8 @@ static int sample_shards(struct sluice *handle, struct stream_table *t, uint64_t
 static int sample_records(struct sluice *handle, struct stream_table *t, char err[ERR_MAX])
 {
     int code = sample_shards(handle, t, SAMPLE_RECORDS / max_u64(t->n_shards, 1) + 1, err);
-    if (code == 0 && !t->has_records) { /* the newest may all be delete records, which are empty */
+    /* The newest offsets may all be absent, or have delete records, which are empty. */
+    if (code == 0 && (!t->has_records || t->has_gaps)) {
         code = sample_shards(handle, t, UINT64_MAX, err);
     }
     t->sampled |= code == 0;
@@ -200,7 +205,7 @@ static int sample_records(struct sluice *handle, struct stream_table *t, char er
 
 static void clear_warnings(struct stream_table *t)
 {
-    t->misfit[0] = '\0';
+    t->misfit[0] = t->omitted[0] = '\0';
     t->has_other_members = false;
     fields_free(&t->other_fields);
 }
@@ -353,11 +358,9 @@ void streams_get_mismatch(const struct streams *s, char err[ERR_MAX])
     err[0] = '\0';
     for (size_t i = 0; i < s->n_tables; i++) {
         const struct stream_table *t = s->tables[i];
-        if (t->used && t->compacted) {
-            err_append(err,
-                       "%sstream %s is compacted: the result omits its compacted records, which "
-                       "only Kafka clients can read",
-                       err[0] != '\0' ? "\n" : "", t->name);
+        if (t->used && t->omitted[0] != '\0') {
+            err_append(err, "%sstream %s is compacted: %s", err[0] != '\0' ? "\n" : "", t->name,
+                       t->omitted);
         }
         if (t->used && t->misfit[0] != '\0') {
             err_append(err, "%sstream %s has %s", err[0] != '\0' ? "\n" : "", t->name, t->misfit);

@@ -36,7 +36,8 @@ struct stream_table {
      * other_fields has the members of those records. */
     bool has_other_members;
     struct fields other_fields;
-    bool compacted;
+    bool has_gaps;             /* compaction leaves absent offsets */
+    char omitted[ERR_MAX];     /* the last statement's warning of compacted records; "" if none */
     bool sampled, has_records; /* the newest records have been sampled; the sample was not empty */
     struct stream_shard {
         uint32_t shard;

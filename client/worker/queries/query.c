@@ -95,7 +95,7 @@ static bool read_shard_info(const Sluice__StreamReply *r, const struct sluice_co
             out->task.created_s = one->created_s;
             out->closed = !one->open;
             out->ended_ms = one->ended_ms;
-            out->retention_ms = compaction_readable_ms(info);
+            out->retention_ms = compaction_readable_ms(r);
             return true;
         }
     }
@@ -384,6 +384,7 @@ static int transform_begin(void *arg)
                      .idle_ms = q->update != NULL ? UPDATE_IDLE_MS : IDLE_MS,
                      /* never warn about slow callbacks; `describe` shows what is waiting */
                      .patience_ms = UINT32_MAX,
+                     .sparse_batches = true,
                      .trouble = log_consumer_error,
                      .ended = job_on_consumer_ended},
         .target = q->names,

@@ -63,6 +63,14 @@ static inline struct fake_shard *fake_shard(struct fake *f, uint32_t id)
     return id < FAKE_SHARDS && f->shards[id].exists ? &f->shards[id] : NULL;
 }
 
+/* Returns the number of offsets that a batch covers. */
+static inline uint64_t fake_batch_span(const uint8_t *batch)
+{
+    struct batch_header h;
+    assert_int_equal(batch_header_decode(&h, batch, get_u32(batch + 4), false, NULL), 0);
+    return batch_header_end(&h) - h.first_offset;
+}
+
 /* Appends a batch as the leader would. */
 static inline uint64_t fake_append(struct fake *f, struct fake_shard *s, const void *batch, size_t n, uint32_t count)
 {
@@ -183,7 +191,7 @@ static inline uint64_t fake_reach(const struct fake_shard *s, uint64_t at, size_
 {
     size_t len = 0;
     for (unsigned b = 0; b < s->n_batches && (len == 0 || len < max_bytes); b++) {
-        uint64_t end = get_u64(s->batches[b].data + 16) + get_u32(s->batches[b].data + 24);
+        uint64_t end = get_u64(s->batches[b].data + 16) + fake_batch_span(s->batches[b].data);
         if (end > at) {
             len += s->batches[b].len;
             at = end;
@@ -203,7 +211,7 @@ static inline bool fake_fetch_answer(struct fake_conn *c, unsigned i, bool final
     size_t len = 0, capacity = 0;
     for (unsigned b = 0; b < s->n_batches && (len == 0 || len < c->polls[i].max_bytes); b++) {
         uint64_t first = get_u64(s->batches[b].data + 16);
-        uint64_t count = get_u32(s->batches[b].data + 24);
+        uint64_t count = fake_batch_span(s->batches[b].data);
         if (first + count <= at || first < s->horizon || (s->gap_at != 0 && first == s->gap_at)) {
             continue;
         }
@@ -249,6 +257,7 @@ static inline void fake_fetch(struct fake_conn *c, const struct frame *f)
     } else if (m->shared && s->leader != c->node->id) {
         fake_error(c, f->correlation, SLUICE_E_NOT_LEADER, c->node->fake->hide_leader ? 0 : s->leader);
     } else {
+        assert_true(!s->sparse || (m->accepts & BATCH_ACCEPTS_SPARSE) != 0);
         c->polls[i].waiting = true;
         c->polls[i].correlation = f->correlation;
         c->polls[i].shard = m->shard;
@@ -268,6 +277,9 @@ static inline void fake_position(struct fake_conn *c, const struct frame *f)
     struct seqno q;
     r.first_offset = s->horizon;
     r.end_offset = s->end;
+    r.orphaned = c->node->fake->orphaned;
+    assert_true(!s->sparse || m->kind == SLUICE__POSITION__KIND__LATEST ||
+                (m->accepts & BATCH_ACCEPTS_SPARSE) != 0);
     r.offset = m->kind == SLUICE__POSITION__KIND__TRIM_HORIZON ? s->horizon : s->end;
     if (m->kind == SLUICE__POSITION__KIND__AT_SEQUENCE || m->kind == SLUICE__POSITION__KIND__AFTER_SEQUENCE) {
         assert_true(seqno_parse(m->sequence, &q));
@@ -321,6 +333,12 @@ static inline void fake_describe(struct fake_conn *c, const struct frame *f, uin
     info.id = (ProtobufCBinaryData){16, gone ? former : k->stream_id};
     info.status = SLUICE__STREAM_INFO__STATUS__ACTIVE;
     info.on_demand = info.spread = k->spread;
+    Sluice__TopicSettings topic = SLUICE__TOPIC_SETTINGS__INIT;
+    if (k->compacted_at_level != 0) {
+        topic.cleanup = SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
+        info.topic = &topic;
+        r.feature_level = k->compacted_at_level;
+    }
     bool old = k->old_maps > 0;
     k->old_maps -= old;
     info.map_version = old || gone ? 1 : k->map_version;

@@ -44,6 +44,7 @@ struct fake_shard {
     uint32_t parent, children[2];
     unsigned n_children;
     bool has_parent;
+    bool sparse;     /* it has sparse batches, which every reader must announce */
     uint64_t gap_at; /* fetches skip the batch at this offset, to simulate damage; 0 for none */
 };
 
@@ -97,6 +98,9 @@ struct fake {
     uint8_t stream_id[16];
     bool exists;
     bool spread; /* the stream has distribution AUTO */
+    /* the stream is compacted, and the cluster has this feature level; 0: it is not compacted */
+    uint32_t compacted_at_level;
+    uint64_t orphaned; /* as in PositionReply */
     /* lanes per node, assigned round robin to connections and by number to shards; 0 if not
      * reported */
     uint32_t n_lanes;

@@ -131,7 +131,7 @@ static inline void fake_push_one(struct fake_push *p, struct fake_sub *u)
         return;
     }
     for (unsigned b = 0; b < s->n_batches && (int64_t)len < u->credit && (p->batches == 0 || n < p->batches); b++) {
-        uint64_t first = get_u64(s->batches[b].data + 16), count = get_u32(s->batches[b].data + 24);
+        uint64_t first = get_u64(s->batches[b].data + 16), count = fake_batch_span(s->batches[b].data);
         if (first + count <= u->offset) {
             continue;
         }
@@ -226,6 +226,7 @@ static inline void fake_subscribe(struct fake_push *p, struct fake_conn *c, cons
     } else if (m->offset < s->horizon) {
         fake_error(c, f->correlation, SLUICE_E_EXPIRED, 0);
     } else {
+        assert_true(!s->sparse || (m->accepts & BATCH_ACCEPTS_SPARSE) != 0);
         struct fake_sub *u = p->subs;
         while (u->conn != NULL) {
             assert_true(++u < p->subs + FAKE_SUBS);
