@@ -100,6 +100,11 @@ static uint64_t ops_retention_ms(void *user)
     return job_retention_ms(((struct delivery_lease *)user)->running->job);
 }
 
+static bool ops_is_compacted(void *user)
+{
+    return job_source_is_compacted(((struct delivery_lease *)user)->running->job);
+}
+
 static const struct delivery *ops_earlier(void *user, uint64_t version)
 {
     return earlier_open(((struct delivery_lease *)user)->running, version);
@@ -145,6 +150,7 @@ static int initialize(struct sluice_consumer_shard *s,
                                            .now_ms = ops_now_ms,
                                            .wall_ms = ops_wall_ms,
                                            .retention_ms = ops_retention_ms,
+                                           .is_compacted = ops_is_compacted,
                                            .earlier = ops_earlier,
                                            .log = ops_log,
                                            .user = h,
@@ -425,6 +431,7 @@ static int delivery_open_consumer(void *arg)
                                         .prefetch_bytes = PREFETCH_BYTES,
                                         .idle_ms = IDLE_MS,
                                         .keep_aggregates = m->keep_aggregates,
+                                        .sparse_batches = true,
                                         .trouble = log_consumer_error,
                                         .ended = job_on_consumer_ended};
     if (m->start != NULL) {

@@ -7,6 +7,7 @@
 
 #include "client/worker/delivery/compress.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/write_intent.h"
 #include "proto/base.h"
 #include "proto/crypt.h"
 #include "proto/error.h"
@@ -51,10 +52,9 @@ static uint64_t get_position_in_record(const struct sink_record *r)
     return (uint64_t)r->part << 32 | r->sub;
 }
 
-void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
-                           char id[HTTP_REQUEST_ID_SIZE])
+static void derive_id(const struct sink_batch *b, const struct sink_record *first,
+                      const struct sink_record *last, size_t n, char id[HTTP_REQUEST_ID_SIZE])
 {
-    const struct sink_record *first = &b->v[from], *last = &b->v[from + n - 1];
     const uint64_t numbers[] = {b->shard,
                                 b->created_s,
                                 b->planned_ms,
@@ -68,6 +68,32 @@ void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
                                         {b->stream, strlen(b->stream) + 1},
                                         {numbers, sizeof numbers}};
     http_endpoint_derive_uuid(parts, ARRAY_LEN(parts), id);
+}
+
+static struct sink_record make_position(struct sluice_consumer_position p)
+{
+    return (struct sink_record){.offset = p.offset, .sub = p.sub};
+}
+
+void http_endpoint_make_batch_id(const struct sink_batch *b, char id[HTTP_REQUEST_ID_SIZE])
+{
+    if (b->naming == NULL) {
+        derive_id(b, &b->v[b->n - 1], &b->v[b->n - 1], 1, id);
+        return;
+    }
+    const struct sink_record first = make_position(b->naming->first);
+    const struct sink_record last = make_position(b->naming->last);
+    derive_id(b, &first, &last, 0, id);
+}
+
+void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
+                           char id[HTTP_REQUEST_ID_SIZE])
+{
+    if (b->naming != NULL && !b->split) {
+        http_endpoint_make_batch_id(b, id);
+    } else {
+        derive_id(b, &b->v[from], &b->v[from + n - 1], n, id);
+    }
 }
 
 void http_endpoint_derive_uuid(const struct crypt_bytes *parts, size_t n,

@@ -25,6 +25,8 @@ void http_endpoint_close(struct http_endpoint *e);
  * same id, even from another worker. */
 void http_endpoint_make_id(const struct sink_batch *b, size_t from, size_t n,
                            char id[HTTP_REQUEST_ID_SIZE]);
+/* Writes an id of the whole batch, which stays the same when its first records are done. */
+void http_endpoint_make_batch_id(const struct sink_batch *b, char id[HTTP_REQUEST_ID_SIZE]);
 /* Formats the hash of `n` byte strings as a version 8 UUID (RFC 9562). */
 void http_endpoint_derive_uuid(const struct crypt_bytes *parts, size_t n,
                                char id[HTTP_REQUEST_ID_SIZE]);

@@ -328,6 +328,9 @@ static void add_suffix(FILE *out, const struct object_names *n, const struct obj
     if (o->first->part > 0) {
         fprintf(out, "_%u", o->first->part);
     }
+    if (o->values_digest != 0) {
+        fprintf(out, "-%08x", o->values_digest);
+    }
     fputs(b->failure != NULL ? n->failed_extension : n->extension, out);
 }
 

@@ -37,6 +37,8 @@ struct object_name_input {
     /* values of the partition keys, in the order of object_names_partition_keys() */
     const char *const *values;
     bool verbatim; /* do not escape the values */
+    /* With a `first` that all of a batch's objects share: distinguishes their values. 0: none */
+    uint32_t values_digest;
 };
 /* Builds an object's key, under the error prefix if batch->failure is set. Returns a string that
  * the caller frees, or NULL with a message in `err` if the key is too long. Thread-safe. */

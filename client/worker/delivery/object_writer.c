@@ -11,7 +11,9 @@
 #include "client/worker/delivery/partition.h"
 #include "client/worker/delivery/partition_split.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/write_intent.h"
 #include "proto/base.h"
+#include "proto/crc32c.h"
 #include "proto/util/array.h"
 #include "proto/util/err.h"
 
@@ -307,6 +309,35 @@ static void put_object(struct object_writer *p, struct sink_batch *b,
     }
 }
 
+static bool is_named_by_intent(const struct sink_batch *b)
+{
+    return b->naming != NULL && b->failure == NULL;
+}
+
+/* Different values can give the same prefix, such as "1", "23" and "12", "3". */
+static uint32_t digest_values(const struct partitioned_record *r)
+{
+    uint32_t digest = 0;
+    for (size_t i = 0; i < r->n_values; i++) {
+        digest = crc32c(digest, r->values[i], strlen(r->values[i]) + 1);
+    }
+    return digest;
+}
+
+/* Passed alone, the failed records would replace an object that has their neighbors. */
+static void retry_whole_batch(struct sink_batch *b)
+{
+    size_t failed = 0;
+    while (failed < b->n && b->v[failed].outcome != SINK_RETRY) {
+        failed++;
+    }
+    for (size_t i = 0; i < b->n && failed < b->n; i++) {
+        if (b->v[i].outcome == SINK_WRITTEN) {
+            sink_set_outcome(b, i, 1, SINK_RETRY, b->v[failed].code, b->v[failed].message);
+        }
+    }
+}
+
 static void write_object(struct object_writer *p, struct sink_batch *b,
                          const struct partitioned_record *v, size_t n)
 {
@@ -315,11 +346,20 @@ static void write_object(struct object_writer *p, struct sink_batch *b,
     for (size_t i = 1; i < n; i++) {
         oldest = min_u64(oldest, v[i].record->time_ms);
     }
-    const struct object_name_input name = {.batch = b,
-                                           .first = v[0].record,
-                                           .oldest_ms = oldest,
-                                           .values = v[0].values,
-                                           .verbatim = b->verbatim_values};
+    struct object_name_input name = {.batch = b,
+                                     .first = v[0].record,
+                                     .oldest_ms = oldest,
+                                     .values = v[0].values,
+                                     .verbatim = b->verbatim_values};
+    struct sink_record planned_first;
+    if (is_named_by_intent(b)) {
+        planned_first = (struct sink_record){.offset = b->naming->first.offset,
+                                             .sub = b->naming->first.sub,
+                                             .time_ms = b->naming->first_ms};
+        name.first = &planned_first;
+        name.oldest_ms = planned_first.time_ms;
+        name.values_digest = digest_values(&v[0]);
+    }
     char *key = object_names_make_key(p->names, &name, problem);
     if (key == NULL) {
         set_outcomes(b, v, n, SINK_REFUSED, p->store.long_key_code, problem);
@@ -375,4 +415,7 @@ void object_writer_write(struct object_writer *p, struct sink_batch *b)
     }
     free(v);
     partition_split_end(&split, b);
+    if (is_named_by_intent(b) && !b->last_attempt) {
+        retry_whole_batch(b);
+    }
 }

@@ -94,6 +94,8 @@ static struct sink_call sink_call_init(struct delivery_shard *s, struct sink_rec
                                         .version = s->intent.version,
                                         .run = s->ops.run,
                                         .verbatim_values = s->intent.verbatim_values,
+                                        .naming = s->intent.names_outputs ? &s->intent : NULL,
+                                        .split = s->split,
                                         .n = n,
                                         .v = v,
                                         .cancel = d->cancel,
@@ -175,7 +177,9 @@ static enum shard_result save_intent(struct delivery_shard *s)
                                               .last = {b->last.offset, b->last.sub},
                                               .planned_ms = wall_now(s),
                                               .version = s->delivery->version,
-                                              .memory = s->memory};
+                                              .memory = s->memory,
+                                              .names_outputs = s->compacted,
+                                              .first_ms = b->first.time_ms};
         }
         uint8_t note[WRITE_INTENT_BYTES];
         write_intent_encode(&s->intent, note);
@@ -352,6 +356,7 @@ static enum shard_result write_records(struct delivery_shard *s)
                                now(s) - s->retry_from_ms >= d->retry_ms;
         s->attempts++;
         d->to.sink->write(d->to.open, &c.batch);
+        s->split = c.batch.split;
         if (c.batch.retries_refused) {
             shard_drop_tombstones(&c.batch);
         }
@@ -460,8 +465,8 @@ static void discard_batch(struct delivery_shard *s)
     batch_clear(&s->batch);
     sluice__job_state__init(&s->counts);
     shard_release_memory(s);
-    s->gather_ms = 0;
-    s->planned = false;
+    s->gather_ms = s->gap_end = 0;
+    s->planned = s->split = false;
     s->delivery = s->latest;
 }
 
@@ -472,14 +477,16 @@ static enum shard_result save_checkpoint(struct delivery_shard *s)
         s->counts.bytes_in = s->batch.bytes;
         s->ops.count(s->ops.user, &s->counts);
     }
-    int code = s->ops.checkpoint(s->ops.user, &s->batch.last);
+    const struct sluice_consumer_record last =
+        s->gap_end != 0 ? consumer_record_before(s->gap_end) : s->batch.last;
+    int code = s->ops.checkpoint(s->ops.user, &last);
     if (code == SLUICE_E_INVALID) { /* the consumer has already restarted this shard */
         return SHARD_RESTART;
     }
     if (code != 0) {
         return retry_step(s, "cannot save the checkpoint", sluice_error_text(code));
     }
-    s->counts.records_expired = 0; /* report_expired() has added them */
+    s->counts.records_expired = 0; /* shard_report_expired() has added them */
     job_report_add(&s->state, &s->counts);
     discard_batch(s);
     step_to(s, GATHER);
@@ -494,7 +501,9 @@ static enum shard_result deliver(struct delivery_shard *s)
     if (s->step == GATHER) {
         step_to(s, SAVE_INTENT);
     }
-    delivery_monitor_pending(s->latest->monitor, s->batch.first.time_ms);
+    if (s->batch.taken > 0) {
+        delivery_monitor_pending(s->latest->monitor, s->batch.first.time_ms);
+    }
     while (a == SHARD_DONE && s->step != GATHER) {
         if (now(s) < s->not_before_ms || atomic_load(s->delivery->cancel) ||
             !s->ops.holds(s->ops.user)) {
@@ -541,26 +550,19 @@ static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
         return false;
     }
     if (s->planned) {
-        return position_compare((struct sluice_consumer_position){b->last.offset, b->last.sub},
-                                s->intent.last) >= 0;
+        return position_compare(s->next, s->intent.last) > 0;
     }
     return max_u64(b->bytes, s->processed.bytes) >= s->delivery->buffer_bytes ||
-           max_u64(b->n, s->processed.parts) >= RECORDS_MAX ||
+           max_u64(b->n, s->processed.parts) >= RECORDS_MAX || shard_fills_request(s) ||
            now_ms - s->gather_ms >= s->delivery->buffer_ms;
 }
 
-static void report_expired(struct delivery_shard *s, const struct sluice_consumer_records *r)
+/* Returns true if the shard has passed only absent offsets since its checkpoint, and no record of a
+ * write intent can follow them. */
+static bool gap_is_due(const struct delivery_shard *s)
 {
-    if (r->expired > 0 && r->v[0].offset > s->expired_to) {
-        s->expired_to = r->v[0].offset;
-        s->state.records_expired += r->expired;
-        s->expired += r->expired;
-        log_shard(s,
-                  "%llu records expired before they were delivered, offsets %llu to %llu: increase "
-                  "the stream's retention",
-                  (unsigned long long)r->expired, (unsigned long long)(r->v[0].offset - r->expired),
-                  (unsigned long long)r->v[0].offset - 1);
-    }
+    return s->step == GATHER && s->batch.n == 0 && s->gap_end != 0 &&
+           (!s->planned || s->gap_end > s->intent.last.offset);
 }
 
 /* Returns the index of the first record that has not been added to a batch yet. A retried call
@@ -578,7 +580,7 @@ static size_t first_unseen_record(const struct delivery_shard *s,
 }
 
 /* Returns false if the record is past the end of the write intent, so that the batch must end
- * before it. Drops the intent if all of its records have expired. */
+ * before it. Drops the intent if all of its records have expired or are absent. */
 static bool within_intent(struct delivery_shard *s, const struct sluice_consumer_record *r)
 {
     if (s->planned && position_compare((struct sluice_consumer_position){r->offset, r->sub},
@@ -592,12 +594,24 @@ static bool within_intent(struct delivery_shard *s, const struct sluice_consumer
     return true;
 }
 
+/* Passes absent offsets that no record follows yet. They can complete a write intent. */
+static enum shard_result pass_final_gap(struct delivery_shard *s,
+                                        const struct sluice_consumer_records *r)
+{
+    shard_pass_absent(s, r->absent, r->gap_end);
+    if (gap_is_due(s)) {
+        step_to(s, CHECKPOINT);
+    }
+    return s->step != GATHER || batch_due(s, now(s)) ? deliver(s) : SHARD_DONE;
+}
+
 enum shard_result delivery_shard_process(struct delivery_shard *s,
                                          const struct sluice_consumer_records *r)
 {
     s->behind_ms = r->millis_behind;
+    shard_report_expired(s, r);
     if (r->n > 0) {
-        report_expired(s, r);
+        shard_check_compaction(s);
     }
     size_t i = first_unseen_record(s, r);
     uint64_t at = now(s);
@@ -614,11 +628,12 @@ enum shard_result delivery_shard_process(struct delivery_shard *s,
             at = now(s);
         }
         if (i == r->n) {
-            return SHARD_DONE;
+            return r->gap_end != 0 ? pass_final_gap(s, r) : SHARD_DONE;
         }
         if (processor_has_steps(&s->delivery->processor) && atomic_load(s->delivery->cancel)) {
             return SHARD_RETRY; /* measuring highly compressed records takes long */
         }
+        shard_pass_absent(s, consumer_absent_before(r, i), r->v[i].offset);
         full = !within_intent(s, &r->v[i]) || !shard_reserve_memory(s, &r->v[i]);
         if (full && s->batch.n == 0) {
             shard_wait_for_memory(s, at);
@@ -628,7 +643,7 @@ enum shard_result delivery_shard_process(struct delivery_shard *s,
             s->gather_ms = s->batch.n == 0 ? at : s->gather_ms;
             batch_add(&s->batch, &r->v[i]);
             s->counts.records_expired += s->expired;
-            s->expired = 0;
+            s->expired = s->gap_end = 0;
             s->next = (struct sluice_consumer_position){r->v[i].offset, r->v[i].sub + 1};
             i++;
         }

@@ -58,6 +58,8 @@ struct delivery_shard_ops {
     uint64_t (*now_ms)(void *user); /* monotonic clock; never returns 0 */
     uint64_t (*wall_ms)(void *user);      /* ms since the Unix epoch */
     uint64_t (*retention_ms)(void *user); /* returns the source stream's retention; 0: unknown */
+    /* Returns true if compaction can remove records between two reads. NULL: it cannot. */
+    bool (*is_compacted)(void *user);
     /* Returns the delivery with the settings of an earlier version, or NULL if they are
      * unavailable. The result lives as long as the current delivery. */
     const struct delivery *(*earlier)(void *user, uint64_t version);

@@ -41,6 +41,12 @@ struct delivery_shard {
     struct sluice_consumer_position next;
     uint64_t expired_to; /* expired records before this offset have already been reported */
     uint64_t expired;    /* records that expired just before the next one to be added */
+    /* The end of the absent offsets after the batch's last record, which its checkpoint passes too.
+     * 0: there are none. */
+    uint64_t gap_end;
+    bool compacted; /* the source stream is, so a batch must fit one request */
+    struct sink_request_limit request_limit;
+    bool split; /* as in struct sink_batch */
     /* The batch's records by their outcome. They count once its checkpoint is saved. */
     Sluice__JobState counts;
 
@@ -85,6 +91,16 @@ bool shard_reserve_memory(struct delivery_shard *s, const struct sluice_consumer
 /* Asks other shards to release memory, and reports the shard as stuck if that takes long. */
 void shard_wait_for_memory(struct delivery_shard *s, uint64_t now_ms);
 void shard_release_memory(struct delivery_shard *s);
+
+/* shard_gaps.c */
+/* Logs the call's expired records once. They are counted with the next record or gap. */
+void shard_report_expired(struct delivery_shard *s, const struct sluice_consumer_records *r);
+/* Counts the `absent` offsets before `end` with the batch, unless an earlier call has. */
+void shard_pass_absent(struct delivery_shard *s, uint64_t absent, uint64_t end);
+/* Checks whether the source is compacted. The sinks must be open. */
+void shard_check_compaction(struct delivery_shard *s);
+/* Returns true if the batch must end, so that a retry with fewer records has the same request id. */
+bool shard_fills_request(const struct delivery_shard *s);
 
 /* shard_process.c */
 /* Replaces the batch's records with their processed parts. Returns false, and changes nothing, if

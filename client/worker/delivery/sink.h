@@ -58,6 +58,7 @@ struct sink_record {
     const struct batch_extras *extras; /* of the source record; NULL: none */
 };
 
+struct write_intent;
 struct sink_batch {
     const char *job, *stream;
     /* NULL for ordinary records. Otherwise the batch holds error lines for failed records, and this
@@ -72,6 +73,12 @@ struct sink_batch {
     /* the batch's objects may already exist with unescaped partition values, so do not escape
      * them */
     bool verbatim_values;
+    /* If not NULL, an earlier attempt may have had further records, so names and ids must derive
+     * from this intent wherever they would from the batch's first or last record. */
+    const struct write_intent *naming;
+    /* Input and output of the sink: the batch has needed several requests, so the intent does not
+     * identify any of them. */
+    bool split;
     size_t n;
     struct sink_record *v;
     /* when it becomes true, write() must return soon, with SINK_RETRY for unwritten records */
@@ -123,6 +130,11 @@ enum sink_test_result {
 };
 enum { SINK_TEST_TIMEOUT_MS = 5000 }; /* for each request of a test */
 
+/* The size at which a batch must end to fit one request. 0: no limit. */
+struct sink_request_limit {
+    size_t records, bytes;
+};
+
 struct sink {
     Sluice__Connection__Kind kind;
     /* Creates a sink from its settings, without any I/O. Returns NULL and fills `err` if they are
@@ -131,6 +143,8 @@ struct sink {
     /* Writes a batch and sets the outcome of each record. */
     void (*write)(void *sink, struct sink_batch *b);
     void (*close)(void *sink);
+    /* Only for sinks whose request ids depend on how the records are grouped. */
+    struct sink_request_limit (*get_request_limit)(const void *sink);
     /* Tests the connection that o->delivery names, without writing anything that users could see.
      * If the delivery has the settings of this destination (a bucket, index or table), tests those
      * too; a test of a connection alone has only `to` and `connection`. Always fills `message`:

@@ -176,7 +176,7 @@ static enum sink_send_result send_records(void *sink, struct sink_batch *b, size
      * are consecutive unless refused records are retried, and then there is no last attempt. */
     char batch_id[HTTP_REQUEST_ID_SIZE], remaining[24];
     if (!b->retries_refused) {
-        http_endpoint_make_id(b, b->n - 1, 1, batch_id);
+        http_endpoint_make_batch_id(b, batch_id);
         snprintf(remaining, sizeof remaining, "%zu", b->n - from);
         headers[n_headers++] = (struct remote_header){"Sluice-Batch-Id", batch_id};
         headers[n_headers++] = (struct remote_header){"Sluice-Batch-Remaining", remaining};
@@ -236,6 +236,13 @@ static void http_write(void *sink, struct sink_batch *b)
     sink_send_in_chunks(&chunking, sink, b);
 }
 
+/* Half of a body leaves space for base64 and for the record that reaches the limit. */
+static struct sink_request_limit http_get_request_limit(const void *sink)
+{
+    (void)sink;
+    return (struct sink_request_limit){.records = RECORDS_MAX, .bytes = BODY_MAX / 2};
+}
+
 static enum sink_test_result http_test(const struct sink_options *o, const atomic_bool *cancel,
                                        char message[ERR_MAX])
 {
@@ -254,5 +261,6 @@ const struct sink sink_http = {.kind = SLUICE__CONNECTION__KIND__HTTP,
                                .open = http_open,
                                .write = http_write,
                                .close = http_close,
+                               .get_request_limit = http_get_request_limit,
                                .test = http_test,
                                .failure = "http-endpoint-failed"};

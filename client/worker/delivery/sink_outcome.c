@@ -142,6 +142,7 @@ void sink_send_in_chunks(const struct sink_chunking *p, void *sink, struct sink_
     unsigned failures = 0;      /* since the last success */
     for (size_t from = 0; from < b->n;) {
         size_t n = measure_chunk(p, b, from, max_records);
+        b->split = b->split || n < b->n || p->max_records == 1;
         enum sink_send_result result = p->send(sink, b, from, n);
         if (result == SINK_SEND_TOO_LARGE) {
             sluice_assert(n > 1);

@@ -331,6 +331,16 @@ static void webhook_write(void *sink, struct sink_batch *b)
     free(stand_ins);
 }
 
+/* Half of a body leaves space for separators and for the record that reaches the limit. A request
+ * of one record has that record's key, however the batch ends. */
+static struct sink_request_limit webhook_get_request_limit(const void *sink)
+{
+    const struct sink_chunking *c = &((const struct webhook_sink *)sink)->chunking;
+    return c->max_records == 1
+               ? (struct sink_request_limit){0}
+               : (struct sink_request_limit){.records = c->max_records, .bytes = c->max / 2};
+}
+
 static enum sink_test_result webhook_test(const struct sink_options *o, const atomic_bool *cancel,
                                           char message[ERR_MAX])
 {
@@ -348,5 +358,6 @@ const struct sink sink_webhook = {.kind = SLUICE__CONNECTION__KIND__WEBHOOK,
                                   .open = webhook_open,
                                   .write = webhook_write,
                                   .close = webhook_close,
+                                  .get_request_limit = webhook_get_request_limit,
                                   .test = webhook_test,
                                   .failure = "http-endpoint-failed"};

@@ -1,11 +1,11 @@
 /* A write intent has 64 bytes, little-endian: the format number 1, then the fields. Byte 56 has
- * flags. Older versions write zero there and ignore it, so every version can complete every
- * intent. */
+ * flags, and the 7 bytes after it have first_ms. Older versions write zeros there and ignore them,
+ * so every version can complete every intent. */
 #include "client/worker/delivery/write_intent.h"
 
 #include "proto/base.h"
 
-enum { INTENT_FORMAT = 1, INTENT_ESCAPES_VALUES = 1 };
+enum { INTENT_FORMAT = 1, INTENT_ESCAPES_VALUES = 1, INTENT_NAMES_OUTPUTS = 2 };
 
 void write_intent_encode(const struct write_intent *p, uint8_t out[WRITE_INTENT_BYTES])
 {
@@ -18,7 +18,8 @@ void write_intent_encode(const struct write_intent *p, uint8_t out[WRITE_INTENT_
     put_u64(out + 32, p->planned_ms);
     put_u64(out + 40, p->version);
     put_u64(out + 48, p->memory);
-    out[56] = p->verbatim_values ? 0 : INTENT_ESCAPES_VALUES;
+    put_u64(out + 56, p->names_outputs ? p->first_ms << 8 | INTENT_NAMES_OUTPUTS : 0);
+    out[56] |= p->verbatim_values ? 0 : INTENT_ESCAPES_VALUES;
 }
 
 bool write_intent_decode(const void *note, size_t len, struct write_intent *out)
@@ -32,6 +33,8 @@ bool write_intent_decode(const void *note, size_t len, struct write_intent *out)
                                  .planned_ms = get_u64(p + 32),
                                  .version = get_u64(p + 40),
                                  .memory = get_u64(p + 48),
-                                 .verbatim_values = (p[56] & INTENT_ESCAPES_VALUES) == 0};
+                                 .verbatim_values = (p[56] & INTENT_ESCAPES_VALUES) == 0,
+                                 .names_outputs = (p[56] & INTENT_NAMES_OUTPUTS) != 0,
+                                 .first_ms = get_u64(p + 56) >> 8};
     return true;
 }

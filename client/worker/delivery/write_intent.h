@@ -16,6 +16,10 @@ struct write_intent {
     uint64_t version;     /* version of the job's settings that the batch uses */
     uint64_t memory;      /* bytes of the memory budget that the batch's records need */
     bool verbatim_values; /* planned by a version that does not escape partition values */
+    /* Compaction may remove some of the records before a retry, so objects and requests are named
+     * after this intent instead of their records. From feature level 15. */
+    bool names_outputs;
+    uint64_t first_ms; /* with names_outputs: the arrival time of the first record */
 };
 enum { WRITE_INTENT_BYTES = 64 };
 

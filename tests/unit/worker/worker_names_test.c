@@ -33,7 +33,7 @@ static char *make_object_name(const char *prefix, const char *failures, const ch
                            .failure = failure};
     struct sink_record first = {.offset = 12, .time_ms = morning};
     char *name = object_names_make_key(
-        n, &(struct object_name_input){&b, &first, morning, values, false}, err);
+        n, &(struct object_name_input){&b, &first, morning, values, false, 0}, err);
     object_names_close(n);
     return name != NULL ? name : strdup(err);
 }

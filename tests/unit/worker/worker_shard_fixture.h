@@ -20,7 +20,7 @@ enum { RECORDS = 1000, OBJECTS = 200 };
 
 /* An object in the fake store. Like the stream, the checkpoint and its note, it survives a worker's
  * crash. */
-struct stored_object {
+struct fake_object {
     char name[128];
     char *data;
     size_t records;
@@ -49,7 +49,7 @@ struct delivery_fixture {
     uint8_t note[64];
     size_t note_len;
 
-    struct stored_object store[OBJECTS], backup[OBJECTS];
+    struct fake_object store[OBJECTS], backup[OBJECTS];
     size_t n_store, n_backup;
     unsigned rewritten, writes;
     unsigned verbatim_writes; /* number of writes of batches that have verbatim_values set */
@@ -158,10 +158,10 @@ static inline void log_line(void *user, const char *line)
 
 /* ---- the store ---- */
 
-static inline void put_object(struct delivery_fixture *g, struct stored_object *v, size_t *n,
+static inline void put_object(struct delivery_fixture *g, struct fake_object *v, size_t *n,
                               const struct sink_batch *b)
 {
-    struct stored_object o = {0};
+    struct fake_object o = {0};
     size_t len = 0;
     FILE *out = open_memstream(&o.data, &len);
     for (size_t i = 0; i < b->n; i++) {
@@ -329,7 +329,7 @@ static inline void run_to_end(struct delivery_fixture *g)
     }
 }
 
-static inline void count_records(const struct stored_object *v, size_t n, unsigned *seen)
+static inline void count_records(const struct fake_object *v, size_t n, unsigned *seen)
 {
     for (size_t i = 0; i < n; i++) {
         for (char *at = v[i].data; *at != '\0'; at = strchr(at, ',') + 1) {
