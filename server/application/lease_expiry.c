@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base.h"
+#include "proto/compaction.h"
 #include "server/application/leases_impl.h"
 
 /* A start time has a final offset only when the replica that is queried has passed it. */
@@ -91,6 +92,20 @@ bool lease_count_unread(struct leases *t, const struct application_lease *l, con
         leases_add_note(t, note);
         t->records_expired += n;
         t->expired_unreported += n;
+        t->changed = true;
+    }
+    return true;
+}
+
+bool lease_count_superseded(struct leases *t, const struct application_lease *l,
+                            const struct map_stream *s)
+{
+    uint64_t next;
+    if (s->settings.cleanup != CLEANUP_COMPACT || t->map->level < COMPACTED_READS_FEATURE_LEVEL) {
+        return false;
+    }
+    if (lease_next_offset(t, l, &next) && l->end_offset > next) {
+        t->retired.records_absent += l->end_offset - next;
         t->changed = true;
     }
     return true;

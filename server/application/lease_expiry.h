@@ -19,6 +19,10 @@ void leases_record_offsets(struct leases *t, unsigned n);
 /* Counts the records between the lease's position and the end of its closed shard as expired, and
  * adds a note to the application. Returns false if either offset is unknown. */
 bool lease_count_unread(struct leases *t, const struct application_lease *l, const char *stream);
+/* Counts those records as absent instead, if the shard has left the map because compaction has
+ * removed them all. Returns false if the stream's records can expire. */
+bool lease_count_superseded(struct leases *t, const struct application_lease *l,
+                            const struct map_stream *s);
 /* Returns the records that have expired after the checkpoint, and that no holder is about to
  * count or deliver from its buffer. */
 uint64_t lease_expired_uncounted(const struct leases *t, const struct application_lease *l,

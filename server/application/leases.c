@@ -129,9 +129,8 @@ static void remove_expired_lease(struct leases *t, struct application_lease *l)
     lease_set_note(t, l, NULL, 0);
     const struct map_stream *s = cluster_map_stream_by_id(t->map, l->stream_id);
     bool unread = s != NULL && reads_stream(t, s) && !(l->run == t->run && l->ended);
-    /* A compacted stream keeps a shard until none of its records is left to read. */
-    unread = unread && s->settings.cleanup != CLEANUP_COMPACT;
-    if (unread && !lease_count_unread(t, l, s->name) && l->run == t->run) {
+    if (unread && !lease_count_superseded(t, l, s) && !lease_count_unread(t, l, s->name) &&
+        l->run == t->run) {
         char note[NAME_MAX_LEN + 120];
         snprintf(note, sizeof note, "shard %u of %s expired before all of it was read", l->shard,
                  s->name);

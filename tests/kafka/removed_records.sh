@@ -1,6 +1,7 @@
 #!/bin/bash
-# Compaction and a size limit remove records while jobs are stuck. Each job counts them as expired,
-# and SQL warns that it omits compacted records.
+# Compaction and a size limit remove records while jobs are stuck. Each job gets the live records,
+# and counts the others as absent or expired. A query replays a batch that has lost records, and
+# every reader of the CLI finishes a closed shard that ends in a gap.
 . "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
 
 if ! on_sluice; then
@@ -49,23 +50,68 @@ run stream update compacted --cleanup compact --min-compaction-lag 1s
 run stream update limited --retention-size 1KiB
 must "a later record is put" put limited 1
 must "the size limit removes the others" until_ok 60 has_records limited 1
-must "so does compaction" until_ok 60 has_records compacted 0
-run stream update compacted --min-compaction-lag 1h
-run sql 'SELECT count(*) FROM compacted'
-check "SQL warns" says 'stream compacted is compacted'
-run sql 'SELECT count(*) FROM limited'
-check "but not for another stream" [ ! -s "$work/err" ]
+must "compaction keeps the newest" until_ok 60 has_records compacted 1
 
 # A pause makes the jobs drop the records that they hold in memory.
 each_job change_job pause
-each_job await_job '.state == "paused" and .records_expired == 10'
+for kind in delivery mapping query; do
+    await_job $kind limited '.state == "paused" and .records_expired == 10'
+    await_job $kind compacted '.state == "paused" and .records_behind == 1'
+done
 mkdir "$work/open"
 run stream create results
-must "a later record is put" put compacted 1
 each_job change_job resume
-each_job await_job '.records_in == 1 and .records_expired == 10'
-for event in 'they were delivered' 'the function received them' 'the query read them'; do
-    check "the log has the records that expired before $event" \
-        [ "$(grep -c "10 records expired before $event" "$dir/node-1/worker.log")" = 2 ]
+for kind in delivery mapping query; do
+    await_job $kind limited '.records_in == 1 and .records_expired == 10 and .records_absent == 0'
+    await_job $kind compacted '.records_in == 1 and .records_expired == 0 and .records_absent == 9'
 done
+for event in 'they were delivered' 'the function received them' 'the query read them'; do
+    check "the log has the records that expired before $event, and no compacted ones" \
+        [ "$(grep -c "records expired before $event" "$dir/node-1/worker.log")" = 1 ]
+done
+
+# The query writes a batch to `copies` and to its partitions, but cannot finish it without `late`.
+put_users() { # VERSION ID...
+    for id in "${@:2}"; do echo "{\"key\":\"$id\",\"data\":{\"id\":$id,\"v\":$1}}"; done |
+        "$sluice" put users --format json >/dev/null 2>&1
+}
+rows() { jq -r '"\(.id).\(.v)"' | sort | xargs; }
+has_rows() { [ "$("$sluice" get "$1" 2>/dev/null | rows)" = "$2" ]; }
+has_total() { [ "$("$sluice" get total 2>/dev/null | tail -1)" = "$1" ]; }
+for stream in users copies late total transformed; do run stream create $stream --shards 1; done
+run stream columns users 'id BIGINT, v BIGINT'
+run query create replay --start oldest 'INSERT INTO copies SELECT id, v FROM users;
+    INSERT INTO late SELECT id, v FROM users;
+    INSERT INTO total SELECT count(*) AS n, sum(v) AS v FROM latest(users)'
+await_job query replay '.state == "running" and .records_behind == 0'
+run stream delete late --force
+must "records are put" put_users 1 1 2 3 4 5 6
+await_job query replay '.state == "stuck"'
+run query pause replay
+await_job query replay '.state == "paused"'
+run shard split users 0
+must "the first, a middle and the last record are superseded" put_users 2 1 3 6
+run stream update users --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
+live='1.2 2.1 3.2 4.1 5.1 6.2'
+must "compaction removes them" until_ok 60 has_rows users "$live"
+first_attempt=$("$sluice" get copies | rows)
+run stream create late --shards 1
+run query resume replay
+await_job query replay '.records_in == 6 and .records_absent == 3 and .records_expired == 0'
+check "the blocked target gets the live records" has_rows late "$live"
+check "the other gets each record once" \
+    has_rows copies "$(echo "$first_attempt $live" | xargs -n 1 | sort -u | xargs)"
+check "the total has each key once" until_ok 60 has_total '{"n":6,"v":9}'
+
+run sql --format csv 'SELECT count(*), sum(v) FROM users'
+check "SQL counts the live records" [ "$(tail -1 "$work/out")" = 6,9 ]
+check "without a warning" [ ! -s "$work/err" ]
+has_lines() { [ "$(grep '^{' "$1" | rows)" = "$live" ]; }
+run consumer register users pushed
+in_background "$work/tail" "$sluice" tail users --consumer pushed --start oldest
+in_background "$work/consume" "$sluice" consume reader users --start oldest
+in_background "$work/transform" "$sluice" transform copier users transformed --start oldest -- cat
+check "a subscription gets them" until_ok 60 has_lines "$work/tail"
+check "so does a consumer" until_ok 60 has_lines "$work/consume"
+check "and a transformation" until_ok 60 has_rows transformed "$live"
 kafka_check_nodes

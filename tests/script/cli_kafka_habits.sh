@@ -31,7 +31,7 @@ prints 0 "retention has no effect" stream update table --retention 2d
 prints 0 "retention has no effect" stream update table --retention-size 1GiB
 prints 0 "compaction options have no effect" stream update log --min-compaction-lag 1h
 no_warning stream create both --cleanup compact,delete --min-compaction-lag 1h --retention 2d
-prints 0 "only Kafka clients can read" get table
+no_warning get table
 
 prints 0 "write NAME=VALUE" put log --header source:web <(seq 3)
 no_warning put log --header url=http://a.example --header seen <(seq 3)

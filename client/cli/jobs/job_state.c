@@ -163,6 +163,10 @@ void cli_job_print_lag(const struct cli_job_state *s)
         printf("expired     %llu records before they were read\n",
                (unsigned long long)s->sum.records_expired);
     }
+    if (s->sum.records_absent > 0) {
+        printf("absent      %" PRIu64 " records, removed by compaction before they were read\n",
+               s->sum.records_absent);
+    }
     if (s->status.lag_known) {
         printf("behind      %llu records, %s\n", (unsigned long long)s->status.records_behind,
                cli_duration(s->status.millis_behind, time));

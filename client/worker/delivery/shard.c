@@ -557,14 +557,6 @@ static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
            now_ms - s->gather_ms >= s->delivery->buffer_ms;
 }
 
-/* Returns true if the shard has passed only absent offsets since its checkpoint, and no record of a
- * write intent can follow them. */
-static bool gap_is_due(const struct delivery_shard *s)
-{
-    return s->step == GATHER && s->batch.n == 0 && s->gap_end != 0 &&
-           (!s->planned || s->gap_end > s->intent.last.offset);
-}
-
 /* Returns the index of the first record that has not been added to a batch yet. A retried call
  * passes earlier records again. */
 static size_t first_unseen_record(const struct delivery_shard *s,
@@ -599,7 +591,7 @@ static enum shard_result pass_final_gap(struct delivery_shard *s,
                                         const struct sluice_consumer_records *r)
 {
     shard_pass_absent(s, r->absent, r->gap_end);
-    if (gap_is_due(s)) {
+    if (shard_gap_is_due(s)) {
         step_to(s, CHECKPOINT);
     }
     return s->step != GATHER || batch_due(s, now(s)) ? deliver(s) : SHARD_DONE;

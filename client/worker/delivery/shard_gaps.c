@@ -39,6 +39,12 @@ void shard_pass_absent(struct delivery_shard *s, uint64_t absent, uint64_t end)
     s->gap_end = end;
 }
 
+bool shard_gap_is_due(const struct delivery_shard *s)
+{
+    return s->step == GATHER && s->batch.n == 0 && s->gap_end != 0 &&
+           (!s->planned || s->gap_end > s->intent.last.offset);
+}
+
 void shard_check_compaction(struct delivery_shard *s)
 {
     const struct delivery_target *to = &s->latest->to;

@@ -97,9 +97,12 @@ void shard_release_memory(struct delivery_shard *s);
 void shard_report_expired(struct delivery_shard *s, const struct sluice_consumer_records *r);
 /* Counts the `absent` offsets before `end` with the batch, unless an earlier call has. */
 void shard_pass_absent(struct delivery_shard *s, uint64_t absent, uint64_t end);
+/* Returns true if the shard has passed only absent offsets since its checkpoint, and no record of a
+ * write intent can follow them. */
+bool shard_gap_is_due(const struct delivery_shard *s);
 /* Checks whether the source is compacted. The sinks must be open. */
 void shard_check_compaction(struct delivery_shard *s);
-/* Returns true if the batch must end, so that a retry with fewer records has the same request id. */
+/* Returns true if the batch must end, so that a retry with fewer records keeps its request id. */
 bool shard_fills_request(const struct delivery_shard *s);
 
 /* shard_process.c */

@@ -41,6 +41,7 @@ static int open_consumer(void *arg)
                                          * waiting */
                                         .patience_ms = UINT32_MAX,
                                         .keep_aggregates = true,
+                                        .sparse_batches = true,
                                         .trouble = log_consumer_error,
                                         .ended = job_on_consumer_ended};
     if (m->start != NULL) {

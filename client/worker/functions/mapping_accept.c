@@ -1,5 +1,5 @@
 /* mapping_accept.c: passes a shard's records to their key groups, and counts those that the
- * function does not get: filtered, skipped and expired records.
+ * function does not get: filtered, skipped, expired and absent records.
  *
  * Counts are saved with the groups' positions, and a restart reads again from those positions. A
  * record is therefore counted only when its group's position passes it. */
@@ -9,7 +9,7 @@
 #include "client/worker/functions/mapping_impl.h"
 #include "proto/crc32c.h"
 
-/* ---- expired records ----
+/* ---- expired and absent records ----
  *
  * Some records in a gap may have been processed already, by key groups that were ahead of the
  * checkpoint. Their keys have expired with them, so their number is found by subtraction, once the
@@ -33,13 +33,53 @@ static void open_gap(struct mapping_shard *s, uint64_t expired, uint64_t end)
     s->dirty = true;
 }
 
-void mapping_count_expired(struct mapping_shard *s)
+static void pass_absent(struct mapping_shard *s, uint64_t absent, uint64_t end)
 {
     struct mapping_balance *b = &s->balance;
-    for (uint32_t i = 0; i < s->n_lanes && !s->ended; i++) {
-        if (position_compare(s->lanes[i].from, s->next) > 0) {
-            return;
+    if (absent > 0 && end > s->next.offset) {
+        b->uncounted += (int64_t)min_u64(absent, end - s->next.offset);
+        b->absent_end = max_u64(b->absent_end, end);
+        s->next = (struct sluice_consumer_position){.offset = end};
+        s->dirty = true;
+    }
+}
+
+void mapping_pass_missing(struct mapping_shard *s, const struct sluice_consumer_records *r)
+{
+    uint64_t start = consumer_records_start(r);
+    open_gap(s, r->expired, start - r->absent);
+    pass_absent(s, r->absent, start);
+}
+
+/* Returns true if the shard has read everything again that an earlier run may have counted. */
+static bool has_caught_up(const struct mapping_shard *s)
+{
+    bool caught_up = s->next.offset >= s->balance.absent_end;
+    for (uint32_t i = 0; i < s->n_lanes; i++) {
+        caught_up = caught_up && position_compare(s->lanes[i].from, s->next) <= 0;
+    }
+    return caught_up || s->ended;
+}
+
+/* The balance only rises until the shard has caught up, so a surplus can be counted at once. */
+static void count_absent(struct mapping_shard *s)
+{
+    struct mapping_balance *b = &s->balance;
+    if (b->absent_end != 0 && b->uncounted > 0) {
+        s->state.records_absent += (uint64_t)b->uncounted;
+        b->uncounted = 0;
+        s->dirty = true;
+    }
+}
+
+void mapping_count_missing(struct mapping_shard *s)
+{
+    struct mapping_balance *b = &s->balance;
+    if (!has_caught_up(s)) {
+        if (b->gap == 0) {
+            count_absent(s);
         }
+        return;
     }
     uint64_t expired = b->uncounted > 0 ? min_u64((uint64_t)b->uncounted, b->gap) : 0;
     if (expired > 0) {
@@ -50,6 +90,8 @@ void mapping_count_expired(struct mapping_shard *s)
                     " to %" PRIu64 ": increase the stream's retention",
                     expired, b->gap_first, b->gap_end - 1);
     }
+    b->uncounted -= (int64_t)expired;
+    count_absent(s);
     s->dirty = s->dirty || b->gap > 0;
     b->uncounted = 0;
     b->gap = 0;
@@ -269,15 +311,17 @@ size_t mapping_shard_accept(struct mapping_shard *s, const struct sluice_consume
     s->behind_ms = r->millis_behind;
     s->memory_waits = false;
     if (from == 0 && r->n > 0) {
-        open_gap(s, r->expired, r->v[0].offset);
+        mapping_pass_missing(s, r);
     }
     struct aggregate_reader reader = {0};
     size_t i = from;
-    while (i < r->n && !s->needs_restart && adjust_group_count(s) &&
-           accept_stored(s, &r->v[i], &reader)) {
-        i++;
+    for (; i < r->n && !s->needs_restart && adjust_group_count(s); i++) {
+        pass_absent(s, consumer_absent_before(r, i), r->v[i].offset);
+        if (!accept_stored(s, &r->v[i], &reader)) {
+            break;
+        }
     }
     aggregate_reader_deinit(&reader);
-    mapping_count_expired(s);
+    mapping_count_missing(s);
     return i;
 }

@@ -48,7 +48,8 @@ struct key_group {
     unsigned n_ends;
     uint32_t attempts; /* failed attempts at the current batch; bisecting does not count as one */
     uint32_t invokes;
-    uint32_t tries; /* consecutive tries without progress, which determine the backoff */
+    uint32_t tries;      /* consecutive tries without progress, which determine the backoff */
+    uint64_t failing_ms; /* time of the first failure since the last processed record; 0: none */
     uint64_t not_before_ms;
     uint64_t mark; /* the next call waits until this save request has completed */
     char err[ERR_MAX];

@@ -47,12 +47,13 @@ struct mapping_window {
 struct mapping_balance {
     uint64_t held; /* in a key group, or waiting to be counted with a record there */
     uint64_t left; /* left for later by a full key group */
-    /* Expired records, and records that an earlier run has counted. It starts at minus the number
-     * of the latter, so that only expired records remain once those have been read again. */
+    /* Expired and absent records, and records that an earlier run has counted. It starts at minus
+     * the number of the latter, so that only the former remain once those have been read again. */
     int64_t uncounted;
     uint64_t gap; /* missing records that are not settled yet; 0: the rest is not set */
     uint64_t gap_first, gap_end;               /* their offsets */
     struct sluice_consumer_position gap_start; /* `next` before the gap */
+    uint64_t absent_end; /* after the last absent offset that any run has passed; 0: none */
 };
 
 struct mapping_shard {
@@ -99,8 +100,10 @@ void mapping_log(const struct mapping_shard *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* mapping_accept.c */
-/* Counts the records of a gap as expired, if it is known by now how many were processed. */
-void mapping_count_expired(struct mapping_shard *s);
+/* Counts missing records as expired or absent, as far as it is known that they are not counted. */
+void mapping_count_missing(struct mapping_shard *s);
+/* Advances the shard past the expired and absent offsets at the start of a call. */
+void mapping_pass_missing(struct mapping_shard *s, const struct sluice_consumer_records *r);
 /* Ends the key group's batch and removes its first n records, which the caller has counted. Counts
  * the filtered and skipped records that follow them. */
 void mapping_drop_records(struct mapping_shard *s, struct key_group *l, size_t n);

@@ -114,6 +114,10 @@ static uint64_t ops_retention_ms(void *user)
 {
     return job_retention_ms(((struct mapping_lease *)user)->run->job);
 }
+static bool ops_never_expires(void *user)
+{
+    return job_source_never_expires(((struct mapping_lease *)user)->run->job);
+}
 static uint64_t ops_random(void *user)
 {
     return env_random_u64(((struct mapping_lease *)user)->run->loop);
@@ -281,6 +285,7 @@ static void open_shard_state(struct mapping_lease *h, const char *state, size_t 
                                     .now_ms = ops_now_ms,
                                     .wall_ms = ops_wall_ms,
                                     .retention_ms = ops_retention_ms,
+                                    .never_expires = ops_never_expires,
                                     .random = ops_random,
                                     .log = ops_log,
                                     .user = h};

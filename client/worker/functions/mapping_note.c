@@ -101,6 +101,7 @@ void mapping_save(struct mapping_shard *s)
     s->saving_position = mapping_checkpoint(s);
     p->note.closed_ms = s->closed_ms;
     p->note.counted_ahead = count_ahead(s, s->saving_position);
+    p->note.absent_end = s->balance.absent_end;
     bool needed = w->open || s->closed_ms != 0 || p->note.counted_ahead > 0;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
         needed = write_group(s, i, p, s->saving_position) || needed;
@@ -244,6 +245,7 @@ void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *
     s->n_lanes = (uint32_t)m->n_lanes;
     s->closed_ms = s->m->tumbling_ms != 0 ? m->closed_ms : 0;
     s->balance.uncounted = -(int64_t)(m->counted_ahead & INT64_MAX);
+    s->balance.absent_end = m->absent_end;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
         read_group(&s->lanes[i], m->lanes[i], past->checkpoint);
     }

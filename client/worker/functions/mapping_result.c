@@ -16,6 +16,7 @@ void mapping_back_off(struct mapping_shard *s, struct key_group *l)
 {
     uint64_t top = backoff_delay(PAUSE_MIN_MS, PAUSE_MAX_MS, l->tries);
     l->tries++;
+    l->failing_ms = l->failing_ms != 0 ? l->failing_ms : mapping_now(s);
     l->not_before_ms = mapping_now(s) + top / 2 + s->w.random(s->w.user) % (top / 2 + 1);
 }
 
@@ -45,6 +46,7 @@ static void count_delivered(struct mapping_shard *s, struct key_group *l, size_t
     for (size_t i = 0; i < n; i++) {
         s->state.bytes_out += l->batch[i]->data_len;
     }
+    l->failing_ms = 0;
     s->state.bytes_in = s->state.bytes_out;
     s->state.records_in += n;
     s->state.records_out += n;

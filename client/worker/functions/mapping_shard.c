@@ -24,6 +24,11 @@ void mapping_log(const struct mapping_shard *s, const char *format, ...)
 void mapping_shard_idle(struct mapping_shard *s, const struct sluice_consumer_records *r)
 {
     s->behind_ms = r->millis_behind;
+    if (r->gap_end != 0) {
+        mapping_pass_missing(s, r);
+        mapping_count_missing(s);
+        return;
+    }
     s->seen_ms = max_u64(s->seen_ms, r->tip_ms);
     bool unconfirmed = r->tip_ms == 0 && r->millis_behind == 0 && mapping_shard_wants_tip(s);
     s->window.unconfirmed_polls = unconfirmed ? s->window.unconfirmed_polls + 1 : 0;
@@ -32,7 +37,7 @@ void mapping_shard_idle(struct mapping_shard *s, const struct sluice_consumer_re
 void mapping_shard_end(struct mapping_shard *s)
 {
     s->ended = true;
-    mapping_count_expired(s);
+    mapping_count_missing(s);
 }
 
 void mapping_shard_stop(struct mapping_shard *s)
@@ -68,11 +73,24 @@ static size_t next_batch(const struct mapping_shard *s, const struct key_group *
     return n;
 }
 
+static bool source_never_expires(const struct mapping_shard *s)
+{
+    return s->w.never_expires != NULL && s->w.never_expires(s->w.user);
+}
+
+/* Returns the age at which the key group's failed records are discarded, or 0. The live records of
+ * a compacted stream can be of any age, so they are first retried for a retention period. */
+static uint64_t get_failed_age_ms(const struct mapping_shard *s, const struct key_group *l)
+{
+    uint64_t retention = l->tries > 0 ? s->w.retention_ms(s->w.user) : 0;
+    return source_never_expires(s) && mapping_now(s) - l->failing_ms <= retention ? 0 : retention;
+}
+
 /* Returns how many of the key group's first n records are too old: past the maximum record age or,
  * if they have already failed, past the stream's retention. */
 static size_t count_too_old(const struct mapping_shard *s, const struct key_group *l, size_t n)
 {
-    uint64_t retention = l->tries > 0 ? s->w.retention_ms(s->w.user) : 0, now = mapping_wall(s),
+    uint64_t retention = get_failed_age_ms(s, l), now = mapping_wall(s),
              age = s->m->age_ms != 0 && (retention == 0 || s->m->age_ms < retention) ? s->m->age_ms
                                                                                      : retention;
     const struct group_record *one = STAILQ_FIRST(&l->records);
@@ -293,7 +311,7 @@ static void format_reason(struct mapping_shard *s, const struct key_group *stuck
                       s->state.stuck_refused ? "the function fails on" : "the batch starts at",
                       s->stuck_sequence, s->stuck_record.sub_sequence_number);
     }
-    if (retention != 0 && age > retention / 2) {
+    if (retention != 0 && age > retention / 2 && !source_never_expires(s)) {
         strbuf_printf(&reason, "%sthe oldest pending record expires in %llu minutes",
                       reason.len > 0 ? "; " : "",
                       (unsigned long long)(age < retention ? (retention - age) / 60000 : 0));

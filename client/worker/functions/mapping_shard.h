@@ -100,6 +100,8 @@ struct mapping_ops {
     uint64_t (*random)(void *user);
     void (*log)(void *user, const char *line);
     void *user;
+    /* Returns true if the stream keeps its live records beyond retention_ms. NULL: it does not. */
+    bool (*never_expires)(void *user);
 };
 
 struct mapping_shard;

@@ -6,6 +6,7 @@
  * next acquired. */
 #include <stdlib.h>
 
+#include "client/consumer/consumer_host.h"
 #include "client/worker/functions/mapping_run.h"
 #include "client/worker/job_metrics.h"
 #include "proto/base.h"
@@ -117,7 +118,7 @@ static struct sluice_consumer_record record_before(struct sluice_consumer_positi
     return p.sub > 0 ? (struct sluice_consumer_record){.offset = p.offset,
                                                        .sub = p.sub - 1,
                                                        .subs = p.sub + 1}
-                     : (struct sluice_consumer_record){.offset = p.offset - 1, .subs = 1};
+                     : consumer_record_before(p.offset);
 }
 
 /* Passes the counts that are new since the previous save to the next checkpoint or note. */

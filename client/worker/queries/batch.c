@@ -142,8 +142,8 @@ static bool write_outputs(struct query_batch *b)
     }
     if (ok && b->expired > 0) {
         job_log_loss(b->run->job,
-                     "%zu late or failed records have expired from their streams, so their errors "
-                     "and dead letters have only their positions",
+                     "%zu late or failed records have expired from their streams or were "
+                     "compacted, so their errors and dead letters have only their positions",
                      b->expired);
     }
     return ok;

@@ -79,6 +79,9 @@ static bool range_unpack(struct original_range *r, const struct sluice_fetched *
         for (size_t i = 0; code == 0 && i < batch.n && r->bytes < RANGE_BYTES; i++) {
             range_add_stored(r, &batch.v[i], sluice_record_extras(&batch, i), batch.time_ms);
         }
+        if (code == 0 && r->bytes < RANGE_BYTES) { /* the batch may end with absent offsets */
+            r->until = max_u64(r->until, min_u64(unpacker.end, until));
+        }
     }
     unpacker_free(&unpacker);
     return code == 0 || err_fail(err, "%s", reason);
@@ -91,6 +94,7 @@ static bool range_fetch(struct query_originals *o, struct original_range *r, uin
     /* Only a confirmed leader can show that a record is missing. */
     const struct sluice_fetch_options options = {.offset = r->from,
                                                  .extras = true,
+                                                 .accepts = UNPACK_ACCEPTS,
                                                  .from_horizon = true,
                                                  .fresh = true,
                                                  .max_bytes = FETCH_BYTES,

@@ -116,15 +116,15 @@ static void report_state(struct query_shard *h, Sluice__JobState__State state, c
 
 static void report_expired(struct query_shard *h, const struct sluice_consumer_records *r)
 {
-    if (r->expired > 0 && r->v[0].offset > h->expired_to) {
-        h->expired_to = r->v[0].offset;
+    uint64_t end = consumer_records_start(r) - r->absent;
+    if (r->expired > 0 && end > h->expired_to) {
+        h->expired_to = end;
         h->state.records_expired += r->expired;
         job_log_loss(h->run->job,
                      "stream '%s', shard %u: %llu records expired before the query read them, "
                      "offsets %llu to %llu: increase the stream's retention",
                      h->consumer->stream, h->consumer->shard, (unsigned long long)r->expired,
-                     (unsigned long long)(r->v[0].offset - r->expired),
-                     (unsigned long long)r->v[0].offset - 1);
+                     (unsigned long long)(end - r->expired), (unsigned long long)end - 1);
     }
 }
 
@@ -218,6 +218,20 @@ static void advance_position(struct query_shard *h, const struct sluice_consumer
     }
     if (n > 0) {
         h->last = copy_position(&v[n - 1]);
+        h->unsaved = true;
+    }
+}
+
+/* Counts the call's expired and absent offsets, and moves h->last over a final gap. */
+static void pass_missing(struct query_shard *h, const struct sluice_consumer_records *r)
+{
+    h->counts.records_expired = r->expired;
+    h->counts.records_absent = r->absent;
+    for (size_t i = 1; i < r->n; i++) {
+        h->counts.records_absent += consumer_absent_before(r, i);
+    }
+    if (r->gap_end != 0) {
+        h->read = h->last = consumer_record_before(r->gap_end);
         h->unsaved = true;
     }
 }
@@ -373,9 +387,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     }
     h->behind_ms = r->millis_behind;
     advance_watermark(h, r);
-    if (r->n > 0) {
-        report_expired(h, r);
-    }
+    report_expired(h, r);
     const struct sluice_consumer_record *v = r->v;
     size_t n = filter_records(h, r, &v);
     struct query_input in = {.n = n,
@@ -392,7 +404,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     if (ok) {
         count_input(h, in.v, in.n);
         advance_position(h, r->v, r->n);
-        h->counts.records_expired = r->n > 0 ? r->expired : 0;
+        pass_missing(h, r);
         commit_counts(h);
     }
     if (in.n > 0) {
@@ -435,7 +447,11 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     struct sluice_consumer_records due = *r;
     due.n = query_update_limit_batch(h, r);
     due.tip_ms = 0;
-    int code = due.n > 0 || h->partition || !h->reported ? process_batch(s, &due) : 0;
+    due.gap_end = r->gap_end <= h->update.written_end ? r->gap_end : 0;
+    bool advances = due.n > 0 || due.gap_end != 0;
+    due.expired = advances ? r->expired : 0;
+    due.absent = advances ? r->absent : 0;
+    int code = advances || h->partition || !h->reported ? process_batch(s, &due) : 0;
     return code != 0 || query_update_report(h, r, err) ? code : restart_shard(h, err);
 }
 

@@ -153,6 +153,7 @@ bool query_update_report(struct query_shard *h, const struct sluice_consumer_rec
     struct query_shard_update *u = &h->update;
     bool drains = query_update_drains(h);
     u->next = r != NULL && r->n > 0 ? r->v[r->n - 1].offset + 1 : u->next;
+    u->next = r != NULL ? max_u64(u->next, r->gap_end) : u->next;
     bool at_end = r == NULL || (r->n == 0 && r->tip_ms != 0);
     u->stopped |= !drains && (at_end || u->next >= u->written_end);
     bool loads_tables = h->partition && h->consumer->shard == 0 && q->tables != NULL;

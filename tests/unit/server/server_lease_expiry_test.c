@@ -17,6 +17,7 @@
 
 enum { NOW_MS = 1000000, WRITES_MAX = 16 };
 static uint8_t stream_id[16] = {9};
+static uint32_t compacted_at_level; /* 0: the stream is not compacted */
 
 /* Shard n is the only child of shard n - 1, and closed shards have 100 (n + 1) records. */
 static void set_shards(struct leases *t, uint32_t first, uint32_t open)
@@ -29,6 +30,10 @@ static void set_shards(struct leases *t, uint32_t first, uint32_t open)
     memcpy(s->id, stream_id, sizeof s->id);
     snprintf(s->name, sizeof s->name, "orders");
     snprintf(s->account, sizeof s->account, "1");
+    if (compacted_at_level != 0) {
+        m->level = compacted_at_level;
+        s->settings.cleanup = CLEANUP_COMPACT;
+    }
     s->shards = xcalloc(open + 1, sizeof *s->shards);
     for (uint32_t i = first; i <= open; i++) {
         s->shards[s->n_shards++] = (struct map_shard){.shard = i,
@@ -101,6 +106,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     leases_free(*state);
+    compacted_at_level = 0;
     return 0;
 }
 
@@ -122,6 +128,22 @@ static void test_deleted_shards_count_their_unread_records(void **state)
     uint64_t next = 1;
     assert_true(lease_next_offset(t, &t->v[0], &next));
     assert_int_equal(next, 0);
+}
+
+static void test_a_shard_that_compaction_removed_counts_as_absent(void **state)
+{
+    struct leases *t = *state;
+    compacted_at_level = 15;
+    assert_int_equal(checkpoint(t, 30, false, 0), 0);
+    set_shards(t, 0, 2);
+    commit(t);
+    set_shards(t, 1, 2);
+    commit(t);
+    assert_int_equal(t->retired.records_absent, 70);
+    assert_int_equal(t->records_expired + t->expired_unreported + t->n_notes, 0);
+    compacted_at_level = 14; /* whose nodes remove a shard that has live records */
+    set_shards(t, 2, 2);
+    assert_int_equal(t->records_expired, 200);
 }
 
 static void test_a_finished_shard_counts_its_expired_end_once(void **state)
@@ -307,6 +329,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_deleted_shards_count_their_unread_records),
+        TEST(test_a_shard_that_compaction_removed_counts_as_absent),
         TEST(test_a_finished_shard_counts_its_expired_end_once),
         TEST(test_a_shard_that_was_read_counts_nothing),
         TEST(test_records_before_the_start_do_not_count),

@@ -2,8 +2,9 @@
  * at any moment, calls fail, responses list failed records, saves fail, and the shard splits.
  *
  * Each record must reach the function or the failure destination, in per-key order and with few
- * repeats. The saved counts must have each record once, also if records expire. Windows must count
- * each record once, and end with one state. SEEDS=n runs n seeds, and SEED=n runs one. */
+ * repeats. The saved counts must have each record once, also if records expire or are compacted.
+ * Windows must count each record once, and end with one state. SEEDS=n runs n seeds, and SEED=n
+ * runs one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -25,6 +26,7 @@ struct mapping_sim_record {
     bool poison; /* the function always fails on this record */
     bool filtered;
     bool expired; /* it has left the stream */
+    bool absent;  /* compaction has removed it */
     unsigned done, given_up, dead_letters, failed;
 };
 
@@ -75,7 +77,7 @@ struct mapping_sim {
     size_t given;
     struct mapping_sim_op pending[PENDING_MAX];
     unsigned crashes, saves_failed;
-    bool expires;
+    bool expires, compacts;
     /* transient faults are injected; turned off eventually so that the run finishes */
     bool faults_enabled;
     unsigned last[KEYS];
@@ -378,6 +380,16 @@ static void expire_records(struct mapping_sim *g)
     }
 }
 
+/* Removes a random run of records, whether they have been read or not. */
+static void compact_records(struct mapping_sim *g)
+{
+    struct mapping_sim_shard *sh = &g->shards[g->at];
+    size_t first = sh->saved.offset + random_below(g, 80);
+    for (size_t i = first, end = first + 1 + random_below(g, 8); i < end && i < sh->n; i++) {
+        sh->v[i].absent = true;
+    }
+}
+
 /* Passes up to 50 further records to the mapping, or signals the end of the shard if none are
  * left. */
 static void feed_records(struct mapping_sim *g)
@@ -387,22 +399,33 @@ static void feed_records(struct mapping_sim *g)
     char keys[50][8], data[50][48];
     size_t expired = sh->horizon > g->given ? sh->horizon - g->given : 0;
     g->given += expired;
-    size_t n = min_u64(sh->n - g->given, 1 + random_below(g, 50));
-    for (size_t i = 0; i < n; i++) {
-        const struct mapping_sim_record *r = &sh->v[g->given + i];
+    size_t end = g->given + min_u64(sh->n - g->given, 1 + random_below(g, 50)), n = 0;
+    for (size_t offset = g->given; offset < end; offset++) {
+        const struct mapping_sim_record *r = &sh->v[offset];
+        if (r->absent) {
+            continue;
+        }
+        size_t i = n++;
         v[i] = (struct sluice_consumer_record){
             .key = keys[i],
             .key_len = (size_t)snprintf(keys[i], sizeof keys[i], "k%u", r->key),
             .data = data[i],
             .data_len = (size_t)snprintf(data[i], sizeof data[i], "{\"wanted\":%s}",
                                          r->filtered ? "false" : "true"),
-            .offset = g->given + i,
+            .offset = offset,
             .time_ms = r->time_ms,
             .subs = 1};
     }
     if (n > 0) {
-        const struct sluice_consumer_records records = {.n = n, .v = v, .expired = expired};
-        g->given += mapping_shard_accept(g->s, &records, 0);
+        const struct sluice_consumer_records records = {
+            .n = n, .v = v, .expired = expired, .absent = v[0].offset - g->given};
+        size_t taken = mapping_shard_accept(g->s, &records, 0);
+        g->given = taken > 0 ? v[taken - 1].offset + 1 : v[0].offset;
+    } else if (end > g->given) {
+        const struct sluice_consumer_records gap = {
+            .expired = expired, .absent = end - g->given, .gap_end = end};
+        mapping_shard_idle(g->s, &gap);
+        g->given = end;
     } else {
         mapping_shard_end(g->s);
     }
@@ -420,6 +443,9 @@ static void run_shard(struct mapping_sim *g)
         }
         if (g->expires && fault_occurs(g, 2)) {
             expire_records(g);
+        }
+        if (g->compacts && fault_occurs(g, 5)) {
+            compact_records(g);
         }
         if (mapping_shard_needs_restart(g->s) && mapping_shard_settled(g->s)) {
             mapping_shard_close(g->s);
@@ -489,26 +515,31 @@ static void randomize_settings(struct mapping_sim *g)
                          .age_ms = random_below(g, 5) == 0 ? 1 + random_below(g, 30000) : 0,
                          .memory = &g->memory};
     g->expires = random_below(g, 3) == 0;
+    g->compacts = random_below(g, 2) == 0;
     g->memory.max = random_below(g, 4) == 0 ? 20000 : 1 << 20;
     g->world = (struct mapping_ops){call,    write_dead_letters, fail_batch,    start_save, now_ms,
-                                    wall_ms, retention_ms,       random_number, log_line,   g};
+                                    wall_ms, retention_ms,       random_number, log_line,   g,
+                                    NULL};
 }
 
 /* Checks that the saved counts have each record once, and none without a reason. */
 static void check_counts(const struct mapping_sim *g, const struct mapping_sim_shard *sh)
 {
     const Sluice__JobState *c = &sh->counts;
-    uint64_t filtered = 0, done = 0, dead_letters = 0, expired = 0;
+    uint64_t filtered = 0, done = 0, dead_letters = 0, expired = 0, absent = 0;
     for (size_t i = 0; i < sh->n; i++) {
         filtered += sh->v[i].filtered;
         done += sh->v[i].done > 0;
         dead_letters += sh->v[i].dead_letters > 0;
         expired += sh->v[i].expired;
+        absent += sh->v[i].absent;
     }
-    assert_int_equal(c->records_in + c->records_expired, sh->n);
+    assert_int_equal(c->records_in + c->records_expired + c->records_absent, sh->n);
+    assert_true(c->records_absent <= (g->compacts ? absent + expired : 0));
     assert_int_equal(c->records_in, c->records_out + c->records_dropped + c->records_failed);
     assert_true(c->records_out <= done && c->records_expired <= expired);
-    assert_true(g->expires ? c->records_dropped <= filtered : c->records_dropped == filtered);
+    assert_true(g->expires || g->compacts ? c->records_dropped <= filtered
+                                          : c->records_dropped == filtered);
     assert_true(g->mapping.dead_letter == NULL || c->records_failed <= dead_letters);
     assert_true(may_discard(&g->mapping) || c->records_failed == 0);
 }
@@ -516,12 +547,13 @@ static void check_counts(const struct mapping_sim *g, const struct mapping_sim_s
 static void check_invariants(const struct mapping_sim *g)
 {
     const struct mapping *m = &g->mapping;
-    uint64_t repeated = 0, wanted = 0;
+    uint64_t repeated = 0, wanted = 0, processed = 0;
     for (unsigned k = 0; k < SHARDS; k++) {
         check_counts(g, &g->shards[k]);
+        processed += g->shards[k].counts.records_out;
         for (size_t i = 0; i < g->shards[k].n; i++) {
             const struct mapping_sim_record *r = &g->shards[k].v[i];
-            assert_true(r->filtered || r->done > 0 || r->given_up > 0 || r->expired ||
+            assert_true(r->filtered || r->done > 0 || r->given_up > 0 || r->expired || r->absent ||
                         (may_discard(m) && !m->failures && m->dead_letter == NULL));
             assert_true(!r->poison || r->done == 0);
             /* The retry count is not reset when a worker restarts. */
@@ -531,7 +563,8 @@ static void check_invariants(const struct mapping_sim *g)
         }
     }
     assert_true(repeated <= 10 * (uint64_t)g->crashes * m->batch_records * m->lanes);
-    assert_true(m->tumbling_ms == 0 || may_discard(m) || g->expires || g->window_sum == wanted);
+    assert_true(m->tumbling_ms == 0 || may_discard(m) || g->expires ||
+                g->window_sum == (g->compacts ? processed : wanted));
     if (getenv("VERBOSE") != NULL) {
         fprintf(stderr, "%llu records, %u workers died, %llu came again, batch %u lanes %u\n",
                 (unsigned long long)wanted, g->crashes, (unsigned long long)repeated,

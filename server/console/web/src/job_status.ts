@@ -26,6 +26,7 @@ export interface JobStatus {
     records_duplicate: number;
     records_skipped: number;
     records_expired: number;
+    records_absent?: number;
     retries: number;
   };
   lag_known: boolean;

@@ -129,6 +129,7 @@ function figures(k: Kind, status: JobStatus): Child {
     k.kind === "DELIVERY" && figure(number(c.records_duplicate), "duplicates"),
     k.kind === "DELIVERY" && figure(number(c.records_skipped), "skipped"),
     figure(number(c.records_expired), "expired unread"),
+    (c.records_absent ?? 0) > 0 && figure(number(c.records_absent ?? 0), "compacted unread"),
     figure(number(c.retries), "retries"),
   );
 }
