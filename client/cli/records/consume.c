@@ -46,14 +46,32 @@ static bool is_output_closed(void *user)
     return closed;
 }
 
+bool consume_find_base(const struct sluice_consumer_shard *s, struct kafka_base *storage,
+                       const struct kafka_base **base)
+{
+    struct consume_context *m = s->user;
+    const struct kafka_base_key id = {s->stream, s->shard, s->created_s};
+    *base = m->kafka != NULL ? storage : NULL;
+    if (m->kafka != NULL && !kafka_offsets_find(m->kafka, &id, storage)) {
+        consume_abort(m);
+        return false;
+    }
+    return true;
+}
+
 static int print_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct consume_context *m = s->user;
+    struct kafka_base storage;
+    const struct kafka_base *base;
+    if (!consume_find_base(s, &storage, &base)) {
+        return 1;
+    }
     for (size_t i = 0; i < r->n && !m->out.broken; i++) {
         struct batch_record v;
         struct sluice_records one;
         int64_t sub = consume_convert_record(s, &r->v[i], &v, &one);
-        records_out_add(&m->out, &one, 0, sub);
+        records_out_add(&m->out, &one, 0, sub, base);
     }
     if (!records_out_flush(&m->out)) {
         consume_abort(m);
@@ -131,9 +149,10 @@ static int run_consume(struct cli *c)
     if (multilang && c->program == NULL) {
         return cli_usage(c, "--protocol multilang requires a program: -- COMMAND ...");
     }
-    if (multilang && format != NULL) {
+    if (multilang && (format != NULL || cli_flag(c, "kafka-offsets"))) {
         return cli_usage(
-            c, "--format cannot be combined with --protocol multilang, which has its own format");
+            c, "--%s cannot be combined with --protocol multilang, which has its own format",
+            format != NULL ? "format" : "kafka-offsets");
     }
     if (!child_program_exists(&m)) {
         return CLI_FAILED;
@@ -151,7 +170,9 @@ static int run_consume(struct cli *c)
     o.leases_max = (uint32_t)shards;
     sluice_client_environment(&client);
     records_out_open(&m.out, m.json);
+    m.kafka = kafka_offsets_open(c);
     int code = sluice_consumer_run_until(&o, c->program == NULL ? is_output_closed : NULL);
+    kafka_offsets_close(m.kafka);
     records_out_close(&m.out);
     return code == 0 && !m.broken ? CLI_DONE : CLI_FAILED;
 }
@@ -170,6 +191,7 @@ const struct cli_command cli_consume_command = {
     {{"start", "POSITION",
       "where a new application starts: oldest (default), latest, or a time: " MOMENT_FORMS},
      {"format", "data|json", "output only the data (default), or a JSON object per record"},
+     KAFKA_OFFSETS_OPTION,
      {"protocol", "lines|multilang",
       "multilang: run COMMAND as an AWS MultiLangDaemon record processor, one per shard"},
      {"parallel", "N", "run COMMAND for up to N shards at a time (default 16)"},

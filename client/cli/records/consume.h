@@ -15,7 +15,13 @@ struct consume_context {
     bool json;
     bool broken; /* set by any thread after a fatal error */
     struct records_out out;
+    struct kafka_bases *kafka; /* NULL without --kafka-offsets */
 };
+
+/* Sets *base to NULL without --kafka-offsets, and otherwise to `storage` with the shard's base.
+ * Returns false after a fatal error. */
+bool consume_find_base(const struct sluice_consumer_shard *s, struct kafka_base *storage,
+                       const struct kafka_base **base);
 
 /* Converts a consumer record to the form that `get` and `tail` print: *one becomes a batch whose
  * only record is *v. Returns the sub-sequence number, or RECORDS_PLAIN if the record was not

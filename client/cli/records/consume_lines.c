@@ -23,10 +23,15 @@ static void flush_lines(struct line_writer *l)
     strbuf_truncate(&l->text, 0);
 }
 
-static void add_line(struct line_writer *l, const void *data, size_t n)
+/* A `position` that is not empty precedes the data, with a tab. */
+static void add_line(struct line_writer *l, const char *position, const void *data, size_t n)
 {
-    if (l->text.len > 0 && l->text.len + n + 1 > PIPE_BUF) {
+    size_t prefix_len = position[0] != '\0' ? strlen(position) + 1 : 0;
+    if (l->text.len > 0 && l->text.len + prefix_len + n + 1 > PIPE_BUF) {
         flush_lines(l);
+    }
+    if (prefix_len > 0) {
+        strbuf_printf(&l->text, "%s\t", position);
     }
     strbuf_add(&l->text, data, n);
     strbuf_putc(&l->text, '\n');
@@ -36,7 +41,9 @@ int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_
 {
     struct consume_context *m = s->user;
     struct consume_child child;
-    if (!child_start(&child, m, s, false)) {
+    struct kafka_base storage;
+    const struct kafka_base *base;
+    if (!consume_find_base(s, &storage, &base) || !child_start(&child, m, s, false)) {
         return 1;
     }
     struct line_writer l = {.to = child.input};
@@ -45,11 +52,13 @@ int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_
             struct batch_record v;
             struct sluice_records one;
             int64_t sub = consume_convert_record(s, &r->v[i], &v, &one);
-            char *text = records_json(&one, 0, sub);
-            add_line(&l, text, strlen(text));
+            char *text = records_json(&one, 0, sub, base);
+            add_line(&l, "", text, strlen(text));
             free(text);
         } else {
-            add_line(&l, r->v[i].data, r->v[i].data_len);
+            char text[KAFKA_POSITION_TEXT_MAX];
+            add_line(&l, base != NULL ? kafka_position_text(base, r->v[i].offset, text) : "",
+                     r->v[i].data, r->v[i].data_len);
         }
     }
     if (l.text.len > 0) {

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/records/kafka_offsets.h"
 #include "client/cli/records/record_input.h"
 #include "client/cli/records/unacked.h"
 #include "client/common/lines.h"
@@ -36,6 +37,7 @@ struct putting {
     struct record_input parsed;  /* the current line, with `json` */
     struct extras_buffer common; /* the extras of every record, without `json` */
     uint64_t key_seed, key_count;
+    struct kafka_bases *kafka; /* NULL without --kafka-offsets, or after its failure */
     struct cli_input input;
     bool eof, told_encoding;
     struct lines lines;
@@ -145,6 +147,12 @@ static void put_done(const struct sluice_put_result *r, void *user)
 {
     struct putting *p = r->producer_user;
     if (r->code == 0) {
+        /* A blank line is acknowledged without having been sent. */
+        if (p->kafka != NULL && r->attempts > 0 &&
+            !kafka_offsets_print_result(p->kafka, (uint64_t)(uintptr_t)user >> LENGTH_BITS, r)) {
+            kafka_offsets_close(p->kafka); /* the records are stored all the same */
+            p->kafka = NULL;
+        }
         if (p->rest != NULL) {
             unacked_acknowledge(p->rest, (uint64_t)(uintptr_t)user >> LENGTH_BITS);
         }
@@ -552,6 +560,7 @@ static int put(struct cli *c)
         return CLI_FAILED;
     }
     p->key_seed = env_random_u64(c->env);
+    p->kafka = kafka_offsets_open(c);
     p->input.env = c->env;
     input_open(&p->input);
     lines_init(&p->lines, (size_t)LINE_MAX_BYTES * (p->json ? JSON_EXPANSION : 1));
@@ -599,6 +608,7 @@ static int put(struct cli *c)
         regfree(&p->regex);
     }
     record_input_free(&p->parsed);
+    kafka_offsets_close(p->kafka);
     extras_buffer_free(&p->common);
     unacked_close(p->rest);
     lines_deinit(&p->lines);
@@ -632,6 +642,8 @@ const struct cli_command cli_put_command = {
      {"timestamp", "TIME", "set the producer timestamp of each record: " MOMENT_FORMS},
      {"format", "data|json",
       "each line is a record's data (default), or a whole record as 'get --format json' prints it"},
+     {"kafka-offsets", NULL,
+      "for each acknowledged line, print its number, a tab and Kafka's PARTITION:OFFSET"},
      {"timeout", "DURATION", "stop retrying a line after this time (default 2m; 0: never)"},
      {"rest", "FILE",
       "save the unacknowledged lines and the unread input to this file. To resume, use that file "

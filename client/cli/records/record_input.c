@@ -60,9 +60,9 @@ bool record_input_parse(struct record_input *in, json_t *object, char err[ERR_MA
 /* Refuses what an import would lose or change: unknown members, and keys or data of other types. */
 static bool check_members(json_t *object, char err[ERR_MAX])
 {
-    static const char *const known[] = {"key",    "key_base64", "data",     "data_base64",
-                                        "extras", "shard",      "sequence", "sub_sequence",
-                                        "offset", "time_ms"};
+    static const char *const known[] = {"key",    "key_base64", "data",      "data_base64",
+                                        "extras", "shard",      "sequence",  "sub_sequence",
+                                        "offset", "time_ms",    "partition", "kafka_offset"};
     enum { STRINGS = 4 };
     size_t found = 0;
     for (size_t i = 0; i < ARRAY_LEN(known); i++) {

@@ -64,9 +64,10 @@ static void interrupted(struct env_signal *s)
 
 /* ---- merging --------------------------------------------------------------------------------------------------------------- */
 
-static void give_one(struct records *g, const struct sluice_records *b, size_t i, int64_t sub_sequence)
+static void give_one(struct records *g, const struct sluice_records *b, size_t i,
+                     int64_t sub_sequence, const struct kafka_base *base)
 {
-    if (!records_out_add(&g->out, b, i, sub_sequence)) {
+    if (!records_out_add(&g->out, b, i, sub_sequence, base)) {
         stop(g, CLI_FAILED);
     } else if (++g->given == g->limit) {
         flush(g);
@@ -76,9 +77,15 @@ static void give_one(struct records *g, const struct sluice_records *b, size_t i
 
 static void give(struct records *g, const struct sluice_records *b)
 {
+    const struct kafka_base_key id = {g->cli->words[0], b->shard, b->shard_created_s};
+    struct kafka_base found, *base = g->kafka != NULL ? &found : NULL;
+    if (base != NULL && b->n > 0 && !g->done && !kafka_offsets_find(g->kafka, &id, base)) {
+        flush(g);
+        stop(g, CLI_FAILED);
+    }
     for (size_t i = 0; i < b->n && !g->done; i++) {
         if (!g->apart || !aggregate_open(&g->aggregate, b->v[i].data, b->v[i].data_len)) {
-            give_one(g, b, i, RECORDS_PLAIN);
+            give_one(g, b, i, RECORDS_PLAIN, base);
             continue;
         }
         struct batch_record inside = b->v[i];
@@ -87,7 +94,7 @@ static void give(struct records *g, const struct sluice_records *b)
         one.n = 1;
         one.extras = NULL;
         for (uint32_t sub = 0; !g->done && aggregate_next(&g->aggregate, &inside); sub++) {
-            give_one(g, &one, 0, sub);
+            give_one(g, &one, 0, sub, base);
         }
     }
 }
@@ -382,7 +389,7 @@ int records_options(struct records *r, struct cli *c, enum sluice_position_kind 
     r->apart = cli_flag(c, "deaggregate");
     r->whole = shard == NULL;
     r->only = (uint32_t)only;
-    return 0;
+    return records_parse_partition(r);
 }
 
 /* ---- running --------------------------------------------------------------------------------------------------------------- */
@@ -445,6 +452,28 @@ static void run(struct records *g)
     }
 }
 
+int records_read(struct records *g, const Sluice__StreamInfo *info)
+{
+    g->done = false;
+    g->merge = merge_open();
+    int status = take_shards(g, info);
+    if (status == CLI_DONE) {
+        run(g);
+        status = g->status;
+    }
+    for (size_t i = 0; i < g->n_shards; i++) {
+        if (g->shards[i]->from != NULL) {
+            g->source->close(g->shards[i]);
+        }
+        free(g->shards[i]);
+    }
+    merge_close(g->merge);
+    free(g->shards);
+    g->shards = NULL;
+    g->n_shards = 0;
+    return status;
+}
+
 int records_run(struct records *g)
 {
     Sluice__StreamReply *reply = NULL;
@@ -458,24 +487,12 @@ int records_run(struct records *g)
     } else if (compaction_hides_records(reply)) {
         warn_of_omission(g, COMPACTED_HIDDEN_WARNING);
     }
-    g->merge = merge_open();
+    g->kafka = kafka_offsets_open(g->cli);
     records_out_open(&g->out, g->out.json);
-    status = take_shards(g, reply->stream);
-    if (status == CLI_DONE) {
-        run(g);
-        status = g->status;
-    }
-    for (size_t i = 0; i < g->n_shards; i++) {
-        if (g->shards[i]->from != NULL) {
-            g->source->close(g->shards[i]);
-        }
-    }
+    status = g->by_partition ? records_read_partition(g, reply->stream)
+                             : records_read(g, reply->stream);
     cli_close(g->cli);
-    merge_close(g->merge);
-    for (size_t i = 0; i < g->n_shards; i++) {
-        free(g->shards[i]);
-    }
-    free(g->shards);
+    kafka_offsets_close(g->kafka);
     records_out_close(&g->out);
     aggregate_reader_deinit(&g->aggregate);
     cli_free(reply);

@@ -7,6 +7,7 @@
 
 #include "client/lib/aggregate.h"
 #include "client/cli/cli.h"
+#include "client/cli/records/kafka_offsets.h"
 #include "client/common/merge.h"
 
 struct records;
@@ -47,6 +48,10 @@ struct records {
     bool follow;            /* goes on with what arrives later, and with children */
     bool whole, by_sequence; /* no --shard; --start is a sequence number */
     uint32_t only;
+    bool by_partition, by_offset; /* --partition and --offset are given */
+    uint32_t partition;
+    uint64_t kafka_offset;
+    struct kafka_bases *kafka; /* NULL without --kafka-offsets */
     uint64_t limit, given;
     bool direct;            /* one shard, nothing to merge */
     bool asking;            /* for the map */
@@ -68,15 +73,32 @@ struct records {
 /* The options that both commands have. */
 #define RECORDS_OPTIONS_SHARD \
     {"shard", "ID", "read only this shard"}, \
+    {"partition", "N", "read only this Kafka partition"}, \
+    {"offset", "N", "with --partition: start at this Kafka offset"}, \
     {"limit", "N", "stop after N records (default 0: no limit)"}
 #define RECORDS_OPTIONS_FORMAT \
     {"format", "data|json", "print only the data (default), or a JSON object per record"}, \
+    KAFKA_OFFSETS_OPTION, \
     {"deaggregate", NULL, \
      "unpack aggregates created by the KPL or a publisher, and print the records in them"}
 /* Reads them into *r. otherwise: the position without --start. 0 or CLI_USAGE. */
 int records_options(struct records *r, struct cli *c, enum sluice_position_kind otherwise);
 /* Writes the records; r's fields up to by_sequence are set. Returns the exit status. */
 int records_run(struct records *r);
+/* Writes the records of all shards of `info`, or of the shard `only`. Returns the exit status. */
+int records_read(struct records *r, const Sluice__StreamInfo *info);
+
+static inline bool records_limit_reached(const struct records *r)
+{
+    return r->limit != 0 && r->given == r->limit;
+}
+
+/* ---- records_partition.c ---- */
+
+/* Reads --partition and --offset, after the other options. Returns the exit status. */
+int records_parse_partition(struct records *g);
+/* Writes the records of g->partition. Returns the exit status. */
+int records_read_partition(struct records *g, const Sluice__StreamInfo *s);
 
 /* ---- what a source tells ---- */
 
@@ -92,9 +114,12 @@ void records_out_open(struct records_out *o, bool json);
 void records_out_close(struct records_out *o);
 enum { RECORDS_PLAIN = -1 };
 /* sub_sequence: the record's place in the aggregate that it was taken from, else RECORDS_PLAIN. False: nobody reads it any more, or it cannot be written, which was told. */
-bool records_out_add(struct records_out *o, const struct sluice_records *b, size_t i, int64_t sub_sequence);
-/* The record as --format json prints it; malloc'ed. */
-char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequence);
+bool records_out_add(struct records_out *o, const struct sluice_records *b, size_t i,
+                     int64_t sub_sequence, const struct kafka_base *base);
+/* The record as --format json prints it; malloc'ed. Here and above, `base` is NULL unless the
+ * record's Kafka position is shown. */
+char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequence,
+                   const struct kafka_base *base);
 bool records_out_flush(struct records_out *o);
 /* A follower that has nothing to write would not notice that its reader has gone. */
 bool records_out_gone(void);

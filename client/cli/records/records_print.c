@@ -74,12 +74,16 @@ static void json_bytes(json_t *j, const char *name, const char *name_base64, con
     free(coded);
 }
 
-char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequence)
+char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequence,
+                   const struct kafka_base *base)
 {
     char sequence[SEQNO_TEXT_MAX];
     sluice_record_sequence(b, i, sequence);
     json_t *j = json_pack("{s:I, s:s, s:I, s:I}", "shard", (json_int_t)b->shard, "sequence", sequence, "offset", (json_int_t)b->v[i].offset, "time_ms",
                           (json_int_t)b->time_ms);
+    if (base != NULL) {
+        kafka_position_add_json(j, base, b->v[i].offset);
+    }
     if (sub_sequence != RECORDS_PLAIN) {
         json_object_set_new(j, "sub_sequence", json_integer(sub_sequence));
     }
@@ -91,15 +95,21 @@ char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequenc
     return text;
 }
 
-bool records_out_add(struct records_out *o, const struct sluice_records *b, size_t i, int64_t sub_sequence)
+bool records_out_add(struct records_out *o, const struct sluice_records *b, size_t i,
+                     int64_t sub_sequence, const struct kafka_base *base)
 {
     if (o->json) {
-        char *text = records_json(b, i, sub_sequence);
+        char *text = records_json(b, i, sub_sequence, base);
         out_add(o, text, strlen(text));
         free(text);
     } else {
         const uint8_t *data = b->v[i].data;
         size_t len = b->v[i].data_len;
+        if (base != NULL) {
+            char position[KAFKA_POSITION_TEXT_MAX];
+            out_add(o, position, strlen(kafka_position_text(base, b->v[i].offset, position)));
+            out_add(o, "\t", 1);
+        }
         /* On a terminal, a record's own newline would be followed by an empty line. */
         bool ends_line = o->terminal && len > 0 && data[len - 1] == '\n';
         out_add(o, data, ends_line ? len - 1 : len);

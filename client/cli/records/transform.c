@@ -155,7 +155,7 @@ static bool add_record(struct strbuf *t, const struct filter_batch *p, size_t i)
         struct batch_record v;
         struct sluice_records one;
         int64_t sub = consume_convert_record(p->shard, r, &v, &one);
-        char *json = records_json(&one, 0, sub);
+        char *json = records_json(&one, 0, sub, NULL);
         add_line(t, json, strlen(json));
         free(json);
         return true;
