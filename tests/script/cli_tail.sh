@@ -150,7 +150,9 @@ same "its reader ends" 1 $?
 fresh
 tail_start gone s --consumer $consumer
 held "another reader" 2
-status "the stream is deleted" 0 "$sluice" stream delete s
+status "it protects the stream" 1 "$sluice" stream delete s
+told "by its consumer's name" "registered consumer '$consumer' (subscribed)"
+status "the stream is deleted" 0 "$sluice" stream delete s --force
 wait $tail
 same "its reader ends, too" 1 $?
 

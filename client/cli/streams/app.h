@@ -44,9 +44,4 @@ Sluice__KafkaGroupsReply *group_try_list(struct cli *c);
 /* Prints that page as a table, unless it is empty. */
 void group_print_summary(struct cli *c);
 
-/* Returns CLI_DONE if no job and no application with live consumer instances reads the stream.
- * Otherwise prints the readers and returns the exit status. Readers that the user may not describe
- * are ignored. */
-int app_check_no_readers(struct cli *c, const char *stream);
-
 #endif

@@ -1,7 +1,8 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
-#include "client/cli/streams/app.h"
 #include "client/cli/streams/stream_compaction.h"
+#include "client/cli/streams/stream_config.h"
 #include "client/cli/streams/stream_keys.h"
+#include "client/cli/streams/stream_partitions.h"
 #include "client/cli/streams/stream_removal.h"
 #include "client/cli/streams/stream_replicas.h"
 #include "client/cli/streams/stream_topic.h"
@@ -204,12 +205,10 @@ static int create(struct cli *c)
     m.shards = (uint32_t)(warm > ON_DEMAND_SHARDS ? warm : shards);
     m.warm_mibps = (uint32_t)warm;
     m.retention_hours = topic.retention_hours;
-    m.topic = topic.topic;
     m.by_partition = distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__KAFKA;
     m.replicas = (uint32_t)replicas;
     m.on_demand = on_demand;
     m.spread = spread;
-    m.record_max = (uint32_t)record_max;
     struct cli_tags tags;
     if (!cli_tags(c, "tags", true, &tags)) {
         return CLI_USAGE;
@@ -217,8 +216,13 @@ static int create(struct cli *c)
     m.n_tags = tags.n;
     m.tags = tags.list;
     Sluice__StreamReply *reply;
+    Sluice__TopicConfigReply *plan;
     stream_topic_note_minutes(c, &topic);
-    int status = cli_request(c, FRAME_STREAM_CREATE, &m.base, NULL, &reply);
+    int status = stream_config_apply(c, m.replicas, &topic, &record_max, &plan);
+    m.topic = topic.topic;
+    m.record_max = (uint32_t)record_max;
+    status = status == 0 ? cli_request(c, FRAME_STREAM_CREATE, &m.base, NULL, &reply) : status;
+    cli_free(plan);
     cli_tags_free(&tags);
     if (status != 0) {
         return status;
@@ -283,6 +287,7 @@ const struct cli_command cli_stream_create = {
      {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
      {"retention", "DURATION", "how long records are retained, 1m to forever (default 24h)"},
      STREAM_TOPIC_OPTIONS,
+     STREAM_CONFIG_OPTION,
      {"replicas", "N", "replicas per shard (default: the cluster's replicas setting)"},
      {"limits", "kinesis|off",
       "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the cluster's limits "
@@ -314,13 +319,24 @@ static int update(struct cli *c)
         return CLI_USAGE;
     }
     bool settings = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED || topic.retention_hours != 0 || topic.topic != NULL || record_max != 0 || mode != NULL || cli_value(c, "distribution") != NULL || cli_value(c, "warm") != NULL;
+    settings = settings || cli_value(c, "config") != NULL || cli_value(c, "delete-config") != NULL;
     if (!settings && shards == 0 && replicas == 0) {
         return cli_usage(c, "nothing to change");
     }
     if (cli_flag(c, "no-wait") && shards == 0 && replicas == 0) {
         return cli_usage(c, "--no-wait requires --shards or --replicas");
     }
+    Sluice__TopicConfigReply *plan;
+    int status = stream_config_apply(c, 0, &topic, &record_max, &plan);
+    if (status != CLI_DONE) {
+        return status;
+    }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    if (plan != NULL) { /* the settings are valid for this version of this stream */
+        m.stream_id = plan->update->stream_id;
+        m.settings_version = plan->update->settings_version;
+        m.retention = plan->update->retention;
+    }
     m.name = (char *)(uintptr_t)c->words[0];
     m.retention_hours = topic.retention_hours;
     m.topic = topic.topic;
@@ -336,7 +352,7 @@ static int update(struct cli *c)
     Sluice__StreamReply *reply = NULL;
     struct cli_undo undo = {.stream = m.name};
     stream_topic_note_minutes(c, &topic);
-    int status = stream_removal_prepare_update(c, &topic, &undo);
+    status = stream_removal_prepare_update(c, &topic, &undo);
     if (status == 0 && settings) {
         status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
     }
@@ -346,6 +362,7 @@ static int update(struct cli *c)
     if (status == 0 && settings) {
         stream_topic_warn_unused(&topic, reply->stream);
     }
+    cli_free(plan);
     const char *changed = status == 0 && settings ? "other settings were" : NULL;
     if (status == 0 && replicas != 0) {
         cli_free(reply);
@@ -392,6 +409,8 @@ const struct cli_command cli_stream_update = {
     "Update a stream's settings.",
     {{"retention", "DURATION", "how long records are retained, 1m (one minute) to forever"},
      STREAM_TOPIC_OPTIONS,
+     STREAM_CONFIG_OPTION,
+     {"delete-config", "NAME", "return a Kafka topic setting to its default; can be repeated"},
      {"limits", "kinesis|off", "write limits per shard: 1 MiB/s and 1,000 records/s, or none"},
      {"record-max", "SIZE", "maximum size of a record and its key, 1MiB to 10MiB"},
      {"mode", "provisioned|on-demand",
@@ -454,6 +473,15 @@ const struct cli_command cli_stream_list = {"stream", "list", "", 0, 0, "List th
 
 static int describe(struct cli *c)
 {
+    if (cli_flag(c, "configs") && cli_flag(c, "partitions")) {
+        return cli_usage(c, "--configs cannot be combined with --partitions");
+    }
+    if (cli_flag(c, "configs")) {
+        return stream_config_print(c, c->words[0]);
+    }
+    if (cli_flag(c, "partitions")) {
+        return stream_partitions_print(c, c->words[0]);
+    }
     Sluice__StreamReply *reply;
     int status = cli_describe(c, c->words[0], &reply);
     if (status == 0) {
@@ -466,14 +494,16 @@ static int describe(struct cli *c)
 
 const struct cli_command cli_stream_describe = {
     "stream",         "describe", "NAME", 1, 1, "Show a stream's settings and status.",
-    {{.name = NULL}}, describe};
+    {{"configs", NULL, "instead, list all its Kafka topic settings"},
+     {"partitions", NULL, "instead, list the shards and offsets of its Kafka partitions"}},
+    describe};
 
 static int delete(struct cli *c)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
     m.keep_if_consumers = cli_flag(c, "keep-if-consumers");
-    int status = cli_flag(c, "force") ? CLI_DONE : app_check_no_readers(c, m.name);
+    int status = cli_flag(c, "force") ? CLI_DONE : stream_removal_check_readers(c, m.name);
     return status == CLI_DONE ? stream_removal_delete(c, &m) : status;
 }
 
@@ -485,7 +515,9 @@ const struct cli_command cli_stream_delete = {
     1,
     "Delete a stream, its records and its consumers.",
     {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
-     {"force", NULL, "do not ask, and delete it even if an application or delivery reads it"},
+     {"force", NULL,
+      "do not ask, and delete it even if a job, application, Kafka group or subscribed consumer "
+      "reads it"},
      CLI_YES_OPTION},
     delete};
 

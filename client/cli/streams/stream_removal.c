@@ -5,11 +5,71 @@
 
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/streams/stream_loss.h"
+#include "client/common/stream_readers.h"
 #include "proto/retention.h"
+#include "proto/util/strbuf.h"
 
 #define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name
 
 enum { TITLE_SIZE = 160, POLL_MS = 200, ID_TEXT_SIZE = 33 };
+
+/* ---- readers ---- */
+
+/* Joins the first descriptions in `out`, and returns them. */
+static const char *format_readers(const struct reader_list *list, struct strbuf *out)
+{
+    enum { SHOWN_MAX = 5 };
+    for (unsigned i = 0; i < list->n && i < SHOWN_MAX; i++) {
+        strbuf_printf(out, "%s%s", i > 0 ? ", " : "", list->text[i]);
+    }
+    if (list->n > SHOWN_MAX) {
+        strbuf_printf(out, " and %u more", list->n - SHOWN_MAX);
+    }
+    return out->data;
+}
+
+static int report_readers(const char *stream, const struct stream_readers *found)
+{
+    struct strbuf text = {0};
+    int status = CLI_DONE;
+    if (found->denied[0] != '\0') {
+        cli_error("warning: you lack the permission to check all readers of stream '%s': %s",
+                  stream, found->denied);
+    }
+    if (found->active.n > 0) {
+        status = cli_error("stream '%s' is read by %s: delete these readers first, or use --force",
+                           stream, format_readers(&found->active, &text));
+    }
+    if (found->unknown[0] != '\0') {
+        status = cli_error("stream '%s' was not deleted: %s. Try again, or use --force", stream,
+                           found->unknown);
+    }
+    if (status == CLI_DONE && found->idle.n > 0) {
+        cli_error("note: stream '%s' has readers that are not running: %s", stream,
+                  format_readers(&found->idle, &text));
+    }
+    strbuf_free(&text);
+    return status;
+}
+
+int stream_removal_check_readers(struct cli *c, const char *stream)
+{
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    struct readers_check *check = readers_check_open("", stream);
+    struct readers_request r;
+    while (readers_check_next(check, &r)) {
+        ProtobufCMessage *reply;
+        char err[SLUICE_MESSAGE_MAX];
+        int code = cli_ask(c, r.kind, r.message, &r.options, &reply, err, sizeof err);
+        readers_check_reply(check, code, err, reply);
+        cli_free(reply);
+    }
+    int status = report_readers(stream, readers_check_result(check));
+    readers_check_close(check);
+    return status;
+}
 
 /* ---- deletion ---- */
 

@@ -5,6 +5,9 @@
 #include "client/cli/streams/stream_topic.h"
 #include "client/cli/undo.h"
 
+/* Returns CLI_DONE if nobody is reading the stream, as far as the caller may see. Otherwise, or if
+ * that is unknown, it prints an error and returns the exit status. */
+int stream_removal_check_readers(struct cli *c, const char *stream);
 /* Asks on a terminal, deletes the stream, waits until its name is free, and prints the result and
  * the command that undoes it. Returns the exit status. */
 int stream_removal_delete(struct cli *c, const Sluice__StreamDelete *m);

@@ -111,6 +111,7 @@ static bool parse_compaction(struct cli *c, struct stream_topic_options *out)
             out->configs[i].key = (char *)(uintptr_t)durations[i].config;
             out->configs[i].value = out->values[i];
             out->list[out->settings.n_configs++] = &out->configs[i];
+            out->has_compaction_options = true;
         }
     }
     return true;
@@ -149,7 +150,7 @@ void stream_topic_warn_unused(const struct stream_topic_options *o, const Sluice
         if (o->retention_hours > 0 || given->retention_ms > 0 || given->retention_bytes > 0) {
             warning = "retention has no effect while the stream has --cleanup compact";
         }
-    } else if (given->n_configs > 0 && !stream_compacts(s)) {
+    } else if (o->has_compaction_options && !stream_compacts(s)) {
         warning = "the compaction options have no effect until the stream has --cleanup compact";
     }
     if (warning != NULL) {

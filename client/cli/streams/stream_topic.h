@@ -22,6 +22,7 @@ enum { STREAM_TOPIC_CONFIGS = 3 };
 struct stream_topic_options {
     /* Set for a retention that Kinesis allows, because nodes of every version accept that. */
     uint32_t retention_hours;
+    bool has_compaction_options;
     Sluice__TopicSettings *topic; /* NULL if no option needs it; points into this struct */
     Sluice__TopicSettings settings;
     Sluice__Tag configs[STREAM_TOPIC_CONFIGS], *list[STREAM_TOPIC_CONFIGS];

@@ -1,0 +1,521 @@
+/* See stream_readers.h. Only an application itself records which streams it reads, and only a
+ * shard's leader knows its subscribers, so each of them is queried. */
+#include "client/common/stream_readers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/internal_stream.h"
+#include "proto/job.h"
+#include "proto/message.h"
+#include "proto/utf8.h"
+#include "proto/util/str.h"
+
+enum { LIST_PAGE = 1000, NAME_SHOWN_MAX = 255, DETAIL_MAX = 64, POSITION_TIMEOUT_MS = 5000 };
+
+/* The steps, in their order. A page of applications or groups is followed by a request for each of
+ * its entries, and then by the next page. */
+enum readers_step {
+    STEP_STREAM,
+    STEP_JOBS,
+    STEP_APPLICATIONS,
+    STEP_APPLICATION,
+    STEP_GROUPS,
+    STEP_GROUP,
+    STEP_CONSUMERS,
+    STEP_SHARD,
+    STEP_DONE
+};
+
+struct registered_consumer {
+    uint64_t id;
+    char *name; /* NULL if the caller may not list it */
+    bool subscribed;
+};
+
+struct readers_check {
+    char *account, *stream;
+    enum readers_step step;
+    char *after;            /* the last name of the previous page */
+    ProtobufCMessage *page; /* of applications or groups */
+    size_t index;           /* in that page, or in `shards` */
+    uint32_t *shards;       /* the newest first */
+    size_t n_shards;
+    uint32_t n_registered; /* by the stream's description */
+    struct registered_consumer *consumers;
+    size_t n_consumers;
+    union {
+        Sluice__StreamDescribe describe;
+        Sluice__JobList jobs;
+        Sluice__StreamList applications;
+        Sluice__Application application;
+        Sluice__KafkaGroups groups;
+        Sluice__ConsumerList consumers;
+        Sluice__Position position;
+    } request;
+    struct stream_readers result;
+};
+
+/* ---- the result ---- */
+
+/* Kafka clients choose the names of their groups freely. */
+static void sanitize_text(char *text)
+{
+    size_t len = strlen(text);
+    utf8_replace_invalid(text, len);
+    utf8_tame(text, len, "");
+}
+
+static void add_reader(struct reader_list *list, const char *noun, const char *name,
+                       const char *detail)
+{
+    if (list->n++ >= READERS_NAMED_MAX) {
+        return;
+    }
+    char *text = list->text[list->n - 1];
+    bool has_detail = detail[0] != '\0';
+    if (name == NULL) {
+        snprintf(text, READERS_TEXT_MAX, "a %s (%s)", noun, detail);
+        return;
+    }
+    snprintf(text, READERS_TEXT_MAX, "%s '%.*s'%s%s%s", noun,
+             (int)utf8_cut(name, strlen(name), NAME_SHOWN_MAX), name, has_detail ? " (" : "",
+             detail, has_detail ? ")" : "");
+    sanitize_text(text);
+}
+
+static const char *format_count(char out[DETAIL_MAX], size_t n, const char *noun)
+{
+    snprintf(out, DETAIL_MAX, "%zu %s%s", n, noun, n == 1 ? "" : "s");
+    return out;
+}
+
+static void note_denial(struct readers_check *c, const char *what)
+{
+    char *denied = c->result.denied;
+    size_t len = strlen(denied);
+    if (strstr(denied, what) == NULL) {
+        snprintf(denied + len, READERS_TEXT_MAX - len, "%s%s", len > 0 ? ", " : "", what);
+    }
+}
+
+/* Records a failed request about `what`. Returns true if its outcome is unknown. */
+static bool note_failure(struct readers_check *c, const char *what, int code, const char *message)
+{
+    if (code == SLUICE_E_DENIED) {
+        note_denial(c, what);
+        return false;
+    }
+    /* The reader was deleted meanwhile, or the nodes are too old to have this kind of reader. */
+    if (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_NOT_SUPPORTED || code == SLUICE_E_REFUSED) {
+        return false;
+    }
+    if (c->result.unknown[0] == '\0') {
+        snprintf(c->result.unknown, READERS_TEXT_MAX, "cannot determine which %s read it (%.256s)",
+                 what, message[0] != '\0' ? message : sluice_error_text(code));
+        sanitize_text(c->result.unknown);
+    }
+    return true;
+}
+
+/* ---- steps and pages ---- */
+
+static void set_page(struct readers_check *c, const ProtobufCMessage *reply)
+{
+    if (c->page != NULL) {
+        protobuf_c_message_free_unpacked(c->page, NULL);
+        c->page = NULL;
+    }
+    if (reply != NULL) {
+        size_t len;
+        uint8_t *bytes = message_pack(reply, &len);
+        c->page = protobuf_c_message_unpack(reply->descriptor, NULL, len, bytes);
+        if (c->page == NULL) {
+            memory_exhausted(NULL, len);
+        }
+        free(bytes);
+    }
+    c->index = 0;
+}
+
+/* Continues with the page of `step` that follows the name `after`. */
+static void go_to(struct readers_check *c, enum readers_step step, const char *after)
+{
+    char *copy = xstrdup(after);
+    free(c->after);
+    c->after = copy;
+    c->step = step;
+    set_page(c, NULL);
+}
+
+static void on_stream(struct readers_check *c, const Sluice__StreamInfo *info)
+{
+    c->n_shards = info != NULL ? info->n_shards : 0;
+    c->n_registered = info != NULL ? info->consumers : 0;
+    c->shards = xcalloc(c->n_shards + 1, sizeof *c->shards);
+    for (size_t i = 0; i < c->n_shards; i++) {
+        c->shards[c->n_shards - 1 - i] = info->shards[i]->shard;
+    }
+    go_to(c, STEP_JOBS, "");
+}
+
+static void on_jobs(struct readers_check *c, const Sluice__JobListReply *reply)
+{
+    for (size_t i = 0; i < reply->n_jobs; i++) {
+        const Sluice__JobInfo *job = reply->jobs[i];
+        if (!job->deleting && job_reads(job, c->stream)) {
+            add_reader(&c->result.active, job_noun(job->kind), job->name,
+                       job->paused ? "paused" : "");
+        }
+    }
+    go_to(c, reply->next[0] != '\0' ? STEP_JOBS : STEP_APPLICATIONS, reply->next);
+}
+
+/* ---- applications ---- */
+
+static const Sluice__StreamListReply *application_page(const struct readers_check *c)
+{
+    return (const Sluice__StreamListReply *)c->page;
+}
+
+/* Selects the first application of the page at or after c->index, or the next step. */
+static void select_application(struct readers_check *c)
+{
+    const Sluice__StreamListReply *page = application_page(c);
+    /* The list includes the applications of jobs, and an older node lists streams instead. */
+    while (c->index < page->n_streams &&
+           !internal_stream_is(page->streams[c->index]->name, INTERNAL_APPLICATION)) {
+        c->index++;
+    }
+    if (c->index < page->n_streams) {
+        c->step = STEP_APPLICATION;
+    } else if (page->more && page->n_streams > 0) {
+        go_to(c, STEP_APPLICATIONS, page->streams[page->n_streams - 1]->name);
+    } else {
+        go_to(c, STEP_GROUPS, "");
+    }
+}
+
+/* `info` is NULL if the application is skipped. */
+static void on_application(struct readers_check *c, const Sluice__ApplicationInfo *info)
+{
+    const char *name = internal_stream_key(application_page(c)->streams[c->index]->name);
+    char detail[DETAIL_MAX];
+    if (info != NULL &&
+        str_in_list(c->stream, (const char *const *)info->streams, info->n_streams)) {
+        bool live = info->n_workers > 0;
+        add_reader(live ? &c->result.active : &c->result.idle, "application", name,
+                   live ? format_count(detail, info->n_workers, "live instance") : "stopped");
+    }
+    c->index++;
+    select_application(c);
+}
+
+/* ---- Kafka groups ---- */
+
+static const Sluice__KafkaGroupsReply *group_page(const struct readers_check *c)
+{
+    return (const Sluice__KafkaGroupsReply *)c->page;
+}
+
+/* Selects the first group with members at or after c->index, or the next step. */
+static void select_group(struct readers_check *c)
+{
+    const Sluice__KafkaGroupsReply *page = group_page(c);
+    for (; c->index < page->n_groups && page->groups[c->index]->member_count == 0; c->index++) {
+        add_reader(&c->result.idle, "Kafka group", page->groups[c->index]->name, "no members");
+    }
+    if (c->index < page->n_groups) {
+        c->step = STEP_GROUP;
+    } else if (page->more && page->n_groups > 0) {
+        go_to(c, STEP_GROUPS, page->groups[page->n_groups - 1]->name);
+    } else {
+        go_to(c, STEP_CONSUMERS, "");
+    }
+}
+
+/* A group keeps its offsets when its members move to other topics. During a rebalance, it is not
+ * known which topics they will read. */
+static bool group_is_reading(const Sluice__KafkaGroupInfo *g, const char *stream)
+{
+    bool reading = strcmp(g->state, "Stable") != 0;
+    for (size_t i = 0; i < g->n_partitions && !reading; i++) {
+        const Sluice__KafkaGroupPartition *p = g->partitions[i];
+        reading = p->member[0] != '\0' && strcmp(p->stream, stream) == 0;
+    }
+    return reading && g->member_count > 0;
+}
+
+/* `reply` is NULL if the group is skipped. */
+static void on_group(struct readers_check *c, const Sluice__KafkaGroupsReply *reply)
+{
+    const Sluice__KafkaGroupInfo *g =
+        reply != NULL && reply->n_groups > 0 ? reply->groups[0] : NULL;
+    char detail[DETAIL_MAX];
+    if (g != NULL && group_is_reading(g, c->stream)) {
+        add_reader(&c->result.active, "Kafka group", g->name,
+                   format_count(detail, g->member_count, "member"));
+    } else if (g != NULL) {
+        add_reader(&c->result.idle, "Kafka group", g->name, "no member reads it");
+    }
+    c->index++;
+    select_group(c);
+}
+
+/* ---- registered consumers ---- */
+
+static struct registered_consumer *add_consumer(struct readers_check *c, uint64_t id)
+{
+    for (size_t i = 0; i < c->n_consumers; i++) {
+        if (c->consumers[i].id == id) {
+            return &c->consumers[i];
+        }
+    }
+    c->consumers = xrealloc(c->consumers, (c->n_consumers + 1) * sizeof *c->consumers);
+    c->consumers[c->n_consumers] = (struct registered_consumer){.id = id};
+    return &c->consumers[c->n_consumers++];
+}
+
+/* `complete` is false if a consumer may be subscribed to a shard that was not checked. */
+static void finish_consumers(struct readers_check *c, bool complete)
+{
+    for (size_t i = 0; i < c->n_consumers; i++) {
+        const struct registered_consumer *x = &c->consumers[i];
+        const char *idle = complete ? "not subscribed" : "may be subscribed";
+        add_reader(x->subscribed ? &c->result.active : &c->result.idle, "registered consumer",
+                   x->name, x->subscribed ? "subscribed" : idle);
+    }
+    go_to(c, STEP_DONE, "");
+}
+
+/* `reply` is NULL if the consumers cannot be listed. */
+static void on_consumers(struct readers_check *c, const Sluice__ConsumerListReply *reply)
+{
+    for (size_t i = 0; reply != NULL && i < reply->n_consumers; i++) {
+        struct registered_consumer *x = add_consumer(c, reply->consumers[i]->id);
+        free(x->name);
+        x->name = xstrdup(reply->consumers[i]->name);
+    }
+    if (c->n_shards > 0) {
+        go_to(c, STEP_SHARD, "");
+    } else {
+        finish_consumers(c, false);
+    }
+}
+
+static void on_shard(struct readers_check *c, const Sluice__PositionReply *reply)
+{
+    for (size_t i = 0; i < reply->n_subscribed; i++) {
+        add_consumer(c, reply->subscribed[i])->subscribed = true;
+    }
+    size_t subscribed = 0;
+    for (size_t i = 0; i < c->n_consumers; i++) {
+        subscribed += c->consumers[i].subscribed;
+    }
+    if (++c->index == c->n_shards || subscribed >= max_u64(c->n_registered, c->n_consumers)) {
+        finish_consumers(c, true);
+    }
+}
+
+/* One shard is queried even without consumers. A list of groups silently omits the streams whose
+ * positions the caller may not read, and only this request shows that. */
+static void on_shard_failure(struct readers_check *c, int code, const char *message)
+{
+    if (code == SLUICE_E_NOT_FOUND) { /* the shard has expired */
+        on_shard(c, &(Sluice__PositionReply)SLUICE__POSITION_REPLY__INIT);
+        return;
+    }
+    if (code == SLUICE_E_DENIED) {
+        note_denial(c, "Kafka groups");
+    }
+    if (c->n_registered > 0) {
+        note_failure(c, "registered consumers", code, message);
+    }
+    finish_consumers(c, false);
+}
+
+/* ---- requests and replies ---- */
+
+static enum frame_kind prepare_group_request(struct readers_check *c)
+{
+    Sluice__KafkaGroups *m = &c->request.groups;
+    sluice__kafka_groups__init(m);
+    m->account = c->account;
+    m->stream = c->stream;
+    if (c->step == STEP_GROUP) {
+        m->group = group_page(c)->groups[c->index]->name;
+    } else {
+        m->after = c->after;
+    }
+    return FRAME_KAFKA_GROUPS;
+}
+
+static enum frame_kind prepare_request(struct readers_check *c, struct sluice_call_options *o)
+{
+    switch (c->step) {
+    case STEP_STREAM:
+        sluice__stream_describe__init(&c->request.describe);
+        c->request.describe.account = c->account;
+        c->request.describe.name = c->stream;
+        c->request.describe.fresh = true;
+        return FRAME_STREAM_DESCRIBE;
+    case STEP_JOBS:
+        sluice__job_list__init(&c->request.jobs);
+        c->request.jobs.account = c->account;
+        c->request.jobs.after = c->after;
+        return FRAME_JOB_LIST;
+    case STEP_APPLICATIONS:
+        sluice__stream_list__init(&c->request.applications);
+        c->request.applications.account = c->account;
+        c->request.applications.applications = true;
+        c->request.applications.after = c->after;
+        c->request.applications.limit = LIST_PAGE;
+        return FRAME_STREAM_LIST;
+    case STEP_APPLICATION:
+        sluice__application__init(&c->request.application);
+        o->stream = application_page(c)->streams[c->index]->name;
+        return FRAME_APPLICATION;
+    case STEP_GROUPS:
+    case STEP_GROUP:
+        return prepare_group_request(c);
+    case STEP_CONSUMERS:
+        sluice__consumer_list__init(&c->request.consumers);
+        c->request.consumers.account = c->account;
+        c->request.consumers.stream = c->stream;
+        return FRAME_CONSUMER_LIST;
+    default:
+        sluice__position__init(&c->request.position);
+        c->request.position.kind = SLUICE__POSITION__KIND__LATEST; /* only the leader replies */
+        c->request.position.shard = o->shard = c->shards[c->index];
+        o->stream = c->stream;
+        o->timeout_ms = POSITION_TIMEOUT_MS;
+        return FRAME_POSITION;
+    }
+}
+
+bool readers_check_next(struct readers_check *c, struct readers_request *out)
+{
+    if (c->step == STEP_CONSUMERS && c->n_registered == 0) {
+        on_consumers(c, NULL);
+    }
+    if (c->step == STEP_DONE) {
+        return false;
+    }
+    *out = (struct readers_request){.message = (const ProtobufCMessage *)&c->request};
+    out->kind = prepare_request(c, &out->options);
+    return true;
+}
+
+static void on_stream_failure(struct readers_check *c, int code, const char *message)
+{
+    if (code == SLUICE_E_DENIED) {
+        note_denial(c, "Kafka groups");
+        note_denial(c, "registered consumers");
+        on_stream(c, NULL);
+    } else { /* the stream does not exist, or each further request would wait in vain */
+        note_failure(c, "jobs and consumers", code, message);
+        go_to(c, STEP_DONE, "");
+    }
+}
+
+/* After an unknown outcome the other readers of that kind are skipped, to limit the waiting. */
+static void on_failure(struct readers_check *c, int code, const char *message)
+{
+    switch (c->step) {
+    case STEP_STREAM:
+        on_stream_failure(c, code, message);
+        break;
+    case STEP_JOBS:
+        note_failure(c, "jobs", code, message);
+        go_to(c, STEP_APPLICATIONS, "");
+        break;
+    case STEP_APPLICATIONS:
+    case STEP_APPLICATION:
+        if (note_failure(c, "applications", code, message) || c->step == STEP_APPLICATIONS) {
+            go_to(c, STEP_GROUPS, "");
+        } else {
+            on_application(c, NULL);
+        }
+        break;
+    case STEP_GROUPS:
+    case STEP_GROUP:
+        if (note_failure(c, "Kafka groups", code, message) || c->step == STEP_GROUPS) {
+            go_to(c, STEP_CONSUMERS, "");
+        } else {
+            on_group(c, NULL);
+        }
+        break;
+    case STEP_CONSUMERS: /* the shards still show whether any consumer is subscribed */
+        on_consumers(c, NULL);
+        break;
+    default:
+        on_shard_failure(c, code, message);
+    }
+}
+
+void readers_check_reply(struct readers_check *c, int code, const char *message,
+                         const ProtobufCMessage *reply)
+{
+    sluice_assert(c->step != STEP_DONE);
+    if (code != 0) {
+        on_failure(c, code, message);
+        return;
+    }
+    switch (c->step) {
+    case STEP_STREAM:
+        on_stream(c, ((const Sluice__StreamReply *)reply)->stream);
+        break;
+    case STEP_JOBS:
+        on_jobs(c, (const Sluice__JobListReply *)reply);
+        break;
+    case STEP_APPLICATIONS:
+        set_page(c, reply);
+        select_application(c);
+        break;
+    case STEP_APPLICATION:
+        on_application(c, ((const Sluice__ApplicationReply *)reply)->application);
+        break;
+    case STEP_GROUPS:
+        set_page(c, reply);
+        select_group(c);
+        break;
+    case STEP_GROUP:
+        on_group(c, (const Sluice__KafkaGroupsReply *)reply);
+        break;
+    case STEP_CONSUMERS:
+        on_consumers(c, (const Sluice__ConsumerListReply *)reply);
+        break;
+    default:
+        on_shard(c, (const Sluice__PositionReply *)reply);
+    }
+}
+
+struct readers_check *readers_check_open(const char *account, const char *stream)
+{
+    struct readers_check *c = xcalloc(1, sizeof *c);
+    c->account = xstrdup(account);
+    c->stream = xstrdup(stream);
+    go_to(c, STEP_STREAM, "");
+    return c;
+}
+
+void readers_check_close(struct readers_check *c)
+{
+    for (size_t i = 0; i < c->n_consumers; i++) {
+        free(c->consumers[i].name);
+    }
+    set_page(c, NULL);
+    free(c->consumers);
+    free(c->shards);
+    free(c->after);
+    free(c->stream);
+    free(c->account);
+    free(c);
+}
+
+const struct stream_readers *readers_check_result(const struct readers_check *c)
+{
+    return &c->result;
+}
