@@ -320,10 +320,15 @@ static void dispatch_call(struct console_call *k, const char *name)
     static const struct {
         const char *name;
         void (*f)(struct console_call *k);
-    } own[] = {{"records", records_request},     {"put", put_request},
-               {"job", console_job_request},     {"job_kinds", job_kinds_request},
-               {"job_build", job_build_request}, {"query_plan", query_plan_request},
-               {"audit", audit_request},         {"may", may_request}};
+    } own[] = {{"records", records_request},
+               {"put", put_request},
+               {"job", console_job_request},
+               {"job_kinds", job_kinds_request},
+               {"job_build", job_build_request},
+               {"query_plan", query_plan_request},
+               {"audit", audit_request},
+               {"may", may_request},
+               {"stream_readers", stream_readers_request}};
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
         if (strcmp(own[i].name, name) == 0) {
             own[i].f(k);

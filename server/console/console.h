@@ -6,6 +6,8 @@
  *                      GET returns the current user, DELETE signs out
  *   POST /api/records  read records in human-readable form (records.c)
  *   POST /api/put      put one record
+ *   POST /api/stream_readers
+ *                      who reads a stream, before it is deleted (readers.c)
  *   POST /api/job      the state and log that workers report for a job (jobs.c)
  *   POST /api/job_kinds, job_build, query_plan
  *                      what the forms for jobs need (job_kinds.h, job_build.c, query_plan.c)

@@ -6,6 +6,7 @@
  *   user_share.c      each user's share of the sessions and calls
  *   api.c             requests of the native protocol
  *   records.c         reading records and putting one
+ *   readers.c         who reads a stream, before it is deleted
  *   audit.c           the node's audit log
  *   jobs.c            state and logs that workers report for jobs
  *   job_build.c       settings of jobs and connections from the values of a form
@@ -98,6 +99,10 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
 /* Returns the call's client, which sends requests on behalf of the caller and lives as long as the
  * call. Returns NULL if the call has failed. */
 struct front_client *console_client(struct console_call *k);
+/* Sets the members "partition" and "kafka_offset" of a record in the caller's stream, unless this
+ * node's map lacks them. */
+void console_add_kafka_position(const struct console_call *k, const char *stream,
+                                const struct seqno *record, json_t *to);
 
 /* ---- session.c ---- */
 /* Sets k->caller from the session cookie, HTTP Basic or the client certificate. Returns false if
@@ -119,7 +124,7 @@ void user_share_free_if_unused(struct user_share *share);
  * one user gets half of CONSOLE_CALLS_MAX, the next one half of the rest, and so on. */
 bool user_share_admit_call(struct console_call *k);
 
-/* ---- api.c, records.c, jobs.c, audit.c ---- */
+/* ---- api.c, records.c, jobs.c, audit.c, readers.c ---- */
 void api_request(struct console_call *k, const char *name);
 /* Serves /api/may, which reports the requests that the caller's policies allow, so that pages can
  * hide buttons that would fail. */
@@ -130,6 +135,7 @@ void records_request(struct console_call *k);
 void put_request(struct console_call *k);
 void console_job_request(struct console_call *k);
 void audit_request(struct console_call *k);
+void stream_readers_request(struct console_call *k);
 
 /* ---- job_build.c, query_plan.c ---- */
 void job_build_request(struct console_call *k);

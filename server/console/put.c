@@ -40,9 +40,12 @@ static void put_done(const struct sluice_put_result *r, void *user)
         console_fail(k, r->code, r->message, NULL);
     } else {
         sluice_put_sequence(r, number);
-        console_reply(k, json_pack("{s:i,s:s,s:I,s:I}", "shard", (int)r->shard, "sequence", number,
-                                   "time_ms", (json_int_t)r->time_ms, "offset",
-                                   (json_int_t)r->offset));
+        json_t *j = json_pack("{s:i,s:s,s:I,s:I}", "shard", (int)r->shard, "sequence", number,
+                              "time_ms", (json_int_t)r->time_ms, "offset", (json_int_t)r->offset);
+        const struct seqno stored = {
+            .shard_created_s = r->shard_created_s, .shard = r->shard, .offset = r->offset};
+        console_add_kafka_position(k, console_text(k, "stream"), &stored, j);
+        console_reply(k, j);
     }
 }
 

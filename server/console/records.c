@@ -14,7 +14,7 @@
  * The response's "shards" give the offsets to continue from; scanned records are not returned
  * again, whether they matched or not. "from" is the offset at which the scan began, "from_ms" and
  * "to_ms" are the times of the first and last scanned record, "first" is the shard's oldest offset,
- * and "end" is the offset of its next record. */
+ * and "end" is the offset of its next record. Compaction leaves offsets without a record. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +27,7 @@
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 #include "server/console/console_impl.h"
-#include "server/state/cluster_map.h"
+#include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
 enum {
@@ -49,6 +49,7 @@ struct shard_scan {
     uint64_t offset, until; /* next offset to read; exclusive end offset of the scan */
     /* offset at which the scan began; the shard's first and end offsets, once known */
     uint64_t from, first, end;
+    uint64_t compacted_first; /* where its compacted records begin; UINT64_MAX if it has none */
     /* timestamps of the first and last scanned record; 0 if there was none */
     uint64_t from_ms, to_ms;
     bool begun, closed;
@@ -125,6 +126,7 @@ static void add_record(struct shard_scan *s, const struct batch_record *r,
     json_t *o = json_pack("{s:i,s:s,s:I,s:I,s:I}", "shard", (int)s->shard, "sequence", number,
                           "offset", (json_int_t)r->offset, "time_ms", (json_int_t)time_ms, "size",
                           (json_int_t)r->data_len);
+    console_add_kafka_position(l->call, l->stream, &q, o);
     size_t n = l->whole ? r->data_len : utf8_cut(r->data, r->data_len, DATA_SHOWN_MAX);
     set_bytes(o, "key", r->key, r->key_len);
     set_bytes(o, "data", r->data, n);
@@ -267,7 +269,7 @@ static void on_fetched(struct sluice_fetched *f, void *user)
         s->offset = max_u64(s->offset, f->offset);
         s->from = s->begun ? s->from : s->offset;
         s->begun = true;
-        s->first = f->first_offset;
+        s->first = min_u64(f->first_offset, s->compacted_first);
         s->end = f->end_offset;
         read_batches(s, f);
         s->closed = f->closed && s->offset >= f->next_offset;
@@ -296,6 +298,7 @@ static void fetch_all(struct record_scan *l, uint64_t wait_ms)
             .offset = s->offset,
             .from_horizon = true,
             .extras = true,
+            .accepts = BATCH_ACCEPTS_SPARSE,
             .max_bytes = (uint32_t)max_u64(FETCH_BYTES, searches ? SEARCH_BYTES / l->n : 0),
             .wait_ms = (uint32_t)wait_ms,
             .timeout_ms = TIMEOUT_MS};
@@ -372,6 +375,7 @@ static void resolve_start_offsets(struct record_scan *l)
     if (!parse_start_position(l, &m)) {
         return;
     }
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     console_hold(k);
     for (unsigned i = 0; i < l->n; i++) {
         struct shard_scan *s = &l->shards[i];
@@ -435,8 +439,8 @@ static bool add_shard(struct record_scan *l, uint32_t shard, uint64_t offset, ui
     if (l->n == SHARDS_MAX) {
         return false;
     }
-    l->shards[l->n++] =
-        (struct shard_scan){.scan = l, .shard = shard, .offset = offset, .until = until};
+    l->shards[l->n++] = (struct shard_scan){
+        .scan = l, .shard = shard, .offset = offset, .until = until, .compacted_first = UINT64_MAX};
     return true;
 }
 
@@ -469,6 +473,63 @@ static bool select_shards(struct record_scan *l, const struct map_stream *s, con
 static bool has_offsets(const json_t *wanted)
 {
     return json_object_get(json_array_get(wanted, 0), "offset") != NULL;
+}
+
+/* ---- starting the scan ---- */
+
+static void start_scan(struct record_scan *l)
+{
+    if (has_offsets(json_object_get(l->call->input, "shards"))) {
+        check_start_offsets(l);
+        fetch_all(l, 0);
+    } else {
+        resolve_start_offsets(l);
+    }
+}
+
+/* Ends one of the requests of find_compacted_records(), and with the last one that step. */
+static void end_horizon_request(struct record_scan *l)
+{
+    struct console_call *k = l->call;
+    if (--l->n_pending == 0 && k->http != NULL) {
+        start_scan(l);
+    }
+    console_release(k);
+}
+
+static void on_horizon(const struct sluice_result *r, void *user)
+{
+    struct shard_scan *s = user;
+    if (r->code == 0) {
+        s->compacted_first = ((const Sluice__PositionReply *)r->reply)->offset;
+    } else {
+        char err[ERR_MAX];
+        err_set(err, "shard %u: %s", s->shard, r->message);
+        console_fail(s->scan->call, r->code, err, NULL);
+    }
+    end_horizon_request(s->scan);
+}
+
+/* A fetch from a shard's log does not report the compacted records that precede it. */
+static void find_compacted_records(struct record_scan *l)
+{
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.kind = SLUICE__POSITION__KIND__TRIM_HORIZON;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
+    l->n_pending++; /* for this function itself */
+    console_hold(l->call);
+    for (struct shard_scan *s = l->shards; s < l->shards + l->n; s++) {
+        const struct sluice_call_options o = {
+            .stream = l->stream, .shard = s->shard, .timeout_ms = TIMEOUT_MS};
+        m.shard = s->shard;
+        l->n_pending++;
+        console_hold(l->call);
+        int code = front_call(l->client, FRAME_POSITION, &m.base, &o, on_horizon, s);
+        if (code != 0) {
+            on_horizon(&(struct sluice_result){.code = code, .message = ""}, s);
+        }
+    }
+    end_horizon_request(l);
 }
 
 /* Validates the request's "shards". Entries of an earlier response may be sent back unchanged. */
@@ -544,10 +605,9 @@ void records_request(struct console_call *k)
         return;
     }
     l->per_shard = max_u64(l->limit / max_u64(l->n, 1), 1);
-    if (has_offsets(wanted)) {
-        check_start_offsets(l);
-        fetch_all(l, 0);
+    if (map_stream_copy(k->console->lane->map, s) != NULL) {
+        find_compacted_records(l);
     } else {
-        resolve_start_offsets(l);
+        start_scan(l);
     }
 }

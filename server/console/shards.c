@@ -51,3 +51,17 @@ struct front_client *console_client(struct console_call *k)
     }
     return k->client;
 }
+
+void console_add_kafka_position(const struct console_call *k, const char *stream,
+                                const struct seqno *record, json_t *to)
+{
+    const struct map_stream *s =
+        cluster_map_stream(k->console->lane->map, console_account(k), stream);
+    const struct map_shard *shard =
+        s != NULL && s->n_partitions > 0 ? cluster_map_shard(s, record->shard) : NULL;
+    if (shard != NULL && shard->has_base && shard->created_s == record->shard_created_s) {
+        json_object_set_new(to, "partition", json_integer(shard->partition));
+        const uint64_t offset = shard->base + record->offset;
+        json_object_set_new(to, "kafka_offset", json_integer((json_int_t)offset));
+    }
+}

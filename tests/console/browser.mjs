@@ -41,7 +41,7 @@ export async function open(at, options = {}) {
   page.on("dialog", (d) => {
     page.asked.push(d.message());
     if (/^(Split|Merge) shard|^Move all replicas/.test(d.message())) return d.accept();
-    if (/^This deletes stream /.test(d.message())) return d.dismiss();
+    if (/^(This deletes stream|Keeping records for) /.test(d.message())) return d.dismiss();
     page.wrong.push(`dialog: ${d.message()}`);
     return d.dismiss();
   });

@@ -194,10 +194,16 @@ await step("a user is made, gets a policy and a key, and signs in", async () => 
   await other.context().close();
   clean(page);
 });
+async function deleteDespiteReaders() {
+  await page.getByRole("button", { name: "Delete stream" }).click();
+  for (const reader of ["delivery 'archive'", "query 'per-region'", "application 'billing'"])
+    await page.locator("dialog").getByText(reader).waitFor();
+  await page.getByRole("button", { name: "Delete anyway" }).click();
+}
 await step("the deletion of a stream first counts its records", async () => {
   await go(page, "#/streams/orders?tab=settings");
   const dialog = page.waitForEvent("dialog");
-  await page.getByRole("button", { name: "Delete stream" }).click();
+  await deleteDespiteReaders();
   const question = (await dialog).message();
   must(/with \d[\d,]{2,} records\. The backup can undo this/.test(question), question);
   clean(page);
@@ -211,7 +217,7 @@ await step("a deletion says what the backup can undo, and ignores one incomplete
       await route.fulfill({ response, json });
     });
     const dialog = page.waitForEvent("dialog");
-    await page.getByRole("button", { name: "Delete stream" }).click();
+    await deleteDespiteReaders();
     const question = (await dialog).message();
     await page.unrouteAll({ behavior: "wait" });
     return question;

@@ -25,6 +25,23 @@ must "its mapping" exits 0 "$sluice" mapping create m --from orders --function f
 both_failed() { [ "$("$sluice" -o json dead-letter list dead | jq length)" = 2 ]; }
 must "both records fail" until_ok 30 both_failed
 
+# Partition 1 has "before" at the offsets 0 to 2, and "after" at 3 and 4 in an unrelated shard.
+must "a stream" exits 0 "$sluice" stream create chain --shards 2
+must "records" "${kcat[@]}" -P -t chain -p 1 < <(seq -f 'before %g' 0 2)
+must "a merge" exits 0 "$sluice" shard merge chain 0 1
+must "a split" exits 0 "$sluice" shard split chain 2
+must "more records" "${kcat[@]}" -P -t chain -p 1 < <(seq -f 'after %g' 3 4)
+must "and another partition's" "${kcat[@]}" -P -t chain -p 0 <<<'other'
+# Compaction leaves the offsets 0 to 149, 100,149 and 100,150.
+must "a compacted stream" exits 0 "$sluice" stream create table --limits off --cleanup compact \
+    --min-compaction-lag 0 --max-compaction-lag 1s
+must "its records" "${kcat[@]}" -P -t table -K: \
+    < <(seq -f 'key%g:old' 150 && seq -f 'hot:%g' 100000 && echo last:new)
+count_table() { read_topic table | wc -l; }
+must "they are compacted" until_prints 60 152 count_table
+in_background "$work/live" kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -G "live $HOSTILE" \
+    -X auto.offset.reset=earliest chain
+
 check "the pages" env CONSOLE_MODULES="$COMPAT_MODULES" CONSOLE_CHROMIUM="$chromium" \
     "$node" "$repo/tests/console/kafka.mjs"
 show() { "${kcat[@]}" -C -t "$1" -e -q -f '%k %S %T %h\n' "${@:2}"; }

@@ -93,6 +93,7 @@ ROUTES = [
         lambda t: {"kind": "delivery", "name": t.delivery},
         "log",
     ),
+    console("/api/stream_readers", "kinesis:DeleteStream stream", lambda t: {"stream": t.stream}),
     console("/api/job_kinds", "", lambda t: {}, own_account=True),
     console("/api/job_build", "", lambda t: {"kind": "query"}, own_account=True),
     console("/api/query_plan", "kinesisanalytics:RunStatement *", query_plan, own_account=True),

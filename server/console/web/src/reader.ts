@@ -3,22 +3,27 @@
 // Shards are read at different speeds, so a shard's records are held back until every other shard
 // has been read to the same time. A cursor's `before` is the earliest time read, and `after` the
 // latest. Shards that ended earlier or began later are read once the merge reaches their time.
-import { type ApiError, call, nodeTime } from "./api";
+import { ApiError, call, nodeTime } from "./api";
 import { retry } from "./live";
 import type { ShardPosition, Row, ShardInfo, StreamInfo } from "./types";
 
 const PAGE_RECORDS = 100; // records per page
 const ROUNDS_MAX = 200; // request rounds per search; then the user must click to continue
 const STRIDE = 5000; // records that a search scans per shard and round
+const WIDE_REQUESTS_MAX = 8; // for one wide range of a compacted shard
+const WIDE_RECORDS_MAX = 1000;
 const REQUEST_SHARDS_MAX = 64; // shards per request
 const FOLLOWED_MAX = 2 * REQUEST_SHARDS_MAX; // browsers allow few connections per host
 
-export type From = "newest" | "oldest" | "time" | "sequence";
+export type From = "newest" | "oldest" | "time" | "sequence" | "offset";
 export interface ReadOptions {
   from: From;
   time_ms: number;
   sequence: string;
   shard: number | null;
+  /** A Kafka partition, and for the position "offset" an offset in it. */
+  partition: number | null;
+  offset: number;
   key: string;
   text: string;
 }
@@ -35,6 +40,8 @@ interface Cursor {
   end: number;
   before: number;
   after: number;
+  /** How many offsets to read backward at once where compaction has emptied most; otherwise 0. */
+  wide: number;
 }
 
 export interface Reader {
@@ -72,6 +79,16 @@ const inOrder = (a: Row, b: Row): number =>
   a.time_ms - b.time_ms || a.shard - b.shard || a.offset - b.offset || (a.sub ?? 0) - (b.sub ?? 0);
 const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => window.setTimeout(resolve, ms));
+const unread = (shard: number): Cursor => ({
+  shard,
+  read: null,
+  first: 0,
+  end: 0,
+  before: Infinity,
+  after: 0,
+  wide: 0,
+});
+const invalid = (message: string): ApiError => new ApiError("INVALID", message, "", 400);
 const chunks = <T>(all: T[], n: number): T[][] =>
   Array.from({ length: Math.ceil(all.length / n) }, (_, i) => all.slice(i * n, (i + 1) * n));
 
@@ -83,10 +100,16 @@ export function reader(stream: string, w: ReadOptions): Reader {
   const filtered = w.key !== "" || w.text !== "";
   const fetchRecords = (signal: AbortSignal, more: object): Promise<Found> =>
     call("records", { stream, key: w.key, text: w.text, limit: PAGE_RECORDS, ...more }, signal);
-  const shards = async (signal: AbortSignal): Promise<ShardInfo[]> =>
-    (
-      await call<{ stream: StreamInfo }>("stream_describe", { name: stream }, signal)
-    ).stream.shards.filter((s) => w.shard === null || s.shard === w.shard);
+  const shards = async (signal: AbortSignal): Promise<ShardInfo[]> => {
+    type Reply = { stream: StreamInfo };
+    const info = (await call<Reply>("stream_describe", { name: stream }, signal)).stream;
+    if (w.partition !== null && !(w.partition < info.partitions))
+      throw invalid(`Stream ${stream} has no Kafka partition ${w.partition}.`);
+    return info.shards
+      .filter((s) => w.shard === null || s.shard === w.shard)
+      .filter((s) => w.partition === null || (s.has_base && s.partition === w.partition))
+      .sort((a, b) => a.shard - b.shard);
+  };
 
   /**
    * Reads each offset range to its end and updates the cursors. Records already read stay in `rows`
@@ -106,10 +129,7 @@ export function reader(stream: string, w: ReadOptions): Reader {
   };
   const updateCursor = (p: ShardPosition): void => {
     let c = cursors.find((x) => x.shard === p.shard);
-    if (!c)
-      cursors.push(
-        (c = { shard: p.shard, read: null, first: 0, end: 0, before: Infinity, after: 0 }),
-      );
+    if (!c) cursors.push((c = unread(p.shard)));
     const was = c.read;
     c.read = {
       from: Math.min(was?.from ?? p.from, p.from),
@@ -143,6 +163,61 @@ export function reader(stream: string, w: ReadOptions): Reader {
     }
   };
 
+  /** Reads the previous `stride` offsets of each shard, and notes the shards that were sparse. */
+  const readOlder = async (signal: AbortSignal, all: Cursor[], stride: number): Promise<void> => {
+    const ranges = all.map((c) => ({
+      shard: c.shard,
+      offset: Math.max(c.first, c.read!.from - stride),
+      until: c.read!.from,
+    }));
+    const [start, times] = [below.length, all.map((c) => c.before)];
+    await readRanges(signal, below, ranges);
+    all.forEach((c, i) => {
+      const found = below.slice(start).filter((r) => r.shard === c.shard).length;
+      c.wide = (filtered ? c.before === times[i] : found < stride / 4) ? 4 * stride : 0;
+    });
+  };
+  /** Reads the previous `c.wide` offsets. If they have too many records, it only narrows that. */
+  const readWide = async (signal: AbortSignal, c: Cursor): Promise<void> => {
+    const until = c.read!.from;
+    const all: Found = { records: [], shards: [] };
+    for (let offset = Math.max(c.first, until - c.wide); offset < until; ) {
+      if (all.shards.length === WIDE_REQUESTS_MAX || all.records.length >= WIDE_RECORDS_MAX) {
+        c.wide = Math.floor(c.wide / 8);
+        return;
+      }
+      const range = { shard: c.shard, offset, until };
+      const found = await fetchRecords(signal, { shards: [range], limit: WIDE_RECORDS_MAX });
+      all.records.push(...found.records);
+      all.shards.push(...found.shards);
+      offset = found.shards[0]!.offset;
+    }
+    below.push(...all.records);
+    for (const p of all.shards) updateCursor(p);
+    if (all.records.length < PAGE_RECORDS / 2) c.wide *= 4;
+  };
+
+  /** Begins at a Kafka offset. `chain` has the partition's shards, whose bases rise. */
+  const startAtOffset = async (signal: AbortSignal, chain: ShardInfo[]): Promise<void> => {
+    const target = chain.findLast((s) => s.base_offset <= w.offset) ?? chain[0];
+    if (w.partition === null) throw invalid("A Kafka offset needs its partition.");
+    if (!target) throw invalid(`Partition ${w.partition} has no shard with that offset.`);
+    const { shard, base_offset } = target;
+    const { end } = (await fetchRecords(signal, { shards: [shard], from: "next" })).shards[0]!;
+    if (target === chain.at(-1) && w.offset > base_offset + end)
+      throw invalid(`Partition ${w.partition} ends at offset ${base_offset + end}.`);
+    cursors = chain.map((s) => ({
+      ...unread(s.shard),
+      before: s.shard < shard ? s.ended_ms || nodeTime() : Infinity,
+      after: s.shard > shard ? s.created_s * 1000 : 0,
+    }));
+    // After a restore, the offset can be in the gap that follows the shard.
+    const offset = Math.min(Math.max(w.offset - base_offset, 0), end);
+    const found = await fetchRecords(signal, { shards: [{ shard, offset }] });
+    above = found.records;
+    for (const p of found.shards) updateCursor(p);
+  };
+
   const isOlder = (c: Cursor): boolean =>
     c.read === null ? c.before < Infinity : c.read.from > c.first;
   const isNewer = (c: Cursor): boolean => (c.read === null ? c.after > 0 : c.read.offset < c.end);
@@ -156,6 +231,7 @@ export function reader(stream: string, w: ReadOptions): Reader {
         return;
       }
       const all = await shards(signal);
+      if (w.from === "offset") return startAtOffset(signal, all);
       const known = new Set(all.map((s) => s.shard));
       const first = (s: ShardInfo): boolean => !s.parents.some((p) => known.has(p));
       const ended = (s: ShardInfo): boolean =>
@@ -164,10 +240,7 @@ export function reader(stream: string, w: ReadOptions): Reader {
       const startsLater = (s: ShardInfo): boolean =>
         !first(s) && (w.from === "oldest" || (w.from === "time" && s.created_s * 1000 > w.time_ms));
       cursors = all.map((s) => ({
-        shard: s.shard,
-        read: null,
-        first: 0,
-        end: 0,
+        ...unread(s.shard),
         before: ended(s) ? s.ended_ms || nodeTime() : Infinity,
         after: !ended(s) && startsLater(s) ? s.created_s * 1000 : 0,
       }));
@@ -200,17 +273,10 @@ export function reader(stream: string, w: ReadOptions): Reader {
           drained.filter((c) => c.read === null).map((c) => c.shard),
           "newest",
         );
-        await readRanges(
-          signal,
-          below,
-          drained
-            .filter((c) => c.read !== null && isOlder(c))
-            .map((c) => ({
-              shard: c.shard,
-              offset: Math.max(c.first, c.read!.from - stride),
-              until: c.read!.from,
-            })),
-        );
+        const begun = drained.filter((c) => c.read !== null && isOlder(c));
+        const dense = begun.filter((c) => c.wide <= stride);
+        for (const c of begun.filter((x) => x.wide > stride)) await readWide(signal, c);
+        await readOlder(signal, dense, stride);
       }
     },
 
@@ -286,8 +352,11 @@ export function reader(stream: string, w: ReadOptions): Reader {
           if (w.shard !== null) ended = [];
           if (ended.length === 0) continue;
           const all = await retry(signal, () => shards(signal), onError);
-          const children = all.filter((s) => s.parents.some((p) => ended.includes(p)));
-          ended = ended.filter((n) => !children.some((s) => s.parents.includes(n)));
+          // A partition's next shard need not be a child of its last one.
+          const continues = (s: ShardInfo, n: number): boolean =>
+            w.partition === null ? s.parents.includes(n) : s.shard > n;
+          const children = all.filter((s) => ended.some((n) => continues(s, n)));
+          ended = ended.filter((n) => !children.some((s) => continues(s, n)));
           for (const s of children.filter((x) => !followed.has(x.shard))) {
             followed.add(s.shard);
             positions.push({ shard: s.shard, offset: 0 });

@@ -1,13 +1,13 @@
 // Describes the records that a change deletes, and whether the backup can undo it.
 import { call, nodeTime } from "./api";
-import { number, plural } from "./format";
-import { isCompacted } from "./topic";
+import { bytes, number, plural } from "./format";
+import { formatPeriod, isCompacted, retentionMs } from "./topic";
 import type { StreamInfo } from "./types";
 
-const HOUR_MS = 3600000;
 // A round that meets a new shard or leader is incomplete, and is repeated within seconds.
 const BACKUP_BEHIND_MS = 120000;
 const SHARDS_PER_REQUEST = 64;
+const ACCEPTS_SPARSE = 1; // BATCH_ACCEPTS_SPARSE of proto/batch.h
 
 interface Backup {
   state: "NONE" | "ACTIVE" | "PAUSED" | "FENCED";
@@ -25,8 +25,25 @@ interface Backup {
 const describeStream = async (name: string): Promise<StreamInfo> =>
   (await call<{ stream: StreamInfo }>("stream_describe", { name })).stream;
 
+/** Counts the records from a position on, without the offsets that compaction has emptied. */
+async function countLive(s: StreamInfo, position: object): Promise<number> {
+  type Reply = { offset: number; end_offset: number; absent: number };
+  let total = 0;
+  for (const { shard } of s.shards) {
+    const query = { stream: s.name, shard, accepts: ACCEPTS_SPARSE, ...position };
+    const p = await call<Reply>("position", query);
+    total += p.end_offset - p.offset - p.absent;
+  }
+  return total;
+}
+
 /** Counts all records, and those that arrived before `beforeMs`. */
 async function countRecords(s: StreamInfo, beforeMs?: number): Promise<[number, number]> {
+  if (s.topic?.cleanup.includes("COMPACT")) {
+    const all = await countLive(s, { kind: "TRIM_HORIZON" });
+    const kept = beforeMs ? await countLive(s, { kind: "AT_TIME", time_ms: beforeMs }) : all;
+    return [all, Math.max(all - kept, 0)];
+  }
   const position = beforeMs === undefined ? { from: "next" } : { from: "time", time_ms: beforeMs };
   let [total, older] = [0, 0];
   for (let i = 0; i < s.shards.length; i += SHARDS_PER_REQUEST) {
@@ -58,23 +75,46 @@ async function describeUndo(name: string, deletion: boolean): Promise<string> {
 
 export async function describeDeletion(name: string): Promise<string> {
   const records = await describeStream(name)
-    .then(async (s) => {
-      const [total] = await countRecords(s);
-      return `${plural(total, "record")}${isCompacted(s) ? " and its compacted records" : ""}`;
-    })
+    .then(async (s) => plural((await countRecords(s))[0], "record"))
     .catch(() => "an unknown number of records");
   return `This deletes stream ${name} with ${records}. ${await describeUndo(name, true)}`;
 }
 
 /** Resolves to "" if the new retention is not shorter, or the stream has no records. */
-export async function describeRetention(name: string, hours: number): Promise<string> {
+export async function describeRetention(name: string, ms: number): Promise<string> {
   const loss = await describeStream(name)
     .then(async (s) => {
-      if (isCompacted(s) || hours >= s.retention_hours) return "";
-      const [total, older] = await countRecords(s, Math.round(nodeTime() - hours * HOUR_MS));
+      if (isCompacted(s) || ms >= retentionMs(s)) return "";
+      const [total, older] = await countRecords(s, Math.round(nodeTime() - ms));
       return total > 0 ? `${plural(older, "record")} now, out of ${number(total)}` : "";
     })
     .catch(() => "an unknown number of records");
-  const kept = `Keeping records for ${plural(hours, "hour")}`;
+  const kept = `Keeping records for ${formatPeriod(ms)}`;
   return loss && `${kept} deletes ${loss}. ${await describeUndo(name, false)}`;
+}
+
+/** The fields of TopicSettings that can remove records. Very large numbers arrive as strings. */
+export interface TopicChange {
+  retention_ms: number | string;
+  retention_bytes: number | string;
+  cleanup: string;
+}
+
+/** Resolves to "" if the change of one topic setting cannot remove any records. */
+export async function describeTopicChange(name: string, change: TopicChange): Promise<string> {
+  const [ms, size] = [Number(change.retention_ms), Number(change.retention_bytes)];
+  if (ms > 0) return describeRetention(name, ms);
+  if (size <= 0 && change.cleanup === "SAME") return "";
+  const s = await describeStream(name);
+  const oldSize = Number(s.topic?.retention_bytes ?? -1);
+  const [before, after] = [s.topic?.cleanup ?? "DELETE", change.cleanup];
+  const begins = (policy: string): boolean => after.includes(policy) && !before.includes(policy);
+  const effects = [
+    size > 0 &&
+      (oldSize < 0 || size < oldSize) &&
+      `The oldest records of each partition above ${bytes(size)} are deleted.`,
+    begins("COMPACT") && "Compaction deletes all but the newest record of each key.",
+    begins("DELETE") && "Records that exceed the stream's retention are deleted.",
+  ].filter(Boolean);
+  return effects.length > 0 ? `${effects.join(" ")} ${await describeUndo(name, false)}` : "";
 }

@@ -8,7 +8,7 @@ import type { Where } from "./pages";
 import { errorBanner } from "./parts";
 import { type From, type Reader, reader } from "./reader";
 import { parseExtras, renderExtras } from "./record_extras";
-import type { Row } from "./types";
+import type { Row, Stored } from "./types";
 
 const FOLLOWED_ROWS_MAX = 500;
 const HEX_LINES = 1024;
@@ -70,6 +70,9 @@ function hex(b: Uint8Array): string {
   return lines.join("\n");
 }
 
+const formatKafkaPosition = (r: Stored): string =>
+  r.partition === undefined ? "" : ` Kafka partition ${r.partition}, offset ${r.kafka_offset}.`;
+
 /** Renders the details that appear below an expanded record. */
 function recordDetails(stream: string, first: Row): HTMLElement {
   let r = first;
@@ -105,6 +108,7 @@ function recordDetails(stream: string, first: Row): HTMLElement {
     fill(
       facts,
       `Sequence number ${r.sequence} in shard ${r.shard}, ${bytes(r.size)}, arrived ${instant(r.time_ms)} UTC.`,
+      formatKafkaPosition(r),
       r.subs ? ` Record ${(r.sub ?? 0) + 1} of ${r.subs} in an aggregated record.` : "",
       shown < r.size && [
         ` The first ${bytes(shown)} are shown. `,
@@ -139,7 +143,7 @@ const when = (ms: number): string =>
 function line(stream: string, r: Row): HTMLElement[] {
   const key = r.key ?? `0x${r.key_hex ?? ""}`;
   const data = (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 400);
-  const below = h("tr.inside", { hidden: true }, h("td", { colspan: 4 }));
+  const below = h("tr.inside", { hidden: true }, h("td", { colspan: 5 }));
   const open = h(
     "button.plain",
     {
@@ -159,7 +163,8 @@ function line(stream: string, r: Row): HTMLElement[] {
       "tr.fresh",
       { title: `${instant(r.time_ms)} UTC` },
       h("td.mono", {}, open),
-      h("td.n", {}, r.shard),
+      h("td.n.shard", {}, r.shard),
+      h("td.mono.position", {}, r.partition !== undefined && `${r.partition}:${r.kafka_offset}`),
       h("td.mono.key", {}, r.key_hex === NO_KEY_HEX ? h("span.quiet", {}, "no key") : key),
       h("td.mono.data", {}, r.extras?.null_value ? h("span.quiet", {}, "tombstone") : data),
     ),
@@ -187,7 +192,7 @@ function putForm(stream: string, put: () => void): HTMLElement {
           button.disabled = true; // a second click would put a second record
           errorView.show(null);
           fill(status, "Sending…");
-          call<{ shard: number; sequence: string }>("put", {
+          call<Stored>("put", {
             stream,
             key: key.value,
             data: data.value,
@@ -195,7 +200,8 @@ function putForm(stream: string, put: () => void): HTMLElement {
           })
             .then(
               (r) => {
-                fill(status, `Stored in shard ${r.shard} with sequence number ${r.sequence}.`);
+                const stored = `Stored in shard ${r.shard} with sequence number ${r.sequence}.`;
+                fill(status, stored, formatKafkaPosition(r));
                 put();
               },
               (error: ApiError) => {
@@ -229,7 +235,21 @@ const froms: [From, string][] = [
   ["oldest", "Oldest"],
   ["time", "Timestamp"],
   ["sequence", "Sequence number"],
+  ["offset", "Kafka offset"],
 ];
+
+/** Creates a field for a whole number, with the value that the URL has for it. */
+const numberInput = (where: Where, name: string, size: number, placeholder = "") =>
+  h("input", {
+    name,
+    inputmode: "numeric",
+    pattern: "[0-9]{0,15}",
+    size,
+    placeholder,
+    value: where.query.get(name) ?? "",
+  });
+const numberIn = (input: HTMLInputElement): number | null =>
+  input.value.trim() === "" ? null : Number(input.value);
 
 export function records(stream: string, where: Where): Page {
   let abort = new AbortController();
@@ -248,14 +268,10 @@ export function records(stream: string, where: Where): Page {
     value: new Date(nodeTime() - 3600000).toISOString().slice(0, 19),
   });
   const sequence = h("input", { name: "sequence", inputmode: "numeric", size: 30 });
-  const shard = h("input", {
-    name: "shard",
-    inputmode: "numeric",
-    pattern: "[0-9]*",
-    size: 5,
-    placeholder: "all",
-    value: where.query.get("shard") ?? "",
-  });
+  const shard = numberInput(where, "shard", 5, "all");
+  const partition = numberInput(where, "partition", 5, "all");
+  const offset = numberInput(where, "offset", 12);
+  if (offset.value !== "") from.value = "offset";
   const key = h("input", { name: "key", size: 12 });
   const text = h("input", { name: "text", size: 16, type: "search" });
   const follow = h("input", {
@@ -278,6 +294,7 @@ export function records(stream: string, where: Where): Page {
         {},
         h("th.when", { scope: "col" }, "Arrived (UTC)"),
         h("th.n.shard", { scope: "col" }, "Shard"),
+        h("th.position", { scope: "col" }, "Partition:offset"),
         h("th.key", { scope: "col" }, "Key"),
         h("th", { scope: "col" }, "Data"),
       ),
@@ -296,11 +313,14 @@ export function records(stream: string, where: Where): Page {
   );
   const timeLabel = h("label", {}, "Time (UTC)", time);
   const sequenceLabel = h("label", {}, "Sequence number", sequence);
+  const offsetLabel = h("label", {}, "Offset", offset);
   const choose = (): void => {
     from.disabled = follow.checked;
     if (follow.checked) from.value = "newest";
     timeLabel.hidden = from.value !== "time";
     sequenceLabel.hidden = from.value !== "sequence";
+    offsetLabel.hidden = from.value !== "offset";
+    offset.required = partition.required = from.value === "offset";
   };
   choose();
 
@@ -388,7 +408,9 @@ export function records(stream: string, where: Where): Page {
       from: from.value as From,
       time_ms: Date.parse(`${time.value}Z`) || 0,
       sequence: sequence.value.trim(),
-      shard: shard.value.trim() === "" ? null : Number(shard.value),
+      shard: numberIn(shard),
+      partition: numberIn(partition),
+      offset: numberIn(offset) ?? 0,
       key: key.value,
       text: text.value,
     };
@@ -436,6 +458,8 @@ export function records(stream: string, where: Where): Page {
         h("label", {}, "Start from", from),
         timeLabel,
         sequenceLabel,
+        offsetLabel,
+        h("label", {}, "Kafka partition", partition),
         h("label", {}, "Shard", shard),
         h("label", {}, "Partition key", key),
         h("label", {}, "Contains", text),

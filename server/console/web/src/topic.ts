@@ -3,10 +3,10 @@ import { bytes, duration, plural } from "./format";
 import type { StreamInfo } from "./types";
 
 const MINUTE_MS = 60000;
-const HOUR_MS = 3600000;
+export const HOUR_MS = 3600000;
 const FOREVER_HOURS = 1000000;
 
-const retentionMs = (s: StreamInfo): number => s.retention_ms || s.retention_hours * HOUR_MS;
+export const retentionMs = (s: StreamInfo): number => s.retention_ms || s.retention_hours * HOUR_MS;
 
 export const formatRetention = (s: StreamInfo): string =>
   s.retention_hours >= FOREVER_HOURS ? "forever" : duration(retentionMs(s));
@@ -14,9 +14,10 @@ export const formatRetention = (s: StreamInfo): string =>
 export const isCompacted = (s: StreamInfo): boolean => s.topic?.cleanup === "COMPACT";
 
 /** Like formatRetention(), without rounding. */
-export function formatExactRetention(s: StreamInfo): string {
-  const ms = retentionMs(s);
-  if (s.retention_hours >= FOREVER_HOURS) return "forever";
+export const formatExactRetention = (s: StreamInfo): string =>
+  s.retention_hours >= FOREVER_HOURS ? "forever" : formatPeriod(retentionMs(s));
+
+export function formatPeriod(ms: number): string {
   if (ms % HOUR_MS === 0) return plural(ms / HOUR_MS, "hour");
   return ms % MINUTE_MS === 0 ? plural(ms / MINUTE_MS, "minute") : `${ms} ms`;
 }
@@ -36,6 +37,5 @@ export function topicSettings(s: StreamInfo): [string, string][] {
     ["Retention by size", size > 0 ? `${bytes(size)} per partition` : "no limit"],
     ["Cleanup policy", both ? "compact, delete" : isCompacted(s) ? "compact" : "delete"],
     ["Kafka partitions", `${s.partitions}${idle > 0 ? ` (${idle} idle)` : ""}`],
-    ...(s.topic?.configs ?? []).map((c): [string, string] => [c.key, c.value]),
   ];
 }

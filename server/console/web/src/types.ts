@@ -41,8 +41,11 @@ export interface ShardInfo {
   first_offset: number;
   end_offset: number;
   ended_ms: number;
+  ended_offset: number;
   damage: number;
   partition: number;
+  has_base: boolean;
+  base_offset: number;
 }
 export interface StreamInfo {
   name: string;
@@ -68,7 +71,7 @@ export interface StreamInfo {
   by_partition: boolean;
   retention_ms: number;
   scaling_paused_until_ms: number;
-  topic?: { retention_bytes: number; cleanup: string; configs: { key: string; value: string }[] };
+  topic?: { retention_bytes: number; cleanup: string };
 }
 export interface HotKey {
   hash: string;
@@ -117,10 +120,15 @@ export interface Extras {
   key_base64?: string;
   headers?: Header[];
 }
-export interface Row {
+/** Where a record is stored. Kafka's position is absent if the node does not know it. */
+export interface Stored {
   shard: number;
   sequence: string;
   offset: number;
+  partition?: number;
+  kafka_offset?: number;
+}
+export interface Row extends Stored {
   time_ms: number;
   size: number;
   key?: string;

@@ -31,7 +31,7 @@ interface Partition extends Lag {
   offset: number;
   member: string;
 }
-interface Group extends Lag {
+export interface Group extends Lag {
   name: string;
   state: string;
   type: string;
@@ -40,7 +40,7 @@ interface Group extends Lag {
   members: Member[];
   partitions: Partition[];
 }
-interface Groups {
+export interface Groups {
   groups: Group[];
   more: boolean;
 }

@@ -1,4 +1,4 @@
-// The Pipeline page: streams, jobs, applications and destinations as a live graph or a table.
+// The Pipeline page: streams, jobs, consumer groups and destinations as a live graph or a table.
 import { type Child, h, update } from "../dom";
 import { number } from "../format";
 import type { Page } from "../live";
@@ -9,6 +9,7 @@ import {
   type Edge,
   type Graph,
   lineageOf,
+  nounOf,
   titleOf,
   truncate,
   type Vertex,
@@ -45,7 +46,7 @@ function flowTable(shown: Map<Vertex, Health>): HTMLElement {
 function problemList(shown: Map<Vertex, Health>): Child {
   const items = [...shown]
     .filter(([, health]) => health.reason !== "" && hasProblem(health))
-    .map(([v, health]) => h("li", {}, `${v.kind} `, linkedName(v), `: ${health.reason}`));
+    .map(([v, health]) => h("li", {}, `${nounOf(v)} `, linkedName(v), `: ${health.reason}`));
   return items.length > 0 && h("section.card", {}, h("h2", {}, "Problems"), h("ul", {}, items));
 }
 
@@ -139,7 +140,8 @@ export function pipeline(where: Where): Page {
     const { shown, matching } = select(graph);
     const healths = new Map([...shown].map((v) => [v, healthOf(v, source)]));
     const asGraph = view.value === "graph" && shown.size > 0;
-    update(status, summarize(graph.size, matching, shown.size));
+    const notice = source.groupsNotice();
+    update(status, notice !== "" && `${notice} `, summarize(graph.size, matching, shown.size));
     graphPanel.hidden = !asGraph;
     graphView.show(asGraph ? healths : new Map());
     update(tableView, !asGraph && shown.size > 0 && flowTable(healths));
@@ -149,6 +151,7 @@ export function pipeline(where: Where): Page {
     intervalMs: POLL_MS,
     shown: (graph) => select(graph).shown,
     backgroundMs: BACKGROUND_MS,
+    groups: true,
     onChange: draw,
     onError: errorView.show,
   });

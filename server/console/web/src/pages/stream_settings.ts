@@ -6,10 +6,12 @@ import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
 import { card, form, table } from "../parts";
-import { describeDeletion, describeRetention } from "../record_loss";
-import { formatDistribution, formatExactRetention, topicSettings } from "../topic";
+import { describeRetention } from "../record_loss";
+import { formatDistribution, formatExactRetention, HOUR_MS, topicSettings } from "../topic";
 import type { StreamInfo } from "../types";
 import { columnsCard } from "./stream_columns";
+import { confirmDeletion } from "./stream_delete";
+import { topicCard } from "./stream_topic";
 
 interface Consumer {
   name: string;
@@ -70,13 +72,12 @@ export function settings(
     };
     const setRetention = async (): Promise<void> => {
       const retention_hours = Number(hours.value);
-      const loss = await describeRetention(name, retention_hours);
+      const loss = await describeRetention(name, retention_hours * HOUR_MS);
       if (loss === "" || window.confirm(`${loss} Continue?`))
         await change("stream_update", { name, retention_hours });
     };
     const deleteStream = async (): Promise<void> => {
-      const question = `${await describeDeletion(name)} Type ${name} to delete it.`;
-      if (window.prompt(question) === name && (await change("stream_delete", { name })))
+      if ((await confirmDeletion(name)) && (await change("stream_delete", { name })))
         location.hash = "#/streams";
     };
     const tag = h("input", { name: "tag", required: true, size: 12 });
@@ -197,5 +198,12 @@ export function settings(
     },
     onError,
   );
-  return { element: h("div", {}, facts, columns, forms), close };
+  const topic = topicCard(where.session, name);
+  return {
+    element: h("div", {}, facts, topic.element, columns, forms),
+    close(): void {
+      close();
+      topic.close();
+    },
+  };
 }

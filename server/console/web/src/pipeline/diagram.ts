@@ -1,6 +1,14 @@
 // Draws the data flow graph in SVG. Every vertex is a link, and the arrow keys move between them.
 import { type Child, h, svg, update } from "../dom";
-import { carriesFailures, type Edge, lineageOf, linkTo, titleOf, type Vertex } from "./graph";
+import {
+  carriesFailures,
+  type Edge,
+  lineageOf,
+  linkTo,
+  nounOf,
+  titleOf,
+  type Vertex,
+} from "./graph";
 import type { Health } from "./health";
 import { BOX_HEIGHT, type Layout, layOut, type Point } from "./layout";
 
@@ -34,7 +42,7 @@ function describe(v: Vertex, health: Health): string {
   return [
     titleOf(v),
     [health.state, health.reason].filter(Boolean).join(": "),
-    health.rate === null ? "" : health.throughput,
+    health.rate === null && v.kind !== "group" ? "" : health.throughput,
     health.detail,
     health.lag && `lag ${health.lag}`,
     health.errors,
@@ -69,7 +77,7 @@ function drawVertex(v: Vertex, health: Health, at: Point, width: number, dim: bo
     },
     svg("title", {}, describe(v, health)), // also the accessible name
     svg("rect", { width, height: BOX_HEIGHT, rx: 8 }),
-    text("kind", 17, v.type ?? v.kind[0]!.toUpperCase() + v.kind.slice(1)),
+    text("kind", 17, v.type ?? nounOf(v)[0]!.toUpperCase() + nounOf(v).slice(1)),
     svg("text", { class: "state", x: width - PADDING, y: 17, "text-anchor": "end" }, health.state),
     text("name", 35, v.name, "600 13px"),
     text("rate", 53, health.throughput, "12px"),
@@ -132,7 +140,9 @@ export function diagram(): Diagram {
     if (carriesFailures(e)) return "failures";
     // A stream's rate includes other writers, so take the rate of the job at the other end.
     const job = shown.get(e.from.kind === "stream" ? e.to : e.from)!;
-    return job.level === "bad" ? "blocked" : (job.rate ?? 0) > 0 ? "flowing" : "idle";
+    // A group has no rate of its own, and is assumed to follow its stream while it has members.
+    const rate = e.to.kind === "group" && job.level === "good" ? shown.get(e.from)!.rate : job.rate;
+    return job.level === "bad" ? "blocked" : (rate ?? 0) > 0 ? "flowing" : "idle";
   };
   const draw = (): void => {
     const active = find(activeId);

@@ -1,7 +1,8 @@
-// The graph of the data flow between streams, jobs, applications and destinations. Pure.
+// The graph of the data flow between streams, jobs, applications, Kafka groups and destinations.
+// Pure.
 import type { Catalog, Job, JobKind } from "./catalog";
 
-export type Kind = JobKind | "stream" | "application" | "destination";
+export type Kind = JobKind | "stream" | "application" | "group" | "destination";
 
 export interface Vertex {
   /** "KIND:NAME", except for destinations. */
@@ -29,6 +30,7 @@ export type Graph = Map<string, Vertex>;
 const paths: Record<Kind, string> = {
   stream: "streams",
   application: "applications",
+  group: "applications",
   delivery: "deliveries",
   function: "functions",
   mapping: "mappings",
@@ -50,11 +52,14 @@ const destinationTypes: Record<string, string> = {
 /** Returns the link to a vertex's page. A destination links to the first job that writes to it. */
 export function linkTo(v: Vertex): string {
   const owner = v.kind === "destination" ? v.inputs[0]!.from : v;
-  return `#/${paths[owner.kind]}/${encodeURIComponent(owner.name)}`;
+  const separator = v.kind === "group" ? "?group=" : "/";
+  return `#/${paths[owner.kind]}${separator}${encodeURIComponent(owner.name)}`;
 }
 
+export const nounOf = (v: Vertex): string => (v.kind === "group" ? "Kafka group" : v.kind);
+
 /** Returns a description such as "query totals" or "PostgreSQL destination orders". */
-export const titleOf = (v: Vertex): string => `${v.type ? `${v.type} ` : ""}${v.kind} ${v.name}`;
+export const titleOf = (v: Vertex): string => `${v.type ? `${v.type} ` : ""}${nounOf(v)} ${v.name}`;
 
 export const carriesFailures = (e: Edge): boolean =>
   e.role === "errors" || e.role === "dead letters" || e.role === "failures";
@@ -148,7 +153,11 @@ function addJob(b: Builder, job: Job): void {
 }
 
 /** `streamsOf` returns the streams that an application reads, as far as they are known. */
-export function buildGraph(catalog: Catalog, streamsOf: (application: string) => string[]): Graph {
+export function buildGraph(
+  catalog: Catalog,
+  streamsOf: (application: string) => string[],
+  groups: Iterable<{ name: string; streams: string[] }>,
+): Graph {
   const b = new Builder(catalog.complete);
   for (const stream of catalog.streams) b.declare("stream", stream.name);
   for (const job of catalog.jobs) b.declare(job.kind, job.name);
@@ -156,6 +165,10 @@ export function buildGraph(catalog: Catalog, streamsOf: (application: string) =>
   for (const name of catalog.applications) {
     b.declare("application", name);
     for (const stream of streamsOf(name)) b.read(b.vertex("application", name), stream);
+  }
+  for (const { name, streams } of groups) {
+    b.declare("group", name);
+    for (const stream of streams) b.read(b.vertex("group", name), stream);
   }
   return b.graph;
 }

@@ -2,8 +2,9 @@
 import { type Child, h } from "../dom";
 import { bytes, duration, number, plural } from "../format";
 import { rateAt, type Sample } from "../history";
+import type { Group } from "../pages/kafka_groups";
 import { type Column, tag } from "../parts";
-import { linkTo, type Vertex } from "./graph";
+import { linkTo, nounOf, type Vertex } from "./graph";
 import type { ApplicationState, JobState, Monitor, Observation } from "./monitor";
 
 export type Level = "" | "good" | "warn" | "bad";
@@ -99,6 +100,16 @@ function applicationHealth(a: ApplicationState, samples: Sample[]): Health {
   };
 }
 
+/** A group does not report its rate, so the line for that shows its members. */
+function groupHealth(g: Group): Health {
+  const lag = { lagRecords: g.lag_known ? g.records_behind : null, lagMs: g.millis_behind };
+  const shown = { ...blank, throughput: plural(g.member_count, "member"), lag: describeLag(lag) };
+  if (g.member_count > 0)
+    return { ...shown, state: g.state === "Stable" ? "running" : "rebalancing", level: "good" };
+  if (g.records_behind === 0) return { ...shown, state: "stopped" };
+  return { ...shown, state: "stopped", level: "warn", reason: "no member reads its records" };
+}
+
 function streamHealth({ writes }: Observation): Health {
   if (!writes) return { ...blank, throughput: perSecond(null, "records") };
   const throttled = writes.throttled > 0;
@@ -128,6 +139,7 @@ export function healthOf(v: Vertex, source: Monitor): Health {
   const seen = source.observe(v);
   if (v.kind === "stream") return streamHealth(seen);
   if (v.kind === "destination") return destinationHealth(v, source);
+  if (seen.group) return groupHealth(seen.group);
   if (seen.application) return applicationHealth(seen.application, seen.samples);
   return seen.job ? jobHealth(v, seen.job, seen.samples) : unknown;
 }
@@ -145,7 +157,7 @@ export function healthColumns<T extends { vertex: Vertex; health: Health }>(): C
   ];
   return [
     { name: "Name", cell: (r) => linkedName(r.vertex) },
-    { name: "Type", cell: (r) => r.vertex.type ?? r.vertex.kind },
+    { name: "Type", cell: (r) => r.vertex.type ?? nounOf(r.vertex) },
     { name: "State", cell: state },
     { name: "Throughput", cell: (r) => r.health.throughput, number: true },
     { name: "Lag", cell: (r) => r.health.lag },

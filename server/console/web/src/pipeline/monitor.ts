@@ -11,6 +11,7 @@ import {
 import { applicationStream } from "../internal_stream";
 import { poll } from "../live";
 import { may } from "../may";
+import type { Group, Groups } from "../pages/kafka_groups";
 import { rotation } from "../rotation";
 import { type WriteRate, writeRates } from "../stream_stats";
 import { type Catalog, catalogLoader, type JobKind, listableKinds } from "./catalog";
@@ -33,6 +34,7 @@ export interface ApplicationState extends ApplicationProgress {
 export interface Observation {
   job?: JobState;
   application?: ApplicationState;
+  group?: Group;
   writes?: WriteRate;
   samples: Sample[];
 }
@@ -42,6 +44,8 @@ export interface Monitor {
   observe(v: Vertex): Observation;
   /** Returns the number of applications that are not inspected, so their streams are unknown. */
   uninspected(): number;
+  /** Returns why Kafka groups may be missing from the graph, or "". */
+  groupsNotice(): string;
   /** Starts the next polls now, for a page whose `shown` has changed. */
   refresh(): void;
   close(): void;
@@ -52,6 +56,8 @@ export interface MonitorOptions {
   shown(graph: Graph): Iterable<Vertex>;
   /** The least time between polls of the jobs that are not shown; null never polls them. */
   backgroundMs: number | null;
+  /** True if the graph includes Kafka's consumer groups. */
+  groups?: boolean;
   onChange(): void;
   onError(e: ApiError | null): void;
 }
@@ -60,6 +66,8 @@ const STATUSES_MAX = 1000; // per request
 const APPLICATIONS_MAX = 200;
 const APPLICATIONS_PER_POLL = 8;
 const LEASES_PER_COST = 100;
+const GROUPS_MAX = 5000;
+const GROUPS_POLL_MS = 5000; // a list queries every coordinator
 
 /** Starts polling. The callbacks first run after this function has returned. */
 export function monitor(session: Session, options: MonitorOptions): Monitor {
@@ -68,6 +76,9 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
   const jobs = new Map<string, JobState>();
   const samples = new Map<string, Sample[]>();
   const streamsRead = new Map<string, string[]>(); // by application; survives a failed request
+  let groups = new Map<string, Group>();
+  let groupsTruncated = false;
+  let groupsError: ApiError | null = null;
   let catalog: Catalog | null = null;
   let graph: Graph | null = null;
   let backgroundAt = -Infinity;
@@ -83,7 +94,8 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
     },
     (a) => 1 + a.leases.length / LEASES_PER_COST,
   );
-  const rebuild = (): Graph => (graph = buildGraph(catalog!, (a) => streamsRead.get(a) ?? []));
+  const rebuild = (): Graph =>
+    (graph = buildGraph(catalog!, (a) => streamsRead.get(a) ?? [], groups.values()));
   const shownOf = (kind: string): string[] =>
     [...options.shown(graph!)].filter((v) => v.kind === kind && v.listed).map((v) => v.name);
 
@@ -128,6 +140,18 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
     for (const name of streamsRead.keys()) if (!inspected.includes(name)) streamsRead.delete(name);
     rebuild();
   };
+  const pollGroups = async (signal: AbortSignal): Promise<void> => {
+    const found: Group[] = [];
+    let more = true;
+    while (more && found.length < GROUPS_MAX) {
+      const page = await call<Groups>("kafka_groups", { after: found.at(-1)?.name }, signal);
+      found.push(...page.groups);
+      more = page.more && page.groups.length > 0;
+    }
+    groupsTruncated = more;
+    groups = new Map(found.filter((g) => g.streams.length > 0).map((g) => [g.name, g]));
+    rebuild();
+  };
 
   // Separate polls, so that a shard without a leader does not hold up the rest. If they fail as a
   // whole, so does the first one, which reports the error.
@@ -137,6 +161,13 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
       poll(options.intervalMs, pollApplications, done),
       poll(options.intervalMs, (signal) => rates.refresh(shownOf("stream"), signal), done),
     );
+    if (options.groups && session.may["kinesis:ListStreams"])
+      stops.push(
+        poll(GROUPS_POLL_MS, pollGroups, (e) => {
+          groupsError = e;
+          done();
+        }),
+      );
   };
   let stops: (() => void)[] = [];
   const close = (): void => stops.forEach((stop) => stop());
@@ -159,11 +190,16 @@ export function monitor(session: Session, options: MonitorOptions): Monitor {
       return {
         job: jobs.get(v.id),
         application: (v.kind === "application" && applications.get(v.name)) || undefined,
+        group: v.kind === "group" && !groupsError ? groups.get(v.name) : undefined,
         writes: (v.kind === "stream" && rates.get(v.name)) || undefined,
         samples: samples.get(v.id) ?? [],
       };
     },
     uninspected: () => Math.max(0, (catalog?.applications.length ?? 0) - APPLICATIONS_MAX),
+    groupsNotice(): string {
+      if (groupsError) return `Kafka groups cannot be listed: ${groupsError.message}.`;
+      return groupsTruncated ? "Run 'sluice group list' for further Kafka groups." : "";
+    },
     refresh,
     close,
   };
