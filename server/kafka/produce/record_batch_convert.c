@@ -22,7 +22,7 @@ enum {
     COMPRESSION_COST = 8, /* relative to decompression */
     /* An uncompressed batch is stored in the native format, which native readers get without
      * conversion, unless it is this large and its small records could make it 6 % larger. */
-    PLAIN_BATCH_MIN = (16 << 10) - HEADER_SIZE,
+    PLAIN_BATCH_MIN = 8 << 10, /* well below Java's default batch.size */
     PLAIN_RECORD_MAX = 900
 };
 
