@@ -36,6 +36,16 @@ def in_child(function, *args, method="fork"):
     assert child.exitcode == 0, child.exitcode
 
 
+@scenario()
+def records_can_be_compressed_with_zstd(stream):
+    data = [bytes([i]) * 1000 for i in range(100)]
+    with sluice.Producer(compression="zstd") as producer:
+        for value in data:
+            producer.put(stream, "k", value)
+    assert stored_data(stream) == data
+    raises(ValueError, lambda: sluice.Producer(compression="gzip"))
+
+
 # ---- futures ----
 
 

@@ -145,6 +145,26 @@ STORY(compression_survives_the_object_store)
     CHECK(object_sim_stats(tier.store)->put_bytes < b.records.len / 10);
 }
 
+STORY(a_large_batch_survives_restarts_and_a_restore)
+{
+    struct kafka_client *c = open_tiered_topic(w);
+    set_passphrase(w, passphrase_key);
+    const struct test_batch b = sequenced(documents(0, 30000 * RECORDS, 120), 7, 0);
+    tier.batches = 30000; /* as the fixture counts offsets */
+    write_to(c, 0, b);
+    for (unsigned node = 0; node < 3; node++) {
+        restart(w, node, SIM_CRASH_KILL);
+    }
+    run_ms(w, 5000);
+    CHECK(produce(kafka_dial(w, await_leader(w, NO_NODE)), b)->base_offset == 0);
+    await_recovery_point(w);
+    lose_cluster(w);
+    restore_cluster(w);
+    run_ms(w, 5000);
+    check_passed(dial_software(w, 0, JAVA), 0, 0, b);
+    CHECK(fetch_at(kafka_dial(w, 0), 0, b.count - 1).records->timestamp_ms == b.count - 1);
+}
+
 STORY(deleted_records_of_a_batch_are_not_sent)
 {
     struct kafka_client *c = open_topic(w, 1), *java = dial_software(w, 0, JAVA);
@@ -391,6 +411,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_clients_get_the_producers_bytes_from_every_node),
         cmocka_unit_test(compression_survives_the_object_store),
+        cmocka_unit_test(a_large_batch_survives_restarts_and_a_restore),
         cmocka_unit_test(deleted_records_of_a_batch_are_not_sent),
         cmocka_unit_test(a_client_that_cannot_decode_a_batch_gets_it_uncompressed),
         cmocka_unit_test(an_explicit_codec_applies_to_all_consumers),
