@@ -72,6 +72,7 @@ void consumer_rewind_shard(struct lease *l)
     m.shard = l->shard.shard;
     m.kind = SLUICE__POSITION__KIND__AT_TIME;
     m.time_ms = l->source.previous_ms + 1;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
     const struct sluice_call_options o = {.stream = l->shard.stream, .shard = l->shard.shard};
     consumer_source_close(l);
     l->asking =

@@ -72,8 +72,8 @@ done
 
 # The query writes a batch to `copies` and to its partitions, but cannot finish it without `late`.
 put_users() { # VERSION ID...
-    for id in "${@:2}"; do echo "{\"key\":\"$id\",\"data\":{\"id\":$id,\"v\":$1}}"; done |
-        "$sluice" put users --format json >/dev/null 2>&1
+    for id in "${@:2}"; do echo "{\"id\":$id,\"v\":$1}"; done |
+        "$sluice" put users --key-regex '[0-9]+' >/dev/null 2>&1
 }
 rows() { jq -r '"\(.id).\(.v)"' | sort | xargs; }
 has_rows() { [ "$("$sluice" get "$1" 2>/dev/null | rows)" = "$2" ]; }
@@ -90,21 +90,23 @@ await_job query replay '.state == "stuck"'
 run query pause replay
 await_job query replay '.state == "paused"'
 run shard split users 0
+run shard merge users 1 2 # compaction compares keys only within a partition
 must "the first, a middle and the last record are superseded" put_users 2 1 3 6
 run stream update users --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
 live='1.2 2.1 3.2 4.1 5.1 6.2'
 must "compaction removes them" until_ok 60 has_rows users "$live"
-first_attempt=$("$sluice" get copies | rows)
+check "the first attempt has reached one target" has_rows copies '1.1 2.1 3.1 4.1 5.1 6.1'
 run stream create late --shards 1
 run query resume replay
 await_job query replay '.records_in == 6 and .records_absent == 3 and .records_expired == 0'
 check "the blocked target gets the live records" has_rows late "$live"
-check "the other gets each record once" \
-    has_rows copies "$(echo "$first_attempt $live" | xargs -n 1 | sort -u | xargs)"
+check "the other gets each record once" has_rows copies '1.1 1.2 2.1 3.1 3.2 4.1 5.1 6.1 6.2'
 check "the total has each key once" until_ok 60 has_total '{"n":6,"v":9}'
 
-run sql --format csv 'SELECT count(*), sum(v) FROM users'
-check "SQL counts the live records" [ "$(tail -1 "$work/out")" = 6,9 ]
+run stream update copies --cleanup compact --min-compaction-lag 1s --max-compaction-lag 2s
+must "a stream without columns is compacted" until_ok 60 has_rows copies "$live"
+run sql --format csv 'SELECT count(*), sum(v) FROM copies'
+check "SQL infers them, and counts the live records" says '^6,9\b'
 check "without a warning" [ ! -s "$work/err" ]
 has_lines() { [ "$(grep '^{' "$1" | rows)" = "$live" ]; }
 run consumer register users pushed
@@ -114,4 +116,15 @@ in_background "$work/transform" "$sluice" transform copier users transformed --s
 check "a subscription gets them" until_ok 60 has_lines "$work/tail"
 check "so does a consumer" until_ok 60 has_lines "$work/consume"
 check "and a transformation" until_ok 60 has_rows transformed "$live"
+
+check "a deletion is declined" exits 1 python3 "$repo/tests/integration/on_terminal.py" n \
+    "$sluice" stream delete copies
+check "after each record was counted once" says 'with 6 records'
+run stream update users --min-compaction-lag 1h --max-compaction-lag 2h
+must "a record stays in the log" put_users 1 7
+run key create --alias alias/users
+run stream encrypt users alias/users
+run -o json stream encrypt users --status
+check "the copy does not hide that the log needs its previous key" \
+    jq -e '.[0].needs_previous_key' "$work/out"
 kafka_check_nodes

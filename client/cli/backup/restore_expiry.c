@@ -27,6 +27,7 @@ static bool count_older(struct cli *c, const Sluice__StreamInfo *s,
     m.shard = row->shard;
     m.kind = SLUICE__POSITION__KIND__AT_TIME;
     m.time_ms = time_ms;
+    m.log_only = true;
     const struct sluice_call_options o = {.stream = s->name, .shard = row->shard};
     Sluice__PositionReply *reply;
     if (cli_ask(c, FRAME_POSITION, &m.base, &o, &reply, NULL, 0) != SLUICE_E_OK) {

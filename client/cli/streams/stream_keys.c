@@ -36,11 +36,32 @@ static void on_oldest_batch(struct sluice_fetched *f, void *user)
     env_stop(b->env);
 }
 
+/* Sets *offset to the start of the shard's own log. Batches before it are built from the compacted
+ * copy, and have the current settings version. Returns false and fills `err` on failure. */
+static bool find_log_start(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                           uint64_t *offset, char err[ERR_MAX])
+{
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    const struct sluice_call_options o = {.stream = s->name, .shard = shard};
+    Sluice__PositionReply *reply;
+    m.shard = shard;
+    m.log_only = true;
+    if (cli_ask(c, FRAME_POSITION, &m.base, &o, &reply, err, ERR_MAX) != 0) {
+        return false;
+    }
+    *offset = reply->first_offset;
+    cli_free(reply);
+    return true;
+}
+
 /* Returns true if a shard has a batch of another settings version. Fills `err` on failure. */
 static bool has_outdated_batch(struct cli *c, const Sluice__StreamInfo *s, char err[ERR_MAX])
 {
-    const struct sluice_fetch_options o = {.from_horizon = true, .max_records = 1};
+    struct sluice_fetch_options o = {.from_horizon = true, .max_records = 1};
     for (size_t i = 0; i < s->n_shards; i++) {
+        if (s->topic != NULL && !find_log_start(c, s, s->shards[i]->shard, &o.offset, err)) {
+            return true;
+        }
         struct oldest_batch b = {
             .env = c->env, .header.settings_version = s->settings_version, .err = err};
         int code =

@@ -58,21 +58,6 @@ uint64_t stream_loss_count_compacted(struct cli *c, const Sluice__StreamInfo *s)
     return n;
 }
 
-const char *stream_loss_of_deletion(struct cli *c, Sluice__StreamInfo *s, const char *title,
-                                    char text[LOSS_TEXT_MAX])
-{
-    struct stream_loss loss = {.partial = true};
-    char count[LOSS_COUNT_MAX];
-    if (s != NULL) {
-        cli_ask_ends(c, s);
-        loss.partial = !cli_records(s, &loss.records);
-        loss.compacted = stream_loss_count_compacted(c, s);
-    }
-    snprintf(text, LOSS_TEXT_MAX, "This deletes %s with %s.", title,
-             stream_loss_text(&loss, count));
-    return loss.partial || loss.records + loss.compacted > 0 ? text : NULL;
-}
-
 /* ---- retention ---- */
 
 bool retention_is_lower(const struct retention_limits *old, const struct retention_limits *next)
@@ -120,6 +105,7 @@ static struct stream_loss count_expiring(struct cli *c, const Sluice__StreamInfo
 {
     struct stream_loss loss = {0};
     Sluice__Position m = SLUICE__POSITION__INIT;
+    m.log_only = true;
     if (next->ms < RETENTION_FOREVER_MS) {
         uint64_t age_ms = next->ms / fetch_time_scale(c), now = env_wall_ms(c->env);
         m.kind = SLUICE__POSITION__KIND__AT_TIME;
@@ -168,4 +154,25 @@ const char *stream_loss_of_retention(struct cli *c, const Sluice__StreamInfo *s,
     }
     snprintf(text + n, LOSS_TEXT_MAX - (size_t)n, ".");
     return loss.partial || loss.total + compacted > 0 ? text : NULL;
+}
+
+/* ---- deletion ---- */
+
+const char *stream_loss_of_deletion(struct cli *c, Sluice__StreamInfo *s, const char *title,
+                                    char text[LOSS_TEXT_MAX])
+{
+    struct stream_loss loss = {.partial = true};
+    char count[LOSS_COUNT_MAX];
+    if (s != NULL) {
+        cli_ask_ends(c, s);
+        loss.partial = !cli_records(s, &loss.records);
+        loss.compacted = stream_loss_count_compacted(c, s);
+    }
+    if (loss.compacted > 0) { /* only some nodes include those in a shard's count */
+        const struct retention_limits none = {.ms = RETENTION_FOREVER_MS, .bytes = UINT64_MAX};
+        loss.records = count_expiring(c, s, &none).total;
+    }
+    snprintf(text, LOSS_TEXT_MAX, "This deletes %s with %s.", title,
+             stream_loss_text(&loss, count));
+    return loss.partial || loss.records + loss.compacted > 0 ? text : NULL;
 }

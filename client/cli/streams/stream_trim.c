@@ -30,6 +30,7 @@ static bool parse_trim_options(struct cli *c, struct trim_options *o)
         cli_usage(c, "--before: expected a time (" MOMENT_FORMS "), not '%s'", before);
         return false;
     }
+    o->to.log_only = true; /* the compacted copy is counted and trimmed separately */
     o->to.kind = before != NULL ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__LATEST;
     return (before == NULL || cli_time_is_past(c, "before", o->to.time_ms)) &&
            cli_number(c, "shard", ALL_SHARDS, 0, UINT32_MAX, &o->shard) &&
