@@ -250,7 +250,7 @@ static void read_step(struct partition_read *read)
     uint64_t next = shard != NULL ? shard->base + shard_offset : p->end;
     read->gap_end = 0;
     read->copy_located = false;
-    if (read->offset < next || read->offset < read->copy_below) {
+    if (read->offset < next) {
         resolve_gap(read, next);
     } else if (shard != NULL) {
         read->shard = shard->shard;

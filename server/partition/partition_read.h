@@ -23,12 +23,11 @@ typedef void (*partition_read_cb)(struct partition_read *read, struct partition_
 struct partition_read {
     /* Set by the owner. The other fields start as zero. */
     struct partition_link link;
-    uint64_t offset;     /* the read advances it past gaps, but not past the records it returns */
-    uint32_t max_bytes;  /* of stored batches; the first batch may exceed it */
-    uint32_t accepts;    /* the Kafka codecs that `records` may have (enum batch_accepts) */
-    uint32_t wait_ms;    /* for records at the end of an open shard */
-    uint64_t copy_below; /* offsets below this come from the copy even if a shard has them */
-    bool from_leader;    /* also set by the read if this node's replica fails */
+    uint64_t offset;    /* the read advances it past gaps, but not past the records it returns */
+    uint32_t max_bytes; /* of stored batches; the first batch may exceed it */
+    uint32_t accepts;   /* the Kafka codecs that `records` may have (enum batch_accepts) */
+    uint32_t wait_ms;   /* for records at the end of an open shard */
+    bool from_leader;   /* also set by the read if this node's replica fails */
 
     partition_read_cb cb;
     uint32_t shard;
