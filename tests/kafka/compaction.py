@@ -83,13 +83,19 @@ def read_table() -> int:
     return count
 
 
+def live_records() -> int:
+    """Each partition also keeps its last record, which is a tombstone."""
+    return len(written) + PARTITIONS
+
+
 def await_compaction() -> None:
     def is_complete() -> bool:
         stream = describe()
-        return stream["records"] == 0 and stream["compaction"].get("records") == len(written)
+        return stream["records"] == stream["compaction"].get("records") == live_records()
 
     check("only the newest values remain", until(30, is_complete), describe())
-    equal("records read", read_table(), len(written))
+    equal("records read", read_table(), live_records())
+    equal("records of a native reader", sluice("get", TOPIC).count("\n"), live_records())
 
 
 def nodes_are_lost() -> None:
@@ -101,14 +107,15 @@ def nodes_are_lost() -> None:
         cluster("kill", node)
         await_compaction()
         cluster("start", node)
-    matches("the description", sluice("stream", "describe", TOPIC), f"{len(written)} records")
+    matches("the description", sluice("stream", "describe", TOPIC), f"{live_records()} records")
 
 
 def offsets_of_first_partition() -> list[int]:
-    return sorted(offset for partition, offset, _ in written.values() if partition == 0)
+    values = sorted(offset for partition, offset, _ in written.values() if partition == 0)
+    return [*values, ends[0] - 1]
 
 
-def kafka_python_passes_the_final_gap() -> None:
+def kafka_python_reaches_the_end() -> None:
     partition, offsets = kafka.TopicPartition(TOPIC, 0), []
     consumer = kafka.KafkaConsumer(bootstrap_servers=SERVERS, auto_offset_reset="earliest")
     consumer.assign([partition])
@@ -122,7 +129,7 @@ def kafka_python_passes_the_final_gap() -> None:
     consumer.close()
 
 
-def aiokafka_passes_the_final_gap() -> None:
+def aiokafka_reaches_the_end() -> None:
     async def read() -> list[int]:
         partition, offsets = aiokafka.TopicPartition(TOPIC, 0), []
         options = {"bootstrap_servers": SERVERS, "auto_offset_reset": "earliest"}
@@ -148,12 +155,12 @@ def responses_are_compressed() -> None:
         return b"lz4)" in subprocess.run(kcat, capture_output=True, check=True, timeout=60).stderr
 
     check("kcat receives LZ4", until(5, receives_lz4))
-    equal("records read", read_table(), len(written))
+    equal("records read", read_table(), live_records())
 
 
 def trim_deletes_the_copy() -> None:
     sluice("stream", "update", TOPIC, "--cleanup", "delete")
-    equal("records after the change of policy", read_table(), len(written))
+    equal("records after the change of policy", read_table(), live_records())
     sluice("stream", "trim", TOPIC, "--all")
     consumer = Consumer(CLIENT | {"group.id": "unused"})
     for p, end in enumerate(ends):
@@ -164,8 +171,8 @@ def trim_deletes_the_copy() -> None:
 run(
     "compaction",
     nodes_are_lost,
-    kafka_python_passes_the_final_gap,
-    aiokafka_passes_the_final_gap,
+    kafka_python_reaches_the_end,
+    aiokafka_reaches_the_end,
     responses_are_compressed,
     trim_deletes_the_copy,
 )

@@ -37,7 +37,7 @@ check "a group reads every record" reads "$work/events" "${group[@]}"
 check "and resumes after them" reads /dev/null "${group[@]}"
 check "the worker delivers every record" until_ok 30 is_delivered
 check "compaction finishes" until_ok 30 \
-    reports '.records == 0 and .compaction.records == 100' stream describe table
+    reports '.records == 100 and .compaction.records == 100' stream describe table
 check "and keeps the newest values" reads "$work/newest" -C -t table
 check "the records leave the disks" until_ok 30 reports \
     '.streams[] | select(.name == "events") | .local_bytes == 0 and .stored_bytes > 0' \
