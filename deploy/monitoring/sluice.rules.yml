@@ -199,6 +199,13 @@ groups:
         annotations:
           summary: "Uploads to the object store are failing, so records accumulate on the local disks."
           description: "Check the store, and the node's log for the reason."
+      - alert: SluiceCompactedRecordsOrphaned
+        expr: sluice_compacted_orphaned_records > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only Kafka clients read some keys of a compacted stream."
+          description: "'sluice stream describe' shows the streams. Write those keys again."
       - alert: SluiceCompactionFailing
         expr: sluice_compactors_failing > 0
         for: 30m
