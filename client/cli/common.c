@@ -333,8 +333,8 @@ static void query_shards(struct cli *c, Sluice__StreamInfo *s, bool ends)
             s->shards[i]->first_offset = s->shards[i]->end_offset = CLI_NO_OFFSET;
             s->shards[i]->absent = 0;
         }
-        if (sluice_call(c->client, FRAME_POSITION, &m.base, &o, ends ? end_known : on_compacted_start,
-                        &each[i]) == 0) {
+        if (sluice_call(c->client, FRAME_POSITION, &m.base, &o,
+                        ends ? end_known : on_compacted_start, &each[i]) == 0) {
             all.waiting++;
         }
     }

@@ -255,7 +255,8 @@ static void look_whether_expired(struct shard *s, const struct map_shard *m, uin
     bool expired = s->state.closed && s->state.first == s->state.next && m != NULL && m->ended &&
                    now_ms > map_shard_retained_from(m) + retention_ms;
     if (expired && has_parent(m) &&
-        (map_stream_delay_at(m->stream, 0) > 0 || map_stream_copy(s->lane->map, m->stream) != NULL)) {
+        (map_stream_delay_at(m->stream, 0) > 0 ||
+         map_stream_copy(s->lane->map, m->stream) != NULL)) {
         expired = false; /* an ancestor with a longer delay or compacted records must go first */
     }
     expired = expired && shard_compacted_is_empty(s);

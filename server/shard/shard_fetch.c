@@ -1,7 +1,8 @@
 /* shard_fetch.c: reading records: committed ones only, as whole batches.
  *
  *   shard_fetch   stale replica -> STALE; mode fresh -> one quorum round first
- *   step          below the first readable offset -> the compacted copy, or EXPIRED; below the end -> read; at or beyond the end -> wait for records, at most wait_ms
+ *   step          below the first readable offset -> the compacted copy, or EXPIRED;
+ *                 below the end -> read; at or beyond it -> wait for records, at most wait_ms
  *   start_read    no room for the answer in the lane's memory (shard_batches.h) -> waits for it, then steps again
  *   read_done     the batches, opened or pinned in the journal's memory, are the answer's payload; given back when it was sent
  *
@@ -192,7 +193,8 @@ static void read_failed(struct shard *s, struct request *r, int code, const char
     } else if (code == SLUICE_E_EXPIRED && why == NULL) {
         fail_expired(s, r, horizon);
     } else {
-        fail(s, r, code, why, code == SLUICE_E_STALE || code == SLUICE_E_CORRUPT ? leader_node(s) : 0);
+        bool elsewhere = code == SLUICE_E_STALE || code == SLUICE_E_CORRUPT;
+        fail(s, r, code, why, elsewhere ? leader_node(s) : 0);
     }
 }
 
@@ -222,7 +224,8 @@ static void read_done(struct shard_batches *b)
     Sluice__FetchReply reply = SLUICE__FETCH_REPLY__INIT;
     fill_reply(s, &reply, read->read.next_offset);
     /* A reader skips what precedes first_offset, so a trim during the read must not raise it. */
-    reply.first_offset = read->from_copy ? read->horizon : min_u64(reply.first_offset, r->u.fetch.offset);
+    reply.first_offset =
+        read->from_copy ? read->horizon : min_u64(reply.first_offset, r->u.fetch.offset);
     if (read->from_copy) {
         reply.millis_behind = shard_compacted_millis_behind(s, reply.next_offset, read->arrival_ms);
     } else if (reply.next_offset < s->state.next) {

@@ -208,8 +208,9 @@ static void read_more(struct subscription *u, bool compacted)
     struct shard *s = u->shard;
     uint64_t want = min_u64((uint64_t)u->credit, shard_limited(s) ? SHARD_PUSH_LIMITED_BYTES : SHARD_PUSH_BYTES);
     uint64_t connection = u->request->conn_id;
-    switch (compacted ? shard_compacted_read(&u->batches, connection, u->offset, want, 0)
-                      : shard_batches_read(&u->batches, connection, u->offset, want, s->state.next)) {
+    struct shard_batches *b = &u->batches;
+    switch (compacted ? shard_compacted_read(b, connection, u->offset, want, 0)
+                      : shard_batches_read(b, connection, u->offset, want, s->state.next)) {
     case SHARD_BATCHES_NO_MEMORY: end(u, SLUICE_E_MEMORY, NULL); break;
     case SHARD_BATCHES_WAITS: step(u); break; /* heartbeats meanwhile */
     case SHARD_BATCHES_READS: break;

@@ -235,7 +235,8 @@ static void open_at(struct subscriber *s, const struct sluice_position *at)
     const struct sluice_subscription_options o = {.consumer_id = s->consumer_id, .map_version = s->map_version, .credit = SUBSCRIBE_CREDIT, .heartbeat_ms = SUBSCRIBE_HEARTBEAT_MS,
                                                   .timeout_ms = SUBSCRIBE_LEADERLESS_MS, .started = s->streaming ? NULL : started, .pushed = pushed, .ended = ended, .user = s,
                                                   .previous_ms = at->time_ms,
-                                                  .accepts = BATCH_ACCEPTS_SPARSE | BATCH_ACCEPTS_ZSTD};
+                                                  .accepts = BATCH_ACCEPTS_SPARSE |
+                                                             BATCH_ACCEPTS_ZSTD};
     if (front_subscription_open(s->client, s->stream, s->shard, at, &o, &s->subscription) == 0) {
         return;
     }
