@@ -87,15 +87,13 @@ int shard_check_kafka_batch(struct shard *s, struct request *r, struct batch_dra
     return 0;
 }
 
-/* Kafka limits the compressed batch. A topic whose limit is the default, or cannot be raised, also
- * takes a larger batch whose records are each within the limit, as it does from other writers. */
+/* Kafka limits the compressed batch. A larger one is also accepted if each of its records is within
+ * the limit, as it is from other writers and by earlier releases. */
 int shard_check_kafka_size(const struct shard *s, const struct put *put, const char **err)
 {
     uint32_t limit = s->state.settings.record_max;
-    bool is_lenient = limit == DEFAULT_LIMIT || limit == s->lane->settings.record_max ||
-                      limit == BATCH_RECORD_BYTES_MAX;
-    if (is_lenient ? put->kafka_bytes <= limit + LOG_OVERHEAD || put->largest_record <= limit
-                   : put->kafka_bytes <= limit) {
+    uint32_t batch_limit = limit == DEFAULT_LIMIT ? limit + LOG_OVERHEAD : limit;
+    if (put->kafka_bytes <= batch_limit || put->largest_record <= limit) {
         return 0;
     }
     *err = "the batch is larger than the topic's max.message.bytes";

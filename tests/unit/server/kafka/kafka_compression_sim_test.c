@@ -299,17 +299,18 @@ STORY(max_message_bytes_limits_the_batch_as_sent)
 {
     struct kafka_client *c = open_topic(w, 1);
     CHECK(produce(c, random_values(1, 1100000))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    write_to(c, 0, random_values(3, 500000)); /* the default also allows it per record */
+    write_to(c, 0, random_values(3, 500000)); /* each record is within the limit */
     const struct test_batch b = sequenced(random_values(20, 100), 7, 0);
     char limit[16];
     snprintf(limit, sizeof limit, "%zu", encode_batch(b).len);
     CHECK(set_setting(c, "max.message.bytes", limit) == 0);
     CHECK(produce(c, b)->base_offset == 3);
     write_to(c, 0, documents(0, 1, 100000));
-    CHECK(produce(c, random_values(21, 100))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    CHECK(produce(c, uncompressed(documents(0, 21, 100)))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
-    CHECK(set_setting(c, "max.message.bytes", "100") == 0);
-    CHECK(produce(c, b)->base_offset == 3 && offset_for(c, 0, LATEST) == 24);
+    write_to(c, 0, random_values(21, 100));
+    CHECK(produce(c, random_values(1, 3000))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
+    CHECK(produce(c, uncompressed(documents(0, 1, 3000)))->error_code == KAFKA_E_MESSAGE_TOO_LARGE);
+    CHECK(set_setting(c, "max.message.bytes", "50") == 0);
+    CHECK(produce(c, b)->base_offset == 3 && offset_for(c, 0, LATEST) == 45);
 }
 
 /* ---- native writers, and the feature level ---- */
