@@ -90,6 +90,11 @@ check "the option adds the position" same_set "$work/kcat" \
 run stream create copy
 run put copy "$work/export" --format json
 check "put imports such lines" same_set <(cut -f2 "$work/kcat") <("$sluice" get copy)
+run stream create topic --shards 2 --distribution kafka
+put topic 5
+run get topic --format json
+check "a topic's JSON has the position without the option" same_set "$work/topic.put" \
+    <(jq -r '"\(.partition):\(.kafka_offset)\t\(.data)"' "$work/out")
 
 # ---- bad input ----
 run get orders --partition 1 --offset "$end"

@@ -24,15 +24,17 @@ struct kafka_bases {
     size_t n_cached;
 };
 
-struct kafka_bases *kafka_offsets_open(const struct cli *c)
+static struct kafka_bases *create_cache(const struct cli *c)
 {
-    if (!cli_flag(c, "kafka-offsets")) {
-        return NULL;
-    }
     struct kafka_bases *k = xcalloc(1, sizeof *k);
     k->cli = c;
     pthread_mutex_init(&k->lock, NULL);
     return k;
+}
+
+struct kafka_bases *kafka_offsets_open(const struct cli *c)
+{
+    return cli_flag(c, "kafka-offsets") ? create_cache(c) : NULL;
 }
 
 void kafka_offsets_close(struct kafka_bases *k)
@@ -84,6 +86,26 @@ static void cache_shard(struct kafka_bases *k, const char *stream, const Sluice_
     }
 }
 
+static void cache_stream(struct kafka_bases *k, const char *stream, const Sluice__StreamInfo *s)
+{
+    for (size_t i = 0; s->partitions > 0 && i < s->n_shards; i++) {
+        if (s->shards[i]->has_base) {
+            cache_shard(k, stream, s->shards[i]);
+        }
+    }
+}
+
+struct kafka_bases *kafka_offsets_open_stream(const struct cli *c, const Sluice__StreamInfo *s,
+                                              bool json)
+{
+    bool by_default = json && s->by_partition && s->partitions > 0;
+    struct kafka_bases *k = by_default ? create_cache(c) : kafka_offsets_open(c);
+    if (k != NULL) {
+        cache_stream(k, c->words[0], s);
+    }
+    return k;
+}
+
 bool kafka_offsets_exist(const Sluice__StreamInfo *s)
 {
     if (s->partitions == 0) {
@@ -108,11 +130,7 @@ static bool load_stream(struct kafka_bases *k, struct cli *own, const char *stre
         k->tree = NULL;
         k->n_cached = 0;
     }
-    for (size_t i = 0; exist && i < s->n_shards; i++) {
-        if (s->shards[i]->has_base) {
-            cache_shard(k, stream, s->shards[i]);
-        }
-    }
+    cache_stream(k, stream, s);
     cli_free(reply);
     return exist;
 }

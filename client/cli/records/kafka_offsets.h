@@ -29,6 +29,10 @@ struct kafka_bases;
 
 /* Returns NULL unless the command has --kafka-offsets. */
 struct kafka_bases *kafka_offsets_open(const struct cli *c);
+/* For a command that prints the records of stream `s`. JSON output has the position without the
+ * option if the stream has Kafka's distribution. Returns NULL if the output has none. */
+struct kafka_bases *kafka_offsets_open_stream(const struct cli *c, const Sluice__StreamInfo *s,
+                                              bool json);
 /* NULL is allowed. */
 void kafka_offsets_close(struct kafka_bases *k);
 /* Finds a shard's base. For a shard that it has not seen, it blocks while it describes the stream

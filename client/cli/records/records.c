@@ -487,7 +487,7 @@ int records_run(struct records *g)
     } else if (compaction_hides_records(reply)) {
         warn_of_omission(g, COMPACTED_HIDDEN_WARNING);
     }
-    g->kafka = kafka_offsets_open(g->cli);
+    g->kafka = kafka_offsets_open_stream(g->cli, reply->stream, g->out.json);
     records_out_open(&g->out, g->out.json);
     status = g->by_partition ? records_read_partition(g, reply->stream)
                              : records_read(g, reply->stream);

@@ -51,7 +51,7 @@ struct records {
     bool by_partition, by_offset; /* --partition and --offset are given */
     uint32_t partition;
     uint64_t kafka_offset;
-    struct kafka_bases *kafka; /* NULL without --kafka-offsets */
+    struct kafka_bases *kafka; /* NULL if the output has no Kafka positions */
     uint64_t limit, given;
     bool direct;            /* one shard, nothing to merge */
     bool asking;            /* for the map */
