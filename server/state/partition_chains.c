@@ -1,6 +1,8 @@
 /* partition_chains.c: see partition_chains.h. */
 #include "server/state/partition_chains.h"
 
+#include <limits.h>
+
 #include "proto/base.h"
 
 enum { ENCODED_PARTITION_BYTES = 21 };
@@ -125,6 +127,27 @@ unsigned partition_chains_splits_needed(const struct map_stream *s)
         begun += s->reshards[i].n_parents == 1 && !s->reshards[i].decided;
     }
     return wanted > begun ? wanted - begun : 0;
+}
+
+unsigned partition_chains_splits_allowed(const struct map_stream *s, uint32_t limit)
+{
+    if (s->n_partitions == 0) {
+        return UINT_MAX;
+    }
+    /* Splits are decided in any order, so an idle partition counts only if all can continue it. */
+    uint32_t oldest = s->next_shard;
+    unsigned begun = 0;
+    for (unsigned i = 0; i < s->n_reshards; i++) {
+        if (s->reshards[i].n_parents == 1 && !s->reshards[i].decided) {
+            oldest = (uint32_t)min_u64(oldest, s->reshards[i].children[1]);
+            begun++;
+        }
+    }
+    unsigned available = limit > s->n_partitions ? limit - s->n_partitions : 0;
+    for (unsigned i = 0; i < s->n_partitions; i++) {
+        available += can_continue(s, &s->partitions[i], oldest);
+    }
+    return available > begun ? available - begun : 0;
 }
 
 /* ---- snapshots ---- */

@@ -24,6 +24,9 @@ void partition_chains_grow(struct map_stream *s, uint32_t count, uint64_t versio
 void partition_chains_want(struct map_stream *s, uint32_t partition);
 /* Returns the number of splits that should begin now, for wanted partitions. */
 unsigned partition_chains_splits_needed(const struct map_stream *s);
+/* Returns the number of splits that can begin now without raising the number of partitions above
+ * both `limit` and its present value. */
+unsigned partition_chains_splits_allowed(const struct map_stream *s, uint32_t limit);
 
 /* Encode and decode the partitions of a stream that has its shards, for snapshots:
  *

@@ -123,6 +123,10 @@ static int reshard(struct cli *c, const Sluice__StreamReshard *m, const char *wh
         fprintf(stderr, "%s: the keys of shard %u are now in %s\n", what, m->shard, text);
         free(text);
     }
+    if (!c->json && reply->stream->by_partition && json_array_size(children) > 0) {
+        fprintf(stderr, "note: the stream now has %u Kafka partitions, so keys move between them\n",
+                reply->stream->partitions);
+    }
     json_decref(children);
     cli_free(reply);
     return CLI_DONE;

@@ -135,7 +135,7 @@ static void reply_with_load(struct call *call, const struct map_stream *s)
     x->reply.events = x->event_list;
     x->reply.on_demand = s->on_demand;
     x->reply.now_ms = controller_time(call->c);
-    if (s->scaling_paused_until_ms > x->reply.now_ms) {
+    if (s->on_demand && s->scaling_paused_until_ms > x->reply.now_ms) {
         x->reply.paused_until_ms = s->scaling_paused_until_ms;
     }
     if (!s->settings.limits_off) {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "proto/util/err.h"
 #include "server/control/streams/write_notice.h"
 #include "server/state/map_partitions.h"
 
@@ -119,9 +120,7 @@ bool partitions_are_ready(const struct map_stream *s)
 static void on_partitions_added(struct call *call, const struct controller_result *r)
 {
     if (r->code == SLUICE_E_INVALID) {
-        call_error(call, r->code,
-                   "the number of partitions can only rise, to at most 10000; with distribution "
-                   "kafka, so can the number of shards");
+        call_error(call, r->code, "the number of partitions can only rise, to at most 10000");
     } else if (r->code == SLUICE_E_TOO_LARGE) {
         call_error(call, r->code, "the cluster would have too many shards");
     } else if (r->code != SLUICE_E_OK) {
@@ -131,6 +130,23 @@ static void on_partitions_added(struct call *call, const struct controller_resul
         call->state = CALL_WAIT_SHARDS;
         calls_map_changed(call->c);
     }
+}
+
+/* Replies to a request for no more shards than a stream with distribution KAFKA has partitions. */
+static void reply_without_adding(struct call *call, const struct map_stream *s, uint32_t shards)
+{
+    if (shards == s->n_partitions) {
+        struct controller_result done = {.code = SLUICE_E_OK};
+        memcpy(done.stream_id, s->id, sizeof done.stream_id);
+        on_partitions_added(call, &done);
+        return;
+    }
+    char err[ERR_MAX];
+    err_set(err,
+            "stream %.64s cannot have %u shards: with distribution kafka, each of its %u "
+            "partitions needs one, and the number of partitions can only rise",
+            s->name, shards, s->n_partitions);
+    call_error(call, SLUICE_E_INVALID, err);
 }
 
 static void on_write_recorded(struct call *call, const struct controller_result *r)
@@ -153,10 +169,16 @@ bool reshard_is_of_partitions(const Sluice__StreamReshard *m, const struct map_s
 void lead_partitions(struct call *call, const Sluice__StreamReshard *m, const struct map_stream *s)
 {
     uint64_t pause_ms = settings_retention_ms(call->c->settings, SCALING_PAUSE_HOURS);
-    uint64_t needed_ms = s->on_demand ? controller_time(call->c) + pause_ms : 0;
+    bool pauses = s->on_demand || (m->kind == SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE &&
+                                   write_notice_is_recorded(call->c->map, s));
+    uint64_t needed_ms = pauses ? controller_time(call->c) + pause_ms : 0;
     struct controller_entry e = {.kind = CONTROLLER_PARTITION, .target = m->target};
-    e.time_ms = s->on_demand ? needed_ms + pause_ms / SCALING_PAUSE_MARGIN_PARTS : 0;
+    e.time_ms = pauses ? needed_ms + pause_ms / SCALING_PAUSE_MARGIN_PARTS : 0;
     memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    if (m->kind == SLUICE__STREAM_RESHARD__KIND__COUNT && m->target <= s->n_partitions) {
+        reply_without_adding(call, s, m->target);
+        return;
+    }
     if (m->kind != SLUICE__STREAM_RESHARD__KIND__KAFKA_WRITE) {
         e.partition_op = PARTITION_OP_ADD;
         memcpy(e.request_id, m->request_id.data, sizeof e.request_id);

@@ -10,7 +10,7 @@
 #include "server/lane/lane.h"
 #include "server/state/map_partitions.h"
 
-enum { NOTICE_INTERVAL_MS = 1000 };
+enum { NOTICE_INTERVAL_MS = 1000, PROVISIONED_NOTICE_LEVEL = 15 };
 
 static void send_notice(struct lane *l, const struct caller *caller, const struct map_stream *s,
                         uint32_t partition)
@@ -31,9 +31,14 @@ static void send_notice(struct lane *l, const struct caller *caller, const struc
     free(packed);
 }
 
+bool write_notice_is_recorded(const struct cluster_map *map, const struct map_stream *s)
+{
+    return s->on_demand || (!s->by_partition && map->level >= PROVISIONED_NOTICE_LEVEL);
+}
+
 static bool needs_pause(const struct lane *l, const struct map_stream *s)
 {
-    return s->on_demand &&
+    return write_notice_is_recorded(l->map, s) &&
            s->scaling_paused_until_ms <
                env_wall_ms(l->env) + settings_retention_ms(&l->settings, SCALING_PAUSE_HOURS);
 }

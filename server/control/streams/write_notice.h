@@ -3,15 +3,21 @@
 #ifndef SLUICE_WRITE_NOTICE_H
 #define SLUICE_WRITE_NOTICE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct caller;
+struct cluster_map;
 struct lane;
 struct map_stream;
 
 /* Scaling pauses for this long after a write. The controller adds a margin of one twelfth, so that
  * a busy stream needs one entry in five minutes. */
 enum { SCALING_PAUSE_HOURS = 1, SCALING_PAUSE_MARGIN_PARTS = 12 };
+
+/* Returns true if the controller records the time of the stream's Kafka writes. It pauses the
+ * scaling of an on-demand stream, and keeps others from getting fewer shards. */
+bool write_notice_is_recorded(const struct cluster_map *map, const struct map_stream *s);
 
 /* Call this for every authorized write to an existing partition, also an idle one. It returns at
  * once unless the controller has to act. A lost notice is repeated with a later write. */

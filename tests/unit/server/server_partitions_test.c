@@ -9,6 +9,7 @@
 #include "proto/error.h"
 #include "server/shard/shard_entry.h"
 #include "server/state/map_partitions.h"
+#include "server/state/reshard_plan.h"
 #include "server/state/restore_image.h"
 #include "server_machine_fixture.h"
 #include "tests/unit/golden.h"
@@ -328,6 +329,49 @@ static void an_offset_names_one_record_forever(void **state)
     }
 }
 
+/* ---- shard counts ---- */
+
+/* Takes the reconciler's steps in a random order, and undoes some. */
+static void change_shard_count(struct partition_world *w, uint32_t target)
+{
+    uint32_t partitions = (uint32_t)max_u64(w->stream->n_partitions, target);
+    assert_int_equal(APPLY(w, RESHARD_TARGET, .target = target), 0);
+    for (unsigned steps = 0; w->stream->status != STREAM_ACTIVE; steps++) {
+        struct reshard_step_plan plan[4];
+        unsigned n = reshard_plan(w->stream, target, plan, ARRAY_LEN(plan));
+        assert_true(steps < 10000 && n + w->stream->n_reshards > 0);
+        for (unsigned i = 0; i < n; i++) {
+            assert_int_equal(APPLY(w, RESHARD_BEGIN, .n_parents = plan[i].n_parents,
+                                   .parents = {plan[i].parents[0], plan[i].parents[1]},
+                                   .at = plan[i].at, .target = target),
+                             0);
+        }
+        advance_reshard(w);
+    }
+    assert_true(reshard_is_even(w->stream, target));
+    assert_int_equal(w->stream->n_partitions, partitions);
+}
+
+static void a_shard_count_adds_no_partition_beyond_it(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1; seed <= 30; seed++) {
+        struct partition_world w = {.machine = controller_machine_new(), .random = seed};
+        APPLY(&w, INIT, .nodes = &(struct map_node){.id = 1}, .n_nodes = 1, .n_voters = 1);
+        APPLY(&w, LEVEL, .level = FEATURE_LEVEL_KAFKA);
+        APPLY(&w, STREAM_CREATE, .account = "000000000000", .name = "s", .shards = 4,
+              .retention_hours = 24);
+        assert_int_equal(APPLY(&w, STREAM_ACTIVE, .done = false), 0);
+        change_shard_count(&w, 8);
+        change_shard_count(&w, 7);
+        for (unsigned i = 0; i < 3; i++) {
+            unsigned n = w.stream->n_open;
+            change_shard_count(&w, (n + 1) / 2 + draw(&w, n + 1));
+        }
+        close_world(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +380,7 @@ int main(void)
         cmocka_unit_test(a_refused_change_changes_nothing),
         cmocka_unit_test(no_retention_applies_to_a_compacted_stream),
         cmocka_unit_test(an_offset_names_one_record_forever),
+        cmocka_unit_test(a_shard_count_adds_no_partition_beyond_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,7 +115,10 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
                         onclick: () =>
                           actions.act(
                             { kind: "SPLIT", shard: x.shard },
-                            `Split shard ${x.shard} into two?`,
+                            `Split shard ${x.shard} into two?` +
+                              (s.by_partition
+                                ? " This adds a Kafka partition, so keys move between partitions."
+                                : ""),
                           ),
                       },
                       "Split",
