@@ -7,7 +7,8 @@
 #include "client/lib/aggregate.h"
 #include "client/lib/producer_impl.h"
 
-enum { PARTITIONS_MAX = 1 << 20, NS_PER_MS = 1000000 };
+enum { NS_PER_MS = 1000000 };
+enum { POLL_MS = 1000, POLL_MS_PER_SHARD = 2 }; /* a large map costs more to fetch */
 
 uint32_t partitions_murmur2(const void *key, size_t n)
 {
@@ -46,8 +47,58 @@ void partitions_update(struct stream *s, const Sluice__StreamInfo *info)
     }
 }
 
+uint64_t partitions_poll_ms(const struct stream *s)
+{
+    return POLL_MS + POLL_MS_PER_SHARD * s->n_shards;
+}
+
+void partitions_follow(struct sluice_producer *p)
+{
+    if (p->stream->n_partitions > 0 && !p->notified && p->polled_ns == 0) {
+        p->polled_ns = max_u64(env_now_ns(p->client->env), 1);
+        env_timer_start_ms(&p->map_timer, partitions_poll_ms(p->stream));
+    }
+}
+
+/* The loop of a blocking handle runs only during its calls, so its map may be of any age. */
+static void detect_paused_loop(struct sluice_producer *p, uint64_t now)
+{
+    if (p->polled_ns != 0 && (now - p->polled_ns) / NS_PER_MS > 2 * partitions_poll_ms(p->stream)) {
+        p->polled_ns = p->outdated_ns = now;
+    }
+}
+
+void partitions_poll(struct env_timer *t)
+{
+    struct sluice_producer *p = container_of(t, struct sluice_producer, map_timer);
+    uint64_t now = env_now_ns(p->client->env);
+    detect_paused_loop(p, now);
+    p->polled_ns = 0;
+    if (p->error != 0 || p->notified) {
+        return;
+    }
+    /* Another user of the stream may just have fetched it. */
+    if ((now - p->stream->refreshed_ns) / NS_PER_MS >= partitions_poll_ms(p->stream) / 2) {
+        stream_refresh(p->stream);
+    }
+    partitions_follow(p);
+}
+
+/* Returns true while puts must wait for the map after a pause. A failed request ends the wait, too,
+ * so that records can be put while no node has a map. */
+static bool map_is_outdated(struct sluice_producer *p)
+{
+    detect_paused_loop(p, env_now_ns(p->client->env));
+    if (p->stream->refreshed_ns >= p->outdated_ns &&
+        (!p->stream->refreshing || p->stream->map_ns >= p->outdated_ns)) {
+        p->outdated_ns = 0;
+    }
+    return p->outdated_ns != 0;
+}
+
 void partitions_expect(struct sluice_producer *p, uint32_t n, uint64_t map_version)
 {
+    p->notified = true;
     if (p->stream->n_partitions != n && p->stream->map_version < map_version) {
         p->map_wanted = map_version;
     }
@@ -78,27 +129,34 @@ static bool is_aggregate(const struct sluice_record *r)
     return valid;
 }
 
-static uint32_t hash_record(struct sluice_producer *p, const struct sluice_record *r,
-                            const struct batch_extras *x)
+int32_t partitions_choose(const struct sluice_record *r, const struct batch_extras *x, uint32_t n,
+                          uint32_t *number)
 {
-    if (x != NULL && x->key != NULL) {
-        return partitions_murmur2(x->key, x->key_len);
+    if (n == 0 || r->hash != NULL || is_aggregate(r)) {
+        return PARTITION_NONE;
     }
-    return batch_key_is_null(r->key, r->key_len) ? p->turn++
-                                                 : partitions_murmur2(r->key, r->key_len);
+    if (x != NULL && x->key != NULL) {
+        *number = partitions_murmur2(x->key, x->key_len);
+    } else if (!batch_key_is_null(r->key, r->key_len)) {
+        *number = partitions_murmur2(r->key, r->key_len);
+    }
+    *number &= INT32_MAX;
+    return (int32_t)(*number % n);
 }
 
 int partitions_route(struct sluice_producer *p, struct sluice_record *r,
                      const struct batch_extras *x, struct hash128 *hash)
 {
     const struct stream *s = p->stream;
-    if (s->map_version < p->map_wanted) {
+    if (s->map_version < p->map_wanted || map_is_outdated(p)) {
         return wait_for_map(p);
     }
     p->map_wanted = 0;
-    if (s->n_partitions > 0 && r->hash == NULL && !is_aggregate(r)) {
-        uint32_t number = hash_record(p, r, x) & INT32_MAX;
-        const struct shard *shard = s->partitions[number % s->n_partitions];
+    uint32_t number = p->turn;
+    int32_t partition = partitions_choose(r, x, s->n_partitions, &number);
+    p->turn += batch_key_is_null(r->key, r->key_len);
+    if (partition != PARTITION_NONE) {
+        const struct shard *shard = s->partitions[partition];
         if (shard == NULL || hash_compare(&shard->first, &shard->last) > 0) {
             return wait_for_map(p);
         }

@@ -62,6 +62,8 @@ int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const
     p->watch.changed = producer_map_changed;
     stream_watch_add(p->stream, &p->watch);
     env_timer_init(c->env, &p->tick, producer_tick);
+    env_timer_init(c->env, &p->map_timer, partitions_poll);
+    partitions_follow(p);
     if (o != NULL && o->stream_id != NULL) {
         memcpy(p->stream_id, o->stream_id, sizeof p->stream_id);
         p->incarnation_given = true;
@@ -153,6 +155,7 @@ void sluice_producer_close(struct sluice_producer *p)
     stream_watch_remove(&p->watch);
     stream_put(p->stream);
     env_timer_close(&p->tick);
+    env_timer_close(&p->map_timer);
     for (uint32_t i = 0; i < p->n_queues; i++) {
         env_timer_close(&p->queues[i]->timer);
     }
@@ -336,6 +339,7 @@ static void producer_map_changed(struct stream_watch *w, int code, const char *m
         producer_fail(p, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
         return;
     }
+    partitions_follow(p);
     if (p->rewinds != p->stream->rewinds) {
         producer_follow_rewind(p);
     }

@@ -137,6 +137,8 @@ struct sluice_producer {
     struct env_task task;
     struct env_timer tick;
     struct env_timer map_timer; /* polls the map of a stream with distribution KAFKA */
+    uint64_t polled_ns;         /* when that timer was last started; 0: it is not running */
+    uint64_t outdated_ns;       /* puts wait for a map that was requested after this; 0: none */
     bool notified;              /* partitions_expect() reports the changes instead */
     bool ticking, blocked, closing;
     size_t buffered;

@@ -68,8 +68,8 @@ struct sluice_transform_options {
 /* ---- for use in process and process_all ---- */
 
 /* Copies a record and queues it for the target, blocking while too much is unwritten. With key_len
- * 0 it gets the source record's key. Its hash key selects the shard, whatever the target's
- * distribution is.
+ * 0 it gets the source record's key. In a target with distribution KAFKA, the key selects the
+ * partition as for any producer. Otherwise the hash key selects the shard, also with AUTO.
  *
  * The callback should normally return any error. SLUICE_E_TOO_LARGE (the record) and
  * SLUICE_E_INVALID (a key over 1,024 bytes, or no current source record) only mean that nothing was

@@ -35,6 +35,11 @@ void transform_free(struct sluice_transform *t);
 /* What is put from now on comes of no record: time has passed. It lies behind all outputs of the
  * last record. */
 void transform_of_time(struct sluice_consumer_shard *s);
+/* Like sluice_transform_put_extras(), but in a target with distribution KAFKA the record has
+ * `kafka_key` instead of its own key. */
+int transform_put_with_kafka_key(struct sluice_consumer_shard *s, const struct sluice_record *r,
+                                 const struct batch_extras *x, const void *kafka_key, size_t len)
+    __attribute__((warn_unused_result));
 /* Waits until everything that was put is in the targets. 0, or why not: then return it. */
 int transform_write(struct sluice_consumer_shard *s) __attribute__((warn_unused_result));
 /* Writes the target and the cause of the failure that a put or transform_write() has returned. */

@@ -68,16 +68,21 @@ static bool buffer_is_full(const struct transform_work *w)
 
 /* ---- putting ---- */
 
+static uint32_t get_record_max(const struct transform_work *w)
+{
+    uint32_t max = __atomic_load_n(&w->to->record_max, __ATOMIC_RELAXED);
+    return max != 0 ? max : BATCH_RECORD_BYTES_MAX;
+}
+
 static int validate_output(const struct transform_work *w, const struct sluice_record *r,
                            const struct batch_extras *x)
 {
-    uint32_t max = __atomic_load_n(&w->to->record_max, __ATOMIC_RELAXED);
     if ((w->record == NULL && !w->time) || r->key_len == 0 || r->key_len > BATCH_KEY_MAX ||
         extras_check(x, r->key, r->key_len, r->data_len) != NULL) {
         return SLUICE_E_INVALID;
     }
-    return r->data_len > BATCH_RECORD_BYTES_MAX || r->key_len + r->data_len + extras_bytes(x) >
-                                                       (max != 0 ? max : BATCH_RECORD_BYTES_MAX)
+    return r->data_len > BATCH_RECORD_BYTES_MAX ||
+                   r->key_len + r->data_len + extras_bytes(x) > get_record_max(w)
                ? SLUICE_E_TOO_LARGE
                : 0;
 }
@@ -129,6 +134,21 @@ int sluice_transform_put_extras(struct sluice_consumer_shard *s, const struct sl
     outputs_add(&w->to->outputs, transform_position(t, w->offset) | ++w->count, &one, x);
     count_buffered(w);
     return 0;
+}
+
+int transform_put_with_kafka_key(struct sluice_consumer_shard *s, const struct sluice_record *r,
+                                 const struct batch_extras *x, const void *kafka_key, size_t len)
+{
+    struct transform_work *w = work_of(s);
+    if (BATCH_DIGEST_KEY + len + r->data_len + extras_bytes(x) > get_record_max(w)) {
+        return SLUICE_E_TOO_LARGE;
+    }
+    int code = sluice_transform_put_extras(s, r, x);
+    if (code == 0) {
+        outputs_set_kafka_key(&w->to->outputs, kafka_key, len);
+        count_buffered(w);
+    }
+    return code;
 }
 
 int sluice_transform_to(struct sluice_consumer_shard *s, unsigned target)

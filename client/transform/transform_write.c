@@ -143,6 +143,18 @@ static bool on_stall(uint64_t waited_ms, const char *err, void *user)
     return !(l->consumer->ending && waited_ms >= ENDING_MS);
 }
 
+static void on_routing_kept(void *user)
+{
+    const struct transform_out *o = user;
+    const struct transform_work *w = o->work;
+    const struct lease *l = w->lease;
+    consumer_report_error(l->consumer,
+                          "stream '%s', shard %u: its outputs ignore the Kafka partitioning of "
+                          "'%s', as they did before the upgrade. To change that, reset the "
+                          "application",
+                          l->shard.stream, l->shard.shard, w->transform->targets[o - w->outs]);
+}
+
 /* ---- leases ---- */
 
 static void on_leased(struct lease *l)
@@ -162,6 +174,8 @@ static void on_leased(struct lease *l)
                                    .run = l->consumer->run,
                                    .source_shard = l->shard.shard,
                                    .epoch = (uint32_t)l->counter,
+                                   .routing = t->more.routing,
+                                   .keeps_routing = on_routing_kept,
                                    .written = on_written,
                                    .patient = on_stall,
                                    .user = &w->outs[i]};

@@ -10,7 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/lib/partitions.h"
+
 enum {
+    NS_PER_MS = 1000000,
+    TOPIC_POLL_FACTOR = 5, /* a target without distribution KAFKA is polled that much less often */
     REQUESTS_IN_FLIGHT_MAX =
         64 /* limits concurrency, because a stream may have thousands of shards */
 };
@@ -72,42 +76,91 @@ static void enqueue_part(struct transform_writer *w, struct writer_part *p)
     }
 }
 
-/* Routes each output to its shard's list, and queues FENCE requests for those shards and their
- * ancestors, unless their positions are known. */
-static void begin_fence_step(struct transform_writer *w)
+/* Queues FENCE requests for the shard and its ancestors, unless their positions are known. */
+static void enqueue_unknown_parts(struct transform_writer *w, struct writer_part *p)
 {
-    w->step = WRITER_FENCE;
-    for (uint32_t i = 0; w->outputs == NULL && i < w->n_routes; i++) {
-        struct writer_part *p = parts_route(w, &w->routes[i].first);
-        if (!p->known) {
-            enqueue_part(w, p);
-        }
-        for (size_t k = 0; k < p->n_older; k++) {
-            if (!p->older[k]->known) {
-                enqueue_part(w, p->older[k]);
-            }
+    if (!p->known) {
+        enqueue_part(w, p);
+    }
+    for (size_t k = 0; k < p->n_older; k++) {
+        if (!p->older[k]->known) {
+            enqueue_part(w, p->older[k]);
         }
     }
-    for (uint32_t i = 0; w->outputs != NULL && i < w->outputs->n; i++) {
+}
+
+/* Queues FENCE requests for all shards whose position is unknown, or that lack the writer's
+ * routing. Returns true if there are any. */
+static bool fence_all_shards(struct transform_writer *w)
+{
+    for (uint32_t i = 0; i < w->n_routes; i++) {
+        struct writer_part *p = parts_route(w, &w->routes[i].first);
+        if (w->routing.generation > max_u64(p->routing.generation, ROUTING_FIRST)) {
+            p->known = false;
+        }
+        enqueue_unknown_parts(w, p);
+    }
+    return w->left > 0;
+}
+
+static void choose_partition(const struct transform_writer *w, struct transform_output *o)
+{
+    o->partition = PARTITION_NONE;
+    if (w->routing.partitions > 0) {
+        struct output_record r;
+        outputs_get_record(w->outputs, o, true, &r);
+        o->number = w->options.source_shard; /* outputs with a null key stay in order */
+        o->partition = partitions_choose(&r.record, &r.extras, w->routing.partitions, &o->number);
+    }
+}
+
+/* Routes each output to its shard's list, and queues the FENCE requests that those shards need. */
+static void route_outputs(struct transform_writer *w)
+{
+    w->routed = true;
+    for (uint32_t i = 0; i < w->outputs->n && w->outputs->v[i].position <= w->limit; i++) {
         struct transform_output *o = &w->outputs->v[i];
         o->next = 0;
         if (!o->done) {
-            struct writer_part *p = parts_route(w, &o->hash);
+            choose_partition(w, o);
+            struct writer_part *p = parts_route(w, output_route_key(w, o));
             *(p->tail != 0 ? &w->outputs->v[p->tail - 1].next : &p->head) = i + 1;
             p->tail = i + 1;
         }
     }
     for (size_t i = 0; i < w->n_parts; i++) {
-        struct writer_part *p = w->parts[i];
-        if (p->head != 0 && !p->known) {
-            enqueue_part(w, p);
-        }
-        for (size_t k = 0; p->head != 0 && k < p->n_older; k++) {
-            if (!p->older[k]->known) {
-                enqueue_part(w, p->older[k]);
-            }
+        if (w->parts[i]->head != 0) {
+            enqueue_unknown_parts(w, w->parts[i]);
         }
     }
+}
+
+static void begin_fence_step(struct transform_writer *w)
+{
+    w->step = WRITER_FENCE;
+    w->routed = false;
+    w->limit = UINT64_MAX;
+    if (w->outputs == NULL) {
+        fence_all_shards(w);
+    } else if (!routing_needs_all_fences(w)) {
+        route_outputs(w);
+    } else if (fence_all_shards(w)) {
+        return;
+    } else if (!routing_choose(w)) {
+        if (writer_should_retry(w, SLUICE_E_NOT_READY, "a partition has no open shard yet")) {
+            writer_restart(w);
+        }
+    } else if (!fence_all_shards(w)) {
+        route_outputs(w);
+    }
+}
+
+/* Begins the steps again with the known shard map. No request is in flight. */
+static void repeat_steps(struct transform_writer *w)
+{
+    parts_stop(w);
+    w->step = WRITER_MAP;
+    schedule_step(w);
 }
 
 static void begin_put_step(struct transform_writer *w)
@@ -152,6 +205,7 @@ static bool apply_shard_map(struct transform_writer *w)
 static void run_step(struct env_timer *t)
 {
     struct transform_writer *w = container_of(t, struct transform_writer, turn);
+    bool fenced = w->step == WRITER_FENCE; /* the replies may have revealed a routing */
     if (w->step == WRITER_MAP && apply_shard_map(w)) {
         begin_fence_step(w);
     }
@@ -160,10 +214,18 @@ static void run_step(struct env_timer *t)
         return;
     }
     if (w->step == WRITER_FENCE && w->left == 0) {
+        if (!w->routed || (fenced && routing_needs_all_fences(w))) {
+            repeat_steps(w);
+            return;
+        }
         begin_put_step(w);
     }
     if (w->step == WRITER_PUT && w->left == 0) {
-        writer_end(w, 0, "");
+        if (w->limit != UINT64_MAX) {
+            repeat_steps(w);
+        } else {
+            writer_end(w, 0, "");
+        }
         return;
     }
     while (w->requests_in_flight < REQUESTS_IN_FLIGHT_MAX && !STAILQ_EMPTY(&w->ready)) {
@@ -199,6 +261,10 @@ static void map_changed(struct stream_watch *watch, int code, const char *messag
     if (w->step == WRITER_IDLE) {
         return; /* the next write will see the change */
     }
+    if (w->checks_map && code != SLUICE_E_NOT_FOUND) {
+        code = 0;
+    }
+    w->checks_map = false;
     if (code == SLUICE_E_NOT_FOUND || (map_refused(code) && w->step == WRITER_MAP)) {
         writer_end(w, code, message);
     } else if (code == 0) {
@@ -217,6 +283,7 @@ void writer_open(const struct writer_options *o, struct transform_writer **out)
     struct transform_writer *w = xcalloc(1, sizeof *w);
     w->options = *o;
     w->env = o->client->env;
+    w->routing.generation = ROUTING_FIRST;
     w->stream = stream_get(o->client, o->target);
     w->watch.changed = map_changed;
     stream_watch_add(w->stream, &w->watch);
@@ -246,18 +313,39 @@ uint64_t *writer_reached(const struct transform_writer *w, size_t *n)
     return all;
 }
 
+/* No reply reveals that a target has gained partitions, so its map is fetched regularly. Returns
+ * true if it is too old to write by it meanwhile. */
+static bool poll_shard_map(struct transform_writer *w)
+{
+    struct stream *s = w->stream;
+    if (!s->is_topic || w->options.routing == TRANSFORM_ROUTING_HASH_RANGES) {
+        return false;
+    }
+    uint64_t poll_ms = partitions_poll_ms(s) * (s->n_partitions > 0 ? 1 : TOPIC_POLL_FACTOR);
+    uint64_t now = env_clock_ns(w->env);
+    uint64_t age_ms = (now - (s->failures > 0 ? s->refreshed_ns : s->map_ns)) / NS_PER_MS;
+    if (age_ms >= poll_ms / 2) {
+        stream_refresh(s);
+    }
+    return age_ms >= poll_ms;
+}
+
 void writer_write(struct transform_writer *w, struct transform_outputs *o)
 {
     sluice_assert(w->step == WRITER_IDLE);
     w->outputs = o;
     w->progress_ns = env_now_ns(w->env);
     w->step = WRITER_MAP;
-    schedule_step(w);
+    w->checks_map = poll_shard_map(w);
+    if (!w->checks_map) {
+        schedule_step(w);
+    }
 }
 
 void writer_close(struct transform_writer *w)
 {
     parts_free(w);
+    free(w->partition_starts);
     env_timer_close(&w->turn);
     stream_watch_remove(&w->watch);
     stream_put(w->stream);

@@ -6,8 +6,8 @@
 #ifndef SLUICE_WRITER_H
 #define SLUICE_WRITER_H
 
-#include "client/lib/client_impl.h"
 #include "client/transform/outputs.h"
+#include "client/transform/transform_host.h"
 
 struct transform_writer;
 
@@ -19,6 +19,9 @@ struct writer_options {
     uint64_t run; /* the application's run number, which a reset increments */
     /* epoch increases with each new lease holder of the source shard */
     uint32_t source_shard, epoch;
+    enum transform_routing routing;
+    /* Called once if TRANSFORM_ROUTING_KEEP makes the outputs ignore the target's partitions. */
+    void (*keeps_routing)(void *user);
     /* Called when a write ends. Code 0 means that every output is in the target. Otherwise
      * `message` describes the error, and some outputs may have been written. */
     void (*written)(int code, const char *message, void *user);

@@ -2,6 +2,7 @@
  *
  *   writer.c        the steps of a write: shard map, fences, batches
  *   writer_parts.c  routes outputs to target shards, and detects those already written
+ *   writer_routing.c  chooses between hash ranges and Kafka partitions
  *   writer_send.c   the requests to one shard, one at a time
  *
  * Any conflict, such as a split or another writer's batch, cancels all requests and restarts the
@@ -10,7 +11,15 @@
 #ifndef SLUICE_WRITER_IMPL_H
 #define SLUICE_WRITER_IMPL_H
 
+#include "client/lib/client_impl.h"
 #include "client/transform/writer.h"
+
+/* FenceRouting in sluice.proto. */
+struct writer_routing {
+    uint32_t generation, partitions, last_shard;
+    uint64_t since;
+};
+enum { ROUTING_FIRST = 1 }; /* the generation of a writer that has only used hash ranges */
 
 /* The writer's state for one shard of the target. */
 struct writer_part {
@@ -22,7 +31,9 @@ struct writer_part {
     bool ended; /* the shard itself reported that it is closed, so `sequence` is final */
     uint64_t sequence;
     uint8_t producer_id[16];
-    struct writer_part **older; /* closed ancestors that covered part of its hash key range */
+    struct writer_routing routing; /* as the shard has stored it */
+    bool stores_routing;           /* the shard's reply had a routing */
+    struct writer_part **older;    /* closed ancestors that covered part of its hash key range */
     size_t n_older;
     bool traced; /* `older` matches the current shard map */
 
@@ -67,7 +78,15 @@ struct transform_writer {
     struct writer_part **parts; /* sorted by shard number */
     size_t n_parts, parts_cap;
 
+    struct writer_routing routing;
+    struct hash128 *partition_starts; /* the hash key that stands for each partition of `routing` */
+    uint64_t sent;                    /* the highest position that this writer has sent */
+    uint64_t limit;                   /* later outputs wait for another routing */
+    bool reported_old_routing;
+
     enum writer_step step;
+    bool routed;     /* the parts' lists have the outputs */
+    bool checks_map; /* WRITER_MAP: the known map is old, but is used if no newer one arrives */
     struct env_timer turn; /* timer that advances the state machine */
     struct transform_outputs *outputs;
     uint64_t progress_ns; /* time of the last progress */
@@ -92,9 +111,22 @@ bool writer_should_retry(struct transform_writer *w, int code, const char *err);
 bool parts_update(struct transform_writer *w);
 /* Returns the part for the open shard that covers the hash key, with its ancestors traced. */
 struct writer_part *parts_route(struct transform_writer *w, const struct hash128 *hash);
+/* Returns the hash key by which a routed output finds its shard. */
+static inline const struct hash128 *output_route_key(const struct transform_writer *w,
+                                                     const struct transform_output *o)
+{
+    return o->partition >= 0 ? &w->partition_starts[o->partition] : &o->hash;
+}
 /* Returns true if the output is already in this shard or in one of its ancestors. */
 bool part_contains_output(const struct writer_part *p, const struct transform_output *o);
 void parts_free(struct transform_writer *w);
+
+/* writer_routing.c */
+/* Returns true if routing_choose() must be called, after all shards have been fenced. */
+bool routing_needs_all_fences(const struct transform_writer *w);
+/* Sets w->routing and w->limit, and marks the outputs of earlier routings as written. Returns false
+ * if a partition of the target has no open shard yet. */
+bool routing_choose(struct transform_writer *w);
 
 /* writer_send.c */
 void part_send(struct writer_part *p); /* sends a FENCE request or the next batch */

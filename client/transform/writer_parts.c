@@ -162,10 +162,11 @@ bool part_contains_output(const struct writer_part *p, const struct transform_ou
     if (o->position <= p->sequence) {
         return true;
     }
+    const struct hash128 *hash = output_route_key(p->writer, o);
     for (size_t i = 0; i < p->n_older; i++) {
         const struct writer_part *q = p->older[i];
-        if (o->position <= q->sequence && hash_compare(&q->first, &o->hash) <= 0 &&
-            hash_compare(&o->hash, &q->last) <= 0) {
+        if (o->position <= q->sequence && hash_compare(&q->first, hash) <= 0 &&
+            hash_compare(hash, &q->last) <= 0) {
             return true;
         }
     }

@@ -2,7 +2,9 @@
  * request that fails with a retryable error is resent unchanged. */
 #include <stdlib.h>
 
+#include "client/lib/partitions.h"
 #include "client/transform/writer_impl.h"
+#include "proto/record_extras.h"
 
 enum {
     BATCH_BYTES =
@@ -80,7 +82,8 @@ static void on_fence_reply(struct writer_part *p, const struct answer *a)
 {
     Sluice__FenceReply *m =
         (Sluice__FenceReply *)answer_unpack(&sluice__fence_reply__descriptor, a->frame);
-    if (m == NULL || (m->producer_id.len != sizeof p->producer_id && !m->closed)) {
+    if (m == NULL || (m->producer_id.len != sizeof p->producer_id && !m->closed) ||
+        (m->routing != NULL && m->routing->partitions > PARTITIONS_MAX)) {
         handle_failure(p, &malformed);
     } else if (!m->closed && !p->open) {
         /* The map lists the shard as closed, but this node has not applied that yet. */
@@ -93,6 +96,14 @@ static void on_fence_reply(struct writer_part *p, const struct answer *a)
         p->known = true;
         p->ended = m->closed;
         p->sequence = m->sequence;
+        p->stores_routing = m->routing != NULL;
+        p->routing = (struct writer_routing){0};
+        if (m->routing != NULL) {
+            p->routing = (struct writer_routing){.generation = m->routing->generation,
+                                                 .partitions = m->routing->partitions,
+                                                 .last_shard = m->routing->last_shard,
+                                                 .since = m->routing->since};
+        }
         memcpy(p->producer_id, m->producer_id.data,
                min_u64(m->producer_id.len, sizeof p->producer_id));
         if (p->open && p->ended) {
@@ -193,23 +204,32 @@ static void fence_make(struct writer_part *p)
     m.source_id = (ProtobufCBinaryData){sizeof o->source_id, o->source_id};
     m.source_shard = o->source_shard;
     m.epoch = o->epoch;
+    Sluice__FenceRouting routing = SLUICE__FENCE_ROUTING__INIT;
+    routing.generation = w->routing.generation;
+    routing.partitions = w->routing.partitions;
+    routing.last_shard = w->routing.last_shard;
+    routing.since = w->routing.since;
+    m.routing = &routing;
     p->packed = message_pack(&m.base, &p->request.packed_len);
 }
 
-static int add_output(struct transform_writer *w, const struct transform_output *o)
+static int add_output(struct writer_part *p, const struct transform_output *o)
 {
+    struct transform_writer *w = p->writer;
     const uint8_t *key = w->outputs->bytes + o->at;
     const uint8_t *data = key + o->key_len;
-    if (o->extras_len == 0) {
+    if (o->extras_len == 0 && o->partition == PARTITION_NONE) {
         return batch_builder_add(&w->builder, key, o->key_len, data, o->data_len, &o->hash,
                                  o->own_hash);
     }
-    const struct sluice_record r = {key, o->key_len, data, o->data_len,
-                                    o->own_hash ? &o->hash : NULL};
-    struct batch_extras x;
-    bool valid = extras_unpack(data + o->data_len, o->extras_len, &x);
-    sluice_assert(valid);
-    return builder_add_with_extras(&w->builder, &r, &x, &o->hash);
+    struct output_record r;
+    struct hash128 hash = o->hash;
+    outputs_get_record(w->outputs, o, o->partition != PARTITION_NONE, &r);
+    if (o->partition != PARTITION_NONE) {
+        hash_within(&p->first, &p->last, o->number, &hash);
+        r.record.hash = &hash;
+    }
+    return builder_add_with_extras(&w->builder, &r.record, &r.extras, &hash);
 }
 
 /* Adds the shard's unwritten outputs to the batch builder and returns their number. Returns 0 if
@@ -225,11 +245,13 @@ static uint32_t batch_gather(struct writer_part *p, int *code)
             o->done = true;
             continue;
         }
-        size_t size = batch_builder_size_with(&w->builder, o->key_len, o->data_len, o->own_hash);
-        if (n == BATCH_RECORDS_MAX || (n > 0 && size + o->extras_len > BATCH_BYTES)) {
+        size_t size = batch_builder_size_with(&w->builder, o->key_len, o->data_len,
+                                              o->own_hash || o->partition != PARTITION_NONE);
+        size += (size_t)o->extras_len + o->kafka_key_len;
+        if (n == BATCH_RECORDS_MAX || (n > 0 && size > BATCH_BYTES)) {
             break;
         }
-        *code = add_output(w, o);
+        *code = add_output(p, o);
         if (*code != 0) {
             break;
         }
@@ -261,6 +283,7 @@ static int batch_make(struct writer_part *p)
         return code;
     }
     p->batch = blob_new(data, len);
+    w->sent = max_u64(w->sent, p->batch_sequence);
     Sluice__Put m = SLUICE__PUT__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
     m.shard = p->shard;

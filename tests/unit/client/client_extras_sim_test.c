@@ -235,6 +235,7 @@ static void queued_records_keep_their_partition(struct world *w)
     enum { BEFORE = 1, AFTER = 4 };
     struct extras_sim *f = open_stream(w, BEFORE, true);
     struct sluice_client *own = f->client;
+    partitions_expect(f->producer, BEFORE, 0); /* it then does not poll the map */
     const struct sluice_client_options o = {.endpoints = "n1:4570,n2:4570,n3:4570"};
     CHECK(sluice_client_open(w->env, &o, &f->client) == 0);
     request_partitions(f, AFTER);
@@ -248,6 +249,30 @@ static void queued_records_keep_their_partition(struct world *w)
     read_shards(f, 0);
     for (uint32_t i = 0; i < f->put; i++) {
         CHECK(f->partition_of_record[i] == 0);
+    }
+}
+
+static void an_idle_producer_notices_added_partitions(struct world *w)
+{
+    enum { BEFORE = 2, AFTER = 3 };
+    struct extras_sim *f = open_stream(w, BEFORE, true);
+    uint32_t n_before = f->put;
+    const struct sluice_client_options o = {.endpoints = "n1:4570,n2:4570,n3:4570"};
+    CHECK(sluice_client_open(w->env, &o, &f->client) == 0);
+    request_partitions(f, AFTER);
+    await_reply(f);
+    run_ms(w, 1100);
+    put_for(f, KEYS / 4);
+    CHECK(f->put == n_before + KEYS); /* no put had to wait */
+    flush(f);
+    CHECK(sluice_stream_describe(f->client, stream, on_reply, f) == 0);
+    await_reply(f);
+    read_shards(f, 0);
+    for (uint32_t i = n_before; i < f->put; i++) {
+        struct numbered_record r;
+        make_record(i, &r);
+        uint32_t hash = partitions_murmur2(r.key, sizeof r.key) & INT32_MAX;
+        CHECK(f->partition_of_record[i] == hash % AFTER);
     }
 }
 
@@ -368,6 +393,7 @@ static void test_scenarios(void **state)
         assert_true(story_holds(extras_survive_splits, seed));
         assert_true(story_holds(keys_follow_partitions, seed));
         assert_true(story_holds(queued_records_keep_their_partition, seed));
+        assert_true(story_holds(an_idle_producer_notices_added_partitions, seed));
         assert_true(story_holds(raw_batches_have_extras_on_request, seed));
         assert_true(story_holds(older_cluster_refuses_extras, seed));
     }

@@ -270,6 +270,53 @@ static void bad_bytes_are_refused(void **state)
     fences_deinit(&t);
 }
 
+static void routings_keep_their_bytes(void **state)
+{
+    (void)state;
+    uint8_t entry[512], stored[512], ours[512];
+    size_t n = golden_read("server_shard_fuzz.fence_routing", entry, sizeof entry) - 1;
+    size_t n_stored = golden_read("shard_fence_routing", stored, sizeof stored);
+    struct shard_entry e;
+    assert_false(shard_entry_decode(&e, entry + 1, n - 1));
+    assert_true(shard_entry_decode(&e, entry + 1, n));
+    assert_true(e.fence.routing.generation == 2 && e.fence.routing.partitions == 4);
+    assert_true(e.fence.routing.last_shard == 3 && e.fence.routing.since == 256);
+    assert_int_equal(shard_entry_encode(&e, ours), n);
+    assert_memory_equal(ours, entry + 1, n);
+    struct fences t = {0};
+    assert_false(fences_decode(&t, stored, n_stored - 1));
+    assert_true(fences_decode(&t, stored, n_stored));
+    assert_true(t.n == 1 && t.v[0]->count == 3 && t.v[0]->current.routing.since == 256);
+    assert_int_equal(fences_encoded_size(&t), n_stored);
+    fences_encode(&t, ours);
+    assert_memory_equal(ours, stored, n_stored);
+    fences_deinit(&t);
+}
+
+static uint32_t begin_with_routing(struct fences *t, uint32_t epoch, uint64_t run,
+                                   uint32_t generation)
+{
+    struct fence_epoch e = epoch_of(0, epoch, run);
+    e.routing.generation = generation;
+    fences_begin(t, &e);
+    return t->v[0]->current.routing.generation;
+}
+
+static void a_routing_only_gives_way_to_a_newer_one(void **state)
+{
+    (void)state;
+    struct fences t = {0};
+    assert_int_equal(begin_with_routing(&t, 1, 1, 0), 0);
+    t.v[0]->last = 9;
+    assert_int_equal(begin_with_routing(&t, 2, 1, 1), 0); /* the batches remain recognizably old */
+    assert_int_equal(begin_with_routing(&t, 2, 1, 3), 3);
+    assert_int_equal(begin_with_routing(&t, 2, 1, 2), 3);
+    assert_int_equal(begin_with_routing(&t, 1, 1, 4), 3);
+    assert_int_equal(begin_with_routing(&t, 3, 1, 1), 3);
+    assert_int_equal(begin_with_routing(&t, 4, 2, 1), 1);
+    fences_deinit(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +325,8 @@ int main(void)
         cmocka_unit_test(in_flight_counts_as_applied),
         cmocka_unit_test(only_what_is_gone_is_forgotten),
         cmocka_unit_test(bytes_stay),
+        cmocka_unit_test(routings_keep_their_bytes),
+        cmocka_unit_test(a_routing_only_gives_way_to_a_newer_one),
         cmocka_unit_test(bad_bytes_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
