@@ -32,6 +32,16 @@ static struct aws_text key_of(const struct aws_value *record)
     return key.p != NULL ? key : (struct aws_text){NO_PARTITION_KEY, 1};
 }
 
+static struct sluice_record get_record(const struct aws_value *v, const struct put_slot *slot)
+{
+    struct aws_text key = key_of(v), data = aws_member_text(v, AWS_M_Data);
+    return (struct sluice_record){.key = key.p,
+                                  .key_len = key.n,
+                                  .data = data.p != NULL ? data.p : "",
+                                  .data_len = data.n,
+                                  .hash = slot->has_hash ? &slot->hash : NULL};
+}
+
 /* Partition keys may be missing where they decide nothing: in a stream with distribution AUTO. False:
  * answered, or the call comes again. */
 static bool keys_ok(struct call *c)
@@ -109,6 +119,10 @@ static struct put_slot *slots_of(struct call *c, const struct map_stream *s, con
             call_fail(c, AWS_E_InvalidArgumentException, "Invalid ExplicitHashKey. ExplicitHashKey must be in the range: [0, 2^128-1]. Specified value was %.*s", (int)text.n, text.p);
             return NULL;
         }
+        if (s->by_partition) {
+            const struct sluice_record record = get_record(&records[i], &slots[i]);
+            put_slot_follow_partitions(&slots[i], s, &record);
+        }
     }
     return slots;
 }
@@ -164,7 +178,7 @@ static void write_place(struct aws_writer *w, const struct put_slot *slot)
 {
     char text[SEQNO_TEXT_MAX], id[AWS_SHARD_ID_SIZE];
     call_sequence(text, slot->shard_created_s, slot->shard, slot->offset, slot->time_ms);
-    aws_shard_id_format(id, slot->shard);
+    aws_shard_id_format(id, slot->has_predicted ? slot->predicted : slot->shard);
     aws_member_write_text(w, "SequenceNumber", text);
     aws_member_write_text(w, "ShardId", id);
 }
@@ -257,6 +271,12 @@ static void measure(const struct put_call *p)
 /* Everything is completed. */
 static void put_end(struct put_call *p)
 {
+    for (struct put_slot *slot = p->slots; slot < p->slots + p->n; slot++) {
+        if (slot->code != 0 && slot->splits && (slot->stored || slot->unknown)) {
+            slot->code = SLUICE_E_UNKNOWN_OUTCOME; /* part of the aggregate may be stored */
+            slot->unknown = true;
+        }
+    }
     measure(p);
     struct call *c = p->call;
     c->user = NULL;
@@ -275,15 +295,18 @@ static void put_done(const struct sluice_put_result *r, void *user)
     struct put_slot *slot = user;
     struct put_call *p = slot->put;
     struct kinesis *k = p->call->k;
-    slot->code = r->code;
-    slot->shard = r->shard;
+    if (slot->code == 0) { /* the first error of an aggregate's user records stays */
+        slot->code = r->code;
+        slot->shard = r->shard;
+    }
     if (r->code == 0) {
+        slot->stored = true;
         slot->offset = r->offset;
         slot->time_ms = r->time_ms;
         slot->shard_created_s = r->shard_created_s;
         k->metrics.put_records_total++;
     } else {
-        slot->unknown = r->outcome == SLUICE_UNKNOWN;
+        slot->unknown |= r->outcome == SLUICE_UNKNOWN;
         count_error(k, r->code, 1);
     }
     sluice_assert(p->pending > 0);
@@ -310,18 +333,17 @@ bool put_feed(struct put_call *p, struct sluice_producer *producer)
     p->feeding = true;
     bool room = true;
     while (p->next < p->n) {
-        const struct aws_value *v = &p->records[p->next];
-        struct aws_text key = key_of(v), data = aws_member_text(v, AWS_M_Data);
         struct put_slot *slot = &p->slots[p->next];
-        const struct sluice_record record = {.key = key.p, .key_len = key.n, .data = data.p != NULL ? data.p : "", .data_len = data.n, .hash = slot->has_hash ? &slot->hash : NULL};
+        const struct sluice_record record = get_record(&p->records[p->next], slot);
         slot->put = p;
-        p->pending++;
+        p->pending += !slot->splits;
         if (begins_block(p, p->next)) {
             sluice_producer_next_shard(producer);
         }
-        int code = sluice_producer_put(producer, &record, put_done, slot);
+        int code = slot->splits ? put_feed_aggregate(p, producer, &record, put_done)
+                                : sluice_producer_put(producer, &record, put_done, slot);
         if (code != 0) {
-            p->pending--;
+            p->pending -= !slot->splits;
             if (code == SLUICE_E_BUSY) {
                 room = false;
                 break;

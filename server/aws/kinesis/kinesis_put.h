@@ -13,6 +13,10 @@ struct put_slot {
     int code;
     uint32_t shard;
     bool unknown, has_hash;
+    bool splits;        /* it is an aggregate, whose user records are put one by one */
+    bool stored;        /* at least one of them is stored */
+    bool has_predicted; /* the response names the shard `predicted`; see kinesis_aggregates.c */
+    uint32_t predicted;
     union {
         struct hash128 hash;
         struct { uint64_t offset, time_ms; };
@@ -27,6 +31,7 @@ struct put_call {
     const struct aws_value *records; /* in the request: not to be looked at once the call is gone */
     struct put_slot *slots;
     uint32_t n, next, pending;       /* records; the next to be handed over; handed over and not completed */
+    uint32_t next_user_record;       /* of record `next`, if that is split */
     bool feeding;
     uint64_t bytes;                  /* keys and data of all */
     uint32_t blocks;                 /* distribution AUTO: they go to the shards in turn, in so many equal blocks */
@@ -50,6 +55,14 @@ bool put_feed(struct put_call *p, struct sluice_producer *producer);
 void put_give_up(struct put_call *p, int code);
 /* Returns the reason for a record's error code, or NULL if the code's own text is all there is. */
 const char *put_explain_error(const struct put_call *p, int code);
+
+/* kinesis_aggregates.c: prepares a record's slot for a stream with distribution KAFKA. */
+void put_slot_follow_partitions(struct put_slot *slot, const struct map_stream *s,
+                                const struct sluice_record *r);
+/* Puts the remaining user records of record p->next. Returns 0 or the producer's code; after
+ * SLUICE_E_BUSY, the next call continues. */
+int put_feed_aggregate(struct put_call *p, struct sluice_producer *producer,
+                       const struct sluice_record *r, sluice_put_cb done);
 
 /* Sets p->producer to the caller's producer for the stream, or to NULL if the lane is at a limit.
  * Returns false if the call has failed. */
