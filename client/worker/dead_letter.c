@@ -39,7 +39,14 @@ static int put_part(struct dead_letter_write *w, size_t len)
                                     .key_len = max_u64(d->record.key_len, 1),
                                     .data = json.data,
                                     .data_len = json.len};
-    int code = sluice_producer_put(w->producer, &r, on_part_done, w);
+    /* The Kafka key selects the partition. A very long one would leave no space for the letter. */
+    const struct batch_extras *source = d->record.extras;
+    struct batch_extras x = {0};
+    if (source != NULL && source->key_len <= BATCH_KEY_MAX &&
+        extras_key_matches(source, r.key, r.key_len)) {
+        x = (struct batch_extras){.key = source->key, .key_len = source->key_len};
+    }
+    int code = sluice_producer_put_extras(w->producer, &r, &x, on_part_done, w);
     strbuf_free(&json);
     return code;
 }
