@@ -175,6 +175,13 @@ function line(stream: string, r: Row): HTMLElement[] {
 function putForm(stream: string, put: () => void): HTMLElement {
   const key = h("input", { name: "put_key", required: true, size: 14 });
   const data = h("textarea", { name: "put_data", required: true, rows: 3 });
+  const tombstone = h("input", {
+    name: "put_tombstone",
+    type: "checkbox",
+    onchange: () => {
+      data.disabled = tombstone.checked;
+    },
+  });
   const headers = h("textarea", { name: "put_headers", rows: 2 });
   const timestamp = h("input", { name: "put_timestamp", type: "datetime-local", step: 1 });
   const status = h("p", { role: "status" });
@@ -195,8 +202,11 @@ function putForm(stream: string, put: () => void): HTMLElement {
           call<Stored>("put", {
             stream,
             key: key.value,
-            data: data.value,
-            extras: parseExtras(headers.value, timestamp.value),
+            data: tombstone.checked ? "" : data.value,
+            extras: {
+              ...parseExtras(headers.value, timestamp.value),
+              ...(tombstone.checked && { null_value: true }),
+            },
           })
             .then(
               (r) => {
@@ -221,6 +231,7 @@ function putForm(stream: string, put: () => void): HTMLElement {
       },
       h("label", {}, "Partition key", key),
       h("label.full", {}, "Data", data),
+      h("label.line", {}, tombstone, "Tombstone (a null value, which deletes the key)"),
       h("label.full", {}, "Headers (optional, one NAME=VALUE per line)", headers),
       h("label", {}, "Producer timestamp (optional, UTC)", timestamp),
       button,
