@@ -109,6 +109,9 @@ unsigned job_get_feature_level(const Sluice__JobInfo *job)
     if (d != NULL && has_settings(d, job) && d->get_feature_level != NULL) {
         level = max_u64(level, d->get_feature_level(job));
     }
+    if (job->kafka_output) {
+        level = max_u64(level, JOB_KAFKA_OUTPUT_LEVEL);
+    }
     if (strchr(job_function(job), ':') != NULL) {
         level = max_u64(level, RELEASES_FEATURE_LEVEL);
     }

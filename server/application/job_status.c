@@ -9,6 +9,7 @@
 #include "proto/frame.h"
 #include "proto/internal_stream.h"
 #include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "server/application/application.h"
 #include "server/application/job_gather.h"
 #include "server/control/jobs/job_lookup.h"
@@ -53,6 +54,22 @@ int job_status_validate(const struct lane *l, const Sluice__JobStatusQuery *quer
     return 0;
 }
 
+/* Sets the notice of a query that has the output of earlier releases. */
+static void set_notice(Sluice__JobStatus *status, const struct cluster_map *map,
+                       const Sluice__JobInfo *job)
+{
+    if (job->query == NULL || job->kafka_output) {
+        return;
+    }
+    char notice[JOB_STATUS_REASON_MAX];
+    snprintf(notice, sizeof notice,
+             "its results ignore Kafka's partitioning, and its deletes are not tombstones, as in "
+             "earlier releases. To change that, %srebuild it: pause it, and resume it with a "
+             "start position",
+             map->level < JOB_KAFKA_OUTPUT_LEVEL ? "finish the cluster's upgrade and " : "");
+    status->notice = xstrdup(notice);
+}
+
 /* Applies the definition of `stored`, which may be NULL, to the progress in `status`. */
 static void apply_stored_job(Sluice__JobStatus *status, const struct access_object *stored,
                              struct job_definition definition)
@@ -65,6 +82,7 @@ static void apply_stored_job(Sluice__JobStatus *status, const struct access_obje
     }
     definition.job = job;
     job_status_apply_definition(status, &definition);
+    set_notice(status, definition.map, job);
     job_free(job);
 }
 

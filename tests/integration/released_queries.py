@@ -83,4 +83,6 @@ class StoredQueries:
         check("once in its log", log.count("--engine 2") == 1, log)
         check("the new worker runs engine 2", until(18, lambda: self.counts("modern") == [3]))
         self.new("query", "update", "stored", "--engine", "2")
+        notice = self.describe("stored")["notice"]
+        check("it keeps its routing until it is rebuilt", "rebuild" in notice, notice)
         check("engine 2 has no warning", until(18, lambda: not self.describe("stored")["reason"]))

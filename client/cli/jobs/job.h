@@ -12,6 +12,7 @@ struct cli_job_state {
     const char *word;         /* "running", "stuck", "paused", "unknown", ... */
     char reason[640];         /* why it is not running, or a warning */
     char waits_for[640];      /* what holds a query's results back, or empty */
+    char notice[320];         /* see JobStatus.notice */
     bool known;               /* the cluster has reported the two fields below */
     Sluice__JobCounts sum;    /* of all shards */
     Sluice__JobStatus status; /* only its numbers and flags are set */

@@ -73,10 +73,12 @@ static void copy_status(const Sluice__JobStatus *status, struct cli_job_state *o
     utf8_tame(out->reason, strlen(out->reason), "\t\n"); /* JSON needs valid UTF-8 */
     snprintf(out->waits_for, sizeof out->waits_for, "%s", status->waits_for);
     utf8_tame(out->waits_for, strlen(out->waits_for), "");
+    snprintf(out->notice, sizeof out->notice, "%s", status->notice);
+    utf8_tame(out->notice, strlen(out->notice), "");
     if (status->counts != NULL) {
         out->sum = *status->counts;
     }
-    out->status.name = out->status.reason = out->status.waits_for = NULL;
+    out->status.name = out->status.reason = out->status.waits_for = out->status.notice = NULL;
     out->status.counts = NULL;
 }
 

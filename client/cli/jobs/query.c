@@ -62,6 +62,7 @@ static json_t *query_to_json(const Sluice__JobInfo *job, const struct cli_job_st
     json_decref(more);
     json_object_set_new(out, "state_bytes", cli_job_count_json(s, s->status.state_bytes));
     json_object_set_new(out, "waits_for", json_string(s->waits_for));
+    json_object_set_new(out, "notice", json_string(s->notice));
     if (job->query != NULL && q->engine == 0) { /* version 1 has no choice */
         json_object_set_new(out, "close_when_idle", json_true());
     }
@@ -111,6 +112,9 @@ static void print_description(const Sluice__JobInfo *job, const struct cli_job_s
     if (s->waits_for[0] != '\0') {
         printf("waiting     %s\n", s->waits_for);
     }
+    if (s->notice[0] != '\0') {
+        printf("notice      %s\n", s->notice);
+    }
     print_settings(job);
     if (s->status.started) {
         cli_job_print_counts(s, "processed");
@@ -150,6 +154,8 @@ static int create_query(struct cli *c, Sluice__JobInfo *job)
         Sluice__Position *owned = request.query->start;
         request.query->start = job->query->start != NULL ? job->query->start : &oldest;
         m.change = CHANGE(CREATE);
+        /* A user who chooses engine 1 may need the workers of earlier releases. */
+        m.kafka_output = request.query->engine != 0;
         status = cli_job_change(c, &m, &request, "created");
         request.query->start = owned;
     }

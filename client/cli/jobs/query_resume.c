@@ -106,6 +106,7 @@ int query_resume_from(struct cli *c, Sluice__Position *start)
         job.kind = SLUICE__JOB_KIND__QUERY;
         job.query = &query;
         m.change = SLUICE__JOB_CHANGE__CHANGE__RESUME;
+        m.kafka_output = true;
         status = cli_job_change(c, &m, &job, "resumed");
     }
     if (status == CLI_DONE) {

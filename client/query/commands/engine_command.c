@@ -95,7 +95,8 @@ static bool open_engine(struct engine_server *s, const struct wire_head *h)
                                      .partitions = (uint32_t)h->a,
                                      .memory_max = h->b,
                                      .record_max = (uint32_t)h->c,
-                                     .start_ms = h->d};
+                                     .start_ms = h->d,
+                                     .kafka_keys = (h->flags & WIRE_OPEN_KAFKA_KEYS) != 0};
     s->engine = engine_open(&o, s->err);
     if (s->engine == NULL) {
         return false;

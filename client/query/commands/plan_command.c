@@ -107,7 +107,7 @@ int command_plan(bool locked)
         fprintf(stderr, "%s\n", err);
         return 2;
     }
-    struct plan *p = d != NULL ? plan_make(d, q, err) : NULL;
+    struct plan *p = d != NULL ? plan_make(d, q, false, err) : NULL;
     if (p != NULL) {
         json_t *plan = plan_to_json(p);
         json_dumpf(plan, stdout, JSON_INDENT(1) | JSON_PRESERVE_ORDER);

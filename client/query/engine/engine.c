@@ -346,7 +346,7 @@ struct engine *engine_open(const struct engine_options *o, char err[ERR_MAX])
               duckdb_run(d, "SET temp_directory = ''", err) &&
               duckdb_run(d, "SET enable_external_access = false", err) &&
               (o->query->engine < 2 || exact_sum_register(d, err));
-    struct plan *p = ok ? plan_make(d, o->query, err) : NULL;
+    struct plan *p = ok ? plan_make(d, o->query, o->kafka_keys, err) : NULL;
     if (p != NULL && duckdb_run(d, "SET lock_configuration = true", err)) {
         return engine_open_plan(d, p, o, err);
     }

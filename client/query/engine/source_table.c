@@ -175,6 +175,19 @@ static struct record_options get_input_options(const Sluice__QueryInput *in)
                                    .n_columns = in->n_columns};
 }
 
+/* Returns a malloc'ed array of the n columns and PLAN_RECORD_KEY. */
+static Sluice__QueryColumn **append_record_key(Sluice__QueryColumn *const *columns, size_t n)
+{
+    static char name[] = PLAN_RECORD_KEY, type[] = "BLOB", path[] = "[key]";
+    static Sluice__QueryColumn record_key = {.name = name, .type = type, .path = path};
+    Sluice__QueryColumn **all = xcalloc(n + 1, sizeof(Sluice__QueryColumn *));
+    for (size_t i = 0; i < n; i++) {
+        all[i] = columns[i];
+    }
+    all[n] = &record_key;
+    return all;
+}
+
 bool source_table_open(struct engine_relation *r, char err[ERR_MAX])
 {
     const Sluice__Query *q = r->engine->query;
@@ -185,6 +198,11 @@ bool source_table_open(struct engine_relation *r, char err[ERR_MAX])
     o.rejects_duplicates = r->engine->plan->version >= 2;
     o.splits_json = !is_table && r->engine->plan->version >= 2;
     o.booleans_are_numbers = q->dialect == SLUICE__QUERY__DIALECT__KINESIS;
+    Sluice__QueryColumn **columns = NULL;
+    if (r->plan->is_changelog && count_declared(r) > o.n_columns) {
+        o.columns = columns = append_record_key(o.columns, o.n_columns);
+        o.n_columns++;
+    }
     sluice_assert(count_declared(r) == o.n_columns);
     r->records = (struct table){.name = r->part,
                                 .columns = r->columns,
@@ -192,6 +210,7 @@ bool source_table_open(struct engine_relation *r, char err[ERR_MAX])
                                 .begin = begin_scan,
                                 .fill = fill_chunk,
                                 .end = end_scan};
-    return record_format_init(&r->format, &o, err) &&
-           table_open(&r->records, r->engine->duckdb, err);
+    bool valid = record_format_init(&r->format, &o, err);
+    free(columns);
+    return valid && table_open(&r->records, r->engine->duckdb, err);
 }

@@ -51,6 +51,7 @@ enum wire_kind {
 };
 /* See struct engine_input. */
 enum wire_run_flag { WIRE_RUN_ENDED = 1, WIRE_RUN_WANTS_STATUS = 2, WIRE_RUN_GIVES_UP = 8 };
+enum { WIRE_OPEN_KAFKA_KEYS = 1 };         /* see struct engine_options */
 enum { WIRE_STREAMED = 4, WIRE_MORE = 1 }; /* flags of a request, and of a reply */
 enum { WIRE_LOG = -3, WIRE_BODY_MAX = 1 << 30 };
 

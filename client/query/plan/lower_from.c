@@ -4,6 +4,7 @@
 
 #include "client/query/db/stream_columns.h"
 #include "client/query/plan/lower.h"
+#include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
 
 static const struct table_ref *find_ref(const struct lowering *l, json_t *from)
@@ -44,8 +45,26 @@ static bool find_changelog(struct lowering *l, unsigned latest, unsigned *relati
     free(r->name);
     *r = (struct plan_relation){
         .kind = PLAN_SOURCE, .name = xstrdup(like->name), .of = like->of, .is_changelog = true};
-    plan_columns_add_all(&r->columns, &like->columns);
+    for (size_t i = 0; i < like->columns.n; i++) {
+        if (l->planner->kafka_keys && i == like->columns.n - STREAM_COLUMNS) {
+            plan_columns_add(&r->columns, PLAN_RECORD_KEY, "BLOB");
+        }
+        plan_columns_add(&r->columns, like->columns.v[i].name, like->columns.v[i].type);
+    }
     return true;
+}
+
+/* Removes PLAN_RECORD_KEY from the columns of a changelog. Returns its id, or NULL if it has none. */
+static const char *take_record_key(struct row_view *v)
+{
+    for (size_t i = 0; i < v->n_columns; i++) {
+        const struct view_column c = v->columns[i];
+        if (strcmp(c.name, PLAN_RECORD_KEY) == 0) {
+            memmove(&v->columns[i], &v->columns[i + 1], (--v->n_columns - i) * sizeof c);
+            return c.id;
+        }
+    }
+    return NULL;
 }
 
 static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t *names,
@@ -57,12 +76,17 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
         return false;
     }
     view_open(l, relation, ref->alias, v);
+    const char *record_key = p->kafka_keys ? take_record_key(v) : NULL;
     const struct view_column *known = &v->columns[v->n_columns - 1 - STREAM_COLUMNS];
     const char *key = known[STREAM_PARTITION_KEY].id;
     const char *deleted = view_compute_one(
         l, v, planner_text(p, "coalesce(strlen(%s) = 0, false)", known[STREAM_DATA].id));
     if (deleted == NULL) {
         return false;
+    }
+    if (record_key != NULL) { /* the state has it only where it differs from the partition key */
+        record_key =
+            view_compute_one(l, v, planner_text(p, "nullif(%s, encode(%s))", record_key, key));
     }
     json_object_set_new(p->id_names, key, json_string("partition_key"));
     rename_columns(v, json_object_get(ref->from, "column_name_alias"));
@@ -72,6 +96,9 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
     list_add(l, &in.keys, key);
     list_add(l, &output, key);
     view_list_ids(l, v, &output);
+    if (record_key != NULL) {
+        list_add(l, &output, record_key);
+    }
     list_add(l, &in.columns, deleted);
     for (size_t i = 1; i < output.n; i++) {
         list_add(l, &in.columns, output.v[i]);
@@ -86,6 +113,7 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
     }
     view_set_key(l, v, &in.keys, true);
     v->key = planner_text(p, RESULT_KEY_SQL, key);
+    v->key = record_key != NULL ? key_add_bytes(p, v->key, record_key) : v->key;
     v->origin = VIEW_LATEST;
     return true;
 }

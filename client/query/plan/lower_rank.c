@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/query/plan/lower.h"
+#include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
 
 int64_t condition_upper_bound(json_t *condition, json_t **operand)
@@ -127,7 +128,9 @@ bool lower_result_key(struct lowering *l, struct row_view *v, const char *key_id
     struct operator_input in = {.view = v};
     const char *rank;
     if (key_id != NULL) {
-        const char *key = view_compute_one(l, v, planner_text(p, RESULT_KEY_SQL, key_id));
+        const char *text = planner_text(p, RESULT_KEY_SQL, key_id);
+        const char *key =
+            view_compute_one(l, v, key_add_chosen(p, text, key_id, id_type(l, key_id)));
         spec->limit = 1;
         spec->ties = OPERATOR_TIES_NEWEST;
         list_add(l, &in.keys, key);

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "client/query/plan/lower.h"
+#include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
 
 /* Makes the view's result key the partition key that the user selected, or one that identifies the
@@ -14,10 +15,12 @@ static bool choose_result_key(struct lowering *l, struct row_view *v, const char
     if (v->updating && (key_id != NULL ? !is_own_key : !v->keyed)) {
         return lower_result_key(l, v, key_id, ids);
     }
-    if (key_id != NULL && v->updating) {
-        v->key = planner_text(l->planner, RESULT_KEY_SQL, key_id);
-    } else if (key_id != NULL) {
-        v->key = planner_text(l->planner, "CAST(%s AS VARCHAR)", key_id);
+    struct planner *p = l->planner;
+    bool has_record_key = p->kafka_keys && is_own_key && v->origin == VIEW_LATEST && v->key != NULL;
+    if (key_id != NULL && !has_record_key) {
+        const char *text = v->updating ? planner_text(p, RESULT_KEY_SQL, key_id)
+                                       : planner_text(p, "CAST(%s AS VARCHAR)", key_id);
+        v->key = key_add_chosen(p, text, key_id, id_type(l, key_id));
     }
     return true;
 }

@@ -309,7 +309,7 @@ static bool build_plan(struct plan_work *w)
     return load_function_lists(p) && planner_relations(p) && read_script(w) && plan_statements(w);
 }
 
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char err[ERR_MAX])
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys, char err[ERR_MAX])
 {
     struct plan_work *w = xcalloc(1, sizeof *w);
     char ignored[ERR_MAX];
@@ -317,6 +317,7 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char err[ERR_MA
     plan->version = q->engine >= 2 ? 2 : 1;
     w->planner =
         (struct planner){.duckdb = d, .query = q, .text = q->text, .plan = plan, .err = err};
+    w->planner.kafka_keys = kafka_keys;
     duckdb_run(d, "SET errors_as_json = true", ignored); /* otherwise errors have no position */
     bool ok = plan->version < 2 || exact_sum_register(d, err);
     duckdb_run(d, "BEGIN", ignored);

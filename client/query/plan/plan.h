@@ -176,11 +176,15 @@ struct plan {
     uint32_t id;
 };
 
+/* With Kafka keys, a changelog source has this BLOB after its declared columns: the record's key. */
+#define PLAN_RECORD_KEY "__record_key"
+
 struct duckdb;
 /* Plans a query. The database is used only for validation and is left unchanged. Returns NULL if
  * the query is invalid; err then has the line and column, the problem, and an alternative if there
  * is one. */
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char err[ERR_MAX]);
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys,
+                       char err[ERR_MAX]);
 void plan_free(struct plan *p);
 
 #endif

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/query/plan/plan_keys.h"
 #include "client/query/plan/planner.h"
 #include "proto/base.h"
 
@@ -337,7 +338,10 @@ static const char *assemble_sql(struct planner_stmt *s, const struct sql_wrapper
     sql_begin(&q);
     fprintf(q.out, "SELECT %s%s AS __time, ", f->at, f->time);
     if (key != SIZE_MAX) {
-        fprintf(q.out, "CAST(c%zu AS VARCHAR) AS __key", key);
+        const char *column = planner_text(s->planner, "c%zu", key);
+        const char *text = planner_text(s->planner, "CAST(%s AS VARCHAR)", column);
+        fprintf(q.out, "%s AS __key",
+                key_add_chosen(s->planner, text, column, s->result.v[key].type));
     } else {
         fprintf(q.out, "%s AS __key",
                 f->key != NULL && !s->out->inner

@@ -4,6 +4,7 @@
 
 #include "client/query/db/stream_columns.h"
 #include "client/query/plan/lower.h"
+#include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
 
 enum { KEY_BYTES_MAX = 256 };
@@ -269,6 +270,9 @@ void view_set_key(struct lowering *l, struct row_view *v, const struct sql_list 
         const char *all = list_join(l, &texts, ", ");
         all = ids->n > 1 ? planner_text(p, "CAST(to_json([%s]) AS VARCHAR)", all) : all;
         v->key = planner_text(p, "nullif(left(%s, %d), '')", all, KEY_BYTES_MAX);
+    }
+    if (ids->n == 1 && id_type(l, ids->v[0]) != NULL) {
+        v->key = key_add_grouped(p, v->key, ids->v[0], id_type(l, ids->v[0]));
     }
 }
 

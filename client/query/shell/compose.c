@@ -305,12 +305,12 @@ static bool is_used(const struct plan *p, size_t input)
 static bool plan_and_check(const struct compose_context *x, bool found)
 {
     struct duckdb *d = duckdb_start(PLANNER_MEMORY, 1, x->err);
-    struct plan *p = d != NULL ? plan_make(d, x->q, x->err) : NULL;
+    struct plan *p = d != NULL ? plan_make(d, x->q, false, x->err) : NULL;
     if (d != NULL && p == NULL && add_metadata_columns(x->q)) { /* a valid query never changes */
         duckdb_end(d);
         x->err[0] = '\0';
         d = duckdb_start(PLANNER_MEMORY, 1, x->err);
-        p = d != NULL ? plan_make(d, x->q, x->err) : NULL;
+        p = d != NULL ? plan_make(d, x->q, false, x->err) : NULL;
     }
     bool ok = p != NULL;
     for (size_t i = 0; ok && i < p->n_targets; i++) {

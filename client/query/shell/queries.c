@@ -123,6 +123,7 @@ static bool change_query(struct sql_session *s, Sluice__JobChange__Change what, 
     job.name = (char *)(uintptr_t)name;
     job.query = q;
     m.change = what;
+    m.kafka_output = what == SLUICE__JOB_CHANGE__CHANGE__CREATE;
     m.job = &job;
     ProtobufCMessage *reply = send_request(s, FRAME_JOB_CHANGE, &m.base, err);
     protobuf_c_message_free_unpacked(reply, NULL);

@@ -2,6 +2,7 @@
 #include "client/worker/queries/batch.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/update.h"
@@ -31,7 +32,29 @@ int query_batch_resolve_target(const struct query_batch *b, unsigned target)
     return replaced ? b->run->update->replacements[target] : (int)target;
 }
 
-int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record r)
+/* Puts a row of the results, with its Kafka key. A row without data is a delete record. */
+static int put_result(const struct query_batch *b, const struct sluice_record *r)
+{
+    const struct query_output *o = b->output;
+    bool to_stream = (b->run->deliveries >> o->target & 1) == 0;
+    const struct batch_extras x = {.null_value =
+                                       b->run->kafka_output && to_stream && r->data_len == 0};
+    if (o->kafka_key_hex == NULL || !to_stream) {
+        return sluice_transform_put_extras(b->shard->consumer, r, &x);
+    }
+    size_t len = o->kafka_key_hex_len / 2;
+    uint8_t *key = xmalloc(len + 1);
+    for (size_t i = 0; i < len; i++) {
+        const char digits[] = {o->kafka_key_hex[2 * i], o->kafka_key_hex[2 * i + 1], '\0'};
+        key[i] = (uint8_t)strtoul(digits, NULL, 16);
+    }
+    int code = transform_put_with_kafka_key(b->shard->consumer, r, &x, key, len);
+    free(key);
+    return code;
+}
+
+static int put_record(struct query_batch *b, unsigned target, struct sluice_record r,
+                      bool is_result)
 {
     struct sluice_consumer_shard *consumer = b->shard->consumer;
     const struct query_output *o = b->output;
@@ -56,7 +79,15 @@ int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record
         return code;
     }
     code = code == 0 ? sluice_transform_to(consumer, (unsigned)resolved) : code;
-    return code == 0 ? sluice_transform_put(consumer, &r) : code;
+    if (code != 0) {
+        return code;
+    }
+    return is_result ? put_result(b, &r) : sluice_transform_put(consumer, &r);
+}
+
+int query_batch_put(struct query_batch *b, unsigned target, struct sluice_record r)
+{
+    return put_record(b, target, r, false);
 }
 
 static bool put_block(struct query_batch *b)
@@ -69,7 +100,6 @@ static bool put_block(struct query_batch *b)
     return query_batch_check(b, query_batch_put(b, 0, r));
 }
 
-/* A row without data is a delete record, which needs no other handling. */
 static bool put_row(struct query_batch *b)
 {
     const struct query_output *o = b->output;
@@ -78,7 +108,7 @@ static bool put_row(struct query_batch *b)
     if (query_batch_resolve_target(b, b->run->targets[o->target]) < 0) {
         return query_report_row_without_target(b, b->run->targets[o->target]);
     }
-    int code = o->key_len <= BATCH_KEY_MAX ? query_batch_put(b, b->run->targets[o->target], r)
+    int code = o->key_len <= BATCH_KEY_MAX ? put_record(b, b->run->targets[o->target], r, true)
                                            : SLUICE_E_TOO_LARGE;
     if (code == 0) {
         size_t key_len = o->key_len > 0 || has_source_key(b) ? o->key_len : DERIVED_KEY_LEN;
@@ -166,7 +196,8 @@ bool query_batch_run(struct query_shard *h, const struct query_input *in, char e
     const struct query_output_limits limits = {.records = in->n,
                                                .inputs = q->query->n_inputs,
                                                .targets = q->n_targets,
-                                               .partitions = q->partitions};
+                                               .partitions = q->partitions,
+                                               .kafka_keys = q->kafka_output};
     bool ok = query_outputs_read(reply.body, reply.head.len, reply.head.n, &limits, &b.outputs)
                   ? write_outputs(&b)
                   : err_fail(err, "the engine's reply is malformed");

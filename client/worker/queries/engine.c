@@ -23,6 +23,7 @@ static char *send_open(struct query_engine *e, char err[ERR_MAX])
     size_t len;
     uint8_t *query = message_pack(&e->o.query->base, &len);
     struct wire_head head = {.kind = WIRE_OPEN,
+                             .flags = e->o.kafka_keys ? WIRE_OPEN_KAFKA_KEYS : 0,
                              .a = e->o.partitions,
                              .b = e->o.memory_max,
                              .c = e->o.record_max,

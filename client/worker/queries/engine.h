@@ -27,6 +27,7 @@ struct query_engine_options {
     uint32_t reply_timeout_ms; /* time limit of one call; the process is killed if it is exceeded */
     struct memory *memory;     /* budget to which the engine's replies are charged */
     uint64_t start_ms;         /* as in struct engine_options */
+    bool kafka_keys;           /* as in struct engine_options */
     /* Optional. Called with the process's memory after each reply, and with 0 when it has ended. If
      * it returns false and fills `err`, the process is ended. Calls are serialized. */
     bool (*on_memory)(void *user, uint64_t bytes, char err[ERR_MAX]);

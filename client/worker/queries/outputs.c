@@ -1,9 +1,11 @@
 /* outputs.c: see outputs.h. */
 #include "client/worker/queries/outputs.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "client/query/engine/engine.h"
+#include "client/query/engine/result_key.h"
 #include "client/query/engine/wire.h"
 #include "proto/base.h"
 #include "proto/seqno.h"
@@ -48,6 +50,26 @@ static bool output_is_valid(const struct wire_output *o, const uint8_t *data,
     }
 }
 
+/* Separates the two forms of a row's key, if it has both. */
+static void split_key(struct query_output *o)
+{
+    const char *key = o->key;
+    const uint32_t begin = sizeof RESULT_KEY_PREFIX - 1;
+    if (o->key_len <= begin || memcmp(key, RESULT_KEY_PREFIX, begin) != 0) {
+        return;
+    }
+    uint32_t end = begin;
+    while (end < o->key_len && isxdigit((unsigned char)key[end])) {
+        end++;
+    }
+    if (end < o->key_len && key[end] == ':' && (end - begin) % 2 == 0) {
+        o->kafka_key_hex = key + begin;
+        o->kafka_key_hex_len = end - begin;
+        o->key = key + end + 1;
+        o->key_len -= end + 1;
+    }
+}
+
 bool query_outputs_read(const uint8_t *body, size_t len, uint32_t n,
                         const struct query_output_limits *b, struct query_outputs *out)
 {
@@ -74,6 +96,9 @@ bool query_outputs_read(const uint8_t *body, size_t len, uint32_t n,
                                      .partition = o.partition,
                                      .order = i,
                                      .target = o.target};
+        if (b->kafka_keys && o.target >= 0) {
+            split_key(&v[i]);
+        }
         ordered = ordered && (i == 0 || v[i - 1].record <= v[i].record);
         at += o.key_len + (size_t)o.data_len;
     }

@@ -14,6 +14,8 @@ struct query_output {
     size_t record;
     const void *key, *data;
     uint32_t key_len, data_len;
+    const char *kafka_key_hex; /* NULL unless Kafka clients get another key (result_key.h) */
+    uint32_t kafka_key_hex_len;
     uint32_t partition, order;
     int target; /* destination, as in struct engine_output, or WIRE_LOG */
 };
@@ -26,6 +28,7 @@ struct query_output_limits {
     size_t inputs;  /* of the query */
     unsigned targets;
     uint32_t partitions;
+    bool kafka_keys; /* see struct engine_options */
 };
 /* Parses `n` outputs and sorts them by input record, keeping the engine's order within each. They
  * point into `body`; free them with query_outputs_free(). Returns false, with nothing to free, if

@@ -331,6 +331,7 @@ static bool engine_begin(struct query_run *q, char err[ERR_MAX])
                                            .memory = job_memory(q->job),
                                            .start_ms =
                                                start.kind == SLUICE_AT_TIME ? start.time_ms : 0,
+                                           .kafka_keys = q->kafka_output,
                                            .on_memory = on_engine_memory,
                                            .log_error = log_line,
                                            .user = q};
@@ -392,7 +393,9 @@ static int transform_begin(void *arg)
         .buffered_bytes = BUFFERED_BYTES};
     o.consumer.start =
         start_position(q->created_ms, q->changelogs[0] == '\0' ? q->query->start : NULL);
-    const struct transform_more more = {.output_bits = JOB_QUERY_OUTPUT_BITS,
+    const struct transform_more more = {.routing = q->kafka_output ? TRANSFORM_ROUTING_AS_TARGET
+                                                                   : TRANSFORM_ROUTING_HASH_RANGES,
+                                        .output_bits = JOB_QUERY_OUTPUT_BITS,
                                         .allows_missing = q->update != NULL};
     const struct job_consumer_options hosted = {.blocking = true,
                                                 .explicit_end = true,
@@ -415,6 +418,7 @@ static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, cons
     q->partitions = job->query->partitions;
     q->created_ms = job_latest_ms(job);
     q->version = job->version;
+    q->kafka_output = job->kafka_output;
     q->names = xstrdup("");
     q->streams = xstrdup("");
     q->changelogs = xstrdup("");

@@ -41,6 +41,7 @@ struct query_run {
     const Sluice__Query *query;
     uint64_t created_ms, version;   /* of the job */
     struct query_revision revision; /* as of the run's start */
+    bool kafka_output;              /* see JobInfo */
     struct query_update *update; /* NULL, unless `query` has the settings that an update replaces */
     char hidden[100];            /* name of the hidden stream, whose shards are the partitions */
     /* number of shards and maximum record size of the hidden stream */
@@ -50,6 +51,7 @@ struct query_run {
     struct query_plan_shape shape;
     /* Maps each of the engine's targets to the transformation's target number. */
     unsigned targets[QUERY_TARGETS_MAX], n_targets;
+    uint64_t deliveries; /* a bit for each of the engine's targets that is a delivery */
     int errors; /* the transformation's target number for the error stream; -1: none */
     struct error_stream error_stream;
     char *names;

@@ -63,6 +63,7 @@ bool query_parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
         if (q->n_targets == QUERY_TARGETS_MAX) {
             return err_fail(err, "the statements have more than %d targets", QUERY_TARGETS_MAX);
         }
+        q->deliveries |= (uint64_t)internal_stream_is(name, INTERNAL_DIRECT_PUTS) << q->n_targets;
         q->targets[q->n_targets++] = query_names_add(&q->names, name);
     }
     q->errors =

@@ -222,6 +222,7 @@ void application_send(struct call *c, struct analytics_application *a, const Slu
     s->job = job;
     s->job.query = q;
     s->m.job = &s->job;
+    s->m.kafka_output = s->a.job == NULL;
     s->m.change =
         s->a.job != NULL ? SLUICE__JOB_CHANGE__CHANGE__UPDATE : SLUICE__JOB_CHANGE__CHANGE__CREATE;
     s->m.version = s->a.job != NULL ? s->a.job->version : 0;

@@ -36,6 +36,7 @@ static void reset_done(const struct sluice_result *r, void *user)
         return;
     }
     if (r->code == 0 || never) {
+        ((struct analytics_start *)c->user)->m.kafka_output = true;
         send_resume(c);
     } else {
         analytics_error(c, r);

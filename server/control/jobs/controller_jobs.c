@@ -170,6 +170,13 @@ static uint64_t latest_start_ms(struct controller *c)
     return clocks_latest_start(c->o.env, groups_links(c->o.groups), c->map, now_ms);
 }
 
+/* Returns true if a query that starts from the beginning gets JobInfo.kafka_output. */
+static bool enables_kafka_output(const struct job_change *x)
+{
+    return (x->m->kafka_output || x->m->job->kafka_output) && x->m->job->query != NULL &&
+           x->call->c->map->level >= JOB_KAFKA_OUTPUT_LEVEL;
+}
+
 static int create_job(struct job_change *x)
 {
     const char *noun = job_noun(x->m->job->kind), *name = x->m->job->name;
@@ -196,6 +203,7 @@ static int create_job(struct job_change *x)
     next.releases = NULL;
     next.latest_ms = latest_start_ms(x->call->c);
     next.deleting = next.draining = false;
+    next.kafka_output = enables_kafka_output(x);
     return encode_job_as_owner(x, NULL, next);
 }
 
@@ -388,6 +396,7 @@ static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
             start.time_ms = latest_start_ms(x->call->c);
         }
         query.start = &start;
+        next.kafka_output = job->kafka_output || enables_kafka_output(x);
         next.query = &query;
         query.n_tables = 0; /* they are unchanged, and their encrypted form may exceed the limit */
         if (!job_ok(&next, err)) {

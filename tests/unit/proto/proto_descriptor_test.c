@@ -539,11 +539,25 @@ static void stored_options_of_level_14_need_a_new_worker(void **state)
     assert_int_equal(at, len);
 }
 
+static void a_query_with_kafka_output_needs_a_new_worker(void **state)
+{
+    (void)state;
+    uint8_t golden[64];
+    size_t len = golden_read("job_kafka_output", golden, sizeof golden);
+    Sluice__JobInfo *job = sluice__job_info__unpack(NULL, len, golden);
+    assert_true(job != NULL && job->kind == SLUICE__JOB_KIND__QUERY && job->kafka_output);
+    assert_true(job_can_run_on_worker(job, 15) && !job_can_run_on_worker(job, 14));
+    job->kafka_output = false;
+    assert_true(job_can_run_on_worker(job, 14));
+    sluice__job_info__free_unpacked(job, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_field_is_an_option_or_internal),
         cmocka_unit_test(stored_options_of_level_14_need_a_new_worker),
+        cmocka_unit_test(a_query_with_kafka_output_needs_a_new_worker),
         cmocka_unit_test(every_kind_has_a_descriptor),
         cmocka_unit_test(every_destination_has_a_descriptor_and_a_sink),
         cmocka_unit_test(every_option_round_trips),

@@ -36,6 +36,7 @@ export interface JobStatus {
   /** Of queries. */
   state_bytes?: number;
   waits_for?: string;
+  notice?: string;
 }
 
 type Query = { kind: string; name: string; shards: boolean } | { kind: string; names: string[] };

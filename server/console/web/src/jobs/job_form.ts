@@ -94,7 +94,8 @@ function renderForm(x: FormContext, part: FormPart, mayUpdate: boolean): HTMLEle
   };
   const send = async (job: Job): Promise<void> => {
     if (stored === null) {
-      await call("job_change", { change: "CREATE", job: { ...job, name: name.control.value } });
+      const named = { ...job, name: name.control.value };
+      await call("job_change", { change: "CREATE", job: named, kafka_output: k.kind === "QUERY" });
       return;
     }
     const role = job.role === stored.role ? "" : job.role || "none";

@@ -75,7 +75,8 @@ async function resumeFrom(k: Kind, name: string, position: Position, signal: Abo
     const neverStarted = e instanceof ApiError && ["INVALID", "NOT_FOUND"].includes(e.code);
     if (!neverStarted) throw e;
   }
-  await call("job_change", { change: "RESUME", job: { kind: k.kind, name, query: { start } } });
+  const job = { kind: k.kind, name, query: { start } };
+  await call("job_change", { change: "RESUME", job, kafka_output: true });
 }
 
 export const restartQuery = (k: Kind, name: string): Promise<boolean> =>

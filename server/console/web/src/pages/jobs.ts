@@ -183,6 +183,7 @@ function detail(k: Kind, name: string, where: Where): Page {
         summary,
         reason(status),
         Boolean(status.waits_for) && h("p", {}, h("b", {}, "Waiting: "), status.waits_for ?? ""),
+        Boolean(status.notice) && h("p", {}, h("b", {}, "Notice: "), status.notice ?? ""),
         figures(k, status),
       );
       update(
