@@ -52,7 +52,7 @@ struct query_run {
     /* Maps each of the engine's targets to the transformation's target number. */
     unsigned targets[QUERY_TARGETS_MAX], n_targets;
     uint64_t deliveries; /* a bit for each of the engine's targets that is a delivery */
-    int errors; /* the transformation's target number for the error stream; -1: none */
+    int errors;          /* the transformation's target number for the error stream; -1: none */
     struct error_stream error_stream;
     char *names;
     char *streams;    /* comma-separated names of the streams that the query reads */
