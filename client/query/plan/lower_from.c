@@ -54,7 +54,7 @@ static bool find_changelog(struct lowering *l, unsigned latest, unsigned *relati
     return true;
 }
 
-/* Removes PLAN_RECORD_KEY from the columns of a changelog. Returns its id, or NULL if it has none. */
+/* Removes PLAN_RECORD_KEY from a changelog's columns. Returns its id, or NULL if it is absent. */
 static const char *take_record_key(struct row_view *v)
 {
     for (size_t i = 0; i < v->n_columns; i++) {

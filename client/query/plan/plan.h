@@ -176,7 +176,7 @@ struct plan {
     uint32_t id;
 };
 
-/* With Kafka keys, a changelog source has this BLOB after its declared columns: the record's key. */
+/* With Kafka keys, a changelog has the record's key in this BLOB, after its declared columns. */
 #define PLAN_RECORD_KEY "__record_key"
 
 struct duckdb;
