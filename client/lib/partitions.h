@@ -16,8 +16,8 @@ enum { PARTITION_NONE = -1, PARTITIONS_MAX = 1 << 20 };
 uint32_t partitions_murmur2(const void *key, size_t n);
 
 /* Returns the one of n partitions to which every writer sends this record, or PARTITION_NONE if it
- * follows the hash ranges: it has an explicit hash key, or is an aggregate. `x` may be NULL. *number
- * is the hash to use for a null key, and becomes the record's number for hash_within(). */
+ * follows the hash ranges: it has an explicit hash key, or is an aggregate. `x` may be NULL.
+ * *number is the hash to use for a null key, and becomes the record's number for hash_within(). */
 int32_t partitions_choose(const struct sluice_record *r, const struct batch_extras *x, uint32_t n,
                           uint32_t *number);
 /* Returns how often a writer must fetch the stream's map to notice added partitions. */
