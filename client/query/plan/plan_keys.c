@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "client/query/engine/result_key.h"
+#include "client/query/plan/result_key.h"
 
 const char *key_add_bytes(struct planner *p, const char *key, const char *bytes)
 {

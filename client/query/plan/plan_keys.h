@@ -1,4 +1,4 @@
-/* plan_keys.h: SQL for result keys that Kafka clients see differently (engine/result_key.h). */
+/* plan_keys.h: SQL for result keys that Kafka clients see differently (result_key.h). */
 #ifndef SLUICE_QUERY_PLAN_KEYS_H
 #define SLUICE_QUERY_PLAN_KEYS_H
 

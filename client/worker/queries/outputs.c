@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "client/query/engine/engine.h"
-#include "client/query/engine/result_key.h"
+#include "client/query/plan/result_key.h"
 #include "client/query/engine/wire.h"
 #include "proto/base.h"
 #include "proto/seqno.h"
