@@ -56,6 +56,20 @@ async function writeAndResume() {
     equal('committed offsets', partitions.map(p => p.offset), ['100', '100'])
 }
 
+// The pattern includes __consumer_offsets, and KafkaJS stops for good if it cannot read a topic.
+async function readAllTopics() {
+    const consumer = kafka.consumer({ groupId: 'all', maxWaitTimeInMs: 200 }), crashes = []
+    let count = 0
+    consumer.on(consumer.events.CRASH, e => crashes.push(e.payload.error.message))
+    await consumer.connect()
+    await consumer.subscribe({ topics: [/.*/], fromBeginning: true })
+    await consumer.run({ eachMessage: async e => { count += e.topic === topic } })
+    await until(20000, () => count >= 200 || crashes.length > 0)
+    await consumer.disconnect()
+    equal('records and crashes', [count, crashes], [200, []])
+    await admin.deleteGroups(['all'])
+}
+
 async function deleteEverything() {
     await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: '30' }] })
     const ranges = (await admin.fetchTopicOffsets(topic)).map(p => `${p.low}-${p.high}`)
@@ -65,4 +79,4 @@ async function deleteEverything() {
     await admin.deleteTopics({ topics: [topic] })
 }
 
-await run('KafkaJS', createTopic, writeAndResume, deleteEverything)
+await run('KafkaJS', createTopic, writeAndResume, readAllTopics, deleteEverything)

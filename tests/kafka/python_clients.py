@@ -127,6 +127,35 @@ def aiokafka_reads() -> None:
     asyncio.run(read())
 
 
+def patterns_include_the_internal_topic() -> None:
+    start = {"group.id": "all", "auto.offset.reset": "earliest"}
+    confluent = confluent_kafka.Consumer({"bootstrap.servers": SERVERS, **start})
+    confluent.subscribe(["^.*"])
+    count = 0
+    while count < len(sent):
+        m = confluent.poll()
+        assert not m.error(), m.error()
+        count += m.topic() == TOPIC
+    assigned = {p.topic for p in confluent.assignment()}
+    check("confluent-kafka reads the internal topic", "__consumer_offsets" in assigned)
+    confluent.close()
+
+    consumer = kafka.KafkaConsumer(
+        bootstrap_servers=SERVERS,
+        group_id="all-python",
+        auto_offset_reset="earliest",
+        exclude_internal_topics=False,
+    )
+    consumer.subscribe(pattern=".*")
+    count = 0
+    while count < len(sent):
+        count += next(consumer).topic == TOPIC
+    internal = kafka.TopicPartition("__consumer_offsets", 0)
+    check("kafka-python has a position in it", consumer.position(internal) >= 0)
+    consumer.commit()
+    consumer.close()
+
+
 def transactions_fail() -> None:
     if os.environ["KAFKA_SERVER"] != "sluice":
         return
@@ -149,5 +178,6 @@ run(
     confluent_reads,
     kafka_python_reads,
     aiokafka_reads,
+    patterns_include_the_internal_topic,
     transactions_fail,
 )

@@ -4,6 +4,7 @@
 #include "server/kafka/groups/mixed.h"
 #include "server/kafka/groups/offsets.h"
 #include "server/kafka/groups/requests.h"
+#include "server/kafka/topic_lookup.h"
 
 enum { COMMIT_HAS_EPOCH_VERSION = 9 };
 
@@ -126,9 +127,14 @@ int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op 
             continue;
         }
         const struct map_stream *s = kafka_groups_topic(g->table, topic->name);
+        /* The internal topic is always empty, so its only position needs no storage. */
+        bool internal = s == NULL && strcmp(topic->name, KAFKA_INTERNAL_TOPIC) == 0;
         for (int32_t k = 0; k < topic->n_partitions; k++) {
-            r->topics[i].partitions[k].error_code =
-                commit_partition(g, op, s, &topic->partitions[k]);
+            r->topics[i].partitions[k].error_code = 0;
+            if (!internal || topic->partitions[k].committed_offset != 0) {
+                r->topics[i].partitions[k].error_code =
+                    commit_partition(g, op, s, &topic->partitions[k]);
+            }
         }
     }
     return 0;
