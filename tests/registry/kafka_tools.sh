@@ -48,8 +48,15 @@ check "producer-perf-test" prints '^1000 records sent' ProducerPerformance --top
     --num-records 1000 --record-size 100 --throughput -1
 check "metadata-quorum" prints '^LeaderId: +[1-3]' MetadataQuorumCommand describe --status
 check "transactions list" prints TransactionalId TransactionsCommand list
-check "reassign-partitions --list" prints 'No partition reassignments' \
+check "leader-election" kafka_tool 0 LeaderElectionCommand --election-type unclean \
+    --all-topic-partitions
+jq -n '{version: 1, partitions: [range(3) | {topic: "t", partition: ., replicas: [1]}]}' \
+    >"$work/plan"
+check "reassign-partitions --execute" prints 'Successfully started' \
+    reassign.ReassignPartitionsCommand --execute --reassignment-json-file "$work/plan"
+check "reassign-partitions --list" until_ok 60 prints 'No partition reassignments' \
     reassign.ReassignPartitionsCommand --list
+check "the topic has one replica" prints 'ReplicationFactor: 1' TopicCommand --describe --topic t
 check "topics --describe, with the internal topic" prints __consumer_offsets TopicCommand --describe
 check "topics --delete" kafka_tool 0 TopicCommand --delete --topic t
 kafka_check_nodes
