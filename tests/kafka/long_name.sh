@@ -14,7 +14,8 @@ echo 'correct horse battery staple' >"$work/passphrase"
 has_record() { [ "$(read_topic "$topic")" = hello ]; }
 # kinesis OPERATION BODY FILTER. Debian's boto3 is too old for StreamARN.
 kinesis() {
-    curl -fsS "$KINESIS_ENDPOINT" -H "X-Amz-Target: Kinesis_20131202.$1" \
+    curl -fsS "$KINESIS_ENDPOINT" --aws-sigv4 aws:amz:us-east-1:kinesis --user test:test \
+        -H "X-Amz-Target: Kinesis_20131202.$1" \
         -H 'Content-Type: application/x-amz-json-1.1' -d "$2" | jq -r "$3"
 }
 read_by_arn() {
