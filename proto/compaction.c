@@ -46,6 +46,12 @@ static const char *get_described_config(const void *topic, const char *name)
     return i < t->n_configs ? t->configs[i]->value : NULL;
 }
 
+bool compaction_is_deferred(const Sluice__TopicSettings *topic)
+{
+    return topic != NULL && topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE &&
+           get_described_config(topic, COMPACTION_MARKER) == NULL;
+}
+
 static bool has_cleanup(const Sluice__StreamReply *r, Sluice__TopicSettings__Cleanup cleanup)
 {
     return r->stream->topic != NULL && r->stream->topic->cleanup == cleanup;
@@ -61,7 +67,8 @@ bool compaction_leaves_gaps(const Sluice__StreamReply *description)
 {
     return compaction_never_expires(description) ||
            (description->feature_level >= COMPACTED_READS_FEATURE_LEVEL &&
-            has_cleanup(description, SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE));
+            has_cleanup(description, SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE) &&
+            !compaction_is_deferred(description->stream->topic));
 }
 
 bool compaction_hides_records(const Sluice__StreamReply *description)

@@ -22,6 +22,14 @@ enum { COMPACTED_READS_FEATURE_LEVEL = 15 }; /* from which all readers get compa
     "some compacted records are omitted: an earlier release removed their shards, so only Kafka " \
     "clients can read them"
 
+/* Before feature level 15, "compact,delete" did not compact, so readers that cannot skip offsets
+ * may depend on it. It compacts only if the stream also has this topic setting, which the
+ * controller adds when the policy is set at level 15. No request can set or remove it. */
+#define COMPACTION_MARKER "sluice.compaction"
+struct Sluice__TopicSettings;
+/* Returns true if the policy is "compact,delete" without the marker. `topic` may be NULL. */
+bool compaction_is_deferred(const struct Sluice__TopicSettings *topic);
+
 /* These take the description of a stream, which must be present. */
 struct Sluice__StreamReply;
 /* Returns true if reading the same offsets again can give fewer records. */

@@ -3,6 +3,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
+#include "server/state/map_compaction.h"
 #include "server/state/map_listeners.h"
 #include "server/state/partition_chains.h"
 
@@ -30,14 +31,41 @@ void machine_node_listeners(struct controller_machine *m, const struct controlle
     map_listeners_replace(&m->listeners, e->node.id, &list);
 }
 
-int machine_configs_change(struct controller_machine *m, struct map_resource *configs,
-                           const struct topic_change *t)
+static unsigned copy_without_marker(struct map_tag *to, const struct map_tag *from, unsigned n)
 {
-    const struct resource_change change = {.tags = t->set,
-                                           .n_tags = t->n_set,
-                                           .untags = t->replace ? configs->tags : t->unset,
-                                           .n_untags = t->replace ? configs->n_tags : t->n_unset};
-    return machine_resource_change(m, configs, &change);
+    unsigned copied = 0;
+    for (unsigned i = 0; i < n; i++) {
+        if (strcmp(from[i].key, COMPACTION_MARKER) != 0) {
+            to[copied++] = from[i];
+        }
+    }
+    return copied;
+}
+
+int machine_configs_change(struct controller_machine *m, struct map_resource *configs,
+                           const struct controller_entry *e)
+{
+    const struct topic_change *t = &e->topic;
+    struct resource_change change = {.tags = t->set,
+                                     .n_tags = t->n_set,
+                                     .untags = t->replace ? configs->tags : t->unset,
+                                     .n_untags = t->replace ? configs->n_tags : t->n_unset};
+    struct map_tag set[TAGS_MAX + 1], unset[TAGS_MAX + 1];
+    /* Only setting the policy changes the marker. A restored stream has it if its backup does. */
+    if (m->level >= FEATURE_LEVEL_COMPACTION_V2 && !e->restored) {
+        const struct map_tag marker = {(char *)COMPACTION_MARKER, (char *)"on"};
+        change.n_tags = copy_without_marker(set, change.tags, change.n_tags);
+        change.n_untags = copy_without_marker(unset, change.untags, change.n_untags);
+        change.tags = set;
+        change.untags = unset;
+        if (t->cleanup == CLEANUP_COMPACT_DELETE + 1) {
+            set[change.n_tags++] = marker;
+        } else if (t->cleanup != 0) {
+            unset[change.n_untags++] = marker;
+        }
+    }
+    return change.n_tags <= TAGS_MAX ? machine_resource_change(m, configs, &change)
+                                     : SLUICE_E_LIMIT;
 }
 
 static uint64_t count_wanted_partitions(const struct controller_machine *m)

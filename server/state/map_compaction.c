@@ -5,7 +5,13 @@ bool map_stream_compacts(const struct cluster_map *m, const struct map_stream *s
 {
     return s->settings.cleanup == CLEANUP_COMPACT ||
            (s->settings.cleanup == CLEANUP_COMPACT_DELETE &&
-            m->level >= FEATURE_LEVEL_COMPACTION_V2);
+            m->level >= FEATURE_LEVEL_COMPACTION_V2 && !map_compaction_is_deferred(s));
+}
+
+bool map_compaction_is_deferred(const struct map_stream *s)
+{
+    return s->settings.cleanup == CLEANUP_COMPACT_DELETE &&
+           map_stream_config(s, COMPACTION_MARKER) == NULL;
 }
 
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s)

@@ -13,6 +13,8 @@ enum { FEATURE_LEVEL_COMPACTION_V2 = 15 }; /* version 2 of the copy, and "compac
 
 /* Returns true if the stream's cleanup policy asks for compaction. */
 bool map_stream_compacts(const struct cluster_map *m, const struct map_stream *s);
+/* Returns true if the policy is "compact,delete" without COMPACTION_MARKER. */
+bool map_compaction_is_deferred(const struct map_stream *s);
 /* Returns the stream's copy, or NULL if it has none. */
 const struct map_stream *map_stream_copy(const struct cluster_map *m, const struct map_stream *s);
 /* Returns the stream whose copy has this name, or NULL. The copy need not exist. */

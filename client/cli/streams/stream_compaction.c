@@ -20,7 +20,8 @@ bool stream_compacts(const Sluice__StreamInfo *s)
 {
     return stream_is_compacted(s) ||
            (s->topic != NULL &&
-            s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE);
+            s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE &&
+            !compaction_is_deferred(s->topic));
 }
 
 /* Returns 0 with a reply for cli_free(), or an error code. NOT_FOUND: there is no copy. */

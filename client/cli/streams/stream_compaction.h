@@ -6,7 +6,7 @@
 
 /* Returns true if the cleanup policy is `compact` alone. */
 bool stream_is_compacted(const Sluice__StreamInfo *s);
-/* Returns true if the cleanup policy includes `compact`. */
+/* Returns true if the cleanup policy includes `compact`, and compaction is not deferred. */
 bool stream_compacts(const Sluice__StreamInfo *s);
 /* Returns the status of the stream's compaction as a JSON object, or NULL if it has none. */
 json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s);

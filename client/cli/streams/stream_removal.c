@@ -237,7 +237,8 @@ static int prepare_described(struct cli *c, const struct stream_topic_options *o
     bool lowers = cleanup != CLEANUP(COMPACT) &&
                   retention_is_lower(stream_is_compacted(s) ? &none : &old, &next);
     if (!lowers) {
-        return cleanup == CLEANUP(DELETE) || stream_compacts(s)
+        return cleanup == CLEANUP(DELETE) || o->settings.cleanup == CLEANUP(SAME) ||
+                       stream_compacts(s)
                    ? CLI_DONE
                    : cli_undo_prepare(c, u,
                                       cli_may_ask(c) ? describe_compaction(c, s, text) : NULL);

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "client/cli/streams/stream_compaction.h"
+#include "proto/compaction.h"
 #include "proto/retention.h"
 #include "proto/util/str.h"
 
@@ -212,7 +213,7 @@ static const char *cleanup_name(const Sluice__TopicSettings *t)
 static bool has_own_field(const Sluice__Tag *config)
 {
     static const char *const names[] = {"retention.ms", "retention.bytes", "cleanup.policy",
-                                        "max.message.bytes"};
+                                        "max.message.bytes", COMPACTION_MARKER};
     return str_in_list(config->key, names, ARRAY_LEN(names));
 }
 
@@ -228,6 +229,12 @@ void stream_topic_print(const Sluice__StreamInfo *s)
     }
     if (t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE) {
         printf("cleanup     %s\n", cleanup_name(t));
+    }
+    if (compaction_is_deferred(t)) {
+        printf("note        not compacted, because the policy was set below feature level 15\n"
+               "            to start, upgrade its readers, and run at level 15:\n"
+               "            sluice stream update %s --cleanup compact,delete\n",
+               s->name);
     }
     if (t->retention_bytes > 0 && t->cleanup != SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT) {
         printf("size limit  %s per partition\n",
@@ -267,6 +274,9 @@ void stream_topic_add_json(json_t *to, const Sluice__StreamInfo *s)
     cli_time_text(s->scaling_paused_until_ms, until);
     json_object_set_new(to, "retention_bytes", json_integer(t->retention_bytes));
     json_object_set_new(to, "cleanup", json_string(cleanup_name(t)));
+    if (compaction_is_deferred(t)) {
+        json_object_set_new(to, "compaction_deferred", json_true());
+    }
     json_object_set_new(to, "topic_settings", settings);
     json_object_set_new(to, "scaling_paused_until",
                         s->scaling_paused_until_ms != 0 ? json_string(until) : json_null());

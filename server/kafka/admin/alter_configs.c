@@ -3,18 +3,24 @@
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
+#include "server/state/map_compaction.h"
 
 static int16_t replace_values(const struct admin_item *item, struct topic_values *values,
                               char err[ERR_MAX])
 {
     const struct kafka_alter_configs_request *request = item->call->request;
     const struct kafka_alter_configs_request_resource *r = &request->resources[item->index];
+    const struct topic_values before = *values;
     int16_t error = 0;
     topic_values_reset(values);
     for (int32_t i = 0; i < r->n_configs && error == 0; i++) {
         const char *value = r->configs[i].value;
         error = topic_values_change(values, value != NULL ? TOPIC_SET : TOPIC_DELETE,
                                     r->configs[i].name, value, err);
+    }
+    /* This request must repeat the policy to change another setting, which starts nothing. */
+    if (map_compaction_is_deferred(item->topic.stream)) {
+        topic_values_skip_repeated_policy(values, &before);
     }
     return error;
 }

@@ -104,7 +104,7 @@ const struct topic_setting topic_settings[] = {
     {"leader.replication.throttled.replicas", NULL, "", NO_EFFECT, .type = KAFKA_CONFIG_LIST},
     {"follower.replication.throttled.replicas", NULL, "", NO_EFFECT, .type = KAFKA_CONFIG_LIST},
 };
-_Static_assert((int)TOPIC_SETTINGS <= (int)TAGS_MAX, "a stream can store every setting");
+_Static_assert((int)TOPIC_SETTINGS < (int)TAGS_MAX, "every setting and COMPACTION_MARKER fit");
 _Static_assert(ARRAY_LEN(topic_settings) == TOPIC_SETTINGS, "TOPIC_SETTINGS counts the rows");
 
 /* ---- parsing ---- */
@@ -412,6 +412,21 @@ int16_t topic_values_change(struct topic_values *v, int operation, const char *n
     }
     v->of[id].is_set = true;
     return 0;
+}
+
+static bool value_differs(const struct topic_values *a, const struct topic_values *b, unsigned id)
+{
+    return a->of[id].is_set != b->of[id].is_set ||
+           (a->of[id].is_set && strcmp(topic_value_text(a, id), topic_value_text(b, id)) != 0);
+}
+
+void topic_values_skip_repeated_policy(struct topic_values *v, const struct topic_values *before)
+{
+    for (unsigned id = 0; id < TOPIC_SETTINGS; id++) {
+        if (value_differs(v, before, id) && !value_differs(v, before, CLEANUP_POLICY)) {
+            v->of[CLEANUP_POLICY].changed = false;
+        }
+    }
 }
 
 int16_t topic_values_check(const struct topic_values *v, char err[ERR_MAX])

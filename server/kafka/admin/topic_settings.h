@@ -68,6 +68,8 @@ void topic_values_reset(struct topic_values *v);
 /* Applies an enum topic_operation. Returns 0, or a KAFKA_E_ code with a message. */
 int16_t topic_values_change(struct topic_values *v, int operation, const char *name,
                             const char *value, char err[ERR_MAX]);
+/* Leaves the cleanup policy unchanged if it is as `before` and another value is not. */
+void topic_values_skip_repeated_policy(struct topic_values *v, const struct topic_values *before);
 /* Checks the rules that involve more than one value. Returns like topic_values_change(). */
 int16_t topic_values_check(const struct topic_values *v, char err[ERR_MAX]);
 

@@ -298,7 +298,9 @@ bool store_guard_holds_retention(struct call *call, const struct map_stream *str
     topic_change_apply(&e->topic, e->retention_hours, &next);
     bool smaller = next.retention_bytes != 0 &&
                    (old->retention_bytes == 0 || next.retention_bytes < old->retention_bytes);
-    return (smaller || next.retention_ms < old->retention_ms || next.cleanup != old->cleanup) &&
+    bool new_policy = next.cleanup != old->cleanup ||
+                      (e->topic.cleanup != 0 && map_compaction_is_deferred(stream));
+    return (smaller || next.retention_ms < old->retention_ms || new_policy) &&
            hold_call(call, stream, BACKUP_BEFORE_RETENTION);
 }
 

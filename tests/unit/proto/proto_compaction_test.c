@@ -40,6 +40,10 @@ static void live_records_expire_only_with_the_delete_policy(void **state)
     assert_true(compaction_leaves_gaps(&reply) && !compaction_hides_records(&reply));
     topic.cleanup = SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT_DELETE;
     assert_int_equal(compaction_readable_ms(&reply), 48 * RETENTION_HOUR_MS);
+    assert_true(compaction_is_deferred(&topic) && !compaction_leaves_gaps(&reply));
+    Sluice__Tag marker = {.key = (char *)COMPACTION_MARKER, .value = (char *)"on"};
+    topic.configs = (Sluice__Tag *[]){&marker};
+    topic.n_configs = 1;
     assert_true(compaction_leaves_gaps(&reply) && !compaction_never_expires(&reply));
     topic.cleanup = SLUICE__TOPIC_SETTINGS__CLEANUP__DELETE;
     assert_false(compaction_leaves_gaps(&reply));

@@ -8,6 +8,7 @@
 
 #include "proto/error.h"
 #include "server/shard/shard_entry.h"
+#include "server/state/map_compaction.h"
 #include "server/state/map_partitions.h"
 #include "server/state/reshard_plan.h"
 #include "server/state/restore_image.h"
@@ -164,6 +165,35 @@ static void no_retention_applies_to_a_compacted_stream(void **state)
     assert_int_equal(w.stream->settings.retention_hours, RETENTION_FOREVER_HOURS);
     assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = CLEANUP_DELETE + 1), 0);
     assert_int_equal(w.stream->settings.retention_hours, 30);
+    close_world(&w);
+}
+
+static bool compacts_after_snapshot(struct partition_world *w)
+{
+    machine_through_snapshot(&w->machine, w->index);
+    refresh_map(w);
+    return map_stream_compacts(w->map, w->stream);
+}
+
+static void only_the_policy_set_at_level_15_starts_compaction_with_retention(void **state)
+{
+    (void)state;
+    enum { BOTH = CLEANUP_COMPACT_DELETE + 1 };
+    struct partition_world w;
+    struct map_tag marker = {(char *)COMPACTION_MARKER, (char *)""};
+    open_golden(&w);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = BOTH), 0);
+    assert_null(map_stream_config(w.stream, COMPACTION_MARKER));
+    assert_int_equal(APPLY(&w, LEVEL, .level = FEATURE_LEVEL_COMPACTION_V2), 0);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = {.set = &marker, .n_set = 1}), 0);
+    assert_false(compacts_after_snapshot(&w));
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = BOTH), 0);
+    assert_true(compacts_after_snapshot(&w));
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic = {.unset = &marker, .n_unset = 1}), 0);
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.replace = true), 0);
+    assert_true(compacts_after_snapshot(&w));
+    assert_int_equal(APPLY(&w, TOPIC_CHANGE, .topic.cleanup = CLEANUP_DELETE + 1), 0);
+    assert_null(map_stream_config(w.stream, COMPACTION_MARKER));
     close_world(&w);
 }
 
@@ -379,6 +409,7 @@ int main(void)
         cmocka_unit_test(shard_settings_have_an_exact_retention),
         cmocka_unit_test(a_refused_change_changes_nothing),
         cmocka_unit_test(no_retention_applies_to_a_compacted_stream),
+        cmocka_unit_test(only_the_policy_set_at_level_15_starts_compaction_with_retention),
         cmocka_unit_test(an_offset_names_one_record_forever),
         cmocka_unit_test(a_shard_count_adds_no_partition_beyond_it),
     };

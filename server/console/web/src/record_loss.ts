@@ -1,7 +1,7 @@
 // Describes the records that a change deletes, and whether the backup can undo it.
 import { call, nodeTime } from "./api";
 import { bytes, number, plural } from "./format";
-import { formatPeriod, isCompacted, retentionMs } from "./topic";
+import { formatPeriod, isCompacted, isCompactionDeferred, retentionMs } from "./topic";
 import type { StreamInfo } from "./types";
 
 // A round that meets a new shard or leader is incomplete, and is repeated within seconds.
@@ -107,7 +107,8 @@ export async function describeTopicChange(name: string, change: TopicChange): Pr
   if (size <= 0 && change.cleanup === "SAME") return "";
   const s = await describeStream(name);
   const oldSize = Number(s.topic?.retention_bytes ?? -1);
-  const [before, after] = [s.topic?.cleanup ?? "DELETE", change.cleanup];
+  const before = isCompactionDeferred(s) ? "DELETE" : (s.topic?.cleanup ?? "DELETE");
+  const after = change.cleanup;
   const begins = (policy: string): boolean => after.includes(policy) && !before.includes(policy);
   const effects = [
     size > 0 &&

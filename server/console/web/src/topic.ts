@@ -13,6 +13,15 @@ export const formatRetention = (s: StreamInfo): string =>
 
 export const isCompacted = (s: StreamInfo): boolean => s.topic?.cleanup === "COMPACT";
 
+/** Returns true for "compact,delete" without COMPACTION_MARKER of proto/compaction.h. */
+export const isCompactionDeferred = (s: StreamInfo): boolean =>
+  s.topic?.cleanup === "COMPACT_DELETE" &&
+  !s.topic.configs.some((c) => c.key === "sluice.compaction");
+
+const DEFERRED_NOTE =
+  "Not started, because the policy was set below feature level 15. To start it, upgrade the " +
+  "stream's readers, and at level 15 edit and save cleanup.policy below.";
+
 /** Like formatRetention(), without rounding. */
 export const formatExactRetention = (s: StreamInfo): string =>
   s.retention_hours >= FOREVER_HOURS ? "forever" : formatPeriod(retentionMs(s));
@@ -33,9 +42,11 @@ export function topicSettings(s: StreamInfo): [string, string][] {
   const idle = s.partitions - s.shards.filter((x) => x.open).length;
   const size = isCompacted(s) ? 0 : (s.topic?.retention_bytes ?? 0);
   const both = s.topic?.cleanup === "COMPACT_DELETE";
+  const note: [string, string][] = isCompactionDeferred(s) ? [["Compaction", DEFERRED_NOTE]] : [];
   return [
     ["Retention by size", size > 0 ? `${bytes(size)} per partition` : "no limit"],
     ["Cleanup policy", both ? "compact, delete" : isCompacted(s) ? "compact" : "delete"],
+    ...note,
     ["Kafka partitions", `${s.partitions}${idle > 0 ? ` (${idle} idle)` : ""}`],
   ];
 }

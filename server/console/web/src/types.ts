@@ -71,7 +71,7 @@ export interface StreamInfo {
   by_partition: boolean;
   retention_ms: number;
   scaling_paused_until_ms: number;
-  topic?: { retention_bytes: number; cleanup: string };
+  topic?: { retention_bytes: number; cleanup: string; configs: { key: string }[] };
 }
 export interface HotKey {
   hash: string;

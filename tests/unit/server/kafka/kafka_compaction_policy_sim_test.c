@@ -183,7 +183,26 @@ STORY(each_change_of_policy_starts_and_stops_compaction_and_retention)
     }
 }
 
-STORY(compact_and_delete_begins_to_compact_at_its_feature_level)
+/* Sends AlterConfigs, which replaces all settings. */
+static void replace_settings(struct kafka_client *c, const char *retention_ms)
+{
+    struct kafka_alter_configs_request q = {0};
+    const char *const settings[][2] = {{"cleanup.policy", "compact,delete"},
+                                       {"min.compaction.lag.ms", "0"},
+                                       {"retention.ms", retention_ms}};
+    KAFKA_ARRAY(c, &q, resources, 1);
+    q.resources->resource_type = 2;
+    q.resources->resource_name = "s";
+    KAFKA_ARRAY(c, q.resources, configs, 3);
+    for (int i = 0; i < 3; i++) {
+        q.resources->configs[i].name = settings[i][0];
+        q.resources->configs[i].value = settings[i][1];
+    }
+    const struct kafka_alter_configs_response *r = KAFKA_CALL(c, 2, &q);
+    CHECK(r->responses->error_code == 0);
+}
+
+STORY(compact_and_delete_compacts_once_it_is_set_at_its_feature_level)
 {
     start_before_version_2(w);
     struct kafka_client *c = open_topic(w, 3);
@@ -192,7 +211,14 @@ STORY(compact_and_delete_begins_to_compact_at_its_feature_level)
     write_keys(c, 0, 0, 5, 10);
     run_ms(w, 30000);
     CHECK(check_table(c, 0) == 10 && copy_stream(w) == NULL);
-    await_records(upgrade_nodes(w), 0, 5);
+    c = upgrade_nodes(w);
+    configure(dial(w, 0), CLEANUP(SAME), COMPACTION_MARKER "=on");
+    replace_settings(c, "700000");
+    run_ms(w, 30000);
+    CHECK(map_stream_retention_ms(current_stream(w)) == 700000);
+    CHECK(check_table(c, 0) == 10 && copy_stream(w) == NULL);
+    replace_settings(c, "700000");
+    await_records(c, 0, 5);
 }
 
 STORY(a_copy_of_version_1_is_converted_at_its_feature_level)
@@ -425,7 +451,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile),
         cmocka_unit_test(k14_a_pass_that_meets_a_deletion_keeps_nothing_older),
         cmocka_unit_test(each_change_of_policy_starts_and_stops_compaction_and_retention),
-        cmocka_unit_test(compact_and_delete_begins_to_compact_at_its_feature_level),
+        cmocka_unit_test(compact_and_delete_compacts_once_it_is_set_at_its_feature_level),
         cmocka_unit_test(a_copy_of_version_1_is_converted_at_its_feature_level),
         cmocka_unit_test(the_manifest_counts_the_records_of_each_source_shard),
         cmocka_unit_test(arrival_times_hash_keys_and_the_type_of_timestamps_outlast_passes),
