@@ -241,6 +241,14 @@ static void count_orphans(struct live_query *q)
 
 /* ---- searches ---- */
 
+/* The count is an estimate if the copy also has records that are still in this shard's log. */
+static bool has_exact_count(const struct live_query *q)
+{
+    const struct shard_state *state = &q->shard->state;
+    return q->read.located.exact && (q->read.located.end == q->read.limit ||
+                                     (state->closed && state->next == q->request.log_first));
+}
+
 /* `r` is NULL if no record matches. */
 static void finish_search(struct live_query *q, const struct stored_record *r)
 {
@@ -255,6 +263,7 @@ static void finish_search(struct live_query *q, const struct stored_record *r)
         result->arrival_ms = r->arrival_ms;
         result->records =
             copy_read_has_counts(&q->read) ? min_u64(max_u64(records, 1), offsets) : offsets;
+        result->dense = has_exact_count(q) && records >= offsets;
     }
     q->read.link.partition = 0;
     count_orphans(q);

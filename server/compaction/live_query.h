@@ -23,6 +23,7 @@ struct live_result {
     int64_t timestamp_ms;
     uint64_t arrival_ms; /* of that record, or of the one after the batches or else the last */
     uint64_t records;    /* from a search's record up to log_first */
+    bool dense;          /* each of those offsets is known to have a record */
     uint64_t orphaned;
     struct live_batches batches; /* the callback may take `out` */
 };

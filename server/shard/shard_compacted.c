@@ -133,6 +133,18 @@ static bool is_sequence(int kind)
            kind == SLUICE__POSITION__KIND__AFTER_SEQUENCE;
 }
 
+/* A reader that cannot skip offsets would fail at the first gap, and never reach the log. Unless it
+ * has named an offset, it starts in the log, as it did before the copy was served. */
+static void avoid_gaps(const struct request *r, uint64_t log_first, struct live_result *result)
+{
+    int kind = r->u.position.kind;
+    if (!accepts_sparse(r->accepts) && !result->dense &&
+        (kind == SLUICE__POSITION__KIND__TRIM_HORIZON || kind == SLUICE__POSITION__KIND__AT_TIME)) {
+        result->horizon = result->offset = log_first;
+        result->records = 0;
+    }
+}
+
 static void on_position_found(struct shard *s, const struct live_request *request,
                               struct live_result *result)
 {
@@ -145,6 +157,7 @@ static void on_position_found(struct shard *s, const struct live_request *reques
         request_error(r, SLUICE_E_EXPIRED, NULL, 0, 0);
         return;
     }
+    avoid_gaps(r, request->log_first, result);
     bool found = result->offset < request->log_first;
     uint64_t record = found ? result->offset : r->u.position.offset;
     struct shard_compacted_position p = {

@@ -77,9 +77,21 @@ STORY(released_readers_get_dense_runs_and_skip_nothing_silently)
     worker->from_horizon = true;
     CHECK(read_shard(w, 1, worker) == LIVE && has_table(worker, 0));
     CHECK(worker->skipped == WRITTEN - LIVE);
-    plain->offset = find_position(w, 0, KIND(TRIM_HORIZON), 0, 0)->offset;
+    plain->offset = find_position(w, 0, KIND(AT_OFFSET), 0, 0)->offset;
     CHECK(plain->offset == 3 && fetch_shard(w, 2, plain) == 0 && plain->offset == 8);
     CHECK(fetch_shard(w, 2, plain) == SLUICE_E_EXPIRED);
+}
+
+STORY(a_released_reader_starts_where_no_gap_follows)
+{
+    const uint64_t *arrival_ms = open_with_gaps(w)->arrival_ms;
+    write_keys(kafka_dial(w, 0), 0, 50, 2, 10);
+    const Sluice__PositionReply *p = find_position(w, 0, KIND(TRIM_HORIZON), 0, 0);
+    CHECK(p->offset == WRITTEN && p->first_offset == WRITTEN && records_from(p) == 2);
+    CHECK(find_position(w, 0, KIND(AT_TIME), arrival_ms[10], 0)->offset == WRITTEN);
+    struct shard_reader *r = new_reader(0, 0);
+    r->offset = find_position(w, 0, KIND(AT_TIME), arrival_ms[20], 0)->offset;
+    CHECK(r->offset == 20 && read_shard(w, 1, r) == 12);
 }
 
 STORY(records_that_retention_deletes_are_expired)
@@ -401,6 +413,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(every_replica_serves_the_live_records_with_their_arrival_times),
         cmocka_unit_test(positions_find_and_count_live_records),
         cmocka_unit_test(released_readers_get_dense_runs_and_skip_nothing_silently),
+        cmocka_unit_test(a_released_reader_starts_where_no_gap_follows),
         cmocka_unit_test(records_that_retention_deletes_are_expired),
         cmocka_unit_test(retention_expires_the_compacted_records_of_both_policies),
         cmocka_unit_test(a_copy_of_version_1_is_read_before_and_after_the_upgrade),
