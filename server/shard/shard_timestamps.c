@@ -114,10 +114,12 @@ static void start_read(struct timestamp_search *x)
     bool bisecting = x->low < x->high;
     uint64_t offset = bisecting ? x->low + (x->high - x->low) / 2 : x->low;
     uint64_t bytes = bisecting || x->scanned_bytes == 0 ? 1 : SCAN_READ_BYTES;
+    /* A step of the bisection needs one header, but a conversion can yield several batches. */
+    uint64_t limit = bisecting ? offset + 1 : x->batches.shard->state.next;
     x->batches.accepts = BATCH_ACCEPTS_ZSTD | (bisecting ? BATCH_ACCEPTS_KAFKA : 0);
     x->waiting = true;
-    if (shard_batches_read(&x->batches, x->request->conn_id, offset, bytes,
-                           x->batches.shard->state.next) == SHARD_BATCHES_NO_MEMORY) {
+    if (shard_batches_read(&x->batches, x->request->conn_id, offset, bytes, limit) ==
+        SHARD_BATCHES_NO_MEMORY) {
         x->waiting = false;
         x->code = SLUICE_E_MEMORY;
     }

@@ -256,6 +256,16 @@ STORY(large_batches_reach_every_reader_in_parts)
     CHECK(fetch_at(c, 0, END - 2).records[0].fields.len > 2000000);
 }
 
+/* Each step of the bisection gets such a batch as several native ones. */
+STORY(a_search_by_timestamp_finds_any_record_of_a_converted_batch)
+{
+    enum { MANY = 200000, DELETED = 10 };
+    struct kafka_client *c = open_topic(w, 1);
+    write_to(c, 0, documents(0, MANY, 4));
+    CHECK(delete_before(c, DELETED) == 0);
+    CHECK(offset_for(c, 0, 0) == DELETED && offset_for(c, 0, 150000) == 150000);
+}
+
 static void tune_small_memory(struct settings *s, unsigned node)
 {
     kafka_on(s, node);
@@ -407,7 +417,7 @@ STORY(a_hot_key_is_found_in_compressed_batches)
     CHECK(keys[0].share > 0.6 && keys[0].share < 0.9);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_clients_get_the_producers_bytes_from_every_node),
@@ -418,6 +428,7 @@ int main(void)
         cmocka_unit_test(an_explicit_codec_applies_to_all_consumers),
         cmocka_unit_test(the_arrival_time_replaces_timestamps_without_compressing_again),
         cmocka_unit_test(large_batches_reach_every_reader_in_parts),
+        cmocka_unit_test(a_search_by_timestamp_finds_any_record_of_a_converted_batch),
         cmocka_unit_test(converted_batches_stay_within_fetch_memory),
         cmocka_unit_test(max_message_bytes_limits_the_batch_as_sent),
         cmocka_unit_test(native_writers_use_zstd_by_option_or_by_the_streams_setting),
@@ -425,5 +436,8 @@ int main(void)
         cmocka_unit_test(only_a_front_writes_kafkas_format),
         cmocka_unit_test(a_hot_key_is_found_in_compressed_batches),
     };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
