@@ -4,6 +4,7 @@
 #include <lz4.h>
 #include <stdlib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #include "proto/base.h"
 #include "proto/batch_layout.h"
@@ -237,6 +238,9 @@ static int decompress(const struct batch_header *h, const uint8_t *body, size_t 
     size_t len = h->codec == BATCH_ZSTD ? ZSTD_decompress(*scratch, h->raw_len, body, n)
                                         : (size_t)LZ4_decompress_safe((const char *)body, *scratch,
                                                                       (int)n, (int)h->raw_len);
+    if (h->codec == BATCH_ZSTD && ZSTD_getErrorCode(len) == ZSTD_error_memory_allocation) {
+        return refuse(why, "out of memory while decompressing the batch", SLUICE_E_MEMORY);
+    }
     if (len != h->raw_len) {
         return refuse(why, "the body does not decompress to its stated length", SLUICE_E_INVALID);
     }
