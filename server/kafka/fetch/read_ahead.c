@@ -165,7 +165,9 @@ static void start_read(struct read_ahead **link, const struct read_ahead *plan)
         .offset = offset,
         .map_version = plan->map_version,
         .limit = plan->limit,
-        .encoder = {.codec = plan->encoder.codec, .append_time = plan->encoder.append_time},
+        .encoder = {.codec = plan->encoder.codec,
+                    .append_time = plan->encoder.append_time,
+                    .marks_gaps = plan->encoder.marks_gaps},
         .end = plan->end,
         .depth = plan->depth,
         .next_offset = plan->following_offset};
