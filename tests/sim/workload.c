@@ -218,6 +218,7 @@ static void open_producers(struct workload *l)
         p->idempotent = !(i == PRODUCERS - 1 && l->world->options.seed % 4 == 1);
         p->client = connect_client(l, l->producer_env);
         struct sluice_producer_options o = {.not_idempotent = !p->idempotent, .delivery_timeout_ms = UINT64_MAX, .batch_bytes = i % 2 == 0 ? 8 << 10 : 1 << 10};
+        o.zstd = i == 0 && l->world->options.seed % 5 >= 3;
         sluice_assert(sluice_producer_open(p->client, "s", &o, &p->producer) == 0);
         sluice_assert(env_timer_init(l->producer_env, &p->timer, put_tick) == 0);
     }
