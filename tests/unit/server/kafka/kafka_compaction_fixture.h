@@ -196,6 +196,32 @@ static inline void check_one_generation(struct world *w, uint64_t records)
     CHECK(leading_shard(w)->state.next == c->manifest_end);
 }
 
+static inline void forget_node(void *arg)
+{
+    ((struct test_node *)arg)->node = NULL;
+}
+
+static inline char *create_key(struct client *admin)
+{
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    const struct got *g =
+        client_await(admin, client_send(admin, FRAME_KEY_CHANGE, &m, NULL, 0), 9000);
+    char *id = xmalloc(37);
+    key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, id);
+    return id;
+}
+
+/* NULL selects the cluster's key. */
+static inline void set_stream_key(struct world *w, char *key)
+{
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.encryption = key != NULL ? SLUICE__STREAM_UPDATE__ENCRYPTION__START
+                               : SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
+    m.key = key != NULL ? key : TEXT("");
+    CHECK(request_code(dial(w, any_node(w)), FRAME_STREAM_UPDATE, &m) == 0);
+}
+
 static unsigned highest_level; /* of the nodes that start; 0: the newest */
 
 static inline void kafka_at_level(struct settings *s, unsigned node)

@@ -268,11 +268,6 @@ STORY(after_a_change_of_policy_records_are_deleted_from_the_copy)
     CHECK(fetch_at(c, 0, 16).error == KAFKA_E_OFFSET_OUT_OF_RANGE);
 }
 
-static void forget_node(void *arg)
-{
-    ((struct test_node *)arg)->node = NULL;
-}
-
 static void move_leader(struct world *w, const struct map_stream *stream, unsigned node)
 {
     uint8_t id[16];
@@ -377,16 +372,6 @@ STORY(k6_a_map_without_the_copy_skips_nothing)
     CHECK(list_offset(c, 0, EARLIEST)->error_code == RETRIABLE);
 }
 
-static char *create_key(struct client *admin)
-{
-    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
-    const struct got *g =
-        client_await(admin, client_send(admin, FRAME_KEY_CHANGE, &m, NULL, 0), 9000);
-    char *id = xmalloc(37);
-    key_id_text(sluice__key_reply__unpack(NULL, g->len, g->message)->key->id.data, id);
-    return id;
-}
-
 STORY(the_copy_has_the_key_and_the_readers_of_its_source)
 {
     struct user administrator;
@@ -416,17 +401,6 @@ STORY(the_copy_has_the_key_and_the_readers_of_its_source)
     CHECK(request_code(admin, FRAME_KEY_CHANGE, &key) == 0);
     run_ms(w, 1000);
     CHECK(fetch_at(c, 0, 0).error == KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
-}
-
-/* NULL selects the cluster's key. */
-static void set_stream_key(struct world *w, char *key)
-{
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    m.name = TEXT("s");
-    m.encryption = key != NULL ? SLUICE__STREAM_UPDATE__ENCRYPTION__START
-                               : SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
-    m.key = key != NULL ? key : TEXT("");
-    CHECK(request_code(dial(w, any_node(w)), FRAME_STREAM_UPDATE, &m) == 0);
 }
 
 static void disable_key(struct world *w, char *key)

@@ -232,6 +232,71 @@ STORY(many_readers_share_little_memory)
     CHECK(memory->used == 0);
 }
 
+/* Stops a node while some of its reads of the copy are running and others are queued. */
+static void stop_during_reads(struct world *w, unsigned number)
+{
+    enum { FETCHES = 100 };
+    struct test_node *node = &w->nodes[number];
+    struct client *c = dial_with_extras(w, number);
+    for (unsigned i = 0; i < FETCHES; i++) {
+        send_fetch(c, new_reader(0, SPARSE));
+    }
+    for (unsigned us = 0; node->node->shared.lanes[0]->live_queue == NULL; us++) {
+        CHECK(us < 100000);
+        sim_run_until(w->sim, sim_now_ns(w->sim) + MS / 1000);
+    }
+    node_stop(node->node, forget_node, node);
+    run_ms(w, 15000);
+    CHECK(node->node == NULL && node->exit_code == 0);
+}
+
+STORY(a_node_stops_while_it_reads_the_copy)
+{
+    write_keys(open_compacted(w, EAGER), 0, 0, 10, 10);
+    await_empty_log(w, 0);
+    stop_during_reads(w, (node_of(await_compactor(w)) + 1) % 3);
+    unsigned leader = node_of(await_compactor(w));
+    unsigned last = w->nodes[(leader + 1) % 3].node != NULL ? (leader + 1) % 3 : (leader + 2) % 3;
+    node_down(w, leader, SIM_CRASH_POWER); /* the reads get no reply */
+    stop_during_reads(w, last);
+}
+
+static void little_compaction_memory(struct settings *s, unsigned node)
+{
+    kafka_on(s, node);
+    s->compaction_memory = 1 << 20;
+}
+
+/* The compactor gets the batch in parts, and its table of keys ends passes inside the batch. */
+STORY(a_large_compressed_batch_is_compacted_and_read)
+{
+    enum { RECORDS_SENT = 150000, DISTINCT = 70000, FIRST_LIVE = RECORDS_SENT - DISTINCT };
+    w->tune = little_compaction_memory;
+    struct kafka_client *c = open_topic(w, 1);
+    set_stream_key(w, create_key(dial(w, 0)));
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    struct test_batch b = {.zstd = true};
+    while (b.count < RECORDS_SENT) {
+        char key[16];
+        snprintf(key, sizeof key, "%u", b.count % DISTINCT);
+        add_record(&b, b.count, fields_of(key, &b.count, sizeof b.count));
+    }
+    write_to(c, 0, b);
+    await_empty_log(w, 0);
+    CHECK(metrics_of(w, 0)->compactions_total > 1);
+    CHECK(records_from(find_position(w, 0, KIND(TRIM_HORIZON), 0, SPARSE)) == DISTINCT);
+    CHECK(offset_for(c, 0, 5) == FIRST_LIVE && offset_for(c, 0, 140000) == 140000);
+    for (int64_t offset = 0, expected = FIRST_LIVE; offset < RECORDS_SENT; offset = expected) {
+        const struct fetched f = fetch_at(c, 0, offset);
+        CHECK(f.error == 0 && f.n > 0);
+        for (size_t i = 0; i < f.n; i++, expected++) {
+            const struct kafka_bytes fields = f.records[i].fields;
+            CHECK(f.records[i].offset == expected && f.records[i].timestamp_ms == expected);
+            CHECK(get_u32(fields.data + fields.len - 5) == expected); /* before the header count */
+        }
+    }
+}
+
 /* ---- closed shards ---- */
 
 static void short_days(struct settings *s, unsigned node)
@@ -420,6 +485,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_search_by_timestamp_needs_no_permission_to_read),
         cmocka_unit_test(k14_readers_build_the_table_during_passes_and_failures),
         cmocka_unit_test(many_readers_share_little_memory),
+        cmocka_unit_test(a_node_stops_while_it_reads_the_copy),
+        cmocka_unit_test(a_large_compressed_batch_is_compacted_and_read),
         cmocka_unit_test(a_closed_shard_stays_while_it_has_live_records),
         cmocka_unit_test(records_of_a_removed_shard_reach_kafka_and_are_reported),
         cmocka_unit_test(kinesis_clients_get_the_live_records),
