@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/compaction/copy_trim.h"
 #include "server/control/map_confirm.h"
 #include "server/shard/shard.h"
 #include "server/state/shard_origin.h"
@@ -76,6 +77,20 @@ static void audit_trim(const struct shard *s, const struct request *r, int code)
     lane_audit(s->lane, &event);
 }
 
+static void on_trim_complete(int code, void *user)
+{
+    struct request *r = user;
+    if (code != 0) {
+        request_error(r, code == SLUICE_E_REFUSED ? code : SLUICE_E_NOT_READY,
+                      "the stream's compacted records are not deleted yet", 0, CONFIRM_RETRY_MS);
+        return;
+    }
+    Sluice__StreamTrimReply reply = SLUICE__STREAM_TRIM_REPLY__INIT;
+    reply.first_offset = r->shard_at->state.first;
+    reply.end_offset = r->shard_at->state.next;
+    request_answer(r, FRAME_STREAM_TRIM_REPLY, &reply);
+}
+
 static void on_trim_applied(struct group_propose *p, int status)
 {
     struct request *r = container_of(p, struct request, u.cut.propose);
@@ -84,11 +99,9 @@ static void on_trim_applied(struct group_propose *p, int status)
         request_error(r, status, NULL, 0, 0);
     } else if (r->u.cut.past_end) {
         request_error(r, SLUICE_E_INVALID, "the offset is past the end of the shard", 0, 0);
-    } else {
-        Sluice__StreamTrimReply reply = SLUICE__STREAM_TRIM_REPLY__INIT;
-        reply.first_offset = r->shard_at->state.first;
-        reply.end_offset = r->shard_at->state.next;
-        request_answer(r, FRAME_STREAM_TRIM_REPLY, &reply);
+    } else if (r->u.cut.compacted || r->u.cut.offset == 0 ||
+               !copy_trim_start(r->shard_at, r->u.cut.offset, on_trim_complete, r)) {
+        on_trim_complete(0, r);
     }
 }
 

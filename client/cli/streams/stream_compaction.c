@@ -7,10 +7,6 @@
 
 enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
 
-struct partition_range {
-    uint32_t first, limit;
-};
-
 bool stream_is_compacted(const Sluice__StreamInfo *s)
 {
     return s->topic != NULL && s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
@@ -138,52 +134,27 @@ void stream_compaction_print(const json_t *status)
     }
 }
 
-/* Deletes the records before a Kafka offset from some partitions of the stream's
- * copy. Returns the exit status, and sets *has_copy. */
-static int trim_copy(struct cli *c, const Sluice__StreamInfo *s, struct partition_range range,
-                     uint64_t offset, bool *has_copy)
+int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
 {
     Sluice__StreamReply *copy;
     char err[ERR_MAX];
     int code = describe_copy(c, s, &copy, err), status = CLI_DONE;
-    *has_copy = code == 0;
     if (code != 0) {
         return code == SLUICE_E_NOT_FOUND
                    ? CLI_DONE
                    : cli_error("cannot check for compacted records: %s", err);
     }
-    for (uint32_t i = range.first; i < range.limit && status == CLI_DONE; i++) {
+    for (uint32_t i = 0; i < s->partitions && status == CLI_DONE; i++) {
         Sluice__Compaction m = request_for(copy->stream, i);
         const struct sluice_call_options options = {.stream = copy->stream->name, .shard = m.shard};
         Sluice__CompactionReply *reply = NULL;
-        m.offset = offset;
+        m.offset = UINT64_MAX;
         status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
         cli_free(reply);
     }
-    cli_free(copy);
-    return status;
-}
-
-int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
-{
-    bool has_copy;
-    int status = trim_copy(c, s, (struct partition_range){0, s->partitions}, UINT64_MAX, &has_copy);
-    if (status == CLI_DONE && has_copy && !c->json) {
+    if (status == CLI_DONE && !c->json) {
         fprintf(stderr, "deleted all compacted records\n");
     }
+    cli_free(copy);
     return status;
-}
-
-int stream_compaction_trim_shard(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
-                                 uint64_t offset)
-{
-    for (size_t i = 0; i < s->n_shards && offset > 0; i++) {
-        const Sluice__ShardInfo *x = s->shards[i];
-        if (x->shard == shard && x->has_base) {
-            const struct partition_range range = {x->partition, x->partition + 1};
-            bool has_copy;
-            return trim_copy(c, s, range, x->base_offset + offset, &has_copy);
-        }
-    }
-    return CLI_DONE;
 }

@@ -90,10 +90,6 @@ static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct s
         return status;
     }
     cli_free(reply);
-    status = stream_compaction_trim_shard(c, s, t->shard, t->offset);
-    if (status != CLI_DONE) {
-        return status;
-    }
     json_array_append_new(results,
                           json_pack("{s:I, s:I, s:I}", "shard", (json_int_t)m.shard, "deleted",
                                     (json_int_t)deleted, "first", (json_int_t)first));

@@ -1,6 +1,6 @@
 /* DeleteRecords. The offset is checked against the partition's confirmed end before anything is
- * deleted. The shards are then trimmed oldest first, so a failure never leaves a gap. Any compacted
- * copy comes last, because a pass can move records into it until the shards have deleted them. */
+ * deleted. The shards are then trimmed oldest first, so a failure never leaves a gap. Each shard
+ * also trims any compacted copy. A last request does so for offsets that no shard has. */
 #include "server/front/front.h"
 #include "server/kafka/admin/batch.h"
 #include "server/partition/partition_offsets.h"
