@@ -61,7 +61,9 @@ void compaction_pass_finish(struct compactor *c)
     if (c->pass != NULL) {
         struct lane_metrics *m = &c->lane->metrics;
         m->compactions_total++;
-        m->compaction_removed_records_total += c->pass->removed + c->pass->expired;
+        m->compaction_removed_records_total += c->pass->removed;
+        m->compaction_expired_records_total += c->pass->expired;
+        m->compaction_kept_tombstones_total += c->pass->kept_tombstones;
         c->code = 0;
         compaction_pass_free(c);
     }
@@ -120,7 +122,7 @@ static int copy_tombstone(struct compactor *c, const struct stored_record *r, co
     struct copy_partition *p = new_partition(c);
     /* Some consumers recognize a partition's end only by receiving its last record. */
     bool is_last = r->offset + 1 == p->end;
-    bool is_pinned = compaction_is_pinned(c, key, len);
+    bool is_pinned = compaction_is_pinned(c, key, len, r->offset);
     bool has_expired =
         c->removes_tombstones && r->offset < committed_partition(c)->tombstones_below;
     if (has_expired && !is_last && !is_pinned) {
@@ -149,7 +151,7 @@ static int copy_unless_obsolete(struct compactor *c, const struct stored_record 
         return copy_tombstone(c, r, key, len);
     }
     if (is_aggregate) {
-        compaction_pin_record(c, r);
+        compaction_pin_record(c, r, r->offset);
     }
     return compaction_write_record(c, new_partition(c), r);
 }

@@ -19,20 +19,31 @@ void compaction_pins_clear(struct compactor *c)
     c->pins.overflowed = false;
 }
 
-static void pin_key(struct compactor *c, const void *key, size_t len)
+bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len, uint64_t offset)
+{
+    const struct pinned_keys *pins = &c->pins;
+    if (pins->overflowed && offset >= pins->overflow_offset) {
+        return true;
+    }
+    return key_index_supersedes(&pins->keys, key, len, 0) &&
+           !key_index_supersedes(&pins->keys, key, len, offset + 1);
+}
+
+static void pin_key(struct compactor *c, const void *key, size_t len, uint64_t offset)
 {
     struct pinned_keys *pins = &c->pins;
-    if (pins->keys.capacity == 0 && !pins->overflowed) {
+    if (compaction_is_pinned(c, key, len, offset)) {
+        return;
+    }
+    if (pins->keys.capacity == 0) {
         key_index_init(&pins->keys, UINT32_MAX, compaction_pins_memory(c),
                        env_random_u64(c->lane->env));
         c->lane->node->memory->compaction_bytes += key_index_bytes(&pins->keys);
     }
-    pins->overflowed = pins->overflowed || !key_index_put(&pins->keys, key, len, 1);
-}
-
-bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len)
-{
-    return c->pins.overflowed || key_index_supersedes(&c->pins.keys, key, len, 0);
+    if (!key_index_put(&pins->keys, key, len, offset + 1)) {
+        pins->overflowed = true;
+        pins->overflow_offset = offset;
+    }
 }
 
 bool compaction_open_aggregate(struct compactor *c, const struct stored_record *r)
@@ -40,17 +51,17 @@ bool compaction_open_aggregate(struct compactor *c, const struct stored_record *
     return aggregate_open(&c->pins.aggregate, r->record.data, r->record.data_len);
 }
 
-void compaction_pin_record(struct compactor *c, const struct stored_record *r)
+void compaction_pin_record(struct compactor *c, const struct stored_record *r, uint64_t offset)
 {
     uint32_t len = 0;
     const uint8_t *key = batch_kafka_key(&r->record, &r->extras, &len);
     if (key != NULL) {
-        pin_key(c, key, len);
+        pin_key(c, key, len, offset);
     }
     struct batch_record inner;
     for (bool more = compaction_open_aggregate(c, r);
          more && aggregate_next(&c->pins.aggregate, &inner);) {
-        pin_key(c, inner.key, inner.key_len);
+        pin_key(c, inner.key, inner.key_len, offset);
     }
 }
 
@@ -58,28 +69,33 @@ void compaction_pin_record(struct compactor *c, const struct stored_record *r)
 
 static void read_ancestor(struct compactor *c, const struct compactor_view *v);
 
-/* Returns true if a later shard of the partition has some of the shard's hash keys. */
-static bool has_descendant_in(const struct map_shard *shard, const struct map_partition *p)
+/* Returns the partition's first later shard that has some of the shard's hash keys, or NULL. */
+static const struct map_shard *find_descendant(const struct map_shard *shard,
+                                               const struct map_partition *p)
 {
-    for (unsigned i = 0; i < p->n_shards; i++) {
+    for (unsigned i = 0; i < p->n_shards && p->shards[i]->has_base; i++) {
         const struct map_shard *own = p->shards[i];
         if (own->shard > shard->shard && hash_compare(&own->first, &shard->last) <= 0 &&
             hash_compare(&shard->first, &own->last) <= 0) {
-            return true;
+            return own;
         }
     }
-    return false;
+    return NULL;
 }
 
 /* With Kafka's partitioning, hash keys do not show where a key was. Each partition is then a table
  * of its own, as in Kafka. */
-static const struct map_shard *next_ancestor(const struct compactor *c, const struct map_stream *s)
+static const struct map_shard *next_ancestor(const struct compactor *c, const struct map_stream *s,
+                                             uint64_t *descendant_base)
 {
     const struct map_partition *p = map_partition(s, c->link.partition);
     for (unsigned i = 0; p != NULL && !s->by_partition && i < s->n_shards; i++) {
         const struct map_shard *shard = &s->shards[i];
-        if (shard->shard >= c->next_shard && shard->ended &&
-            shard->partition != c->link.partition && has_descendant_in(shard, p)) {
+        bool is_candidate =
+            shard->shard >= c->next_shard && shard->ended && shard->partition != c->link.partition;
+        const struct map_shard *descendant = is_candidate ? find_descendant(shard, p) : NULL;
+        if (descendant != NULL && descendant->base < committed_partition(c)->tombstones_below) {
+            *descendant_base = descendant->base;
             return shard;
         }
     }
@@ -94,7 +110,7 @@ static void on_ancestor_fetched(struct partition_link *link, const struct front_
     struct stored_record record;
     while (r->code == 0 && stored_records_next(&records, &record)) {
         if (!record.extras.null_value) {
-            compaction_pin_record(c, &record);
+            compaction_pin_record(c, &record, c->pins.descendant_base);
         }
     }
     int code = r->code != 0                                                    ? r->code
@@ -105,15 +121,17 @@ static void on_ancestor_fetched(struct partition_link *link, const struct front_
         compactor_retry(c, "read the keys of a parent shard", code);
         return;
     }
-    c->next_shard += reply->closed;
-    c->pins.ancestor_offset = reply->closed ? 0 : reply->next_offset;
+    bool done =
+        reply->closed || (c->pins.overflowed && c->pins.overflow_offset <= c->pins.descendant_base);
+    c->next_shard += done;
+    c->pins.ancestor_offset = done ? 0 : reply->next_offset;
     compactor_next(c, read_ancestor);
 }
 
 static void read_ancestor(struct compactor *c, const struct compactor_view *v)
 {
-    const struct map_shard *shard = next_ancestor(c, v->source);
-    if (shard == NULL || c->pins.overflowed) {
+    const struct map_shard *shard = next_ancestor(c, v->source, &c->pins.descendant_base);
+    if (shard == NULL) {
         compactor_next(c, c->pins.after_ancestors);
         return;
     }

@@ -84,10 +84,12 @@ struct compaction_writer {
 
 /* The keys whose tombstones must stay, because one of their values cannot be removed. */
 struct pinned_keys {
-    struct key_index keys;
-    bool overflowed; /* every key counts as pinned */
+    struct key_index keys; /* with 1 + the offset from which each is pinned */
+    bool overflowed;
+    uint64_t overflow_offset; /* if so: every key is pinned from here */
     struct aggregate_reader aggregate;
     uint64_t ancestor_offset; /* the next one to read in the shard c->next_shard */
+    uint64_t descendant_base; /* where that shard's first descendant begins in the partition */
     compactor_step after_ancestors;
 };
 
@@ -256,12 +258,12 @@ void compaction_writer_deinit(struct compactor *c);
 uint64_t compaction_pins_memory(const struct compactor *c);
 /* Returns true if the record is a KPL aggregate. c->pins.aggregate then iterates over it. */
 bool compaction_open_aggregate(struct compactor *c, const struct stored_record *r);
-/* Pins the record's key, and those in it if it is an aggregate. */
-void compaction_pin_record(struct compactor *c, const struct stored_record *r);
+/* Pins the record's key, and those in it if it is an aggregate, from an offset on. */
+void compaction_pin_record(struct compactor *c, const struct stored_record *r, uint64_t offset);
 /* Pins the keys that the selected partition has taken over from other partitions' closed shards,
  * and continues with `next`. */
 void compaction_pin_ancestors(struct compactor *c, compactor_step next);
-bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len);
+bool compaction_is_pinned(const struct compactor *c, const void *key, size_t len, uint64_t offset);
 /* Unpins all keys, and releases their memory. */
 void compaction_pins_clear(struct compactor *c);
 

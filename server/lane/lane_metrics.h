@@ -56,6 +56,10 @@
     X(compactions_total, "compactions_total", "counter", "Completed compaction passes.") \
     X(compaction_removed_records_total, "compaction_removed_records_total", "counter", \
       "Superseded records and expired tombstones that compaction has removed.") \
+    X(compaction_expired_records_total, "compaction_expired_records_total", "counter", \
+      "Records that retention or a trim has deleted from compacted copies.") \
+    X(compaction_kept_tombstones_total, "compaction_kept_tombstones_total", "counter", \
+      "Times that an expired tombstone was kept because a value of its key may remain.") \
     X(compaction_failures_total, "compaction_failures_total", "counter", \
       "Times that a compactor started over after an error.") \
     X(compacted_reads_total, "compacted_reads_total", "counter", \

@@ -135,7 +135,22 @@ STORY(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile)
     }
 }
 
-/* The trim leaves the copy alone, as the source's retention does. */
+STORY(the_trim_of_a_shard_deletes_its_compacted_records)
+{
+    struct kafka_client *c = open_with_retention(w, EAGER);
+    write_keys(c, 0, 0, 10, 10);
+    run_ms(w, 10000);
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    for (trim.offset = 4; trim.offset <= 10; trim.offset += 6) {
+        CHECK(request_code(dial(w, await_leader(w, NO_NODE)), FRAME_STREAM_TRIM, &trim) == 0);
+        CHECK(has_retained(c, (int64_t)trim.offset, 10 - (int64_t)trim.offset));
+        const struct lane_metrics *m = metrics_of(w, node_of(find_compactor(w)));
+        CHECK(m->compaction_expired_records_total == trim.offset);
+    }
+}
+
+/* With `compacted`, the trim leaves the copy alone, as the source's retention does. */
 STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
 {
     struct kafka_client *c = open_with_retention(w, EAGER);
@@ -150,6 +165,7 @@ STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
         Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
         trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
         trim.offset = (uint64_t)model->n - 1;
+        trim.compacted = true;
         CHECK(request_code(admin, FRAME_STREAM_TRIM, &trim) == 0);
         run_ms(w, 2000);
         int64_t start;
@@ -449,6 +465,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_size_limit_deletes_the_oldest_keys_but_counts_no_superseded_value),
         cmocka_unit_test(a_record_above_the_size_limit_is_kept_without_endless_passes),
         cmocka_unit_test(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile),
+        cmocka_unit_test(the_trim_of_a_shard_deletes_its_compacted_records),
         cmocka_unit_test(k14_a_pass_that_meets_a_deletion_keeps_nothing_older),
         cmocka_unit_test(each_change_of_policy_starts_and_stops_compaction_and_retention),
         cmocka_unit_test(compact_and_delete_compacts_once_it_is_set_at_its_feature_level),

@@ -183,6 +183,9 @@ STORY(k14_many_keys_partitions_and_shards_fit_into_little_memory)
         write_keys(c, i, 0, KEYS, 10);
         write_keys(c, i, 10, i + 1, TOMBSTONE);
         write_keys(c, i, 0, 1, 10);
+        if (i == 0) { /* the parent's values would pin the tombstones of the new partition */
+            await_records(c, 0, KEYS - 1);
+        }
     }
     reshard(w, 1, 2);
     for (int i = 0; i < PARTITIONS_MAX; i++) {

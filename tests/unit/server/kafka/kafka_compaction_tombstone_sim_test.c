@@ -94,6 +94,7 @@ STORY(k14_a_tombstone_stays_while_an_aggregate_has_its_key)
     delete_key(c, 0, "other");
     check_no_more_passes(w);
     CHECK(readable_offsets(c, 0) == (1 << 0 | 1 << 1 | 1 << 2 | 1 << 4 | 1 << 7));
+    CHECK(metrics_of(w, node_of(find_compactor(w)))->compaction_kept_tombstones_total == 2);
 }
 
 static void little_memory(struct settings *s, unsigned node)
@@ -117,6 +118,25 @@ STORY(k14_all_tombstones_stay_if_the_keys_of_aggregates_exceed_the_memory)
     CHECK(readable_offsets(c, 0) == (1ull << (AGGREGATES + 2)) - 1);
 }
 
+/* The child continues partition 0, so no pass of partition 1 ever sees the tombstone. */
+STORY(k14_a_tombstone_stays_while_a_parent_in_another_partition_has_its_key)
+{
+    kafka_world_open(w, 3);
+    create_shards(w, 0, "s", 2, 3);
+    struct kafka_client *c = kafka_dial(w, 0);
+    configure(dial(w, 0), CLEANUP(COMPACT), BRIEF_TOMBSTONES);
+    struct test_batch b = {0};
+    add_record(&b, 1, fields_of("moved", "v", 1));
+    write_to(c, 1, b);
+    run_ms(w, 10000);
+    reshard(w, 0, 1);
+    CHECK(current_stream(w)->open[0]->partition == 0);
+    delete_key(c, 0, "moved");
+    delete_key(c, 0, "other");
+    check_no_more_passes(w);
+    CHECK(readable_offsets(c, 0) == (1 << 0 | 1 << 3));
+}
+
 /* The copy has a value, and a trim deletes its tombstone before any review has noticed. */
 STORY(k14_a_trimmed_tombstone_takes_the_copy_with_it_after_a_return_to_compaction)
 {
@@ -129,6 +149,7 @@ STORY(k14_a_trimmed_tombstone_takes_the_copy_with_it_after_a_return_to_compactio
     Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
     trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
     trim.offset = 6;
+    trim.compacted = true; /* it leaves the copy alone, as the source's retention does */
     CHECK(request_code(dial(w, await_leader(w, NO_NODE)), FRAME_STREAM_TRIM, &trim) == 0);
     CHECK(offset_for(c, 0, EARLIEST) == 6 && find_compactor(w)->manifest.partitions->records == 5);
     request_settings(dial(w, 0), CLEANUP(COMPACT), EAGER);
@@ -211,6 +232,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(k14_an_aggregate_is_removed_with_all_of_its_keys),
         cmocka_unit_test(k14_a_tombstone_stays_while_an_aggregate_has_its_key),
         cmocka_unit_test(k14_all_tombstones_stay_if_the_keys_of_aggregates_exceed_the_memory),
+        cmocka_unit_test(k14_a_tombstone_stays_while_a_parent_in_another_partition_has_its_key),
         cmocka_unit_test(
             k14_a_trimmed_tombstone_takes_the_copy_with_it_after_a_return_to_compaction),
         cmocka_unit_test(k14_tombstones_expire_although_no_leader_lasts_that_long),
