@@ -306,7 +306,7 @@ static void start_generation(struct compactor *c, const struct compactor_view *v
 
 void compaction_pass_start(struct compactor *c, const struct compactor_view *v)
 {
-    if (v->source->settings.version != c->settings_version) {
+    if (compactor_has_old_settings(c, v->source)) {
         compactor_next(c, compaction_review);
     } else if (!has_key_of_source(v)) {
         compactor_retry(c, "encrypt the copy with the stream's key", SLUICE_E_NOT_ACTIVE);

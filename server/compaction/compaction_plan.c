@@ -82,8 +82,7 @@ static void on_shard_surveyed(struct partition_link *link, const struct front_sh
     compactor_next(c, plan_partition);
 }
 
-static void survey_shard(struct compactor *c, const struct compactor_view *v,
-                         const struct map_shard *shard)
+static void survey_shard(struct compactor *c, const struct map_shard *shard)
 {
     const struct copy_partition *p = committed_partition(c);
     if (c->next_shard == 0 && p->start == p->end) { /* the copy begins where the partition does */
@@ -91,7 +90,7 @@ static void survey_shard(struct compactor *c, const struct compactor_view *v,
     }
     c->next_shard = shard->shard;
     c->survey.base = shard->base;
-    uint64_t lag_ms = map_compaction_settings(v->source).min_lag_ms;
+    uint64_t lag_ms = c->settings.min_lag_ms;
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = shard_stream_id(shard);
     m.shard = shard->shard;
@@ -140,7 +139,7 @@ static void plan_partition(struct compactor *c, const struct compactor_view *v)
     const struct copy_partition *p = committed_partition(c);
     const struct map_shard *shard = next_shard_to_survey(c);
     if (shard != NULL && (c->compacts || p->start < p->end)) {
-        survey_shard(c, v, shard);
+        survey_shard(c, shard);
     } else {
         plan_size_limit(c, v->source->settings.retention_bytes);
         select_partition(c, c->slot + 1);
@@ -168,10 +167,11 @@ static void reset_goals(struct compactor *c, const struct map_stream *source)
 void compaction_plan(struct compactor *c, const struct compactor_view *v)
 {
     reset_goals(c, v->source);
+    c->settings = map_compaction_settings(v->source);
     c->level = c->lane->map->level;
     c->planned_ns = env_now_ns(c->lane->env);
     c->now_ms = shard_expiry_time(v->shard);
-    bool needs_clock = map_compaction_settings(v->source).min_lag_ms > 0;
+    bool needs_clock = c->settings.min_lag_ms > 0;
     c->compacts = map_stream_compacts(c->lane->map, v->source) && c->trimmed &&
                   (c->now_ms != 0 || !needs_clock);
     c->deletes = v->source->settings.cleanup != CLEANUP_COMPACT;

@@ -60,8 +60,7 @@ static bool deletion_is_due(const struct compactor *c, uint64_t retention_ms)
     return false;
 }
 
-static bool compaction_is_due(const struct compactor *c, const struct compaction_settings *settings,
-                              uint64_t now_ms)
+static bool compaction_is_due(const struct compactor *c, uint64_t now_ms)
 {
     uint64_t dirty = 0, clean = 0;
     bool overdue = false;
@@ -69,10 +68,10 @@ static bool compaction_is_due(const struct compactor *c, const struct compaction
         const struct copy_partition *p = copy_manifest_partition(&c->manifest, i);
         dirty += c->goals[i].dirty;
         clean += p->records;
-        overdue |= c->goals[i].dirty > 0 && now_ms >= p->newest_ms + settings->max_lag_ms;
+        overdue |= c->goals[i].dirty > 0 && now_ms >= p->newest_ms + c->settings.max_lag_ms;
     }
     return overdue ||
-           (dirty > 0 && (double)dirty >= settings->dirty_ratio * (double)(dirty + clean));
+           (dirty > 0 && (double)dirty >= c->settings.dirty_ratio * (double)(dirty + clean));
 }
 
 /* A pass also frees the space of abandoned ones, and converts the copy to the current format. */
@@ -84,13 +83,12 @@ static bool rewrite_is_due(const struct compactor *c)
 
 void compaction_review_decide(struct compactor *c, const struct compactor_view *v)
 {
-    const struct compaction_settings settings = map_compaction_settings(v->source);
     compaction_retry_trims(c);
-    uint64_t kept_ms = shard_delayed_period(v->shard, settings.delete_retention_ms, c->now_ms);
+    uint64_t kept_ms = shard_delayed_period(v->shard, c->settings.delete_retention_ms, c->now_ms);
     c->removes_tombstones =
         c->compacts && c->manifest.marked_ms != 0 && c->now_ms >= c->manifest.marked_ms + kept_ms;
     if (c->removes_tombstones || deletion_is_due(c, map_stream_retention_ms(v->source)) ||
-        compaction_is_due(c, &settings, shard_time(v->shard)) || rewrite_is_due(c)) {
+        compaction_is_due(c, shard_time(v->shard)) || rewrite_is_due(c)) {
         compaction_review_accept(c, v);
     } else {
         compactor_next(c, compaction_check_keys);
@@ -121,13 +119,12 @@ void compaction_review_accept(struct compactor *c, const struct compactor_view *
 /* Returns the shortest period that the stream's settings promise to observe. */
 static uint64_t shortest_period_ms(const struct compactor *c, const struct map_stream *source)
 {
-    const struct compaction_settings settings = map_compaction_settings(source);
-    uint64_t ms = min_u64(settings.min_lag_ms, map_stream_retention_ms(source));
+    uint64_t ms = min_u64(c->settings.min_lag_ms, map_stream_retention_ms(source));
     if (c->compacts) {
-        ms = min_u64(ms, settings.max_lag_ms - settings.min_lag_ms);
+        ms = min_u64(ms, c->settings.max_lag_ms - c->settings.min_lag_ms);
     }
     if (c->compacts && copy_manifest_has_marks(&c->manifest)) {
-        ms = min_u64(ms, settings.delete_retention_ms);
+        ms = min_u64(ms, c->settings.delete_retention_ms);
     }
     return c->deletes && source->settings.retention_bytes != 0 ? 0 : ms;
 }

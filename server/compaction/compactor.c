@@ -48,6 +48,16 @@ static void free_compactor(struct compactor *c)
 
 /* ---- steps ---- */
 
+/* A change of the lags alone does not raise the version. */
+bool compactor_has_old_settings(const struct compactor *c, const struct map_stream *source)
+{
+    const struct compaction_settings now = map_compaction_settings(source);
+    return source->settings.version != c->settings_version ||
+           now.min_lag_ms != c->settings.min_lag_ms || now.max_lag_ms != c->settings.max_lag_ms ||
+           now.delete_retention_ms != c->settings.delete_retention_ms ||
+           now.dirty_ratio != c->settings.dirty_ratio;
+}
+
 static void run_step(struct env_timer *timer)
 {
     struct compactor *c = container_of(timer, struct compactor, timer);
@@ -56,7 +66,7 @@ static void run_step(struct env_timer *timer)
         free_compactor(c);
         return;
     }
-    if (c->pass != NULL && v.source->settings.version != c->settings_version) {
+    if (c->pass != NULL && compactor_has_old_settings(c, v.source)) {
         compaction_pass_free(c); /* the policy or the key may have changed */
         c->step = compaction_load;
     }
@@ -161,7 +171,7 @@ static void tick_compactor(struct compactor *c)
         return;
     }
     if (c->idle &&
-        (v.source->settings.version != c->settings_version ||
+        (compactor_has_old_settings(c, v.source) ||
          v.shard->state.settings.version != c->copy_version || c->lane->map->level != c->level)) {
         compactor_next(c, compaction_review);
     }

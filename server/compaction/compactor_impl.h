@@ -115,10 +115,11 @@ struct compactor {
     struct compaction_goal *goals;
     uint32_t n_goals;
     uint64_t settings_version; /* of the source */
-    unsigned level;            /* the cluster's feature level */
-    uint64_t planned_ns;       /* when the review began to query the source */
-    uint64_t now_ms;           /* as retention sees it; 0 while the clocks are in doubt */
-    uint64_t expired_ms;       /* retention deletes the records that arrived earlier */
+    struct compaction_settings settings;
+    unsigned level;      /* the cluster's feature level */
+    uint64_t planned_ns; /* when the review began to query the source */
+    uint64_t now_ms;     /* as retention sees it; 0 while the clocks are in doubt */
+    uint64_t expired_ms; /* retention deletes the records that arrived earlier */
     bool compacts, removes_tombstones;
     bool deletes; /* the cleanup policy includes retention */
     struct partition_survey survey;
@@ -170,6 +171,8 @@ static inline uint64_t stored_record_bytes(const struct stored_record *r)
 /* Returns the shard's compactor, and starts it if necessary. Returns NULL unless this is the ready
  * leader of a copy whose source exists. */
 struct compactor *compactor_for(struct shard *s);
+/* Returns true if the source's settings differ from those of the last review. */
+bool compactor_has_old_settings(const struct compactor *c, const struct map_stream *source);
 /* Continues with a step, in a later turn or after a delay. */
 void compactor_next(struct compactor *c, compactor_step step);
 void compactor_wait(struct compactor *c, compactor_step step, uint64_t delay_ms);

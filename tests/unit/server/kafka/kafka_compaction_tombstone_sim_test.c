@@ -192,6 +192,16 @@ STORY(the_lags_hold_although_no_leader_lasts_that_long)
     }
 }
 
+STORY(a_change_of_the_lag_alone_takes_effect_at_once)
+{
+    struct kafka_client *c = open_compacted(w, "min.compaction.lag.ms=86400000");
+    write_keys(c, 0, 0, 5, 10);
+    write_keys(c, 0, 0, 5, 10);
+    run_ms(w, 10000);
+    configure(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=0");
+    CHECK(check_table(c, 0) == 5);
+}
+
 STORY(without_a_minimum_lag_a_single_node_compacts_right_after_its_start)
 {
     struct kafka_client *c = open_topic(w, 1);
@@ -237,6 +247,7 @@ int main(int argc, char **argv)
             k14_a_trimmed_tombstone_takes_the_copy_with_it_after_a_return_to_compaction),
         cmocka_unit_test(k14_tombstones_expire_although_no_leader_lasts_that_long),
         cmocka_unit_test(the_lags_hold_although_no_leader_lasts_that_long),
+        cmocka_unit_test(a_change_of_the_lag_alone_takes_effect_at_once),
         cmocka_unit_test(without_a_minimum_lag_a_single_node_compacts_right_after_its_start),
         cmocka_unit_test(the_backoff_of_abandoned_passes_grows_across_leaders),
     };
