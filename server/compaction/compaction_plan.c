@@ -90,13 +90,12 @@ static void survey_shard(struct compactor *c, const struct map_shard *shard)
     }
     c->next_shard = shard->shard;
     c->survey.base = shard->base;
-    uint64_t lag_ms = c->settings.min_lag_ms;
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = shard_stream_id(shard);
     m.shard = shard->shard;
-    m.kind = c->compacts && lag_ms > 0 ? SLUICE__POSITION__KIND__AT_TIME
-                                       : SLUICE__POSITION__KIND__LATEST;
-    m.time_ms = c->now_ms - min_u64(lag_ms, c->now_ms);
+    m.kind = c->compacts && c->settings.min_lag_ms > 0 ? SLUICE__POSITION__KIND__AT_TIME
+                                                       : SLUICE__POSITION__KIND__LATEST;
+    m.time_ms = c->cutoff_ms;
     m.log_only = true;
     const struct front_shard_request request = {.kind = FRAME_POSITION, .message = &m.base};
     partition_link_send(&c->link, &request, on_shard_surveyed);
@@ -170,13 +169,12 @@ void compaction_plan(struct compactor *c, const struct compactor_view *v)
     c->settings = map_compaction_settings(v->source);
     c->level = c->lane->map->level;
     c->planned_ns = env_now_ns(c->lane->env);
-    c->now_ms = shard_expiry_time(v->shard);
-    bool needs_clock = c->settings.min_lag_ms > 0;
-    c->compacts = map_stream_compacts(c->lane->map, v->source) && c->trimmed &&
-                  (c->now_ms != 0 || !needs_clock);
+    uint64_t now_ms = shard_time_for_period(v->shard, c->settings.min_lag_ms);
+    c->cutoff_ms = now_ms - min_u64(c->settings.min_lag_ms, now_ms);
+    c->compacts = map_stream_compacts(c->lane->map, v->source) && c->trimmed && now_ms != 0;
     c->deletes = v->source->settings.cleanup != CLEANUP_COMPACT;
-    uint64_t period_ms =
-        shard_delayed_period(v->shard, map_stream_retention_ms(v->source), c->now_ms);
-    c->expired_ms = c->now_ms - min_u64(c->now_ms, period_ms);
+    now_ms = shard_expiry_time(v->shard); /* as for the source's retention */
+    uint64_t period_ms = shard_delayed_period(v->shard, map_stream_retention_ms(v->source), now_ms);
+    c->expired_ms = now_ms - min_u64(now_ms, period_ms);
     select_partition(c, 0);
 }

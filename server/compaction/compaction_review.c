@@ -84,9 +84,10 @@ static bool rewrite_is_due(const struct compactor *c)
 void compaction_review_decide(struct compactor *c, const struct compactor_view *v)
 {
     compaction_retry_trims(c);
-    uint64_t kept_ms = shard_delayed_period(v->shard, c->settings.delete_retention_ms, c->now_ms);
+    uint64_t now_ms = shard_time_for_period(v->shard, c->settings.delete_retention_ms);
+    uint64_t kept_ms = shard_delayed_period(v->shard, c->settings.delete_retention_ms, now_ms);
     c->removes_tombstones =
-        c->compacts && c->manifest.marked_ms != 0 && c->now_ms >= c->manifest.marked_ms + kept_ms;
+        c->compacts && c->manifest.marked_ms != 0 && now_ms >= c->manifest.marked_ms + kept_ms;
     if (c->removes_tombstones || deletion_is_due(c, map_stream_retention_ms(v->source)) ||
         compaction_is_due(c, shard_time(v->shard)) || rewrite_is_due(c)) {
         compaction_review_accept(c, v);
@@ -142,9 +143,11 @@ void compaction_review_decline(struct compactor *c, const struct compactor_view 
  * The time is stored, because a new leader would otherwise start the period again. */
 static void start_planning(struct compactor *c, const struct compactor_view *v)
 {
-    uint64_t now_ms = shard_expiry_time(v->shard);
-    if (c->trimmed && now_ms != 0 && c->manifest.marked_ms == 0 &&
-        copy_manifest_has_marks(&c->manifest)) {
+    uint64_t period_ms = map_compaction_settings(v->source).delete_retention_ms;
+    uint64_t now_ms = shard_time_for_period(v->shard, period_ms);
+    /* A time in the future is from a wrong clock. */
+    bool has_time = c->manifest.marked_ms != 0 && c->manifest.marked_ms <= shard_time(v->shard);
+    if (c->trimmed && now_ms != 0 && !has_time && copy_manifest_has_marks(&c->manifest)) {
         c->manifest.marked_ms = now_ms;
         if (c->position == c->manifest_end) { /* otherwise a pass is due, and will store it */
             compaction_write_manifest(c, v, &c->manifest);

@@ -118,7 +118,7 @@ struct compactor {
     struct compaction_settings settings;
     unsigned level;      /* the cluster's feature level */
     uint64_t planned_ns; /* when the review began to query the source */
-    uint64_t now_ms;     /* as retention sees it; 0 while the clocks are in doubt */
+    uint64_t cutoff_ms;  /* records that arrived earlier can be compacted */
     uint64_t expired_ms; /* retention deletes the records that arrived earlier */
     bool compacts, removes_tombstones;
     bool deletes; /* the cleanup policy includes retention */

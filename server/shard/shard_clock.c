@@ -5,6 +5,7 @@
  * early. So the log must show a gap where the wrong clock took over, wider than all that was stamped since, and today's time must lie in that gap. */
 #include "proto/base.h"
 #include "server/shard/shard.h"
+#include "server/shard/shard_trim.h"
 
 enum {
     LONE_SETTLED_MS = 300000,  /* so long after a start or a step ahead a node alone deletes nothing: its clock may still be corrected */
@@ -45,6 +46,15 @@ uint64_t shard_expiry_time(struct shard *s)
         return 0;
     }
     return min_u64(shard_time(s), clocks_agreed_time(&s->clocks, l->env));
+}
+
+uint64_t shard_time_for_period(struct shard *s, uint64_t period_ms)
+{
+    const struct lane *l = s->lane;
+    uint64_t now_ms = shard_expiry_time(s);
+    uint64_t steady_ms =
+        s->clocks.lone ? env_now_ms(l->env) - max_u64(l->began_ms, l->clock_ahead_ms) : 0;
+    return now_ms == 0 && steady_ms >= period_ms ? shard_time(s) : now_ms;
 }
 
 /* Does the log itself show that a wrong clock led from some place on, and that `now_ms` is the true time? */

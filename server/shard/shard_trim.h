@@ -19,4 +19,8 @@ void shard_refuse_compacted_trim(struct shard *s, struct request *r,
  * `period_ms`. The result is longer while the shard has restored data (shard_origin.h). */
 uint64_t shard_delayed_period(const struct shard *s, uint64_t period_ms, uint64_t now_ms);
 
+/* shard_clock.c: works like shard_expiry_time() for one period. A sole replica's clock is also
+ * trusted once it has run steadily for that long, because all earlier times are then old enough. */
+uint64_t shard_time_for_period(struct shard *s, uint64_t period_ms);
+
 #endif

@@ -202,13 +202,15 @@ STORY(a_change_of_the_lag_alone_takes_effect_at_once)
     CHECK(check_table(c, 0) == 5);
 }
 
-STORY(without_a_minimum_lag_a_single_node_compacts_right_after_its_start)
+STORY(a_single_node_observes_short_periods_right_after_its_start)
 {
     struct kafka_client *c = open_topic(w, 1);
-    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    configure(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=20000 delete.retention.ms=1000");
     write_keys(c, 0, 0, 5, 10);
-    write_keys(c, 0, 0, 5, 10);
-    await_records(c, 0, 5);
+    write_keys(c, 0, 0, 3, TOMBSTONE);
+    run_ms(w, 19000);
+    CHECK(check_table(c, 0) == 8);
+    await_records(c, 0, 3);
     CHECK(now_ms(w) < LONE_START_MS);
 }
 
@@ -248,7 +250,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(k14_tombstones_expire_although_no_leader_lasts_that_long),
         cmocka_unit_test(the_lags_hold_although_no_leader_lasts_that_long),
         cmocka_unit_test(a_change_of_the_lag_alone_takes_effect_at_once),
-        cmocka_unit_test(without_a_minimum_lag_a_single_node_compacts_right_after_its_start),
+        cmocka_unit_test(a_single_node_observes_short_periods_right_after_its_start),
         cmocka_unit_test(the_backoff_of_abandoned_passes_grows_across_leaders),
     };
     if (argc > 1) {
