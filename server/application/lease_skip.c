@@ -35,6 +35,8 @@ int lease_skip(struct leases *t, const Sluice__Position *to, uint64_t wall_ms, c
              from, to->offset - 1, l->shard, l->in_map->stream->name);
     leases_add_note(t, note);
     t->changed = true;
+    l->counts.records_in += to->offset - from;
+    l->counts.records_skipped += to->offset - from;
     l->started = true;
     l->offset = to->offset;
     l->sub = 0;

@@ -484,7 +484,8 @@ int leases_reset(struct leases *t, const Sluice__Position *start, uint64_t wall_
     }
     int code = set_start_position(t, start, wall_ms, err);
     if (code == 0) {
-        t->run++;
+        /* A destination may have seen the next runs before a restore, and would drop repeats. */
+        t->run = max_u64(t->run, first_counter(t->map)) + 1;
         t->changed = t->plan_dirty = t->offsets_due = true;
     }
     return code;

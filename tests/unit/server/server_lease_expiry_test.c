@@ -287,6 +287,7 @@ static void test_a_skip_moves_only_the_checkpoint_that_its_caller_saw(void **sta
         assert_true(t->v[0].changed && t->v[0].counter == counter + 1 && t->run == 1);
         assert_int_equal(t->v[0].offset, 50);
         assert_int_equal(t->n_notes, 1);
+        assert_true(t->v[0].counts.records_in == 20 && t->v[0].counts.records_skipped == 20);
     }
     assert_string_equal(t->notes[0], "offsets 30 to 49 of shard 0 of orders were skipped as lost");
 
