@@ -4,9 +4,9 @@
 #include <inttypes.h>
 
 #include "client/cli/backup/store_damage.h"
+#include "proto/restore_report.h"
 
-/* The nodes also list what their later checks of the store find. */
-#define FOUND_BY_RESTORE "at the restore"
+enum { DESCRIBE_ATTEMPTS = 5, DESCRIBE_PAUSE_MS = 1000 };
 
 static uint64_t count_records(const Sluice__StoreDamage *d)
 {
@@ -21,34 +21,66 @@ static void add_damage(struct restore_losses *l, Sluice__StoreDamage *d)
     l->lost |= !d->repaired;
 }
 
+/* Returns a node without whose reply the losses are unknown, or NULL. */
+static const Sluice__StoreNode *find_missing_node(const Sluice__StoreReply *r)
+{
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        if (strstr(r->nodes[i]->error, RESTORE_LOSSES_UNKNOWN) != NULL) {
+            return r->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+static int request_description(struct cli *c, const char *stream, Sluice__StoreReply **reply)
+{
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    m.stream = (char *)(uintptr_t)stream;
+    const struct sluice_call_options o = {.patient = true};
+    for (unsigned attempt = 1;; attempt++) {
+        int status = cli_request(c, FRAME_STORE_DESCRIBE, &m.base, &o, reply);
+        if (status != CLI_DONE || attempt == DESCRIBE_ATTEMPTS ||
+            find_missing_node(*reply) == NULL) {
+            return status;
+        }
+        cli_free(*reply);
+        *reply = NULL;
+        cli_sleep(c, DESCRIBE_PAUSE_MS);
+    }
+}
+
 int restore_losses_collect(struct restore_losses *l, struct cli *c,
                            const Sluice__StoreRestoreReply *r, const char *stream, bool finished)
 {
     for (size_t i = 0; i < r->n_damage; i++) {
         add_damage(l, r->damage[i]);
     }
-    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
-    m.stream = (char *)(uintptr_t)stream;
-    const struct sluice_call_options o = {.patient = true};
-    int status =
-        finished ? cli_request(c, FRAME_STORE_DESCRIBE, &m.base, &o, &l->description) : CLI_DONE;
-    if (status != CLI_DONE) {
+    if (!finished) {
+        return CLI_DONE;
+    }
+    if (request_description(c, stream, &l->description) != CLI_DONE) {
         cli_error("the restore is complete, but whether it has lost records is unknown: see "
                   "'sluice store describe'");
         return CLI_UNKNOWN;
     }
-    l->known = finished;
-    for (size_t i = 0; finished && i < l->description->n_nodes; i++) {
+    for (size_t i = 0; i < l->description->n_nodes; i++) {
         const Sluice__StoreNode *node = l->description->nodes[i];
         for (size_t k = 0; k < node->n_damage; k++) {
             Sluice__StoreDamage *d = node->damage[k];
-            if (strstr(d->problem, FOUND_BY_RESTORE) != NULL ||
+            if (strstr(d->problem, RESTORE_FOUND_DAMAGE) != NULL ||
                 (d->stream[0] == '\0' && d->object[0] == '\0')) { /* the list is cut short */
                 add_damage(l, d);
             }
         }
     }
-    return CLI_DONE;
+    const Sluice__StoreNode *missing = find_missing_node(l->description);
+    l->known = missing == NULL;
+    if (missing != NULL) {
+        cli_error("the restore is complete, but its losses are unknown because node %" PRIu32
+                  " does not reply: see 'sluice store describe' when it is back",
+                  missing->id);
+    }
+    return l->known ? CLI_DONE : CLI_UNKNOWN;
 }
 
 void restore_losses_deinit(struct restore_losses *l)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/message.h"
+#include "proto/restore_report.h"
 #include "proto/unpack.h"
 #include "server/state/map_compaction.h"
 #include "server/tiering/control/store_damage_report.h"
@@ -16,9 +17,12 @@
 enum { STATUS_TIMEOUT_MS = 700 };
 enum { POINTS_TIMEOUT_MS = CALL_TIMEOUT_MS - 1000 };
 
+#define NO_REPLY "no reply, so the shards that it leads are not counted"
+
 struct store_node_status {
     struct store_description *description;
     Sluice__StoreNode info;
+    bool replied;
     char error[ERR_MAX];
     struct damage_report damage;
 };
@@ -251,6 +255,46 @@ static void list_damage(struct store_description *d, const Sluice__StoreDescribe
     status->info.n_damage = status->damage.n;
 }
 
+/* Returns NULL if the node has replied, or was not asked. */
+static struct store_node_status *find_silent_node(struct store_description *d, uint32_t id)
+{
+    for (unsigned i = 0; i < d->n_nodes; i++) {
+        if (d->nodes[i].info.id == id && !d->nodes[i].replied) {
+            return &d->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+/* A majority has committed a shard's losses. Below level 15 only one replica has them. */
+static void mark_unknown_losses(struct store_description *d, const struct map_shard *shard)
+{
+    struct store_node_status *silent[REPLICAS_MAX];
+    unsigned n = 0;
+    for (unsigned i = 0; i < shard->n_replicas; i++) {
+        silent[n] = find_silent_node(d, shard->replicas[i].node);
+        n += silent[n] != NULL;
+    }
+    bool known = d->map->level >= FEATURE_LEVEL_POINTS && n <= shard->n_replicas / 2;
+    for (unsigned i = 0; !known && i < n; i++) {
+        err_set(silent[i]->error, NO_REPLY ", and " RESTORE_LOSSES_UNKNOWN);
+    }
+}
+
+static void check_restored_shards(struct store_description *d, const Sluice__StoreDescribe *m)
+{
+    for (unsigned i = 0; i < d->map->n_streams; i++) {
+        const struct map_stream *s = &d->map->streams[i];
+        const struct map_stream *topic = map_copy_source(d->map, s->account, s->name);
+        bool requested = m->stream[0] == '\0' || is_listed(d->call, m, topic != NULL ? topic : s);
+        for (unsigned k = 0; requested && k < s->n_shards; k++) {
+            if (s->shards[k].origin.section.len > 0) {
+                mark_unknown_losses(d, &s->shards[k]);
+            }
+        }
+    }
+}
+
 static void send_description(struct store_description *d)
 {
     struct call *call = d->call;
@@ -268,6 +312,7 @@ static void send_description(struct store_description *d)
     backup.more_points = d->more_points;
     const Sluice__StoreConfig *config = call->c->store->config.m;
     reply.nodes = nodes;
+    check_restored_shards(d, m);
     for (; reply.n_nodes < d->n_nodes; reply.n_nodes++) {
         Sluice__StoreNode *n = &d->nodes[reply.n_nodes].info;
         n->short_of_space = store_config_is_short_of_space(config, n->id);
@@ -361,9 +406,8 @@ static void add_status(void *arg, const Sluice__StoreProbeReply *status)
 {
     struct store_node_status *node = arg;
     struct store_description *d = node->description;
-    err_set(node->error, "%s",
-            status != NULL ? status->error
-                           : "no reply, so the shards that it leads are not counted");
+    node->replied = status != NULL;
+    err_set(node->error, "%s", status != NULL ? status->error : NO_REPLY);
     for (size_t i = 0; status != NULL && i < status->n_streams; i++) {
         const Sluice__StoreStream *from = status->streams[i];
         const struct map_stream *s =
