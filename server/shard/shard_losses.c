@@ -80,6 +80,11 @@ const struct shard_loss *shard_losses_find(const struct shard_losses *list, uint
     return NULL;
 }
 
+bool shard_loss_is_repaired(const struct shard_loss *loss)
+{
+    return loss->outcome == LOSS_REPAIRED || loss->outcome == LOSS_OLDER_TRIM;
+}
+
 const char *shard_loss_problem(const struct shard_loss *loss)
 {
     if (loss->object[0] == '\0') {
@@ -92,6 +97,10 @@ const char *shard_loss_problem(const struct shard_loss *loss)
     if (loss->outcome == LOSS_NO_STATE) {
         return loss->missing ? "missing at the restore; the shard's metadata is lost"
                              : "damaged at the restore; the shard's metadata is lost";
+    }
+    if (loss->outcome == LOSS_OLDER_TRIM) {
+        return loss->missing ? "missing at the restore; trimmed records can have returned"
+                             : "damaged at the restore; trimmed records can have returned";
     }
     return loss->missing ? "missing at the restore" : "damaged at the restore";
 }
@@ -122,12 +131,12 @@ struct shard_losses *shard_losses_decode(struct cursor *c)
     l->n = n;
     for (struct shard_loss *loss = l->v; loss < l->v + n; loss++) {
         uint8_t outcome = cursor_u8(c);
-        loss->outcome = (enum loss_outcome)min_u64(outcome, LOSS_NO_STATE);
+        loss->outcome = (enum loss_outcome)min_u64(outcome, LOSS_OLDER_TRIM);
         loss->missing = cursor_bool(c);
         loss->from = cursor_u64(c);
         loss->to = cursor_u64(c);
         cursor_text(c, loss->object, sizeof loss->object);
-        c->bad |= outcome > LOSS_NO_STATE || loss->from > loss->to;
+        c->bad |= outcome > LOSS_OLDER_TRIM || loss->from > loss->to;
     }
     if (c->bad) {
         free(l);

@@ -24,7 +24,8 @@ enum loss_outcome {
     LOSS_ABSENT,      /* the manifest has no usable object for the records */
     LOSS_FILLED,      /* placeholders stand for the records */
     LOSS_OLDER_STATE, /* the shard's items or fences are those of an earlier round */
-    LOSS_NO_STATE     /* the store has no state of the shard from any round */
+    LOSS_NO_STATE,    /* the store has no state of the shard from any round of its history */
+    LOSS_OLDER_TRIM   /* no record is lost, but the first offset may be an earlier one */
 };
 
 struct shard_loss {
@@ -47,6 +48,8 @@ struct shard_losses {
 void shard_losses_add(struct shard_losses **list, const struct shard_loss *loss);
 /* Returns the loss that contains the offset, or NULL. */
 const struct shard_loss *shard_losses_find(const struct shard_losses *list, uint64_t offset);
+/* Returns true if the restore has all that the object held. */
+bool shard_loss_is_repaired(const struct shard_loss *loss);
 /* Returns a static description. */
 const char *shard_loss_problem(const struct shard_loss *loss);
 

@@ -36,8 +36,9 @@ void store_damage_print(Sluice__StoreDamage **damage, size_t n, FILE *to)
     for (size_t i = 0; i < n; i++) {
         Sluice__StoreDamage *d = damage[i];
         bool has_records = d->from_offset < d->to_offset;
+        bool has_object = d->object[0] != '\0';
         cli_table_cell(&t, "%s", d->stream[0] != '\0' ? sanitize(d->stream) : "-");
-        if (d->stream[0] != '\0' || has_records) {
+        if ((d->stream[0] != '\0' && has_object) || has_records) {
             cli_table_cell(&t, "%" PRIu32, d->shard);
         } else {
             cli_table_cell(&t, "-");
@@ -47,7 +48,8 @@ void store_damage_print(Sluice__StoreDamage **damage, size_t n, FILE *to)
         } else {
             cli_table_cell(&t, "-");
         }
-        cli_table_cell(&t, "%s%s", sanitize(d->problem), d->repaired ? ", repaired" : "");
+        cli_table_cell(&t, "%s%s", sanitize(d->problem),
+                       d->repaired && has_object ? ", repaired" : "");
         cli_table_cell(&t, "%s", sanitize(d->object));
     }
     cli_table_print(&t, to);

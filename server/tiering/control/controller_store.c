@@ -9,6 +9,7 @@
 #include "proto/message.h"
 #include "server/keys/keys.h"
 #include "server/tiering/control/store_guard_impl.h"
+#include "server/tiering/control/store_rounds.h"
 #include "server/tiering/control/store_watch.h"
 #include "server/tiering/store/store_role.h"
 #include "server/tiering/verify/store_verify.h"
@@ -60,12 +61,10 @@ const Sluice__StoreConfig *store_control_config(struct controller *c)
     return s->config.m;
 }
 
-uint8_t *store_control_make_entry(struct controller *c, const char *name, const void *body,
-                                  struct controller_entry *e)
+static void fill_entry(struct controller *c, const char *name, const uint8_t *bytes, size_t n,
+                       struct controller_entry *e)
 {
     const struct access_object *old = store_find_object(controller_fresh_map(c), name);
-    size_t n;
-    uint8_t *bytes = message_pack(body, &n);
     *e = (struct controller_entry){.kind = CONTROLLER_JOB,
                                    .access = {.type = ACCESS_STORE,
                                               .account = STORE_ACCOUNT,
@@ -75,6 +74,14 @@ uint8_t *store_control_make_entry(struct controller *c, const char *name, const 
     snprintf(e->access.name, sizeof e->access.name, "%s", name);
     /* Jobs and connections share the limit, and may have reached it. */
     e->reserve = reserve_at_level(c->map->level);
+}
+
+uint8_t *store_control_make_entry(struct controller *c, const char *name, const void *body,
+                                  struct controller_entry *e)
+{
+    size_t n;
+    uint8_t *bytes = message_pack(body, &n);
+    fill_entry(c, name, bytes, n, e);
     return bytes;
 }
 
@@ -85,10 +92,25 @@ static void ignore_result(void *arg, int code, const struct controller_result *r
     (void)r;
 }
 
+static bool may_propose(struct controller *c)
+{
+    return c->store->setup == NULL && !controller_proposing(c, CONTROLLER_JOB);
+}
+
+void store_control_propose_bytes(struct controller *c, const char *name, const uint8_t *body,
+                                 size_t n)
+{
+    if (may_propose(c)) {
+        struct controller_entry e;
+        fill_entry(c, name, body, n, &e);
+        controller_propose(c, &e, ignore_result, c);
+    }
+}
+
 bool store_control_propose(struct controller *c, const char *name, const void *body,
                            propose_done done)
 {
-    if (c->store->setup != NULL || controller_proposing(c, CONTROLLER_JOB)) {
+    if (!may_propose(c)) {
         return false;
     }
     struct controller_entry e;

@@ -18,6 +18,7 @@
 #include "server/lane/lane.h"
 #include "server/state/freed_names.h"
 #include "server/state/restore_image.h"
+#include "server/tiering/store/rewind_list.h"
 #include "server/tiering/store/store_role.h"
 
 enum { REPLY_ROWS_MAX = 10000 };
@@ -226,6 +227,19 @@ static int replace_store(struct controller *c, const struct adoption *a,
                                                    STORE_TOMBSTONES_NAME, NULL, 0);
 }
 
+/* Continues the newest backup's list, because the points of abandoned histories stay usable. */
+static int add_rewind(const struct adoption *a)
+{
+    struct cluster_map *newest = controller_machine_map(a->newest);
+    struct out_buffer list = {0};
+    rewind_list_add(&list, newest, NULL, a->name.round + 1);
+    int code = restore_image_put(a->machine, ACCESS_STORE, STORE_ACCOUNT, REWIND_LIST_NAME,
+                                 list.data, list.len);
+    out_free(&list);
+    cluster_map_unref(newest);
+    return code;
+}
+
 /* ---- the reply ---- */
 
 static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *rows,
@@ -357,6 +371,17 @@ static void report_omitted(struct controller *c, const struct controller_machine
     cluster_map_unref(map);
 }
 
+static void log_damage(struct controller *c, const Sluice__StoreDamage *d)
+{
+    if (d->object[0] != '\0') {
+        log_warn(c->o.log, "the restore passes over an object", "object=%s reason=\"%s\"",
+                 d->object, d->problem);
+    } else {
+        log_warn(c->o.log, "the restore does not keep a stream's content",
+                 "stream=%s account=%s reason=\"%s\"", d->stream, d->account, d->problem);
+    }
+}
+
 static void propose_image(struct call *call, const struct controller_machine *image, uint32_t owner,
                           uint64_t recovery_ms, const struct backup_table *omitted,
                           const Sluice__StoreRestoreReply *details)
@@ -384,8 +409,7 @@ static void propose_image(struct call *call, const struct controller_machine *im
     } else {
         report_omitted(call->c, image, omitted, e.request_id);
         for (size_t i = 0; details != NULL && i < details->n_damage; i++) {
-            log_warn(call->c->o.log, "the restore passes over an object", "object=%s reason=\"%s\"",
-                     details->damage[i]->object, details->damage[i]->problem);
+            log_damage(call->c, details->damage[i]);
         }
         sluice__store_restore_reply__free_unpacked(call->c->store->details, NULL);
         call->c->store->details = details != NULL ? message_clone(&details->base) : NULL;
@@ -408,14 +432,30 @@ static int adapt_cluster(const struct call *call, const struct adoption *a, uint
     code = code != SLUICE_E_OK ? code : keep_caller(call, a, old, ring);
     code = code != SLUICE_E_OK || a->resume_jobs ? code : pause_jobs(a->machine, old->jobs);
     code = code != SLUICE_E_OK ? code : replace_store(c, a, old, ring, number);
+    code = code != SLUICE_E_OK || a->newest == NULL ? code : add_rewind(a);
     restore_image_pass_versions(a->machine, a->config->owner);
     keyring_unref(ring);
     cluster_map_unref(old);
     return code;
 }
 
+/* Call it before the shards get their new origins. */
+static void list_damage(struct controller *c, const struct adoption *a, struct damage_report *out)
+{
+    for (size_t i = 0; i < a->details->n_damage; i++) {
+        damage_report_add(out, a->details->damage[i]);
+    }
+    struct cluster_map *map = controller_machine_map(a->machine);
+    damage_report_add_unfinished(out, map, &a->catalog.table);
+    cluster_map_unref(map);
+    if (store_control_config(c) == NULL) { /* otherwise it is a dry run in a cluster in use */
+        damage_report_add_discarded(out, c->map);
+    }
+}
+
 void store_adopt_cluster(struct call *call, const struct adoption *a)
 {
+    struct damage_report damage = {0};
     struct backup_table omitted = {0};
     struct restore_options plan = {.table = &a->catalog.table,
                                    .omitted = &omitted,
@@ -424,7 +464,10 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
                                    .whole = true};
     controller_fresh_map(call->c);
     int code = adapt_cluster(call, a, &plan.number);
-    code = code != SLUICE_E_OK ? code : prepare_shards(call->c, a->machine, plan);
+    if (code == SLUICE_E_OK) {
+        list_damage(call->c, a, &damage);
+        code = prepare_shards(call->c, a->machine, plan);
+    }
     char err[ERR_MAX];
     if (code == SLUICE_E_NOT_SUPPORTED &&
         controller_level_withheld(call->c, controller_machine_level(a->machine), err, sizeof err)) {
@@ -433,10 +476,14 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
         err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
         call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
     } else {
+        Sluice__StoreRestoreReply details = *a->details;
+        details.damage = damage.v;
+        details.n_damage = damage.n;
         config_prepare_image(call->c, a->machine);
         propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted,
-                      a->details);
+                      &details);
     }
+    damage_report_deinit(&damage);
     backup_table_deinit(&omitted);
 }
 

@@ -26,18 +26,6 @@ int store_copy_check(struct controller *c, const Sluice__StoreRestore *m, char e
     return SLUICE_E_OK;
 }
 
-int store_copy_check_source(const struct map_stream *s, const struct backup_table *table,
-                            char err[ERR_MAX])
-{
-    for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {
-        if (m->origin.is_copy && backup_table_find(table, s->id, m->shard) == NULL) {
-            return err_code(SLUICE_E_REFUSED, err,
-                            "stream %s was an unfinished copy at the restore point", s->name);
-        }
-    }
-    return SLUICE_E_OK;
-}
-
 bool store_copy_is_pending(struct controller *c, const struct map_stream *s)
 {
     for (const struct map_shard *m = s->shards; m < s->shards + s->n_shards; m++) {

@@ -407,7 +407,10 @@ static void on_backup_read(struct backup_reader *r, int code, const char *error)
     struct backup_state_name committed = {0};
     const char *name = get_committed(c, &committed);
     bool usable = code == SLUICE_E_OK && r->point.name.owner == committed.owner;
-    if (!usable || r->point.name.round != committed.round) {
+    bool is_point = name == store_backup_status(c)->point;
+    bool found_state = r->point.name.attempt >> 63 != 0; /* backup_state.h */
+    bool is_lost = !usable || r->point.name.round != committed.round || (is_point && found_state);
+    if (is_lost) {
         const char *reason = r->n_skipped > 0 ? r->skipped[0].reason : "the object is missing";
         if (r->unavailable || ++x->load_failures < LOAD_ATTEMPTS) {
             fail_request(c, "read", name, r->unavailable ? error : reason);
@@ -422,6 +425,9 @@ static void on_backup_read(struct backup_reader *r, int code, const char *error)
         r->catalog = (struct backup_catalog){0};
         x->catalog_map = controller_machine_map(r->machine);
         x->next_group = x->catalog_map->next_group;
+    }
+    if (is_lost && is_point) {
+        store_window_hold_all(c);
     }
     x->loaded = true;
     x->has_state = usable;

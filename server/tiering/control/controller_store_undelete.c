@@ -13,7 +13,10 @@
 #include "server/state/restore_image.h"
 #include "server/tiering/control/store_copy.h"
 #include "server/tiering/control/store_guard_impl.h"
+#include "server/tiering/control/store_rounds.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/rewind_list.h"
+#include "server/tiering/store/unfinished_copy.h"
 #include "server/tiering/verify/store_verify.h"
 
 enum { FORCED_WAIT_MS = 3000, REPLACE_ROUNDS = 5 };
@@ -26,6 +29,7 @@ struct stream_restore {
     struct point_read read;
     struct cluster_map *point_map;
     struct stream_check *check; /* of a point that is to replace the live stream, or NULL */
+    uint64_t first_round;       /* of the history that a restore to a point begins; 0: none yet */
     uint64_t number;            /* proposed for this restore; 0: none yet */
     bool has_number;            /* it is committed */
     bool is_backed_up;          /* a restore point has it, or the client does without */
@@ -124,6 +128,18 @@ static bool has_requested_id(const Sluice__StoreRestore *m, const struct map_str
     return m->stream_id[0] == '\0' || strcmp(id, m->stream_id) == 0;
 }
 
+/* `compacted` is the stream's compacted copy, or NULL. */
+static int check_copy_finished(const struct map_stream *s, const struct map_stream *compacted,
+                               const struct backup_table *table, char err[ERR_MAX])
+{
+    if (unfinished_copy_is(s, table) ||
+        (compacted != NULL && unfinished_copy_is(compacted, table))) {
+        return err_code(SLUICE_E_REFUSED, err,
+                        "stream %s was an unfinished copy at the restore point", s->name);
+    }
+    return SLUICE_E_OK;
+}
+
 static int find_deleted(struct stream_restore *x, struct stream_source *out, char err[ERR_MAX])
 {
     struct controller *c = x->c;
@@ -161,7 +177,7 @@ static int find_deleted(struct stream_restore *x, struct stream_source *out, cha
     out->table = &rounds->catalog.table;
     out->time_ms = found->deleted_ms;
     principals_retire_since(out->stream, found->deleted_ms, c->map);
-    return SLUICE_E_OK;
+    return check_copy_finished(found->stream, compacted, out->table, err);
 }
 
 /* The client deletes the live stream next, so the point must not fail after that. */
@@ -217,14 +233,17 @@ static int take_from_point(struct stream_restore *x, const struct cluster_map *m
         return err_code(SLUICE_E_NOT_FOUND, err, "the restore point of %s has just expired", time);
     }
     bool is_live = cluster_map_stream(c->map, m->account, m->stream) != NULL;
-    int code = is_live && m->as_name[0] == '\0' ? check_replacement(x, s, err) : SLUICE_E_OK;
+    const struct map_stream *compacted = map_stream_copy(map, s);
+    int code = check_copy_finished(s, compacted, &r->catalog.table, err);
+    if (code == SLUICE_E_OK && is_live && m->as_name[0] == '\0') {
+        code = check_replacement(x, s, err);
+    }
     if (code != SLUICE_E_OK) {
         return code;
     }
     if (!is_live && m->as_name[0] == '\0' && map_stream_copy(c->map, s) != NULL) {
         return SLUICE_E_NOT_READY; /* the compacted copy is about to be deleted, too */
     }
-    const struct map_stream *compacted = map_stream_copy(map, s);
     out->stream = machine_stream_copy(s);
     out->compacted = compacted != NULL ? machine_stream_copy(compacted) : NULL;
     out->table = &r->catalog.table;
@@ -271,7 +290,7 @@ static int find_source_of_copy(struct stream_restore *x, struct stream_source *o
         x->last_details.point = &x->last_point;
         out->details = &x->last_details;
     }
-    return code != SLUICE_E_OK ? code : store_copy_check_source(out->stream, out->table, err);
+    return code;
 }
 
 static int find_source(struct stream_restore *x, struct stream_source *out, char err[ERR_MAX])
@@ -290,6 +309,29 @@ static void free_source(struct stream_source *source)
     if (source->compacted != NULL) {
         machine_stream_free(source->compacted);
     }
+}
+
+/* ---- the restore's history ---- */
+
+/* Returns true once the list of rewinds has this restore. */
+static bool commit_rewind(struct stream_restore *x, const struct stream_source *source)
+{
+    struct controller *c = x->c;
+    const struct cluster_map *map = controller_fresh_map(c);
+    if (x->first_round == 0) { /* the next round, or a later one, backs up the restore's number */
+        x->first_round = store_backup_status(c)->round + 2;
+    }
+    if (rewind_list_find(map, source->stream->id, UINT64_MAX) >= x->first_round) {
+        return true;
+    }
+    struct out_buffer list = {0};
+    rewind_list_add(&list, map, source->stream->id, x->first_round);
+    if (source->compacted != NULL) {
+        rewind_list_add(&list, map, source->compacted->id, x->first_round);
+    }
+    store_control_propose_bytes(c, REWIND_LIST_NAME, list.data, list.len);
+    out_free(&list);
+    return false;
 }
 
 /* ---- the restore's number ---- */
@@ -379,7 +421,9 @@ static void advance(struct stream_restore *x)
         x->m->as_name[0] == '\0') {
         source.number = choose_number(c, source.stream);
         if (!x->m->dry_run) {
-            propose_number(x, source.number);
+            if (x->m->at_ms == 0 || commit_rewind(x, &source)) {
+                propose_number(x, source.number);
+            }
             code = SLUICE_E_NOT_READY;
         }
     }

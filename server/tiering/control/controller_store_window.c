@@ -37,6 +37,9 @@ bool store_window_has_expired(struct controller *c, const struct backup_point *p
 
 /* ---- holds ---- */
 
+/* A hold with this id is for the extents of all streams, and for all tails. */
+static const uint8_t ALL_STREAMS[16];
+
 static void renew_hold(struct backup_catalog *catalog, const uint8_t stream_id[16], uint64_t round,
                        uint64_t now)
 {
@@ -52,10 +55,16 @@ static void renew_hold(struct backup_catalog *catalog, const uint8_t stream_id[1
     backup_catalog_add_hold(catalog, &hold);
 }
 
+void store_window_hold_all(struct controller *c)
+{
+    renew_hold(&c->store->rounds.catalog, ALL_STREAMS, 0, store_round_time(c));
+}
+
 static bool is_held(const struct backup_catalog *catalog, const uint8_t stream_id[16])
 {
     for (size_t i = 0; i < catalog->n_holds; i++) {
-        if (memcmp(catalog->holds[i].stream_id, stream_id, 16) == 0) {
+        const uint8_t *held = catalog->holds[i].stream_id;
+        if (memcmp(held, stream_id, 16) == 0 || memcmp(held, ALL_STREAMS, 16) == 0) {
             return true;
         }
     }
@@ -235,7 +244,7 @@ bool store_window_needs_tails(struct controller *c, uint64_t round)
             return true;
         }
     }
-    return refers_to_round(&c->store->window.table, round) ||
+    return is_held(catalog, ALL_STREAMS) || refers_to_round(&c->store->window.table, round) ||
            refers_to_round(&catalog->table, round);
 }
 

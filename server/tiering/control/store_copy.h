@@ -6,9 +6,6 @@
 
 /* Returns 0 if the copy that `m` requests can be made now, or else an error and its message. */
 int store_copy_check(struct controller *c, const Sluice__StoreRestore *m, char err[ERR_MAX]);
-/* Returns 0 unless the stream in the backup is an unfinished copy itself. */
-int store_copy_check_source(const struct map_stream *s, const struct backup_table *table,
-                            char err[ERR_MAX]);
 /* Authorizes the caller to read the stream of a prepared image, and turns the image into that of
  * its copy (restore_copy.h). Returns 0, or an error and its message. */
 int store_copy_adapt(struct call *call, const Sluice__StoreRestore *m,

@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/internal_stream.h"
+#include "server/state/restore_image.h"
 #include "server/tiering/store/backup_reader.h"
+#include "server/tiering/store/unfinished_copy.h"
 
 enum { REPORT_MAX = 5000 };
 
@@ -98,6 +101,38 @@ void damage_report_add_skipped(struct damage_report *r, const struct backup_read
                 m.repaired ? "" : "; an earlier restore point is used");
         m.problem = problem;
         damage_report_add(r, &m);
+    }
+}
+
+static void add_stream(struct damage_report *r, const struct map_stream *s, const char *problem,
+                       bool repaired)
+{
+    Sluice__StoreDamage m = SLUICE__STORE_DAMAGE__INIT;
+    m.problem = (char *)(uintptr_t)problem;
+    m.stream = (char *)(uintptr_t)s->name;
+    m.account = (char *)(uintptr_t)s->account;
+    m.repaired = repaired;
+    damage_report_add(r, &m);
+}
+
+void damage_report_add_unfinished(struct damage_report *r, const struct cluster_map *map,
+                                  const struct backup_table *table)
+{
+    unsigned position = 0;
+    for (const struct map_stream *s; (s = unfinished_copy_next(map, table, &position)) != NULL;) {
+        add_stream(r, s, UNFINISHED_COPY_PROBLEM, false);
+    }
+}
+
+void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map)
+{
+    for (const struct map_stream *s = map->streams; s < map->streams + map->n_streams; s++) {
+        if (restore_discards_stream(s, map->level)) {
+            char title[STREAM_TITLE_MAX], problem[ERR_MAX];
+            err_set(problem, "the new cluster's %s is discarded, with its positions",
+                    stream_title(s->name, title));
+            add_stream(r, s, problem, true);
+        }
     }
 }
 

@@ -7,6 +7,7 @@
 #include "sluice.pb-c.h"
 
 struct backup_reader;
+struct backup_table;
 
 /* A zeroed report is empty. It owns its messages. */
 struct damage_report {
@@ -23,6 +24,12 @@ void damage_report_add_list(struct damage_report *r, const struct damage_list *l
 void damage_report_add(struct damage_report *r, const Sluice__StoreDamage *m);
 /* Adds the states and restore points that the reader has passed over. */
 void damage_report_add_skipped(struct damage_report *r, const struct backup_reader *reader);
+/* Adds the copies that a point with this map and table has only in part. */
+void damage_report_add_unfinished(struct damage_report *r, const struct cluster_map *map,
+                                  const struct backup_table *table);
+/* Adds the streams of a new cluster that its restore discards. They count as repaired, because the
+ * backup loses nothing. */
+void damage_report_add_discarded(struct damage_report *r, const struct cluster_map *map);
 /* Sorts by stream, shard and offset, and removes what several replicas have reported. */
 void damage_report_sort(struct damage_report *r);
 /* Removes the messages that `other` has. Both are sorted. */

@@ -18,4 +18,12 @@ bool store_round_reached(struct controller *c, uint64_t ticket, struct backup_po
 /* Has the next round write both copies of the state again. */
 void store_rounds_rewrite_states(struct controller *c);
 
+/* controller_store.c: like store_control_propose(), for a body that is no message. The caller finds
+ * the outcome in the map. */
+void store_control_propose_bytes(struct controller *c, const char *name, const uint8_t *body,
+                                 size_t n);
+/* controller_store_window.c: keeps all objects until the present points have expired. It replaces
+ * the holds of a lost point. */
+void store_window_hold_all(struct controller *c);
+
 #endif

@@ -9,6 +9,7 @@
 #include "server/tiering/shard/restore_source_impl.h"
 #include "server/tiering/shard/tier_impl.h"
 #include "server/tiering/store/backup_state.h"
+#include "server/tiering/store/rewind_list.h"
 
 /* The replicas hold consecutive records. To recover those of a lost extent from tails, all later
  * ones are therefore copied too, but no more than this. */
@@ -130,6 +131,14 @@ static bool open_section(struct restore_source *x, const struct object_request *
     return opened;
 }
 
+/* Returns the round at which the history of the shard's section began, or 0 if it is the first. */
+static uint64_t find_history_start(const struct restore_source *x)
+{
+    const struct cluster_map *map = x->shard->lane->map;
+    return max_u64(rewind_list_find(map, NULL, x->origin.section.round),
+                   rewind_list_find(map, x->request.shard.stream_id, x->origin.section.round));
+}
+
 /* The steps below return false if they have to wait. */
 static bool read_section(struct restore_source *x)
 {
@@ -147,6 +156,9 @@ static bool read_section(struct restore_source *x)
         lost.missing = r->status != 0;
         restore_add_suspect(x, &lost);
         x->query.wants_section = true;
+        /* The abandoned history can have left an attempt at the first round of this one. */
+        uint64_t start = find_history_start(x);
+        x->query.section_from = start + (start == place->round);
         tail_query_want(&x->query, 0, x->origin.end);
         restore_search_start(x, (struct offset_range){0, place->round + 1});
         x->phase = SEARCHING_SECTION;
@@ -188,6 +200,10 @@ static bool take_earlier_section(struct restore_source *x)
         note.outcome = x->has_items || may_lack_fences(x) ? LOSS_OLDER_STATE : LOSS_REPAIRED;
     }
     shard_losses_add(&x->state.losses, &note);
+    if (x->origin.end > 0 && x->state.first != x->origin.end) {
+        note.outcome = LOSS_OLDER_TRIM; /* only the lost section had the last trim */
+        shard_losses_add(&x->state.losses, &note);
+    }
     if (x->has_items && x->state.items == NULL) {
         x->state.items = items_new(); /* so that its versions jump */
     }
@@ -367,6 +383,13 @@ static bool follows_other_restore(const struct cluster_map *map, const struct ma
     return map->restored_owner > 0 || (topic != NULL && restore_number_of_stream(topic) > 1);
 }
 
+/* A copy, or the restore of the cluster, does not show this in the stream's offsets. */
+static bool follows_stream_rewind(const struct restore_source *x)
+{
+    return (x->origin.is_copy || x->origin.with_cluster) &&
+           rewind_list_find(x->shard->lane->map, x->request.shard.stream_id, UINT64_MAX) != 0;
+}
+
 struct restore_source *restore_source_open(struct shard *s, const struct map_shard *m,
                                            const struct restore_request *request)
 {
@@ -381,7 +404,8 @@ struct restore_source *restore_source_open(struct shard *s, const struct map_sha
     x->has_items = map_stream_has_items(stream);
     const struct internal_kind *kind = internal_stream_find(stream->name, NULL);
     x->rewinds = kind != NULL && !kind->has_items && kind->restore == INTERNAL_RESTORE_SAME_SHARDS;
-    x->own_objects = x->rewinds && follows_other_restore(s->lane->map, m);
+    x->own_objects =
+        x->rewinds && (follows_other_restore(s->lane->map, m) || follows_stream_rewind(x));
     x->may_have_expired =
         map_stream_hidden(stream) || m->origin.is_copy ||
         stream->created_ms +
@@ -453,10 +477,10 @@ void restore_source_report(const struct restore_source *x, const struct map_shar
     for (uint32_t i = 0; losses != NULL && i < losses->n; i++) {
         const struct shard_loss *loss = &losses->v[i];
         l->metrics.restore_lost_records_total += loss->to - loss->from;
-        if (loss->outcome == LOSS_REPAIRED) {
+        if (shard_loss_is_repaired(loss)) {
             log_warn(&l->log, "the restore has replaced an object by others",
-                     "object=%s stream=%s account=%s shard=%" PRIu32, loss->object, m->stream->name,
-                     m->stream->account, m->shard);
+                     "object=%s stream=%s account=%s shard=%" PRIu32 " reason=\"%s\"", loss->object,
+                     m->stream->name, m->stream->account, m->shard, shard_loss_problem(loss));
         } else {
             log_error(&l->log, "the restore has lost data",
                       "object=%s stream=%s account=%s shard=%" PRIu32 " from=%" PRIu64

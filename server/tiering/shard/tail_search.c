@@ -150,7 +150,7 @@ static void visit_tail(struct tail_query *q, const struct tail_search *x, const 
 {
     size_t at = x->current;
     take_runs(q, x);
-    if (q->wants_section && !q->ascending) {
+    if (q->wants_section && !q->ascending && x->tails[at].round >= q->section_from) {
         take_section(q, x, data);
     }
     q->rounds += at == 0 || x->tails[at - 1].round != x->tails[at].round;

@@ -31,6 +31,7 @@ struct tail_query {
     struct offset_range earlier, later;
     bool wants_section; /* the newest one in `earlier` that has no record from `end` on */
     uint64_t end;
+    uint64_t section_from;              /* the sections of earlier rounds are ignored */
     void (*done)(struct tail_query *q); /* called later */
 
     /* The result. The caller may take over `state` and `chain`, and then clears `has_section`. */

@@ -26,7 +26,7 @@ static void add_restore_losses(const struct shard *s, struct damage_list **list)
                                    .problem = shard_loss_problem(loss),
                                    .from = loss->from,
                                    .to = loss->to,
-                                   .repaired = loss->outcome == LOSS_REPAIRED};
+                                   .repaired = shard_loss_is_repaired(loss)};
         memcpy(item.stream_id, s->state.identity.stream_id, sizeof item.stream_id);
         memcpy(item.object, loss->object, sizeof item.object);
         damage_list_add(list, &item);

@@ -7,6 +7,7 @@
 
 #include "proto/error.h"
 #include "server/tiering/store/store_config.h"
+#include "server/tiering/store/unfinished_copy.h"
 
 enum { STATE_ATTEMPTS = 3, STATE_COPIES = 2, MARKER_MAX = 4096 };
 
@@ -187,6 +188,15 @@ static void list_states(struct backup_walk *x)
 
 /* ---- the point ---- */
 
+static void note_unfinished_copies(struct backup_walk *x)
+{
+    unsigned position = 0;
+    const struct map_stream *s;
+    while ((s = unfinished_copy_next(x->map, &x->reader.catalog.table, &position)) != NULL) {
+        verify_report_add_note(x->o.report, s, UNFINISHED_COPY_PROBLEM);
+    }
+}
+
 /* The states are read after the point, so that they have all of its keys. */
 static void on_point_read(struct backup_reader *r, int code, const char *error)
 {
@@ -223,6 +233,7 @@ static void on_point_read(struct backup_reader *r, int code, const char *error)
         x->map = controller_machine_map(r->machine);
         report->point_ms = r->point.time_ms;
         report->objects++;
+        note_unfinished_copies(x);
     }
     list_states(x);
 }

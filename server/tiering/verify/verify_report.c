@@ -13,6 +13,7 @@
 void verify_report_deinit(struct verify_report *r)
 {
     free(r->damage);
+    free(r->notes);
     id_table_deinit(&r->tails);
     *r = (struct verify_report){0};
 }
@@ -62,6 +63,18 @@ void verify_report_add_name(struct verify_report *r, const char *name, const cha
     }
 }
 
+void verify_report_add_note(struct verify_report *r, const struct map_stream *stream,
+                            const char *problem)
+{
+    if (r->n_notes < MESSAGE_DAMAGE_MAX) {
+        struct reported_damage note = {.object.problem = problem};
+        snprintf(note.stream, sizeof note.stream, "%s", stream->name);
+        snprintf(note.account, sizeof note.account, "%s", stream->account);
+        r->notes = xrealloc(r->notes, (r->n_notes + 1) * sizeof *r->notes);
+        r->notes[r->n_notes++] = note;
+    }
+}
+
 void verify_report_merge(struct verify_report *r, const struct verify_report *later)
 {
     struct verify_report old = *r;
@@ -84,6 +97,10 @@ void verify_report_merge(struct verify_report *r, const struct verify_report *la
     r->damaged = r->repaired + later->damaged;
     r->lost_records = later->lost_records;
     r->point_ms = later->point_ms;
+    r->notes = xrealloc(r->notes, (later->n_notes + 1) * sizeof *r->notes);
+    for (r->n_notes = 0; r->n_notes < later->n_notes; r->n_notes++) {
+        r->notes[r->n_notes] = later->notes[r->n_notes];
+    }
     free(old.damage);
 }
 
@@ -103,9 +120,9 @@ Sluice__StoreVerification *verify_report_describe(const struct verify_report *r,
     m.lost_records = r->lost_records;
     m.error = (char *)(uintptr_t)r->error;
     m.damage = list;
-    m.n_damage = min_u64(r->n_damage, MESSAGE_DAMAGE_MAX);
+    m.n_damage = min_u64(r->n_damage + r->n_notes, MESSAGE_DAMAGE_MAX);
     for (size_t i = 0; i < m.n_damage; i++) {
-        struct reported_damage *d = &r->damage[i];
+        struct reported_damage *d = i < r->n_damage ? &r->damage[i] : &r->notes[i - r->n_damage];
         Sluice__StoreDamage *row = list[i] = &rows[i];
         sluice__store_damage__init(row);
         row->object = d->object.name;

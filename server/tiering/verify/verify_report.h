@@ -30,9 +30,11 @@ struct verify_report {
     uint64_t damaged, repaired, lost_records;
     struct reported_damage *damage; /* a tail has one for each piece and section */
     size_t n_damage;
-    bool truncated;        /* the list lacks some */
-    struct id_table tails; /* the hashes of the damaged ones' names */
-    char error[ERR_MAX];   /* why the check could not finish */
+    bool truncated;                /* the list lacks some */
+    struct id_table tails;         /* the hashes of the damaged ones' names */
+    struct reported_damage *notes; /* listed after the damage, and neither counted nor repaired */
+    size_t n_notes;
+    char error[ERR_MAX]; /* why the check could not finish */
 };
 
 void verify_report_deinit(struct verify_report *r);
@@ -41,6 +43,9 @@ void verify_report_add(struct verify_report *r, const struct object_damage *d,
                        const struct map_stream *stream);
 /* The same for an object that has no records. */
 void verify_report_add_name(struct verify_report *r, const char *name, const char *problem);
+/* Lists a problem of a stream that no object causes. `problem` is static. */
+void verify_report_add_note(struct verify_report *r, const struct map_stream *stream,
+                            const char *problem);
 /* Updates the report with a later check of its damaged objects. */
 void verify_report_merge(struct verify_report *r, const struct verify_report *later);
 /* Returns a copy of `base` with the report's contents, the unrepaired objects first. */

@@ -56,6 +56,35 @@ static void a_snapshot_keeps_the_losses_unless_they_are_local(void **state)
     shard_state_deinit(&copy);
 }
 
+static void a_copy_saves_its_losses_and_keeps_restoring(void **state)
+{
+    (void)state;
+    struct shard_state leader, replica;
+    const struct shard_entry begin = {.kind = SHARD_ENTRY_RESTORING, .offset = 10};
+    shard_state_init(&leader);
+    shard_state_init(&replica);
+    shard_state_entry(&leader, &begin);
+    shard_state_entry(&replica, &begin);
+    add_loss(&leader.losses, "tails/a", LOSS_OLDER_TRIM, 0, 0);
+    add_loss(&leader.losses, "tails/b", LOSS_FILLED, 10, 20);
+    leader.losses->time_ms = 1000;
+    uint32_t len;
+    uint8_t *snapshot = shard_snapshot_encode(&leader, &len), entry[512];
+    shard_entry_restored(entry);
+    memcpy(entry + SHARD_ENTRY_HEADER, snapshot, len);
+    assert_golden("shard_copy_losses", entry, SHARD_ENTRY_HEADER + len);
+
+    struct shard_entry e;
+    assert_true(shard_entry_decode(&e, entry, SHARD_ENTRY_HEADER + len));
+    shard_state_entry(&replica, &e);
+    assert_true(replica.restoring && !replica.opened && replica.next == 10);
+    assert_true(replica.losses->n == 2 && replica.losses->v[0].outcome == LOSS_OLDER_TRIM);
+    assert_string_equal(shard_losses_find(replica.losses, 19)->object, "tails/b");
+    free(snapshot);
+    shard_state_deinit(&leader);
+    shard_state_deinit(&replica);
+}
+
 static void a_full_list_still_covers_every_lost_record(void **state)
 {
     (void)state;
@@ -139,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_keeps_the_losses_unless_they_are_local),
+        cmocka_unit_test(a_copy_saves_its_losses_and_keeps_restoring),
         cmocka_unit_test(a_full_list_still_covers_every_lost_record),
         cmocka_unit_test(a_placeholder_is_a_valid_batch),
         cmocka_unit_test(a_scan_takes_no_record_for_a_batch),

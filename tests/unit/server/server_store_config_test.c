@@ -11,6 +11,7 @@
 #include "proto/error.h"
 #include "server/state/controller_machine.h"
 #include "server/tiering/store/lane_store.h"
+#include "server/tiering/store/rewind_list.h"
 #include "server/tiering/store/store_claim.h"
 #include "server/tiering/store/store_config.h"
 #include "tests/unit/golden.h"
@@ -205,6 +206,39 @@ static void test_own_credentials_go_only_to_approved_addresses(void **state)
     assert_false(sends_own_credentials(m, approved[3]));
 }
 
+static void test_the_golden_rewinds(void **state)
+{
+    (void)state;
+    const uint8_t id[16] = {1, 2, 3};
+    uint8_t golden[64];
+    size_t n = golden_read("store_rewinds", golden, sizeof golden);
+    struct out_buffer list = {0};
+    rewind_list_add(&list, NULL, NULL, 10);
+    rewind_list_add(&list, NULL, id, 300);
+    assert_int_equal(list.len, n);
+    assert_memory_equal(list.data, golden, n);
+
+    struct access_entry e = {.type = ACCESS_STORE,
+                             .account = STORE_ACCOUNT,
+                             .name = REWIND_LIST_NAME,
+                             .body = golden,
+                             .n = (uint32_t)n};
+    int code = 0;
+    struct cluster_map map = {.jobs = access_state_apply(NULL, &e, 1, &code)};
+    assert_int_equal(rewind_list_find(&map, NULL, UINT64_MAX), 10);
+    assert_int_equal(rewind_list_find(&map, id, 300), 300);
+    assert_int_equal(rewind_list_find(&map, id, 299), 0);
+
+    out_free(&list);
+    for (unsigned i = 1; i < REWIND_LIST_MAX; i++) {
+        rewind_list_add(&list, &map, NULL, 300 + i);
+    }
+    assert_int_equal(list.len, 1 + REWIND_LIST_MAX * 24);
+    assert_memory_equal(list.data + 1, golden + 25, 24); /* only the oldest has gone */
+    out_free(&list);
+    access_state_unref(map.jobs);
+}
+
 static void test_the_golden_claim(void **state)
 {
     (void)state;
@@ -233,6 +267,7 @@ int main(void)
         cmocka_unit_test(test_the_configuration_needs_level_11),
         cmocka_unit_test(test_the_golden_configuration_survives_a_snapshot),
         cmocka_unit_test(test_the_golden_tombstones),
+        cmocka_unit_test(test_the_golden_rewinds),
         cmocka_unit_test(test_the_golden_claim),
         cmocka_unit_test(test_own_credentials_go_only_to_approved_addresses),
         cmocka_unit_test(test_each_claim_is_own_rival_or_ignored),

@@ -2,6 +2,10 @@
  * slow. */
 #include "server_restore_at_fixture.h"
 
+#include "proto/message.h"
+#include "server/tiering/store/store_config.h"
+#include "tests/unit/golden.h"
+
 enum { SLOW_MS = 6000 };
 
 static int create_topic(struct world *w, unsigned node, const char *name)
@@ -53,7 +57,10 @@ STORY(a_restore_replaces_the_groups_and_applications_of_running_clients)
     delete_stream(w);
     memcpy(w->stream_id, id, sizeof id);
     const Sluice__StoreRestore m = cluster_request(w, 0);
-    run_restore(w, &m);
+    const Sluice__StoreRestoreReply *r = run_restore(w, &m);
+    CHECK(r->n_damage == 3 && strcmp(r->damage[0]->stream, "@app") == 0 && r->damage[0]->repaired);
+    CHECK(strstr(r->damage[1]->problem, "consumer group slot") != NULL);
+    CHECK(strstr(r->damage[2]->problem, "application other") != NULL);
     CHECK(views_equal(view_all(w), before) && find_stream(w, "@other") == NULL);
     CHECK(memcmp(application_id(w), application, sizeof application) == 0);
     put_records(w, 1);
@@ -127,6 +134,19 @@ STORY(a_stream_is_restored_without_a_backup_of_its_number_only_by_force)
 
 /* ---- a replacement ---- */
 
+static void check_golden_name(struct world *w)
+{
+    uint8_t golden[64];
+    size_t len, n = golden_read("store_replaced_name", golden, sizeof golden);
+    const struct access_object *o = store_find_object(w->nodes[0].node->map, "replaced-0");
+    CHECK(o != NULL);
+    Sluice__StoreRestore *m = sluice__store_restore__unpack(NULL, o->n, o->body);
+    CHECK(m->at_ms > env_wall_ms(w->env));
+    m->at_ms = 1000000;
+    const uint8_t *body = message_pack(&m->base, &len);
+    CHECK(len == n && memcmp(body, golden, n) == 0);
+}
+
 STORY(a_new_leader_keeps_the_name_of_a_replaced_stream)
 {
     backup_open(w);
@@ -135,6 +155,7 @@ STORY(a_new_leader_keeps_the_name_of_a_replaced_stream)
     const struct view before = view_records(w);
     m.dry_run = true;
     run_restore(w, &m);
+    check_golden_name(w);
     delete_stream(w);
     restart(w, controller_leader(w), SIM_CRASH_POWER);
     run_ms(w, 5000);

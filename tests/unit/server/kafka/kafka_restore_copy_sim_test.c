@@ -245,7 +245,7 @@ STORY(a_slow_copy_delays_no_backup_and_is_cancelled_by_its_deletion)
     check_all_readable(w, 0, 0);
 }
 
-STORY(an_unfinished_copy_passes_verification_and_is_restored_as_absent)
+STORY(an_unfinished_copy_is_reported_by_verifications_and_restores)
 {
     backup_open(w);
     put_batches(w, 300, 20);
@@ -263,10 +263,14 @@ STORY(an_unfinished_copy_passes_verification_and_is_restored_as_absent)
     }
     const Sluice__StoreVerification *v = describe_store(w)->verification;
     CHECK(v->error[0] == '\0' && v->damaged == 0);
+    CHECK(v->n_damage == 1 && strcmp(v->damage[0]->stream, "c") == 0);
+    CHECK(strstr(v->damage[0]->problem, "unfinished copy") != NULL);
     CHECK(find_stream(w, "c")->status == STREAM_CREATING);
     lose_cluster(w);
     set_faults(NULL);
-    const Sluice__RestoredShard *row = restore_cluster(w)->ends[0];
+    const Sluice__StoreRestoreReply *r = restore_cluster(w);
+    CHECK(r->n_damage == 1 && strcmp(r->damage[0]->stream, "c") == 0 && !r->damage[0]->repaired);
+    const Sluice__RestoredShard *row = r->ends[0];
     CHECK(strcmp(row->stream, "c") == 0 && row->captured_ms == 0 && row->end_offset == 0);
     CHECK(tier.batches == 300);
     check_all_readable(w, 0, 0);
@@ -513,7 +517,7 @@ int main(void)
         cmocka_unit_test(a_copy_survives_changes_of_its_leader),
         cmocka_unit_test(a_copy_takes_puts_and_outlives_its_source_and_its_cluster),
         cmocka_unit_test(a_slow_copy_delays_no_backup_and_is_cancelled_by_its_deletion),
-        cmocka_unit_test(an_unfinished_copy_passes_verification_and_is_restored_as_absent),
+        cmocka_unit_test(an_unfinished_copy_is_reported_by_verifications_and_restores),
         cmocka_unit_test(a_copy_has_the_records_of_an_earlier_point),
         cmocka_unit_test(a_missing_extent_costs_the_copy_only_its_own_records),
         cmocka_unit_test(a_split_topic_keeps_its_shards_and_offsets),

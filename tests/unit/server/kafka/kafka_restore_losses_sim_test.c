@@ -229,6 +229,21 @@ STORY(a_log_group_gets_no_events_of_an_abandoned_history)
     check_second_batch_is_lost(w);
 }
 
+STORY(a_log_group_gets_no_section_of_an_abandoned_history)
+{
+    uint64_t at_ms = open_log_group(w);
+    put_events(w, 1, 2);
+    await_recovery_point(w);
+    const struct object_entry last = tier.objects[list_objects(STORE_TAILS) - 1];
+    restore_at(w, at_ms, false);
+    put_events(w, 2, 3);
+    await_recovery_point(w);
+    lose_cluster(w);
+    delete_batches(w, STORE_TAILS, last.name);
+    restore_at(w, 0, false);
+    check_second_batch_is_lost(w);
+}
+
 STORY(a_log_group_gets_no_events_of_a_later_history)
 {
     uint64_t at_ms = open_log_group(w);
@@ -253,6 +268,7 @@ int main(void)
         cmocka_unit_test(a_copy_reports_the_losses_that_an_earlier_leader_found),
         cmocka_unit_test(the_losses_of_a_compacted_table_count_for_its_topic),
         cmocka_unit_test(a_log_group_gets_no_events_of_an_abandoned_history),
+        cmocka_unit_test(a_log_group_gets_no_section_of_an_abandoned_history),
         cmocka_unit_test(a_log_group_gets_no_events_of_a_later_history),
     };
     if (getenv("TEST") != NULL) {
