@@ -43,6 +43,7 @@ static void check_conversion(const struct kafka_record_batch *batch, uint8_t fla
     struct kafka_converted out;
     if (kafka_record_batch_convert(batch, &target, buffer, &out).error != 0) {
         sluice_assert(out.data == NULL);
+        out_free(&out.also_invalid);
         return;
     }
     check_stored(&out, batch->count);

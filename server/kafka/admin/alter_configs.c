@@ -1,5 +1,6 @@
 /* AlterConfigs and IncrementalAlterConfigs. The changes to a topic are applied to its current
  * settings, and stored by one controller entry on condition that those are still current. */
+#include "proto/util/array.h"
 #include "server/kafka/admin/batch.h"
 #include "server/kafka/admin/topic_settings.h"
 #include "server/kafka/handlers.h"
@@ -33,8 +34,13 @@ static int16_t edit_values(const struct admin_item *item, struct topic_values *v
         &request->resources[item->index];
     int16_t error = 0;
     for (int32_t i = 0; i < r->n_configs && error == 0; i++) {
-        error = topic_values_change(values, r->configs[i].config_operation, r->configs[i].name,
-                                    r->configs[i].value, err);
+        int8_t operation = r->configs[i].config_operation;
+        const char *name = r->configs[i].name;
+        /* As in Kafka, removing an unknown setting succeeds. */
+        if (operation != TOPIC_DELETE ||
+            ARRAY_INDEX_OF(topic_settings, TOPIC_SETTINGS, .name, name) < TOPIC_SETTINGS) {
+            error = topic_values_change(values, operation, name, r->configs[i].value, err);
+        }
     }
     return error;
 }
@@ -91,6 +97,22 @@ static void alter_resolved_topic(struct admin_item *item)
     }
 }
 
+/* Kafka checks the name, then the settings, and only then whether the topic exists. */
+static void refuse_missing_topic(struct admin_item *item)
+{
+    const struct admin_batch *batch = item->call->state;
+    const struct alter_mode *mode = batch->state;
+    struct topic_values values;
+    char err[ERR_MAX];
+    topic_values_init(&values, &item->call->lane->settings, 1);
+    int16_t error = mode->apply(item, &values, err);
+    if (error != 0 && item->topic.error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION) {
+        admin_item_finish(item, error, err);
+    } else {
+        admin_item_finish(item, item->topic.error, NULL);
+    }
+}
+
 static void alter_topic(struct admin_item *item)
 {
     if (item->topic.name == NULL) {
@@ -98,6 +120,7 @@ static void alter_topic(struct admin_item *item)
         return;
     }
     item->topic.fresh = true;
+    item->if_missing = refuse_missing_topic;
     admin_item_lookup(item, KAFKA_TOPIC_DESCRIBE, alter_resolved_topic);
 }
 
@@ -106,7 +129,10 @@ static void alter_topic(struct admin_item *item)
 static void select_resource(struct admin_item *item, int8_t type, const char *name,
                             bool only_removes)
 {
-    if (type == KAFKA_RESOURCE_TOPIC) {
+    if (type == KAFKA_RESOURCE_TOPIC && name[0] == '\0') {
+        item->error = KAFKA_E_INVALID_REQUEST;
+        item->message = "the topic's name is empty";
+    } else if (type == KAFKA_RESOURCE_TOPIC) {
         item->topic.name = name;
     } else if (type != KAFKA_RESOURCE_BROKER || !only_removes) {
         item->error = KAFKA_E_INVALID_REQUEST;
@@ -169,7 +195,12 @@ void kafka_handle_incremental_alter_configs(struct kafka_call *call)
         const struct kafka_incremental_alter_configs_request_resource *r = &request->resources[i];
         bool only_removes = true;
         for (int32_t k = 0; k < r->n_configs; k++) {
-            only_removes = only_removes && r->configs[k].config_operation == TOPIC_DELETE;
+            bool removes = r->configs[k].config_operation == TOPIC_DELETE;
+            only_removes = only_removes && removes;
+            if (!removes && r->configs[k].value == NULL) {
+                batch->items[i].error = KAFKA_E_INVALID_REQUEST;
+                batch->items[i].message = "only a removal may have a null value";
+            }
         }
         select_resource(&batch->items[i], r->resource_type, r->resource_name, only_removes);
     }

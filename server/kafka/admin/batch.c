@@ -42,8 +42,20 @@ void admin_batch_refuse_duplicates(struct kafka_call *call)
         if (compare_names(&named[i - 1], &named[i]) == 0) {
             named[i - 1]->error = named[i]->error = KAFKA_E_INVALID_REQUEST;
             named[i - 1]->message = named[i]->message = "the request names the topic twice";
+            named[i]->repeated = true;
         }
     }
+}
+
+int32_t admin_batch_drop_repeats(const struct admin_batch *batch, void *results, size_t size)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < batch->n; i++) {
+        if (!batch->items[i].repeated) {
+            memmove((uint8_t *)results + n++ * size, (uint8_t *)results + i * size, size);
+        }
+    }
+    return (int32_t)n;
 }
 
 bool admin_batch_may_continue(const struct kafka_call *call)
@@ -159,11 +171,20 @@ void admin_item_control_done(struct kafka_call *call, const struct kafka_control
     admin_item_finish(arg, control_error(arg, r->code), has_details ? r->message : NULL);
 }
 
+void admin_item_report_unknown(struct admin_item *item)
+{
+    admin_item_finish(item, KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+}
+
 static void on_topic_resolved(struct kafka_call *call, void *user)
 {
     struct admin_item *item = user;
     if (call->canceled || item->topic.error == KAFKA_E_LEADER_NOT_AVAILABLE) {
         admin_item_finish(item, KAFKA_E_REQUEST_TIMED_OUT, "cannot reach the controller's leader");
+    } else if (item->if_missing != NULL &&
+               (item->topic.error == KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION ||
+                item->topic.error == KAFKA_E_INVALID_TOPIC_EXCEPTION)) {
+        item->if_missing(item);
     } else if (item->topic.error != 0) {
         admin_item_finish(item, item->topic.error, NULL);
     } else {

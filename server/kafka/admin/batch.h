@@ -21,7 +21,9 @@ struct admin_item {
 
     int16_t error;       /* an item that has an error before the batch runs is skipped */
     const char *message; /* NULL on success */
+    bool repeated;       /* another item reports the same topic */
     admin_step after_lookup;
+    admin_step if_missing; /* optional: finishes the item if its topic does not exist */
 };
 
 struct admin_batch {
@@ -41,6 +43,8 @@ struct admin_batch {
 struct admin_batch *admin_batch_new(struct kafka_call *call, size_t n);
 /* Fails all items whose topic name occurs more than once, as Kafka does. */
 void admin_batch_refuse_duplicates(struct kafka_call *call);
+/* Removes the results of repeated items from an array with one for each. Returns how many remain. */
+int32_t admin_batch_drop_repeats(const struct admin_batch *batch, void *results, size_t size);
 /* Calls `start` for each item, which must lead to admin_item_finish(). Then calls `done` to fill in
  * the response, and responds. Items that cannot start within 30 seconds get REQUEST_TIMED_OUT. */
 void admin_batch_run(struct kafka_call *call, admin_step start,
@@ -53,6 +57,8 @@ void admin_item_finish(struct admin_item *item, int16_t error, const char *messa
 /* Finishes the item `arg` with the result of a controller request. It is a kafka_control_done. */
 void admin_item_control_done(struct kafka_call *call, const struct kafka_control_result *r,
                              void *arg);
+/* An `if_missing` for requests in which Kafka reports an invalid name as unknown, too. */
+void admin_item_report_unknown(struct admin_item *item);
 /* Resolves item->topic and calls `next`, or finishes the item with the error. */
 void admin_item_lookup(struct admin_item *item, enum kafka_topic_access access, admin_step next);
 /* Returns true if the caller may send this controller request, and otherwise finishes the item. */

@@ -47,6 +47,8 @@ static void report_deletions(struct kafka_call *call)
         response->responses[i].error_message = item->message;
         call->connection->deleted_topic |= item->error == 0;
     }
+    response->n_responses =
+        admin_batch_drop_repeats(batch, response->responses, sizeof *response->responses);
 }
 
 void kafka_handle_delete_topics(struct kafka_call *call)
@@ -121,6 +123,7 @@ static void grow_resolved_topic(struct admin_item *item)
 static void grow_topic(struct admin_item *item)
 {
     item->topic.fresh = true;
+    item->if_missing = admin_item_report_unknown;
     admin_item_lookup(item, KAFKA_TOPIC_DESCRIBE, grow_resolved_topic);
 }
 
@@ -134,6 +137,8 @@ static void report_growth(struct kafka_call *call)
         response->results[i].error_code = batch->items[i].error;
         response->results[i].error_message = batch->items[i].message;
     }
+    response->n_results =
+        admin_batch_drop_repeats(batch, response->results, sizeof *response->results);
 }
 
 void kafka_handle_create_partitions(struct kafka_call *call)

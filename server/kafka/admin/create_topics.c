@@ -48,13 +48,13 @@ static int16_t check_layout(const struct lane *l,
                             const struct kafka_create_topics_request_creatable_topic *t,
                             char err[ERR_MAX])
 {
-    if (t->num_partitions != USE_DEFAULT &&
+    bool has_replicas = t->replication_factor == USE_DEFAULT || t->replication_factor > 0;
+    if (has_replicas && t->num_partitions != USE_DEFAULT &&
         (t->num_partitions < 1 || t->num_partitions > STREAM_SHARDS_MAX)) {
         err_set(err, "the number of partitions must be from 1 to %d", STREAM_SHARDS_MAX);
         return KAFKA_E_INVALID_PARTITIONS;
     }
-    if (t->replication_factor != USE_DEFAULT &&
-        (t->replication_factor < 1 || t->replication_factor > (int)admin_replicas_max(l))) {
+    if (!has_replicas || t->replication_factor > (int)admin_replicas_max(l)) {
         err_set(err, "the replication factor must be from 1 to %u in this cluster",
                 admin_replicas_max(l));
         return KAFKA_E_INVALID_REPLICATION_FACTOR;
@@ -76,10 +76,13 @@ static int16_t plan_topic(const struct lane *l,
     m->limits_off = true;
     topic_values_init(&topic->values, node,
                       m->replicas != 0 ? m->replicas : admin_replicas_default(l));
-    int16_t error = check_layout(l, t, err);
+    int16_t error = 0;
     for (int32_t i = 0; i < t->n_configs && error == 0; i++) {
         error = topic_values_change(&topic->values, TOPIC_SET, t->configs[i].name,
                                     t->configs[i].value, err);
+    }
+    if (error == 0) {
+        error = check_layout(l, t, err);
     }
     if (error != 0) {
         return error;
@@ -219,6 +222,8 @@ static void report_creations(struct kafka_call *call)
         result->error_code = item->error;
         result->error_message = item->message;
     }
+    response->n_topics =
+        admin_batch_drop_repeats(batch, response->topics, sizeof *response->topics);
 }
 
 void kafka_handle_create_topics(struct kafka_call *call)

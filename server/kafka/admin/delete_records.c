@@ -160,6 +160,7 @@ static void check_partition(struct admin_item *item)
 
 static void delete_from_partition(struct admin_item *item)
 {
+    item->if_missing = admin_item_report_unknown;
     admin_item_lookup(item, KAFKA_TOPIC_OFFSETS, check_partition);
 }
 

@@ -124,10 +124,13 @@ static int16_t initial_error(const struct kafka_call *call, const struct kafka_t
 {
     int16_t error = kafka_topic_read_error(topic, p->partition_index);
     int64_t lowest = call->version >= VERSION_WITH_HIGHEST ? TIME_SEARCH_HIGHEST : TIME_EARLIEST;
+    if (p->timestamp < lowest && error != KAFKA_E_TOPIC_AUTHORIZATION_FAILED) {
+        return KAFKA_E_UNSUPPORTED_VERSION;
+    }
     if (error != 0) {
         return error;
     }
-    return p->timestamp < lowest ? KAFKA_E_UNSUPPORTED_VERSION : KAFKA_E_LEADER_NOT_AVAILABLE;
+    return KAFKA_E_LEADER_NOT_AVAILABLE;
 }
 
 /* Tools list the offsets of all topics, including the internal one, which has no records. */

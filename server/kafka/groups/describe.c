@@ -95,7 +95,8 @@ static void describe_assignment(const struct kafka_group *g, const struct kafka_
         struct kafka_consumer_group_describe_response_topic_partitions entry = {0};
         entry.n_partitions =
             kafka_consumer_list_partitions(topic, m, target, arena, &entry.partitions);
-        if (entry.n_partitions > 0) {
+        /* A deleted topic stays in the group until its owners have released it. */
+        if (entry.n_partitions > 0 && cluster_map_stream_by_id(g->table->map, topic->id) != NULL) {
             entry.topic_name = topic->name;
             memcpy(entry.topic_id, topic->id, sizeof topic->id);
             out_bytes(&entries, &entry, sizeof entry);

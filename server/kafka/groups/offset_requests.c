@@ -77,14 +77,9 @@ static int16_t validate_commit(struct kafka_group *g, const struct kafka_group_o
     return error;
 }
 
-static int16_t commit_partition(struct kafka_group *g, const struct kafka_group_op *op,
-                                const struct map_stream *s,
+static int16_t commit_partition(struct kafka_group *g, const struct map_stream *s,
                                 const struct kafka_offset_commit_request_partition *p)
 {
-    int16_t error = check_partition(g, op, s, p->partition_index);
-    if (error != 0) {
-        return error;
-    }
     if (p->committed_metadata.len > KAFKA_GROUP_METADATA_MAX) {
         return KAFKA_E_OFFSET_METADATA_TOO_LARGE;
     }
@@ -116,10 +111,7 @@ int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op 
 {
     const struct kafka_offset_commit_request *q = op->request;
     struct kafka_offset_commit_response *r = op->response;
-    int16_t error = validate_commit(g, op);
-    if (error != 0) {
-        return error;
-    }
+    int16_t group_error = validate_commit(g, op);
     kafka_group_response_fail(op->api, q, r, &op->arena, KAFKA_E_TOPIC_AUTHORIZATION_FAILED);
     for (int32_t i = 0; i < q->n_topics; i++) {
         const struct kafka_offset_commit_request_topic *topic = &q->topics[i];
@@ -130,14 +122,21 @@ int16_t kafka_group_commit_offsets(struct kafka_group *g, struct kafka_group_op 
         /* The internal topic is always empty, so its only position needs no storage. */
         bool internal = s == NULL && strcmp(topic->name, KAFKA_INTERNAL_TOPIC) == 0;
         for (int32_t k = 0; k < topic->n_partitions; k++) {
-            r->topics[i].partitions[k].error_code = 0;
-            if (!internal || topic->partitions[k].committed_offset != 0) {
-                r->topics[i].partitions[k].error_code =
-                    commit_partition(g, op, s, &topic->partitions[k]);
+            int16_t *error = &r->topics[i].partitions[k].error_code;
+            if (internal && topic->partitions[k].committed_offset == 0) {
+                *error = group_error;
+                continue;
+            }
+            *error = check_partition(g, op, s, topic->partitions[k].partition_index);
+            if (*error == 0) { /* as in Kafka, the partition's own error comes first */
+                *error = group_error;
+            }
+            if (*error == 0) {
+                *error = commit_partition(g, s, &topic->partitions[k]);
             }
         }
     }
-    return 0;
+    return group_error;
 }
 
 /* ---- OffsetFetch ---- */
@@ -289,7 +288,7 @@ static int16_t delete_partition(struct kafka_group *g, const struct kafka_group_
     /* An added partition would have the offset 0 again (K7), so the deletion is stored. */
     const struct kafka_offset_commit_request_partition none = {
         .partition_index = partition, .committed_offset = -1, .committed_leader_epoch = -1};
-    return commit_partition(g, op, s, &none);
+    return commit_partition(g, s, &none);
 }
 
 /* Removes a topic's stored deletions once it has no other offsets. */

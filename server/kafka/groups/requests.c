@@ -69,6 +69,9 @@ const char *kafka_group_request_name(const struct kafka_api *api, const void *re
 static void fail_commit(const struct kafka_offset_commit_request *q,
                         struct kafka_offset_commit_response *r, struct arena *arena, int16_t error)
 {
+    if (r->n_topics > 0) {
+        return; /* the coordinator has given each partition its error */
+    }
     KAFKA_ARENA_ARRAY(arena, r, topics, q->n_topics);
     for (int32_t i = 0; i < q->n_topics; i++) {
         struct kafka_offset_commit_response_topic *topic = &r->topics[i];

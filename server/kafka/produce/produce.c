@@ -62,9 +62,14 @@ static void report_refusal(struct kafka_produce *p, const struct kafka_write *wr
         response->error_code = KAFKA_E_NOT_LEADER_OR_FOLLOWER;
     }
     if (r->record != 0) {
-        KAFKA_ARRAY(call, response, record_errors, 1);
+        const struct kafka_bytes more = write->also_invalid;
+        KAFKA_ARRAY(call, response, record_errors, 1 + more.len / sizeof(uint32_t));
         response->record_errors->batch_index = (int32_t)r->record - 1;
         response->record_errors->batch_index_error_message = r->message;
+        for (size_t i = 0; i < more.len / sizeof(uint32_t); i++) {
+            response->record_errors[1 + i].batch_index =
+                (int32_t)get_u32(more.data + i * sizeof(uint32_t));
+        }
     }
     call->metrics->produce_errors_total++;
     if (!write->wants_response) {
@@ -103,17 +108,20 @@ static struct kafka_refusal check_write(struct kafka_write *write, const struct 
     if (topic->error == KAFKA_E_LEADER_NOT_AVAILABLE) {
         return (struct kafka_refusal){.error = KAFKA_E_NOT_LEADER_OR_FOLLOWER};
     }
+    if (topic->error == KAFKA_E_INVALID_TOPIC_EXCEPTION) {
+        return (struct kafka_refusal){.error = KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION};
+    }
     if (topic->error != 0) {
         return (struct kafka_refusal){.error = topic->error};
     }
     if (map_partition(topic->stream, write->response->index) == NULL) {
         return (struct kafka_refusal){.error = KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION};
     }
-    if (request->acks < ACKS_ALL || request->acks > ACKS_LEADER) {
-        return (struct kafka_refusal){.error = KAFKA_E_INVALID_REQUIRED_ACKS};
-    }
     if (write->batch.codec == KAFKA_CODEC_ZSTD && write->call->version < ZSTD_FROM_VERSION) {
         return (struct kafka_refusal){.error = KAFKA_E_UNSUPPORTED_COMPRESSION_TYPE};
+    }
+    if (request->acks < ACKS_ALL || request->acks > ACKS_LEADER) {
+        return (struct kafka_refusal){.error = KAFKA_E_INVALID_REQUIRED_ACKS};
     }
     return refusal;
 }

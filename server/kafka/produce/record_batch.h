@@ -4,6 +4,7 @@
 #define SLUICE_KAFKA_RECORD_BATCH_H
 
 #include "proto/batch.h"
+#include "proto/util/cursor.h"
 #include "server/codec/kafka_codec.h"
 #include "server/kafka/protocol/types.h"
 
@@ -48,6 +49,8 @@ struct kafka_converted {
     uint64_t work; /* bytes that were decompressed or hashed, also after a refusal */
     bool deferred; /* nothing was done, because the batch takes too long for a lane */
     uint32_t kafka_bytes, largest_record, kib, put_units; /* as in Put of proto/sluice.proto */
+    /* The u32 indexes of further records that the topic refuses. The caller frees them. */
+    struct out_buffer also_invalid;
 };
 
 enum { KAFKA_LANE_BUFFER_SIZE = (1 << 20) + 1 };

@@ -13,6 +13,7 @@
 
 enum {
     NO_TIMESTAMP = -1,
+    ALSO_INVALID_MAX = 1000,
     RECORD_GROWTH = 21, /* how much larger a native record usually is, at most */
     AGGREGATE_FIRST_BYTE = 0xf3,
     MD5_BLOCK = 64,
@@ -126,6 +127,30 @@ static int measure_record(struct record_conversion *c, const struct batch_record
     return size > BATCH_RECORD_BYTES_MAX ? SLUICE_E_TOO_LARGE : 0;
 }
 
+/* Kafka names all records that the topic refuses, and a timestamp's error takes precedence. */
+static struct kafka_refusal check_remaining(struct record_conversion *c,
+                                            struct kafka_record_reader reader,
+                                            struct kafka_refusal first)
+{
+    struct out_buffer *indexes = &c->out->also_invalid;
+    first.record = reader.index;
+    while (reader.index < c->batch->count && indexes->len < ALSO_INVALID_MAX * sizeof(uint32_t)) {
+        struct batch_record r = {0};
+        struct batch_extras x = {.has_timestamp = !c->target->log_append_time};
+        if (!kafka_record_read(&reader, &r, &x)) {
+            break;
+        }
+        int16_t error = check_record(c->target, &r, &x).error;
+        if (error != 0) {
+            out_u32(indexes, reader.index - 1);
+        }
+        if (error == KAFKA_E_INVALID_TIMESTAMP) {
+            first.error = error;
+        }
+    }
+    return first;
+}
+
 /* Checks all records, and adds them to the builder. Without a builder, it measures them. */
 static struct kafka_refusal scan_records(struct record_conversion *c, struct batch_builder *builder)
 {
@@ -135,12 +160,14 @@ static struct kafka_refusal scan_records(struct record_conversion *c, struct bat
     while (reader.index < c->batch->count) {
         struct batch_record r = {0};
         struct batch_extras x = {.has_timestamp = !t->log_append_time};
-        struct kafka_refusal refusal = kafka_record_read(&reader, &r, &x)
-                                           ? check_record(t, &r, &x)
-                                           : refuse_with_code(SLUICE_E_INVALID);
-        if (refusal.error != 0) {
+        if (!kafka_record_read(&reader, &r, &x)) {
+            struct kafka_refusal refusal = refuse_with_code(SLUICE_E_INVALID);
             refusal.record = reader.index;
             return refusal;
+        }
+        struct kafka_refusal refusal = check_record(t, &r, &x);
+        if (refusal.error != 0) {
+            return check_remaining(c, reader, refusal);
         }
         if (builder != NULL) {
             kafka_record_set_hash(&r, &t->first, &t->last, t->random);

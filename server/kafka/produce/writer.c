@@ -1,5 +1,6 @@
 /* See writer.h. A writer exists while it has writes. Its queue holds the started ones, and then
  * those that wait. Outcomes are handled in the queue's order, whatever the order of the replies. */
+#include "proto/batch_extras.h"
 #include "server/kafka/produce/writer.h"
 
 #include "proto/md5.h"
@@ -101,6 +102,49 @@ static void refuse_for_now(struct kafka_write *write, const char *message)
         (struct kafka_refusal){.error = KAFKA_E_NOT_LEADER_OR_FOLLOWER, .message = message};
 }
 
+static void prepare_conversion(struct write_conversion *c, struct kafka_write *write,
+                               const struct map_shard *shard)
+{
+    c->write = write;
+    c->target = kafka_target_for(write->call, shard, &write->batch, c->producer_id);
+    c->target.identity.stream_id = write->stream_id; /* a helper thread may outlast the map */
+}
+
+static void adopt_refusal(const struct write_conversion *c)
+{
+    const struct out_buffer *indexes = &c->stored.also_invalid;
+    c->write->refusal = c->refusal;
+    if (indexes->len > 0) {
+        void *copy = kafka_call_alloc(c->write->call, indexes->len);
+        c->write->also_invalid =
+            (struct kafka_bytes){memcpy(copy, indexes->data, indexes->len), indexes->len};
+        free(indexes->data);
+    }
+}
+
+/* The shard refuses future timestamps by the cluster's time, but does not name the records. */
+static void name_future_records(struct kafka_write *write)
+{
+    const struct lane *l = write->call->lane;
+    const struct map_shard *shard = cluster_map_shard_by_group(l->map, write->attempt.group);
+    if (shard == NULL || write->large) {
+        return;
+    }
+    struct kafka_writers *all = write->writer->all;
+    struct write_conversion c;
+    prepare_conversion(&c, write, shard);
+    c.target.latest_ms = (int64_t)env_wall_ms(l->env) + BATCH_TIMESTAMP_AHEAD_MS;
+    c.refusal = kafka_record_batch_convert(&write->batch, &c.target, all->buffer, &c.stored);
+    kafka_budget_charge(&all->budget, 0, c.stored.work);
+    if (c.refusal.error == KAFKA_E_INVALID_TIMESTAMP) {
+        c.refusal.message = write->refusal.message;
+        adopt_refusal(&c);
+    } else {
+        out_free(&c.stored.also_invalid);
+        free(c.stored.data);
+    }
+}
+
 static void record_failure(struct kafka_write *write, const struct front_shard_result *r)
 {
     struct kafka_attempt *a = &write->attempt;
@@ -116,6 +160,9 @@ static void record_failure(struct kafka_write *write, const struct front_shard_r
         message = kafka_call_strdup(write->call, r->error);
     }
     write->refusal = (struct kafka_refusal){.error = error, .message = message};
+    if (r->code == SLUICE_E_TIMESTAMP) {
+        name_future_records(write);
+    }
     write->writer->draining = true;
 }
 
@@ -147,7 +194,7 @@ static void send_put(const struct write_conversion *c)
     struct kafka_write *write = c->write;
     struct kafka_writer *w = write->writer;
     struct kafka_attempt *a = &write->attempt;
-    write->refusal = c->refusal;
+    adopt_refusal(c);
     if (c->refusal.error != 0) {
         return;
     }
@@ -179,14 +226,6 @@ static void send_put(const struct write_conversion *c)
     w->in_flight++;
     w->in_flight_bytes += a->bytes;
     front_shard_call(kafka_call_shards(write->call), &request, put_replied, write);
-}
-
-static void prepare_conversion(struct write_conversion *c, struct kafka_write *write,
-                               const struct map_shard *shard)
-{
-    c->write = write;
-    c->target = kafka_target_for(write->call, shard, &write->batch, c->producer_id);
-    c->target.identity.stream_id = write->stream_id; /* a helper thread may outlast the map */
 }
 
 static void convert_in_helper(struct env_job *job)

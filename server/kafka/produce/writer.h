@@ -19,6 +19,7 @@ struct kafka_write {
     void (*done)(struct kafka_write *write);
     /* Input: a refusal that only has to wait for its turn. Output: the outcome. */
     struct kafka_refusal refusal;
+    struct kafka_bytes also_invalid; /* output: as in kafka_converted, but in the call's arena */
 
     /* The writer's. */
     TAILQ_ENTRY(kafka_write) queue;

@@ -1,5 +1,6 @@
 /* Metadata and topic administration on simulated clusters. tests/kafka/topic_admin.py covers what
  * can be compared with Apache Kafka. */
+#include "proto/util/array.h"
 #include "tests/unit/server/kafka/kafka_admin_fixture.h"
 
 #include "server/kafka/admin/cluster.h"
@@ -142,10 +143,29 @@ STORY(each_topic_of_a_request_has_its_own_outcome)
         KAFKA_E_INVALID_REQUEST, KAFKA_E_TOPIC_ALREADY_EXISTS, KAFKA_E_INVALID_REPLICATION_FACTOR,
         KAFKA_E_INVALID_REPLICA_ASSIGNMENT, KAFKA_E_INVALID_REQUEST};
     const struct kafka_create_topics_response *r = KAFKA_CALL(c, 7, &q);
+    CHECK(r->n_topics == TOPICS - 1); /* as in Kafka, the repeated topic has one result */
     for (int i = 0; i < TOPICS; i++) {
-        CHECK(r->topics[i].error_code == expected[i]);
+        int32_t k = (int32_t)ARRAY_INDEX_OF(r->topics, TOPICS - 1, .name, q.topics[i].name);
+        CHECK(k < r->n_topics && r->topics[k].error_code == expected[i]);
         CHECK((stream_named(w, names[i]) != NULL) == (expected[i] == 0));
     }
+}
+
+STORY(errors_have_the_precedence_of_kafka)
+{
+    kafka_world_open(w, 1);
+    struct kafka_client *c = kafka_dial(w, 0);
+    CHECK(set_setting(c, "retention.ms", "1") == UNKNOWN);
+    CHECK(set_setting(c, "retention.ms", "soon") == KAFKA_E_INVALID_CONFIG);
+    CHECK(set_setting(c, "retention.ms", NULL) == KAFKA_E_INVALID_REQUEST);
+    struct kafka_create_topics_request *q = creation_of(c, "s", 0);
+    *KAFKA_ARRAY(c, q->topics, configs, 1) =
+        (struct kafka_create_topics_request_creatable_topic_config){"retention.ms", "soon"};
+    CHECK(creation_error(c, q) == KAFKA_E_INVALID_CONFIG);
+    struct kafka_create_partitions_request growth = {0};
+    KAFKA_ARRAY(c, &growth, topics, 1)->name = "a b";
+    const struct kafka_create_partitions_response *r = KAFKA_CALL(c, 3, &growth);
+    CHECK(r->results->error_code == UNKNOWN);
 }
 
 STORY(settings_are_those_of_the_stream)
@@ -254,7 +274,6 @@ STORY(a_value_that_kafka_refuses_is_refused)
     }
     const char *const refused[][2] = {{"retention.ms", "-2"},
                                       {"retention.ms", ""},
-                                      {"retention.ms", NULL},
                                       {"max.message.bytes", "2147483648"},
                                       {"cleanup.policy", "delete,,compact"},
                                       {"compression.type", "lz4,gzip"},
@@ -411,6 +430,7 @@ int main(void)
         cmocka_unit_test(hidden_streams_are_not_topics),
         cmocka_unit_test(the_internal_topic_is_listed_but_takes_no_records),
         cmocka_unit_test(each_topic_of_a_request_has_its_own_outcome),
+        cmocka_unit_test(errors_have_the_precedence_of_kafka),
         cmocka_unit_test(settings_are_those_of_the_stream),
         cmocka_unit_test(whitespace_around_a_value_is_ignored),
         cmocka_unit_test(a_value_beyond_the_limits_of_a_stream_is_described_as_sent),

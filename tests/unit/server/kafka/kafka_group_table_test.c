@@ -77,6 +77,7 @@ static void a_rebalance_selects_a_common_protocol_and_expels_absent_members(void
     assert_true(r->generation_id == 2 && r->n_members == 2 && bytes_are(r->members->metadata, "s"));
     assert_int_equal(commit(m[0], "a", 0, 6), KAFKA_E_UNKNOWN_MEMBER_ID);
     assert_int_equal(commit(m[1], "a", 0, 6), KAFKA_E_ILLEGAL_GENERATION);
+    assert_int_equal(commit(m[1], "a", 9, 6), KAFKA_E_UNKNOWN_TOPIC_OR_PARTITION);
     assert_int_equal(commit(outsider("g"), "a", 0, 6), KAFKA_E_UNKNOWN_MEMBER_ID);
     assert_int_equal(committed("a", 0), 5);
 }
@@ -268,6 +269,19 @@ static void many_topics_are_matched_over_several_heartbeats(void **state)
     fail_over();
     assert_int_equal(subscribe(&x, NULL, regex), COUNT / 10); /* nor does a pass drop topics */
     assert_int_equal(rig.events[KAFKA_EVENT_UNDECIDED], 0);
+}
+
+static void a_description_omits_a_deleted_topic(void **state)
+{
+    (void)state;
+    struct test_member x = {"g", "x", NULL, 0};
+    subscribe(&x, "a", "b");
+    set_partitions(0, 0);
+    struct kafka_consumer_group_describe_request *q = NEW_REQUEST(consumer_group_describe);
+    NEW_ARRAY(q, group_ids, 1)[0] = "g";
+    const struct kafka_consumer_group_describe_response *r = SUBMIT(1, q)->response;
+    assert_int_equal(r->groups->members->assignment.n_topic_partitions, 1);
+    assert_string_equal(r->groups->members->assignment.topic_partitions->topic_name, "b");
 }
 
 static void too_many_partitions_are_refused(void **state)
@@ -536,6 +550,7 @@ int main(void)
         RIG_TEST(a_pattern_matches_whole_names_that_the_caller_may_read),
         RIG_TEST(a_name_that_needs_much_backtracking_harms_no_pattern),
         RIG_TEST(many_topics_are_matched_over_several_heartbeats),
+        RIG_TEST(a_description_omits_a_deleted_topic),
         RIG_TEST(too_many_partitions_are_refused),
         RIG_TEST(offsets_survive_an_outdated_map_but_not_their_topic),
         RIG_TEST(offsets_return_with_a_restored_topic),

@@ -152,6 +152,8 @@ STORY(topic_settings_apply)
 {
     struct kafka_client *c = open_topic(w, 1);
     int64_t now = (int64_t)env_wall_ms(w->env);
+    const struct kafka_produce_response_partition *future = produce(c, numbered(now + 3700000, 3));
+    CHECK(future->n_record_errors == 3 && future->record_errors[2].batch_index == 2);
     CHECK(produce(c, numbered(now + 3700000, 1))->error_code == KAFKA_E_INVALID_TIMESTAMP);
     configure_compacted(w, "message.timestamp.before.max.ms", "60000");
     CHECK(produce(c, zeros(1, 1))->error_code == KAFKA_E_INVALID_RECORD);

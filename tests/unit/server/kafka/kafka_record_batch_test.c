@@ -266,7 +266,12 @@ static void test_topic_rules_name_the_record(void **state)
     assert_true(r.error == KAFKA_E_INVALID_TIMESTAMP && r.record == 3);
     t.keys_required = true;
     r = convert(read_sample(KAFKA_CODEC_NONE), &t, &out);
-    assert_true(r.error == KAFKA_E_INVALID_RECORD && r.record == 2);
+    assert_true(r.error == KAFKA_E_INVALID_TIMESTAMP && r.record == 2);
+    assert_true(out.also_invalid.len == 4 && get_u32(out.also_invalid.data) == 2);
+    out_free(&out.also_invalid);
+    t.latest_ms = INT64_MAX;
+    r = convert(read_sample(KAFKA_CODEC_NONE), &t, &out);
+    assert_true(r.error == KAFKA_E_INVALID_RECORD && r.record == 2 && out.also_invalid.len == 0);
 }
 
 /* Writes one frame of n zeros, and returns its length. */
