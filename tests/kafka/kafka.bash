@@ -29,6 +29,7 @@ in_background() {
     started_pids+=("$background_pid")
 }
 
+apache_properties=() # a test may add PROPERTY=VALUE before apache_kafka_up
 apache_kafka_up() {
     kafka_java_ready && free_ports || return 1
     local controller=127.0.0.1:$((ports_base + 1))
@@ -49,6 +50,7 @@ offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
 group.initial.rebalance.delay.ms=0
 END
+    printf '%s\n' "${apache_properties[@]}" >>"$work/apache.properties"
     exits 0 "${java[@]}" kafka.tools.StorageTool format -t AAAAAAAAAAAAAAAAAAAAAQ \
         -c "$work/apache.properties" -S 'SCRAM-SHA-256=[name=user,password=secret]' || return 1
     in_background "$work/apache.log" "${java[@]}" kafka.Kafka "$work/apache.properties"

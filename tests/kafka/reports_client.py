@@ -45,16 +45,30 @@ def unique_name() -> str:
 class Client:
     """One connection. Sluice knows it as the administrator, unless `anonymous` is set."""
 
-    def __init__(self, address: tuple[str, int], name: str = "", anonymous: bool = False) -> None:
+    def __init__(
+        self,
+        address: tuple[str, int],
+        name: str = "",
+        anonymous: bool = False,
+        tls: bool = ON_SLUICE,
+    ) -> None:
         self.name = name.encode()
         self.socket = socket.create_connection(address, TIMEOUT_MS / 1000)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if ON_SLUICE:
+        if tls:
             context = ssl.create_default_context(cafile=os.environ["SLUICE_CA"])
             if not anonymous:
                 context.load_cert_chain(os.environ["SLUICE_CERT"], os.environ["SLUICE_KEY"])
             self.socket = context.wrap_socket(self.socket, server_hostname=address[0])
         self.input = self.socket.makefile("rb")
+
+    def close(self) -> None:
+        self.input.close()
+        self.socket.close()
+
+    def announce(self, software: str) -> None:
+        self.send("ApiVersions", client_software_name=software, client_software_version="2.0")
+        self.input.read(*struct.unpack(">i", self.input.read(4)))
 
     def send(self, operation: str, **request: Any) -> None:
         api = APIS[operation]
