@@ -43,7 +43,7 @@ struct admin_batch {
 struct admin_batch *admin_batch_new(struct kafka_call *call, size_t n);
 /* Fails all items whose topic name occurs more than once, as Kafka does. */
 void admin_batch_refuse_duplicates(struct kafka_call *call);
-/* Removes the results of repeated items from an array with one for each. Returns how many remain. */
+/* Removes the results of repeated items from the array. Returns how many remain. */
 int32_t admin_batch_drop_repeats(const struct admin_batch *batch, void *results, size_t size);
 /* Calls `start` for each item, which must lead to admin_item_finish(). Then calls `done` to fill in
  * the response, and responds. Items that cannot start within 30 seconds get REQUEST_TIMED_OUT. */
