@@ -3,6 +3,9 @@
 
 #include <stdlib.h>
 
+/* Below it, a compactor of an older node could not copy a record that is far ahead. */
+enum { FEATURE_LEVEL_TIMESTAMPS_AHEAD = 15 };
+
 /* Kafka 3 has one setting for both directions, which the specific ones override. */
 static int64_t read_limit(const struct map_stream *s, const char *name)
 {
@@ -27,6 +30,7 @@ bool map_allows_timestamp_ahead(const struct cluster_map *m, const uint8_t strea
                                 uint64_t ahead_ms)
 {
     const struct map_stream *s = m != NULL ? cluster_map_stream_by_id(m, stream_id) : NULL;
-    int64_t limit_ms = s != NULL ? map_timestamp_after_ms(s) : -1;
+    int64_t limit_ms =
+        s != NULL && m->level >= FEATURE_LEVEL_TIMESTAMPS_AHEAD ? map_timestamp_after_ms(s) : -1;
     return limit_ms >= 0 && ahead_ms <= (uint64_t)limit_ms;
 }

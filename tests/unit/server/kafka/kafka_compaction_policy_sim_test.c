@@ -336,6 +336,16 @@ STORY(a_timestamp_far_ahead_does_not_stop_compaction)
     CHECK(f.records->timestamp_ms == INT64_MAX / 2);
 }
 
+STORY(a_timestamp_far_ahead_is_refused_while_an_older_node_may_compact)
+{
+    start_before_version_2(w);
+    struct kafka_client *c =
+        open_compacted(w, EAGER " message.timestamp.after.max.ms=9223372036854775807");
+    struct test_batch b = {0};
+    add_record(&b, INT64_MAX / 2, fields_of("k", "v", 1));
+    CHECK(produce(c, b)->error_code == KAFKA_E_INVALID_TIMESTAMP);
+}
+
 /* ---- random operations against the model ---- */
 
 struct random_run {
@@ -473,6 +483,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_manifest_counts_the_records_of_each_source_shard),
         cmocka_unit_test(arrival_times_hash_keys_and_the_type_of_timestamps_outlast_passes),
         cmocka_unit_test(a_timestamp_far_ahead_does_not_stop_compaction),
+        cmocka_unit_test(a_timestamp_far_ahead_is_refused_while_an_older_node_may_compact),
         cmocka_unit_test(k14_random_operations_agree_with_the_model),
     };
     if (argc > 1) {
