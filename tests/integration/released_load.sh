@@ -12,8 +12,8 @@
 # may be lost, duplicated or reordered. A table shows how long shards had no acknowledgements, and
 # how much of that the machine caused. Those values never fail the test.
 #
-# A script that sources this one can define the functions `before_upgrade`, `while_down NODE` and
-# `after_upgrade`.
+# A script that sources this one can define the functions `before_start`, `before_upgrade`,
+# `while_down NODE` and `after_upgrade`, and the array `cluster_options`.
 past=$("$(dirname "${BASH_SOURCE[0]}")/released" "$@") || exit
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -23,8 +23,12 @@ report=$repo/tests/integration/released_load.py
 python3 "$report" probe "$work/probed" >"$work/stalls" &
 started_pids+=($!)
 disown # suppresses the shell's message when the process is killed
-start() { cluster=$past/deploy/cluster cluster_up "$dir" --nodes 3 --set limits=off; }
+start() {
+    cluster=$past/deploy/cluster cluster_up "$dir" --nodes 3 --set limits=off \
+        "${cluster_options[@]}"
+}
 mkdir "$work/store"
+! declare -F before_start >/dev/null || before_start
 must "three nodes of the version before start" start
 "$build/sluice-workload" run --workload W1 --endpoints "$SLUICE_ENDPOINTS" --kinesis "$KINESIS_ENDPOINTS" --stream $stream --shards 6 --rate "${RATE:-1200}" --history "$history" \
     >"$work/workload.out" 2>"$work/workload.err" &

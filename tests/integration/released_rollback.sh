@@ -40,18 +40,27 @@ group_reads() {
     run_kcat -G readers -X auto.offset.reset=earliest -q -e topic | diff - <(seq -f "$rounds %g" 50)
 }
 
+# Each round overwrites 20 of the keys, so the compactor also has to read its earlier copy.
+write_table() { seq -f "%g:$rounds" $((rounds * 10)) $((rounds * 10 + 29)); }
+is_compacted() {
+    run_kcat -C -q -e -t table -f '%k:%s\n' |
+        cmp -s - <(awk -F : '{v[$1] = $0} END {for (k in v) print v[k]}' "$work/table" | sort -n)
+}
+
 # use JOB_SUFFIX...: changes objects of every kind, and checks that the jobs and the group continue.
 use() {
     local job
     rounds=$((rounds + 1))
     more "round-$rounds"
     seq -f "$rounds %g" 50 | run_kcat -P -t topic -p 0 -X enable.idempotence=true -H trace=1
+    write_table | tee -a "$work/table" | run_kcat -P -t table -p 0 -K : -z zstd
     check "the Kafka group reads exactly the new records" group_reads
     "$sluice" put events <<<"{\"round\":$rounds}" >"$work/did" 2>&1
     check "each delivery delivers" until_prints 30 $# delivered
     for job in "$@"; do
         check "query q$job has counted each record once" until_prints 60 "$rounds" counted "$job"
     done
+    check "the compacted topic has the newest value of each key" until_ok 60 is_compacted
 }
 
 # switch FROM TO: restarts each node, and the worker, with the other deploy/cluster's programs.
@@ -77,6 +86,7 @@ is_backed_up() { # SECONDS_SINCE_EPOCH
 fill
 did "$sluice" store set "$store" --local-hours 0 --passphrase-file "$work/passphrase"
 did "$sluice" stream create topic
+did "$sluice" stream create table --cleanup compact --min-compaction-lag 0 --max-compaction-lag 1s
 did "$sluice" stream create flow
 did "$sluice" stream create events
 did "$sluice" stream columns events 'round BIGINT'
