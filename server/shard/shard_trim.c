@@ -91,7 +91,7 @@ static void on_trim_complete(int code, void *user)
     request_answer(r, FRAME_STREAM_TRIM_REPLY, &reply);
 }
 
-static void on_trim_applied(struct group_propose *p, int status)
+static void finish_trim(struct group_propose *p, int status, bool includes_copy)
 {
     struct request *r = container_of(p, struct request, u.cut.propose);
     audit_trim(r->shard_at, r, r->u.cut.past_end ? SLUICE_E_INVALID : status);
@@ -99,10 +99,20 @@ static void on_trim_applied(struct group_propose *p, int status)
         request_error(r, status, NULL, 0, 0);
     } else if (r->u.cut.past_end) {
         request_error(r, SLUICE_E_INVALID, "the offset is past the end of the shard", 0, 0);
-    } else if (r->u.cut.compacted || r->u.cut.offset == 0 ||
+    } else if (!includes_copy ||
                !copy_trim_start(r->shard_at, r->u.cut.offset, on_trim_complete, r)) {
         on_trim_complete(0, r);
     }
+}
+
+static void on_trim_applied(struct group_propose *p, int status)
+{
+    finish_trim(p, status, false);
+}
+
+static void on_trim_with_copy_applied(struct group_propose *p, int status)
+{
+    finish_trim(p, status, true);
 }
 
 /* An offset past the end gets an entry without effect, whose commit confirms that end (K6). */
@@ -120,7 +130,11 @@ static int propose_trim(struct shard *s, struct request *r)
     }
     memcpy(data, bytes, len);
     r->shard_at = s;
-    int code = group_propose(s->group, &r->u.cut.propose, data, len, 0, 0, 0, on_trim_applied);
+    /* Released commands resolve any earlier time to the log's start. Only an offset after that
+     * shows that the compacted records are meant too. */
+    bool includes_copy = !r->u.cut.compacted && to > shard_first_readable(s);
+    int code = group_propose(s->group, &r->u.cut.propose, data, len, 0, 0, 0,
+                             includes_copy ? on_trim_with_copy_applied : on_trim_applied);
     if (code != 0) {
         group_buffer_free(data);
         return code;

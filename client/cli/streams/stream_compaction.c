@@ -7,6 +7,10 @@
 
 enum { STATUS_TIMEOUT_MS = 2000, FIELD_SIZE = 32 };
 
+struct partition_range {
+    uint32_t first, limit;
+};
+
 bool stream_is_compacted(const Sluice__StreamInfo *s)
 {
     return s->topic != NULL && s->topic->cleanup == SLUICE__TOPIC_SETTINGS__CLEANUP__COMPACT;
@@ -134,26 +138,88 @@ void stream_compaction_print(const json_t *status)
     }
 }
 
-int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
+/* Deletes the records before a Kafka offset from some partitions of the stream's copy. Returns the
+ * exit status, and sets *has_copy. */
+static int trim_copy(struct cli *c, const Sluice__StreamInfo *s, struct partition_range range,
+                     uint64_t offset, bool *has_copy)
 {
     Sluice__StreamReply *copy;
     char err[ERR_MAX];
     int code = describe_copy(c, s, &copy, err), status = CLI_DONE;
+    *has_copy = code == 0;
     if (code != 0) {
         return code == SLUICE_E_NOT_FOUND
                    ? CLI_DONE
                    : cli_error("cannot check for compacted records: %s", err);
     }
-    for (uint32_t i = 0; i < s->partitions && status == CLI_DONE; i++) {
+    for (uint32_t i = range.first; i < range.limit && status == CLI_DONE; i++) {
         Sluice__Compaction m = request_for(copy->stream, i);
         const struct sluice_call_options options = {.stream = copy->stream->name, .shard = m.shard};
         Sluice__CompactionReply *reply = NULL;
-        m.offset = UINT64_MAX;
+        m.offset = offset;
         status = cli_request(c, FRAME_COMPACTION_TRIM, &m.base, &options, &reply);
         cli_free(reply);
     }
-    if (status == CLI_DONE && !c->json) {
+    cli_free(copy);
+    return status;
+}
+
+int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s)
+{
+    bool has_copy;
+    int status = trim_copy(c, s, (struct partition_range){0, s->partitions}, UINT64_MAX, &has_copy);
+    if (status == CLI_DONE && has_copy && !c->json) {
         fprintf(stderr, "deleted all compacted records\n");
+    }
+    return status;
+}
+
+/* Returns NULL if the shard has no Kafka offsets yet, and so no compacted records. */
+static const Sluice__ShardInfo *find_shard_with_base(const Sluice__StreamInfo *s, uint32_t shard)
+{
+    for (size_t i = 0; i < s->n_shards; i++) {
+        if (s->shards[i]->shard == shard && s->shards[i]->has_base) {
+            return s->shards[i];
+        }
+    }
+    return NULL;
+}
+
+int stream_compaction_trim_shard(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                 uint64_t offset)
+{
+    const Sluice__ShardInfo *x = find_shard_with_base(s, shard);
+    if (x == NULL) {
+        return CLI_DONE;
+    }
+    const struct partition_range range = {x->partition, x->partition + 1};
+    bool has_copy;
+    return trim_copy(c, s, range, x->base_offset + offset, &has_copy);
+}
+
+int stream_compaction_find_earlier(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                   bool *found)
+{
+    const Sluice__ShardInfo *x = find_shard_with_base(s, shard);
+    Sluice__StreamReply *copy;
+    char err[ERR_MAX];
+    *found = false;
+    int code =
+        x != NULL && x->base_offset > 0 ? describe_copy(c, s, &copy, err) : SLUICE_E_NOT_FOUND;
+    if (code != 0) {
+        return code == SLUICE_E_NOT_FOUND
+                   ? CLI_DONE
+                   : cli_error("cannot check for compacted records: %s", err);
+    }
+    Sluice__Compaction m = request_for(copy->stream, x->partition);
+    const struct sluice_call_options options = {.stream = copy->stream->name, .shard = m.shard};
+    Sluice__CompactionReply *reply;
+    m.offset_limit = x->base_offset;
+    int status = cli_request(c, FRAME_COMPACTION, &m.base, &options, &reply);
+    if (status == CLI_DONE) {
+        *found = reply->exact ? reply->live_records > 0
+                              : reply->start < min_u64(reply->end, x->base_offset);
+        cli_free(reply);
     }
     cli_free(copy);
     return status;

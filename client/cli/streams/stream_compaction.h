@@ -14,5 +14,13 @@ json_t *stream_compaction_status(struct cli *c, const Sluice__StreamInfo *s);
 void stream_compaction_print(const json_t *status);
 /* Deletes all records of the stream's copy, if it has one. Returns the exit status. */
 int stream_compaction_trim_all(struct cli *c, const Sluice__StreamInfo *s);
+/* Deletes the compacted records of a shard's partition that precede an offset of the shard. Call it
+ * after trimming the shard. Returns the exit status. */
+int stream_compaction_trim_shard(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                 uint64_t offset);
+/* Sets *found if the copy may have records of earlier shards in the shard's partition. Returns the
+ * exit status. */
+int stream_compaction_find_earlier(struct cli *c, const Sluice__StreamInfo *s, uint32_t shard,
+                                   bool *found);
 
 #endif

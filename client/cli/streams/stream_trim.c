@@ -30,7 +30,7 @@ static bool parse_trim_options(struct cli *c, struct trim_options *o)
         cli_usage(c, "--before: expected a time (" MOMENT_FORMS "), not '%s'", before);
         return false;
     }
-    o->to.log_only = true; /* the compacted copy is counted and trimmed separately */
+    o->to.log_only = true; /* resolve_compacted() queries the compacted copy */
     o->to.kind = before != NULL ? SLUICE__POSITION__KIND__AT_TIME : SLUICE__POSITION__KIND__LATEST;
     return (before == NULL || cli_time_is_past(c, "before", o->to.time_ms)) &&
            cli_number(c, "shard", ALL_SHARDS, 0, UINT32_MAX, &o->shard) &&
@@ -47,7 +47,9 @@ static bool includes_compacted(const struct cli *c)
 struct shard_trim {
     uint32_t shard;
     uint64_t offset;
-    uint64_t first; /* before the trim */
+    uint64_t first;     /* of the shard's log, before the trim */
+    uint64_t oldest;    /* likewise, but including its compacted records */
+    uint64_t compacted; /* how many of those the trim deletes */
 };
 
 static int resolve_shard(struct cli *c, const Sluice__Position *to, struct shard_trim *out)
@@ -61,7 +63,8 @@ static int resolve_shard(struct cli *c, const Sluice__Position *to, struct shard
     *out = (struct shard_trim){.shard = to->shard,
                                .offset =
                                    cli_value(c, "offset") != NULL ? to->offset : position->offset,
-                               .first = position->first_offset};
+                               .first = position->first_offset,
+                               .oldest = position->first_offset};
     if (out->offset > position->end_offset && cli_may_ask(c)) {
         status = cli_error("the offset is past the end of the shard, which is at %" PRIu64,
                            position->end_offset);
@@ -72,7 +75,63 @@ static int resolve_shard(struct cli *c, const Sluice__Position *to, struct shard
 
 static uint64_t count_deleted(const struct shard_trim *t)
 {
-    return t->offset - min_u64(t->first, t->offset);
+    return t->offset - min_u64(t->first, t->offset) + t->compacted;
+}
+
+/* Counts the shard's compacted records that precede the position. A time among them lowers
+ * t->offset, for which the log alone gives its own start. Returns the exit status. */
+static int resolve_compacted(struct cli *c, const Sluice__Position *to, struct shard_trim *t)
+{
+    const struct sluice_call_options call = {.stream = c->words[0], .shard = to->shard};
+    Sluice__Position m = *to;
+    Sluice__PositionReply *oldest, *kept;
+    m.log_only = false;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
+    m.kind = SLUICE__POSITION__KIND__AT_TIME; /* unlike the trim horizon, it finds a record */
+    m.time_ms = 0;
+    int status = cli_request(c, FRAME_POSITION, &m.base, &call, &oldest);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    bool by_time = to->kind == SLUICE__POSITION__KIND__AT_TIME && t->offset == t->first;
+    m.kind = by_time ? to->kind : SLUICE__POSITION__KIND__AT_OFFSET;
+    m.time_ms = to->time_ms;
+    m.offset = min_u64(t->offset, t->first);
+    status = cli_request(c, FRAME_POSITION, &m.base, &call, &kept);
+    if (status == CLI_DONE) {
+        t->oldest = min_u64(t->first, oldest->offset);
+        t->offset = by_time ? min_u64(t->offset, kept->offset) : t->offset;
+        if (kept->offset > oldest->offset) { /* `absent` can be an estimate */
+            uint64_t absent = oldest->absent - min_u64(oldest->absent, kept->absent);
+            uint64_t offsets = kept->offset - oldest->offset;
+            t->compacted = offsets - min_u64(absent, offsets - 1);
+        }
+        cli_free(kept);
+    }
+    cli_free(oldest);
+    return status;
+}
+
+/* The copy can only delete a partition's oldest records, which may be those of earlier shards. If
+ * all shards are trimmed, they go anyway once this shard loses a record. */
+static int check_compacted(struct cli *c, const Sluice__StreamInfo *s, const struct trim_options *o,
+                           struct shard_trim *t)
+{
+    if (s->topic == NULL || stream_is_compacted(s)) {
+        return CLI_DONE;
+    }
+    int status =
+        t->first > 0 && !includes_compacted(c) ? resolve_compacted(c, &o->to, t) : CLI_DONE;
+    bool has_earlier = false;
+    if (status == CLI_DONE && o->shard != ALL_SHARDS && count_deleted(t) > 0) {
+        status = stream_compaction_find_earlier(c, s, t->shard, &has_earlier);
+    }
+    if (status == CLI_DONE && has_earlier) {
+        return cli_error("cannot trim only shard %u: that would delete the compacted records of "
+                         "earlier shards in its partition. Trim those first, or omit --shard",
+                         t->shard);
+    }
+    return status;
 }
 
 static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct shard_trim *t,
@@ -83,13 +142,18 @@ static int trim_shard(struct cli *c, const Sluice__StreamInfo *s, const struct s
     m.stream_id = s->id;
     m.shard = t->shard;
     m.offset = t->offset;
-    uint64_t deleted = count_deleted(t), first = t->first + deleted;
+    uint64_t deleted = count_deleted(t), first = max_u64(t->oldest, t->offset);
     Sluice__StreamTrimReply *reply;
     int status = cli_request(c, FRAME_STREAM_TRIM, &m.base, &call, &reply);
     if (status != CLI_DONE) {
         return status;
     }
     cli_free(reply);
+    /* The node trims the copy only if this very request shortens the shard's log. */
+    status = deleted > 0 ? stream_compaction_trim_shard(c, s, t->shard, t->offset) : CLI_DONE;
+    if (status != CLI_DONE) {
+        return status;
+    }
     json_array_append_new(results,
                           json_pack("{s:I, s:I, s:I}", "shard", (json_int_t)m.shard, "deleted",
                                     (json_int_t)deleted, "first", (json_int_t)first));
@@ -161,7 +225,9 @@ static int trim_stream(struct cli *c)
     for (size_t i = 0; i < s->n_shards && status == CLI_DONE; i++) {
         o.to.shard = s->shards[i]->shard; /* parents come first */
         if (o.shard == ALL_SHARDS || o.shard == o.to.shard) {
-            status = resolve_shard(c, &o.to, &trims[n++]);
+            struct shard_trim *t = &trims[n++];
+            status = resolve_shard(c, &o.to, t);
+            status = status == CLI_DONE ? check_compacted(c, s, &o, t) : status;
         }
     }
     if (status == CLI_DONE) {

@@ -142,12 +142,17 @@ STORY(the_trim_of_a_shard_deletes_its_compacted_records)
     run_ms(w, 10000);
     Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
     trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
-    for (trim.offset = 4; trim.offset <= 10; trim.offset += 6) {
-        CHECK(request_code(dial(w, await_leader(w, NO_NODE)), FRAME_STREAM_TRIM, &trim) == 0);
-        CHECK(has_retained(c, (int64_t)trim.offset, 10 - (int64_t)trim.offset));
-        const struct lane_metrics *m = metrics_of(w, node_of(find_compactor(w)));
-        CHECK(m->compaction_expired_records_total == trim.offset);
-    }
+    struct client *admin = dial(w, await_leader(w, NO_NODE));
+    trim.offset = 10; /* the log's start, as a released command sends it for any earlier time */
+    CHECK(request_code(admin, FRAME_STREAM_TRIM, &trim) == 0);
+    CHECK(has_retained(c, 0, 10));
+    configure(admin, CLEANUP(COMPACT_DELETE), "min.compaction.lag.ms=3600000");
+    write_keys(c, 0, 10, 2, 10);
+    trim.offset = 11;
+    CHECK(request_code(admin, FRAME_STREAM_TRIM, &trim) == 0);
+    CHECK(find_compactor(w)->manifest.partitions->records == 0);
+    CHECK(has_retained(c, 11, 1));
+    CHECK(metrics_of(w, node_of(find_compactor(w)))->compaction_expired_records_total == 10);
 }
 
 /* With `compacted`, the trim leaves the copy alone, as the source's retention does. */
