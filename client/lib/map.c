@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "client/lib/client_impl.h"
-#include "proto/compaction.h"
 #include "client/lib/partitions.h"
+#include "proto/compaction.h"
 #include "proto/internal_stream.h"
 #include "proto/util/backoff.h"
 #include "proto/util/lower_bound.h"
@@ -137,7 +137,6 @@ static int shard_by_id(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Takes the map over. NULL or what is wrong with it. */
 static bool has_zstd_setting(const Sluice__TopicSettings *topic)
 {
     for (size_t i = 0; topic != NULL && i < topic->n_configs; i++) {
@@ -148,6 +147,7 @@ static bool has_zstd_setting(const Sluice__TopicSettings *topic)
     return false;
 }
 
+/* Takes the map over. NULL or what is wrong with it. */
 static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
 {
     const Sluice__StreamInfo *info = reply->stream;
@@ -247,12 +247,12 @@ static void refresh_done(const struct sluice_result *r, void *user)
     s->refreshing = false;
     int code = r->code;
     const char *message = r->message;
-    char missing[200];
+    char missing[SLUICE_MESSAGE_MAX];
     if (code == SLUICE_E_NOT_FOUND) {
         bool delivery = internal_stream_is(s->name, INTERNAL_DIRECT_PUTS);
         snprintf(missing, sizeof missing,
                  delivery ? "there is no delivery '%.128s' that accepts direct puts"
-                          : "there is no stream '%.128s'",
+                          : "there is no stream '%.249s'",
                  delivery ? internal_stream_key(s->name) : s->name);
         message = missing;
     }

@@ -115,7 +115,7 @@ static int wait_for_map(struct sluice_producer *p)
     }
     p->map_wait_ns = 0;
     snprintf(p->error_text, sizeof p->error_text,
-             "delivery timed out: the key's partition of stream '%.128s' has no open shard",
+             "delivery timed out: the key's partition of stream '%.249s' has no open shard",
              p->stream->name);
     return SLUICE_E_NOT_READY;
 }

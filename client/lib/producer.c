@@ -452,7 +452,7 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r,
     }
     if (bytes > producer_record_max(p) || r->data_len > BATCH_RECORD_BYTES_MAX) {
         snprintf(p->error_text, sizeof p->error_text,
-                 "the record has %zu bytes including its key%s, but stream '%.128s' accepts at "
+                 "the record has %zu bytes including its key%s, but stream '%.249s' accepts at "
                  "most %u (its record-max)",
                  bytes, extras_bytes(x) > 0 ? " and headers" : "", p->stream->name,
                  producer_record_max(p));

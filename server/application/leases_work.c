@@ -125,8 +125,10 @@ static int check_streams(char *const *streams, size_t n, const char **err)
         return invalid(err, "an application must read 1 to 100 streams, without duplicates");
     }
     for (size_t i = 0; i < n; i++) {
-        if (strlen(streams[i]) > SHORT_NAME_MAX || streams[i][0] == '\0' ||
-            internal_stream_application(streams[i]) != NULL) {
+        if (strlen(streams[i]) > SHORT_NAME_MAX) {
+            return invalid(err, "an application's streams must have names of up to 128 characters");
+        }
+        if (streams[i][0] == '\0' || internal_stream_application(streams[i]) != NULL) {
             return invalid(err, "invalid stream name");
         }
     }

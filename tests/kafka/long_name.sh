@@ -39,6 +39,8 @@ check "the CLI lists the topic" exits 0 "$sluice" stream list
 check "with the whole name" says "$topic"
 check "the CLI reads it" exits 0 "$sluice" get "$topic"
 check "and prints the record" says hello
+check "an application cannot read it" exits 1 timeout 60 "$sluice" consume app "$topic"
+check "and gets the reason" says "up to 128 characters"
 check "Kinesis does not list it" [ "$(kinesis ListStreams '{}' '.StreamNames[]')" = short ]
 check "but reads it by its ARN" [ "$(read_by_arn)" = hello ]
 must "a backup is written" exits 0 "$sluice" cluster backup "$work/backup" \

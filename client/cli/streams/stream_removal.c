@@ -11,7 +11,7 @@
 
 #define CLEANUP(name) SLUICE__TOPIC_SETTINGS__CLEANUP__##name
 
-enum { TITLE_SIZE = 160, POLL_MS = 200, ID_TEXT_SIZE = 33 };
+enum { TITLE_SIZE = 264, POLL_MS = 200, ID_TEXT_SIZE = 33 };
 
 /* ---- readers ---- */
 

@@ -82,12 +82,12 @@ static PyObject *client_close(PyObject *self, PyObject *capsule)
 static PyObject *raise_stream_error(const struct sluice *s, const char *stream, int code)
 {
     const char *message = sluice_message(s);
-    char text[200];
+    char text[SLUICE_MESSAGE_MAX];
     bool has_detail = message[0] != '\0' && strcmp(message, sluice_error_text(code)) != 0;
     if (!has_detail && (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_EXISTS)) {
         snprintf(text, sizeof text,
-                 code == SLUICE_E_EXISTS ? "stream '%.128s' already exists"
-                                         : "there is no stream '%.128s'",
+                 code == SLUICE_E_EXISTS ? "stream '%.249s' already exists"
+                                         : "there is no stream '%.249s'",
                  stream);
         message = text;
     }

@@ -294,7 +294,7 @@ bool session_run(struct sql_session *s, const char *statement, FILE *to, char er
 static void append_stream_hint(struct sql_session *s, char err[ERR_MAX])
 {
     char name[252] = "", ignored[ERR_MAX];
-    sscanf(strstr(err, "Table with name"), "Table with name %131s does not exist", name);
+    sscanf(strstr(err, "Table with name"), "Table with name %251s does not exist", name);
     bool stream = name[0] != '\0' && streams_table(&s->streams, name, ignored) != NULL;
     if (stream) {
         err_append(err, "\n%s is a stream: SELECT reads it, and sluice put writes to it.", name);

@@ -126,7 +126,7 @@ static int list_streams(struct shell *s)
             break;
         }
         const Sluice__StreamListReply *r = (const Sluice__StreamListReply *)reply;
-        static char after[132];
+        static char after[252];
         for (size_t i = 0; i < r->n_streams; i++) {
             fprintf(s->out, "%s\n", r->streams[i]->name);
             snprintf(after, sizeof after, "%s", r->streams[i]->name);
