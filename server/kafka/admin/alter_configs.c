@@ -20,7 +20,7 @@ static int16_t replace_values(const struct admin_item *item, struct topic_values
                                     r->configs[i].name, value, err);
     }
     /* This request must repeat the policy to change another setting, which starts nothing. */
-    if (map_compaction_is_deferred(item->topic.stream)) {
+    if (item->topic.stream != NULL && map_compaction_is_deferred(item->topic.stream)) {
         topic_values_skip_repeated_policy(values, &before);
     }
     return error;

@@ -1,8 +1,9 @@
 """The only place that hides differences between the servers' responses. Each rule is either a
 choice that Kafka's protocol leaves to the server, or is in the manual's kafka-differences.md.
 
-operations.py avoids a null value in AlterConfigs, which Sluice accepts as a removal; refused
-requests that leave an empty group on Kafka; and some pairs of faults in one request.
+operations.py avoids what only Sluice accepts: a null value in AlterConfigs, and a batch above
+max.message.bytes whose records each fit. It also avoids refused requests that leave an empty group
+on Kafka, and some pairs of faults in one request.
 """
 
 from typing import Any

@@ -162,6 +162,11 @@ STORY(errors_have_the_precedence_of_kafka)
     *KAFKA_ARRAY(c, q->topics, configs, 1) =
         (struct kafka_create_topics_request_creatable_topic_config){"retention.ms", "soon"};
     CHECK(creation_error(c, q) == KAFKA_E_INVALID_CONFIG);
+    struct kafka_alter_configs_request replacement = {0};
+    KAFKA_ARRAY(c, &replacement, resources, 1)->resource_name = "s";
+    replacement.resources->resource_type = KAFKA_RESOURCE_TOPIC;
+    const struct kafka_alter_configs_response *replaced = KAFKA_CALL(c, 2, &replacement);
+    CHECK(replaced->responses->error_code == UNKNOWN);
     struct kafka_create_partitions_request growth = {0};
     KAFKA_ARRAY(c, &growth, topics, 1)->name = "a b";
     const struct kafka_create_partitions_response *r = KAFKA_CALL(c, 3, &growth);
