@@ -28,6 +28,7 @@ def run_faust(directory):
         datadir=directory,
         store="memory://",
         topic_partitions=1,
+        topic_replication_factor=len(SERVERS),
         web_enabled=False,
         stream_recovery_delay=0,
         worker_redirect_stdouts=False,

@@ -1,57 +1,11 @@
 #!/bin/bash
 # Faust and Quix Streams recover a table from a compacted changelog that ends with a tombstone. Both
 # wait until they have reached the changelog's last offset.
-. "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
-
-if ! on_sluice; then
-    echo "this test needs Sluice's CLI to speed up compaction"
-    exit 77
-fi
-declare -A changelog=([faust]=faust-table-changelog [quix]=changelog__quix--quix--default)
-until_pause_s=0.5
-table='table: {"a": "2", "d": "1"}'
-
-frameworks_ready() { python=$("$kafka_tests/install" frameworks)/bin/python; }
-send() { printf 'key:%s\n' "${@:2}" | kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -P -K : -t "$1"; }
-has_shown_or_ended() { grep -q 'table: {' "$1" || ! kill -0 "$background_pid" 2>/dev/null; }
-# has_offsets FRAMEWORK OFFSETS: these are the changelog's records.
-has_offsets() { [ "$(read_topic "${changelog[$1]}" -f '%o ')" = "$2" ]; }
-
-# has_committed FRAMEWORK OFFSET: no event before the offset will be processed again.
-has_committed() {
-    "$python" - "$1" "$2" <<'END'
-import os, sys
-from confluent_kafka import Consumer, TopicPartition
-servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
-group = Consumer({"bootstrap.servers": servers, "group.id": sys.argv[1]})
-sys.exit(group.committed([TopicPartition(sys.argv[1], 0)], 30)[0].offset != int(sys.argv[2]))
-END
-}
-
-# run_application FRAMEWORK RUN OFFSET: starts without local state, and stops at the events' end.
-run_application() {
-    local log=$work/$1-$2.log
-    in_background "$log" "$python" "$kafka_tests/stream_tables.py" "$1" "$work/$1-$2"
-    until_ok 60 has_shown_or_ended "$log"
-    if [ "$(grep -o 'table: {.*' "$log")" != "$table" ] || ! until_ok 60 has_committed "$1" "$3"; then
-        tail -n 20 "$log"
-        return 1
-    fi
-    kill "$background_pid"
-    wait "$background_pid" || true
-}
+. "$(dirname "${BASH_SOURCE[0]}")/stream_tables.bash"
 
 must "the frameworks are installed" frameworks_ready
 must "the cluster starts" kafka_up
-for name in faust quix; do
-    must "$name: the events' stream is created" exits 0 "$sluice" stream create $name --shards 1
-    must "$name: events are written" send $name 'set a 1' 'set b 1' 'set c 1' 'set a 2' \
-        'delete b' 'set d 1' 'delete c' show
-    must "$name: the table is built" run_application $name first 8
-    must "$name: the changelog has every change" has_offsets $name '0 1 2 3 4 5 6 '
-    must "$name: compaction is sped up" exits 0 "$sluice" stream update "${changelog[$name]}" \
-        --min-compaction-lag 0s --tombstone-retention 1s
-done
+build_tables
 for name in faust quix; do
     must "$name: only the last tombstone stays" until_ok 60 has_offsets $name '3 5 6 '
     must "$name: another event is written" send $name show
