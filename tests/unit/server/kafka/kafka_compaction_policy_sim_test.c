@@ -266,12 +266,12 @@ STORY(the_manifest_counts_the_records_of_each_source_shard)
     reshard(w, 0, NO_SHARD);
     write_keys(c, 0, 0, 10, 10);
     reshard(w, 1, 2);
-    write_keys(c, 0, 0, 4, 10);
+    write_keys(c, 0, 6, 4, 10);
     configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
     await_records(c, 0, 10);
     const struct copy_partition *p = find_compactor(w)->manifest.partitions;
     CHECK(copy_index_count(p, 0, 10).records == 0 && copy_index_count(p, 20, 24).records == 4);
-    CHECK(copy_index_count(p, 10, 20).records == 6 && copy_index_count(p, 10, 20).first == 14);
+    CHECK(copy_index_count(p, 10, 20).records == 6 && copy_index_count(p, 10, 20).first == 10);
 }
 
 /* Returns an iterator over the copy's records of partition 0. */
