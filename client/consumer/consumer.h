@@ -181,14 +181,15 @@ struct sluice_consumer_options {
     const struct sluice_client_options *client;
     unsigned threads; /* number of shards processed concurrently; 0: one per CPU */
 
+    /* Both APIs. true: a batch can span offsets whose records compaction has removed. false: it
+     * ends before them, so the batches of a compacted stream can be small. This field uses padding,
+     * because the struct is part of sluice_transform_options and must keep its size. */
+    bool sparse_batches;
+
     /* The last callback. `code` is 0 if sluice_consumer_end() was called and all leases are
      * released; otherwise it is the fatal error. The threaded API calls it only for a fatal error,
      * on the event loop's thread and with c NULL; sluice_consumer_stop() must still be called. */
     void (*ended)(struct sluice_consumer *c, int code, const char *message, void *user);
-
-    /* true: a batch can span offsets whose records compaction has removed. false: it ends before
-     * them, so the batches of a compacted stream can be small */
-    bool sparse_batches;
 };
 
 /* ---- for use in the shard callbacks ---- */
