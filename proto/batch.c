@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/batch_layout.h"
+#include "proto/batch_source.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
 
@@ -32,7 +33,9 @@ static bool all_zero(const uint8_t *p, size_t n)
 /* Checks the fields of feature level 13. */
 static int check_extended(const struct batch_header *h, bool fresh, const char **why)
 {
-    if ((h->flags & ~(uint32_t)(BATCH_KAFKA_SEQUENCE | BATCH_SPARSE)) != 0) {
+    if ((h->flags & ~(uint32_t)(BATCH_KAFKA_SEQUENCE | BATCH_SPARSE)) != 0 &&
+        (fresh || batch_source_codec(h) > BATCH_SOURCE_CODEC_MAX ||
+         (h->flags & ~(uint32_t)(BATCH_SOURCE_FLAGS | BATCH_SPARSE)) != 0)) {
         return refuse(why, "the batch has an unknown flag", SLUICE_E_NOT_SUPPORTED);
     }
     if (h->codec < BATCH_KAFKA_PLAIN && h->raw_len + h->extras_len > BATCH_RAW_MAX) {

@@ -3,6 +3,7 @@
 
 #include "proto/batch_extras.h"
 #include "proto/batch_layout.h"
+#include "proto/batch_source.h"
 #include "proto/error.h"
 
 void batch_builder_begin_range(struct batch_builder *b, uint64_t first_offset)
@@ -64,6 +65,7 @@ int batch_builder_finish_range(struct batch_builder *b, const struct batch_heade
     sluice_assert(end_offset >= b->next_offset);
     if (b->count > 0) {
         struct batch_header h = make_range_header(like, b->first_offset, end_offset, b->count);
+        batch_set_source_codec(&h, batch_source_codec(like));
         return batch_builder_encode(b, &h, codec, out, out_len);
     }
     uint8_t *gap = malloc(BATCH_HEADER_SIZE);

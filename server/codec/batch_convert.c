@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/batch_layout.h"
+#include "proto/batch_source.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "server/codec/kafka_batch.h"
@@ -178,12 +179,16 @@ static int convert_records(struct batch_conversion *c, const struct batch_header
             return SLUICE_E_CORRUPT;
         }
     }
+    struct batch_header like = *h;
+    if ((c->accepts & BATCH_ACCEPTS_SOURCE_CODEC) != 0) {
+        batch_set_source_codec(&like, k->codec);
+    }
     struct batch_builder b;
     batch_builder_init(&b);
     batch_builder_begin_range(&b, first);
     size_t expected = reader.in.left + (size_t)(h->record_count - reader.index) * RECORD_GROWTH;
     (void)batch_builder_reserve(&b, min_u64(expected, c->max_bytes));
-    int code = add_records(c, &b, h, k, &reader);
+    int code = add_records(c, &b, &like, k, &reader);
     batch_builder_deinit(&b);
     c->partial = c->next_offset < batch_header_end(h);
     return code;

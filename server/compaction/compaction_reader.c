@@ -2,6 +2,8 @@
  * a lagging replica of the source still has them: their tombstones may be removed by now (K14). */
 #include "server/compaction/compactor_impl.h"
 
+#include "proto/batch_source.h"
+
 enum {
     READ_BYTES = 256 << 10,
     STEP_BYTES = 512 << 10 /* of uncompressed records; one batch may exceed it */
@@ -70,7 +72,7 @@ static void send_fetch(struct compactor *c, Sluice__Fetch *m, const struct map_s
     m->stream_id = shard_stream_id(shard);
     m->shard = shard->shard;
     m->max_bytes = READ_BYTES;
-    m->accepts = BATCH_ACCEPTS_ZSTD;
+    m->accepts = BATCH_ACCEPTS_ZSTD | BATCH_ACCEPTS_SOURCE_CODEC;
     const struct front_shard_request request = {
         .kind = FRAME_FETCH,
         .message = &m->base,

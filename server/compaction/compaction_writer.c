@@ -142,15 +142,17 @@ static uint64_t next_shard_boundary(const struct compactor *c, uint64_t offset)
 /* Adds a note unless the previous one in the batch also describes this record. */
 static int add_note(struct compaction_writer *w, const struct stored_record *r)
 {
-    const struct stored_note note = {r->arrival_ms, r->record.has_hash, r->record.hash};
+    const struct stored_note note = {r->arrival_ms, r->record.has_hash, r->record.hash,
+                                     r->source_codec};
     if (w->has_records && note.arrival_ms == w->note.arrival_ms &&
-        note.has_hash == w->note.has_hash &&
+        note.has_hash == w->note.has_hash && note.source_codec == w->note.source_codec &&
         (!note.has_hash || hash_compare(&note.hash, &w->note.hash) == 0)) {
         return 0;
     }
     stored_origin_encode(&w->origin, STORED_NOTE_PARTITION, note.arrival_ms);
-    int code = batch_builder_add(&w->builder, "#", 1, &note.hash,
-                                 note.has_hash ? sizeof note.hash : 0, &w->origin, true);
+    uint8_t data[STORED_NOTE_DATA_MAX];
+    size_t len = stored_note_encode(&note, data);
+    int code = batch_builder_add(&w->builder, "#", 1, data, len, &w->origin, true);
     w->note = code == 0 ? note : w->note;
     return code;
 }

@@ -1,6 +1,7 @@
 /* See live_batches.h. */
 #include "server/compaction/live_batches.h"
 
+#include "proto/batch_source.h"
 #include "proto/error.h"
 
 enum {
@@ -64,13 +65,15 @@ static bool fits_batch(const struct live_batches *b, const struct batch_record *
 }
 
 bool live_batches_add(struct live_batches *b, const struct batch_record *r,
-                      const struct batch_extras *x, uint64_t arrival_ms)
+                      const struct batch_extras *x, uint64_t arrival_ms, unsigned source_codec)
 {
     static const struct batch_extras no_extras;
     x = b->options.strip_extras ? &no_extras : x;
     size_t weight = (size_t)r->key_len + r->data_len + batch_builder_extras_size(&b->builder, x);
     size_t size = weight + 2 * BATCH_RECORD_HEADER + (r->has_hash ? sizeof r->hash : 0);
-    bool same_batch = b->builder.count == 0 || fits_batch(b, r, size, arrival_ms);
+    source_codec = b->options.source_codecs ? source_codec : 0;
+    bool same_batch = b->builder.count == 0 || (source_codec == batch_source_codec(&b->like) &&
+                                                fits_batch(b, r, size, arrival_ms));
     if (!fits_reply(b, r, size, same_batch)) {
         return false;
     }
@@ -78,6 +81,7 @@ bool live_batches_add(struct live_batches *b, const struct batch_record *r,
         finish_range(b, r->offset);
     }
     b->like.time_ms = arrival_ms;
+    batch_set_source_codec(&b->like, source_codec);
     struct batch_record record = *r;
     if (!record.has_hash) { /* the header has the range of the hash keys */
         hash_key_of(r->key, r->key_len, &record.hash);

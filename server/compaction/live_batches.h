@@ -11,6 +11,7 @@ struct live_batches_options {
     uint32_t max_records; /* 0: no limit */
     bool dense;           /* the reply ends before the first absent offset */
     bool strip_extras;
+    bool source_codecs; /* each batch names that of its records */
     enum batch_codec codec;
 };
 
@@ -31,7 +32,7 @@ void live_batches_init(struct live_batches *b, const struct live_batches_options
 void live_batches_deinit(struct live_batches *b);
 /* Adds a record, whose offset is the shard's. Returns false if the reply must end before it. */
 bool live_batches_add(struct live_batches *b, const struct batch_record *r,
-                      const struct batch_extras *x, uint64_t arrival_ms);
+                      const struct batch_extras *x, uint64_t arrival_ms, unsigned source_codec);
 /* Ends the reply. No record may be missing before `end_offset`, which a dense reply ignores.
  * Returns 0 or a SLUICE_E_ code. */
 int live_batches_finish(struct live_batches *b, uint64_t end_offset);

@@ -184,7 +184,8 @@ static void on_batch_records(struct copy_read *read, int code, struct stored_rec
     while (more && !refused) {
         r.record.offset = offset;
         q->result.arrival_ms = r.arrival_ms;
-        more = live_batches_add(&q->result.batches, &r.record, &r.extras, r.arrival_ms) &&
+        more = live_batches_add(&q->result.batches, &r.record, &r.extras, r.arrival_ms,
+                                r.source_codec) &&
                next_record(q, records, &r, &offset);
     }
     if (records != NULL && records->damaged) {

@@ -4,6 +4,7 @@
 #include <endian.h>
 
 #include "proto/base.h"
+#include "proto/batch_source.h"
 #include "proto/error.h"
 
 enum { ORIGIN_PARTITION = 4, ORIGIN_OFFSET = 8 };
@@ -12,6 +13,26 @@ void stored_origin_encode(struct hash128 *hash, uint32_t partition, uint64_t off
 {
     put_u32(hash->b + ORIGIN_PARTITION, htobe32(partition));
     put_u64(hash->b + ORIGIN_OFFSET, htobe64(offset));
+}
+
+size_t stored_note_encode(const struct stored_note *note, uint8_t out[STORED_NOTE_DATA_MAX])
+{
+    size_t len = note->has_hash ? sizeof note->hash : 0;
+    memcpy(out, &note->hash, len);
+    out[len] = note->source_codec;
+    return len + (note->source_codec != 0);
+}
+
+/* Returns false if the record's data is malformed. */
+static bool decode_note(struct stored_note *note, const struct batch_record *r, uint64_t arrival_ms)
+{
+    *note = (struct stored_note){.arrival_ms = arrival_ms,
+                                 .has_hash = r->data_len >= sizeof note->hash};
+    size_t len = note->has_hash ? sizeof note->hash : 0;
+    memcpy(&note->hash, r->data, len);
+    note->source_codec = r->data_len > len ? r->data[len] : 0;
+    return r->data_len == len + (note->source_codec != 0) &&
+           note->source_codec <= BATCH_SOURCE_CODEC_MAX;
 }
 
 static int open_batch(struct stored_records *s, const struct batch_header *h, const uint8_t *batch)
@@ -47,7 +68,8 @@ bool stored_records_next_batch(struct stored_records *s)
         return false;
     }
     batch_extras_open(&s->extras, &h, batch);
-    s->note = (struct stored_note){.arrival_ms = s->newest_ms};
+    s->note = (struct stored_note){.arrival_ms = s->newest_ms,
+                                   .source_codec = (uint8_t)batch_source_codec(&h)};
     s->position += h.total_len;
     return true;
 }
@@ -60,11 +82,7 @@ static bool restore_origin(struct stored_records *s, struct stored_record *out)
     uint32_t partition = be32toh(get_u32(r->hash.b + ORIGIN_PARTITION));
     out->offset = be64toh(get_u64(r->hash.b + ORIGIN_OFFSET));
     if (partition == STORED_NOTE_PARTITION) {
-        s->note = (struct stored_note){out->offset, r->data_len == sizeof s->note.hash, {{0}}};
-        s->damaged = r->data_len > 0 && !s->note.has_hash;
-        if (s->note.has_hash) {
-            memcpy(&s->note.hash, r->data, sizeof s->note.hash);
-        }
+        s->damaged = !decode_note(&s->note, r, out->offset);
         return false;
     }
     out->arrival_ms = s->note.arrival_ms;
@@ -87,6 +105,7 @@ bool stored_records_next_in_batch(struct stored_records *s, struct stored_record
         if (s->in_copy && !restore_origin(s, out)) {
             continue;
         }
+        out->source_codec = s->note.source_codec;
         out->timestamp_ms =
             out->extras.has_timestamp ? out->extras.timestamp_ms : (int64_t)out->arrival_ms;
         if (out->offset >= s->from) {

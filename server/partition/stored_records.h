@@ -5,7 +5,8 @@
  *
  * From feature level 15, a *note* in a batch of the copy describes the records that follow it in
  * that batch. It is a record whose origin is STORED_NOTE_PARTITION and their arrival time. Its data
- * is their explicit hash key, or empty. */
+ * is their explicit hash key if they have one, and then one byte for their source codec
+ * (proto/batch_source.h) unless that is 0. */
 #ifndef SLUICE_STORED_RECORDS_H
 #define SLUICE_STORED_RECORDS_H
 
@@ -20,6 +21,7 @@ struct stored_record {
     uint64_t offset; /* Kafka's */
     uint64_t arrival_ms;
     int64_t timestamp_ms;
+    uint8_t source_codec; /* outside the copy, it needs BATCH_ACCEPTS_SOURCE_CODEC */
     struct batch_record record;
     struct batch_extras extras;
 };
@@ -28,7 +30,10 @@ struct stored_note {
     uint64_t arrival_ms;
     bool has_hash;
     struct hash128 hash;
+    uint8_t source_codec;
 };
+
+enum { STORED_NOTE_DATA_MAX = sizeof(struct hash128) + 1 };
 
 struct stored_records {
     /* Set by the caller. The other fields start as zero. */
@@ -64,5 +69,7 @@ bool stored_records_next(struct stored_records *s, struct stored_record *out);
 
 /* Writes a record's origin into a hash key of the copy's shard. */
 void stored_origin_encode(struct hash128 *hash, uint32_t partition, uint64_t offset);
+/* Writes the data of a note's record, and returns its length. */
+size_t stored_note_encode(const struct stored_note *note, uint8_t out[STORED_NOTE_DATA_MAX]);
 
 #endif

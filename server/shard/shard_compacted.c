@@ -1,6 +1,8 @@
 /* See shard_compacted.h. */
 #include "server/shard/shard_compacted.h"
 
+#include "proto/batch_source.h"
+
 #include "server/compaction/live_query.h"
 #include "sluice.pb-c.h"
 
@@ -101,6 +103,7 @@ enum shard_batches_begun shard_compacted_read(struct shard_batches *b, uint64_t 
     b->read->from_copy = true;
     b->read->read.offset = offset;
     shard_pin(s);
+    bool source_codecs = (b->accepts & BATCH_ACCEPTS_SOURCE_CODEC) != 0;
     const struct live_request request = {.goal = LIVE_BATCHES,
                                          .offset = offset,
                                          .log_first = shard_first_readable(s),
@@ -108,6 +111,7 @@ enum shard_batches_begun shard_compacted_read(struct shard_batches *b, uint64_t 
                                                    .max_records = max_records,
                                                    .dense = !accepts_sparse(b->accepts),
                                                    .strip_extras = b->strip_extras,
+                                                   .source_codecs = source_codecs,
                                                    .codec = b->remote ? BATCH_LZ4 : BATCH_PLAIN},
                                          .from_horizon = b->from_horizon,
                                          .done = on_batches_built,

@@ -9,7 +9,8 @@
 #include "server/codec/kafka_batch.h"
 #include "server/kafka/protocol/batch_header.h"
 
-enum { GZIP_INPUT_MAX = 512 << 10 }; /* of one response's partition; it takes the lane 10 ms */
+enum { GZIP_INPUT_MAX = 512 << 10 };    /* of one response's partition; it takes the lane 10 ms */
+enum { SOURCE_CODEC_INPUT_MIN = 1024 }; /* less is not worth the start of a compressor */
 enum { RECORD_OVERHEAD_MAX = 1 + VARINT_BYTES_MAX + 5 * 5 }; /* attributes, time and five int32 */
 
 struct batch_summary {
@@ -17,6 +18,7 @@ struct batch_summary {
     int64_t first_ms, max_ms;
     uint32_t count;
     uint16_t attributes;
+    enum kafka_codec codec; /* with which the records are still to be compressed */
 };
 
 bool batch_encoder_reserve(struct batch_encoder *e, size_t n)
@@ -104,11 +106,11 @@ static void finish_batch(struct batch_encoder *e, const struct batch_summary *b,
 {
     uint8_t *p = e->data + e->len;
     size_t len = plain_len;
-    if (e->codec != KAFKA_CODEC_NONE && (b->attributes & (CONTROL | CODEC_MASK)) == 0) {
-        len = HEADER_SIZE + compress_records(e->codec, p + HEADER_SIZE, plain_len - HEADER_SIZE);
-        e->gzip_input += e->codec == KAFKA_CODEC_GZIP ? plain_len : 0;
+    if (b->codec != KAFKA_CODEC_NONE) {
+        len = HEADER_SIZE + compress_records(b->codec, p + HEADER_SIZE, plain_len - HEADER_SIZE);
+        e->gzip_input += b->codec == KAFKA_CODEC_GZIP ? plain_len : 0;
     }
-    uint16_t attributes = b->attributes | (len < plain_len ? e->codec : 0);
+    uint16_t attributes = b->attributes | (len < plain_len ? b->codec : 0);
     memset(p, 0xff, HEADER_SIZE); /* the other fields are -1 */
     put_u64(p + AT_BASE_OFFSET, htobe64(b->first_offset));
     put_u32(p + AT_LENGTH, htobe32((uint32_t)(len - AT_LEADER_EPOCH)));
@@ -153,6 +155,14 @@ static int pass_kafka_batch(struct batch_encoder *e, const struct stored_records
     return 0;
 }
 
+static enum kafka_codec choose_codec(const struct batch_encoder *e, enum kafka_codec source,
+                                     size_t plain_len)
+{
+    bool restores = e->codec == KAFKA_CODEC_NONE && plain_len >= SOURCE_CODEC_INPUT_MIN &&
+                    (e->source_codecs & kafka_codec_bit(source)) != 0;
+    return restores ? source : e->codec;
+}
+
 int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, size_t limit)
 {
     if (records->kafka_batch != NULL) {
@@ -174,6 +184,7 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
                               .first_ms = r.timestamp_ms,
                               .max_ms = r.timestamp_ms,
                               .attributes = e->append_time ? LOG_APPEND_TIME : 0};
+    enum kafka_codec source = r.source_codec;
     uint8_t *start = e->data + e->len, *p = start + HEADER_SIZE;
     do {
         if (r.offset - b.first_offset > INT32_MAX) { /* the compactor ends a batch before that */
@@ -196,6 +207,7 @@ int batch_encoder_add(struct batch_encoder *e, struct stored_records *records, s
         b.last_offset =
             min_u64(records->base + batch_header_end(h) - 1, b.first_offset + INT32_MAX);
     }
+    b.codec = choose_codec(e, source, (size_t)(p - start));
     finish_batch(e, &b, (size_t)(p - start));
     return 0;
 }

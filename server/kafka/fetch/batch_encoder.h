@@ -12,6 +12,9 @@ struct batch_encoder {
     /* Compresses each native batch that gets smaller by it. Batches in Kafka's format are
      * passed as they are. */
     enum kafka_codec codec;
+    /* Without `codec`, a native batch gets its source codec if that is among these bits of
+     * enum batch_accepts. */
+    uint32_t source_codecs;
     bool append_time; /* marks batches without producer timestamps as LogAppendTime */
     /* The consumer gets batch_encoder_add_gap(). Otherwise a batch covers the gap after it. */
     bool marks_gaps;

@@ -1,6 +1,7 @@
 /* See fetch_codecs.h. */
 #include "server/kafka/fetch/fetch_codecs.h"
 
+#include "proto/batch_source.h"
 #include "server/codec/kafka_batch.h"
 #include "server/kafka/connection.h"
 #include "server/kafka/fetch/fetch_impl.h"
@@ -62,7 +63,8 @@ void fetch_codecs_choose(struct fetch_partition *p)
         }
     } else if (call->connection->has_codecs) {
         check_probes(c, p);
-        p->read.accepts = allowed & ~c->lacking;
+        p->encoder.source_codecs = allowed & ~c->lacking;
+        p->read.accepts = p->encoder.source_codecs | BATCH_ACCEPTS_SOURCE_CODEC;
     }
 }
 

@@ -166,6 +166,7 @@ static void start_read(struct read_ahead **link, const struct read_ahead *plan)
         .map_version = plan->map_version,
         .limit = plan->limit,
         .encoder = {.codec = plan->encoder.codec,
+                    .source_codecs = plan->encoder.source_codecs,
                     .append_time = plan->encoder.append_time,
                     .marks_gaps = plan->encoder.marks_gaps},
         .end = plan->end,

@@ -9,6 +9,7 @@
 
 #include "proto/batch_extras.h"
 #include "proto/batch_layout.h"
+#include "proto/batch_source.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
 #include "tests/unit/golden.h"
@@ -83,6 +84,21 @@ static void builder_writes_the_golden_batches(void **state)
     assert_golden(&e, "batch_sparse");
     e = build_range(10, 10 + (UINT64_C(1) << 40), NULL, 0, BATCH_LZ4);
     assert_golden(&e, "batch_gap");
+}
+
+static void a_reply_can_name_its_source_codec(void **state)
+{
+    (void)state;
+    struct encoded_batch e = read_golden("batch_source_codec");
+    struct batch_header h;
+    uint64_t offsets[RECORDS_MAX];
+    assert_int_equal(read_offsets(&e, &h, offsets), 3);
+    assert_int_equal(batch_source_codec(&h), 4);
+    assert_int_equal(batch_header_end(&h), 20);
+    assert_int_equal(batch_header_decode(&h, e.p, e.n, true, NULL), SLUICE_E_NOT_SUPPORTED);
+    batch_set_source_codec(&h, BATCH_SOURCE_CODEC_MAX + 1);
+    batch_header_encode(&h, e.p);
+    assert_int_equal(read_offsets(&e, &h, offsets), -SLUICE_E_NOT_SUPPORTED);
 }
 
 static void every_subset_of_a_range_reads_back(void **state)
@@ -186,6 +202,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(builder_writes_the_golden_batches),
+        cmocka_unit_test(a_reply_can_name_its_source_codec),
         cmocka_unit_test(every_subset_of_a_range_reads_back),
         cmocka_unit_test(a_refused_record_changes_nothing),
         cmocka_unit_test(malformed_ranges_are_refused),

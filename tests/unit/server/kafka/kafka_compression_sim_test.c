@@ -171,7 +171,9 @@ STORY(deleted_records_of_a_batch_are_not_sent)
     write_to(c, 0, documents(0, 100, 200));
     write_to(c, 0, uncompressed(documents(100, 100, 200)));
     CHECK(stored_codec(w, 100) == BATCH_KAFKA_PLAIN && delete_before(c, 40) == 0);
-    struct fetched f = fetch_at(java, 0, 40);
+    struct kafka_bytes got = fetch_bytes(java, FETCH_VERSION, 40);
+    CHECK(be64toh(get_u64(got.data)) == 40 && got.data[CODEC_AT] == KAFKA_CODEC_ZSTD);
+    struct fetched f = fetch_at(c, 0, 40);
     CHECK(f.n == 160 && f.records[0].offset == 40 && f.records[0].timestamp_ms == 40);
     CHECK(fetch_at(c, 0, 150).records[0].offset == 150);
 }
@@ -199,6 +201,63 @@ static void check_codec_and_records(struct kafka_bytes got, enum kafka_codec cod
     CHECK(got.data[CODEC_AT] == codec);
     CHECK(kafka_decompress(codec, got.data + BATCH_HEADER, len, &d) == 0 && !d.irregular);
     CHECK(d.len == records.len && memcmp(d.data, records.data, d.len) == 0);
+}
+
+/* Returns records with the keys [first, first + count). */
+static struct test_batch keyed_documents(uint32_t first, uint32_t count)
+{
+    struct test_batch b = {.zstd = true};
+    while (b.count < count) {
+        char key[16];
+        snprintf(key, sizeof key, "%u", first + b.count);
+        add_record(&b, b.count, fields_of(key, (uint8_t[200]){0}, 200));
+    }
+    return b;
+}
+
+static void await_first_offset(struct kafka_client *c, int64_t offset)
+{
+    for (unsigned i = 0;; i++) {
+        const struct fetched f = fetch_at(c, 0, 0);
+        if (f.n > 0 && f.records[0].offset == offset) {
+            return;
+        }
+        CHECK(i < 60);
+        run_ms(c->w, 1000);
+    }
+}
+
+STORY(compacted_records_keep_their_producers_codec)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    CHECK(set_setting(c, "min.compaction.lag.ms", "0") == 0);
+    CHECK(set_setting(c, "min.cleanable.dirty.ratio", "0") == 0);
+    CHECK(set_setting(c, "cleanup.policy", "compact") == 0);
+    const struct test_batch kept = keyed_documents(100, 100);
+    write_to(c, 0, keyed_documents(0, 100));
+    write_to(c, 0, kept);
+    write_to(c, 0, uncompressed(keyed_documents(200, 100)));
+    for (uint32_t pass = 0; pass < 2; pass++) { /* the second one reads from the copy */
+        write_to(c, 0, keyed_documents(pass * 50, 50));
+        await_first_offset(c, 50 + pass * 50);
+    }
+    for (unsigned node = 0; node < 3; node++) {
+        struct kafka_client *java = dial_software(w, node, JAVA);
+        check_codec_and_records(fetch_bytes(java, FETCH_VERSION, 0), KAFKA_CODEC_ZSTD,
+                                kept.records);
+        CHECK(codec_at(java, 200) == KAFKA_CODEC_NONE && codec_at(java, 310) == KAFKA_CODEC_ZSTD);
+        CHECK(fetch_bytes(java, 9, 0).data[CODEC_AT] == KAFKA_CODEC_NONE);
+    }
+    struct kafka_client *without_zstd = dial_software(w, 0, "librdkafka");
+    for (int i = 0; i < 4; i++) {
+        CHECK(codec_at(without_zstd, 0) == (i < 3 ? KAFKA_CODEC_ZSTD : KAFKA_CODEC_NONE));
+    }
+    CHECK(codec_at(c, 0) == KAFKA_CODEC_NONE);
+    const uint8_t *native = fetch_native(dial(w, await_leader(w, NO_NODE)), 100, 0)->payload;
+    struct batch_header h;
+    CHECK(batch_header_decode(&h, native, get_u32(native + 4), false, NULL) == 0 && h.flags == 0);
+    CHECK(set_setting(c, "compression.type", "uncompressed") == 0);
+    CHECK(codec_at(dial_software(w, c->node, JAVA), 0) == KAFKA_CODEC_NONE);
 }
 
 STORY(an_explicit_codec_applies_to_all_consumers)

@@ -112,6 +112,44 @@ static void test_the_golden_note_describes_the_following_record(void **state)
     batch_builder_deinit(&b);
 }
 
+/* Returns the source codec of a record after a note with this data, or -1 for damage. */
+static int codec_after_note(const uint8_t *data, size_t len)
+{
+    struct hash128 origin = {0};
+    struct batch_builder b;
+    batch_builder_init(&b);
+    stored_origin_encode(&origin, STORED_NOTE_PARTITION, 5000);
+    assert_int_equal(batch_builder_add(&b, "#", 1, data, len, &origin, true), 0);
+    stored_origin_encode(&origin, 0, 77);
+    assert_int_equal(batch_builder_add(&b, "k", 1, "v", 1, &origin, true), 0);
+    struct iovec batch;
+    const struct batch_identity id = {.stream_id = origin.b};
+    assert_int_equal(batch_builder_finish(&b, &id, false, &batch.iov_base, &batch.iov_len), 0);
+    struct stored_records records = {.pieces = &batch, .n_pieces = 1, .in_copy = true};
+    struct stored_record r;
+    int codec = stored_records_next(&records, &r) ? r.source_codec : -1;
+    assert_int_equal(records.damaged, codec < 0);
+    free(batch.iov_base);
+    batch_builder_deinit(&b);
+    return codec;
+}
+
+static void test_a_note_can_end_with_a_codec(void **state)
+{
+    (void)state;
+    uint8_t bytes[GOLDEN_MAX], encoded[STORED_NOTE_DATA_MAX];
+    size_t n = golden_read("copy_note_codec", bytes, sizeof bytes);
+    struct stored_note note = {.has_hash = true, .source_codec = 4};
+    memcpy(&note.hash, bytes, sizeof note.hash);
+    assert_int_equal(stored_note_encode(&note, encoded), n);
+    assert_memory_equal(encoded, bytes, n);
+    for (size_t len = 0; len <= n + 1; len++) {
+        int expected = len == 0 || len == 16 ? 0 : len == 1 ? 1 : len == n ? 4 : -1;
+        assert_int_equal(codec_after_note(bytes, len), expected);
+    }
+    assert_int_equal(codec_after_note((const uint8_t[]){5}, 1), -1);
+}
+
 static void test_thinning_keeps_the_counts_of_shards_exact(void **state)
 {
     (void)state;
@@ -206,6 +244,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_version_1_yields_counts_and_no_early_arrival_time),
         cmocka_unit_test(test_version_2_is_read_and_written),
         cmocka_unit_test(test_the_golden_note_describes_the_following_record),
+        cmocka_unit_test(test_a_note_can_end_with_a_codec),
         cmocka_unit_test(test_thinning_keeps_the_counts_of_shards_exact),
         cmocka_unit_test(test_the_golden_origin_is_written),
         cmocka_unit_test(test_malformed_manifests_are_refused),

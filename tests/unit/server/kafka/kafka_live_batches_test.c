@@ -19,7 +19,7 @@ static bool add_live_record(struct live_batches *b, uint64_t offset, uint64_t ar
                                    .key_len = 1,
                                    .data = (const uint8_t *)"value",
                                    .data_len = 5};
-    return live_batches_add(b, &r, &(struct batch_extras){0}, arrival_ms);
+    return live_batches_add(b, &r, &(struct batch_extras){0}, arrival_ms, 0);
 }
 
 static void begin_reply(struct live_batches *b, struct live_batches_options options)
