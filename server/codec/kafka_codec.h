@@ -24,7 +24,7 @@ struct kafka_decompressed {
     size_t limit;
     size_t len;
     /* The input has a form that some of Kafka's clients refuse or read only in part: several
-     * frames, linked LZ4 blocks, or a zstd window above 128 MiB. */
+     * frames, linked or empty LZ4 blocks, oversized zstd blocks, or an extreme zstd window. */
     bool irregular;
 };
 

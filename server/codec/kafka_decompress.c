@@ -12,10 +12,10 @@
 #include "proto/error.h"
 #include "proto/util/cursor.h"
 
-/* Both frame formats start with a magic number and a byte of flags. */
-enum { FRAME_FLAGS_AT = 4, FRAME_START_SIZE = 6 };
 enum { LZ4_MAGIC = 0x184d2204, LZ4_INDEPENDENT_BLOCKS = 1 << 5, LZ4_HAS_DICTIONARY = 1 };
-enum { ZSTD_SINGLE_SEGMENT = 1 << 5, ZSTD_WINDOW_128_MIB = (27 - 10) << 3 };
+enum { LZ4_HAS_SIZE = 1 << 3, LZ4_BLOCK_CHECKSUMS = 1 << 4 };
+enum { ZSTD_SINGLE_SEGMENT = 1 << 5, ZSTD_WINDOW_BITS_MIN = 10, ZSTD_WINDOW_MAX = 128 << 20 };
+enum { ZSTD_LAST_BLOCK = 1, ZSTD_RUN_BLOCK = 1 };
 
 static int decompress_gzip(struct cursor in, struct kafka_decompressed *d)
 {
@@ -76,15 +76,34 @@ static int decompress_snappy(struct cursor in, struct kafka_decompressed *d)
     return code;
 }
 
+/* Checks the first frame. Java's client takes an empty block for the frame's end. */
+static bool is_regular_lz4(struct cursor in)
+{
+    uint32_t magic = cursor_u32(&in);
+    unsigned flags = cursor_u8(&in);
+    if (magic != LZ4_MAGIC ||
+        (flags & (LZ4_INDEPENDENT_BLOCKS | LZ4_HAS_DICTIONARY)) != LZ4_INDEPENDENT_BLOCKS) {
+        return false;
+    }
+    /* The block size, the content's size and the header's checksum. */
+    cursor_take(&in, 2 + ((flags & LZ4_HAS_SIZE) != 0 ? sizeof(uint64_t) : 0));
+    for (uint32_t block; (block = cursor_u32(&in)) != 0;) {
+        size_t len = block & INT32_MAX; /* the highest bit marks an uncompressed block */
+        if (len == 0 || block == 1) {   /* one compressed byte yields nothing */
+            return false;
+        }
+        cursor_take(&in, len + ((flags & LZ4_BLOCK_CHECKSUMS) != 0 ? sizeof(uint32_t) : 0));
+    }
+    return !in.bad;
+}
+
 static int decompress_lz4(struct cursor in, struct kafka_decompressed *d)
 {
     LZ4F_dctx *context;
     if (LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION))) {
         return SLUICE_E_MEMORY;
     }
-    d->irregular = in.left < FRAME_START_SIZE || get_u32(in.p) != LZ4_MAGIC ||
-                   (in.p[FRAME_FLAGS_AT] & (LZ4_INDEPENDENT_BLOCKS | LZ4_HAS_DICTIONARY)) !=
-                       LZ4_INDEPENDENT_BLOCKS;
+    d->irregular = !is_regular_lz4(in);
     const LZ4F_decompressOptions_t options = {.stableDst = 1};
     size_t expected = 0; /* further input that the current frame needs */
     while (expected == 0 && in.left > 0) {
@@ -98,6 +117,38 @@ static int decompress_lz4(struct cursor in, struct kafka_decompressed *d)
     return expected == 0 ? 0 : SLUICE_E_INVALID;
 }
 
+/* Reads a frame's header, and returns its window size. `len` is the size of its content. */
+static uint64_t read_zstd_header(struct cursor *in, size_t len)
+{
+    static const uint8_t dictionary_bytes[] = {0, 1, 2, 4}, size_bytes[] = {0, 2, 4, 8};
+    unsigned flags = cursor_u8(in);
+    bool single_segment = (flags & ZSTD_SINGLE_SEGMENT) != 0;
+    unsigned window = single_segment ? 0 : cursor_u8(in);
+    cursor_take(in, dictionary_bytes[flags & 3] + max_u64(size_bytes[flags >> 6], single_segment));
+    uint64_t base = UINT64_C(1) << (ZSTD_WINDOW_BITS_MIN + (window >> 3));
+    return single_segment ? len : base + base / 8 * (window & 7);
+}
+
+/* Java's client decompresses as a stream, which enforces the format's limit on the size of blocks.
+ * Decompression in one step does not. */
+static bool is_regular_zstd(struct cursor in, size_t len)
+{
+    if (ZSTD_findFrameCompressedSize(in.p, in.left) != in.left ||
+        cursor_u32(&in) != ZSTD_MAGICNUMBER) {
+        return false;
+    }
+    uint64_t window = read_zstd_header(&in, len);
+    uint64_t block_max = min_u64(window, ZSTD_BLOCKSIZE_MAX);
+    bool regular = window <= ZSTD_WINDOW_MAX && window >= min_u64(len, ZSTD_BLOCKSIZE_MAX);
+    for (uint32_t block = 0; regular && (block & ZSTD_LAST_BLOCK) == 0;) {
+        block = cursor_u16(&in);
+        block |= (uint32_t)cursor_u8(&in) << 16;
+        cursor_take(&in, (block >> 1 & 3) == ZSTD_RUN_BLOCK ? 1 : block >> 3);
+        regular = block >> 3 <= block_max && !in.bad;
+    }
+    return regular;
+}
+
 /* Decompression in one step allocates no window, whichever size the frame requests. */
 static int decompress_zstd(struct cursor in, struct kafka_decompressed *d)
 {
@@ -109,10 +160,7 @@ static int decompress_zstd(struct cursor in, struct kafka_decompressed *d)
                                                        : SLUICE_E_INVALID;
     }
     d->len = len;
-    d->irregular = in.left < FRAME_START_SIZE || get_u32(in.p) != ZSTD_MAGICNUMBER ||
-                   ZSTD_findFrameCompressedSize(in.p, in.left) != in.left ||
-                   ((in.p[FRAME_FLAGS_AT] & ZSTD_SINGLE_SEGMENT) == 0 &&
-                    in.p[FRAME_FLAGS_AT + 1] > ZSTD_WINDOW_128_MIB);
+    d->irregular = !is_regular_zstd(in, len);
     return 0;
 }
 

@@ -189,6 +189,64 @@ static void test_irregular_batches_are_not_passed_on(void **state)
     }
 }
 
+static bool is_irregular(enum kafka_codec codec, const void *frame, size_t n, size_t len)
+{
+    struct kafka_decompressed d = {.data = xmalloc(len + 1), .limit = len};
+    assert_int_equal(kafka_decompress(codec, frame, n, &d), 0);
+    assert_int_equal(d.len, len);
+    free(d.data);
+    return d.irregular;
+}
+
+/* Java's client stops at an empty block, and then never gets past the batch. */
+static void test_an_empty_lz4_block_is_irregular(void **state)
+{
+    (void)state;
+    for (unsigned options = 0; options < 8; options++) {
+        const LZ4F_preferences_t p = {.frameInfo = {.blockMode = LZ4F_blockIndependent,
+                                                    .contentSize = options & 1,
+                                                    .blockChecksumFlag = options >> 1 & 1,
+                                                    .contentChecksumFlag = options >> 2}};
+        static const uint8_t content[100000]; /* two blocks */
+        uint8_t *frame = xmalloc(2 * sizeof content);
+        size_t n = LZ4F_compressFrame(frame, 2 * sizeof content, content, sizeof content, &p);
+        assert_false(is_irregular(KAFKA_CODEC_LZ4, frame, n, sizeof content));
+        size_t checksum = p.frameInfo.blockChecksumFlag ? 4 : 0;
+        size_t at = LZ4F_headerSize(frame, n);
+        at += 4 + get_u32(frame + at) + checksum;
+        memmove(frame + at + 4 + checksum, frame + at, n - at);
+        memcpy(frame + at, "\0\0\0\x80\x05\x5d\xcc\x02", 4 + checksum);
+        assert_true(is_irregular(KAFKA_CODEC_LZ4, frame, n + 4 + checksum, sizeof content));
+        free(frame);
+    }
+}
+
+static void test_an_oversized_zstd_block_is_irregular(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t window_bits, len;
+        bool irregular;
+    } cases[] = {{21, 128 << 10, false}, {21, (128 << 10) + 1, true},
+                 {10, 1024, false},      {10, 1025, true},
+                 {27, 10, false},        {28, 10, true}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        uint8_t frame[10] = {0x28, 0xb5, 0x2f,
+                             0xfd, 0,    (uint8_t)((cases[i].window_bits - 10) << 3)};
+        put_u32(frame + 6, cases[i].len << 3 | 3); /* the last block, which repeats a zero */
+        assert_int_equal(is_irregular(KAFKA_CODEC_ZSTD, frame, sizeof frame, cases[i].len),
+                         cases[i].irregular);
+    }
+    for (size_t len = 1; len < 5000000; len *= 4) { /* each length of the header */
+        uint8_t *content = xcalloc(1, len);
+        size_t n;
+        uint8_t *frame = kafka_compress(KAFKA_CODEC_ZSTD, true, content, len, &n);
+        assert_false(is_irregular(KAFKA_CODEC_ZSTD, frame, n, len));
+        free(frame);
+        free(content);
+    }
+}
+
 static void test_every_codec(void **state)
 {
     (void)state;
@@ -325,6 +383,8 @@ int main(void)
         cmocka_unit_test(test_every_codec),
         cmocka_unit_test(test_golden_stored_batches),
         cmocka_unit_test(test_irregular_batches_are_not_passed_on),
+        cmocka_unit_test(test_an_empty_lz4_block_is_irregular),
+        cmocka_unit_test(test_an_oversized_zstd_block_is_irregular),
         cmocka_unit_test(test_wrong_lengths_and_flipped_bits),
         cmocka_unit_test(test_invalid_fields),
         cmocka_unit_test(test_topic_rules_name_the_record),
