@@ -66,6 +66,10 @@ void fetch_codecs_choose(struct fetch_partition *p)
         p->encoder.source_codecs = allowed & ~c->lacking;
         p->read.accepts = p->encoder.source_codecs | BATCH_ACCEPTS_SOURCE_CODEC;
     }
+    /* kafka-go ignores a batch's timestamp type, so each record must have the arrival time. */
+    if (p->encoder.append_time && !call->connection->has_codecs) {
+        p->read.accepts = 0;
+    }
 }
 
 void fetch_codecs_note_response(const struct fetch_partition *p)

@@ -295,6 +295,19 @@ STORY(the_arrival_time_replaces_timestamps_without_compressing_again)
     CHECK(fetch_at(c, 0, 0).records[9].timestamp_ms == time_ms && offset_for(c, 0, 5) == 0);
 }
 
+STORY(an_unknown_client_finds_the_arrival_time_in_each_record)
+{
+    struct kafka_client *c = open_topic(w, 1);
+    CHECK(set_setting(c, "message.timestamp.type", "LogAppendTime") == 0);
+    for (int64_t offset = 0; offset <= 100; offset += 100) {
+        int64_t time_ms = produce(c, uncompressed(documents(0, 100, 200)))->log_append_time_ms;
+        struct kafka_bytes got = fetch_bytes(c, FETCH_VERSION, offset);
+        CHECK((int64_t)be64toh(get_u64(got.data + 27)) == time_ms); /* the base timestamp */
+        CHECK((got.data[CODEC_AT] & ~ATTRIBUTE_APPEND_TIME) == (offset > 0 ? KAFKA_CODEC_LZ4 : 0));
+        CHECK(set_setting(c, "compression.type", "lz4") == 0);
+    }
+}
+
 /* ---- large batches ---- */
 
 STORY(large_batches_reach_every_reader_in_parts)
