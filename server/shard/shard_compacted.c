@@ -2,7 +2,6 @@
 #include "server/shard/shard_compacted.h"
 
 #include "proto/batch_source.h"
-
 #include "server/compaction/live_query.h"
 #include "sluice.pb-c.h"
 
