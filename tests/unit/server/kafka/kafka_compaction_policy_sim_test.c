@@ -159,23 +159,23 @@ STORY(the_trim_of_a_shard_deletes_its_compacted_records)
 STORY(k14_a_pass_that_meets_a_deletion_keeps_nothing_older)
 {
     struct kafka_client *c = open_with_retention(w, EAGER);
-    for (uint64_t delay_ms = 0; delay_ms < 16; delay_ms++) {
-        write_keys(c, 0, 0, 10, 10);
-        run_ms(w, 6000);
-        write_keys(c, 0, 1, 1, TOMBSTONE);
-        write_keys(c, 0, 20, 1, 10);
-        struct client *admin = dial(w, await_leader(w, NO_NODE));
-        await_pass(w);
-        run_ms(w, delay_ms);
-        Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
-        trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
-        trim.offset = (uint64_t)model->n - 1;
-        trim.compacted = true;
-        CHECK(request_code(admin, FRAME_STREAM_TRIM, &trim) == 0);
-        run_ms(w, 2000);
-        int64_t start;
-        check_retained(c, &start);
-    }
+    write_keys(c, 0, 0, 10, 10);
+    run_ms(w, 6000);
+    struct compactor *x = find_compactor(w);
+    x->lane->compaction->has_pass = true; /* the next pass is planned, and then has to wait */
+    write_keys(c, 0, 1, 1, TOMBSTONE);
+    write_keys(c, 0, 20, 1, 10);
+    run_ms(w, 12000);
+    CHECK(x->step == compaction_pass_start && x->goals->end == 12);
+    Sluice__StreamTrim trim = SLUICE__STREAM_TRIM__INIT;
+    trim.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
+    trim.offset = 11;
+    trim.compacted = true;
+    CHECK(request_code(dial(w, await_leader(w, NO_NODE)), FRAME_STREAM_TRIM, &trim) == 0);
+    run_ms(w, 2000);
+    x->lane->compaction->has_pass = false;
+    run_ms(w, 2000);
+    CHECK(x->manifest.partitions->end == 12 && has_retained(c, 11, 1));
 }
 
 STORY(each_change_of_policy_starts_and_stops_compaction_and_retention)
