@@ -142,7 +142,7 @@ has_all_others() { diff <(missing "$@" | comm -23 - <(sorted $of_single)) <(sort
 # ---- snapshots of everything readable ------------------------------------------------------------
 
 # look FILE: writes a line per request: its arguments, a tab, and the JSON response. Skips the
-# contents of the stream `flow`, which is being written.
+# contents of the streams `flow`, which is being written, and `table`, which is being compacted.
 look() {
     local look=$1 stream name asked=()
     rm -rf "$look.parts" && mkdir "$look.parts"
@@ -151,7 +151,7 @@ look() {
         asked+=($!)
     }
     records() { printf 'records of %s\t' "$1" && "$sluice" get "$1" --format json | jq -cs .; }
-    for stream in $("$sluice" -o json stream list | jq -r '.[].name | select(. != "flow")'); do
+    for stream in $("$sluice" -o json stream list | jq -r 'map(.name) - ["flow", "table"] | .[]'); do
         ask stream describe "$stream"
         ask shard list "$stream"
         ask consumer list "$stream"
