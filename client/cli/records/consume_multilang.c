@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client/common/json_values.h"
+#include "proto/batch_extras.h"
 #include "proto/utf8.h"
 
 enum {
@@ -216,10 +217,11 @@ int multilang_initialize(struct sluice_consumer_shard *s,
 }
 
 /* Returns the partition key as a JSON string. If the key is not valid UTF-8, which AWS clients
- * never send, its non-ASCII bytes become U+FFFD. */
+ * never send, its non-ASCII bytes become U+FFFD. A record without a key has an empty one, as in a
+ * function's event. */
 static json_t *key_text(const struct sluice_consumer_record *r)
 {
-    json_t *text = json_stringn(r->key, r->key_len);
+    json_t *text = json_stringn(r->key, batch_key_is_null(r->key, r->key_len) ? 0 : r->key_len);
     if (text != NULL) {
         return text;
     }
