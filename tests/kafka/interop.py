@@ -1,16 +1,13 @@
-"""Records of a Kafka producer in every other kind of reader, and the reverse."""
+"""Kafka's records in Sluice's tools and jobs. ../matrix compares what all readers get."""
 
-import base64
-import hashlib
 import json
 import os
 import subprocess
 from collections import defaultdict
 from typing import Any, NamedTuple
 
-import boto3
 import mock_http
-from checks import check, equal, until
+from checks import check, equal
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from harness import matches, run, soon
 
@@ -55,8 +52,6 @@ EXTRAS = [
     {"timestamp_ms": T0 + 4, "null_value": True},
     {"timestamp_ms": T0 + 600_000, "key": ""},
 ]
-VALUES = [m.value or b"" for m in MESSAGES]
-kinesis = boto3.client("kinesis", endpoint_url=os.environ["KINESIS_ENDPOINT"])
 received: dict[str, list[Any]] = defaultdict(list)
 
 
@@ -127,9 +122,6 @@ def command_line() -> None:
     exported = sluice("get source --format json")
     equal("get shows the extras", [r["extras"] for r in json_lines(exported)], EXTRAS)
     check("get escapes control characters", "\x1b" not in exported)
-    sluice("consumer register source c")
-    pushed = sluice(f"tail source --consumer c --start oldest --format json --limit {len(EXTRAS)}")
-    equal("tail shows the same", pushed, exported)
     create("imported", "options")
     sluice("put imported --format json", stdin=exported.replace("\n", "\r\n \n"))
     equal("put imports an export", consume("imported", len(MESSAGES)), MESSAGES)
@@ -156,7 +148,6 @@ def command_line() -> None:
 
 def transforms() -> None:
     cases = {
-        "copy": ("", MESSAGES),
         "json": ("--push --format json -- cat", MESSAGES),
         "lines": ("-- cat", [m for m in MESSAGES if m.value]),
     }
@@ -167,49 +158,6 @@ def transforms() -> None:
                 equal(f"transform keeps extras: {name}", consume(name, len(wanted)), wanted)
             finally:
                 p.terminate()
-
-
-def kinesis_clients() -> None:
-    start = kinesis.get_shard_iterator(
-        StreamName="source", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON"
-    )
-    records = kinesis.get_records(ShardIterator=start["ShardIterator"])["Records"]
-    equal("boto3 reads the values", [r["Data"] for r in records], VALUES)
-    binary, empty = (hashlib.md5(key).hexdigest() for key in (b"\xfe\0", b""))
-    equal(
-        "and the keys",
-        [r.get("PartitionKey") for r in records],
-        ["k", None, "k", binary, None, empty],
-    )
-    create("from-boto")
-    kinesis.put_record(StreamName="from-boto", PartitionKey="k", Data=b"v")
-    equal("Kafka reads boto3's record", consume("from-boto", 1)[0][:2], (b"k", b"v"))
-
-
-def check_keys_share_shards(label: str, shards: int) -> None:
-    keys = [f"{label}{'é' * (i % 3)}{i}" for i in range(100)]
-    produce("keyed", [Message(key.encode(), b"x", T0, []) for key in keys])
-    kinesis.put_records(
-        StreamName="keyed", Records=[{"PartitionKey": k, "Data": b"x"} for k in keys]
-    )
-    sluice("put keyed --key-regex .*", stdin="\n".join(keys))
-    records = [r for r in json_lines(sluice("get keyed --format json")) if r["key"] in keys]
-    equal(f"{label}: all are stored", len(records), 3 * len(keys))
-    equal("a key has one shard", len({(r["key"], r["shard"]) for r in records}), len(keys))
-    equal("all shards are used", len({r["shard"] for r in records}), shards)
-    equal("merged output has extras", sum("extras" in r for r in records), len(keys))
-
-
-def distribution() -> None:
-    sluice("stream create keyed --shards 3 --distribution kafka")
-    check_keys_share_shards("before", 3)
-    sluice("shard split keyed 1")
-    soon(
-        "all nodes know",
-        lambda: len(Producer(KAFKA).list_topics("keyed").topics["keyed"].partitions),
-        4,
-    )
-    check_keys_share_shards("after", 4)
 
 
 def sql(statements: str) -> list[str]:
@@ -263,15 +211,6 @@ def queries() -> None:
     equal("tombstones delete in the shell", sql(total)[1], "7")
     sluice("query create newest --start oldest", f"INSERT INTO newest {total}")
     soon("and in a query", lambda: sluice("get newest").split()[-1], '{"n":7}', 30)
-
-
-def functions() -> None:
-    create_function("keep")
-    sluice("mapping create keep --from source --function keep")
-    until(30, lambda: sum(len(e["Records"]) for e in received["/keep"]) >= len(MESSAGES))
-    records = [r["kinesis"] for e in received["/keep"] for r in e["Records"]]
-    equal("a function gets the values", [base64.b64decode(r["data"]) for r in records], VALUES)
-    equal("and the extras", [r["extras"] for r in records], EXTRAS)
 
 
 def create_webhook(name: str, options: str) -> None:
@@ -389,11 +328,8 @@ run(
     "Kafka and other clients",
     command_line,
     transforms,
-    kinesis_clients,
-    distribution,
     statements,
     queries,
-    functions,
     deliveries,
     dead_letters,
     groups,

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Kafka's clients share streams with the CLI, boto3, SQL, functions, deliveries and dead letters.
+# Kafka's clients share streams with the CLI, SQL, deliveries and dead letters.
 # Arguments select parts of interop.py.
 . "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
 

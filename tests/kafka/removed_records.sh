@@ -1,7 +1,6 @@
 #!/bin/bash
 # Compaction and a size limit remove records while jobs are stuck. Each job gets the live records,
-# and counts the others as absent or expired. A query replays a batch that has lost records, and
-# every reader of the CLI finishes a closed shard that ends in a gap.
+# and counts the others as absent or expired. A query replays a batch that has lost records.
 . "$(dirname "${BASH_SOURCE[0]}")/kafka.bash"
 
 if ! on_sluice; then
@@ -78,7 +77,7 @@ put_users() { # VERSION ID...
 rows() { jq -r '"\(.id).\(.v)"' | sort | xargs; }
 has_rows() { [ "$("$sluice" get "$1" 2>/dev/null | rows)" = "$2" ]; }
 has_total() { [ "$("$sluice" get total 2>/dev/null | tail -1)" = "$1" ]; }
-for stream in users copies late total transformed; do run stream create $stream --shards 1; done
+for stream in users copies late total; do run stream create $stream --shards 1; done
 run stream columns users 'id BIGINT, v BIGINT'
 run query create replay --start oldest 'INSERT INTO copies SELECT id, v FROM users;
     INSERT INTO late SELECT id, v FROM users;
@@ -108,23 +107,4 @@ must "a stream without columns is compacted" until_ok 60 has_rows copies "$live"
 run sql --format csv 'SELECT count(*), sum(v) FROM copies'
 check "SQL infers them, and counts the live records" says '^6,9\b'
 check "without a warning" [ ! -s "$work/err" ]
-has_lines() { [ "$(grep '^{' "$1" | rows)" = "$live" ]; }
-run consumer register users pushed
-in_background "$work/tail" "$sluice" tail users --consumer pushed --start oldest
-in_background "$work/consume" "$sluice" consume reader users --start oldest
-in_background "$work/transform" "$sluice" transform copier users transformed --start oldest -- cat
-check "a subscription gets them" until_ok 60 has_lines "$work/tail"
-check "so does a consumer" until_ok 60 has_lines "$work/consume"
-check "and a transformation" until_ok 60 has_rows transformed "$live"
-
-check "a deletion is declined" exits 1 python3 "$repo/tests/integration/on_terminal.py" n \
-    "$sluice" stream delete copies
-check "after each record was counted once" says 'with 6 records'
-run stream update users --min-compaction-lag 1h --max-compaction-lag 2h
-must "a record stays in the log" put_users 1 7
-run key create --alias alias/users
-run stream encrypt users alias/users
-run -o json stream encrypt users --status
-check "the copy does not hide that the log needs its previous key" \
-    jq -e '.[0].needs_previous_key' "$work/out"
 kafka_check_nodes

@@ -98,7 +98,7 @@ static void test_extras_must_fit_their_record(void **state)
     assert_non_null(extras_check(&(struct batch_extras){.n_headers = 1}, "k", 1, 1));
 }
 
-/* tests/kafka/interop.py also compares the partitions with those of librdkafka. */
+/* tests/kafka/writers.py also compares the partitions with those of librdkafka. */
 static void test_murmur2(void **state)
 {
     (void)state;
