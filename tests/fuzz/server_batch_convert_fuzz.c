@@ -5,10 +5,11 @@
 
 #include "proto/batch_extras.h"
 #include "proto/batch_layout.h"
+#include "proto/batch_source.h"
 #include "proto/crc32c.h"
 #include "server/codec/batch_convert.h"
 
-enum { LZ4 = 1, STRIP_EXTRAS = 2, OPTIONS_SIZE = 2, BYTES_UNIT = 64 };
+enum { LZ4 = 1, STRIP_EXTRAS = 2, SOURCE_CODEC = 4, OPTIONS_SIZE = 2, BYTES_UNIT = 64 };
 
 static void check_output(const struct batch_conversion *c, bool records_are_checked)
 {
@@ -49,6 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                  .from = get_u64(p + POS_FIRST_OFFSET) + (data[1] & 3),
                                  .limit = UINT64_MAX,
                                  .max_bytes = (size_t)(data[1] >> 2) * BYTES_UNIT};
+    c.accepts = (data[0] & SOURCE_CODEC) != 0 ? BATCH_ACCEPTS_SOURCE_CODEC : 0;
     if (batch_needs_conversion(&c, p) && batch_convert(&c, p, n) == 0) {
         check_output(&c, p[POS_CODEC] != BATCH_ZSTD);
     }
