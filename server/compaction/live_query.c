@@ -28,6 +28,7 @@ struct live_query {
     unsigned restarts;
     uint64_t generation;    /* the position limit that `records_below` belongs to */
     uint64_t records_below; /* of the partition, below the log */
+    uint64_t search_from;   /* the partition's offset */
     uint64_t scanned_bytes;
 };
 
@@ -242,14 +243,6 @@ static void count_orphans(struct live_query *q)
 
 /* ---- searches ---- */
 
-/* The count is an estimate if the copy also has records that are still in this shard's log. */
-static bool has_exact_count(const struct live_query *q)
-{
-    const struct shard_state *state = &q->shard->state;
-    return q->read.located.exact && (q->read.located.end == q->read.limit ||
-                                     (state->closed && state->next == q->request.log_first));
-}
-
 /* `r` is NULL if no record matches. */
 static void finish_search(struct live_query *q, const struct stored_record *r)
 {
@@ -264,7 +257,7 @@ static void finish_search(struct live_query *q, const struct stored_record *r)
         result->arrival_ms = r->arrival_ms;
         result->records =
             copy_read_has_counts(&q->read) ? min_u64(max_u64(records, 1), offsets) : offsets;
-        result->dense = has_exact_count(q) && records >= offsets;
+        result->dense = q->read.located.exact && records >= offsets;
     }
     q->read.link.partition = 0;
     count_orphans(q);
@@ -303,14 +296,52 @@ static void on_search_records(struct copy_read *read, int code, struct stored_re
     }
 }
 
+/* Like handle_error(), and restarts the query if a pass has replaced the generation. */
+static bool handle_replacement(struct live_query *q, int code)
+{
+    bool replaced = code == 0 && q->read.located.position_limit != q->generation;
+    return handle_error(q, replaced ? SLUICE_E_EXPIRED : code);
+}
+
 static void on_search_located(struct copy_read *read, int code, struct stored_records *records)
 {
     (void)records;
-    struct live_query *q = live_query_of(read);
-    bool replaced = code == 0 && read->located.position_limit != q->generation;
-    if (!handle_error(q, replaced ? SLUICE_E_EXPIRED : code)) {
+    if (!handle_replacement(live_query_of(read), code)) {
         copy_read_fetch(read, on_search_records);
     }
+}
+
+static void start_search(struct live_query *q)
+{
+    q->read.offset = q->search_from;
+    q->read.limit = q->base + q->request.log_first;
+    copy_read_locate(&q->read, on_search_located);
+}
+
+static void on_overlap_records(struct copy_read *read, int code, struct stored_records *records)
+{
+    struct live_query *q = live_query_of(read);
+    if (!handle_error(q, records != NULL && records->damaged ? SLUICE_E_CORRUPT : code)) {
+        q->records_below = read->located.records_before + read->skipped;
+        start_search(q);
+    }
+}
+
+static void on_overlap_located(struct copy_read *read, int code, struct stored_records *records)
+{
+    (void)records;
+    if (!handle_replacement(live_query_of(read), code)) {
+        copy_read_fetch(read, on_overlap_records);
+    }
+}
+
+/* Returns true if the copy also has records that are still in this shard's log, as it does while
+ * the trim waits for the backup. The index can then only estimate how many precede the log. */
+static bool copy_overlaps_log(const struct live_query *q)
+{
+    const struct shard_state *state = &q->shard->state;
+    return q->read.located.end > q->read.limit &&
+           !(state->closed && state->next == q->request.log_first);
 }
 
 static void on_range_located(struct copy_read *read, int code, struct stored_records *records)
@@ -326,11 +357,15 @@ static void on_range_located(struct copy_read *read, int code, struct stored_rec
     uint64_t hint = q->request.goal == LIVE_ARRIVAL     ? read->located.arrival_offset
                     : q->request.goal == LIVE_TIMESTAMP ? read->located.time_offset
                                                         : q->base + q->request.offset;
-    read->offset = max_u64(hint, q->base + q->result.horizon);
-    if (read->offset < read->limit) {
-        copy_read_locate(read, on_search_located);
-    } else {
+    q->search_from = max_u64(hint, q->base + q->result.horizon);
+    if (q->search_from >= read->limit) {
         finish_search(q, NULL);
+    } else if (copy_overlaps_log(q)) {
+        read->offset = read->limit;
+        read->limit = read->located.end;
+        copy_read_locate(read, on_overlap_located);
+    } else {
+        start_search(q);
     }
 }
 
@@ -339,6 +374,7 @@ static void on_range_located(struct copy_read *read, int code, struct stored_rec
 static void locate_start(struct live_query *q)
 {
     struct copy_read *read = &q->read;
+    read->limit = q->base + q->request.log_first;
     if (q->request.goal == LIVE_BATCHES) {
         read->offset = q->base + q->request.offset;
         read->max_bytes = (uint32_t)(q->request.reply.max_bytes / 2); /* they are compressed */
@@ -363,7 +399,6 @@ static void begin_query(struct lane *l, void *arg)
     struct front_client *client = front_client_open_for_lane(l, &node, m->stream->account);
     q->base = m->base;
     q->read.link = partition_link_make(l, client, m->stream->id, m->partition);
-    q->read.limit = m->base + q->request.log_first;
     q->read.time_ms = (int64_t)min_u64(q->request.time_ms, INT64_MAX);
     locate_start(q);
 }

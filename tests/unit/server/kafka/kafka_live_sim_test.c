@@ -70,6 +70,35 @@ STORY(positions_find_and_count_live_records)
     CHECK(p->offset == 20 && p->timestamp_ms == TIME_BASE + 20);
 }
 
+STORY(counts_are_exact_while_the_trim_waits_for_the_backup)
+{
+    struct kafka_client *c = open_tiered_topic(w);
+    set_passphrase(w, passphrase_key);
+    configure(dial(w, 0), CLEANUP(COMPACT), EAGER);
+    write_keys(c, 0, 0, LIVE, 10);
+    for (unsigned i = 0; leading_shard(w)->state.first < LIVE; i++, run_ms(w, 1000)) {
+        CHECK(i < 300);
+    }
+    set_faults(&(struct object_sim_faults){.fail_before_ppm = 1000000});
+    c = kafka_dial(w, 0);
+    request_settings(dial(w, 0), CLEANUP(COMPACT), "min.compaction.lag.ms=5000");
+    for (unsigned i = 0; i < 10; i++) {
+        write_keys(c, 0, 0, 5, 10);
+    }
+    for (unsigned i = 0; await_compactor(w)->manifest.partitions->end == LIVE; i++) {
+        CHECK(i < 60);
+        run_ms(w, 1000);
+    }
+    CHECK(leading_shard(w)->state.first == LIVE);
+    for (uint64_t offset = 0; offset <= LIVE; offset++) {
+        struct shard_reader *r = new_reader(0, SPARSE);
+        r->offset = offset;
+        uint64_t live = LIVE - max_u64(offset, 5) + 50;
+        CHECK((uint64_t)read_shard(w, 0, r) == live);
+        CHECK(records_from(find_position(w, 0, KIND(AT_OFFSET), offset, SPARSE)) == live);
+    }
+}
+
 STORY(released_readers_get_dense_runs_and_skip_nothing_silently)
 {
     open_with_gaps(w);
@@ -477,6 +506,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_replica_serves_the_live_records_with_their_arrival_times),
         cmocka_unit_test(positions_find_and_count_live_records),
+        cmocka_unit_test(counts_are_exact_while_the_trim_waits_for_the_backup),
         cmocka_unit_test(released_readers_get_dense_runs_and_skip_nothing_silently),
         cmocka_unit_test(a_released_reader_starts_where_no_gap_follows),
         cmocka_unit_test(records_that_retention_deletes_are_expired),
