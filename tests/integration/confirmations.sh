@@ -95,8 +95,10 @@ offsets_are() { [ "$("$sluice" -o json group lag g | jq -c '[.[].offset]')" = "$
 set_offsets() { exits "$1" "$sluice" group reset g --stream orders --offsets "$2"; }
 check "its offsets are set" set_offsets 0 1:9,0:7
 check "a malformed list is refused" set_offsets 2 0:1,1
-check "so is a missing partition" set_offsets 1 2:0
-check "and an offset past the end" set_offsets 1 0:9000000000000000
+check "so is a missing partition" set_offsets 1 0:1,2:0
+check "and an offset past the end" set_offsets 1 1:1,0:9000000000000000
+check "with its partition" says "partition 0 of stream 'orders' ends at offset"
+check "they set no other offset" offsets_are '[7,9]'
 check "the group is reset" exits 0 "$sluice" group reset g --start latest
 check "the printed command undoes it" undo
 check "for both partitions" offsets_are '[7,9]'

@@ -303,8 +303,9 @@ static int set_offsets(struct cli *c, Sluice__KafkaGroupChange *m)
     size_t n;
     m->start = group_offsets_parse(cli_value(c, "offsets"), &n);
     int status = m->start != NULL
-                     ? change_group(c, m, n)
+                     ? group_offsets_check(c, m->stream, m->start, n)
                      : cli_usage(c, "--offsets: expected PARTITION:OFFSET,... such as 0:15,1:8");
+    status = status == CLI_DONE ? change_group(c, m, n) : status;
     free(m->start);
     return status;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/cli/streams/stream_loss.h"
 #include "client/cli/undo.h"
 #include "proto/utf8.h"
 
@@ -33,6 +34,50 @@ Sluice__Position *group_offsets_parse(const char *text, size_t *n)
         free(all);
     }
     return valid ? all : NULL;
+}
+
+/* Returns the offset of the partition's next record, or CLI_NO_OFFSET if that is unknown. */
+static uint64_t find_partition_end(const Sluice__StreamInfo *s, uint32_t partition)
+{
+    const Sluice__ShardInfo *last = NULL;
+    for (size_t i = 0; i < s->n_shards; i++) { /* parents come first */
+        last = s->shards[i]->partition == partition ? s->shards[i] : last;
+    }
+    bool known = last != NULL && last->has_base && last->end_offset != CLI_NO_OFFSET;
+    return known ? last->base_offset + last->end_offset : CLI_NO_OFFSET;
+}
+
+static int check_offset(const Sluice__StreamInfo *s, const Sluice__Position *p)
+{
+    if (p->shard >= s->partitions) {
+        return cli_error("no offset was set: stream '%s' has no partition %" PRIu32, s->name,
+                         p->shard);
+    }
+    uint64_t end = find_partition_end(s, p->shard);
+    if (p->offset > end) {
+        return cli_error("no offset was set: partition %" PRIu32 " of stream '%s' ends at offset "
+                         "%" PRIu64 ", before %" PRIu64,
+                         p->shard, s->name, end, p->offset);
+    }
+    return CLI_DONE;
+}
+
+int group_offsets_check(struct cli *c, const char *stream, const Sluice__Position *all, size_t n)
+{
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    Sluice__StreamReply *reply;
+    if (stream_loss_describe(c, stream, &reply) != 0) {
+        return CLI_DONE; /* the reset reports a missing stream, and needs no other permission */
+    }
+    cli_ask_ends(c, reply->stream);
+    int status = CLI_DONE;
+    for (size_t i = 0; i < n && status == CLI_DONE && reply->stream->partitions > 0; i++) {
+        status = check_offset(reply->stream, &all[i]);
+    }
+    cli_free(reply);
+    return status;
 }
 
 Sluice__KafkaGroupsReply *group_offsets_fetch(struct cli *c, const char *group)
