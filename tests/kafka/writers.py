@@ -192,6 +192,27 @@ def queries():
     check_placed("dead letters keep their keys", "letters", binary)
 
 
+def moved_keys():
+    """A backlog has versions of each key in shards that are no parent and child."""
+    create("versions", 3)
+    create("newest", 1)
+    sluice("stream columns versions", "n INT")
+    sluice("stream columns newest", "n INT")
+    produce("versions", [(key, b'{"n":1}') for key in TEXT_KEYS])
+    admin.create_partitions([NewPartitions("versions", 4)])["versions"].result()
+    soon("the topic grows", lambda: count_partitions("versions"), 4, 30)
+    kept, deleted = TEXT_KEYS[:30], TEXT_KEYS[30:]
+    produce("versions", [(key, b'{"n":2}') for key in kept] + [(key, None) for key in deleted])
+    sluice("query create newest", "INSERT INTO newest SELECT n FROM latest(versions)")
+
+    def read_table():
+        lines = sluice("get newest --format json").splitlines()
+        table = {r["key"].encode(): r["data"] for r in map(json.loads, lines)}
+        return {key: data for key, data in table.items() if data}
+
+    soon("latest() has each key's newest version", read_table, dict.fromkeys(kept, '{"n":2}'), 30)
+
+
 def describe_query(name):
     return json.loads(sluice("-o json query describe", name))
 
@@ -251,6 +272,7 @@ run(
     kinesis_api,
     running_writers,
     queries,
+    moved_keys,
     earlier_queries,
     shard_counts,
 )
