@@ -129,6 +129,16 @@ check "each live record is found" finds_each table
 run get table --kafka-offsets --partition 0 --offset 2 --limit 1
 check "a compacted offset yields the next record" prints $'0:3\t4'
 check "with a warning" says "no record at offset 2; starting at 3"
+first_and_next() {
+    { "$sluice" -o json stream describe table --partitions && "$sluice" -o json shard list table; } |
+        jq -c '[.[0].first, .[0].next]' | uniq
+}
+run key create --alias alias/table
+run stream encrypt table alias/table
+run key disable alias/table
+check "an unreadable copy leaves the first offset unknown" until_prints 60 '[null,5]' first_and_next
+run key enable alias/table
+check "until it is readable again" until_prints 60 '[0,5]' first_and_next
 
 # ---- a restore, and the loss of a node ----
 run stream create restored --retention 7d

@@ -83,7 +83,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
            leaderless > 0 ? ", some without a leader" : "", s->replicas,
            stream_retention_text(s, retention),
            s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
-           known ? "" : " (some shard leaders did not respond)", (s->record_max + 1023) / 1024,
+           known ? "" : " (some shards could not be read)", (s->record_max + 1023) / 1024,
            s->consumers);
     if (s->wanted_replicas > s->replicas || s->shards_pending > 0) {
         printf("replication %s\n", stream_replicas_text(s, replicas));

@@ -55,7 +55,8 @@ int stream_partitions_print(struct cli *c, const char *stream)
         cli_table_cell(&t, "%u", s->partition);
         cli_table_cell(&t, "%u", s->shard);
         cli_table_cell(&t, "%s", s->open ? "open" : "closed");
-        add_offset(&t, row, "first", s, s->first_offset);
+        bool has_first = s->absent != CLI_NO_OFFSET; /* otherwise compacted records may precede */
+        add_offset(&t, row, "first", s, has_first ? s->first_offset : CLI_NO_OFFSET);
         add_offset(&t, row, "next", s, s->end_offset);
         json_array_append_new(all, row);
     }
