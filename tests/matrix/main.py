@@ -12,7 +12,7 @@ import readers
 import source
 import states
 import table
-from checks import check, equal, finish
+from checks import VERBOSE, check, equal, finish
 from cluster import Stream
 
 
@@ -37,7 +37,8 @@ def attempt(what, action, *arguments):
         action(*arguments)
     except Exception:  # noqa: BLE001 (reported as a failed check)
         return check(what, False, traceback.format_exc(-4))
-    print(f"{what}: {time.monotonic() - started:.1f} s\n", end="", flush=True)
+    if VERBOSE:
+        print(f"{what}: {time.monotonic() - started:.1f} s", flush=True)
     return True
 
 

@@ -79,7 +79,8 @@ def compact(stream, policy="compact"):
 
     def is_compacted():
         status = describe(f"stream describe {stream.name}")
-        return status["records"] == status["compaction"]["records"] == len(stream.model.stored)
+        copied = status.get("compaction", {}).get("records")  # unknown while the copy is created
+        return status["records"] == copied == len(stream.model.stored)
 
     wait_for(f"{stream.name} has {len(stream.model.stored)} compacted records", 60, is_compacted)
     run(f"{update} --min-compaction-lag {NEVER} --max-compaction-lag {NEVER}")
