@@ -40,7 +40,8 @@ STORY(k2_a_batch_is_stored_whole_or_not_at_all)
 
 STORY(k2_many_bombs_do_not_block_the_lane)
 {
-    enum { BOMBS = 30 };
+    /* The lane decompresses 1 MiB of each before it defers it, and pauses for 1 ms after eight. */
+    enum { BOMBS = 240 };
     struct kafka_client *c = open_topic(w, 1), *other = kafka_dial(w, 0);
     int32_t id = KAFKA_SEND(c, PRODUCE_VERSION, request_for(c, zeros(1, 11000000), BOMBS));
     run_ms(w, 2);
