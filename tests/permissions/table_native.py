@@ -317,7 +317,12 @@ STREAMS = [
         {"topic": {"configs": [{"key": "segment.ms", "value": "1000"}]}},
     ),
     *(
-        update(name, "sluice:UpdateTopicSettings stream;sluice:TrimStream", {"topic": topic})
+        update(
+            name,
+            "sluice:UpdateTopicSettings stream;sluice:TrimStream",
+            {"topic": topic},
+            fresh="stream",  # a short lag would compact the records that other entries read
+        )
         for name, topic in [
             ("compaction-set", {"configs": [{"key": "min.compaction.lag.ms", "value": "1000"}]}),
             ("compaction-unset", {"unset": ["max.compaction.lag.ms"]}),

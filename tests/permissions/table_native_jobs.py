@@ -166,7 +166,7 @@ def change_of_one_kind(what, owner, cases, others=ACTIONS):
 
 def task(t, kind):
     name = getattr(t, kind.lower())
-    return {"account": t.account, "kind": kind, "name": name, "features": 10}
+    return {"account": t.account, "kind": kind, "name": name, "features": 15}
 
 
 def connection(t, what, name):
