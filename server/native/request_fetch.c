@@ -2,17 +2,17 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/unpack.h"
+#include "server/native/unpack_buffer.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
 void request_fetch(struct request *r, const struct frame *f)
 {
-    Sluice__Fetch *m = sluice__fetch__unpack(unpack_memory(), f->message_len, f->message);
+    struct unpack_buffer buffer;
+    Sluice__Fetch *m =
+        sluice__fetch__unpack(unpack_buffer_begin(&buffer), f->message_len, f->message);
     if (m == NULL || m->stream_id.len != 16) {
-        if (m != NULL) {
-            sluice__fetch__free_unpacked(m, NULL);
-        }
+        unpack_buffer_end(&buffer, m);
         request_error(r, SLUICE_E_PROTOCOL, "malformed Fetch", 0, 0);
         return;
     }
@@ -23,6 +23,6 @@ void request_fetch(struct request *r, const struct frame *f)
     r->u.fetch = (struct fetch){ .offset = m->offset, .max_bytes = m->max_bytes, .wait_ms = (uint32_t)min_u64(m->wait_ms, SHARD_WAIT_MAX_MS),
                                  .max_records = m->max_records, .fresh = m->mode == SLUICE__READ_MODE__FRESH, .shared = m->shared, .continued = m->continued,
                                  .from_horizon = m->from_horizon, .previous_ms = m->previous_ms };
-    sluice__fetch__free_unpacked(m, NULL);
+    unpack_buffer_end(&buffer, m);
     request_to_shard(r, shard_fetch);
 }

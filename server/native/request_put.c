@@ -2,17 +2,16 @@
 #include <string.h>
 
 #include "server/native/connection.h"
+#include "server/native/unpack_buffer.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
-#include "proto/unpack.h"
 
 void request_put(struct request *r, const struct frame *f)
 {
-    Sluice__Put *m = sluice__put__unpack(unpack_memory(), f->message_len, f->message);
+    struct unpack_buffer buffer;
+    Sluice__Put *m = sluice__put__unpack(unpack_buffer_begin(&buffer), f->message_len, f->message);
     if (m == NULL || m->stream_id.len != 16) {
-        if (m != NULL) {
-            sluice__put__free_unpacked(m, NULL);
-        }
+        unpack_buffer_end(&buffer, m);
         request_error(r, SLUICE_E_PROTOCOL, "malformed Put", 0, 0);
         return;
     }
@@ -24,7 +23,7 @@ void request_put(struct request *r, const struct frame *f)
     r->u.put.largest_record = m->largest_record;
     r->u.put.kib = m->kib;
     r->u.put.put_units = m->put_units;
-    sluice__put__free_unpacked(m, NULL);
+    unpack_buffer_end(&buffer, m);
     if (r->payload_len < BATCH_HEADER_SIZE) {
         request_error(r, SLUICE_E_INVALID, "the batch is missing", 0, 0);
         return;
