@@ -15,7 +15,7 @@ async function inspect(name) {
 
 await step("headers and tombstones", async () => {
   await go(page, "#/streams/orders?tab=records");
-  await see(page, "tombstone");
+  await page.locator("tr.fresh", { hasText: "tombstone" }).first().waitFor();
   await page.locator("tr.fresh button").last().click();
   for (const text of [env.HOSTILE, "0xfe", "Producer timestamp 2"]) await see(page, text);
   await inspect("records");
