@@ -79,6 +79,7 @@ static void cache_shard(struct kafka_bases *k, const char *stream, const Sluice_
     if (slot == NULL) {
         memory_exhausted(NULL, sizeof *entry);
     }
+    sluice_assert(slot != NULL);
     if (*slot == entry) {
         k->n_cached++;
     } else {
