@@ -299,7 +299,7 @@ static void choose_first_partition(struct kafka_fetch *f)
     }
 }
 
-/* The internal topic is empty for ever, so its partitions only wait for the request's deadline. */
+/* The internal topic is always empty, so its partitions only wait for the request's deadline. */
 static void serve_internal_partition(struct fetch_partition *p)
 {
     if ((uint32_t)p->out->partition_index >= KAFKA_GROUP_STREAMS) {
