@@ -6,6 +6,9 @@
 
 enum { TIME_LATEST = -1, TIME_EARLIEST = -2, VERSION_WITH_HIGHEST = 7 };
 enum { LOOKUPS_MAX = 32, LIST_TIMEOUT_MS = 20000 };
+/* A lookup also needs leaders that the client knows nothing of, such as the compacted copy's. It
+ * waits out their elections, because some clients do not retry this request. */
+enum { RETRY_MS = 100, RETRY_PERIOD_MS = 5000 };
 
 /* Resolves one partition after another. */
 struct offset_lookup {
@@ -13,6 +16,9 @@ struct offset_lookup {
     struct kafka_list_offsets_response_partition *out;
     struct kafka_offsets_query *query;
     struct time_search search;
+    const uint8_t *stream_id;
+    int64_t time_ms;
+    struct env_timer retry;
 };
 
 struct list_offsets {
@@ -21,10 +27,12 @@ struct list_offsets {
     struct front_client *searcher; /* NULL until a search by timestamp needs it */
     int32_t topic, partition;      /* the next position in the request */
     unsigned in_flight;
+    uint64_t retry_until_ms;
     struct env_timer timer;
     struct offset_lookup lookups[LOOKUPS_MAX];
 };
 
+static void start_lookup(struct offset_lookup *x);
 static void start_next_lookup(struct offset_lookup *x);
 
 static void finish_list(struct kafka_call *call)
@@ -33,6 +41,7 @@ static void finish_list(struct kafka_call *call)
     for (unsigned i = 0; i < LOOKUPS_MAX; i++) {
         kafka_offsets_cancel(list->lookups[i].query);
         time_search_cancel(&list->lookups[i].search);
+        env_timer_close(&list->lookups[i].retry);
     }
     front_client_close(list->searcher);
     env_timer_close(&list->timer);
@@ -44,8 +53,32 @@ static void on_list_timeout(struct env_timer *timer)
     finish_list(container_of(timer, struct list_offsets, timer)->call);
 }
 
+static void on_retry(struct env_timer *timer)
+{
+    start_lookup(container_of(timer, struct offset_lookup, retry));
+}
+
+static bool schedule_retry(struct offset_lookup *x, int code)
+{
+    struct lane *l = x->list->call->lane;
+    if (kafka_read_error(code) != KAFKA_E_NOT_LEADER_OR_FOLLOWER || l->closing ||
+        cluster_map_stream_by_id(l->map, x->stream_id) == NULL ||
+        env_now_ms(l->env) >= x->list->retry_until_ms) {
+        return false;
+    }
+    env_timer_close(&x->retry);
+    if (env_timer_init(l->env, &x->retry, on_retry) != 0) {
+        return false;
+    }
+    env_timer_start_ms(&x->retry, RETRY_MS);
+    return true;
+}
+
 static void finish_lookup(struct offset_lookup *x, int code, int64_t offset, int64_t timestamp_ms)
 {
+    if (schedule_retry(x, code)) {
+        return;
+    }
     x->out->error_code = kafka_read_error(code);
     if (code == 0) {
         x->out->offset = offset;
@@ -83,12 +116,13 @@ static struct front_client *open_searcher(struct list_offsets *list)
     return list->searcher;
 }
 
-static void start_lookup(struct offset_lookup *x, const uint8_t stream_id[16], int64_t time_ms)
+static void start_lookup(struct offset_lookup *x)
 {
+    const uint8_t *stream_id = x->stream_id;
+    int64_t time_ms = x->time_ms;
     struct kafka_call *call = x->list->call;
     struct partition_link link = partition_link_make(call->lane, kafka_call_shards(call), stream_id,
                                                      (uint32_t)x->out->partition_index);
-    x->list->in_flight++;
     if (time_ms == TIME_LATEST || time_ms == TIME_EARLIEST) {
         const struct kafka_offsets_request request = {stream_id, link.partition,
                                                       time_ms == TIME_LATEST ? KAFKA_OFFSETS_END
@@ -111,7 +145,10 @@ static void start_next_lookup(struct offset_lookup *x)
             int32_t i = list->partition++;
             x->out = &response->topics[list->topic].partitions[i];
             if (x->out->error_code == KAFKA_E_LEADER_NOT_AVAILABLE) {
-                start_lookup(x, list->topics[list->topic].id, t->partitions[i].timestamp);
+                x->stream_id = list->topics[list->topic].id;
+                x->time_ms = t->partitions[i].timestamp;
+                list->in_flight++;
+                start_lookup(x);
                 return;
             }
         }
@@ -165,6 +202,7 @@ static void on_list_topics(struct kafka_call *call, void *user)
     }
     if (!call->canceled && env_timer_init(call->lane->env, &list->timer, on_list_timeout) == 0) {
         env_timer_start_ms(&list->timer, LIST_TIMEOUT_MS);
+        list->retry_until_ms = env_now_ms(call->lane->env) + RETRY_PERIOD_MS;
         call->cancel = finish_list;
         for (unsigned i = 0; i < LOOKUPS_MAX; i++) {
             list->lookups[i].list = list;

@@ -76,6 +76,22 @@ STORY(records_expire_from_the_copy_by_their_own_arrival_times)
     CHECK(has_retained(c, 20, 1));
 }
 
+/* librdkafka does not retry a request for watermarks. */
+STORY(offsets_are_listed_without_an_error_while_the_copy_changes_its_leader)
+{
+    struct kafka_client *c = open_compacted(w, EAGER);
+    write_keys(c, 0, 0, 10, 10);
+    run_ms(w, 10000);
+    for (unsigned round = 0; round < 3; round++) {
+        unsigned node = node_of(await_compactor(w));
+        c = kafka_dial(w, (node + 1) % 3);
+        node_down(w, node, SIM_CRASH_POWER);
+        CHECK(offset_for(c, 0, EARLIEST) == 0 && offset_for(c, 0, LATEST) == 10);
+        node_up(w, node);
+        run_ms(w, 5000);
+    }
+}
+
 static void write_incompressible(struct kafka_client *c, int key, size_t bytes)
 {
     uint8_t *value = xmalloc(bytes);
@@ -477,6 +493,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_expire_from_the_copy_by_their_own_arrival_times),
+        cmocka_unit_test(offsets_are_listed_without_an_error_while_the_copy_changes_its_leader),
         cmocka_unit_test(the_size_limit_deletes_the_oldest_keys_but_counts_no_superseded_value),
         cmocka_unit_test(a_record_above_the_size_limit_is_kept_without_endless_passes),
         cmocka_unit_test(k14_a_pass_brings_back_no_record_that_is_deleted_meanwhile),
