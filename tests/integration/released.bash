@@ -132,7 +132,10 @@ more() {
 # ten seconds without a quorum or a node that is out of memory.
 of_single='BATCH_LZ4_CLEAR BATCH_PLAIN_CLEAR KEY_CHANGE_DESTROY RESHARD_STEP_GONE SHARD_ENTRY_TRIM SNAPSHOT_OF_CONTROLLER SNAPSHOT_OF_SHARD'
 of_nobody='RESHARD_STEP_UNDO SHARD_ENTRY_TICK'
-missing() { python3 "$repo/tests/integration/released_entries.py" "$released" "$@" 2>"$work/kinds" | sort; }
+missing() {
+    python3 "$repo/tests/integration/released_entries.py" "$build" "$released" "$@" \
+        2>"$work/kinds" | sort
+}
 sorted() { printf '%s\n' "$@" | sort; }
 # shellcheck disable=SC2086 # lists of words
 has_those_of_single() { ! missing "$@" | comm -12 - <(sorted $of_single) | grep . >&2; }

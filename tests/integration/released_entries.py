@@ -1,20 +1,23 @@
 """Prints the released version's kinds of log entries that no data directory has, one per line.
 
-Usage: released_entries.py TREE DATA...
+Usage: released_entries.py BUILD TREE DATA...
 
 TREE is the released version's source, whose enums define the kinds. The directories are parsed in
-that version's format, deliberately without any product code.
+that version's format, deliberately without any product code, except that a program in BUILD expands
+packed segments.
 """
 
 import collections
 import pathlib
 import re
 import struct
+import subprocess
 import sys
 
 BLOCKS, BLOCK_HEADER, PLACE = 8192, 96, 72  # storage/journal/journal_format.h
 ENTRY, SNAPSHOT, COMMAND, CONTROLLER_GROUP = 1, 5, 1, 1
-tree, folders = pathlib.Path(sys.argv[1]), sys.argv[2:]
+PACKED = 2
+build, tree, folders = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), sys.argv[3:]
 
 
 def numbers(header, pattern):
@@ -28,6 +31,8 @@ def records(path):
     data = path.read_bytes()
     if data[:8] != b"SLICESEG":
         return
+    if struct.unpack_from("<I", data, 8)[0] == PACKED:
+        data = subprocess.check_output([build / "sluice-expand-segment", path])
     salt, at = data[48:56], BLOCKS
     while data[at : at + 4] == b"SLBK" and data[at + 8 : at + 16] == salt:
         length, count, places, _, _, kind = struct.unpack_from("<IIIIIH", data, at + 56)
