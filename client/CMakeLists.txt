@@ -18,6 +18,7 @@ target_link_libraries(sluice_common PUBLIC sluice_client PkgConfig::JANSSON
 add_library(sluice_block STATIC query/engine/block.c)
 target_link_libraries(sluice_block PUBLIC sluice_proto)
 
+add_subdirectory(formats)
 add_subdirectory(remote) # the node uses it for its object store
 if(SLUICE_CLI)
     add_subdirectory(cli)

@@ -7,7 +7,8 @@ find_program(MOLD mold) # the default linker needs half a second for each unit t
 # All libraries in a shared one, which is linked once for all unit tests: each of them then links in no time.
 add_library(sluice_tested SHARED unit/story.c)
 target_link_libraries(sluice_tested PRIVATE PkgConfig::CMOCKA)
-foreach(library server agent worker filter query block common client remote aws raft storage env_sim env_uv env_tls judge proto)
+foreach(library server agent worker filter query block common client remote aws raft storage env_sim env_uv env_tls judge proto
+        formats)
     target_sources(sluice_tested PRIVATE $<TARGET_OBJECTS:sluice_${library}>)
     target_link_libraries(sluice_tested PRIVATE sluice_${library}) # for what the library needs
 endforeach()

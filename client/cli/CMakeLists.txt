@@ -2,6 +2,7 @@
 file(GLOB CLI_SOURCES CONFIGURE_DEPENDS *.c */*.c)
 add_executable(sluice ${CLI_SOURCES})
 # libarchive: a folder becomes the zip archive of a function (jobs/function_code.c). sluice-worker has it, too.
+target_link_libraries(sluice PRIVATE sluice_formats)
 target_link_libraries(sluice PRIVATE sluice_common sluice_remote sluice_env_uv sluice_env_tls PkgConfig::ARCHIVE PkgConfig::CRYPTO PkgConfig::JANSSON Threads::Threads m)
 
 # The page of `sluice bench report` names the commit. Looked up when the build is configured, which a new commit makes happen again.

@@ -5,7 +5,7 @@
 file(GLOB QUERY_SOURCES CONFIGURE_DEPENDS */*.c)
 list(FILTER QUERY_SOURCES EXCLUDE REGEX "/query/engine/block\\.c$")
 add_library(sluice_query STATIC ${QUERY_SOURCES})
-target_link_libraries(sluice_query PUBLIC sluice_common sluice_block PkgConfig::JANSSON
+target_link_libraries(sluice_query PUBLIC sluice_common sluice_block sluice_formats PkgConfig::JANSSON
     PRIVATE PkgConfig::EDIT PkgConfig::SECCOMP Threads::Threads ${CMAKE_DL_LIBS})
 add_executable(sluice-query main.c)
 target_link_libraries(sluice-query PRIVATE sluice_query)

@@ -10,7 +10,7 @@
 file(GLOB WORKER_SOURCES CONFIGURE_DEPENDS *.c delivery/*.c functions/*.c queries/*.c)
 list(FILTER WORKER_SOURCES EXCLUDE REGEX "/worker/main\\.c$")
 add_library(sluice_worker STATIC ${WORKER_SOURCES})
-target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block
+target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block sluice_formats
     sluice_log_target PkgConfig::JANSSON
     PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP
     PkgConfig::MICROHTTPD PkgConfig::ZLIB PkgConfig::JQ Threads::Threads)

@@ -6,7 +6,8 @@ endif()
 set(FUZZ_FLAGS -O1 "SHELL:-U_FORTIFY_SOURCE" -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined)
 
 # The libraries themselves are instrumented; whatever links them needs the sanitizers' run time.
-foreach(library sluice_proto sluice_env_sim sluice_env_uv sluice_env_tls sluice_storage sluice_raft sluice_aws sluice_server sluice_client sluice_common sluice_agent sluice_remote sluice_worker sluice_filter sluice_block sluice_query)
+foreach(library sluice_proto sluice_env_sim sluice_env_uv sluice_env_tls sluice_storage sluice_raft sluice_aws sluice_server sluice_client sluice_common sluice_agent sluice_remote sluice_worker sluice_filter sluice_block sluice_query
+        sluice_formats)
     if(TARGET ${library})
         target_compile_options(${library} PRIVATE ${FUZZ_FLAGS})
         target_link_options(${library} INTERFACE -fsanitize=address,undefined)
@@ -35,6 +36,8 @@ foreach(source ${FUZZ_TARGETS})
         target_link_libraries(${name} PRIVATE sluice_worker)
     elseif(name MATCHES "^query_")
         target_link_libraries(${name} PRIVATE sluice_query)
+    elseif(name MATCHES "^formats_")
+        target_link_libraries(${name} PRIVATE sluice_formats)
     elseif(name MATCHES "^client_")
         target_link_libraries(${name} PRIVATE sluice_common sluice_env_sim)
     else()
