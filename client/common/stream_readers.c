@@ -6,9 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/target_statements.h"
 #include "proto/base.h"
 #include "proto/internal_stream.h"
 #include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/message.h"
 #include "proto/utf8.h"
 #include "proto/util/str.h"
@@ -161,13 +163,22 @@ static void on_stream(struct readers_check *c, const Sluice__StreamInfo *info)
     go_to(c, STEP_JOBS, "");
 }
 
+static bool job_writes(const Sluice__JobInfo *job, const char *stream)
+{
+    return job_refers_to(job, JOB_WRITES_STREAM, stream) ||
+           (job->query != NULL && query_inserts_into(job->query, stream));
+}
+
 static void on_jobs(struct readers_check *c, const Sluice__JobListReply *reply)
 {
     for (size_t i = 0; i < reply->n_jobs; i++) {
         const Sluice__JobInfo *job = reply->jobs[i];
+        const char *detail = job->paused ? "paused" : "";
         if (!job->deleting && job_reads(job, c->stream)) {
-            add_reader(&c->result.active, job_noun(job->kind), job->name,
-                       job->paused ? "paused" : "");
+            add_reader(&c->result.active, job_noun(job->kind), job->name, detail);
+        }
+        if (!job->deleting && job_writes(job, c->stream)) {
+            add_reader(&c->result.writers, job_noun(job->kind), job->name, detail);
         }
     }
     go_to(c, reply->next[0] != '\0' ? STEP_JOBS : STEP_APPLICATIONS, reply->next);

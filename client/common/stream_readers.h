@@ -1,4 +1,5 @@
-/* Finds who reads a stream, before the command line or the console deletes it. Pure.
+/* Finds who reads a stream and which jobs write to it, before the command line or the console
+ * deletes it. Pure.
  *
  * The check is a series of ordinary requests, which its user sends on behalf of the caller. It
  * therefore shows only what the caller may see, and works with nodes of every version.
@@ -29,6 +30,8 @@ struct stream_readers {
     struct reader_list active;
     /* Applications, groups and registered consumers that are not reading now. */
     struct reader_list idle;
+    /* Jobs that write results, errors or dead letters to the stream. */
+    struct reader_list writers;
     /* Why there may be further readers, such as "cannot list the jobs that may read it (...)". It
      * is empty if no request has failed. */
     char unknown[READERS_TEXT_MAX];

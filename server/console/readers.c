@@ -93,10 +93,11 @@ static void send_next_request(struct readers_call *r)
         console_fail(k, SLUICE_E_SHUTTING_DOWN, NULL, NULL);
     } else if (!readers_check_next(r->check, &r->request)) {
         const struct stream_readers *found = readers_check_result(r->check);
-        console_reply(k,
-                      json_pack("{s:o, s:o, s:s, s:s}", "active", reader_list_json(&found->active),
-                                "idle", reader_list_json(&found->idle), "unknown", found->unknown,
-                                "denied", found->denied));
+        console_reply(k, json_pack("{s:o, s:o, s:o, s:s, s:s}", "active",
+                                   reader_list_json(&found->active), "idle",
+                                   reader_list_json(&found->idle), "writers",
+                                   reader_list_json(&found->writers), "unknown", found->unknown,
+                                   "denied", found->denied));
     } else if (request_info(r->request.kind)->control) {
         size_t len;
         uint8_t *bytes = message_pack(r->request.message, &len);

@@ -19,6 +19,7 @@ enum { TITLE_SIZE = 264, POLL_MS = 200, ID_TEXT_SIZE = 33 };
 static const char *format_readers(const struct reader_list *list, struct strbuf *out)
 {
     enum { SHOWN_MAX = 5 };
+    strbuf_free(out);
     for (unsigned i = 0; i < list->n && i < SHOWN_MAX; i++) {
         strbuf_printf(out, "%s%s", i > 0 ? ", " : "", list->text[i]);
     }
@@ -35,6 +36,10 @@ static int report_readers(const char *stream, const struct stream_readers *found
     if (found->denied[0] != '\0') {
         cli_error("warning: you lack the permission to check all readers of stream '%s': %s",
                   stream, found->denied);
+    }
+    if (found->writers.n > 0) { /* not a refusal: released scripts delete such streams */
+        cli_error("warning: stream '%s' is written by %s, which cannot continue without it", stream,
+                  format_readers(&found->writers, &text));
     }
     if (found->active.n > 0) {
         status = cli_error("stream '%s' is read by %s: delete these readers first, or use --force",

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/worker/queries/target_statements.h"
+#include "client/common/target_statements.h"
 #include "client/worker/queries/update.h"
 #include "proto/internal_stream.h"
 

@@ -23,6 +23,7 @@ struct scripted_cluster {
     enum frame_kind failing;           /* requests of this kind fail with `code` */
     int code;
     unsigned n_failed;
+    Sluice__JobInfo *job; /* may be NULL */
 };
 
 static void reply_stream(const struct scripted_cluster *s, struct readers_check *c)
@@ -118,6 +119,9 @@ static void serve_request(const struct scripted_cluster *s, struct readers_check
     uint64_t id = CONSUMER_ID;
     Sluice__JobListReply jobs = SLUICE__JOB_LIST_REPLY__INIT;
     Sluice__PositionReply position = SLUICE__POSITION_REPLY__INIT;
+    Sluice__JobInfo *job = s->job;
+    jobs.jobs = &job;
+    jobs.n_jobs = job != NULL;
     position.subscribed = &id;
     position.n_subscribed = s->subscribed && r->options.shard == 0;
     if (r->kind == FRAME_STREAM_DESCRIBE) {
@@ -155,7 +159,7 @@ static struct stream_readers find_readers(struct scripted_cluster *s)
 /* Returns a cluster with five active readers, in which requests of one kind fail. */
 static struct scripted_cluster busy_cluster(enum frame_kind failing, int code)
 {
-    return (struct scripted_cluster){2, 2, "Stable", "orders", true, true, failing, code, 0};
+    return (struct scripted_cluster){2, 2, "Stable", "orders", true, true, failing, code, 0, NULL};
 }
 
 static void all_pages_and_shards_are_checked(void **state)
@@ -247,6 +251,39 @@ static void irrelevant_failures_do_not_prevent_a_deletion(void **state)
     }
 }
 
+static void jobs_that_write_to_the_stream_are_named(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text, *errors, *dead_letter;
+        unsigned writers;
+    } cases[] = {
+        {"INSERT INTO orders SELECT 1 FROM a", "", "", 1},
+        {"insert into b SELECT 1 FROM a; INSERT /* ; */ INTO \"orders\"(n) FROM a", "", "", 1},
+        {"INSERT INTO b SELECT 1 FROM a", "orders", "", 1},
+        {"INSERT INTO b SELECT 1 FROM a", "", "orders", 1},
+        {"INSERT INTO Orders SELECT 1 FROM a", "", "", 0},
+        {"INSERT INTO orders2 SELECT 1 FROM a", "", "", 0},
+        {"INSERT INTO delivery.orders SELECT 1 FROM a", "", "", 0},
+        {"INSERT INTO b SELECT 'INSERT INTO orders' FROM a -- INSERT INTO orders", "", "", 0},
+        {"CREATE STREAM orders; INSERT INTO orders SELECT 1 FROM a", "", "", 0},
+        {"INSERT INTO \"", "", "", 0}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        Sluice__Query query = SLUICE__QUERY__INIT;
+        query.text = (char *)cases[i].text;
+        query.errors = (char *)cases[i].errors;
+        query.dead_letter = (char *)cases[i].dead_letter;
+        Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+        job.kind = SLUICE__JOB_KIND__QUERY;
+        job.name = (char *)"q";
+        job.query = &query;
+        struct stream_readers found = find_readers(&(struct scripted_cluster){.job = &job});
+        assert_int_equal(found.writers.n, cases[i].writers);
+        assert_string_equal(found.writers.text[0], cases[i].writers > 0 ? "query 'q'" : "");
+        assert_int_equal(found.active.n, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +292,7 @@ int main(void)
         cmocka_unit_test(a_group_on_other_topics_is_idle_unless_it_rebalances),
         cmocka_unit_test(a_failed_request_makes_the_result_unknown),
         cmocka_unit_test(a_denial_is_reported_but_is_no_failure),
+        cmocka_unit_test(jobs_that_write_to_the_stream_are_named),
         cmocka_unit_test(irrelevant_failures_do_not_prevent_a_deletion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,8 @@ interface ReaderList {
 interface Readers {
   active: ReaderList;
   idle: ReaderList;
+  /** The jobs that write to the stream. */
+  writers: ReaderList;
   /** Why there may be further readers, or "". */
   unknown: string;
   /** The kinds of readers that the user may not check, or "". */
@@ -25,6 +27,7 @@ const findReaders = (stream: string): Promise<Readers> =>
   call<Readers>("stream_readers", { stream }).catch((e: ApiError) => ({
     active: none,
     idle: none,
+    writers: none,
     unknown: e.message,
     denied: "",
   }));
@@ -56,6 +59,8 @@ export async function confirmDeletion(name: string): Promise<boolean> {
   if (inUse && !(await confirmDespiteReaders(name, found))) return false;
   const question = [
     loss,
+    found.writers.count > 0 &&
+      `These jobs write to it, and cannot continue: ${descriptionsOf(found.writers).join(", ")}.`,
     found.idle.count > 0 &&
       `It has readers that are not running: ${descriptionsOf(found.idle).join(", ")}.`,
     found.denied !== "" && `You lack the permission to check all readers: ${found.denied}.`,

@@ -1,5 +1,5 @@
 /* target_statements.c: see target_statements.h. */
-#include "client/worker/queries/target_statements.h"
+#include "client/common/target_statements.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -51,6 +51,11 @@ static bool token_is(struct statement_token t, const char *word)
     return t.len == strlen(word) && strncasecmp(t.text, word, t.len) == 0;
 }
 
+static struct statement_token remove_quotes(struct statement_token t)
+{
+    return t.len >= 2 && t.text[0] == '"' ? (struct statement_token){t.text + 1, t.len - 2} : t;
+}
+
 /* Moves *t from INTO to the end of the following name. Returns true if that is `target`. */
 static bool read_target(struct statement_token *t, const char *target)
 {
@@ -60,10 +65,8 @@ static bool read_target(struct statement_token *t, const char *target)
         delivery = token_is(*t, "delivery");
         *t = next_token(next_token(*t));
     }
-    bool quoted = t->len >= 2 && t->text[0] == '"';
     return delivery == internal_stream_is(target, INTERNAL_DIRECT_PUTS) &&
-           token_is(quoted ? (struct statement_token){t->text + 1, t->len - 2} : *t,
-                    internal_stream_key(target));
+           token_is(remove_quotes(*t), internal_stream_key(target));
 }
 
 static void append_statements(struct out_buffer *out, const char *text, const char *target)
@@ -97,4 +100,21 @@ char *query_find_target_statements(const Sluice__Query *q, const char *target)
     }
     out_u8(&out, '\0');
     return (char *)out.data;
+}
+
+bool query_inserts_into(const Sluice__Query *q, const char *stream)
+{
+    bool inserts = false;
+    for (struct statement_token t = next_token((struct statement_token){q->text, 0}); t.len > 0;
+         t = next_token(t)) {
+        struct statement_token name = next_token(t);
+        if (token_is(t, "create") && token_is(name, "stream") &&
+            token_is(remove_quotes(next_token(name)), stream)) {
+            return false; /* an internal stream hides the cluster's */
+        }
+        /* Unlike other names in SQL, those of streams are case-sensitive. */
+        inserts |= token_is(t, "insert") && token_is(name, "into") && read_target(&name, stream) &&
+                   strncmp(remove_quotes(name).text, stream, strlen(stream)) == 0;
+    }
+    return inserts && q->dialect != SLUICE__QUERY__DIALECT__KINESIS;
 }
