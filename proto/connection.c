@@ -30,7 +30,7 @@ static const struct sslmode {
  * URL. */
 static bool is_database(const Sluice__Connection *c)
 {
-    const struct job_destination *d = destination_find(c->kind);
+    const struct job_destination *d = connection_kind_find(c->kind);
     return d == NULL || d->address == DESTINATION_DATABASE;
 }
 

@@ -54,7 +54,7 @@ struct job_need {
     /* points to the connection's name in the job's settings; "": the default connection */
     char **name;
 };
-enum { JOB_NEEDS_MAX = QUERY_TABLES_MAX };
+enum { QUERY_REGISTRIES_MAX = 4, JOB_NEEDS_MAX = QUERY_TABLES_MAX + QUERY_REGISTRIES_MAX };
 size_t job_needs(Sluice__JobInfo *job, struct job_need out[JOB_NEEDS_MAX]);
 /* Returns true if `stream` is one of the job's sources. */
 bool job_reads(const Sluice__JobInfo *job, const char *stream);

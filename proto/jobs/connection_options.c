@@ -17,7 +17,8 @@ const struct job_option connection_options[] = {
      "secret", .type = &job_type_external, .refers_to = "file"},
     {"auth", "METHOD",
      "authentication method: key, session or worker for S3; authorization, signature or "
-     "header:NAME for a webhook; basic, api-key, sigv4 or sigv4-serverless for OpenSearch",
+     "header:NAME for a webhook; basic, api-key, sigv4 or sigv4-serverless for OpenSearch; basic "
+     "or bearer for a registry",
      "auth", .type = &job_type_string, .max = 128, .title = "the authentication method"},
     {"region", "REGION", "region of S3, or of OpenSearch with SigV4", "region",
      .type = &job_type_string},
@@ -93,7 +94,7 @@ bool connection_ok(const Sluice__Connection *c, char err[ERR_MAX])
     if (c->ca[0] != '\0' && strstr(c->ca, "-----BEGIN CERTIFICATE-----") == NULL) {
         return err_fail(err, "the CA certificates (ca) must be in PEM format");
     }
-    const struct job_destination *d = destination_find(c->kind);
+    const struct job_destination *d = connection_kind_find(c->kind);
     if (c->auth[0] != '\0' && d->auth_level == 0) {
         return err_fail(err, "a connection of kind %s does not support --auth", d->noun);
     }

@@ -4,6 +4,7 @@
 #include "proto/jobs/columns.h"
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/job_formats.h"
 #include "proto/jobs/objects.h"
 #include "proto/jobs/processing.h"
 
@@ -113,6 +114,7 @@ static const struct job_option options[] = {
      .type = &job_type_string, .default_text = "the default connection of that kind",
      .refers_to = "connection"},
     JOB_OPTION_START("delivery"),
+    JOB_OPTION_SOURCE_FORMAT("delivery"),
     {"every", "DURATION", "maximum time to buffer records before writing them",
      "delivery.buffer_ms", .type = &job_type_duration, .max = 900000,
      .title = "the buffer interval", .unit = "ms", .default_number = DELIVERY_DEFAULT_BUFFER_MS},
@@ -257,7 +259,7 @@ const struct job_descriptor delivery_descriptor = {
     .feature_level = 8,
     .size_max = 24 << 10,
     .options = options,
-    .internal_fields = "delivery.backup_to delivery.aws",
+    .internal_fields = "delivery.backup_to delivery.aws delivery.formats",
     .check = check_delivery,
     .check_change = check_change,
     .list_references = list_references,

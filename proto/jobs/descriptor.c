@@ -7,6 +7,7 @@
 #include "proto/jobs/releases.h"
 #include "proto/jobs/columns.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/job_formats.h"
 #include "proto/seqno.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -119,6 +120,7 @@ unsigned job_get_feature_level(const Sluice__JobInfo *job)
         level = max_u64(level, destination->feature_level);
         level = max_u64(level, job_options_get_feature_level(destination->options, &job->base));
     }
+    level = max_u64(level, job_formats_get_feature_level(job));
     return (unsigned)max_u64(level, columns_get_feature_level(job->delivery));
 }
 
@@ -222,6 +224,7 @@ void job_list_references(const Sluice__JobInfo *job, struct job_references *out)
     out->n = 0;
     if (d != NULL) {
         d->list_references(job, out);
+        job_formats_list_references(job, out);
     }
     if (d != NULL && dead_letter_member(job) != NULL) {
         job_references_add(out, JOB_WRITES_STREAM, dead_letter_member(job), "for dead letters");

@@ -40,15 +40,25 @@ const struct job_destination *job_get_destination(const Sluice__JobInfo *job)
     return is_delivery ? destination_find(job->delivery->to) : NULL;
 }
 
+const struct job_destination *connection_kind_get(size_t i)
+{
+    return i == ARRAY_LEN(destinations) ? &connection_registry : destination_get(i);
+}
+
+const struct job_destination *connection_kind_find(Sluice__Connection__Kind kind)
+{
+    return kind == connection_registry.kind ? &connection_registry : destination_find(kind);
+}
+
 const char *connection_noun(Sluice__Connection__Kind kind)
 {
-    const struct job_destination *d = destination_find(kind);
+    const struct job_destination *d = connection_kind_find(kind);
     return d != NULL ? d->noun : "";
 }
 
 unsigned connection_get_feature_level(const Sluice__Connection *c)
 {
-    const struct job_destination *d = destination_find(c->kind);
+    const struct job_destination *d = connection_kind_find(c->kind);
     return d != NULL ? (unsigned)max_u64(d->feature_level, c->auth[0] != '\0' ? d->auth_level : 0)
                      : 0;
 }
@@ -165,22 +175,30 @@ const struct job_option_type destination_type_plain = {.parse = parse_plain,
 
 /* ---- --kind ---- */
 
+static const char *list_kinds(const struct job_option *o, char nouns[ERR_MAX])
+{
+    struct strbuf out = strbuf_fixed(nouns, ERR_MAX);
+    job_option_write_words(o, &out);
+    return nouns;
+}
+
 static bool parse_kind(const struct job_option_value *v)
 {
     char nouns[ERR_MAX];
-    const struct job_destination *d = find_by_noun(v->text, strlen(v->text));
-    if (d == NULL) {
-        return job_option_refuse(v, list_nouns(NULL, nouns));
+    for (size_t i = 0; connection_kind_get(i) != NULL; i++) {
+        if (strcmp(connection_kind_get(i)->noun, v->text) == 0) {
+            job_field_set_number(v->field, connection_kind_get(i)->kind);
+            return true;
+        }
     }
-    job_field_set_number(v->field, d->kind);
-    return true;
+    return job_option_refuse(v, list_kinds(v->option, nouns));
 }
 
 static bool check_kind(const struct job_option *o, struct job_field f, char err[ERR_MAX])
 {
     char nouns[ERR_MAX];
-    return destination_find((Sluice__Connection__Kind)job_field_get_number(f)) != NULL ||
-           err_fail(err, "%s must be %s", o->title, list_nouns(NULL, nouns));
+    return connection_kind_find((Sluice__Connection__Kind)job_field_get_number(f)) != NULL ||
+           err_fail(err, "%s must be %s", o->title, list_kinds(o, nouns));
 }
 
 static bool format_kind(const struct job_option *o, const ProtobufCMessage *root,
@@ -193,7 +211,7 @@ static bool format_kind(const struct job_option *o, const ProtobufCMessage *root
 
 static const char *get_noun(size_t i)
 {
-    return i < ARRAY_LEN(destinations) ? destinations[i]->noun : NULL;
+    return connection_kind_get(i) != NULL ? connection_kind_get(i)->noun : NULL;
 }
 
 const struct job_option_type destination_type_kind = {

@@ -66,6 +66,13 @@ const struct job_destination *destination_find(Sluice__Connection__Kind kind);
 /* Returns NULL unless the job is a delivery with settings and a known destination. */
 const struct job_destination *job_get_destination(const Sluice__JobInfo *job);
 
+/* The kinds of connections are the destinations and this one, which has no `target` or options. */
+extern const struct job_destination connection_registry;
+#define REGISTRY_AUTH_BEARER "bearer"
+/* Like destination_get() and destination_find(), for all kinds of connections. */
+const struct job_destination *connection_kind_get(size_t i);
+const struct job_destination *connection_kind_find(Sluice__Connection__Kind kind);
+
 /* Returns the feature level that nodes and workers need for a connection's kind and `auth`. */
 unsigned connection_get_feature_level(const Sluice__Connection *c);
 

@@ -5,6 +5,7 @@
 #include "proto/job_check.h"
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/job_formats.h"
 #include "proto/jobs/query_types.h"
 #include "proto/utf8.h"
 #include "proto/util/array.h"
@@ -27,7 +28,7 @@ enum {
 };
 #define REFRESH_MOST (30 * 86400000ull)
 #define LIFETIME_MAX_MS (3650 * 86400000ull)
-_Static_assert(INPUTS_MAX + OUTPUTS_MAX + QUERY_TABLES_MAX + 2 <= (int)JOB_REFERENCES_MAX,
+_Static_assert(INPUTS_MAX + OUTPUTS_MAX + JOB_NEEDS_MAX + 2 <= (int)JOB_REFERENCES_MAX,
                "all references of a query fit");
 
 static const char *const dialects[] = {"sluice", "kinesis", NULL};
@@ -36,6 +37,7 @@ static const struct job_option options[] = {
     {"file", "FILE", "read the statements from this file", "query.text", .type = &job_type_external,
      .refers_to = "file"},
     JOB_OPTION_START("query"),
+    JOB_OPTION_SOURCE_FORMAT("query"),
     {"partitions", "N", "number of workers that can share the query's aggregations and joins",
      "query.partitions", .type = &job_type_number, .flags = JOB_OPTION_CREATE_ONLY, .min = 1,
      .max = 64, .title = "the number of partitions", .json_key = "partitions"},
@@ -389,6 +391,7 @@ const struct job_descriptor query_descriptor = {
     .options = options,
     /* The planner or AWS's API sets these. */
     .internal_fields = "query.aws query.edit query.inputs.format query.inputs.separator "
+                       "query.inputs.formats query.inputs.reader_schema_id "
                        "query.inputs.row_path query.inputs.row_separator "
                        "query.inputs.columns query.outputs.format query.tables.separator "
                        "query.tables.row_path query.tables.row_separator",

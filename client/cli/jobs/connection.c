@@ -236,8 +236,8 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
     }
     bool needs_new_secret =
         !is_new && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);
-    bool expects_secret =
-        x->user[0] != '\0' || x->auth[0] != '\0' || !destination_find(x->kind)->secret_needs_user;
+    bool expects_secret = x->user[0] != '\0' || x->auth[0] != '\0' ||
+                          !connection_kind_find(x->kind)->secret_needs_user;
     char *secret = read_secret(c, needs_new_secret || (is_new && expects_secret));
     if (secret == NULL) {
         return false;

@@ -144,7 +144,7 @@ static bool may_describe(const struct call *call, const struct access_object *o)
 static void mask_url(const struct call *call, const struct access_object *o, Sluice__Connection *c)
 {
     const struct rights r = call_rights(call);
-    const struct job_destination *d = destination_find(c->kind);
+    const struct job_destination *d = connection_kind_find(c->kind);
     const char *host = d != NULL && d->url_has_secret ? strstr(c->address, "://") : NULL;
     size_t len = host != NULL ? (size_t)(host + 3 - c->address) + strcspn(host + 3, "/?#") : 0;
     if (host == NULL || strlen(c->address) <= len + 1 || may_describe(call, o) ||

@@ -94,7 +94,8 @@ static void every_field_is_an_option_or_internal(void **state)
                      0);
     /* The check itself finds a field that is left out. */
     assert_int_equal(count_undescribed(&sluice__delivery__descriptor, "delivery",
-                                       delivery_descriptor.options, "delivery.backup_to"),
+                                       delivery_descriptor.options,
+                                       "delivery.backup_to delivery.formats"),
                      1);
 }
 
@@ -127,15 +128,19 @@ static void every_destination_has_a_descriptor_and_a_sink(void **state)
     (void)state;
     const ProtobufCEnumDescriptor *kinds = &sluice__connection__kind__descriptor;
     for (unsigned i = 1; i < kinds->n_values; i++) {
-        const struct job_destination *d = destination_find(kinds->values[i].value);
+        const struct job_destination *d = connection_kind_find(kinds->values[i].value);
         assert_non_null(d);
+        if (d == &connection_registry) {
+            assert_null(destination_find(d->kind));
+            continue;
+        }
         assert_non_null(sink_find(d->kind));
         assert_true(d->feature_level <= FEATURE_LEVEL);
         for (const struct job_option *o = d->options; o->name != NULL; o++) {
             assert_null(job_option_find(delivery_descriptor.options, o->name));
         }
     }
-    assert_null(destination_get(kinds->n_values - 1));
+    assert_null(connection_kind_get(kinds->n_values - 1));
 }
 
 /* ---- parsing and display ---- */
