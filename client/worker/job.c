@@ -90,6 +90,11 @@ bool job_source_is_compacted(const struct job *j)
     return atomic_load(&j->source_is_compacted);
 }
 
+int64_t job_get_only_source_shard(const struct job *j)
+{
+    return atomic_load(&j->only_source_shard) - 1;
+}
+
 bool job_source_never_expires(const struct job *j)
 {
     return atomic_load(&j->source_never_expires);
@@ -176,6 +181,16 @@ static uint64_t source_retention_ms(const struct job *j, const Sluice__StreamRep
                : compaction_readable_ms(r);
 }
 
+static int64_t find_only_open_shard(const Sluice__StreamInfo *stream)
+{
+    for (size_t i = 0; stream->shard_count == 1 && i < stream->n_shards; i++) {
+        if (stream->shards[i]->open) {
+            return stream->shards[i]->shard;
+        }
+    }
+    return stream->shard_count > 1 ? JOB_SHARDS_SEVERAL : JOB_SHARDS_UNKNOWN;
+}
+
 /* Checks that `stream` exists and can be described, and lowers *retention_ms (0: unset) to its
  * retention. Returns 0, or an error code with a message in `err`. */
 static int check_source_stream(struct job *j, const char *stream, uint64_t *retention_ms,
@@ -191,6 +206,7 @@ static int check_source_stream(struct job *j, const char *stream, uint64_t *rete
         if (r->stream != NULL) {
             atomic_store(&j->source_is_compacted, compaction_leaves_gaps(r));
             atomic_store(&j->source_never_expires, compaction_never_expires(r));
+            atomic_store(&j->only_source_shard, 1 + find_only_open_shard(r->stream));
         }
         *retention_ms = *retention_ms == 0 ? ms : min_u64(*retention_ms, ms);
         protobuf_c_message_free_unpacked(reply.message, NULL);

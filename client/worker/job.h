@@ -116,6 +116,9 @@ uint64_t job_retention_ms(const struct job *j);
 /* For a job with one source stream. Returns true if compaction can remove records between two
  * reads. Thread-safe. */
 bool job_source_is_compacted(const struct job *j);
+/* Returns the id of that stream's only open shard, or one of these. Thread-safe. */
+enum { JOB_SHARDS_UNKNOWN = -1, JOB_SHARDS_SEVERAL = -2 };
+int64_t job_get_only_source_shard(const struct job *j);
 /* Returns true if that stream keeps its live records beyond its retention period. Thread-safe. */
 bool job_source_never_expires(const struct job *j);
 /* Returns the cluster's feature level, as last seen; 0 below level 14. Thread-safe. */

@@ -138,6 +138,7 @@ struct job {
     ProtobufCBinaryData access; /* an encoded FunctionAccess; see job_credentials.h */
     atomic_uint_fast64_t retention_ms, engine_bytes;
     atomic_bool source_is_compacted, source_never_expires;
+    atomic_int_fast64_t only_source_shard; /* 1 + the result of job_get_only_source_shard() */
     struct job_items items;
     struct job_log log;
     struct job_events *events;   /* job_events.h */

@@ -24,6 +24,7 @@ static const struct {
     {"date", COLUMN_DATE},         {"timestamp(9)", COLUMN_TIMESTAMP_NS},
     {"json", COLUMN_JSON},         {"array", COLUMN_ARRAY},
     {"map", COLUMN_MAP},           {"struct", COLUMN_STRUCT},
+    {"binary", COLUMN_BINARY},
 };
 
 /* ---- the tree ---- */
@@ -164,6 +165,7 @@ static bool parse_type(struct type_parser *p, struct column_type *t, unsigned de
     case COLUMN_UNKNOWN:
         return false;
     case COLUMN_INT53:
+    case COLUMN_BINARY:
         return p->origin == COLUMN_INFERRED;
     case COLUMN_DECIMAL:
         return accept_char(p, '(') && parse_small_number(p, &t->precision) && accept_char(p, ',') &&

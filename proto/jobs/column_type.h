@@ -30,6 +30,7 @@ enum column_kind {
     COLUMN_TIMESTAMP_NS,
     COLUMN_DATE,
     COLUMN_JSON,
+    COLUMN_BINARY, /* in inferred schemas only: bytes, which a record has in base64 */
     COLUMN_ARRAY,
     COLUMN_MAP,
     COLUMN_STRUCT
@@ -41,6 +42,7 @@ enum { COLUMN_DEPTH_MAX = 16, COLUMN_NAME_MAX = 255, COLUMN_PRECISION_MAX = 38 }
 struct column_type {
     enum column_kind kind;
     unsigned precision, scale; /* of a decimal */
+    bool is_declared;          /* in an inferred schema: the records' own schema has this type */
     char *name;                /* of a struct's field; otherwise NULL */
     /* a struct's fields, or the one type of an array's elements or a map's values */
     struct column_type *children;

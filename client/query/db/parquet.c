@@ -18,7 +18,7 @@ static const char *const sql_types[] = {
     [COLUMN_BIGINT] = "BIGINT",       [COLUMN_FLOAT] = "FLOAT",
     [COLUMN_DOUBLE] = "DOUBLE",       [COLUMN_DATE] = "DATE",
     [COLUMN_TIMESTAMP] = "TIMESTAMP", [COLUMN_TIMESTAMP_NS] = "TIMESTAMP_NS",
-    [COLUMN_JSON] = "JSON",
+    [COLUMN_JSON] = "JSON",           [COLUMN_BINARY] = "BLOB",
 };
 
 /* Writes a type in SQL. With `as_strings`, all of its scalars are VARCHAR. */
