@@ -22,6 +22,8 @@ enum { JOB_LEVEL_AWS_RESOURCES = 14 };
 
 /* The value of Query.engine for new statements. Version 1 is stored as 0. */
 enum { QUERY_ENGINE_2 = 2 };
+/* The value of Query.revision for new statements, and the feature level that it needs. */
+enum { QUERY_REVISION = 1, JOB_LEVEL_QUERY_REVISION = 15 };
 /* Never stored: makes `sluice-query complete` choose the newest engine that the cluster has. */
 #define QUERY_ENGINE_NEWEST 0xffffffffu
 

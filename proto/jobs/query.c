@@ -285,6 +285,9 @@ static bool check_engine(const Sluice__Query *q, char err[ERR_MAX])
     if (q->engine != 0 && q->engine != QUERY_ENGINE_2) {
         return err_fail(err, "a query's engine must be 2, or 0 for version 1");
     }
+    if (q->revision > (q->engine != 0 ? QUERY_REVISION : 0)) {
+        return err_fail(err, "the query's engine has no revision %u", q->revision);
+    }
     if (q->engine == 0 && q->close_when_idle) {
         return err_fail(err,
                         "--close-when-idle needs --engine 2; engine 1 always closes idle windows");
@@ -303,7 +306,7 @@ static unsigned get_feature_level(const Sluice__JobInfo *job)
     for (size_t i = 0; i < q->n_tables; i++) {
         needed |= q->tables[i]->row_path[0] != '\0' || q->tables[i]->row_separator[0] != '\0';
     }
-    return needed ? ENGINE_2_LEVEL : 0;
+    return q->revision != 0 ? JOB_LEVEL_QUERY_REVISION : needed ? ENGINE_2_LEVEL : 0;
 }
 
 static bool check_query(const Sluice__JobInfo *job, char err[ERR_MAX])

@@ -146,6 +146,8 @@ static int create_query(struct cli *c, Sluice__JobInfo *job)
     }
     if (cli_value(c, "engine") == NULL) {
         job->query->engine = QUERY_ENGINE_NEWEST;
+    } else if (job->query->engine != 0) {
+        job->query->revision = QUERY_REVISION;
     }
     Sluice__JobInfo request = *job;
     request.query = NULL;
@@ -183,6 +185,9 @@ static bool choose_engine(struct cli *c, Sluice__Query *q, uint32_t stored, bool
     }
     if (stored == 0 && new_text && cli_value(c, "engine") == NULL) {
         q->engine = QUERY_ENGINE_NEWEST;
+    }
+    if (q->engine == QUERY_ENGINE_2 && (new_text || stored == 0)) {
+        q->revision = QUERY_REVISION;
     }
     *plan = *plan || q->engine != stored;
     return true;

@@ -20,9 +20,9 @@ static const char *const windows[] = {
     [PLAN_SESSION] = "session",  [PLAN_STAGGER] = "stagger", [PLAN_SLIDE] = "slide",
     [PLAN_OPERATOR] = "operator"};
 static const char *const operators[] = {
-    [OPERATOR_GROUP] = "group",   [OPERATOR_RANK] = "rank", [OPERATOR_FIRST] = "first",
-    [OPERATOR_LATEST] = "latest", [OPERATOR_OVER] = "over", [OPERATOR_JOIN] = "join",
-    [OPERATOR_REPLAY] = "replay"};
+    [OPERATOR_GROUP] = "group",   [OPERATOR_RANK] = "rank",    [OPERATOR_FIRST] = "first",
+    [OPERATOR_LATEST] = "latest", [OPERATOR_OVER] = "over",    [OPERATOR_JOIN] = "join",
+    [OPERATOR_REPLAY] = "replay", [OPERATOR_FRAMES] = "frames"};
 static const char *const spreads[] = {
     [PLAN_BY_KEY] = "key", [PLAN_ONE] = "one", [PLAN_ALL] = "all"};
 static const char *const kinds[] = {[PLAN_SOURCE] = "source",

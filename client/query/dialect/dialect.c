@@ -91,6 +91,7 @@ static bool query_has_name(const void *user, enum dialect_name kind, const char 
 
 char *dialect_translate_query(const Sluice__Query *q, char err[ERR_MAX])
 {
-    const struct dialect_options o = {.exists = query_has_name, .user = q};
+    const struct dialect_options o = {
+        .revision_0 = q->revision == 0, .exists = query_has_name, .user = q};
     return dialect_translate_with(q->text, &o, err);
 }

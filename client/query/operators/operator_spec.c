@@ -21,7 +21,10 @@ uint32_t operator_spec_hash(uint32_t crc, const struct operator_spec *s)
     for (const struct operator_call *c = s->calls; c < s->calls + s->n_calls; c++) {
         const int64_t call[] = {c->function,   c->column,   c->distinct, c->by_first_member,
                                 c->frame_rows, c->frame_us, c->peers};
+        const int64_t frame[] = {c->frame.start.offset, c->frame.start.by_value,
+                                 c->frame.end.offset, c->frame.end.by_value, s->in_time_order};
         crc = crc32c(crc, call, sizeof call);
+        crc = s->kind == OPERATOR_FRAMES ? crc32c(crc, frame, sizeof frame) : crc;
     }
     for (const struct operator_sort *by = s->sorts; by < s->sorts + s->n_sorts; by++) {
         const int64_t sort[] = {by->column, by->descending, by->nulls_first};

@@ -37,7 +37,13 @@ enum operator_kind {
      * outputs all of its previous rows as retractions and then all of its current rows. Outputs a
      * BIGINT that is unique to that set of rows within the batch, then the row's columns. The order
      * within a set depends only on its rows: the total order if the input is append-only. */
-    OPERATOR_REPLAY
+    OPERATOR_REPLAY,
+    /* Window functions over each key's rows in the order of `sorts`, which may arrive in any order.
+     * A change outputs only the rows whose frames it touches. Outputs the row's columns, a cell for
+     * each call, and a BIGINT that numbers sets of rows (see OPERATOR_CONTEXT).
+     *
+     * With `in_time_order` and no frame that reaches later rows, the output is append-only. */
+    OPERATOR_FRAMES
 };
 
 /* Functions ignore rows whose argument is NULL, except for OPERATOR_LAG. Without any rows,
@@ -52,7 +58,23 @@ enum operator_function {
     OPERATOR_MAX,
     OPERATOR_FIRST_VALUE, /* in the total order; needs append-only input */
     OPERATOR_LAST_VALUE,
-    OPERATOR_LAG /* OPERATOR_OVER only: the value `frame_rows` rows earlier, if in the frame */
+    OPERATOR_LAG, /* OPERATOR_OVER only: the value `frame_rows` rows earlier, if in the frame */
+    /* OPERATOR_FRAMES only, for a function that SQL evaluates; has no argument. Results are output
+     * in sets of adjacent rows, together with the other rows of their frames. The result is the
+     * BOOLEAN true, and all calls are NULL in those other rows. */
+    OPERATOR_CONTEXT
+};
+
+/* The first or last row of a frame of OPERATOR_FRAMES, relative to the current row. */
+struct operator_frame_edge {
+    /* Negative for preceding rows. A frame may start at -OPERATOR_UNBOUNDED. */
+    int64_t offset;
+    /* The offset counts units of the sort column, as in RANGE, instead of rows. Unless it is 0,
+     * there must be one sort column: a DOUBLE, or a type whose cells are signed integers. */
+    bool by_value;
+};
+struct operator_frame {
+    struct operator_frame_edge start, end;
 };
 
 struct operator_call {
@@ -67,6 +89,7 @@ struct operator_call {
      * later rows with the same time. */
     int64_t frame_rows, frame_us;
     bool peers;
+    struct operator_frame frame; /* OPERATOR_FRAMES */
 };
 
 struct operator_sort {
@@ -109,6 +132,9 @@ struct operator_spec {
     size_t n_sorts;
     enum operator_ties ties;
     int64_t limit; /* may be OPERATOR_UNBOUNDED */
+    /* OPERATOR_FRAMES: `ordered` is set, and the sort column is the rows' rising time in
+     * microseconds. Rows that no later result depends on are dropped. */
+    bool in_time_order;
 
     enum operator_join join;
     /* The left input is append-only and is not stored; its rows see the right input as it is at

@@ -72,6 +72,7 @@ struct row_view {
         const char *progress; /* see feed_progress_sql(); NULL if there is none */
         json_t *time;         /* the user's event time expression, resolved */
         bool filtered;
+        bool close_when_idle;
     } slide;
 };
 

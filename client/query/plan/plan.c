@@ -127,6 +127,7 @@ bool stmt_build(struct planner_stmt *s)
     s->out->window = s->window;
     s->out->size_us = s->size_us;
     s->out->slide_us = s->slide_us;
+    s->out->cumulative = s->cumulative;
     s->out->relation = s->main != NULL ? s->main->relation : 0;
     if (s->window != PLAN_EACH && !stmt_partition(s)) {
         return false;
@@ -315,6 +316,7 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys
     char ignored[ERR_MAX];
     struct plan *plan = xcalloc(1, sizeof *plan);
     plan->version = q->engine >= 2 ? 2 : 1;
+    plan->revision = q->revision;
     w->planner =
         (struct planner){.duckdb = d, .query = q, .text = q->text, .plan = plan, .err = err};
     w->planner.kafka_keys = kafka_keys;

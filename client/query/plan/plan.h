@@ -116,6 +116,7 @@ struct plan_feed {
     size_t n_keys;
     bool event_time;  /* __time comes from a user's column instead of the record's arrival time */
     int64_t delay_us; /* allowed lateness of a row, relative to the newest row */
+    bool close_when_idle; /* as Query.close_when_idle, for this feed alone */
 };
 
 struct plan_function; /* see functions.h */
@@ -123,6 +124,8 @@ struct plan_function; /* see functions.h */
 struct plan_statement {
     enum plan_window window;
     int64_t size_us, slide_us;
+    /* PLAN_HOP: the windows are [k * size, k * size + i * slide) for 0 < i * slide <= size. */
+    bool cumulative;
     struct plan_feed *feeds; /* one input feed per table reference; none for PLAN_EACH */
     size_t n_feeds;
     unsigned relation; /* for PLAN_EACH: index of the relation that the statement reads */
@@ -164,6 +167,8 @@ struct plan_target {
 
 struct plan {
     unsigned version; /* 1 or 2 */
+    /* Query.revision. A plan of revision 0 must stay as it is, because queries have stored it. */
+    unsigned revision;
     struct plan_relation *relations;
     size_t n_relations;
     struct plan_statement *statements;

@@ -164,6 +164,7 @@ struct table_ref {
     bool renamed;      /* the alias has a column list that renames the columns */
     enum plan_window window;
     int64_t size_us, slide_us, delay_us;
+    bool cumulative, close_when_idle; /* see plan.h */
     const char *time; /* SQL expression for the event time; NULL to use the arrival time */
     const char *keys[PLAN_KEYS_MAX];
     size_t n_keys;
@@ -193,6 +194,7 @@ struct planner_stmt {
     size_t n_ctes;
     enum plan_window window;
     int64_t size_us, slide_us;
+    bool cumulative;
     unsigned streams;       /* bitmask of the entries of `refs` that are streams, not tables */
     bool uses_time;         /* the SELECT refers to the hidden column __time */
     struct table_ref *main; /* for PLAN_EACH and PLAN_ARRIVED: the one stream that is read */

@@ -252,6 +252,7 @@ static bool choose_engine(const struct compose_context *x)
 {
     uint32_t level = LEVEL_ENGINE_2; /* the planner refuses a query without inputs */
     if (x->q->engine == 0) {
+        x->q->revision = 0;
         return true;
     }
     if (x->q->n_inputs > 0 && !fetch_feature_level(x, &level)) {
@@ -261,7 +262,12 @@ static bool choose_engine(const struct compose_context *x)
     bool supported = level >= LEVEL_ENGINE_2 || (level > 0 && level < LEVEL_QUERIES);
     if (x->q->engine == QUERY_ENGINE_NEWEST) {
         x->q->engine = supported ? QUERY_ENGINE_2 : 0;
+        x->q->revision = QUERY_REVISION;
     }
+    if (level >= LEVEL_QUERIES && level < JOB_LEVEL_QUERY_REVISION) {
+        x->q->revision = 0;
+    }
+    x->q->revision = x->q->engine != 0 ? x->q->revision : 0;
     return x->q->engine == 0 || supported ||
            err_fail(x->err, "engine %u needs feature level %d: upgrade all nodes first",
                     x->q->engine, LEVEL_ENGINE_2);

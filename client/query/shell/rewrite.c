@@ -5,6 +5,7 @@
 
 #include "client/query/shell/rewrite_impl.h"
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
 
 /* The functions that assign rows to windows come first. */
 static const char *const stream_functions[] = {"tumble",  "hop",   "session",
@@ -204,7 +205,7 @@ char *rewrite_statement(struct sql_session *s, const char *statement, char err[E
         return xstrdup(statement);
     }
     char reason[ERR_MAX] = "";
-    struct plan plan = {.version = 2};
+    struct plan plan = {.version = 2, .revision = QUERY_REVISION};
     struct rewriter *r = xcalloc(1, sizeof *r);
     struct planner *p = &r->planner;
     *p = (struct planner){.duckdb = s->duckdb, .text = statement, .plan = &plan, .err = reason};

@@ -487,7 +487,7 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char e
 {
     const Sluice__Query *m = task->job->query;
     if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || m->engine > QUERY_ENGINE_2 ||
-        options->off) {
+        m->revision > QUERY_REVISION || options->off) {
         err_set(err, "%s",
                 options->off ? "queries are disabled on this worker: its setting 'queries' is off"
                              : "this worker does not support the query's settings; it may be older "
