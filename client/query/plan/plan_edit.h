@@ -1,0 +1,88 @@
+/* plan_edit.h: compares the plans before and after an edit, and decides what happens to the state
+ * of each statement. No I/O. Previews show this result, and workers act on it. */
+#ifndef SLUICE_QUERY_PLAN_EDIT_H
+#define SLUICE_QUERY_PLAN_EDIT_H
+
+#include "client/query/plan/plan.h"
+#include "client/query/plan/statement_set.h"
+
+enum edit_outcome {
+    EDIT_STATELESS, /* a preview omits the statement */
+    EDIT_KEPT,
+    EDIT_REBUILT,
+    EDIT_STARTS_EMPTY
+};
+
+#define EDIT_NONE SIZE_MAX
+
+/* A statement of the new plan. */
+struct edit_statement {
+    enum edit_outcome outcome;
+    const char *operation; /* in users' terms, such as "GROUP BY" or "latest()" */
+    const char *reason;    /* for the outcome, such as "its input has changed" */
+    /* EDIT_REBUILT: a bit for each of Query.inputs whose records the state is computed from. It is
+     * 0 if kept state is sufficient. */
+    uint64_t inputs;
+
+    /* The remaining members are for the engine. */
+    size_t previous; /* EDIT_KEPT: the statement of the previous plan that has the state */
+    /* EDIT_KEPT: the previous index of each column of a feed, or EDIT_NONE if there is none. */
+    size_t *columns[PLAN_FEEDS_MAX];
+    size_t *calls;  /* the same for the calls of an OPERATOR_GROUP; NULL if nothing has to move */
+    uint32_t feeds; /* a bit for each feed that gets rows during the rebuild */
+    bool runs;      /* its results are needed during the rebuild */
+    bool lists;     /* EDIT_KEPT: the rebuild gets the current results of its state */
+    bool flushes;   /* the rebuild ends by processing its rows that wait for a watermark */
+};
+
+/* A statement of the previous plan. */
+struct edit_previous {
+    const char *operation; /* NULL if it has no state */
+    bool is_kept;
+    /* Its open windows close early, or its waiting rows are processed without the watermark. */
+    bool ends_early;
+    bool runs; /* for the engine: it leads to a target that is corrected */
+};
+
+/* One of the new Query.inputs. Only the first input of each stream is set. */
+struct edit_input {
+    bool is_replayed; /* the rebuild reads its records up to the query's position */
+    bool from_oldest; /* from its oldest record, instead of from the query's start */
+    /* The previous version has no position in the stream. The rebuild reads it up to the present,
+     * and the query continues from there. */
+    bool skips_ahead;
+};
+
+struct plan_edit {
+    struct edit_statement *statements;
+    size_t n_statements;
+    struct edit_previous *previous;
+    size_t n_previous;
+    struct edit_input *inputs;
+    /* For each target of the new plan: changed rows are rewritten, and stale rows are deleted. */
+    bool *corrects;
+    /* The statements of the previous plan that must write the results of their waiting rows. */
+    struct statement_set finishing;
+    bool rebuilds; /* some state is rebuilt, or some target is corrected */
+    /* The state moves only within each partition, so they can be converted one at a time. */
+    bool is_local;
+    bool continues_joins; /* the new plan has a join that is rebuilt */
+    /* With `restarts`: append-only targets need all records again. The rebuild then only finds the
+     * stale rows, and its state is discarded. */
+    bool only_deletes;
+};
+
+struct plan_edit_options {
+    const Sluice__Query *previous_query, *query;
+    const struct plan *previous_plan, *plan;
+    /* Statements of the previous plan that an unfinished update has already ended. Usually none. */
+    struct statement_set finished;
+    bool restarts; /* the query was resumed at another position, so nothing is kept */
+};
+
+/* Compares two plans. The database is only used to parse SQL. The result does not refer to the
+ * options, and is never NULL: state whose meaning cannot be determined is not kept. */
+struct plan_edit *plan_edit_compare(struct duckdb *d, const struct plan_edit_options *o);
+void plan_edit_free(struct plan_edit *e);
+
+#endif
