@@ -19,6 +19,7 @@ lines() {
 consume() {
     local file=$1 n=$2 pid
     shift 2
+    : >"$work/out" # the background process may empty it only after the first count
     "$sluice" consume "$@" >"$work/out" 2>"$work/err" &
     pid=$!
     lines "$file" "$n" || fail "consume $*: $(wc -l <"$file") lines instead of $n: $(cat "$work/err")"
