@@ -20,11 +20,12 @@ static const char *const windows[] = {
     [PLAN_SESSION] = "session",  [PLAN_STAGGER] = "stagger", [PLAN_SLIDE] = "slide",
     [PLAN_OPERATOR] = "operator"};
 static const char *const operators[] = {
-    [OPERATOR_GROUP] = "group",   [OPERATOR_RANK] = "rank",    [OPERATOR_FIRST] = "first",
-    [OPERATOR_LATEST] = "latest", [OPERATOR_OVER] = "over",    [OPERATOR_JOIN] = "join",
-    [OPERATOR_REPLAY] = "replay", [OPERATOR_FRAMES] = "frames"};
+    [OPERATOR_GROUP] = "group",   [OPERATOR_RANK] = "rank",         [OPERATOR_FIRST] = "first",
+    [OPERATOR_LATEST] = "latest", [OPERATOR_OVER] = "over",         [OPERATOR_JOIN] = "join",
+    [OPERATOR_REPLAY] = "replay", [OPERATOR_VERSIONS] = "versions", [OPERATOR_SETTLE] = "settle",
+    [OPERATOR_FRAMES] = "frames"};
 static const char *const spreads[] = {
-    [PLAN_BY_KEY] = "key", [PLAN_ONE] = "one", [PLAN_ALL] = "all"};
+    [PLAN_BY_KEY] = "key", [PLAN_ONE] = "one", [PLAN_ALL] = "all", [PLAN_LOCAL] = "local"};
 static const char *const kinds[] = {[PLAN_SOURCE] = "source",
                                     [PLAN_INNER] = "inner",
                                     [PLAN_TABLE] = "table",

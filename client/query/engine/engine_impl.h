@@ -66,6 +66,7 @@ struct engine_feed {
     struct row_table rows; /* kept_<s>_<f> */
     char name[24];
     bool from_stream; /* the relation is a source or an internal stream, not a table */
+    bool is_probe;    /* see plan.h */
     bool has_order;   /* each row ends with an order cell */
     bool has_records; /* each row in a block ends with a record list */
     bool is_held;     /* rows are held until the watermark, and then applied in the total order */
@@ -189,7 +190,9 @@ enum lateness {
     LATE_FOR_ALL_WINDOWS,
     LATE_FOR_SOME_WINDOWS,
     LATE_FOR_OPERATOR,
-    LATE_FOR_PLAN, /* the plan ends without a result for the row, which counts as failed */
+    LATE_FOR_INTERVAL,     /* OPERATOR_INTERVAL_LEARNED */
+    LATE_FOR_EARLIER_ROWS, /* a version of OPERATOR_VERSIONS, which later rows still see */
+    LATE_FOR_PLAN,         /* the plan ends without a result for the row, which counts as failed */
     LATENESS_KINDS
 };
 
@@ -382,6 +385,8 @@ bool slide_run(struct engine_task *t, unsigned s, int64_t watermark);
 /* These two are for PLAN_SESSION and PLAN_STAGGER. */
 void sessions_add(struct engine_task *t, const struct engine_feed *f, const struct block_row *r);
 bool sessions_run(struct engine_task *t, unsigned s, int64_t watermark);
+/* Returns the start of the oldest open window, or INT64_MAX. */
+int64_t sessions_get_oldest_start(const struct engine_task *t, unsigned s);
 /* Advances a statement that holds_rows to the watermark of its streams. */
 bool held_advance(struct engine_task *t, unsigned s, int64_t watermark);
 

@@ -9,6 +9,10 @@
  * lowest progress, minus the feed's delay. A source is *idle* if it had no row for
  * WATERMARK_IDLE_US of its clock. The rule's mode says how such a source counts.
  *
+ * The results of a join or a window are not in the order of their event times. For those, the
+ * planner derives *bounds* (plan.h) from the watermarks of the steps' own inputs. A probe measures
+ * such an input, and its watermark takes effect when the rows before it have passed all steps.
+ *
  * There is no watermark until the known sources cover all hash keys of each stream. A source that
  * has ended, because its shard was split or merged, counts until later shards cover its keys. Such
  * a shard also ends it, because the old shard may have expired before its end was read. */
@@ -16,6 +20,7 @@
 #define SLUICE_QUERY_WATERMARK_H
 
 #include "client/query/engine/progress.h"
+#include "client/query/plan/plan.h"
 
 #define WATERMARK_IDLE_US INT64_C(5000000)
 
@@ -43,6 +48,10 @@ struct watermark_rule {
     int64_t delay_us;
     const uint32_t *origins; /* of the sources that send rows to the feed */
     size_t n_origins;
+    /* As in struct plan_feed. Their indexes count from `first_feed`, and name later feeds. */
+    const struct plan_time_bound *bounds;
+    size_t n_bounds, limit, first_feed;
+    bool is_gated; /* the feed is a probe that another feed's bound or limit names */
 };
 /* The position of one source in one feed. Each member may be BLOCK_NEVER. */
 struct watermark_position {
@@ -64,6 +73,7 @@ struct watermark_feed {
     bool idle;
     int64_t idle_until;
     struct progress_history *histories; /* one per origin of the rule */
+    struct progress_history gate; /* if is_gated: the watermark, by the latest clock of a source */
 };
 struct watermarks {
     const struct watermark_rule *rules; /* one per feed; owned by the caller */
@@ -95,7 +105,8 @@ const struct watermark_source *watermarks_get_slowest(const struct watermarks *w
  *
  *   u32 sources | (source as in block.h | position of each feed)... | feed...
  *   position = i64 clock | i64 progress | i64 active | i64 ahead (version 2)
- *   feed     = i64 watermark | history (progress.h) of each origin (version 2, event time) */
+ *   feed     = i64 watermark | history (progress.h) of each origin (version 2, event time)
+ *            | gate (if is_gated) */
 void watermarks_save(const struct watermarks *w, struct out_buffer *out);
 /* Reads a saved state into one that was just initialized. Sets c->bad if it is damaged. */
 void watermarks_load(struct watermarks *w, struct cursor *c);

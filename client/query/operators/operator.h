@@ -67,6 +67,12 @@ void operator_add(struct operator_state *s, const struct operator_row *row);
 bool operator_advance(struct operator_state *s, int64_t watermark, const struct operator_sink *sink,
                       char err[ERR_MAX]);
 
+/* OPERATOR_INTERVAL_LEARNED: sets the event time that both inputs have reached. */
+void operator_set_event_time(struct operator_state *s, int64_t time);
+/* Returns false if the row must not be added, because an interval join may have dropped a partner
+ * of it. The join then keeps its rows longer. */
+bool operator_admit_row(struct operator_state *s, const struct operator_row *row);
+
 /* Removes the rows that wait for the watermark, and passes them to each(), which returns true. */
 void operator_take_buffered(struct operator_state *s,
                             bool (*each)(void *user, const struct operator_row *row), void *user);

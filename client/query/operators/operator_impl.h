@@ -22,9 +22,12 @@ struct operator_class {
                  struct saved_state *w);
     /* Fills a new entry, and leaves it fit for release() even if the cursor is bad. */
     void (*load)(struct operator_state *s, unsigned input, struct keyed_entry *e, struct cursor *c);
+    /* Save and load what belongs to no key, after all keys. */
+    void (*save_own)(const struct operator_state *s, struct saved_state *w);
+    void (*load_own)(struct operator_state *s, struct cursor *c);
 };
 extern const struct operator_class operator_group, operator_rank, operator_first, operator_latest,
-    operator_over, operator_join;
+    operator_over, operator_versions, operator_settle, operator_join;
 
 struct operator_state {
     const struct operator_spec *spec;

@@ -18,6 +18,10 @@ uint32_t operator_spec_hash(uint32_t crc, const struct operator_spec *s)
                               s->lookup,
                               s->has_condition};
     crc = crc32c(crc, fields, sizeof fields);
+    if (s->interval.mode != OPERATOR_INTERVAL_NONE) {
+        const int64_t interval[] = {s->interval.mode, s->interval.lower_us, s->interval.upper_us};
+        crc = crc32c(crc, interval, sizeof interval);
+    }
     for (const struct operator_call *c = s->calls; c < s->calls + s->n_calls; c++) {
         const int64_t call[] = {c->function,   c->column,   c->distinct, c->by_first_member,
                                 c->frame_rows, c->frame_us, c->peers};

@@ -43,7 +43,15 @@ enum operator_kind {
      * each call, and a BIGINT that numbers sets of rows (see OPERATOR_CONTEXT).
      *
      * With `in_time_order` and no frame that reaches later rows, the output is append-only. */
-    OPERATOR_FRAMES
+    OPERATOR_FRAMES,
+    /* The version of each key that is valid at each event time; always `ordered`. Column 0 is a
+     * BOOLEAN that is true for a delete record, and column 1 is the version's time, a BIGINT, which
+     * is before the row's time if the version is late. Outputs the other columns. A delete affects
+     * only the versions that precede it in its stream. */
+    OPERATOR_VERSIONS,
+    /* Passes on an updating input whose key identifies a row. A retraction waits until the key's
+     * next row arrives, or until the watermark has passed it. Outputs the row's columns. */
+    OPERATOR_SETTLE
 };
 
 /* Functions ignore rows whose argument is NULL, except for OPERATOR_LAG. Without any rows,
@@ -113,6 +121,25 @@ enum operator_join {
     OPERATOR_JOIN_ANTI  /* the right columns are NULL */
 };
 
+/* How an interval join decides that a stored row can have no further match. */
+enum operator_interval_mode {
+    OPERATOR_INTERVAL_NONE,
+    /* By operator_set_event_time(), minus a slack that grows with the disorder of the input. Rows
+     * keep their own times, and the results are those of the plain join. */
+    OPERATOR_INTERVAL_LEARNED,
+    /* By the watermark; column 0 is the row's time. A row without a partner is output when it is
+     * dropped, so the results are append-only. */
+    OPERATOR_INTERVAL_DECLARED
+};
+
+/* Column 0 of both inputs, which are append-only, is an event time: a BIGINT in microseconds. Rows
+ * match only if the right time minus the left one is within these inclusive limits. */
+struct operator_interval {
+    enum operator_interval_mode mode;
+    int64_t lower_us, upper_us;
+};
+#define OPERATOR_INTERVAL_MAX_US INT64_C(100000000000000000) /* of either limit's magnitude */
+
 struct operator_spec {
     enum operator_kind kind;
     bool updating[2]; /* the input may have retractions */
@@ -142,6 +169,7 @@ struct operator_spec {
      * join is INNER, LEFT, SEMI or ANTI, and the right rows never expire. */
     bool lookup;
     bool has_condition; /* rows with equal keys match only if operator_sink.match() accepts them */
+    struct operator_interval interval; /* needs an unlimited lifetime */
 };
 
 /* Continues a CRC-32C with all that a saved state depends on. The length of a limited lifetime is

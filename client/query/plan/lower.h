@@ -47,9 +47,10 @@ struct view_column {
 };
 
 enum view_origin {
-    VIEW_STREAM,      /* at least one stream */
-    VIEW_LATEST,      /* latest() alone, with every version of each row */
-    VIEW_LATEST_STATE /* the result of operators over latest() alone */
+    VIEW_STREAM,       /* at least one stream */
+    VIEW_LATEST,       /* latest() alone, with every version of each row */
+    VIEW_LATEST_STATE, /* the result of operators over latest() alone */
+    VIEW_VERSIONS      /* the right side of a temporal join; __time is a version's event time */
 };
 
 struct row_view {
@@ -62,6 +63,7 @@ struct row_view {
     bool keyed;                    /* the result key identifies a row */
     bool reorders;                 /* `sql` may return rows out of the order of __at */
     bool event_timed;              /* __time is an event time */
+    bool watermarked;              /* the rows derive from watermark() */
     const char *key;               /* SQL of the result key; NULL: that of the input row */
     const char *key_id, *key_text; /* the key's id if it is one column; its description */
     struct {
@@ -75,6 +77,12 @@ struct row_view {
         bool close_when_idle;
     } slide;
 };
+
+/* Returns true if watermark() has declared the view's event time, and no step has used it yet. */
+static inline bool view_has_watermark(const struct row_view *v)
+{
+    return v->slide.time_id != NULL && v->slide.size_us == 0;
+}
 
 /* ---- view.c ---- */
 

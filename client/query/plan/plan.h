@@ -44,7 +44,9 @@
 enum {
     PLAN_STATEMENTS_MAX = 64, /* that the user writes */
     PLAN_STEPS_MAX = 512,     /* statements of a plan */
-    PLAN_FEEDS_MAX = 8
+    PLAN_FEEDS_MAX = 8,
+    PLAN_PROBES_MAX = 24, /* of a statement */
+    PLAN_BOUNDS_MAX = 8   /* of a feed */
 };
 
 struct plan_column {
@@ -88,7 +90,19 @@ enum plan_window {
 enum plan_partitioning {
     PLAN_BY_KEY, /* each row goes to the partition of its __key */
     PLAN_ONE,    /* all rows of the statement go to a single partition */
-    PLAN_ALL     /* rows are broadcast to all partitions; used for tables */
+    PLAN_ALL,    /* rows are broadcast to all partitions; used for tables */
+    /* Rows stay in the partition that computed them. If a row's first column is NULL, the engine
+     * replaces it with the result key of the input row. */
+    PLAN_LOCAL
+};
+
+/* A lower limit on the event times of the rows that an earlier step has yet to send to a feed. */
+struct plan_time_bound {
+    /* 0: the limit is that step's clock. Otherwise it is the watermark that the statement's feed
+     * with this index, a probe, had `age_us` before that clock. */
+    unsigned probe;
+    int64_t age_us;
+    int64_t lag_us; /* is subtracted from the limit */
 };
 
 struct plan_feed {
@@ -117,6 +131,11 @@ struct plan_feed {
     bool event_time;  /* __time comes from a user's column instead of the record's arrival time */
     int64_t delay_us; /* allowed lateness of a row, relative to the newest row */
     bool close_when_idle; /* as Query.close_when_idle, for this feed alone */
+    /* The least of these is the event time of the rows that come from partitions. Without any,
+     * those rows are assumed to be in order. */
+    struct plan_time_bound bounds[PLAN_BOUNDS_MAX];
+    size_t n_bounds;
+    unsigned limit; /* index of a probe whose watermark the feed's does not pass; 0 for none */
 };
 
 struct plan_function; /* see functions.h */
@@ -128,6 +147,11 @@ struct plan_statement {
     bool cumulative;
     struct plan_feed *feeds; /* one input feed per table reference; none for PLAN_EACH */
     size_t n_feeds;
+    /* `feeds` continues with this many *probes*: feeds that send no rows, and only measure the
+     * event time of a relation. The first two of OPERATOR_INTERVAL_LEARNED measure its inputs. */
+    size_t n_probes;
+    /* PLAN_SESSION: later steps need a clock that does not pass the start of an open session. */
+    bool clock_by_start;
     unsigned relation; /* for PLAN_EACH: index of the relation that the statement reads */
     /* The statement's SQL.
      * - For PLAN_EACH: SELECT `__at`, `__time`, `__key`, columns FROM part_<relation>, ordered by
@@ -158,6 +182,12 @@ struct plan_statement {
     unsigned into;
     unsigned line; /* line of the query at which the statement starts, for messages */
 };
+
+/* Returns the number of a statement's feeds, including its probes. */
+static inline size_t plan_count_feeds(const struct plan_statement *s)
+{
+    return s->n_feeds + s->n_probes;
+}
 
 struct plan_target {
     char *stream; /* destination stream; "" if the target is a delivery */

@@ -29,10 +29,14 @@ enum {
 /* What is known about the rows of an internal stream. */
 struct relation_facts {
     unsigned writers;
-    bool keyed;           /* a row's result key identifies it */
-    const char *key_text; /* describes that key */
-    bool event_timed;     /* a row's time is an event time */
-    size_t time_column;   /* the column that has a row's time, from 1; 0 if there is none */
+    bool keyed;              /* a row's result key identifies it */
+    const char *key_text;    /* describes that key */
+    bool event_timed;        /* a row's time is an event time */
+    size_t time_column;      /* the column that has a row's time, from 1; 0 if there is none */
+    size_t watermark_column; /* likewise, the column that watermark() has declared */
+    int64_t delay_us;        /* of that declaration */
+    bool watermarked;        /* as in struct row_view */
+    const struct join_spans *spans; /* of the join that writes the stream (join_spans.h), or NULL */
 };
 
 struct planner {
@@ -166,6 +170,7 @@ struct table_ref {
     int64_t size_us, slide_us, delay_us;
     bool cumulative, close_when_idle; /* see plan.h */
     const char *time; /* SQL expression for the event time; NULL to use the arrival time */
+    json_t *as_of;    /* latest(): the event time at which versions are looked up, or NULL */
     const char *keys[PLAN_KEYS_MAX];
     size_t n_keys;
     /* offsets of the table function call in the statement's text; end is 0 if none */
