@@ -110,6 +110,7 @@
       MESSAGE, READS) \
     X(TOPIC_CONFIG, 186, topic_config, topic_config, topic_config_reply, CALL, topic_config, \
       MESSAGE, READS) \
+    X(SCHEMA_GET, 188, schema_get, schema_get, schema_reply, CALL, schema_get, MESSAGE, READS) \
     X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */

@@ -34,6 +34,13 @@ struct format_spec format_spec_from_message(const Sluice__RecordFormats *formats
                                 .unavailable_value = placeholder[0] != '\0' ? placeholder : NULL};
 }
 
+struct format_spec format_spec_for_display(const Sluice__RecordFormats *formats)
+{
+    struct format_spec spec = format_spec_from_message(formats);
+    spec.debezium = false;
+    return spec;
+}
+
 void format_decoder_add_message(struct format_decoder *d, const Sluice__Schema *schema)
 {
     struct format_reference *references = xcalloc(schema->n_references + 1, sizeof *references);

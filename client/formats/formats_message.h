@@ -7,6 +7,8 @@
 
 /* Returns the specification of the formats, which may be NULL. It points into them. */
 struct format_spec format_spec_from_message(const Sluice__RecordFormats *formats);
+/* Returns the specification for showing records as they are: an envelope stays an envelope. */
+struct format_spec format_spec_for_display(const Sluice__RecordFormats *formats);
 /* Like format_decoder_add_schema(). */
 void format_decoder_add_message(struct format_decoder *d, const Sluice__Schema *schema);
 

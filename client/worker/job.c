@@ -76,6 +76,10 @@ const struct s3_role *job_get_s3_role(const struct job *j)
 {
     return &j->worker->s3_role;
 }
+const Sluice__JobTaskReply *job_get_task(const struct job *j)
+{
+    return j->run->task;
+}
 struct memory *job_memory(struct job *j)
 {
     return &j->worker->memory;
@@ -333,6 +337,7 @@ static void job_enter_phase(struct job_run *r, enum job_phase phase, uint64_t de
 static void job_end_run(struct job *j, const char *failure)
 {
     struct job_run *r = j->run;
+    job_outage_expire(j, true);
     if (failure != NULL) {
         atomic_store(&j->unhealthy, true);
         report_job_state(j, failure);
@@ -463,6 +468,7 @@ static void job_step_housekeeping(struct job *j)
             return;
         }
     }
+    job_outage_expire(j, false);
     if (now - r->source_ms >= SOURCE_CHECK_MS) {
         check_source_streams(j, r->task->job, &r->source);
         r->source_ms = now;

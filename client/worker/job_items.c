@@ -24,7 +24,7 @@ void job_items_open(struct job *j)
 
 static void status_free(struct job_shard_status *t)
 {
-    free(t->key_error);
+    free(t->blocked);
     free(t->waits_for);
     free(t);
 }
@@ -157,24 +157,36 @@ void job_report_shard_released(struct job *j, const uint8_t stream_id[16], uint3
     update_shard_status(j, stream_id, shard, &last, true);
 }
 
+static void set_blocked(struct job *j, const uint8_t id[16], uint32_t shard, const char *reason)
+{
+    struct job_items *i = &j->items;
+    pthread_mutex_lock(&i->lock);
+    struct job_shard_status *t =
+        reason != NULL ? status_find_or_add(i, id, shard) : status_find(i, id, shard);
+    if (t != NULL &&
+        strcmp(reason != NULL ? reason : "", t->blocked != NULL ? t->blocked : "") != 0) {
+        t->blocked_ms = t->blocked != NULL ? t->blocked_ms : worker_wall_ms();
+        free(t->blocked);
+        t->blocked = reason != NULL ? xstrdup(reason) : NULL;
+        t->urgent = true;
+    }
+    pthread_mutex_unlock(&i->lock);
+}
+
 void job_items_set_key_error(struct job *j, const struct sluice_consumer_shard *s,
                              const char *message)
 {
-    struct job_items *i = &j->items;
     char reason[ERR_MAX] = "";
     if (message != NULL) {
         err_set(reason, "stream '%s' cannot be read: %s", s->stream, message);
     }
-    pthread_mutex_lock(&i->lock);
-    struct job_shard_status *t = message != NULL ? status_find_or_add(i, s->stream_id, s->shard)
-                                                 : status_find(i, s->stream_id, s->shard);
-    if (t != NULL && strcmp(reason, t->key_error != NULL ? t->key_error : "") != 0) {
-        free(t->key_error);
-        t->key_error = message != NULL ? xstrdup(reason) : NULL;
-        t->key_error_ms = worker_wall_ms();
-        t->urgent = true;
-    }
-    pthread_mutex_unlock(&i->lock);
+    set_blocked(j, s->stream_id, s->shard, message != NULL ? reason : NULL);
+}
+
+void job_items_set_blocked(struct job *j, const char *reason)
+{
+    static const uint8_t no_stream[16];
+    set_blocked(j, no_stream, JOB_REPORT_WHOLE, reason);
 }
 
 void job_report_engine_memory(struct job *j, uint64_t bytes)
@@ -193,8 +205,8 @@ void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsig
         job_report_add(sum, &t->now);
         sum->state_bytes += t->released ? 0 : t->now.state_bytes;
         *shards += t->shard != JOB_REPORT_WHOLE && !t->released;
-        *stuck += (t->now.state == SLUICE__JOB_STATE__STATE__STUCK || t->key_error != NULL) &&
-                  !t->released;
+        *stuck +=
+            (t->now.state == SLUICE__JOB_STATE__STATE__STUCK || t->blocked != NULL) && !t->released;
     }
     pthread_mutex_unlock(&i->lock);
 }
@@ -301,10 +313,10 @@ static void add_state(struct job *j, struct job_item_write *w, Sluice__Items *m,
     Sluice__JobState all = report_of(j, &t->now);
     job_report_add(&all, &t->base);
     all.worker = j->worker->name;
-    if (t->key_error != NULL && all.state != SLUICE__JOB_STATE__STATE__STUCK) {
+    if (t->blocked != NULL && all.state != SLUICE__JOB_STATE__STATE__STUCK) {
         all.state = SLUICE__JOB_STATE__STATE__STUCK;
-        all.reason = t->key_error;
-        all.since_ms = t->key_error_ms;
+        all.reason = t->blocked;
+        all.since_ms = t->blocked_ms;
     }
     write_add(w, m, job_report_key(w->key, t->stream_id, t->shard), &all.base);
     t->urgent = t->dirty = false;

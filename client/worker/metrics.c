@@ -11,6 +11,7 @@
 #include "client/worker/job_metrics.h"
 #include "client/worker/queries/queries.h"
 #include "client/worker/request_origin.h"
+#include "client/worker/schemas/schema_cache.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -147,6 +148,16 @@ static void print_telemetry(FILE *out)
                   job_metrics_count_lost());
 }
 
+static void print_schemas(struct worker *w, FILE *out)
+{
+    const struct schema_cache_stats stats = schema_cache_get_stats(w->schemas);
+    print_counter(out, "schema_fetches", "Schemas that were requested from registries by id.",
+                  stats.fetches);
+    print_counter(out, "schema_fetches_failed", "Fetches of schemas that failed and delay readers.",
+                  stats.failures);
+    print_gauge(out, "schema_cache_bytes", "Memory used by cached schemas.", stats.bytes);
+}
+
 static void print_queries(struct worker *w, const struct job_metrics_row *v, size_t n, FILE *out)
 {
     print_gauge(out, "query_memory_bytes", "Memory reserved for query engines.",
@@ -184,6 +195,7 @@ static void print_metrics(struct worker *w, FILE *out)
                 atomic_load(&w->connected));
     print_scheduling(w, out);
     print_telemetry(out);
+    print_schemas(w, out);
     print_gauge(out, "memory_bytes", "Memory used by buffered records.",
                 atomic_load(&w->memory.used));
     print_gauge(out, "memory_max_bytes", "Memory limit for buffered records (the memory setting).",

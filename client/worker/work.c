@@ -1,5 +1,5 @@
 /* work.c: runs the tasks that nodes dispatch to workers (server/work/work.h): function calls, SQL
- * statements, query checks and tests of connections.
+ * statements, query checks, tests of connections, and reads of registries.
  *
  * One thread has a connection to each node and keeps several long polls for work pending there. It
  * starts a thread for each task, and sends the result back on the same connection. It also
@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/crc32c.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/util/str.h"
 #include "storage/env_uv.h"
 
 enum {
@@ -24,7 +25,7 @@ enum {
     TASKS_MAX = 256,    /* maximum number of concurrent tasks, each with a thread */
     /* maximum number of concurrent query checks; the setting `statements` limits statements */
     CHECKS_MAX = 4,
-    TESTS_MAX = 32, /* maximum number of concurrent tests of connections */
+    TESTS_MAX = 32, /* maximum number of concurrent tasks that come with connections */
     /* limit on the payload bytes of running tasks; polling pauses at this limit or at TASKS_MAX */
     PAYLOAD_BYTES_MAX = 256 << 20,
     POLL_TIMEOUT_MS = 15000, /* timeout of a long poll, to which a node replies within 5 s */
@@ -94,6 +95,9 @@ static void task_free(struct work_task *t)
     function_result_free(&t->function);
     sluice__statement_reply__free_unpacked(t->unpacked, NULL);
     sluice__connection_test_reply__free_unpacked(t->done.test, NULL);
+    for (size_t i = 0; t->m->task != NULL && i < t->m->task->n_connections; i++) {
+        str_wipe(t->m->task->connections[i]->secret);
+    }
     sluice__work__free_unpacked(t->m, NULL);
     free(t->output);
     free(t->payload);
@@ -133,7 +137,7 @@ static void on_task_finished(struct env_msg *m)
     LIST_REMOVE(t, others);
     w->events -= t->len;
     w->checks -= t->m->check;
-    w->tests -= t->m->test != NULL;
+    w->tests -= t->m->task != NULL;
     if (t->m->statement != NULL) {
         atomic_fetch_sub(&w->worker->statements, 1);
         atomic_fetch_add(&w->worker->statements_done, 1);
@@ -168,6 +172,7 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
                             .run = m->invoke != NULL      ? work_call_run
                                    : m->statement != NULL ? work_statement_run
                                    : m->test != NULL      ? work_test_run
+                                   : m->schema != NULL    ? work_schema_run
                                                           : work_check_run};
     explicit_bzero(packed, n); /* a test has secrets */
     free(packed);
@@ -184,7 +189,7 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
     w->tasks++;
     w->events += len;
     w->checks += m->check;
-    w->tests += m->test != NULL;
+    w->tests += m->task != NULL;
     atomic_fetch_add(&w->worker->statements, m->statement != NULL);
     int code = t->m != NULL ? pthread_create(&t->thread, NULL, task_main, t) : -1;
     if (code != 0) {
@@ -229,9 +234,10 @@ static void accept_task(struct work_link *l, const Sluice__Work *m, const void *
         refuse_task(
             l, m->id, SLUICE_E_BUSY,
             "the worker has reached its limit of concurrent statements. Try again in a moment");
-    } else if (m->test != NULL && w->tests >= TESTS_MAX) {
-        refuse_task(l, m->id, SLUICE_E_BUSY,
-                    "the worker has reached its limit of concurrent connection tests. Try again");
+    } else if (m->task != NULL && w->tests >= TESTS_MAX) {
+        refuse_task(
+            l, m->id, SLUICE_E_BUSY,
+            "the worker has reached its limit of concurrent uses of connections. Try again");
     } else if (m->invoke != NULL || m->statement != NULL || m->check || m->task != NULL) {
         task_begin(l, m, payload, len);
     }

@@ -3,7 +3,9 @@
  *   work.c            polls all nodes for tasks, and starts a thread for each task
  *   work_call.c       function calls
  *   work_statement.c  SQL statements and query checks, each in a sluice-query process
- *   work_probe.c      tests of connections */
+ *   work_probe.c      tests of connections
+ *   work_schemas.c    schemas of registries
+ *   work_decode.c     decoded records for the console */
 #ifndef SLUICE_WORKER_WORK_IMPL_H
 #define SLUICE_WORKER_WORK_IMPL_H
 
@@ -11,6 +13,7 @@
 
 #include "client/worker/functions/functions.h"
 #include "client/worker/worker.h"
+#include "proto/record_formats.h"
 #include "proto/util/err.h"
 #include "storage/env.h"
 
@@ -48,10 +51,18 @@ bool work_is_cancelled(const struct work_task *t);
 void work_set_error(struct work_task *t, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Sends the result as the payload, which may be larger than a message to a node. */
+void work_set_large_result(struct work_task *t, const Sluice__WorkDone *result);
+/* Calls schema_cache_get() with the task's registry. */
+enum schema_result work_get_schema(struct work_task *t, uint32_t id, bool waits,
+                                   Sluice__Schema **out, char err[ERR_MAX]);
+
 /* Implementations of work_task.run. */
 void work_call_run(struct work_task *t);
 void work_statement_run(struct work_task *t);
 void work_check_run(struct work_task *t);
 void work_test_run(struct work_task *t);
+void work_schema_run(struct work_task *t);
+void work_decode_run(struct work_task *t);
 
 #endif

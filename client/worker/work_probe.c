@@ -2,13 +2,14 @@
 #include <string.h>
 
 #include "client/worker/delivery/sink.h"
+#include "client/worker/schemas/registry.h"
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 
 #define OUTCOME(name) SLUICE__CONNECTION_TEST_RESULT__OUTCOME__##name
 
-enum { RESULTS_MAX = 3 }; /* destination, staging area and backup */
+enum { RESULTS_MAX = 4 }; /* destination, staging area, backup and registry */
 
 /* A server's text may contain any bytes. */
 static char *copy_printable(const char *text)
@@ -38,6 +39,9 @@ static void test_destination(struct work_task *t, const char *role, const Sluice
     enum sink_test_result result = SINK_TEST_INCONCLUSIVE;
     if (sink != NULL && sink->test != NULL && sink_connection(&o, d->connection) != NULL) {
         result = sink->test(&o, &t->cancelled, message);
+    } else if (d->to == SLUICE__CONNECTION__KIND__REGISTRY) {
+        bool passed = registry_test(sink_connection(&o, d->connection), &t->cancelled, message);
+        result = passed ? SINK_TEST_PASSED : SINK_TEST_FAILED;
     }
     Sluice__ConnectionTestResult *r = xmalloc(sizeof *r);
     sluice__connection_test_result__init(r);
@@ -65,6 +69,12 @@ static void test_delivery(struct work_task *t, const Sluice__Delivery *d)
         const Sluice__Delivery backup = delivery_of_backup(d);
         test_destination(t, "backup", &backup);
     }
+    if (record_formats_use_registry(d->formats)) {
+        Sluice__Delivery registry = SLUICE__DELIVERY__INIT;
+        registry.to = SLUICE__CONNECTION__KIND__REGISTRY;
+        registry.connection = d->formats->connection;
+        test_destination(t, "registry", &registry);
+    }
 }
 
 void work_test_run(struct work_task *t)
@@ -81,8 +91,5 @@ void work_test_run(struct work_task *t)
         d.to = task->connections[0]->kind;
         d.connection = task->connections[0]->name;
         test_destination(t, "", &d);
-    }
-    for (size_t i = 0; i < task->n_connections; i++) {
-        explicit_bzero(task->connections[i]->secret, strlen(task->connections[i]->secret));
     }
 }

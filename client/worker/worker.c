@@ -10,6 +10,7 @@
 #include "client/remote/aws_credentials.h"
 #include "client/worker/functions/functions.h"
 #include "client/worker/job_archives.h"
+#include "client/worker/schemas/schema_cache.h"
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
@@ -71,6 +72,7 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     size_t files = max_u64(worker_raise_file_limit(), 2 * RESERVED_FILES);
     w->unshared_jobs_max = (files - RESERVED_FILES) / UNSHARED_JOB_FILES;
     job_loops_open(w);
+    w->schemas = schema_cache_open();
     w->processing = thread_pool_open("job-work", PROCESSING_THREADS_MAX);
     w->housekeeping = thread_pool_open("job-state", HOUSEKEEPING_THREADS_MAX);
     uint64_t *instance = &w->placement.instance;
@@ -178,6 +180,7 @@ void worker_close(struct worker *w)
     thread_pool_close(w->housekeeping);
     thread_pool_close(w->processing);
     job_loops_close(w);
+    schema_cache_close(w->schemas);
     functions_close();
     aws_credentials_close(w->s3_role.credentials);
     placement_free(&w->placement);

@@ -60,6 +60,7 @@ struct worker {
     struct sluice_client_options client;
     struct s3_role s3_role;
     struct memory memory;
+    struct schema_cache *schemas; /* schemas/schema_cache.h */
     char name[128];
     struct env *root;
     struct job_loop loops[WORKER_LOOPS_MAX];
@@ -89,8 +90,8 @@ struct job_shard_status {
     /* `now`: status and counters since this worker acquired the shard; `base`: earlier counters */
     Sluice__JobState now, base;
     char reason[640];
-    char *key_error;                /* allocated, or NULL; the shard is stuck while it is set */
-    uint64_t key_error_ms;          /* when it began */
+    char *blocked;                  /* allocated, or NULL; the shard is stuck while it is set */
+    uint64_t blocked_ms;            /* when it began */
     char *waits_for;                /* allocated, or NULL; now.waits_for points to it */
     Sluice__JobRecord stuck_record; /* now.stuck_record points to it, or is NULL */
     char stuck_sequence[SEQNO_TEXT_MAX];
@@ -105,6 +106,13 @@ struct job_items {
     struct job_shard_status **statuses;
     size_t n_statuses, cap;
     Sluice__JobState past; /* summed counters of released shards */
+};
+
+/* The unavailable schema that a job's status names. */
+struct job_outage {
+    const Sluice__Connection *registry; /* in the job's task */
+    uint32_t id;
+    uint64_t seen_ms; /* of the last failed lookup; 0: there is no outage */
 };
 
 struct job {
@@ -133,8 +141,9 @@ struct job {
     /* it only finishes its calls, and its next version may start; see job_kind.overlaps */
     atomic_bool superseded;
     atomic_bool unhealthy; /* it has failed here and has not recovered yet */
-    pthread_mutex_t lock;  /* protects `err` and `access` */
+    pthread_mutex_t lock;  /* protects `err`, `outage` and `access` */
     char err[ERR_MAX];
+    struct job_outage outage;
     ProtobufCBinaryData access; /* an encoded FunctionAccess; see job_credentials.h */
     atomic_uint_fast64_t retention_ms, engine_bytes;
     atomic_bool source_is_compacted, source_never_expires;
@@ -174,6 +183,11 @@ bool job_poll(struct job *j, uint64_t now_ms);
 /* Returns true if another worker should run the job in addition to this one. Any thread. */
 bool job_is_failing(const struct job *j, uint64_t now_ms);
 void job_close(struct job *j);
+/* Returns the task with which the job was started. Any thread, from `start` until `close`. */
+const Sluice__JobTaskReply *job_get_task(const struct job *j);
+
+/* schemas/job_schemas.c: removes an outage from the job's status unless the job still waits. */
+void job_outage_expire(struct job *j, bool at_once);
 
 /* job_loop.c */
 void job_loops_open(struct worker *w);
@@ -191,6 +205,8 @@ void job_items_close(struct job *j);
 /* Shows a shard as stuck on an unusable key, whatever its job reports, until `message` is NULL. */
 void job_items_set_key_error(struct job *j, const struct sluice_consumer_shard *s,
                              const char *message);
+/* Like job_items_set_key_error(), for the whole job and any reason. */
+void job_items_set_blocked(struct job *j, const char *reason);
 /* Returns true if job_items_save() has something to write. */
 bool job_items_are_due(struct job *j);
 /* Saves the buffered log lines and the shard statuses that are due; with `all`, every changed

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/frame.h"
 #include "proto/internal_stream.h"
+#include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/log_rights.h"
@@ -187,6 +188,13 @@ static void stream_update(struct actions *a)
     need_if(a, m->warm && m->mode == 0, &warm); /* UpdateStreamMode may set it, too */
     need_if(a, m->distribution != 0, &distribution);
     need_if(a, m->columns != NULL, &columns);
+    if (m->formats != NULL) {
+        static const struct action_choice formats = {
+            {{"sluice:UpdateStreamFormats", ACTION_ON_STREAM}}};
+        struct strbuf text = strbuf_fixed(a->detail, sizeof a->detail);
+        need(a, &formats);
+        record_formats_write(m->formats, &text);
+    }
     if (m->replicas != 0) {
         static const struct action_choice replicas = {
             {{"sluice:UpdateStreamReplicas", ACTION_ON_STREAM}}};
@@ -473,6 +481,16 @@ static void job_metrics(struct actions *a) { a->n = actions_job_metrics(a, a->al
 static void connection_change(struct actions *a) { a->n = actions_connection_change(a, a->all); }
 static void connection_list(struct actions *a) { a->n = actions_connection_list(a, a->all); }
 static void connection_test(struct actions *a) { a->n = actions_connection_test(a, a->all); }
+
+/* The registry's connection is authorized when it is looked up (control/jobs/registries.h). */
+static void schema_get(struct actions *a)
+{
+    const Sluice__SchemaGet *m = (const Sluice__SchemaGet *)a->message;
+    a->subject.account = m->account;
+    a->subject.stream = m->stream;
+    need(a, actions_of_shard(FRAME_FETCH));
+}
+
 static void invoke(struct actions *a) { a->n = actions_invoke(a, a->all); }
 static void work_take(struct actions *a) { a->n = actions_work(a->all); }
 static void work_done(struct actions *a) { a->n = actions_work(a->all); }

@@ -135,5 +135,5 @@ int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct
 bool ticket_allows(uint8_t kind)
 {
     return kind == FRAME_FETCH || kind == FRAME_POSITION || kind == FRAME_STREAM_DESCRIBE ||
-           kind == FRAME_STREAM_LIST || kind == FRAME_PING;
+           kind == FRAME_STREAM_LIST || kind == FRAME_PING || kind == FRAME_SCHEMA_GET;
 }

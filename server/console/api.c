@@ -212,6 +212,8 @@ static void send_to_worker(struct api_call *a, const char *payload)
         w.statement = (const Sluice__Statement *)a->message;
     } else if (a->kind == FRAME_CONNECTION_TEST) {
         w.test = (const Sluice__ConnectionTest *)a->message;
+    } else if (a->kind == FRAME_SCHEMA_GET) {
+        w.schema = (const Sluice__SchemaGet *)a->message;
     } else {
         w.invoke = (const Sluice__Invoke *)a->message;
         w.payload = xstrdup(payload);
@@ -364,7 +366,7 @@ void api_request(struct console_call *k, const char *name)
     /* "stream" and "payload" travel outside the message. For requests that take neither, they stay
      * in the input and are rejected as unknown fields. */
     const bool via_client = !i->control && kind != FRAME_STATEMENT && kind != FRAME_JOB_STATUS &&
-                            kind != FRAME_CONNECTION_TEST;
+                            kind != FRAME_CONNECTION_TEST && kind != FRAME_SCHEMA_GET;
     json_t *stream = json_incref(json_object_get(k->input, "stream")),
            *payload = json_incref(json_object_get(k->input, "payload"));
     if (via_client && (json_is_string(stream) || json_is_null(stream)) && kind != FRAME_INVOKE &&
@@ -393,7 +395,7 @@ void api_request(struct console_call *k, const char *name)
         } else if (kind == FRAME_JOB_STATUS) {
             request_job_status_here(a);
         } else if (kind == FRAME_STATEMENT || kind == FRAME_INVOKE ||
-                   kind == FRAME_CONNECTION_TEST) {
+                   kind == FRAME_CONNECTION_TEST || kind == FRAME_SCHEMA_GET) {
             send_to_worker(a, json_is_string(payload) ? json_string_value(payload) : "");
         } else {
             send_by_client(a, json_is_string(stream) ? json_string_value(stream) : "",

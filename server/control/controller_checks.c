@@ -211,8 +211,8 @@ static int check_update(struct call *call, void *message, const char **why)
     if (m->replicas != 0) {
         return check_replicas(call, m, why);
     }
-    if (m->columns != NULL) {
-        return check_columns(call, m, why);
+    if (m->columns != NULL || m->formats != NULL) {
+        return check_declaration(call, m, why);
     }
     if (m->encryption != 0) {
         return check_encryption(call, m, why);
@@ -409,7 +409,7 @@ static bool changes_key_of_direct_puts(const struct call *call, const void *mess
 {
     const Sluice__StreamUpdate *m = message;
     return call->kind == FRAME_STREAM_UPDATE && internal_stream_is(m->name, INTERNAL_DIRECT_PUTS) &&
-           m->encryption != 0 && m->columns == NULL;
+           m->encryption != 0 && m->columns == NULL && m->formats == NULL;
 }
 
 /* What a message says; the check may complete it, too. */

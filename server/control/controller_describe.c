@@ -179,7 +179,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     struct shard_infos shards = {0};
     struct tag_infos tags = {0}, configs = {0};
     Sluice__TopicSettings topic;
-    Sluice__StreamColumns *columns = NULL;
+    struct stream_declaration declaration = {0};
     struct node_infos *nodes = xcalloc(1, sizeof *nodes);
     if (s != NULL) {
         controller_fill_stream(&info, call->c->map, s);
@@ -188,8 +188,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
         info.shards = shards.list;
         const struct map_resource told = call_may_read(call, s, NULL);
         tags_fill(&tags, &told, &info.n_tags, &info.tags);
-        columns = call_wants_columns(call) ? stream_columns_read(s) : NULL;
-        info.columns = columns;
+        stream_declaration_describe(&declaration, s, call_wants_columns(call), &info);
         topic_settings_describe(&topic, &configs, s);
         info.topic = s->n_partitions > 0 ? &topic : NULL;
         if (s->on_demand && s->scaling_paused_until_ms > env_wall_ms(call->c->o.env)) {
@@ -207,7 +206,7 @@ void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
     free_shards(&shards);
     tags_free(&tags);
     tags_free(&configs);
-    sluice__stream_columns__free_unpacked(columns, NULL);
+    stream_declaration_free(&declaration);
     free(nodes);
 }
 

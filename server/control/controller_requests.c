@@ -228,8 +228,14 @@ static void lead_update(struct call *call)
         lead_encryption(call, m, s);
     } else if (m->replicas != 0) {
         lead_replicas(call, m, s);
+    } else if ((m->columns != NULL || m->formats != NULL) &&
+               (controller_proposing(c, CONTROLLER_STREAM_COLUMNS) ||
+                (m->formats != NULL && controller_proposing(c, CONTROLLER_JOB)))) {
+        call_wait(call); /* that entry may change the declaration, or delete the registry */
+    } else if (m->formats != NULL) {
+        lead_formats(call, m, s);
     } else if (m->columns != NULL) {
-        lead_columns(call, m, s);
+        lead_declaration(call, m, s);
     } else if (m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO && (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED : !s->on_demand)) {
         call_error(
             call, SLUICE_E_INVALID,

@@ -1,5 +1,5 @@
-/* request_work.c: INVOKE, STATEMENT and CONNECTION_TEST from clients, and WORK_TAKE and WORK_DONE
- * from workers. server/work/ matches them up. */
+/* request_work.c: INVOKE, STATEMENT, CONNECTION_TEST and SCHEMA_GET from clients, and WORK_TAKE and
+ * WORK_DONE from workers. server/work/ matches them up. */
 
 #include "proto/base.h"
 #include "proto/unpack.h"
@@ -83,6 +83,21 @@ void request_connection_test(struct request *r, const struct frame *f)
                 &(struct work_request){.test = m, .caller = r->caller, .owner = r->conn_id},
                 on_work_result, r);
     sluice__connection_test__free_unpacked(m, NULL);
+}
+
+void request_schema_get(struct request *r, const struct frame *f)
+{
+    Sluice__SchemaGet *m = sluice__schema_get__unpack(unpack_memory(), f->message_len, f->message);
+    if (m == NULL) {
+        request_error(r, SLUICE_E_PROTOCOL, "malformed SchemaGet", 0, 0);
+        return;
+    }
+    request_default_account(r, &m->account);
+    r->conn->works = true;
+    work_submit(r->home,
+                &(struct work_request){.schema = m, .caller = r->caller, .owner = r->conn_id},
+                on_work_result, r);
+    sluice__schema_get__free_unpacked(m, NULL);
 }
 
 /* ---- workers ---- */

@@ -301,11 +301,11 @@ int node_ask(struct node_shared *shared, uint32_t node, uint8_t kind, const void
     return n->controller != NULL ? controller_ask(n->controller, node, kind, message, timeout_ms, reply, arg) : SLUICE_E_NOT_READY;
 }
 
-int node_open_test(struct node_shared *shared, const struct caller *caller,
-                   const Sluice__ConnectionTest *m, Sluice__JobTaskReply **out, char err[ERR_MAX])
+int node_open_task(struct node_shared *shared, const struct caller *caller, const Sluice__Work *m,
+                   Sluice__JobTaskReply **out, char err[ERR_MAX])
 {
     struct node *n = container_of(shared, struct node, shared);
-    return n->controller != NULL ? controller_open_test(n->controller, caller, m, out, err)
+    return n->controller != NULL ? controller_open_task(n->controller, caller, m, out, err)
                                  : err_code(SLUICE_E_NOT_READY, err, "this node is starting");
 }
 

@@ -72,6 +72,7 @@ static const struct {
     {FRAME_CONNECTION_CHANGE, "Create, update or delete a connection"},
     {FRAME_CONNECTION_LIST, "List connections"},
     {FRAME_CONNECTION_TEST, "Test a connection or a delivery's destination from a worker"},
+    {FRAME_SCHEMA_GET, "Get a schema of a stream's records from its registry, through a worker"},
     {FRAME_DIRECT_TRIM, "Discard direct puts that a delivery has already written"},
     {FRAME_BACKUP, "Back up the controller's state"},
     {FRAME_RESTORE, "Restore keys, users, connections and jobs from a backup"},

@@ -1,5 +1,5 @@
-/* map_columns.h: a stream's declared columns, as a packed Sluice__StreamColumns that the entry's
- * proposer has validated. Immutable and reference-counted.
+/* map_columns.h: a stream's columns and formats, as a packed Sluice__StreamDeclaration that the
+ * entry's proposer has validated. Immutable and reference-counted.
  *
  *   encoding: u32 length (0: none declared) | bytes */
 #ifndef SLUICE_MAP_COLUMNS_H
@@ -19,7 +19,7 @@ struct map_columns {
 };
 
 /* Returns a new object with a copy of the bytes, or NULL if n is 0. In all these functions NULL
- * means that no columns are declared. */
+ * means that nothing is declared. */
 struct map_columns *map_columns_make(const uint8_t *bytes, uint32_t n);
 struct map_columns *map_columns_ref(struct map_columns *x);
 void map_columns_unref(struct map_columns *x);

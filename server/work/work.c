@@ -16,6 +16,7 @@
 #include "proto/error.h"
 #include "proto/jobs/field.h"
 #include "proto/message.h"
+#include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
 #include "server/lane/presence.h"
@@ -26,7 +27,7 @@ enum { MAP_WAIT_MS = 1500, ENDED_MAX = 1000 };
 TAILQ_HEAD(work_calls, work_call);
 
 /* Classes of task that a worker may accept separately: function invocations, statements and
- * checks, or tests of connections. */
+ * checks, or the tasks that come with connections. */
 enum work_group { CALLS, STATEMENTS, TESTS, GROUPS };
 
 /* A node's task queue, owned by lane 0. */
@@ -39,13 +40,13 @@ struct work_queue {
         /* time of the last poll or result from a worker of this class; 0 if none */
         uint64_t last_poll_ms;
         unsigned running;
+        uint32_t worker_level; /* the highest that a worker of this class has reported */
     } groups[GROUPS];
     struct { /* canceled tasks whose workers have not been notified yet */
         uint64_t worker, id;
     } ended[ENDED_MAX];
     size_t n_ended;
     struct presence presence;
-    uint32_t worker_level; /* the highest that a worker for function calls has reported */
     bool closed;
 };
 
@@ -64,7 +65,7 @@ static struct work_queue *work_of(struct lane *zero)
 
 static enum work_group group_of(const struct work_call *k)
 {
-    return k->kind == WORK_INVOKE ? CALLS : k->kind == WORK_TEST ? TESTS : STATEMENTS;
+    return k->kind == WORK_INVOKE ? CALLS : work_needs_connections(k) ? TESTS : STATEMENTS;
 }
 
 /* ---- completing tasks ---- */
@@ -177,13 +178,17 @@ static void complete_poll(struct lane *zero, struct work_taker *t, struct work_c
     t->give(t, &m, payload, len);
 }
 
+static bool taker_accepts(const struct work_taker *t, enum work_group group)
+{
+    return group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements;
+}
+
 static struct work_taker *find_taker(struct work_queue *w, enum work_group group, uint32_t level)
 {
     struct work_taker *t;
     TAILQ_FOREACH(t, &w->takers, others)
     {
-        bool accepts = group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements;
-        if (accepts && t->features >= level) {
+        if (taker_accepts(t, group) && t->features >= level) {
             return t;
         }
     }
@@ -308,15 +313,21 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
     m.invoke = (Sluice__Invoke *)(uintptr_t)w->invoke;
     m.statement = (Sluice__Statement *)(uintptr_t)w->statement;
     m.test = (Sluice__ConnectionTest *)(uintptr_t)w->test;
+    m.schema = (Sluice__SchemaGet *)(uintptr_t)w->schema;
+    m.decode = (Sluice__RecordsDecode *)(uintptr_t)w->decode;
     m.account = w->invoke != NULL      ? w->invoke->account
                 : w->statement != NULL ? w->statement->account
                 : w->test != NULL      ? w->test->account
+                : w->schema != NULL    ? w->schema->account
+                : w->decode != NULL    ? w->decode->account
                                        : m.account;
     m.check = w->check;
     *k = (struct work_call){.from = l,
                             .kind = w->check               ? WORK_CHECK
                                     : w->statement != NULL ? WORK_STATEMENT
                                     : w->test != NULL      ? WORK_TEST
+                                    : w->schema != NULL    ? WORK_SCHEMA
+                                    : w->decode != NULL    ? WORK_DECODE
                                                            : WORK_INVOKE,
                             .owner = w->owner,
                             .m = message_clone(&m.base),
@@ -357,11 +368,13 @@ void work_take(struct lane *zero, struct work_taker *t)
         return;
     }
     t->since_ms = env_now_ms(zero->env);
-    w->groups[CALLS].last_poll_ms = t->calls ? t->since_ms : w->groups[CALLS].last_poll_ms;
-    w->groups[STATEMENTS].last_poll_ms =
-        t->statements ? t->since_ms : w->groups[STATEMENTS].last_poll_ms;
-    w->groups[TESTS].last_poll_ms = t->tests ? t->since_ms : w->groups[TESTS].last_poll_ms;
-    w->worker_level = (uint32_t)max_u64(w->worker_level, t->calls ? t->features : 0);
+    for (enum work_group group = 0; group < GROUPS; group++) {
+        if (taker_accepts(t, group)) {
+            w->groups[group].last_poll_ms = t->since_ms;
+            w->groups[group].worker_level =
+                (uint32_t)max_u64(w->groups[group].worker_level, t->features);
+        }
+    }
     TAILQ_INSERT_TAIL(&w->takers, t, others);
     if (t->look) {
         complete_poll(zero, t, NULL, 0);
@@ -400,11 +413,16 @@ void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, v
     w->groups[group_of(k)].last_poll_ms = env_now_ms(zero->env);
     k->payload = payload;
     k->len = len;
-    if (m->code != 0 || work_get_reply(k, m) == NULL) {
+    if (k->kind != WORK_SCHEMA && k->kind != WORK_DECODE) {
+        k->result = message_clone(&m->base);
+    } else if (len <= RECORD_FORMATS_RESULT_BYTES) {
+        k->result = sluice__work_done__unpack(unpack_memory(), len, payload);
+        k->len = 0;
+    }
+    if (m->code != 0 || k->result == NULL || work_get_reply(k, k->result) == NULL) {
         finish_with_message(w, k, m->code > 0 ? m->code : SLUICE_E_INTERNAL, m->why);
         return;
     }
-    k->result = message_clone(&m->base);
     finish_with_message(w, k, 0, "");
 }
 
@@ -471,7 +489,8 @@ static void expire_waiting_call(struct work_queue *w, struct work_call *k, uint6
 {
     enum work_group group = group_of(k);
     uint64_t waited = now - k->since_ms;
-    bool has_suitable = has_worker(w, group, now) && k->worker_level <= w->worker_level;
+    bool has_suitable =
+        has_worker(w, group, now) && k->worker_level <= w->groups[group].worker_level;
     if (!has_suitable && waited >= WORK_NO_WORKER_MS) {
         finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
     } else if (waited >= WORK_BUSY_MS) {

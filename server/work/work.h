@@ -1,5 +1,5 @@
 /* work.h: a node's queue of tasks for workers (client/worker): function invocations, SQL
- * statements, checks of continuous queries, and tests of connections.
+ * statements, checks of continuous queries, tests of connections, schemas and decoding.
  *
  *   work_submit()   a caller on any lane submits a task
  *   work_take()     a worker long-polls for a task
@@ -29,7 +29,7 @@ enum {
     WORK_BUSY_MS = 30000, /* a task fails after this long if all workers are busy */
     /* time allowed for starting a process, in addition to the function's timeout */
     WORK_START_MS = 60000,
-    WORK_TEST_MS = 20000, /* time limit for testing a connection or delivery */
+    WORK_TEST_MS = 20000, /* time limit for a test, a schema or decoding */
     WORK_NODES_MAX = 64
 };
 /* Limits of SQL statements, and the defaults used for 0. */
@@ -47,13 +47,15 @@ enum {
 
 /* ---- callers: any lane ---- */
 
-/* A task to submit. Exactly one of `invoke`, `statement`, `test` and `check` is set. Everything is
- * copied except the payload. */
+/* A task to submit. Exactly one of the messages and `check` is set. Everything is copied except the
+ * payload. */
 struct work_request {
-    const Sluice__Invoke *invoke;       /* account and function must be set */
-    const Sluice__Statement *statement; /* account must be set */
-    const Sluice__ConnectionTest *test; /* account must be set */
-    /* identity that must be authorized for the invocation, statement or test */
+    const Sluice__Invoke *invoke;        /* account and function must be set */
+    const Sluice__Statement *statement;  /* account must be set */
+    const Sluice__ConnectionTest *test;  /* account must be set */
+    const Sluice__SchemaGet *schema;     /* account must be set */
+    const Sluice__RecordsDecode *decode; /* account must be set */
+    /* identity that must be authorized for the task, unless it is a check */
     const struct caller *caller;
     /* payload is a packed Query; the result's payload is the output of `sluice-query plan` */
     bool check;
@@ -93,7 +95,8 @@ struct work_taker {
     uint64_t owner, since_ms;
     bool look;                              /* only requests the list of nodes */
     const Sluice__WorkerPresence *presence; /* with `look`; valid in work_take(); may be NULL */
-    /* kinds of task that the worker accepts; query checks count as statements */
+    /* kinds of task that the worker accepts; query checks count as statements, and schemas and
+     * decoding as tests */
     bool calls, statements, tests;
     uint32_t features; /* as in WorkTake */
     /* Completes the poll and passes ownership of the malloc'ed payload. m is NULL if the connection

@@ -8,7 +8,15 @@
 #include "server/access/caller.h"
 #include "server/work/work.h"
 
-enum work_kind { WORK_INVOKE, WORK_STATEMENT, WORK_CHECK, WORK_TEST, WORK_KINDS };
+enum work_kind {
+    WORK_INVOKE,
+    WORK_STATEMENT,
+    WORK_CHECK,
+    WORK_TEST,
+    WORK_SCHEMA,
+    WORK_DECODE,
+    WORK_KINDS
+};
 
 struct work_call {
     TAILQ_ENTRY(work_call) others;
@@ -30,6 +38,12 @@ struct work_call {
     Sluice__WorkDone *result;
 };
 
+/* Returns true if the worker receives connections with the task. */
+static inline bool work_needs_connections(const struct work_call *k)
+{
+    return k->kind == WORK_TEST || k->kind == WORK_SCHEMA || k->kind == WORK_DECODE;
+}
+
 /* work_kinds.c: the parts that differ between kinds of task. On lane 0. */
 
 /* Validates a task before it is queued, and fills in defaults. Returns 0, or an error code and
@@ -41,9 +55,9 @@ int work_validate(struct work_call *k, char err[ERR_MAX]);
 enum { WORK_MAP_STALE = -1 };
 int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX]);
 /* Adds the temporary credentials with which a worker runs a statement for the caller, or the
- * connections of a test. Returns 0, or an error code and fills `err`. */
+ * task's connections. Returns 0, or an error code and fills `err`. */
 int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MAX]);
-/* Erases the secrets of a test's connections, once the worker's message has been encoded. */
+/* Erases the secrets of a task's connections, once the worker's message has been encoded. */
 void work_wipe_secrets(struct work_call *k);
 /* Returns the longest time that a worker may hold the task. */
 uint64_t work_timeout_ms(const struct work_call *k);

@@ -1,5 +1,4 @@
-/* work_kinds.c: the parts that differ between function invocations, SQL statements, query checks
- * and tests of connections. */
+/* work_kinds.c: the parts that differ between the kinds of task. */
 
 #include "proto/base.h"
 #include "proto/error.h"
@@ -8,6 +7,7 @@
 #include "proto/job.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/releases.h"
+#include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/access/ticket.h"
@@ -27,6 +27,15 @@ int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
     }
     if (k->kind == WORK_TEST) {
         return lane_authorize_message(l, &k->caller, FRAME_CONNECTION_TEST, &k->m->test->base, err);
+    }
+    if (k->kind == WORK_SCHEMA) {
+        return lane_authorize_message(l, &k->caller, FRAME_SCHEMA_GET, &k->m->schema->base, err);
+    }
+    if (k->kind == WORK_DECODE) { /* the result reveals the schemas */
+        Sluice__SchemaGet m = SLUICE__SCHEMA_GET__INIT;
+        m.account = k->m->decode->account;
+        m.stream = k->m->decode->stream;
+        return lane_authorize_message(l, &k->caller, FRAME_SCHEMA_GET, &m.base, err);
     }
     bool invokes = k->kind == WORK_INVOKE;
     char function[JOB_NAME_MAX + 1];
@@ -94,6 +103,16 @@ static int validate_test(const Sluice__ConnectionTest *t, char err[ERR_MAX])
     return 0;
 }
 
+static int validate_schema(const Sluice__SchemaGet *m, char err[ERR_MAX])
+{
+    if (!topic_name_ok(m->stream) || strlen(m->connection) > JOB_NAME_MAX) {
+        return err_code(SLUICE_E_INVALID, err, "the name of the stream or connection is invalid");
+    }
+    return (unsigned)m->select <= SLUICE__SCHEMA_GET__SELECT__LATEST_VALUE
+               ? 0
+               : err_code(SLUICE_E_NOT_SUPPORTED, err, "this node cannot select a schema that way");
+}
+
 int work_validate(struct work_call *k, char err[ERR_MAX])
 {
     if (k->len > WORK_PAYLOAD_MAX) {
@@ -102,6 +121,9 @@ int work_validate(struct work_call *k, char err[ERR_MAX])
     }
     if (k->kind == WORK_TEST) {
         return validate_test(k->m->test, err);
+    }
+    if (k->kind == WORK_SCHEMA) {
+        return validate_schema(k->m->schema, err);
     }
     return k->kind == WORK_STATEMENT ? validate_statement(k->m->statement, err) : 0;
 }
@@ -153,9 +175,10 @@ int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX])
     if (k->kind == WORK_INVOKE) {
         return check_function(zero, k, err);
     }
-    if (k->kind == WORK_TEST) {
+    if (work_needs_connections(k)) {
         k->m->deadline_ms = WORK_TEST_MS;
-        int code = node_open_test(zero->node, &k->caller, k->m->test, NULL, err);
+        k->worker_level = k->kind != WORK_TEST ? RECORD_FORMATS_LEVEL : 0;
+        int code = node_open_task(zero->node, &k->caller, k->m, NULL, err);
         return code == SLUICE_E_NOT_FOUND ? WORK_MAP_STALE : code;
     }
     k->m->deadline_ms = k->kind == WORK_STATEMENT ? k->m->statement->time_ms : WORK_CHECK_MS;
@@ -168,8 +191,8 @@ int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MA
 {
     struct ticket t;
     const char *reason;
-    if (k->kind == WORK_TEST) {
-        return node_open_test(zero->node, &k->caller, k->m->test, &k->m->task, err);
+    if (work_needs_connections(k)) {
+        return node_open_task(zero->node, &k->caller, k->m, &k->m->task, err);
     }
     if (k->kind != WORK_STATEMENT) {
         return 0;
@@ -213,6 +236,9 @@ int work_lost_error(const struct work_call *k, const char *how, char err[ERR_MAX
         return err_code(SLUICE_E_REFUSED, err, "%s the statement was running. Run it again", how);
     case WORK_TEST:
         return err_code(SLUICE_E_REFUSED, err, "%s the test was running. Try again", how);
+    case WORK_SCHEMA:
+    case WORK_DECODE:
+        return err_code(SLUICE_E_REFUSED, err, "%s schemas were being read. Try again", how);
     default:
         return err_code(SLUICE_E_REFUSED, err, "%s the query was being checked. Try again", how);
     }
@@ -220,15 +246,21 @@ int work_lost_error(const struct work_call *k, const char *how, char err[ERR_MAX
 
 const ProtobufCMessage *work_get_reply(const struct work_call *k, const Sluice__WorkDone *m)
 {
-    return k->kind == WORK_INVOKE ? (const ProtobufCMessage *)m->invoke
-           : k->kind == WORK_TEST ? (const ProtobufCMessage *)m->test
-                                  : (const ProtobufCMessage *)m->statement;
+    return k->kind == WORK_INVOKE   ? (const ProtobufCMessage *)m->invoke
+           : k->kind == WORK_TEST   ? (const ProtobufCMessage *)m->test
+           : k->kind == WORK_SCHEMA ? (const ProtobufCMessage *)m->schema
+           : k->kind == WORK_DECODE ? (const ProtobufCMessage *)m->decode
+                                    : (const ProtobufCMessage *)m->statement;
 }
 
 const char *work_no_worker_message(const struct work_call *k)
 {
     if (k->kind == WORK_TEST) {
         return "no worker that can test connections is connected to this node: start or upgrade "
+               "sluice-worker";
+    }
+    if (work_needs_connections(k)) {
+        return "no worker that can read schemas is connected to this node: start or upgrade "
                "sluice-worker";
     }
     if (k->worker_level != 0) {

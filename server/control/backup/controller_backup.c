@@ -114,8 +114,8 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
         consumers[i].policy = x->resource.policy != NULL ? x->resource.policy : consumers[i].policy;
         list[i] = &consumers[i];
     }
-    Sluice__StreamColumns *columns = stream_columns_read(s);
-    info.columns = columns;
+    struct stream_declaration declaration;
+    stream_declaration_describe(&declaration, s, true, &info);
     topic_settings_describe(&topic, &configs, s);
     info.topic = topic_settings_are_used(s) ? &topic : NULL;
     info.shard_count = s->by_partition ? s->n_partitions : info.shard_count;
@@ -125,7 +125,7 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     stream.n_consumers = s->n_consumers;
     item.stream = &stream;
     add_item(p, &item);
-    sluice__stream_columns__free_unpacked(columns, NULL);
+    stream_declaration_free(&declaration);
     tags_free(&tags);
     tags_free(&configs);
     for (unsigned i = 0; i < s->n_consumers; i++) {

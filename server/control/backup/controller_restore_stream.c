@@ -1,8 +1,8 @@
 /* controller_restore_stream.c: restores a stream of a backup, on the controller's leader.
  *
  * One entry creates the stream with its key, policy and tags. One entry for each consumer creates
- * it with its policy, its tags and its old ARN. The columns come last. Every prefix of these
- * entries is safe, and a repeated request proposes only those that are missing.
+ * it with its policy, its tags and its old ARN. Columns and formats come last. Every prefix of
+ * these entries is safe, and a repeated request proposes only those that are missing.
  *
  * The stream stores its origin in place of the id of the request that created it. The origin
  * distinguishes it from an unrelated stream of the same name. It is derived from the backup's
@@ -13,6 +13,7 @@
 
 #include "proto/log_group.h"
 #include "proto/internal_stream.h"
+#include "proto/record_formats.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/placement/stream_replicas.h"
 #include "server/control/streams/streams.h"
@@ -62,6 +63,13 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
     if (s->columns != NULL &&
         !query_columns_ok(s->columns->columns, s->columns->n_columns, x->text)) {
         return refuse_stream(x, SLUICE_E_INVALID, x->text);
+    }
+    if (!record_formats_check(s->formats, x->text)) {
+        return refuse_stream(x, SLUICE_E_INVALID, x->text);
+    }
+    if (s->formats != NULL && x->call->c->map->level < RECORD_FORMATS_LEVEL) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                             "the stream declares formats: upgrade all nodes first");
     }
     if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
@@ -170,17 +178,6 @@ static void propose_consumer(struct call *call, const struct map_stream *s,
     free(e.tags);
 }
 
-static void propose_columns(struct call *call, const struct map_stream *s,
-                            const Sluice__StreamColumns *columns)
-{
-    uint8_t *packed = xmalloc(sluice__stream_columns__get_packed_size(columns));
-    struct controller_entry e = {.kind = CONTROLLER_STREAM_COLUMNS, .columns = packed};
-    e.n_columns = (uint32_t)sluice__stream_columns__pack(columns, packed);
-    memcpy(e.stream_id, s->id, sizeof e.stream_id);
-    call_propose(call, &e, stream_entry_applied);
-    free(packed);
-}
-
 /* Takes the next step for a stream that this backup has created. */
 static int complete_stream(struct restore *x, const struct map_stream *s)
 {
@@ -195,9 +192,14 @@ static int complete_stream(struct restore *x, const struct map_stream *s)
         }
         unrelated = have->created_ms != want->created_ms ? have : unrelated;
     }
-    const Sluice__StreamColumns *columns = b->stream->columns;
-    if (s->columns == NULL && columns != NULL && columns->n_columns > 0) {
-        propose_columns(x->call, s, columns);
+    Sluice__StreamDeclaration declaration = SLUICE__STREAM_DECLARATION__INIT;
+    if (b->stream->columns != NULL) {
+        declaration.columns = b->stream->columns->columns;
+        declaration.n_columns = b->stream->columns->n_columns;
+    }
+    declaration.formats = record_formats_are_plain(b->stream->formats) ? NULL : b->stream->formats;
+    if (s->columns == NULL && (declaration.n_columns > 0 || declaration.formats != NULL)) {
+        stream_declaration_propose(x->call, s, &declaration, NULL, stream_entry_applied);
     } else if (unrelated != NULL) {
         snprintf(
             x->text, sizeof x->text,

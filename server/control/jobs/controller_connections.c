@@ -7,6 +7,7 @@
 #include "server/control/jobs/job_recipients.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
+#include "server/control/jobs/registries.h"
 #include "server/control/keys/keys.h"
 
 #include <stdio.h>
@@ -439,6 +440,14 @@ static int make_entry(struct connection_change *x)
         return err_code(SLUICE_E_NOT_FOUND, x->err, "there is no connection %s", name);
     }
     const struct access_object *job = connection_first_user(x->c->map, x->before, NULL);
+    const struct map_stream *stream = registry_first_stream(x->c->map, x->before);
+    if (stream != NULL && (x->m->change == CHANGE(DELETE) ||
+                           x->m->connection->kind != SLUICE__CONNECTION__KIND__REGISTRY)) {
+        return err_code(SLUICE_E_IN_USE, x->err,
+                        "connection %s is the registry of stream %s: change that first, with "
+                        "'sluice stream formats'",
+                        name, stream->name);
+    }
     if (x->m->change == CHANGE(DELETE)) {
         return job == NULL ? SLUICE_E_OK
                            : err_code(SLUICE_E_IN_USE, x->err, "connection %s is used by %s", name,
@@ -487,7 +496,8 @@ static void on_applied(struct call *call, const struct controller_result *r)
 void lead_connection(struct call *call)
 {
     struct controller *c = call->c;
-    if (controller_proposing(c, CONTROLLER_JOB) || call_has_earlier(call)) {
+    if (controller_proposing(c, CONTROLLER_JOB) || call_has_earlier(call) ||
+        controller_proposing(c, CONTROLLER_STREAM_COLUMNS)) { /* formats may name it */
         call_wait(call);
         return;
     }

@@ -8,17 +8,16 @@
 #include "server/control/jobs/job_releases.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
+#include "server/control/jobs/registries.h"
 #include "server/control/keys/keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/filter/filter.h"
 #include "proto/function_runtime.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/archives.h"
-#include "proto/jobs/s3_auth.h"
 #include "proto/message.h"
 #include "proto/seqno.h"
 #include "proto/unpack.h"
@@ -47,6 +46,7 @@ struct job_change {
     struct own_connection own;  /* used if the request supplies a connection */
     ProtobufCBinaryData sealed; /* a function's encrypted environment */
     Sluice__Query *query;       /* a copy with encrypted tables, or NULL */
+    ProtobufCMessage *settings; /* a copy with the sources' formats, or NULL */
     bool unchanged; /* the job is already in the requested state, so nothing is proposed */
     char err[ERR_MAX];
 };
@@ -128,9 +128,13 @@ static int seal_tables(struct job_change *x, Sluice__JobInfo *job)
 static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *before,
                                Sluice__JobInfo next)
 {
+    int code = job_formats_copy(x->call, x->m->account, &next, &x->settings, x->err);
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
     Sluice__Delivery delivery;
     if (x->m->connection != NULL) {
-        int code = own_connection_prepare(x->call, x->m, before, &x->own, x->err);
+        code = own_connection_prepare(x->call, x->m, before, &x->own, x->err);
         if (code != SLUICE_E_OK) {
             return code;
         }
@@ -142,14 +146,14 @@ static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *befo
     if (next.function != NULL) {
         function = *next.function;
         next.function = &function;
-        int code = job_releases_bind_layers(x->call, x->m->account, before, &function, x->err);
+        code = job_releases_bind_layers(x->call, x->m->account, before, &function, x->err);
         code = code == SLUICE_E_OK ? seal_environment(x, &function) : code;
         if (code != SLUICE_E_OK) {
             return code;
         }
     }
     struct job_binding binding;
-    int code = job_binding_apply(x->call, x->m, before, &next, &binding, x->err);
+    code = job_binding_apply(x->call, x->m, before, &next, &binding, x->err);
     if (code == SLUICE_E_OK && next.function != NULL) {
         code = job_recipients_check_function(x->call, x->m->account, &next, before == NULL, x->err);
     }
@@ -633,64 +637,6 @@ void lead_job(struct call *call)
     free(x.own.body);
     free(x.sealed.data);
     sluice__query__free_unpacked(x.query, NULL);
+    protobuf_c_message_free_unpacked(x.settings, NULL);
     change_free(m);
-}
-
-/* ---- validation on the node that received the request ---- */
-
-static bool filters_ok(const Sluice__Mapping *m, char err[ERR_MAX])
-{
-    struct filter *f = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, err) : NULL;
-    filter_close(f);
-    return f != NULL || m->n_filters == 0;
-}
-
-/* Validates the connection that a change brings with it. */
-static int check_own_connection(struct call *call, const Sluice__JobChange *m, const char **err)
-{
-    bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
-    const Sluice__Delivery *d = m->job->delivery;
-    if (!whole || m->job->kind != SLUICE__JOB_KIND__DELIVERY || d->to != m->connection->kind) {
-        *err = "a connection can be included only when creating or updating a delivery, and must "
-               "match its destination";
-    } else if (strlen(m->connection->secret) > KEYRING_PLAIN_MAX) {
-        *err = "a secret is limited to 4096 bytes";
-    } else if (s3_auth_get(m->connection) == S3_AUTH_WORKER) {
-        *err = "a connection with --auth worker must be created separately from its delivery";
-    } else if (connection_ok(m->connection, call->reason)) {
-        return SLUICE_E_OK;
-    }
-    return SLUICE_E_INVALID;
-}
-
-int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
-{
-    const Sluice__JobInfo *job = m->job;
-    bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
-    call->level = job != NULL ? job_get_feature_level(job) : 0;
-    if (m->connection != NULL || m->change > CHANGE(CODE)) {
-        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_DELEGATION);
-    }
-    if (whole && job != NULL && job_binding_requires_role(job)) {
-        call->level = FEATURE_LEVEL_AWS_RESOURCES; /* an older leader would ignore the role */
-    }
-    if (m->publish || m->change >= CHANGE(PUBLISH)) {
-        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_AWS_RESOURCES);
-    }
-    *err = call->reason;
-    if (!job_change_ok(m, call->reason) || job == NULL) {
-        return SLUICE_E_INVALID;
-    } else if (!stream_name_ok(job->name) || strlen(job->name) > JOB_NAME_MAX) {
-        *err = "a job name must have 1 to 64 characters from a-z A-Z 0-9 _ . -";
-    } else if (job->stream[0] != '\0' && !stream_name_ok(job->stream)) {
-        *err = "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -";
-    } else if (m->connection != NULL && check_own_connection(call, m, err) != SLUICE_E_OK) {
-        return SLUICE_E_INVALID;
-    } else if (whole && job->mapping != NULL && !filters_ok(job->mapping, call->reason)) {
-        return SLUICE_E_INVALID;
-    } else {
-        int code = check_untags(m->untag, m->n_untag, err);
-        return code == SLUICE_E_OK ? check_tags(job->tags, job->n_tags, err) : code;
-    }
-    return SLUICE_E_INVALID;
 }

@@ -12,6 +12,8 @@ int check_connection(struct call *call, const Sluice__ConnectionChange *m, const
 /* These handle a change, on the leader. */
 void lead_job(struct call *call);
 void lead_connection(struct call *call);
+/* Declares a stream's formats, if the caller may use their registry. */
+void lead_formats(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
 /* Serves JOB_LIST, JOB_TASK and CONNECTION_LIST from this node's map. */
 void read_jobs(struct call *call);
 /* Returns true if this node's map has the object that a read names. */

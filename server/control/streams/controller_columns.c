@@ -1,33 +1,85 @@
-/* controller_columns.c: the declared columns of a stream, which SQL queries use. */
+/* controller_columns.c: a stream's declaration, which consists of its columns and the formats of
+ * its records. A request replaces one of the two, and the entry carries both. */
 #include "server/control/streams/streams.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/message.h"
+#include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "server/state/map_columns.h"
 
-_Static_assert((int)MAP_COLUMNS_BYTES >= (int)QUERY_COLUMNS_BYTES + 32 * (int)QUERY_COLUMNS_MAX,
-               "there is room for what surrounds the texts");
+_Static_assert((int)MAP_COLUMNS_BYTES >= (int)QUERY_COLUMNS_BYTES + 32 * (int)QUERY_COLUMNS_MAX +
+                                             RECORD_FORMATS_SCHEMA_BYTES + 1024,
+               "the strings fit, with their encoding");
 
-int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **err)
+int check_declaration(struct call *call, const Sluice__StreamUpdate *m, const char **err)
 {
     Sluice__StreamUpdate alone = SLUICE__STREAM_UPDATE__INIT;
     alone.name = m->name;
     alone.account = m->account;
     alone.request_id = m->request_id;
-    alone.columns = m->columns;
-    call->level = FEATURE_LEVEL_QUERIES;
+    alone.formats = m->formats;
+    alone.columns = m->formats == NULL ? m->columns : NULL;
+    call->level = m->formats != NULL ? RECORD_FORMATS_LEVEL : FEATURE_LEVEL_QUERIES;
     *err = call->reason;
     if (sluice__stream_update__get_packed_size(m) !=
         sluice__stream_update__get_packed_size(&alone)) {
-        *err = "a stream's columns cannot be declared together with other settings";
-        return SLUICE_E_INVALID;
+        return err_code(SLUICE_E_INVALID, call->reason,
+                        "a stream's %s cannot be declared together with other settings",
+                        m->formats != NULL ? "formats" : "columns");
     }
-    return query_columns_ok(m->columns->columns, m->columns->n_columns, call->reason)
-               ? SLUICE_E_OK
-               : SLUICE_E_INVALID;
+    bool valid = m->formats != NULL
+                     ? record_formats_check(m->formats, call->reason)
+                     : query_columns_ok(m->columns->columns, m->columns->n_columns, call->reason);
+    return valid ? SLUICE_E_OK : SLUICE_E_INVALID;
+}
+
+Sluice__StreamDeclaration *stream_declaration_read(const struct map_stream *s)
+{
+    return s != NULL && s->columns != NULL ? sluice__stream_declaration__unpack(
+                                                 unpack_memory(), s->columns->n, s->columns->bytes)
+                                           : NULL;
+}
+
+void stream_declaration_describe(struct stream_declaration *d, const struct map_stream *s,
+                                 bool with_columns, Sluice__StreamInfo *info)
+{
+    *d = (struct stream_declaration){stream_declaration_read(s), SLUICE__STREAM_COLUMNS__INIT};
+    if (d->stored != NULL) {
+        d->columns.columns = d->stored->columns;
+        d->columns.n_columns = d->stored->n_columns;
+        info->columns = with_columns && d->columns.n_columns > 0 ? &d->columns : NULL;
+        info->formats = d->stored->formats;
+    }
+}
+
+void stream_declaration_free(struct stream_declaration *d)
+{
+    sluice__stream_declaration__free_unpacked(d->stored, NULL);
+}
+
+void stream_declaration_propose(struct call *call, const struct map_stream *s,
+                                const Sluice__StreamDeclaration *declaration,
+                                const uint8_t *request_id,
+                                void (*applied)(struct call *, const struct controller_result *))
+{
+    struct controller_entry e = {.kind = CONTROLLER_STREAM_COLUMNS};
+    size_t n;
+    uint8_t *bytes = message_pack(&declaration->base, &n);
+    if (request_id != NULL) {
+        memcpy(e.request_id, request_id, sizeof e.request_id);
+    }
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    e.columns = bytes;
+    e.n_columns = (uint32_t)n;
+    if (n > MAP_COLUMNS_BYTES) { /* columns may carry fields that this version does not know */
+        call_error(call, SLUICE_E_TOO_LARGE, "the stream's columns and formats are too large");
+    } else {
+        call_propose(call, &e, applied);
+    }
+    free(bytes);
 }
 
 static void on_applied(struct call *call, const struct controller_result *r)
@@ -43,22 +95,21 @@ static void on_applied(struct call *call, const struct controller_result *r)
     }
 }
 
-void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s)
+void lead_declaration(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s)
 {
-    struct controller_entry e = {.kind = CONTROLLER_STREAM_COLUMNS};
-    size_t n;
-    uint8_t *bytes = message_pack(&m->columns->base, &n);
-    memcpy(e.request_id, m->request_id.data, 16);
-    memcpy(e.stream_id, s->id, 16);
-    e.columns = bytes;
-    e.n_columns = (uint32_t)n;
-    call_propose(call, &e, on_applied);
-    free(bytes);
-}
-
-Sluice__StreamColumns *stream_columns_read(const struct map_stream *s)
-{
-    return s->columns != NULL
-               ? sluice__stream_columns__unpack(unpack_memory(), s->columns->n, s->columns->bytes)
-               : NULL;
+    Sluice__StreamDeclaration *stored = stream_declaration_read(s);
+    Sluice__StreamDeclaration next = SLUICE__STREAM_DECLARATION__INIT;
+    if (stored != NULL) {
+        next.columns = stored->columns;
+        next.n_columns = stored->n_columns;
+        next.formats = stored->formats;
+    }
+    if (m->formats != NULL) {
+        next.formats = record_formats_are_plain(m->formats) ? NULL : m->formats;
+    } else {
+        next.columns = m->columns->columns;
+        next.n_columns = m->columns->n_columns;
+    }
+    stream_declaration_propose(call, s, &next, m->request_id.data, on_applied);
+    sluice__stream_declaration__free_unpacked(stored, NULL);
 }

@@ -25,12 +25,27 @@ void tags_free(struct tag_infos *x);
 struct map_tag *entry_tags(Sluice__Tag *const *tags, size_t n);
 void entry_take_tags(struct controller_entry *e, Sluice__Tag *const *tags, size_t n);
 
-/* ---- declared columns ---- */
+/* ---- declared columns and formats ---- */
 
-int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **err);
-void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
-/* Returns a message that the caller frees, or NULL if the stream declares no columns. */
-Sluice__StreamColumns *stream_columns_read(const struct map_stream *s);
+int check_declaration(struct call *call, const Sluice__StreamUpdate *m, const char **err);
+/* No other declaration may be in flight, because the entry repeats what the request leaves. */
+void lead_declaration(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
+/* `request_id` has 16 bytes, or is NULL. */
+void stream_declaration_propose(struct call *call, const struct map_stream *s,
+                                const Sluice__StreamDeclaration *declaration,
+                                const uint8_t *request_id,
+                                void (*applied)(struct call *, const struct controller_result *));
+/* Returns a message that the caller frees, or NULL if `s` is NULL or declares nothing. */
+Sluice__StreamDeclaration *stream_declaration_read(const struct map_stream *s);
+
+struct stream_declaration {
+    Sluice__StreamDeclaration *stored;
+    Sluice__StreamColumns columns;
+};
+/* Sets the formats of `info`, and optionally its columns. They point into `d`. */
+void stream_declaration_describe(struct stream_declaration *d, const struct map_stream *s,
+                                 bool with_columns, Sluice__StreamInfo *info);
+void stream_declaration_free(struct stream_declaration *d);
 
 /* ---- splits, merges and load ---- */
 

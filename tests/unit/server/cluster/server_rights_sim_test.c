@@ -175,6 +175,7 @@ STORY(whatever_he_sends)
     const struct { uint8_t kind; const void *message; } requests[] = {
         {FRAME_STATEMENT, &(Sluice__Statement)SLUICE__STATEMENT__INIT}, {FRAME_INVOKE, &invoke}, {FRAME_WORK_TAKE, &(Sluice__WorkTake)SLUICE__WORK_TAKE__INIT}, {FRAME_WORK_DONE, &done},
         {FRAME_CONNECTION_TEST, &(Sluice__ConnectionTest)SLUICE__CONNECTION_TEST__INIT},
+        {FRAME_SCHEMA_GET, &(Sluice__SchemaGet)SLUICE__SCHEMA_GET__INIT},
         {FRAME_STREAM_TRIM, &trim},
         {FRAME_COMPACTION, &compaction}, {FRAME_COMPACTION_TRIM, &compaction},
         {FRAME_KAFKA_COORDINATE, &(Sluice__KafkaCoordinate)SLUICE__KAFKA_COORDINATE__INIT},

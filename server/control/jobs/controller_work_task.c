@@ -1,9 +1,12 @@
-/* controller_test_task.c: collects what a worker needs to test a connection or a delivery. */
+/* controller_work_task.c: collects the connections that a worker needs for a task of a node. */
 #include "server/control/jobs/job_connections.h"
 #include "server/control/jobs/jobs.h"
+#include "server/control/jobs/registries.h"
+#include "server/control/streams/streams.h"
 
 #include <string.h>
 
+#include "proto/record_formats.h"
 #include "proto/util/err.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
@@ -47,9 +50,54 @@ static int open_delivery(const struct call *call, const Sluice__ConnectionTest *
     return code;
 }
 
-int controller_open_test(struct controller *c, const struct caller *caller,
-                         const Sluice__ConnectionTest *m, Sluice__JobTaskReply **out,
-                         char err[ERR_MAX])
+static int open_registry(const struct call *call, const char *account, const char *name,
+                         struct keyring *ring, struct job_connections *out, char err[ERR_MAX])
+{
+    const struct access_object *o;
+    char reason[ERR_MAX];
+    int code = registry_authorize(call, account, name, &o, reason);
+    if (code != SLUICE_E_OK) {
+        return err_code(code, err, "%s", reason);
+    }
+    out->v[0] = connection_shown(o, ring, &code);
+    out->n = out->v[0] != NULL;
+    return code;
+}
+
+static int open_stream_registry(const struct call *call, const Sluice__SchemaGet *m,
+                                struct keyring *ring, struct job_connections *out,
+                                char err[ERR_MAX])
+{
+    const struct map_stream *s = cluster_map_stream(call->c->map, m->account, m->stream);
+    if (s == NULL) {
+        return err_code(SLUICE_E_NOT_FOUND, err, "there is no stream %s", m->stream);
+    }
+    Sluice__StreamDeclaration *d = m->connection[0] == '\0' ? stream_declaration_read(s) : NULL;
+    const char *name = d != NULL && d->formats != NULL ? d->formats->connection : m->connection;
+    int code = open_registry(call, m->account, name, ring, out, err);
+    sluice__stream_declaration__free_unpacked(d, NULL);
+    return code;
+}
+
+static int open_connections(const struct call *call, const Sluice__Work *m, struct keyring *ring,
+                            Sluice__JobTaskReply *task, struct job_connections *out,
+                            char err[ERR_MAX])
+{
+    if (m->schema != NULL) {
+        return open_stream_registry(call, m->schema, ring, out, err);
+    }
+    if (m->decode != NULL) {
+        const Sluice__RecordFormats *f = m->decode->formats;
+        return record_formats_use_registry(f)
+                   ? open_registry(call, m->account, f->connection, ring, out, err)
+                   : SLUICE_E_OK;
+    }
+    return m->test->delivery[0] != '\0' ? open_delivery(call, m->test, ring, task, out, err)
+                                        : open_connection(call, m->test, ring, out, err);
+}
+
+int controller_open_task(struct controller *c, const struct caller *caller, const Sluice__Work *m,
+                         Sluice__JobTaskReply **out, char err[ERR_MAX])
 {
     struct keyring *ring = out != NULL ? keys_keyring(c->o.keys) : NULL;
     if (c->map == NULL) {
@@ -58,13 +106,14 @@ int controller_open_test(struct controller *c, const struct caller *caller,
     if (out != NULL && ring == NULL) {
         return err_code(SLUICE_E_KEY_UNAVAILABLE, err, "this node's vault is not open");
     }
-    const struct call call = {.c = c, .kind = FRAME_CONNECTION_TEST, .caller = *caller};
+    const struct call call = {.c = c,
+                              .kind = m->test != NULL ? FRAME_CONNECTION_TEST : FRAME_SCHEMA_GET,
+                              .caller = *caller};
     struct job_connections connections = {.n = 0};
     Sluice__JobTaskReply *task = xmalloc(sizeof *task);
     sluice__job_task_reply__init(task);
     err_set(err, "this node cannot decrypt the connection's secret");
-    int code = m->delivery[0] != '\0' ? open_delivery(&call, m, ring, task, &connections, err)
-                                      : open_connection(&call, m, ring, &connections, err);
+    int code = open_connections(&call, m, ring, task, &connections, err);
     if (code != SLUICE_E_OK || out == NULL) {
         job_connections_free(&connections);
         sluice__job_task_reply__free_unpacked(task, NULL);
