@@ -20,6 +20,8 @@ struct cell_type {
     uint8_t width;         /* FIXED: bytes */
     uint8_t scale, digits; /* DECIMAL */
     bool json;             /* the type is JSON, an alias of VARCHAR */
+    bool trimmed;          /* DECIMAL: written without trailing zeros (open_numbers.h) */
+    bool base64;           /* BLOB: written in base64 */
     struct cell_type *children;
     size_t n_children; /* LIST: 1, STRUCT: its members, MAP: a STRUCT of key and value */
     char **names;      /* STRUCT: member names; ENUM: values */

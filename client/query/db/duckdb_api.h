@@ -57,7 +57,8 @@ enum duckdb_type {
     DUCKDB_UUID,
     DUCKDB_TIMESTAMP_TZ = 31,
     DUCKDB_UHUGEINT,
-    DUCKDB_ARRAY
+    DUCKDB_ARRAY,
+    DUCKDB_ANY
 };
 
 /* X-macro that lists the return type, name (without "duckdb_") and parameters of each function.
@@ -147,7 +148,19 @@ enum duckdb_type {
     X(void, scalar_function_set_return_type, (void *, void *)) \
     X(void, scalar_function_set_function, (void *, void (*)(void *, void *, void *))) \
     X(void, scalar_function_set_error, (void *, const char *)) \
+    X(void, scalar_function_set_extra_info, (void *, void *, void (*)(void *))) \
+    X(void *, scalar_function_get_extra_info, (void *)) \
     X(int, register_scalar_function, (void *, void *)) \
+    X(void *, create_cast_function, (void)) \
+    X(void, destroy_cast_function, (void **)) \
+    X(void, cast_function_set_source_type, (void *, void *)) \
+    X(void, cast_function_set_target_type, (void *, void *)) \
+    X(void, cast_function_set_function, (void *, bool (*)(void *, uint64_t, void *, void *))) \
+    X(void, cast_function_set_extra_info, (void *, void *, void (*)(void *))) \
+    X(void *, cast_function_get_extra_info, (void *)) \
+    X(int, register_cast_function, (void *, void *)) \
+    X(void *, create_list_type, (void *)) \
+    X(void *, vector_get_column_type, (void *)) \
     X(int, execute_prepared, (void *, duckdb_result *)) \
     X(void *, column_logical_type, (duckdb_result *, uint64_t)) \
     X(int, get_type_id, (void *)) \
@@ -172,7 +185,10 @@ enum duckdb_type {
 
 struct duckdb {
     void *library, *database, *connection;
-    bool has_sum_functions; /* see sum_functions.h */
+    bool has_sum_functions;                  /* see sum_functions.h */
+    bool has_open_numbers;                   /* see open_numbers.h */
+    bool writes_base64;                      /* results have their BLOB values in base64 */
+    struct field_functions *field_functions; /* see field_functions.h; NULL until one is used */
 #define X(type, name, parameters) type(*name) parameters;
     DUCKDB_FUNCTIONS(X)
 #undef X

@@ -13,6 +13,7 @@
 #ifndef SLUICE_QUERY_ENGINE_H
 #define SLUICE_QUERY_ENGINE_H
 
+#include "client/formats/decoded_record.h"
 #include "client/query/plan/plan.h"
 #include "proto/batch.h"
 #include "proto/batch_extras.h"
@@ -82,7 +83,8 @@ struct engine_record {
     uint32_t key_len, data_len;
     uint64_t offset, time_ms;
     uint32_t sub;
-    const struct batch_extras *extras; /* may be NULL */
+    const struct batch_extras *extras;    /* may be NULL */
+    const struct decoded_record *decoded; /* NULL unless the input has formats */
 };
 struct engine_input {
     const struct engine_record *records; /* in order; a call without any only advances the time */

@@ -1,6 +1,6 @@
 /* record_format.c: validates the description of an input or table; see records.h. */
 #include "client/query/engine/records.h"
-#include "client/query/engine/values.h"
+#include "client/query/db/values.h"
 
 /* Checks that column c flattens the same array as the earlier columns. */
 static bool check_flattened(const struct record_format *f, const struct record_column *c,

@@ -15,7 +15,10 @@ const struct metadata_column metadata_columns[METADATA_KINDS] = {
     [METADATA_HEADERS] = {"record_headers", "[headers]", "JSON", DUCKDB_VARCHAR},
     [METADATA_HEADER_LIST] = {"record_header_list", "[header_list]", "JSON", DUCKDB_VARCHAR},
     [METADATA_KEY] = {"record_key", "[key]", "BLOB", DUCKDB_BLOB},
-    [METADATA_NULL_VALUE] = {"record_null_value", "[null_value]", "BOOLEAN", DUCKDB_BOOLEAN}};
+    [METADATA_NULL_VALUE] = {"record_null_value", "[null_value]", "BOOLEAN", DUCKDB_BOOLEAN},
+    [METADATA_DATA] = {"record_data", RECORD_DATA_PATH, "BLOB", DUCKDB_BLOB},
+    [METADATA_OPERATION] = {"record_operation", "[operation]", "VARCHAR", DUCKDB_VARCHAR},
+    [METADATA_UNAVAILABLE] = {UNAVAILABLE_COLUMN, UNAVAILABLE_PATH, "JSON", DUCKDB_VARCHAR}};
 
 const struct metadata_column *metadata_find_path(const char *path)
 {
@@ -58,6 +61,22 @@ static void store_key(struct duckdb *d, void *vector, uint64_t row, const struct
     }
 }
 
+static void store_operation(struct duckdb *d, void *vector, uint64_t row,
+                            const struct decoded_record *r)
+{
+    static const char codes[] = "crudt";
+    static const char *const names[] = {"insert", "snapshot", "update", "delete", "truncate"};
+    const char *code = r != NULL && r->operation != '\0' ? strchr(codes, r->operation) : NULL;
+    if (r == NULL || r->kind == DECODED_FAILED) {
+        vector_null(d, vector, row);
+        return;
+    }
+    const char *name = code != NULL             ? names[code - codes]
+                       : r->kind == DECODED_ROW ? "upsert"
+                                                : "tombstone";
+    vector_text(d, vector, row, name, strlen(name));
+}
+
 void metadata_store(struct duckdb *d, void *vector, uint64_t row, const struct metadata_column *c,
                     const struct vector_record *r)
 {
@@ -73,6 +92,16 @@ void metadata_store(struct duckdb *d, void *vector, uint64_t row, const struct m
         return;
     case METADATA_KEY:
         store_key(d, vector, row, r, x);
+        return;
+    case METADATA_DATA:
+        d->vector_assign_string_element_len(vector, row, r->data_len > 0 ? r->data : "",
+                                            r->data_len);
+        return;
+    case METADATA_OPERATION:
+        store_operation(d, vector, row, r->decoded);
+        return;
+    case METADATA_UNAVAILABLE: /* only a record reader knows the columns */
+        vector_null(d, vector, row);
         return;
     case METADATA_HEADERS:
         extras_json_add_header_map(&json, x);

@@ -1,4 +1,4 @@
-/* record_metadata.h: columns for a record's headers, timestamp, Kafka key and null value.
+/* record_metadata.h: columns for a record's headers, timestamp, binary key and data, and change.
  *
  * They are not among the built-in columns, because that would change SELECT * and the plans of
  * stored queries. A metadata column is a declared column with a path such as '[timestamp]'. That is
@@ -14,13 +14,16 @@ enum metadata_kind {
     METADATA_HEADER_LIST,
     METADATA_KEY,
     METADATA_NULL_VALUE,
+    METADATA_DATA,
+    METADATA_OPERATION,
+    METADATA_UNAVAILABLE,
     METADATA_KINDS
 };
 
 struct metadata_column {
     const char *name; /* by which a statement can use it without a declaration */
     const char *path, *type;
-    int type_id; /* enum duckdb_type; DUCKDB_VARCHAR stands for JSON */
+    int type_id; /* enum duckdb_type */
 };
 extern const struct metadata_column metadata_columns[METADATA_KINDS];
 

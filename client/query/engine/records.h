@@ -45,6 +45,9 @@ struct record_column {
     size_t n_array_steps;
     size_t index; /* CSV: the position in a row, or SIZE_MAX if the column is absent */
     const struct metadata_column *metadata; /* NULL: the value is in the data */
+    /* JSON: the column has a sample, so it takes values that the sample's type does not hold */
+    bool is_open;
+    int sampled_type; /* enum field_type of that sample */
 };
 
 struct record_format {
@@ -59,6 +62,7 @@ struct record_format {
     struct json_path row_path;
     bool rows_are_objects;                 /* JSON: every column's path starts with a member */
     const struct record_column *flattened; /* JSON: a column with n_array_steps, or NULL */
+    const struct record_column *others;    /* JSON: the column with OTHER_FIELDS_PATH, or NULL */
 };
 
 /* Returns false and fills err if a type, path or separator is unusable. The caller deinitializes

@@ -3,7 +3,7 @@
 #define SLUICE_QUERY_RECORDS_IMPL_H
 
 #include "client/query/engine/records.h"
-#include "client/query/engine/values.h"
+#include "client/query/db/values.h"
 
 /* A converted value that waits to be stored. */
 struct record_value {

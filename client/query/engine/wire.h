@@ -20,7 +20,8 @@
  * WIRE_RUN      a: tip_ms, b: number of cuts, c: closed_ms, d: give_up_offset, n: number of
  *               records, flags: enum wire_run_flag.
  *               The body has the cuts (uint64_t), and then each struct wire_record
- *               with key, data and packed extras (proto/record_extras.h).
+ *               with key, data and packed extras (proto/record_extras.h). With
+ *               WIRE_RUN_DECODED, a packed struct decoded_record follows each record.
  *               The reply has n times a struct wire_output with key and data, and a: rows, b: late,
  *               c: failed, d: engine_state_bytes(). An output's target is one of engine.h, or
  *               WIRE_LOG for a line of the log.
@@ -51,6 +52,7 @@ enum wire_kind {
 };
 /* See struct engine_input. */
 enum wire_run_flag { WIRE_RUN_ENDED = 1, WIRE_RUN_WANTS_STATUS = 2, WIRE_RUN_GIVES_UP = 8 };
+enum { WIRE_RUN_DECODED = 256 };
 enum { WIRE_OPEN_KAFKA_KEYS = 1 };         /* see struct engine_options */
 enum { WIRE_STREAMED = 4, WIRE_MORE = 1 }; /* flags of a request, and of a reply */
 enum { WIRE_LOG = -3, WIRE_BODY_MAX = 1 << 30 };

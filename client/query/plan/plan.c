@@ -315,6 +315,7 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys
     struct plan_work *w = xcalloc(1, sizeof *w);
     char ignored[ERR_MAX];
     struct plan *plan = xcalloc(1, sizeof *plan);
+    plan->query = q;
     plan->version = q->engine >= 2 ? 2 : 1;
     plan->revision = q->revision;
     w->planner =

@@ -196,6 +196,10 @@ struct plan_target {
 };
 
 struct plan {
+    /* The query that was planned. It is the caller's, or `typed_query`: a copy whose columns have
+     * the types that its statements need (typing.h). Records are read with these columns. */
+    const Sluice__Query *query;
+    Sluice__Query *typed_query;
     unsigned version; /* 1 or 2 */
     /* Query.revision. A plan of revision 0 must stay as it is, because queries have stored it. */
     unsigned revision;

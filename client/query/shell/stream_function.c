@@ -80,7 +80,7 @@ static void add_metadata_columns(void *info, struct stream_bind_data *b)
             continue;
         }
         void *type = api->create_logical_type(c->type_id);
-        if (c->type_id == DUCKDB_VARCHAR) {
+        if (strcmp(c->type, "JSON") == 0) {
             api->logical_type_set_alias(type, c->type);
         }
         api->bind_add_result_column(info, c->name, type);

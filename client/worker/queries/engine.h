@@ -76,6 +76,8 @@ struct query_input {
     bool ended, wants_status, gives_up;
     uint64_t give_up_offset;
     uint64_t closed_ms; /* with `ended`: no record of the shard's children is earlier; 0: unknown */
+    /* NULL, or the n records as decoded_record_pack() has written them, one after the other */
+    const struct out_buffer *decoded;
 };
 struct query_reply {
     struct wire_head head;

@@ -157,6 +157,7 @@ struct query_shard {
     uint64_t active_ms; /* when it last had records */
     /* the shard's task in the engine; if it is closed, the shard must restart */
     struct query_task task;
+    struct format_decoder *decoder; /* NULL until a record of a stream with formats is decoded */
     /* offsets after which the previous attempt ended a block; see struct engine_input */
     uint64_t cuts[QUERY_PARTITIONS_MAX];
     size_t n_cuts;

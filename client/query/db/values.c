@@ -1,5 +1,5 @@
 /* values.c: see values.h. */
-#include "client/query/engine/values.h"
+#include "client/query/db/values.h"
 
 #include <math.h>
 #include <strings.h>

@@ -1,0 +1,41 @@
+/* decoded_record.h: a decoded record as SQL reads it, and its form in a query engine's pipe. */
+#ifndef SLUICE_DECODED_RECORD_H
+#define SLUICE_DECODED_RECORD_H
+
+#include "proto/util/json_scan.h"
+
+enum decoded_kind {
+    DECODED_ROW,
+    DECODED_DELETE, /* a delete event; `value` is the deleted row, or its key */
+    DECODED_TOMBSTONE,
+    DECODED_TRUNCATE,
+    DECODED_SKIPPED, /* `note` names the kind of record */
+    DECODED_FAILED   /* `note` is the reason */
+};
+
+struct decoded_record {
+    enum decoded_kind kind;
+    char operation;         /* as in struct format_result */
+    struct text_span key;   /* empty if the record's partition key applies */
+    struct text_span value; /* the row as JSON */
+    /* DECODED_ROW: the names of the unavailable columns, each followed by a zero byte */
+    struct text_span note;
+};
+
+struct format_spec;
+struct format_result;
+
+/* Appends the packed form of what format_decode() has returned, which must not be
+ * FORMAT_NEEDS_SCHEMA. `outcome` is an enum format_outcome. */
+void decoded_record_pack(struct out_buffer *out, const struct format_spec *spec, int outcome,
+                         const struct format_result *result);
+/* Reads a packed record, into which *out then points. Sets c->bad if it is damaged. */
+void decoded_record_unpack(struct cursor *c, struct decoded_record *out);
+
+/* Returns true if the record removes its key's row from a table. */
+static inline bool decoded_record_deletes(const struct decoded_record *r)
+{
+    return r->kind == DECODED_DELETE || r->kind == DECODED_TOMBSTONE;
+}
+
+#endif
