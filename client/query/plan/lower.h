@@ -64,6 +64,7 @@ struct row_view {
     bool reorders;                 /* `sql` may return rows out of the order of __at */
     bool event_timed;              /* __time is an event time */
     bool watermarked;              /* the rows derive from watermark() */
+    bool was_watermarked;          /* an earlier step has had view_has_watermark() */
     const char *key;               /* SQL of the result key; NULL: that of the input row */
     const char *key_id, *key_text; /* the key's id if it is one column; its description */
     struct {
