@@ -19,7 +19,7 @@ enum format_type {
     FORMAT_TYPE_BIGINT,
     FORMAT_TYPE_FLOAT,        /* a number, "NaN", "Infinity" or "-Infinity" */
     FORMAT_TYPE_DOUBLE,       /* as FORMAT_TYPE_FLOAT */
-    FORMAT_TYPE_DECIMAL,      /* a number with all digits and no exponent: 12.50 */
+    FORMAT_TYPE_DECIMAL,      /* a number with all its digits: 12.50. Also "NaN" and so on. */
     FORMAT_TYPE_TEXT,         /* also enums, XML and network addresses */
     FORMAT_TYPE_BYTES,        /* base64 */
     FORMAT_TYPE_UUID,         /* "123e4567-e89b-12d3-a456-426614174000" */
@@ -52,6 +52,9 @@ struct format_column {
      * scale or -1. NULL unless the connector has column.propagate.source.type. */
     const char *source_type;
     int source_length, source_scale;
+    /* The default of a top-level column as JSON, or NULL. Debezium reports a default that is not a
+     * constant, such as now(), as the type's zero. */
+    const char *default_json;
     const struct format_column *children;
     size_t n_children;
 };
