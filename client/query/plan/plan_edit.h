@@ -28,7 +28,7 @@ struct edit_statement {
     size_t previous; /* EDIT_KEPT: the statement of the previous plan that has the state */
     /* EDIT_KEPT: the previous index of each column of a feed, or EDIT_NONE if there is none. */
     size_t *columns[PLAN_FEEDS_MAX];
-    size_t *calls;  /* the same for the calls of an OPERATOR_GROUP; NULL if nothing has to move */
+    size_t *calls;  /* the same for the calls of an OPERATOR_GROUP */
     uint32_t feeds; /* a bit for each feed that gets rows during the rebuild */
     bool runs;      /* its results are needed during the rebuild */
     bool lists;     /* EDIT_KEPT: the rebuild gets the current results of its state */
@@ -84,5 +84,7 @@ struct plan_edit_options {
  * options, and is never NULL: state whose meaning cannot be determined is not kept. */
 struct plan_edit *plan_edit_compare(struct duckdb *d, const struct plan_edit_options *o);
 void plan_edit_free(struct plan_edit *e);
+/* Returns true if a kept statement runs in one partition, which its new number may change. */
+bool plan_edit_moves_partition(const struct plan_statement *s, size_t previous, size_t number);
 
 #endif

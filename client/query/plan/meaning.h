@@ -1,0 +1,48 @@
+/* meaning.h: describes what each statement of a plan computes, independently of the query's text
+ * and of the numbers of statements, relations and columns. A description includes all that is
+ * upstream. The contents of reference tables are not part of it. */
+#ifndef SLUICE_QUERY_MEANING_H
+#define SLUICE_QUERY_MEANING_H
+
+#include "client/query/plan/meaning_sql.h"
+#include "client/query/plan/plan.h"
+#include "client/query/plan/statement_set.h"
+
+#define MEANING_UNUSED 0 /* the `value` of a feed's column that its statement does not read */
+
+struct statement_meaning {
+    /* Equal for statements whose state has the same rows. Where statement_can_project() is true,
+     * it omits the columns of the feeds that are not keys, and the calls of a group. */
+    uint64_t state;
+    struct table_meaning feeds[PLAN_FEEDS_MAX]; /* with the columns of plan_feed */
+    uint64_t *calls;                            /* OPERATOR_GROUP */
+    struct table_meaning result;                /* __at, __time, and the statement's columns */
+    uint64_t key;                               /* of the results */
+    struct statement_set upstream;              /* the statements whose results reach this one */
+    uint64_t inputs;                            /* a bit for the first input of each such stream */
+};
+
+struct plan_meaning {
+    const struct plan *plan;
+    struct statement_meaning *statements;
+    size_t *order;    /* of the statements: each comes after those that it reads */
+    uint64_t *inputs; /* for each relation, as in struct statement_meaning */
+    struct arena arena;
+    json_t *trees;
+};
+
+void plan_meaning_init(struct plan_meaning *m, struct duckdb *d, const struct plan *p);
+void plan_meaning_deinit(struct plan_meaning *m);
+
+/* Returns false for a statement that at most delays its rows briefly. */
+bool statement_has_state(const struct plan *p, const struct plan_statement *s);
+/* Returns true if the state stays valid when columns or aggregates are removed or reordered. */
+bool statement_can_project(const struct plan_statement *s);
+/* Returns true if the statement's results may be retracted. */
+bool statement_is_updating(const struct plan *p, const struct plan_statement *s);
+/* Returns true if the statement keeps a copy of latest() in one of its feeds. */
+bool statement_reads_latest(const struct plan *p, const struct plan_statement *s);
+/* Returns the index of the first of Query.inputs that reads a stream, or n_inputs. */
+size_t query_find_stream(const Sluice__Query *q, const char *stream);
+
+#endif

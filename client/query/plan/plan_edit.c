@@ -1,0 +1,377 @@
+/* plan_edit.c: pairs each statement with one of the previous plan whose state it can continue. */
+#include <stdlib.h>
+
+#include "client/query/plan/plan_edit_impl.h"
+
+/* Why a statement cannot continue a previous state, from the least to the most specific. */
+enum mismatch {
+    MISMATCH_MEANING,
+    MISMATCH_FINISHED,
+    MISMATCH_TARGETS,
+    MISMATCH_COLUMNS,
+    MISMATCH_UPSTREAM,
+    MISMATCH_RESTART,
+    MISMATCH_NONE
+};
+static const char *const reasons[] = {
+    [MISMATCH_MEANING] = "it is new, or its input or its definition has changed",
+    [MISMATCH_FINISHED] = "an earlier update has already ended its state",
+    [MISMATCH_TARGETS] = "its results go to other targets that the query already writes",
+    [MISMATCH_COLUMNS] = "its state lacks a column or an aggregate, or has another type for it",
+    [MISMATCH_UPSTREAM] = "the state of an earlier step cannot be kept",
+    [MISMATCH_RESTART] = "the query starts at another position",
+    [MISMATCH_NONE] = "its meaning is unchanged"};
+
+static const char *name_operator(const struct operator_spec *spec)
+{
+    switch (spec->kind) {
+    case OPERATOR_GROUP:
+        return "GROUP BY";
+    case OPERATOR_RANK:
+        return spec->limit != OPERATOR_UNBOUNDED ? "top-N" : "row numbering";
+    case OPERATOR_FIRST:
+        return "deduplication";
+    case OPERATOR_LATEST:
+    case OPERATOR_VERSIONS:
+        return "latest()";
+    case OPERATOR_OVER:
+    case OPERATOR_FRAMES:
+        return "OVER";
+    case OPERATOR_JOIN:
+        return spec->lookup ? "lookup join" : "join";
+    default:
+        return "aggregation of stored rows";
+    }
+}
+
+static const char *name_operation(const struct plan *p, const struct plan_statement *s)
+{
+    if (!statement_has_state(p, s)) {
+        return NULL;
+    }
+    switch (s->window) {
+    case PLAN_OPERATOR:
+        return name_operator(s->spec);
+    case PLAN_HOP:
+        return s->cumulative ? "cumulate()" : s->size_us == s->slide_us ? "tumble()" : "hop()";
+    case PLAN_SESSION:
+        return "session()";
+    case PLAN_STAGGER:
+        return "stagger()";
+    case PLAN_SLIDE:
+        return "slide()";
+    default:
+        return s->function != NULL ? "stateful function" : "lookup in latest()";
+    }
+}
+
+bool edit_statement_waits(const struct plan_statement *s)
+{
+    return s->window != PLAN_EACH && (s->spec == NULL || s->spec->ordered);
+}
+
+/* ---- targets ---- */
+
+static bool is_same_target(const struct plan_target *a, const struct plan_target *b)
+{
+    return strcmp(a->stream, b->stream) == 0 && strcmp(a->delivery, b->delivery) == 0;
+}
+
+/* A query that runs has at most 30 targets. The bits of further ones only make a preview vaguer. */
+static uint64_t find_target_bit(const struct edit_work *w, const struct plan_target *t)
+{
+    const struct plan *before = w->options->previous_plan, *after = w->options->plan;
+    size_t i = 0;
+    while (!is_same_target(t, i < after->n_targets ? &after->targets[i]
+                                                   : &before->targets[i - after->n_targets])) {
+        i++;
+    }
+    return UINT64_C(1) << i % 64;
+}
+
+static void add_reach(struct statement_reach *to, const struct statement_reach *from)
+{
+    to->updating |= from->updating;
+    to->appending |= from->appending;
+    to->pending |= from->pending;
+}
+
+static void find_reach(struct edit_side *side)
+{
+    const struct plan *p = side->plan;
+    struct statement_reach *relations = xcalloc(p->n_relations + 1, sizeof *relations);
+    for (size_t k = p->n_statements; k-- > 0;) {
+        const struct plan_statement *s = &p->statements[side->meaning.order[k]];
+        struct statement_reach *r = &side->reach[side->meaning.order[k]];
+        if (s->inner) {
+            *r = relations[s->into];
+            r->pending = p->relations[s->into].updating ? 0 : r->pending;
+        } else if (statement_is_updating(p, s)) {
+            r->updating = side->target_bits[s->into];
+        } else {
+            r->appending = r->pending = side->target_bits[s->into];
+        }
+        for (size_t f = 0; f < max_u64(s->n_feeds, 1); f++) {
+            add_reach(&relations[s->n_feeds > 0 ? s->feeds[f].relation : s->relation], r);
+        }
+        add_reach(&side->all, r);
+    }
+    free(relations);
+}
+
+static void open_side(struct edit_work *w, struct edit_side *side, struct duckdb *d,
+                      const struct plan *p)
+{
+    side->plan = p;
+    plan_meaning_init(&side->meaning, d, p);
+    side->target_bits = meaning_alloc(&side->meaning.arena, p->n_targets, sizeof(uint64_t));
+    side->reach = meaning_alloc(&side->meaning.arena, p->n_statements, sizeof *side->reach);
+    for (size_t i = 0; i < p->n_targets; i++) {
+        side->target_bits[i] = find_target_bit(w, &p->targets[i]);
+    }
+    find_reach(side);
+}
+
+/* ---- the layout of the state ---- */
+
+struct statement_pair {
+    const struct plan_statement *before, *after;
+    const struct statement_meaning *was, *is;
+};
+
+static void free_layout(struct edit_statement *s)
+{
+    for (size_t f = 0; f < PLAN_FEEDS_MAX; f++) {
+        free(s->columns[f]);
+        s->columns[f] = NULL;
+    }
+    free(s->calls);
+    s->calls = NULL;
+}
+
+static bool has_same_type(const struct statement_pair *p, size_t feed, size_t before, size_t after)
+{
+    return strcmp(p->before->feeds[feed].columns.v[before].type,
+                  p->after->feeds[feed].columns.v[after].type) == 0;
+}
+
+/* Finds the previous index of a feed's first n columns. Those before `fixed` cannot move. */
+static bool map_columns(const struct statement_pair *p, size_t feed, size_t fixed, size_t n,
+                        size_t *map)
+{
+    const struct table_meaning *was = &p->was->feeds[feed], *is = &p->is->feeds[feed];
+    for (size_t i = 0; i < n; i++) {
+        size_t k = i < fixed ? i : 0;
+        while (k < was->n &&
+               (was->columns[k].value != is->columns[i].value || !has_same_type(p, feed, k, i))) {
+            k = i < fixed ? was->n : k + 1;
+        }
+        bool is_needed = is->columns[i].value != MEANING_UNUSED;
+        if (is_needed && k >= was->n) {
+            return false;
+        }
+        map[i] = is_needed ? k : EDIT_NONE;
+    }
+    return true;
+}
+
+/* Returns true if a call's state can continue although its argument has become a DOUBLE, as it
+ * does when a reference table gets its first fraction. */
+static bool can_widen(const struct statement_pair *p, const struct operator_call *call,
+                      const char *before, const char *after)
+{
+    static const char *const exact[] = {"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT"};
+    bool is_exact = strncmp(before, "DECIMAL(", 8) == 0 && strchr(before, '[') == NULL;
+    for (size_t i = 0; i < ARRAY_LEN(exact); i++) {
+        is_exact |= strcmp(before, exact[i]) == 0;
+    }
+    bool has_one_value = call->function == OPERATOR_SUM_DOUBLE ||
+                         call->function == OPERATOR_COUNT || !p->after->spec->updating[0];
+    return is_exact && strcmp(after, "DOUBLE") == 0 && !call->distinct && has_one_value;
+}
+
+static bool map_calls(const struct statement_pair *p, struct edit_statement *out)
+{
+    const struct operator_spec *before = p->before->spec, *after = p->after->spec;
+    size_t n_keys = p->after->feeds[0].n_keys;
+    out->calls = xcalloc(after->n_calls + 1, sizeof *out->calls);
+    for (size_t i = 0; i < after->n_calls; i++) {
+        size_t k = 0;
+        while (k < before->n_calls && p->was->calls[k] != p->is->calls[i]) {
+            k++;
+        }
+        if (k == before->n_calls) {
+            return false;
+        }
+        out->calls[i] = k;
+        if (after->calls[i].function == OPERATOR_COUNT_ROWS) {
+            continue;
+        }
+        size_t from = n_keys + before->calls[k].column, to = n_keys + after->calls[i].column;
+        if (!has_same_type(p, 0, from, to) &&
+            !can_widen(p, &after->calls[i], p->before->feeds[0].columns.v[from].type,
+                       p->after->feeds[0].columns.v[to].type)) {
+            return false;
+        }
+        out->columns[0][to] = from;
+    }
+    return true;
+}
+
+/* Sets out->columns and out->calls. Returns false if the previous state lacks something. */
+static bool map_layout(const struct statement_pair *p, struct edit_statement *out)
+{
+    const struct operator_spec *spec = p->after->spec;
+    bool is_group = spec != NULL && spec->kind == OPERATOR_GROUP, ok = true;
+    bool projects = statement_can_project(p->after);
+    for (size_t f = 0; f < p->after->n_feeds && ok; f++) {
+        size_t n = p->is->feeds[f].n, n_keys = p->after->feeds[f].n_keys;
+        size_t fixed = !projects ? n : spec != NULL ? n_keys + !is_group : 0;
+        out->columns[f] = xmalloc((p->after->feeds[f].columns.n + 1) * sizeof(size_t));
+        memset(out->columns[f], 0xff, (p->after->feeds[f].columns.n + 1) * sizeof(size_t));
+        ok = (projects || n == p->was->feeds[f].n) &&
+             map_columns(p, f, fixed, is_group ? n_keys : n, out->columns[f]);
+    }
+    return ok && (!is_group || map_calls(p, out));
+}
+
+/* ---- pairing ---- */
+
+static bool is_finished(const struct edit_work *w, size_t previous)
+{
+    const struct plan *p = w->before.plan;
+    const struct statement_set *upstream = &w->before.meaning.statements[previous].upstream;
+    bool found = false;
+    for (size_t i = 0; i < p->n_statements; i++) {
+        found |= (i == previous || statement_set_has(upstream, i)) &&
+                 statement_set_has(&w->options->finished, i) &&
+                 statement_has_state(p, &p->statements[i]);
+    }
+    return found;
+}
+
+/* Sets the layout in `out`, which the caller frees. */
+static enum mismatch compare_statements(const struct edit_work *w, size_t previous, size_t i,
+                                        struct edit_statement *out)
+{
+    const struct statement_pair p = {.before = &w->before.plan->statements[previous],
+                                     .after = &w->after.plan->statements[i],
+                                     .was = &w->before.meaning.statements[previous],
+                                     .is = &w->after.meaning.statements[i]};
+    if (p.was->state != p.is->state || p.before->n_feeds != p.after->n_feeds ||
+        p.before->window != p.after->window) {
+        return MISMATCH_MEANING;
+    }
+    if (is_finished(w, previous)) {
+        return MISMATCH_FINISHED;
+    }
+    /* A target that both versions write must get the results of the waiting rows exactly once. */
+    uint64_t shared = w->before.all.appending & w->after.all.appending;
+    uint64_t moved = w->before.reach[previous].pending ^ w->after.reach[i].pending;
+    if (edit_statement_waits(p.after) && (moved & shared) != 0) {
+        return MISMATCH_TARGETS;
+    }
+    return map_layout(&p, out) ? MISMATCH_NONE : MISMATCH_COLUMNS;
+}
+
+/* Among equal statements, prefers the one with the same targets, and then one that is still free. */
+static unsigned rate_candidate(const struct edit_work *w, size_t previous, size_t i)
+{
+    const struct statement_reach *a = &w->before.reach[previous], *b = &w->after.reach[i];
+    bool shares = ((a->updating | a->appending) & (b->updating | b->appending)) != 0;
+    return 1 + 2 * shares + !w->edit->previous[previous].is_kept;
+}
+
+static bool is_upstream_kept(const struct edit_work *w, size_t i)
+{
+    bool kept = true;
+    for (size_t k = 0; k < w->edit->n_statements; k++) {
+        enum edit_outcome outcome = w->edit->statements[k].outcome;
+        kept &= !statement_set_has(&w->after.meaning.statements[i].upstream, k) ||
+                outcome == EDIT_KEPT || outcome == EDIT_STATELESS;
+    }
+    return kept;
+}
+
+/* The statements before a kept one must not end either: their clocks would close its windows. */
+static void keep_previous(struct edit_work *w, size_t previous)
+{
+    const struct statement_set *upstream = &w->before.meaning.statements[previous].upstream;
+    for (size_t i = 0; i < w->edit->n_previous; i++) {
+        struct edit_previous *p = &w->edit->previous[i];
+        p->is_kept |= p->operation != NULL && (i == previous || statement_set_has(upstream, i));
+    }
+}
+
+static void pair_statement(struct edit_work *w, size_t i)
+{
+    struct edit_statement *s = &w->edit->statements[i];
+    enum mismatch best = w->options->restarts ? MISMATCH_RESTART : MISMATCH_MEANING;
+    bool may_keep = is_upstream_kept(w, i);
+    unsigned best_rating = 0;
+    for (size_t k = 0; k < w->edit->n_previous && !w->options->restarts; k++) {
+        struct edit_statement candidate = *s;
+        memset(candidate.columns, 0, sizeof candidate.columns);
+        candidate.calls = NULL;
+        enum mismatch m = compare_statements(w, k, i, &candidate);
+        m = m == MISMATCH_NONE && !may_keep ? MISMATCH_UPSTREAM : m;
+        best = m > best ? m : best;
+        if (m == MISMATCH_NONE && rate_candidate(w, k, i) > best_rating) {
+            best_rating = rate_candidate(w, k, i);
+            free_layout(s);
+            *s = candidate;
+            s->previous = k;
+        } else {
+            free_layout(&candidate);
+        }
+    }
+    s->outcome = best == MISMATCH_NONE ? EDIT_KEPT : EDIT_STARTS_EMPTY;
+    s->reason = reasons[best];
+    if (s->outcome == EDIT_KEPT) {
+        keep_previous(w, s->previous);
+    }
+}
+
+struct plan_edit *plan_edit_compare(struct duckdb *d, const struct plan_edit_options *o)
+{
+    struct plan_edit *e = xcalloc(1, sizeof *e);
+    struct edit_work w = {.options = o, .edit = e};
+    e->n_statements = o->plan->n_statements;
+    e->n_previous = o->previous_plan->n_statements;
+    e->statements = xcalloc(e->n_statements + 1, sizeof *e->statements);
+    e->previous = xcalloc(e->n_previous + 1, sizeof *e->previous);
+    e->inputs = xcalloc(o->query->n_inputs + 1, sizeof *e->inputs);
+    e->corrects = xcalloc(o->plan->n_targets + 1, sizeof *e->corrects);
+    open_side(&w, &w.before, d, o->previous_plan);
+    open_side(&w, &w.after, d, o->plan);
+    for (size_t i = 0; i < e->n_previous; i++) {
+        e->previous[i].operation = name_operation(w.before.plan, &w.before.plan->statements[i]);
+    }
+    for (size_t k = 0; k < e->n_statements; k++) {
+        size_t i = w.after.meaning.order[k];
+        e->statements[i] = (struct edit_statement){
+            .operation = name_operation(o->plan, &o->plan->statements[i]), .previous = EDIT_NONE};
+        if (e->statements[i].operation != NULL) {
+            pair_statement(&w, i);
+        }
+    }
+    edit_plan_rebuild(&w);
+    plan_meaning_deinit(&w.before.meaning);
+    plan_meaning_deinit(&w.after.meaning);
+    return e;
+}
+
+void plan_edit_free(struct plan_edit *e)
+{
+    if (e == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < e->n_statements; i++) {
+        free_layout(&e->statements[i]);
+    }
+    free(e->statements);
+    free(e->previous);
+    free(e->inputs);
+    free(e->corrects);
+    free(e);
+}
