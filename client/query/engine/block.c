@@ -58,13 +58,17 @@ void block_put_finish(struct out_buffer *b, uint32_t plan, const struct block_fi
     block_begin(b, BLOCK_FINISH, plan);
     out_u64(b, f->generation);
     out_u32(b, f->step);
+    if (f->is_partial) {
+        out_u8(b, f->continues_joins);
+        out_append(b, f->statements.bits, sizeof f->statements.bits);
+    }
 }
 
 unsigned block_open(struct cursor *c, uint32_t plan)
 {
     uint8_t version = cursor_u8(c), kind = cursor_u8(c);
     uint32_t id = cursor_u32(c);
-    bool known = kind == BLOCK_ROWS || kind == BLOCK_TABLE || kind == BLOCK_FINISH;
+    bool known = kind >= BLOCK_ROWS && kind <= BLOCK_RESULTS;
     return !c->bad && version == BLOCK_VERSION && id == plan && known ? kind : 0;
 }
 
@@ -111,8 +115,13 @@ bool block_take_table_part(struct cursor *c, struct block_table_part *p)
 
 bool block_take_finish(struct cursor *c, struct block_finish *f)
 {
-    f->generation = cursor_u64(c);
+    *f = (struct block_finish){.generation = cursor_u64(c)};
     f->step = cursor_u32(c);
+    f->is_partial = c->left > 0;
+    if (f->is_partial) {
+        f->continues_joins = cursor_bool(c);
+        cursor_bytes(c, f->statements.bits, sizeof f->statements.bits);
+    }
     return !c->bad;
 }
 

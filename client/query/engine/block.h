@@ -31,10 +31,18 @@
  * BLOCK_FINISH, from feature level 15, ends the input of one step of a plan that an update
  * replaces. The step then writes the results of all rows that wait for a watermark:
  *
- *   body = u64 generation of the update | u32 step */
+ *   body = u64 generation of the update | u32 step
+ *        | optional: u8 1 if the joins' rows are rebuilt | the statements that end (statement_set.h)
+ *
+ * BLOCK_RESULTS, from feature level 15, has the corrections that an update makes to its targets. A
+ * row's n is the target, and its cells are the data, which a delete record lacks. Its time is 1 if
+ * the result did not fit into a block.
+ *
+ *   body = row... */
 #ifndef SLUICE_QUERY_BLOCK_H
 #define SLUICE_QUERY_BLOCK_H
 
+#include "client/query/plan/statement_set.h"
 #include "proto/batch.h"
 #include "proto/util/cursor.h"
 
@@ -46,7 +54,7 @@ enum {
     BLOCK_ROW = 24,       /* bytes of a row without its key and cells */
     BLOCK_ORDER_CELL = 17 /* bytes of the cell with the row_order */
 };
-enum block_kind { BLOCK_ROWS = 1, BLOCK_TABLE = 2, BLOCK_FINISH = 3 };
+enum block_kind { BLOCK_ROWS = 1, BLOCK_TABLE = 2, BLOCK_FINISH = 3, BLOCK_RESULTS = 4 };
 
 struct block_source {
     bool ended, at_end;
@@ -87,6 +95,9 @@ struct block_table_part {
 struct block_finish {
     uint64_t generation;
     uint32_t step;
+    bool is_partial; /* the next two members are set; otherwise all statements end */
+    bool continues_joins;
+    struct statement_set statements;
 };
 
 /* ---- writing ---- */

@@ -15,6 +15,7 @@
 
 #include "client/formats/decoded_record.h"
 #include "client/query/plan/plan.h"
+#include "client/query/plan/statement_set.h"
 #include "proto/batch.h"
 #include "proto/batch_extras.h"
 #include "proto/util/err.h"
@@ -105,6 +106,7 @@ struct engine_input {
      * arrive are reported as failed instead. */
     bool gives_up;
     uint64_t give_up_offset;
+    const struct statement_set *spared; /* statements that run nevertheless; may be NULL */
 };
 
 /* Destinations of an output, other than the plan's targets, which count from 0. -3 is WIRE_LOG. */

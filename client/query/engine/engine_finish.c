@@ -33,6 +33,23 @@ void finish_report_foreign_block(struct engine *e, const uint8_t *data, size_t l
     report_row_count(e, rows, "they were in flight for an earlier version of the query");
 }
 
+bool finish_take_results(struct engine *e, struct cursor *c)
+{
+    uint64_t too_large = 0;
+    for (struct block_row row; block_take_row(c, &row);) {
+        c->bad |= (uint64_t)row.n >= e->plan->n_targets || row.key_len == 0;
+        too_large += row.time != 0;
+        if (!c->bad && row.time == 0) {
+            outputs_begin(&e->run.outputs, (int)row.n, e->run.at, row.key, row.key_len);
+            out_append(&e->run.outputs.bytes, row.cells, row.cells_len);
+            outputs_end(&e->run.outputs);
+        }
+    }
+    e->run.counts.failed += too_large;
+    report_row_count(e, too_large, "an update has changed them, but they are too large to rewrite");
+    return !c->bad || engine_fail(e, "a record of the query's hidden stream is corrupt");
+}
+
 /* ---- failing the rows that wait ---- */
 
 /* Fails the rows of a buffer that have no result yet. */
@@ -101,17 +118,20 @@ bool finish_fail_statement(struct engine_task *t, unsigned s)
 /* ---- ending the input ---- */
 
 /* Moves the statement's watermarks past all rows. A second call has no effect. */
-static bool end_input(struct engine_task *t, unsigned s)
+static bool end_input(struct engine_task *t, unsigned s, bool continues_joins)
 {
     const struct engine_statement *statement = &t->engine->statements[s];
     int64_t end = FINISH_TIME + statement->step; /* no earlier step's clock reaches it */
     bool repeated = true;
-    for (size_t f = 0; f < statement->plan->n_feeds; f++) {
+    /* Its rows wait only for tables, and its clock may be that of a statement that continues. */
+    bool keeps_time = statement->plan->window == PLAN_ARRIVED && !statement->holds_rows &&
+                      statement->plan->function == NULL;
+    for (size_t f = 0; f < statement->plan->n_feeds && !keeps_time; f++) {
         int64_t *watermark = &t->watermarks.feeds[statement->feeds[f].number].watermark;
         repeated &= *watermark >= end;
         *watermark = end;
     }
-    if (!repeated && t->states[s].operator_state != NULL) {
+    if (!repeated && !continues_joins && t->states[s].operator_state != NULL) {
         report_row_count(t->engine, operator_count_join_rows(t->states[s].operator_state),
                          "a join had stored them when the query was updated. They keep their "
                          "results, but cannot match later rows");
@@ -126,8 +146,10 @@ bool finish_take(struct engine_task *t, struct cursor *c)
     bool ok = block_take_finish(c, &finish) ||
               engine_fail(e, "a record of the query's hidden stream is corrupt");
     for (unsigned s = 0; s < e->plan->n_statements && ok; s++) {
-        ok = e->plan->statements[s].window == PLAN_EACH || e->statements[s].step != finish.step ||
-             end_input(t, s);
+        bool ends = e->plan->statements[s].window != PLAN_EACH &&
+                    e->statements[s].step == finish.step &&
+                    (!finish.is_partial || statement_set_has(&finish.statements, s));
+        ok = !ends || end_input(t, s, finish.continues_joins);
     }
     return ok;
 }

@@ -71,6 +71,7 @@ struct engine_feed {
     bool has_records; /* each row in a block ends with a record list */
     bool is_held;     /* rows are held until the watermark, and then applied in the total order */
     bool needs_clock;
+    bool is_muted; /* an edit does not need its rows (engine_edit.h) */
 };
 
 struct engine_statement {
@@ -84,6 +85,7 @@ struct engine_statement {
     int64_t pane_us;      /* for PLAN_HOP and PLAN_SLIDE */
     bool holds_rows;      /* some feed is_held */
     bool is_further_step; /* some feed has rows from partitions */
+    bool is_muted;        /* an edit does not need its results */
     uint32_t step;        /* see engine_count_steps() */
 };
 
@@ -128,7 +130,8 @@ struct engine_run {
     size_t from, until; /* the records that part_<r> shows */
     size_t at;          /* in a partition: index of the current block */
     bool gives_up;      /* for that block; see struct engine_input */
-    int64_t clock;      /* in a source task: arrival time of the last record */
+    const struct statement_set *spared;
+    int64_t clock; /* in a source task: arrival time of the last record */
 
     struct engine_statement *statement; /* the statement that is running */
     struct engine_feed *feed;           /* its feed that is running, or NULL */
@@ -209,6 +212,7 @@ struct statement_state {
     /* PLAN_HOP: windows that end at or before this time are closed. Otherwise, the rows before it
      * are final. */
     int64_t done;
+    int64_t watermark_max; /* INT64_MAX, except during an edit */
     struct feed_state *feeds;
     struct window_keys keys; /* for PLAN_SESSION and PLAN_STAGGER, with the rows of all feeds */
     struct row_state *function;
@@ -247,6 +251,9 @@ struct engine_task {
     uint32_t pieces;
     uint64_t state_bytes;
     bool used;
+    /* During an edit, a record without data calls this instead of being read as a block. */
+    bool (*act)(struct engine_task *t, void *user);
+    void *act_user;
 };
 
 /* ---- engine.c ---- */
@@ -398,6 +405,8 @@ void operators_open(struct engine_task *t, unsigned s);
 void operators_add(struct engine_task *t, const struct engine_feed *f,
                    const struct received_row *r);
 bool operators_advance(struct engine_task *t, unsigned s, int64_t watermark);
+/* Returns the sink that passes an operator's results on as those of statement s. */
+struct operator_sink operators_get_sink(struct engine *e, unsigned s);
 /* Updates the task's memory use with that of the operator. */
 void operators_count_bytes(struct engine_task *t, unsigned s);
 
@@ -416,8 +425,23 @@ bool tables_show(struct engine_task *t, unsigned s);
 bool finish_take(struct engine_task *t, struct cursor *c);
 /* Removes the rows that wait in statement s, and reports them as failed. */
 bool finish_fail_statement(struct engine_task *t, unsigned s);
+/* Reads a BLOCK_RESULTS after its header. */
+bool finish_take_results(struct engine *e, struct cursor *c);
 /* Reports the rows of another plan's block as failed. */
 void finish_report_foreign_block(struct engine *e, const uint8_t *data, size_t len);
+
+/* ---- engine_state.c ---- */
+
+/* Adapts a statement's state to the layout of another plan. */
+struct state_conversion {
+    void (*convert_rows)(void *user, size_t feed, const struct out_buffer *rows,
+                         struct out_buffer *out);
+    void *user;
+    const struct operator_conversion *operator_layout; /* NULL if it is unchanged */
+};
+/* Copies a statement's state to one that is empty. Returns false if the layouts do not match. */
+bool state_copy_statement(const struct engine_task *from, unsigned previous, struct engine_task *to,
+                          unsigned s, const struct state_conversion *c);
 
 /* ---- engine_errors.c ---- */
 

@@ -159,6 +159,12 @@ static bool match_pairs(void *user, const uint8_t *cells, const size_t *ends, si
     return ok;
 }
 
+struct operator_sink operators_get_sink(struct engine *e, unsigned s)
+{
+    e->run.statement = &e->statements[s];
+    return (struct operator_sink){.emit = emit_result, .match = match_pairs, .user = e};
+}
+
 bool operators_advance(struct engine_task *t, unsigned s, int64_t watermark)
 {
     struct engine *e = t->engine;
@@ -169,9 +175,8 @@ bool operators_advance(struct engine_task *t, unsigned s, int64_t watermark)
         t->o.shard != feeds_get_single_partition(e, s)) {
         return true;
     }
-    const struct operator_sink sink = {.emit = emit_result, .match = match_pairs, .user = e};
+    const struct operator_sink sink = operators_get_sink(e, s);
     char message[ERR_MAX] = "";
-    e->run.statement = &e->statements[s];
     if (!operator_advance(w->operator_state, w->done, &sink, message)) {
         return engine_fail(e, "line %u: %.900s", e->plan->statements[s].line, message);
     }

@@ -8,6 +8,11 @@
 #define CLOCK_STEP_2_US INT64_C(250000)
 enum { OUTPUT_BUFFERED_MAX = 4 << 20 }; /* more is passed to the sink before the next block */
 
+static bool gives_up_on(const struct engine *e, unsigned s)
+{
+    return e->run.gives_up && (e->run.spared == NULL || !statement_set_has(e->run.spared, s));
+}
+
 /* ---- receiving ---- */
 
 /* Separates the record list from the row's cells. Returns false if it is damaged. */
@@ -53,7 +58,7 @@ static bool receive_rows(struct engine_task *t, const struct block_feed *feed)
         if (!validate_row(f, &r)) {
             return false;
         }
-        if (t->engine->run.gives_up) {
+        if (gives_up_on(t->engine, f->statement)) {
             late_add(t, f, &r, LATE_FOR_PLAN);
         } else {
             (is_operator ? operators_add : windows_add)(t, f, &r);
@@ -164,18 +169,23 @@ static bool process_block(struct engine_task *t, const uint8_t *data, size_t len
              engine_fail(e, "a record of the query's hidden stream is corrupt");
         break;
     case BLOCK_TABLE:
-        ok = e->run.gives_up || tables_take(t, &c);
+        ok = (e->run.gives_up && e->run.spared == NULL) || tables_take(t, &c);
         break;
     case BLOCK_FINISH:
         ok = finish_take(t, &c);
         break;
+    case BLOCK_RESULTS:
+        return finish_take_results(e, &c);
     default:
-        finish_report_foreign_block(e, data, len);
-        return true;
+        if (len > 0 || t->act == NULL) {
+            finish_report_foreign_block(e, data, len);
+            return true;
+        }
+        ok = t->act(t, t->act_user);
     }
     for (unsigned i = 0; i < e->plan->n_statements && ok; i++) {
         ok = e->plan->statements[i].window == PLAN_EACH ||
-             (e->run.gives_up ? finish_fail_statement : windows_advance)(t, i);
+             (gives_up_on(e, i) ? finish_fail_statement : windows_advance)(t, i);
     }
     ok = ok && push_inner(e) && !e->run.broken;
     if (ok && (e->has_further_steps || engine_is_version_2(e))) {
@@ -216,6 +226,7 @@ bool engine_partition_run(struct engine_task *t, const struct engine_input *in)
     }
     for (size_t i = 0; i < in->n; i++) {
         e->run.at = i;
+        e->run.spared = in->spared;
         e->run.gives_up = in->gives_up && in->records[i].offset >= in->give_up_offset;
         if (!process_record(t, &in->records[i])) {
             return false;

@@ -188,7 +188,7 @@ bool push_relation(struct engine *e, unsigned relation)
     for (size_t i = 0; i < e->plan->n_statements && ok && until > from; i++) {
         struct engine_statement *s = &e->statements[i];
         x->statement = s;
-        if (s->plan->window == PLAN_EACH && s->plan->relation == relation) {
+        if (s->plan->window == PLAN_EACH && s->plan->relation == relation && !s->is_muted) {
             x->feed = NULL;
             x->parts.started = false;
             ok = run_rows(e, r, from, until);
@@ -196,7 +196,8 @@ bool push_relation(struct engine *e, unsigned relation)
         for (size_t k = 0; k < s->plan->n_feeds && ok; k++) {
             x->feed = &s->feeds[k];
             x->parts.started = false;
-            ok = s->feeds[k].plan->relation != relation || run_rows(e, r, from, until);
+            ok = s->feeds[k].plan->relation != relation || s->feeds[k].is_muted ||
+                 run_rows(e, r, from, until);
         }
     }
     r->rows.n_spans = 0;

@@ -159,7 +159,9 @@ void results_add(struct engine *e, const struct result_row *r)
     if (e->run.statement->n_added > 0) {
         call_function(e, r, added);
     }
-    (e->run.statement->plan->inner ? write_to_inner : write_to_target)(e, r, added);
+    if (!e->run.statement->is_muted) {
+        (e->run.statement->plan->inner ? write_to_inner : write_to_target)(e, r, added);
+    }
 }
 
 void results_add_cells(struct engine *e, const struct operator_result *r)

@@ -40,6 +40,8 @@ struct state_writer {
     uint32_t number;
     void (*emit)(void *user, const void *data, size_t len);
     void *user;
+    const struct state_conversion *conversion; /* if set, there are no pieces */
+    size_t feed;                               /* whose rows are being saved */
 };
 
 static void emit_piece(struct state_writer *w, const uint8_t *data, size_t len, bool last)
@@ -59,7 +61,7 @@ static void flush_pieces(void *user)
 {
     struct state_writer *w = user;
     size_t at = 0, size = w->engine->block_max - PIECE_HEAD;
-    for (; w->out.len - at > size; at += size) {
+    for (; w->conversion == NULL && w->out.len - at > size; at += size) {
         emit_piece(w, w->out.data + at, size, false);
     }
     if (at > 0) {
@@ -79,7 +81,13 @@ static void save_bytes(struct state_writer *w, const void *p, size_t n)
 
 static void save_rows(struct state_writer *w, const struct out_buffer *rows)
 {
+    struct out_buffer converted = {0};
+    if (w->conversion != NULL) {
+        w->conversion->convert_rows(w->conversion->user, w->feed, rows, &converted);
+        rows = &converted;
+    }
     save_bytes(w, rows->data, rows->len);
+    out_free(&converted);
 }
 
 static void save_panes(struct state_writer *w, const struct panes *panes)
@@ -114,23 +122,25 @@ static void save_statement(struct state_writer *w, const struct statement_state 
     void *function = s->function != NULL ? row_state_save(s->function, &len) : NULL;
     save_bytes(w, function, len);
     free(function);
-    for (size_t f = 0; f < n_feeds; f++) {
-        save_feed(w, &s->feeds[f]);
+    for (w->feed = 0; w->feed < n_feeds; w->feed++) {
+        save_feed(w, &s->feeds[w->feed]);
     }
     out_u32(&w->out, (uint32_t)s->keys.n);
     for (size_t k = 0; k < s->keys.n; k++) {
         const struct window_key *key = s->keys.heap[k];
         out_i64(&w->out, key->due);
         save_bytes(w, key->key, key->key_len);
-        for (size_t f = 0; f < n_feeds; f++) {
-            save_rows(w, &key->rows[f]);
+        for (w->feed = 0; w->feed < n_feeds; w->feed++) {
+            save_rows(w, &key->rows[w->feed]);
         }
     }
     if (engine_is_version_2(w->engine)) {
         out_i64(&w->out, s->gate_watermark);
         out_i64(&w->out, s->gate_clock);
     }
-    if (s->operator_state != NULL) {
+    if (w->conversion != NULL && w->conversion->operator_layout != NULL) {
+        operator_save_converted(s->operator_state, w->conversion->operator_layout, &w->out);
+    } else if (s->operator_state != NULL) {
         operator_save(s->operator_state, &w->out, flush_pieces, w);
     }
 }
@@ -299,6 +309,17 @@ static void load_statement(struct engine_task *t, unsigned s, struct cursor *c)
         operator_load(w->operator_state, c);
         operators_count_bytes(t, s);
     }
+}
+
+bool state_copy_statement(const struct engine_task *from, unsigned previous, struct engine_task *to,
+                          unsigned s, const struct state_conversion *c)
+{
+    struct state_writer w = {.engine = from->engine, .conversion = c};
+    save_statement(&w, &from->states[previous], to->engine->plan->statements[s].n_feeds);
+    struct cursor saved = {.p = w.out.data, .left = w.out.len};
+    load_statement(to, s, &saved);
+    out_free(&w.out);
+    return !saved.bad && saved.left == 0;
 }
 
 static void load_table(struct engine_task *t, unsigned i, struct cursor *c)

@@ -15,6 +15,7 @@ static void open_statement_state(struct engine_task *t, unsigned i)
     const struct engine_statement *s = &t->engine->statements[i];
     struct statement_state *w = &t->states[i];
     w->done = w->gate_watermark = w->gate_clock = BLOCK_NEVER;
+    w->watermark_max = INT64_MAX;
     w->feeds = xcalloc(s->plan->n_feeds + 1, sizeof *w->feeds);
     window_keys_init(&w->keys, s->plan->n_feeds);
     for (size_t k = 0; k < s->plan->n_feeds; k++) {
@@ -299,7 +300,8 @@ bool windows_run_until(struct engine_task *t, unsigned s, int64_t watermark)
 bool windows_advance(struct engine_task *t, unsigned s)
 {
     const struct engine_statement *statement = &t->engine->statements[s];
-    int64_t watermark = windows_get_watermark(t, s);
+    int64_t watermark = windows_get_watermark(t, s), limit = t->states[s].watermark_max;
+    watermark = watermark < limit ? watermark : limit;
     if (!late_report_rows(t, s)) {
         return false;
     }

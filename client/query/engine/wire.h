@@ -27,6 +27,13 @@
  *               WIRE_LOG for a line of the log.
  * WIRE_SAVE     The reply has n pieces, each a uint32_t length and the data.
  * WIRE_CLOSE    Closes the task.
+ * WIRE_EDIT     Turns the engine into one that converts the state of a previous version
+ *               (engine_edit.h). a to d and the flags are those of WIRE_OPEN for that version. The
+ *               body is the struct statement_set of its finished statements, then its Query. The
+ *               reply is a struct wire_edit, followed by lines for the log.
+ * WIRE_EDIT_BEGIN  The body has a uint64_t for each of Query.inputs: see engine_edit_begin().
+ * WIRE_EDIT_END    The reply has b: late, c: failed.
+ * WIRE_EDIT_RESULTS  The reply is like that of WIRE_SAVE. Each piece is a BLOCK_RESULTS.
  *
  * A reply has the request's kind, or WIRE_FAILED with the reason as its body. The worker assigns
  * the task numbers.
@@ -39,6 +46,7 @@
 
 #include <stdint.h>
 
+#include "client/query/plan/statement_set.h"
 #include "proto/batch.h"
 
 enum wire_kind {
@@ -48,11 +56,17 @@ enum wire_kind {
     WIRE_RUN,
     WIRE_SAVE,
     WIRE_CLOSE,
-    WIRE_FAILED
+    WIRE_FAILED,
+    WIRE_EDIT,
+    WIRE_EDIT_BEGIN,
+    WIRE_EDIT_END,
+    WIRE_EDIT_RESULTS
 };
 /* See struct engine_input. */
 enum wire_run_flag { WIRE_RUN_ENDED = 1, WIRE_RUN_WANTS_STATUS = 2, WIRE_RUN_GIVES_UP = 8 };
 enum { WIRE_RUN_DECODED = 256 };
+enum { WIRE_RUN_SPARES = 16 };             /* the body starts with a struct statement_set */
+enum { WIRE_EDIT_RESTARTS = 2 };           /* see struct plan_edit_options */
 enum { WIRE_OPEN_KAFKA_KEYS = 1 };         /* see struct engine_options */
 enum { WIRE_STREAMED = 4, WIRE_MORE = 1 }; /* flags of a request, and of a reply */
 enum { WIRE_LOG = -3, WIRE_BODY_MAX = 1 << 30 };
@@ -67,7 +81,25 @@ struct wire_task {
     uint8_t stream_id[16];
     struct hash128 first, last;
     uint64_t created_s;
-    uint32_t shard, partition; /* partition: 0 or 1 */
+    uint32_t shard, partition; /* partition: 0, 1 or WIRE_PREVIOUS_PARTITION */
+};
+enum { WIRE_PREVIOUS_PARTITION = 2 }; /* of the version that WIRE_EDIT has named */
+/* Summarizes a struct plan_edit. */
+struct wire_edit {
+    struct statement_set finishing;
+    struct statement_set spared; /* the kept statements, and all that precede them */
+    uint64_t replayed, from_oldest, skips_ahead; /* a bit for each of Query.inputs */
+    uint64_t tables;                             /* and for each table that the rebuild reads */
+    uint32_t previous_plan, flags;               /* flags: enum wire_edit_flag */
+};
+enum wire_edit_flag {
+    WIRE_EDIT_KEEPS = 1,     /* some state is kept */
+    WIRE_EDIT_KEEPS_ALL = 2, /* all state is, and no target is corrected */
+    WIRE_EDIT_REBUILDS = 4,
+    WIRE_EDIT_IS_LOCAL = 8,
+    WIRE_EDIT_CONTINUES_JOINS = 16,
+    WIRE_EDIT_ONLY_DELETES = 32,
+    WIRE_EDIT_ENDS_LOOKUP = 64 /* a statement that ends early reads a changelog */
 };
 struct wire_record {
     uint64_t offset, time_ms;

@@ -2,6 +2,9 @@
  * state is the set of values, followed by the function's own state. */
 #include "client/query/operators/accumulator.h"
 
+#include "client/query/db/cell_numbers.h"
+#include "client/query/db/exact_sum.h"
+
 static size_t get_offset(const struct accumulator *a)
 {
     return a->distinct ? sizeof(struct value_set) : 0;
@@ -109,6 +112,44 @@ void accumulator_save(const struct accumulator *a, const void *state, struct sav
         a->family->save(a, state, w);
     } else {
         state_write(w, state, sizeof(uint64_t));
+    }
+}
+
+static void save_sum_as_double(const struct accumulator *a, const void *state,
+                               struct saved_state *w)
+{
+    const struct cell_type total = {.width = 16, .scale = a->values.cell->scale};
+    struct out_buffer cell = {0};
+    struct exact_sum sum = {0};
+    uint64_t count = get_u64(state);
+    out_u64(w->out, count);
+    if (count > 0) {
+        a->family->put_result(a, state, &cell);
+        exact_sum_add(&sum, cell_get_exact_number(&total, cell.data));
+        exact_sum_save(&sum, w->out);
+    }
+    exact_sum_deinit(&sum);
+    out_free(&cell);
+}
+
+static void save_value_as_double(const struct accumulator *a, const void *state,
+                                 struct saved_state *w)
+{
+    struct out_buffer saved = {0};
+    accumulator_save(a, state, &(struct saved_state){.out = &saved});
+    const uint8_t *stamp = cell_skip(a->values.cell, saved.data);
+    cell_put_as_double(a->values.cell, saved.data, w->out);
+    state_write(w, stamp, saved.len - (size_t)(stamp - saved.data));
+    out_free(&saved);
+}
+
+void accumulator_save_as(const struct accumulator *a, const struct accumulator *to,
+                         const void *state, struct saved_state *w)
+{
+    if (a->family == NULL || a->values.cell->id == to->values.cell->id) {
+        accumulator_save(a, state, w);
+    } else {
+        (a->function == OPERATOR_SUM ? save_sum_as_double : save_value_as_double)(a, state, w);
     }
 }
 

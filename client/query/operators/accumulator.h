@@ -39,6 +39,9 @@ void accumulator_retract(const struct accumulator *a, void *state, const uint8_t
 bool accumulator_put_result(const struct accumulator *a, const void *state, struct out_buffer *out,
                             char err[ERR_MAX]);
 void accumulator_save(const struct accumulator *a, const void *state, struct saved_state *w);
+/* Saves a state for `to`, which is the same function of an equal argument or of its DOUBLE. */
+void accumulator_save_as(const struct accumulator *a, const struct accumulator *to,
+                         const void *state, struct saved_state *w);
 /* Loads into an empty state. */
 void accumulator_load(const struct accumulator *a, void *state, struct cursor *c);
 

@@ -165,8 +165,20 @@ static void save_group(const struct operator_state *s, unsigned input, struct ke
     const struct group_operator *g = s->own;
     const uint8_t *state = operator_get_state(s, e);
     out_u64(w->out, *get_row_count(s, e));
-    for (size_t i = 0; i < g->n_calls; i++) {
-        accumulator_save(&g->calls[i].accumulator, state + g->calls[i].offset, w);
+    const struct group_operator *to = w->conversion != NULL ? w->conversion->to->own : g;
+    for (size_t i = 0; i < to->n_calls; i++) {
+        const struct group_call *c = &g->calls[w->conversion != NULL ? w->conversion->calls[i] : i];
+        accumulator_save_as(&c->accumulator, &to->calls[i].accumulator, state + c->offset, w);
+    }
+}
+
+static void list_groups(struct operator_state *s)
+{
+    struct slot_iterator it = {0};
+    for (struct keyed_entry *e; (e = operator_next_live_key(s, &it)) != NULL;) {
+        s->result.len = 0;
+        put_result(s, e, &s->result);
+        operator_emit_listed(s, s->result.data, s->result.len, false);
     }
 }
 
@@ -188,6 +200,7 @@ const struct operator_class operator_group = {.defers_output = true,
                                               .open = open_group,
                                               .apply = apply_group,
                                               .finish = finish_group,
+                                              .list = list_groups,
                                               .release = release_group,
                                               .save = save_group,
                                               .load = load_group};

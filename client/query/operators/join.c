@@ -328,6 +328,79 @@ uint64_t operator_count_join_rows(struct operator_state *s)
     return rows;
 }
 
+static bool is_live(const struct operator_state *s, unsigned input, struct stored_row row)
+{
+    int64_t lifetime_us = get_side(s, input)->lifetime_us;
+    return lifetime_us == OPERATOR_UNBOUNDED ||
+           !operator_is_expired(stamp_get_time(row.header), s->watermark, lifetime_us);
+}
+
+/* Adds a step for each pair with this row of the left input. */
+static void list_pairs(struct operator_state *s, const struct operator_row *row,
+                       const struct join_step *left)
+{
+    const struct join_side *side = get_side(s, 1);
+    struct key_probe key = key_probe_make(row->key, row->key_len);
+    struct keyed_entry *e = key_table_find(side->table, &key);
+    for (size_t i = 0; i < join_side_count(side, e) && !s->failed; i++) {
+        struct stored_row other = join_side_get(side, e, i);
+        struct join_step step = *left;
+        if (side->stamp_size == STAMP_BYTES && stamp_compare(other.header, step.stamp) > 0) {
+            memcpy(step.stamp, other.header, STAMP_BYTES);
+        }
+        if (is_live(s, 1, other)) {
+            add_step(s, &step, row, other.header + side->header_size, other.len);
+        }
+    }
+}
+
+static void list_stored_row(struct operator_state *s, unsigned input, struct keyed_entry *e,
+                            struct stored_row stored)
+{
+    struct join_operator *j = s->own;
+    const struct join_side *side = &j->sides[input];
+    const struct operator_row row = {.key = key_table_get_key(side->table, e),
+                                     .key_len = e->key_len,
+                                     .cells = stored.header + side->header_size,
+                                     .cells_len = (uint32_t)stored.len,
+                                     .input = (uint8_t)input};
+    struct join_step step = {.key_len = e->key_len};
+    stamp_put(step.stamp, s->clock, 0);
+    if (side->stamp_size == STAMP_BYTES) {
+        memcpy(step.stamp, stored.header, STAMP_BYTES);
+    }
+    if (input == 0 && j->has_pairs) {
+        list_pairs(s, &row, &step);
+    }
+    if (j->has_lone[input] &&
+        (get_u64(get_count(side, stored)) > 0) == (s->spec->join == OPERATOR_JOIN_SEMI)) {
+        struct out_buffer *bytes = &s->scratch[SCRATCH_ROWS];
+        bytes->len = 0;
+        out_reserve(bytes, 1);
+        out_append(bytes, row.key, row.key_len);
+        out_append(bytes, row.cells, row.cells_len);
+        step.lens[input] = row.cells_len;
+        emit_lone(s, &step, bytes->data, input, false);
+    }
+}
+
+static void list_join(struct operator_state *s)
+{
+    for (unsigned input = 0; input < 2 && !s->spec->lookup; input++) {
+        const struct join_side *side = get_side(s, input);
+        struct slot_iterator it = {0};
+        for (struct keyed_entry *e; !s->failed && (e = key_table_next(side->table, &it)) != NULL;) {
+            for (size_t i = 0; i < join_side_count(side, e); i++) {
+                if (is_live(s, input, join_side_get(side, e, i))) {
+                    list_stored_row(s, input, e, join_side_get(side, e, i));
+                }
+            }
+        }
+    }
+    run_waiting_steps(s);
+    ((struct join_operator *)s->own)->n_matches = 0;
+}
+
 static void release_join(struct operator_state *s, unsigned input, struct keyed_entry *e)
 {
     join_side_release(get_side(s, input), e);
@@ -357,6 +430,7 @@ static void load_join(struct operator_state *s, unsigned input, struct keyed_ent
 const struct operator_class operator_join = {.open = open_join,
                                              .apply = apply_join,
                                              .finish = finish_join,
+                                             .list = list_join,
                                              .release = release_join,
                                              .sweep = sweep_join,
                                              .save = save_join,

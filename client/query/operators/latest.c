@@ -78,7 +78,30 @@ static void save_latest(const struct operator_state *s, unsigned input, struct k
 {
     out_i64(w->out, *(int64_t *)operator_get_state(s, e));
     out_u8(w->out, e->marked);
-    state_write(w, key_table_get_tail(&s->tables[input], e), e->tail_len);
+    const uint8_t *tail = key_table_get_tail(&s->tables[input], e);
+    if (w->conversion == NULL || e->marked) {
+        state_write(w, tail, e->tail_len);
+        return;
+    }
+    const struct cell_type *types = s->types.columns[0] + 1;
+    const uint8_t **cells = xcalloc(s->types.n_columns[0], sizeof *cells);
+    operator_locate_cells(types, s->types.n_columns[0] - 1, tail, cells);
+    for (size_t i = 1; i < w->conversion->to->types.n_columns[0]; i++) {
+        size_t k = w->conversion->columns[s->types.n_key + i] - s->types.n_key - 1;
+        state_write(w, cells[k], (size_t)(cell_skip(&types[k], cells[k]) - cells[k]));
+    }
+    free((void *)cells);
+}
+
+/* The lowest order puts a version before all later changes of its key. */
+static void list_latest(struct operator_state *s)
+{
+    struct slot_iterator it = {0};
+    for (struct keyed_entry *e; (e = operator_next_live_key(s, &it)) != NULL;) {
+        if (!e->marked) {
+            emit_version(s, e, &(struct operator_row){0}, false, false);
+        }
+    }
 }
 
 static void load_latest(struct operator_state *s, unsigned input, struct keyed_entry *e,
@@ -99,6 +122,7 @@ static void load_latest(struct operator_state *s, unsigned input, struct keyed_e
 
 const struct operator_class operator_latest = {.open = open_latest,
                                                .apply = apply_latest,
+                                               .list = list_latest,
                                                .sweep = sweep_latest,
                                                .save = save_latest,
                                                .load = load_latest};

@@ -160,6 +160,10 @@ void operator_add(struct operator_state *s, const struct operator_row *row)
     }
     if (s->kind->defers_output && !s->spec->ordered) {
         apply_row(s, row);
+    } else if (s->spec->ordered && row->time < s->watermark) { /* after operator_flush() */
+        struct operator_row later = *row;
+        later.time = s->watermark;
+        row_buffer_add(&s->buffer, &later);
     } else {
         row_buffer_add(&s->buffer, row);
     }
@@ -184,6 +188,43 @@ bool operator_advance(struct operator_state *s, int64_t watermark, const struct 
         sweep_keys(s);
     } else {
         s->sweep_credit = 0;
+    }
+    s->sink = NULL;
+    if (s->err[0] != '\0') {
+        err_set(err, "%s", s->err);
+    }
+    return !s->failed;
+}
+
+static bool apply_waiting_row(void *state, const struct operator_row *row)
+{
+    struct operator_state *s = state;
+    bool ok = apply_row(s, row);
+    s->watermark = row->time >= s->watermark ? row->time + 1 : s->watermark;
+    return ok;
+}
+
+bool operator_flush(struct operator_state *s, const struct operator_sink *sink, char err[ERR_MAX])
+{
+    s->sink = sink;
+    row_buffer_drain(&s->buffer, INT64_MAX, apply_waiting_row, s);
+    return operator_advance(s, s->watermark, sink, err);
+}
+
+struct keyed_entry *operator_next_live_key(struct operator_state *s, struct slot_iterator *it)
+{
+    struct keyed_entry *e;
+    do {
+        e = s->failed ? NULL : key_table_next(&s->tables[0], it);
+    } while (e != NULL && is_key_expired(s, e, s->watermark));
+    return e;
+}
+
+bool operator_list(struct operator_state *s, const struct operator_sink *sink, char err[ERR_MAX])
+{
+    s->sink = sink;
+    if (s->kind->list != NULL) {
+        s->kind->list(s);
     }
     s->sink = NULL;
     if (s->err[0] != '\0') {

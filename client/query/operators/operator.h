@@ -73,6 +73,13 @@ void operator_set_event_time(struct operator_state *s, int64_t time);
  * of it. The join then keeps its rows longer. */
 bool operator_admit_row(struct operator_state *s, const struct operator_row *row);
 
+/* Emits the current results as insertions, between batches. Expired keys are omitted, and so is
+ * everything if the state does not have its results. Fails like operator_advance(). */
+bool operator_list(struct operator_state *s, const struct operator_sink *sink, char err[ERR_MAX]);
+/* Ends a batch like operator_advance(), but also applies the rows that wait for the watermark.
+ * Rows that are added later count as later than those. */
+bool operator_flush(struct operator_state *s, const struct operator_sink *sink, char err[ERR_MAX]);
+
 /* Removes the rows that wait for the watermark, and passes them to each(), which returns true. */
 void operator_take_buffered(struct operator_state *s,
                             bool (*each)(void *user, const struct operator_row *row), void *user);
@@ -87,6 +94,16 @@ uint64_t operator_get_buffered_bytes(const struct operator_state *s);
 /* Appends the state to `out`, between batches. Calls flush() regularly, which may empty `out`. */
 void operator_save(const struct operator_state *s, struct out_buffer *out,
                    void (*flush)(void *user), void *user);
+/* An OPERATOR_GROUP or OPERATOR_LATEST that has fewer calls or columns, or has them in another
+ * order. The argument of a call that keeps one value may have become a DOUBLE. */
+struct operator_conversion {
+    const struct operator_state *to;
+    const size_t *calls;   /* for each of its calls, the index of the saved one */
+    const size_t *columns; /* the same for the cells of its input rows, including the key's */
+};
+/* Like operator_save(), in the layout that c->to loads. No row may wait for the watermark. */
+void operator_save_converted(const struct operator_state *s, const struct operator_conversion *c,
+                             struct out_buffer *out);
 /* Reads a saved state into one that was just opened. Sets c->bad if it is damaged. */
 void operator_load(struct operator_state *s, struct cursor *c);
 

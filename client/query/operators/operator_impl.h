@@ -14,6 +14,8 @@ struct operator_class {
     void (*apply)(struct operator_state *s, const struct operator_row *row);
     /* Ends a batch. It is also called after a failure and on closing, to free the batch's data. */
     void (*finish)(struct operator_state *s);
+    /* Emits the current results with operator_emit_listed(). Needed if they can be retracted. */
+    void (*list)(struct operator_state *s);
     /* Frees what an entry points to. */
     void (*release)(struct operator_state *s, unsigned input, struct keyed_entry *e);
     /* Frees what no row at or after the watermark can see. Returns the number of rows examined. */
@@ -111,6 +113,14 @@ void operator_emit_for_row(struct operator_state *s, const struct operator_row *
 /* Emits a row of an updating result, with the clock's time and the next order. */
 void operator_emit_change(struct operator_state *s, const uint8_t *cells, size_t len, bool retract,
                           bool continues);
+
+static inline void operator_emit_listed(struct operator_state *s, const uint8_t *cells, size_t len,
+                                        bool continues)
+{
+    operator_emit_change(s, cells, len, false, continues);
+}
+/* Returns the next entry of input 0 that has not expired, or NULL at the end or after a failure. */
+struct keyed_entry *operator_next_live_key(struct operator_state *s, struct slot_iterator *it);
 
 /* Sets cells[i] to the start of column i, for n columns. */
 static inline void operator_locate_cells(const struct cell_type *types, size_t n, const uint8_t *p,

@@ -13,10 +13,9 @@ static unsigned count_inputs(const struct operator_state *s)
     return s->spec->kind == OPERATOR_JOIN ? 2 : 1;
 }
 
-void operator_save(const struct operator_state *s, struct out_buffer *out,
-                   void (*flush)(void *user), void *user)
+static void save_state(const struct operator_state *s, struct saved_state w)
 {
-    struct saved_state w = {.out = out, .flush = flush, .user = user, .flushed_len = out->len};
+    struct out_buffer *out = w.out;
     out_u8(out, FORMAT_VERSION);
     out_u8(out, (uint8_t)s->spec->kind);
     out_i64(out, s->watermark);
@@ -35,6 +34,19 @@ void operator_save(const struct operator_state *s, struct out_buffer *out,
             }
         }
     }
+}
+
+void operator_save(const struct operator_state *s, struct out_buffer *out,
+                   void (*flush)(void *user), void *user)
+{
+    save_state(
+        s, (struct saved_state){.out = out, .flush = flush, .user = user, .flushed_len = out->len});
+}
+
+void operator_save_converted(const struct operator_state *s, const struct operator_conversion *c,
+                             struct out_buffer *out)
+{
+    save_state(s, (struct saved_state){.out = out, .conversion = c});
 }
 
 static void load_entry(struct operator_state *s, unsigned input, struct cursor *c)

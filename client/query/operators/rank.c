@@ -233,6 +233,21 @@ static void finish_rank(struct operator_state *s)
     row_tree_free(&r->retired, &s->pool);
 }
 
+static void list_ranks(struct operator_state *s)
+{
+    const struct rank_operator *r = s->own;
+    struct slot_iterator keys = {0};
+    uint64_t set = 0;
+    for (struct keyed_entry *e; (e = operator_next_live_key(s, &keys)) != NULL; set++) {
+        struct row_iterator it;
+        const struct row_node *node;
+        row_iterator_init(&it, get_ranking(s, e)->rows);
+        for (size_t i = 0; i < r->limit && (node = row_iterator_next(&it)) != NULL; i++) {
+            emit_row(s, e, node, r->is_replay ? set : i + 1, false, r->is_replay && i > 0);
+        }
+    }
+}
+
 static void save_rank(const struct operator_state *s, unsigned input, struct keyed_entry *e,
                       struct saved_state *w)
 {
@@ -270,6 +285,7 @@ const struct operator_class operator_rank = {.defers_output = true,
                                              .open = open_rank,
                                              .apply = apply_rank,
                                              .finish = finish_rank,
+                                             .list = list_ranks,
                                              .release = release_rank,
                                              .save = save_rank,
                                              .load = load_rank};

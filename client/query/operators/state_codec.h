@@ -5,11 +5,14 @@
 #include "client/query/db/cells.h"
 #include "client/query/operators/row_order.h"
 
+struct operator_conversion;
+
 struct saved_state {
     struct out_buffer *out;
     void (*flush)(void *user); /* may be NULL */
     void *user;
-    size_t flushed_len; /* out->len after the previous flush */
+    const struct operator_conversion *conversion; /* may be NULL */
+    size_t flushed_len;                           /* out->len after the previous flush */
 };
 
 /* Appends bytes, and flushes if enough have accumulated. */
