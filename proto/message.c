@@ -21,3 +21,16 @@ void *message_clone(const ProtobufCMessage *m)
     sluice_assert(copy != NULL);
     return copy;
 }
+
+bool message_equals(const ProtobufCMessage *a, const ProtobufCMessage *b)
+{
+    if (a == NULL || b == NULL) {
+        return a == b;
+    }
+    size_t a_len, b_len;
+    uint8_t *a_bytes = message_pack(a, &a_len), *b_bytes = message_pack(b, &b_len);
+    bool equal = a_len == b_len && memcmp(a_bytes, b_bytes, a_len) == 0;
+    free(a_bytes);
+    free(b_bytes);
+    return equal;
+}

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/query/commands/command.h"
+#include "client/query/commands/edit_summary.h"
 #include "client/query/db/duckdb.h"
 #include "client/query/engine/engine.h"
 #include "client/query/engine/lockdown.h"
@@ -25,6 +26,8 @@ enum {
 struct engine_server {
     struct engine *engine;
     Sluice__Query *query;
+    struct engine_edit *edit; /* with the next field: NULL before WIRE_EDIT */
+    Sluice__Query *previous;
     struct engine_task **tasks; /* indexed by the task numbers that the caller assigns */
     size_t n_tasks;
     struct engine_record *records;
@@ -85,18 +88,23 @@ static uint64_t find_used_tables(const struct plan *p)
     return used;
 }
 
+static struct engine_options read_options(const Sluice__Query *q, const struct wire_head *h)
+{
+    return (struct engine_options){.query = q,
+                                   .partitions = (uint32_t)h->a,
+                                   .memory_max = h->b,
+                                   .record_max = (uint32_t)h->c,
+                                   .start_ms = h->d,
+                                   .kafka_keys = (h->flags & WIRE_OPEN_KAFKA_KEYS) != 0};
+}
+
 static bool open_engine(struct engine_server *s, const struct wire_head *h)
 {
     s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.len, s->body.data) : NULL;
     if (s->query == NULL) {
         return err_fail(s->err, "the query message is malformed or from an incompatible version");
     }
-    const struct engine_options o = {.query = s->query,
-                                     .partitions = (uint32_t)h->a,
-                                     .memory_max = h->b,
-                                     .record_max = (uint32_t)h->c,
-                                     .start_ms = h->d,
-                                     .kafka_keys = (h->flags & WIRE_OPEN_KAFKA_KEYS) != 0};
+    const struct engine_options o = read_options(s->query, h);
     s->engine = engine_open(&o, s->err);
     if (s->engine == NULL) {
         return false;
@@ -146,8 +154,11 @@ static bool open_task(struct engine_server *s, const struct wire_head *h)
         memset(s->tasks + s->n_tasks, 0, (n - s->n_tasks) * sizeof(struct engine_task *));
         s->n_tasks = n;
     }
-    s->tasks[h->task] = engine_task_open(s->engine, &o);
-    return true;
+    bool is_previous = s->edit != NULL && t.partition == WIRE_PREVIOUS_PARTITION;
+    s->tasks[h->task] =
+        engine_task_open(is_previous ? engine_edit_get_previous(s->edit) : s->engine, &o);
+    return s->edit == NULL || !o.partition || engine_edit_add_task(s->edit, s->tasks[h->task]) ||
+           err_fail(s->err, "cannot open partition %u", t.shard);
 }
 
 /* ---- running ---- */
@@ -232,6 +243,8 @@ static bool handle_run(struct engine_server *s, const struct wire_head *h)
     if (t == NULL) {
         return false;
     }
+    const void *spared =
+        (h->flags & WIRE_RUN_SPARES) != 0 ? cursor_take(&c, sizeof(struct statement_set)) : NULL;
     const uint8_t *cuts = h->b < s->body.len ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
     c.bad |= h->b > 0 && cuts == NULL;
     if (!read_records(s, h, &c)) {
@@ -246,10 +259,12 @@ static bool handle_run(struct engine_server *s, const struct wire_head *h)
                                     .closed_ms = h->c,
                                     .gives_up = (h->flags & WIRE_RUN_GIVES_UP) != 0,
                                     .give_up_offset = h->d,
+                                    .spared = spared,
                                     .wants_status = (h->flags & WIRE_RUN_WANTS_STATUS) != 0};
     const struct engine_sink to = {.output = on_output, .log = on_log_line, .user = s};
     struct engine_counts counts = {0};
-    if (!engine_run(t, &in, &to, &counts, s->err)) {
+    if (s->edit != NULL ? !engine_edit_run(s->edit, t, &in, s->err)
+                        : !engine_run(t, &in, &to, &counts, s->err)) {
         return false;
     }
     s->head.a = counts.rows;
@@ -273,12 +288,57 @@ static void on_state_piece(void *user, const void *data, size_t len)
 static bool close_task(struct engine_server *s, uint32_t number)
 {
     struct engine_task *t = find_task(s, number);
+    if (t != NULL && s->edit != NULL) {
+        engine_edit_remove_task(s->edit, t);
+    }
     if (t != NULL) {
         engine_task_close(t);
         s->tasks[number] = NULL;
     }
     return t != NULL;
 }
+
+/* ---- edits ---- */
+
+static bool open_edit(struct engine_server *s, const struct wire_head *h)
+{
+    struct engine_edit_options o = {.restarts = (h->flags & WIRE_EDIT_RESTARTS) != 0};
+    struct cursor c = {.p = s->body.data, .left = s->body.len};
+    cursor_bytes(&c, &o.finished, sizeof o.finished);
+    if (c.bad || s->engine == NULL || s->previous != NULL || s->n_tasks > 0 ||
+        (s->previous = sluice__query__unpack(NULL, c.left, c.p)) == NULL) {
+        return err_fail(s->err, "the request for an edit is malformed");
+    }
+    o.previous = read_options(s->previous, h);
+    s->edit = engine_edit_open(s->engine, &o, s->err);
+    if (s->edit != NULL) {
+        edit_summary_write(s->edit, s->engine, &s->reply);
+    }
+    return s->edit != NULL;
+}
+
+static bool continue_edit(struct engine_server *s, const struct wire_head *h)
+{
+    if (s->edit == NULL) {
+        return err_fail(s->err, "no edit has begun");
+    }
+    if (h->kind == WIRE_EDIT_RESULTS) {
+        engine_edit_save_results(s->edit, on_state_piece, s);
+        return true;
+    }
+    if (h->kind == WIRE_EDIT_BEGIN) {
+        return s->body.len == s->query->n_inputs * sizeof(uint64_t)
+                   ? engine_edit_begin(s->edit, (const void *)s->body.data, s->err)
+                   : err_fail(s->err, "the request does not match its header");
+    }
+    struct engine_counts counts;
+    bool ok = engine_edit_end(s->edit, &counts, s->err);
+    s->head.b = counts.late;
+    s->head.c = counts.failed;
+    return ok;
+}
+
+/* ---- requests ---- */
 
 static bool handle_request(struct engine_server *s, const struct wire_head *h)
 {
@@ -301,6 +361,12 @@ static bool handle_request(struct engine_server *s, const struct wire_head *h)
         return t != NULL && engine_save(t, on_state_piece, s, s->err);
     case WIRE_CLOSE:
         return close_task(s, h->task);
+    case WIRE_EDIT:
+        return open_edit(s, h);
+    case WIRE_EDIT_BEGIN:
+    case WIRE_EDIT_END:
+    case WIRE_EDIT_RESULTS:
+        return continue_edit(s, h);
     default:
         return err_fail(s->err, "unknown request type %u", h->kind);
     }
@@ -376,6 +442,10 @@ int command_engine(int n, char **args)
             engine_task_close(s.tasks[i]);
         }
     }
+    if (s.edit != NULL) {
+        engine_edit_close(s.edit);
+    }
+    sluice__query__free_unpacked(s.previous, NULL);
     if (s.engine != NULL) {
         engine_close(s.engine);
     }

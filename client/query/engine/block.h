@@ -32,7 +32,7 @@
  * replaces. The step then writes the results of all rows that wait for a watermark:
  *
  *   body = u64 generation of the update | u32 step
- *        | optional: u8 1 if the joins' rows are rebuilt | the statements that end (statement_set.h)
+ *        | optional: u8 1 if joins are rebuilt | the statements that end (statement_set.h)
  *
  * BLOCK_RESULTS, from feature level 15, has the corrections that an update makes to its targets. A
  * row's n is the target, and its cells are the data, which a delete record lacks. Its time is 1 if

@@ -117,26 +117,66 @@ bool finish_fail_statement(struct engine_task *t, unsigned s)
 
 /* ---- ending the input ---- */
 
-/* Moves the statement's watermarks past all rows. A second call has no effect. */
-static bool end_input(struct engine_task *t, unsigned s, bool continues_joins)
+/* Runs a statement as if its watermarks had passed all rows, and then restores them. */
+static bool flush_windows(struct engine_task *t, unsigned s)
 {
     const struct engine_statement *statement = &t->engine->statements[s];
-    int64_t end = FINISH_TIME + statement->step; /* no earlier step's clock reaches it */
-    bool repeated = true;
-    /* Its rows wait only for tables, and its clock may be that of a statement that continues. */
-    bool keeps_time = statement->plan->window == PLAN_ARRIVED && !statement->holds_rows &&
-                      statement->plan->function == NULL;
-    for (size_t f = 0; f < statement->plan->n_feeds && !keeps_time; f++) {
-        int64_t *watermark = &t->watermarks.feeds[statement->feeds[f].number].watermark;
-        repeated &= *watermark >= end;
-        *watermark = end;
+    struct statement_state *w = &t->states[s];
+    int64_t done = w->done, watermarks[PLAN_FEEDS_MAX];
+    size_t n = statement->plan->n_feeds;
+    for (size_t f = 0; f < n; f++) {
+        watermarks[f] = t->watermarks.feeds[statement->feeds[f].number].watermark;
+        t->watermarks.feeds[statement->feeds[f].number].watermark = FINISH_TIME;
     }
-    if (!repeated && !continues_joins && t->states[s].operator_state != NULL) {
-        report_row_count(t->engine, operator_count_join_rows(t->states[s].operator_state),
+    bool ok = windows_advance(t, s);
+    for (size_t f = 0; f < n; f++) {
+        t->watermarks.feeds[statement->feeds[f].number].watermark = watermarks[f];
+    }
+    w->done = done;
+    return ok;
+}
+
+bool finish_flush_statement(struct engine_task *t, unsigned s, bool is_final)
+{
+    struct engine *e = t->engine;
+    struct operator_state *state = t->states[s].operator_state;
+    if (state == NULL) {
+        return flush_windows(t, s);
+    }
+    const struct operator_sink sink = operators_get_sink(e, s);
+    char message[ERR_MAX] = "";
+    if (!operator_flush(state, &sink, message) ||
+        (is_final && !operator_advance(state, FINISH_TIME, &sink, message))) {
+        return engine_fail(e, "line %u: %.900s", e->plan->statements[s].line, message);
+    }
+    operators_count_bytes(t, s);
+    return true;
+}
+
+/* Moves the watermark of a join that has stored rows, so that a second call reports nothing. */
+static void report_join_rows(struct engine_task *t, unsigned s)
+{
+    const struct engine_statement *statement = &t->engine->statements[s];
+    int64_t *watermark = &t->watermarks.feeds[statement->feeds[0].number].watermark;
+    uint64_t rows = operator_count_join_rows(t->states[s].operator_state);
+    if (rows > 0 && *watermark < FINISH_TIME) {
+        *watermark = FINISH_TIME;
+        report_row_count(t->engine, rows,
                          "a join had stored them when the query was updated. They keep their "
                          "results, but cannot match later rows");
     }
-    return tables_show(t, s) || finish_fail_statement(t, s);
+}
+
+/* Writes the results of the rows that wait. The statement's clock stays, because later statements
+ * may continue. A second call has no effect. */
+static bool end_input(struct engine_task *t, unsigned s, bool continues_joins)
+{
+    const struct engine_run *run = &t->engine->run;
+    if (t->states[s].operator_state != NULL && !continues_joins) {
+        report_join_rows(t, s);
+    }
+    return tables_show(t, s) && !run->gives_up ? finish_flush_statement(t, s, true)
+                                               : finish_fail_statement(t, s);
 }
 
 bool finish_take(struct engine_task *t, struct cursor *c)

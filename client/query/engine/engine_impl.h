@@ -423,6 +423,9 @@ bool tables_show(struct engine_task *t, unsigned s);
 #define FINISH_TIME (PROGRESS_TIME_MAX / 2) /* the watermark of an input that has ended is later */
 /* Reads a BLOCK_FINISH after its header. */
 bool finish_take(struct engine_task *t, struct cursor *c);
+/* Processes the rows that wait in statement s. With `is_final`, an operator also outputs what only
+ * the passing of time would release, and cannot continue afterwards. */
+bool finish_flush_statement(struct engine_task *t, unsigned s, bool is_final);
 /* Removes the rows that wait in statement s, and reports them as failed. */
 bool finish_fail_statement(struct engine_task *t, unsigned s);
 /* Reads a BLOCK_RESULTS after its header. */

@@ -232,7 +232,7 @@ static struct table_meaning describe_feed(struct meaning_work *w, const struct p
 /* ---- operators ---- */
 
 /* Covers all members of the spec, also future ones, except for the length of a limited lifetime.
- * The planner allocates specs with zeros, so only the elements of arrays can have random padding. */
+ * The planner allocates specs with zeros, so only nested structs can have random padding. */
 static uint64_t hash_spec(const struct operator_spec *spec, const struct operator_call *calls,
                           size_t n_calls)
 {

@@ -72,19 +72,22 @@ bool edit_statement_waits(const struct plan_statement *s)
 
 /* ---- targets ---- */
 
-static bool is_same_target(const struct plan_target *a, const struct plan_target *b)
+size_t plan_find_target(const struct plan *p, const struct plan_target *t)
 {
-    return strcmp(a->stream, b->stream) == 0 && strcmp(a->delivery, b->delivery) == 0;
+    size_t i = 0;
+    while (i < p->n_targets && (strcmp(p->targets[i].stream, t->stream) != 0 ||
+                                strcmp(p->targets[i].delivery, t->delivery) != 0)) {
+        i++;
+    }
+    return i;
 }
 
 /* A query that runs has at most 30 targets. The bits of further ones only make a preview vaguer. */
 static uint64_t find_target_bit(const struct edit_work *w, const struct plan_target *t)
 {
-    const struct plan *before = w->options->previous_plan, *after = w->options->plan;
-    size_t i = 0;
-    while (!is_same_target(t, i < after->n_targets ? &after->targets[i]
-                                                   : &before->targets[i - after->n_targets])) {
-        i++;
+    size_t i = plan_find_target(w->options->plan, t);
+    if (i == w->options->plan->n_targets) {
+        i += plan_find_target(w->options->previous_plan, t);
     }
     return UINT64_C(1) << i % 64;
 }
@@ -274,7 +277,7 @@ static enum mismatch compare_statements(const struct edit_work *w, size_t previo
     return map_layout(&p, out) ? MISMATCH_NONE : MISMATCH_COLUMNS;
 }
 
-/* Among equal statements, prefers the one with the same targets, and then one that is still free. */
+/* Among equal statements, prefers the one with the same targets, and then an unused one. */
 static unsigned rate_candidate(const struct edit_work *w, size_t previous, size_t i)
 {
     const struct statement_reach *a = &w->before.reach[previous], *b = &w->after.reach[i];

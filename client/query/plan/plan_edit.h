@@ -63,7 +63,9 @@ struct plan_edit {
     bool *corrects;
     /* The statements of the previous plan that must write the results of their waiting rows. */
     struct statement_set finishing;
-    bool rebuilds; /* some state is rebuilt, or some target is corrected */
+    struct statement_set spared; /* the kept ones, and all that precede them */
+    bool ends_lookup;            /* one of `finishing` looks rows up in latest() */
+    bool rebuilds;               /* some state is rebuilt, or some target is corrected */
     /* The state moves only within each partition, so they can be converted one at a time. */
     bool is_local;
     bool continues_joins; /* the new plan has a join that is rebuilt */
@@ -84,6 +86,8 @@ struct plan_edit_options {
  * options, and is never NULL: state whose meaning cannot be determined is not kept. */
 struct plan_edit *plan_edit_compare(struct duckdb *d, const struct plan_edit_options *o);
 void plan_edit_free(struct plan_edit *e);
+/* Returns the index of the plan's target with the same destination, or n_targets. */
+size_t plan_find_target(const struct plan *p, const struct plan_target *t);
 /* Returns true if a kept statement runs in one partition, which its new number may change. */
 bool plan_edit_moves_partition(const struct plan_statement *s, size_t previous, size_t number);
 

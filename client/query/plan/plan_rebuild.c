@@ -267,6 +267,12 @@ static void choose_finishing(struct edit_work *w)
         if (s->window != PLAN_EACH && !out->is_kept && (!is_continued || is_passing)) {
             statement_set_add(&w->edit->finishing, i);
             out->ends_early = out->operation != NULL && edit_statement_waits(s);
+            w->edit->ends_lookup |=
+                (s->spec != NULL && s->spec->lookup) ||
+                (w->before.plan->version >= 2 && statement_reads_latest(w->before.plan, s));
+        }
+        if (out->is_kept || precedes_kept_statement(w, i)) {
+            statement_set_add(&w->edit->spared, i);
         }
     }
 }

@@ -8,25 +8,9 @@
 #include <stdlib.h>
 
 #include "client/query/engine/block.h"
+#include "proto/message.h"
 
 enum { FETCH_TIMEOUT_MS = 5000, FAST_POLLS = 100, SLOW_POLL_MS = 1000 };
-
-static bool messages_are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    if (a == NULL || b == NULL) {
-        return a == b;
-    }
-    size_t len = protobuf_c_message_get_packed_size(a);
-    if (len != protobuf_c_message_get_packed_size(b)) {
-        return false;
-    }
-    uint8_t *packed = xmalloc(2 * len + 1);
-    protobuf_c_message_pack(a, packed);
-    protobuf_c_message_pack(b, packed + len);
-    bool equal = memcmp(packed, packed + len, len) == 0;
-    free(packed);
-    return equal;
-}
 
 /* Returns true if both settings give each record the same outputs, with the same numbers. */
 static bool have_same_outputs(const Sluice__Query *a, const Sluice__Query *b)
@@ -35,7 +19,7 @@ static bool have_same_outputs(const Sluice__Query *a, const Sluice__Query *b)
     copy.memory_mib = b->memory_mib;
     copy.dead_letter = b->dead_letter;
     copy.aws = b->aws;
-    return messages_are_equal(&copy.base, &b->base);
+    return message_equals(&copy.base, &b->base);
 }
 
 bool query_update_changes_table(const struct query_update *u, size_t number)
@@ -45,7 +29,7 @@ bool query_update_changes_table(const struct query_update *u, size_t number)
     }
     Sluice__QueryTable next = *u->next->query->tables[number];
     next.refresh_ms = u->previous->tables[number]->refresh_ms;
-    return !messages_are_equal(&next.base, &u->previous->tables[number]->base);
+    return !message_equals(&next.base, &u->previous->tables[number]->base);
 }
 
 /* Reads the end of a partition from its leader. Sets *unread if it has a record from `from` on. */
@@ -145,8 +129,8 @@ static enum job_item_result choose_settings(const struct query_run *q, struct st
         return JOB_ITEM_FAILED;
     }
     uint64_t run = s->revision.run;
-    if (!messages_are_equal((const ProtobufCMessage *)stored->start,
-                            (const ProtobufCMessage *)q->query->start) &&
+    if (!message_equals((const ProtobufCMessage *)stored->start,
+                        (const ProtobufCMessage *)q->query->start) &&
         !fetch_run(q->job, &run, err)) {
         return JOB_ITEM_FAILED;
     }

@@ -1,0 +1,303 @@
+/* edit_carry.c: moves the state of kept statements, with their watermarks, to the new plan. */
+#include "client/query/db/cell_numbers.h"
+#include "client/query/engine/edit_impl.h"
+#include "proto/message.h"
+
+/* ---- rows ---- */
+
+struct statement_carry {
+    const struct engine_edit *edit;
+    const struct edit_statement *plan;
+    const struct engine_statement *from, *to;
+    struct operator_state *state; /* gets the rows that wait in the previous operator */
+    struct out_buffer waiting;    /* those rows: a struct operator_row, its key and its cells */
+};
+
+/* A row's order names the input of its record, whose number may have changed. */
+static row_order convert_order(const struct engine_edit *x, row_order order)
+{
+    uint32_t input = record_ref_from_order(order).input;
+    if (input >= x->previous->query->n_inputs) {
+        return order;
+    }
+    return order ^ (row_order)(input ^ x->origins[input]) << ROW_ORDER_INPUT_SHIFT;
+}
+
+/* Appends the new feed's columns, from the cells of the previous one at p. */
+static void convert_cells(const struct statement_carry *c, size_t feed, const uint8_t *p,
+                          struct out_buffer *out)
+{
+    const struct engine_feed *from = &c->from->feeds[feed], *to = &c->to->feeds[feed];
+    const uint8_t **cells = xcalloc(from->plan->columns.n + 1, sizeof *cells);
+    cells[0] = p;
+    for (size_t i = 0; i < from->plan->columns.n; i++) {
+        cells[i + 1] = cell_skip(&from->types[i], cells[i]);
+    }
+    for (size_t i = 0; i < to->plan->columns.n; i++) {
+        size_t k = c->plan->columns[feed][i];
+        if (k == EDIT_NONE) {
+            out_u8(out, 0);
+        } else if (from->types[k].id != to->types[i].id) {
+            cell_put_as_double(&from->types[k], cells[k], out);
+        } else {
+            out_append(out, cells[k], (size_t)(cells[k + 1] - cells[k]));
+        }
+    }
+    free((void *)cells);
+}
+
+static void convert_rows(void *user, size_t feed, const struct out_buffer *rows,
+                         struct out_buffer *out)
+{
+    const struct statement_carry *c = user;
+    struct cursor cursor = {.p = rows->data, .left = rows->len};
+    for (struct block_row row; block_take_row(&cursor, &row);) {
+        size_t at = block_row_begin(out, row.time, row.n, row.key, row.key_len);
+        convert_cells(c, feed, row.cells, out);
+        if (c->to->feeds[feed].has_order) {
+            row_order order = convert_order(c->edit, window_row_order(row.cells + row.cells_len));
+            out_u8(out, 1);
+            out_append(out, &order, sizeof order);
+        }
+        block_row_end(out, at);
+    }
+}
+
+/* ---- operators ---- */
+
+static bool store_waiting_row(void *user, const struct operator_row *row)
+{
+    struct statement_carry *c = user;
+    out_append(&c->waiting, row, sizeof *row);
+    out_append(&c->waiting, row->key, row->key_len);
+    out_append(&c->waiting, row->cells, row->cells_len);
+    return true;
+}
+
+/* Adds the waiting rows to both operators. Another statement may need the previous one too. */
+static void restore_waiting_rows(struct statement_carry *c, struct operator_state *previous)
+{
+    struct out_buffer cells = {0};
+    out_reserve(&cells, 1);
+    for (size_t at = 0; at < c->waiting.len;) {
+        struct operator_row row;
+        memcpy(&row, c->waiting.data + at, sizeof row);
+        row.key = c->waiting.data + at + sizeof row;
+        row.cells = row.key + row.key_len;
+        at += sizeof row + row.key_len + row.cells_len;
+        operator_add(previous, &row);
+        cells.len = 0;
+        convert_cells(c, row.input, row.key, &cells);
+        row.order = convert_order(c->edit, row.order);
+        row.cells = cells.data + row.key_len;
+        row.cells_len = (uint32_t)cells.len - row.key_len;
+        operator_add(c->state, &row);
+    }
+    out_free(&cells);
+}
+
+static bool carry_statement(const struct engine_edit *x, struct engine_task *from,
+                            struct engine_task *to, unsigned s)
+{
+    const struct edit_statement *plan = &x->plan->statements[s];
+    struct statement_carry c = {.edit = x,
+                                .plan = plan,
+                                .from = &x->previous->statements[plan->previous],
+                                .to = &x->next->statements[s],
+                                .state = to->states[s].operator_state};
+    const struct operator_conversion layout = {
+        .to = c.state, .calls = plan->calls, .columns = plan->columns[0]};
+    const struct state_conversion conversion = {.convert_rows = convert_rows,
+                                                .user = &c,
+                                                .operator_layout =
+                                                    c.state != NULL ? &layout : NULL};
+    struct operator_state *previous = from->states[plan->previous].operator_state;
+    if (previous != NULL) {
+        operator_take_buffered(previous, store_waiting_row, &c);
+    }
+    bool ok = state_copy_statement(from, (unsigned)plan->previous, to, s, &conversion);
+    restore_waiting_rows(&c, previous);
+    out_free(&c.waiting);
+    return ok;
+}
+
+/* ---- watermarks ---- */
+
+/* `origins` converts the origins of `from`, or is NULL if they are the same. */
+static uint32_t convert_origin(const uint32_t *origins, uint32_t origin)
+{
+    return origins != NULL && origin != BLOCK_PARTITIONS ? origins[origin] : origin;
+}
+
+static void copy_history(struct progress_history *to, const struct progress_history *from)
+{
+    struct out_buffer saved = {0};
+    progress_save(from, &saved);
+    progress_deinit(to);
+    progress_init(to);
+    progress_load(to, &(struct cursor){.p = saved.data, .left = saved.len});
+    out_free(&saved);
+}
+
+struct feed_copy {
+    const struct watermarks *from;
+    struct watermarks *to;
+    size_t from_feed, to_feed;
+    const uint32_t *origins;
+};
+
+static void copy_feed_watermark(const struct feed_copy *c)
+{
+    const struct watermark_rule *from_rule = &c->from->rules[c->from_feed];
+    const struct watermark_rule *to_rule = &c->to->rules[c->to_feed];
+    const struct watermark_feed *from = &c->from->feeds[c->from_feed];
+    struct watermark_feed *to = &c->to->feeds[c->to_feed];
+    for (size_t i = 0; i < c->from->n; i++) {
+        struct block_source id = c->from->sources[i].id;
+        id.origin = convert_origin(c->origins, id.origin);
+        if (id.origin != ROW_ORDER_COMPUTED) {
+            watermarks_source(c->to, &id)->positions[c->to_feed] =
+                c->from->sources[i].positions[c->from_feed];
+        }
+    }
+    to->watermark = from->watermark;
+    if (from_rule->is_gated && to_rule->is_gated) {
+        copy_history(&to->gate, &from->gate);
+    }
+    for (size_t i = 0; i < from_rule->n_origins; i++) {
+        for (size_t k = 0; k < to_rule->n_origins; k++) {
+            if (convert_origin(c->origins, from_rule->origins[i]) == to_rule->origins[k]) {
+                copy_history(&to->histories[k], &from->histories[i]);
+            }
+        }
+    }
+}
+
+static void copy_watermarks(const struct engine_task *from, size_t previous, struct engine_task *to,
+                            size_t s, const uint32_t *origins)
+{
+    const struct engine_statement *a = &from->engine->statements[previous];
+    const struct engine_statement *b = &to->engine->statements[s];
+    size_t n =
+        a->plan->n_probes == b->plan->n_probes ? plan_count_feeds(b->plan) : b->plan->n_feeds;
+    for (size_t f = 0; f < n; f++) {
+        copy_feed_watermark(&(struct feed_copy){.from = &from->watermarks,
+                                                .to = &to->watermarks,
+                                                .from_feed = a->feeds[f].number,
+                                                .to_feed = b->feeds[f].number,
+                                                .origins = origins});
+    }
+}
+
+/* ---- reference tables ---- */
+
+static bool is_same_table(const Sluice__QueryTable *a, const Sluice__QueryTable *b)
+{
+    Sluice__QueryTable copy = *a;
+    copy.refresh_ms = b->refresh_ms;
+    return message_equals(&copy.base, &b->base);
+}
+
+/* A table that is not copied is loaded again, and rows wait for it. */
+static void carry_table(const struct engine_task *from, struct engine_task *to, size_t r)
+{
+    const struct plan *before = from->engine->plan, *after = to->engine->plan;
+    struct engine_table *table = &to->tables[r];
+    for (size_t i = 0; i < before->n_relations && !table->loaded; i++) {
+        if (before->relations[i].kind == PLAN_TABLE && from->tables[i].loaded &&
+            is_same_table(before->query->tables[before->relations[i].of],
+                          after->query->tables[after->relations[r].of])) {
+            table->loaded = true;
+            table->load = from->tables[i].load;
+            out_append(&table->rows, from->tables[i].rows.data, from->tables[i].rows.len);
+            task_count_bytes(to, (int64_t)table->rows.len);
+        }
+    }
+}
+
+/* ---- partitions ---- */
+
+/* Returns the previous partition whose state of statement s belongs to this one now. */
+static uint32_t find_previous_partition(const struct engine_edit *x, unsigned s, uint32_t partition)
+{
+    size_t previous = x->plan->statements[s].previous;
+    uint32_t was = feeds_get_single_partition(x->previous, (unsigned)previous);
+    uint32_t is = feeds_get_single_partition(x->next, s);
+    if (!plan_edit_moves_partition(&x->next->plan->statements[s], previous, s)) {
+        return partition;
+    }
+    return partition == is ? was : partition == was ? is : partition;
+}
+
+/* The set names records by their inputs, which also select the partition that has it. */
+static void carry_reported(const struct engine_edit *x, struct edit_partition *p)
+{
+    record_set_deinit(&p->kept->reported);
+    p->kept->reported = p->previous->reported;
+    p->previous->reported = (struct record_set){0};
+    for (uint32_t i = 0; i < x->previous->query->n_inputs; i++) {
+        if (x->origins[i] != i) {
+            record_set_remove_input(&p->kept->reported, i);
+        }
+    }
+}
+
+bool edit_carry_state(struct engine_edit *x, uint32_t partition, char err[ERR_MAX])
+{
+    struct edit_partition *p = &x->partitions[partition];
+    p->kept = engine_task_open(x->next, &p->next->o);
+    for (unsigned s = 0; s < x->plan->n_statements; s++) {
+        if (x->plan->statements[s].outcome != EDIT_KEPT) {
+            continue;
+        }
+        const struct plan_statement *plan = &x->next->plan->statements[s];
+        struct engine_task *from =
+            x->previous->partitions == x->next->partitions
+                ? x->partitions[find_previous_partition(x, s, partition)].previous
+                : NULL;
+        if (from == NULL || !carry_statement(x, from, p->kept, s)) {
+            return err_fail(err, "line %u: cannot convert the state of partition %u", plan->line,
+                            partition);
+        }
+        copy_watermarks(from, x->plan->statements[s].previous, p->kept, s, x->origins);
+        if (plan->spec == NULL || plan->spec->ordered) { /* it must output what it had, no more */
+            p->next->states[s].watermark_max = p->kept->states[s].done;
+        }
+    }
+    if (p->previous == NULL || x->restarts) {
+        return true;
+    }
+    for (size_t r = 0; r < x->next->plan->n_relations; r++) {
+        if (x->next->plan->relations[r].kind == PLAN_TABLE) {
+            carry_table(p->previous, p->next, r);
+        }
+    }
+    carry_reported(x, p);
+    return true;
+}
+
+void edit_install_state(struct engine_edit *x, uint32_t partition)
+{
+    struct edit_partition *p = &x->partitions[partition];
+    for (unsigned s = 0; s < x->plan->n_statements; s++) {
+        if (x->plan->statements[s].outcome != EDIT_KEPT) {
+            continue;
+        }
+        struct statement_state recomputed = p->next->states[s], *w = &p->next->states[s];
+        *w = p->kept->states[s];
+        p->kept->states[s] = recomputed;
+        w->done = recomputed.watermark_max == INT64_MAX && recomputed.done > w->done
+                      ? recomputed.done
+                      : w->done;
+        copy_watermarks(p->kept, s, p->next, s, NULL);
+    }
+    struct record_set reported = p->next->reported;
+    p->next->reported = p->kept->reported;
+    p->kept->reported = reported;
+    for (size_t f = 0; f < x->next->n_feeds; f++) {
+        p->next->sent_clocks[f] = BLOCK_NEVER; /* the receivers may have older clocks now */
+    }
+    watermarks_advance(&p->next->watermarks);
+    engine_task_close(p->kept);
+    p->kept = NULL;
+}

@@ -1,0 +1,57 @@
+/* edit_impl.h: declarations that the files of engine_edit.h share.
+ *
+ *   engine_edit.c   the steps of an edit; passes blocks between partitions
+ *   edit_carry.c    moves kept state to the new plan
+ *   edit_listing.c  passes the results of kept operators to the rebuilt steps
+ *
+ * A partition has three tasks. `previous` has the stored state. `kept` is a task of the new plan
+ * that only holds the converted state. `next` runs the rebuild, in which a kept statement is
+ * computed again if later steps need its history. At the end, `next` gets the kept state. */
+#ifndef SLUICE_QUERY_EDIT_IMPL_H
+#define SLUICE_QUERY_EDIT_IMPL_H
+
+#include "client/query/engine/edit_results.h"
+#include "client/query/engine/engine_edit.h"
+#include "client/query/engine/engine_impl.h"
+
+struct edit_partition {
+    struct engine_task *previous, *kept, *next;
+};
+
+struct engine_edit {
+    struct engine *previous, *next;
+    struct plan_edit *plan;
+    bool restarts;
+    struct edit_partition *partitions; /* next->partitions of them */
+    uint32_t *origins; /* for each previous input: the new one, or ROW_ORDER_COMPUTED */
+    int *targets;      /* for each previous target: the new one, or -1 */
+    const uint64_t *horizons_ms;
+    struct edit_results results;
+    struct engine_counts counts;
+
+    struct engine_task *running;
+    bool routes;              /* blocks reach their partitions */
+    struct out_buffer blocks; /* in flight: u32 partition | u32 length | block */
+    unsigned statement;       /* that an action is for */
+};
+
+/* ---- edit_carry.c ---- */
+
+/* Opens the partition's `kept` task, and copies unchanged tables to `next`. */
+bool edit_carry_state(struct engine_edit *x, uint32_t partition, char err[ERR_MAX]);
+/* Moves the kept state to `next`, and closes `kept`. */
+void edit_install_state(struct engine_edit *x, uint32_t partition);
+
+/* ---- edit_listing.c: actions (engine_task.act) for x->statement. `user` is the edit. ---- */
+
+/* Emits the results that the task's own state has. */
+bool edit_list_own(struct engine_task *t, void *user);
+/* Emits the results of the kept state. */
+bool edit_list_kept(struct engine_task *t, void *user);
+/* Gives a latest() that is computed again the kept versions whose records have expired. */
+bool edit_seed_expired(struct engine_task *t, void *user);
+/* These two turn the recomputed results into those of the kept state. */
+bool edit_retract_surplus(struct engine_task *t, void *user);
+bool edit_insert_missing(struct engine_task *t, void *user);
+
+#endif

@@ -1,0 +1,54 @@
+/* engine_edit.h: computes the state of an edited query from the state of its previous version and
+ * from the records of its streams, as plan_edit.h has decided. All partitions run in this process,
+ * and pass their blocks to each other directly. The results are new states, and corrections for
+ * the updating targets. The caller:
+ *
+ * 1. opens the partitions of both versions, restores the previous ones, and passes tables to the
+ *    new ones;
+ * 2. calls engine_edit_begin(), after which the previous partitions can be closed;
+ * 3. runs each source shard up to the query's position;
+ * 4. calls engine_edit_end(), and saves the new partitions and the corrections.
+ *
+ * If plan_edit.is_local is set, it may take steps 1, 2 and 4 for one partition at a time. After a
+ * failure, the edit must be closed. */
+#ifndef SLUICE_QUERY_ENGINE_EDIT_H
+#define SLUICE_QUERY_ENGINE_EDIT_H
+
+#include "client/query/engine/engine.h"
+#include "client/query/plan/plan_edit.h"
+
+struct engine_edit;
+
+struct engine_edit_options {
+    struct engine_options previous;
+    struct statement_set finished; /* this and `restarts`: see struct plan_edit_options */
+    bool restarts;
+};
+/* `next` must have no tasks, and can afterwards only be used for the edit. Returns NULL and fills
+ * `err` if the previous version cannot be planned. */
+struct engine_edit *engine_edit_open(struct engine *next, const struct engine_edit_options *o,
+                                     char err[ERR_MAX]);
+/* All tasks must be closed. */
+void engine_edit_close(struct engine_edit *x);
+const struct plan_edit *engine_edit_get_plan(const struct engine_edit *x);
+struct engine *engine_edit_get_previous(const struct engine_edit *x);
+/* Returns a bit for each of Query.tables that the caller must pass to the new partitions. */
+uint64_t engine_edit_get_tables(const struct engine_edit *x);
+
+/* Makes a partition of either version part of the edit. Returns false if its number is invalid. */
+bool engine_edit_add_task(struct engine_edit *x, struct engine_task *t);
+/* Call this before closing any task. */
+void engine_edit_remove_task(struct engine_edit *x, const struct engine_task *t);
+
+/* Replaces engine_run(). A previous partition gets the blocks after its saved state, if any. */
+bool engine_edit_run(struct engine_edit *x, struct engine_task *t, const struct engine_input *in,
+                     char err[ERR_MAX]);
+/* `horizons_ms` has a time for each of Query.inputs, before which records may have expired. */
+bool engine_edit_begin(struct engine_edit *x, const uint64_t *horizons_ms, char err[ERR_MAX]);
+/* Sets `counts` to the late and failed records of the rebuild. They are not reported otherwise. */
+bool engine_edit_end(struct engine_edit *x, struct engine_counts *counts, char err[ERR_MAX]);
+/* Passes the corrections on, as records for the hidden stream. */
+void engine_edit_save_results(struct engine_edit *x,
+                              void (*block)(void *user, const void *data, size_t len), void *user);
+
+#endif
