@@ -75,7 +75,9 @@ level() {
     "$new/sluice" -o json cluster status |
         jq -r '"\(.feature_level) \(.feature_level_held) \(.withheld | length)"'
 }
-is_unchanged() { look "$work/after" && same_as "$work/before" "$work/after"; }
+is_caught_up() { look "$1" && ! grep -qE '"(bytes|entries)_behind":[1-9]' "$1"; }
+look_when_caught_up() { until_ok 120 is_caught_up "$1"; } # a restarted node's replicas lag at first
+is_unchanged() { look_when_caught_up "$work/after" && same_as "$work/before" "$work/after"; }
 has_flow() { "$sluice" get flow | cmp - "$work/flow"; }
 list_files() { find "$dir"/node-*/data -maxdepth 1 ! -name '*.new' -printf '%P\n' | sort -u; }
 read_logs() { released=$first_release missing "$dir"/node-*/data >/dev/null; }
@@ -127,7 +129,7 @@ check "no log has an entry above level 14" exits 1 grep -E 'LEVEL_15|controller 
     "$work/kinds"
 check "the data directories have no new kind of file" diff "$work/files" <(list_files)
 sluice=$old/sluice
-look "$work/before"
+must "all replicas catch up" look_when_caught_up "$work/before"
 
 # ---- back ----------------------------------------------------------------------------------------
 for node in 1 2 3; do
@@ -159,7 +161,7 @@ check "the release restores the new version's backup file" restore_with_release 
 check "and its continuous backup" restore_with_release continuous "file://$work/store/copy"
 
 # ---- forward for good ----------------------------------------------------------------------------
-look "$work/before"
+must "all replicas catch up" look_when_caught_up "$work/before"
 switch "$old_cluster" "$cluster"
 sluice=$new/sluice
 check "the hold has survived the rollback" until_prints 5 '14 true 1' level
