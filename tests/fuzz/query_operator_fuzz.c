@@ -13,6 +13,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t seed = data[0];
     if (seed <= OPERATOR_REPLAY) {
         init_golden_operator(&t, (enum operator_kind)seed);
+    } else if (seed >= TIMED_LEARNED) {
+        init_timed_operator(&t, (enum timed_operator)seed);
     } else {
         draw_operator(&seed, (enum operator_kind)(data[0] % (OPERATOR_REPLAY + 1)), &t);
     }

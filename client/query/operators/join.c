@@ -5,12 +5,15 @@
  * They run in order, so with a condition they can wait until many pairs are evaluated together.
  *
  * A *lone* result is a row whose other side is NULL: an unmatched row of an outer or anti join, or
- * a matched row of a semi join. The rows of an input that has lone results count their matches. */
+ * a matched row of a semi join. The rows of an input that has lone results count their matches.
+ * With a declared interval, a lone result is output only when its row is dropped. */
+#include "client/query/operators/join_interval.h"
 #include "client/query/operators/join_side.h"
 #include "client/query/operators/operator_impl.h"
 
 enum { SCRATCH_STEPS, SCRATCH_PAIRS, SCRATCH_PAIR_ENDS, SCRATCH_ROWS };
 enum { STEPS_MAX = 16384, STEP_BYTES_MAX = 4 << 20 };
+#define COUNT_LONE_EMITTED (UINT64_C(1) << 63) /* in the count of a row with a deferred result */
 
 struct join_operator {
     struct join_side sides[2];
@@ -20,6 +23,8 @@ struct join_operator {
     /* All rows of a key match, and only the existence of a match matters. Counts are 0 or 1. */
     bool existence_only;
     uint64_t n_matches; /* of the row whose steps are running */
+    bool has_interval, defers_lone;
+    struct join_interval interval;
 };
 
 struct join_step {
@@ -41,10 +46,14 @@ static size_t open_join(struct operator_state *s)
     j->has_lone[0] = spec->join != OPERATOR_JOIN_INNER && spec->join != OPERATOR_JOIN_RIGHT;
     j->has_lone[1] = spec->join == OPERATOR_JOIN_RIGHT || spec->join == OPERATOR_JOIN_FULL;
     j->has_pairs = spec->join != OPERATOR_JOIN_SEMI && spec->join != OPERATOR_JOIN_ANTI;
-    j->existence_only = !j->has_pairs && !spec->has_condition && !expires;
+    j->has_interval = spec->interval.mode != OPERATOR_INTERVAL_NONE;
+    j->defers_lone = spec->interval.mode == OPERATOR_INTERVAL_DECLARED;
+    j->existence_only = !j->has_pairs && !spec->has_condition && !expires && !j->has_interval;
+    join_interval_init(&j->interval, &spec->interval, &s->pool);
     bool only_adds =
         spec->join == OPERATOR_JOIN_INNER || (spec->join == OPERATOR_JOIN_SEMI && spec->ordered);
-    j->append_only = spec->lookup || (only_adds && !spec->updating[0] && !spec->updating[1]);
+    j->append_only =
+        spec->lookup || j->defers_lone || (only_adds && !spec->updating[0] && !spec->updating[1]);
     size_t time_size = expires ? sizeof(int64_t) : 0;
     for (unsigned i = 0; i < 2; i++) {
         struct join_side *side = &j->sides[i];
@@ -53,6 +62,7 @@ static size_t open_join(struct operator_state *s)
                                    .n_columns = s->types.n_columns[i],
                                    .updating = spec->updating[i],
                                    .counted = j->has_lone[i],
+                                   .by_event_time = j->has_interval,
                                    .stable = j->has_lone[i] && spec->has_condition,
                                    .lifetime_us = lifetime_us};
         /* With ordered input, the current row is always the later one of a pair. */
@@ -106,7 +116,7 @@ static void run_matched_step(struct operator_state *s, const struct join_step *s
     j->n_matches++;
     if (step->count != NULL && !step->retract) {
         put_u64(step->count, count + 1);
-        if (count == 0) {
+        if (count == 0 && !j->defers_lone) {
             emit_lone(s, step, pair, !step->input, !is_semi);
         }
     }
@@ -130,7 +140,8 @@ static void run_last_step(struct operator_state *s, const struct join_step *step
     } else if (step->count != NULL) {
         put_u64(step->count, count);
     }
-    if ((count > 0) == (s->spec->join == OPERATOR_JOIN_SEMI)) {
+    bool is_deferred = j->defers_lone && step->count != NULL;
+    if (!is_deferred && (count > 0) == (s->spec->join == OPERATOR_JOIN_SEMI)) {
         emit_lone(s, step, s->scratch[SCRATCH_ROWS].data + step->at, step->input, step->retract);
     }
     j->n_matches = 0;
@@ -208,15 +219,31 @@ static uint8_t *get_count(const struct join_side *side, struct stored_row row)
     return side->counted && row.header != NULL ? row.header + side->stamp_size : NULL;
 }
 
+/* Returns the end of the positions in the other side's entry that can match the row. */
+static size_t find_candidates(const struct join_operator *j, struct keyed_entry *e,
+                              const struct operator_row *row, size_t *first)
+{
+    const struct join_side *side = &j->sides[!row->input];
+    if (!j->has_interval) {
+        *first = 0;
+        return join_side_count(side, e);
+    }
+    int64_t time = join_interval_get_time(row->cells);
+    int64_t from = join_interval_get_first_partner(&j->interval, row->input, time);
+    int64_t last = join_interval_get_last_partner(&j->interval, row->input, time);
+    *first = join_side_find_time(side, e, from);
+    return join_side_find_time(side, e, last + 1);
+}
+
 static void add_pair_steps(struct operator_state *s, const struct operator_row *row,
                            const struct key_probe *key)
 {
     struct join_operator *j = s->own;
     struct join_side *side = &j->sides[!row->input];
     struct keyed_entry *e = join_side_expire(side, key_table_find(side->table, key), row->time);
-    size_t n = join_side_count(side, e);
+    size_t first, n = find_candidates(j, e, row, &first);
     n = j->existence_only && row->input == 0 ? min_u64(n, 1) : n;
-    for (size_t i = 0; i < n && !s->failed; i++) {
+    for (size_t i = first; i < n && !s->failed; i++) {
         struct stored_row other = join_side_get(side, e, i);
         struct join_step step = {.count = get_count(side, other)};
         stamp_put(step.stamp, row->time, row->order);
@@ -239,15 +266,17 @@ static void add_last_step(struct operator_state *s, const struct operator_row *r
     }
 }
 
-static bool has_null_key(const struct operator_state *s, const uint8_t *key)
+/* Returns true if the row matches nothing, because its key or its event time has a NULL. */
+static bool has_null(const struct operator_state *s, const struct operator_row *row)
 {
+    const uint8_t *key = row->key;
     for (size_t i = 0; i < s->types.n_key; i++) {
         if (*key == 0) {
             return true;
         }
         key = cell_skip(&s->types.key[i], key);
     }
-    return false;
+    return s->spec->interval.mode != OPERATOR_INTERVAL_NONE && row->cells[0] == 0;
 }
 
 /* Stores or removes a row, and adds its steps. */
@@ -270,6 +299,10 @@ static void apply_stored_row(struct operator_state *s, const struct operator_row
         stamp_put(stamp, row->time, row->order);
         stored = join_side_insert(side, &e, key, stamp, row->cells, row->cells_len);
     }
+    if (j->has_interval) {
+        time_queue_add(&j->interval.stored[row->input], join_interval_get_time(row->cells),
+                       row->key, row->key_len);
+    }
     bool is_redundant = j->existence_only && row->input == 1 && join_side_count(side, e) > 1;
     if (!s->spec->lookup && !is_redundant) {
         add_pair_steps(s, row, key);
@@ -290,7 +323,7 @@ static void free_retired_rows(struct operator_state *s)
 static void apply_join(struct operator_state *s, const struct operator_row *row)
 {
     struct key_probe key = key_probe_make(row->key, row->key_len);
-    if (has_null_key(s, row->key)) {
+    if (has_null(s, row)) {
         add_last_step(s, row, (struct stored_row){0});
     } else if (s->spec->lookup && row->input == 0) {
         add_pair_steps(s, row, &key);
@@ -300,9 +333,96 @@ static void apply_join(struct operator_state *s, const struct operator_row *row)
     }
 }
 
+/* ---- intervals ---- */
+
+void operator_set_event_time(struct operator_state *s, int64_t time)
+{
+    ((struct join_operator *)s->own)->interval.event_time = time;
+}
+
+bool operator_admit_row(struct operator_state *s, const struct operator_row *row)
+{
+    return s->spec->interval.mode != OPERATOR_INTERVAL_LEARNED || has_null(s, row) ||
+           join_interval_admit(&((struct join_operator *)s->own)->interval, row);
+}
+
+/* Outputs a row once if it is a lone result, with the time of its last possible partner. */
+static void emit_deferred_lone(struct operator_state *s, unsigned input,
+                               const struct key_probe *key, struct stored_row row)
+{
+    struct join_operator *j = s->own;
+    const struct join_side *side = &j->sides[input];
+    uint64_t count = get_u64(get_count(side, row));
+    if (count >= COUNT_LONE_EMITTED || (count > 0) != (s->spec->join == OPERATOR_JOIN_SEMI)) {
+        return;
+    }
+    put_u64(get_count(side, row), COUNT_LONE_EMITTED);
+    const uint8_t *cells = row.header + side->header_size;
+    int64_t time = join_interval_get_time(cells);
+    int64_t last = join_interval_get_last_partner(&j->interval, input, time);
+    struct join_step step = {.key_len = key->len};
+    step.lens[input] = row.len;
+    stamp_put(step.stamp, last > time ? last : time, stamp_get_order(row.header));
+    struct out_buffer *bytes = &s->scratch[SCRATCH_ROWS];
+    bytes->len = 0;
+    out_append(bytes, key->bytes, key->len);
+    out_append(bytes, cells, row.len);
+    emit_lone(s, &step, bytes->data, input, false);
+}
+
+static void drop_passed_rows(struct operator_state *s, unsigned input)
+{
+    struct join_operator *j = s->own;
+    struct join_side *side = &j->sides[input];
+    struct time_queue *stored = &j->interval.stored[input];
+    while (!s->failed && join_interval_expire_first(&j->interval, input, s->watermark)) {
+        struct key_probe key = time_queue_get_first_key(stored);
+        struct keyed_entry *e = key_table_find(side->table, &key);
+        if (j->defers_lone && j->has_lone[input]) {
+            emit_deferred_lone(s, input, &key, join_side_get(side, e, 0));
+        }
+        join_side_remove(side, e, 0);
+        time_queue_remove(stored, time_queue_get_first_time(stored), key.bytes, key.len);
+    }
+}
+
+struct lone_flush {
+    struct operator_state *state;
+    unsigned input;
+};
+
+static void flush_lone_rows(void *user, int64_t time, const struct key_probe *key)
+{
+    const struct lone_flush *f = user;
+    const struct join_side *side = &((struct join_operator *)f->state->own)->sides[f->input];
+    struct keyed_entry *e = key_table_find(side->table, key);
+    size_t end = join_side_find_time(side, e, time + 1);
+    for (size_t i = join_side_find_time(side, e, time); i < end; i++) {
+        emit_deferred_lone(f->state, f->input, key, join_side_get(side, e, i));
+    }
+}
+
+static void flush_join(struct operator_state *s)
+{
+    const struct join_operator *j = s->own;
+    run_waiting_steps(s);
+    for (unsigned input = 0; input < 2 && j->defers_lone; input++) {
+        if (j->has_lone[input]) {
+            time_queue_visit(&j->interval.stored[input], flush_lone_rows,
+                             &(struct lone_flush){s, input});
+        }
+    }
+}
+
 static void finish_join(struct operator_state *s)
 {
+    struct join_operator *j = s->own;
     run_waiting_steps(s);
+    if (j->has_interval) {
+        drop_passed_rows(s, 0);
+        drop_passed_rows(s, 1);
+        join_interval_end_batch(&j->interval);
+    }
     free_retired_rows(s);
 }
 
@@ -342,7 +462,8 @@ static void list_pairs(struct operator_state *s, const struct operator_row *row,
     const struct join_side *side = get_side(s, 1);
     struct key_probe key = key_probe_make(row->key, row->key_len);
     struct keyed_entry *e = key_table_find(side->table, &key);
-    for (size_t i = 0; i < join_side_count(side, e) && !s->failed; i++) {
+    size_t first, end = find_candidates(s->own, e, row, &first);
+    for (size_t i = first; i < end && !s->failed; i++) {
         struct stored_row other = join_side_get(side, e, i);
         struct join_step step = *left;
         if (side->stamp_size == STAMP_BYTES && stamp_compare(other.header, step.stamp) > 0) {
@@ -403,6 +524,7 @@ static void list_join(struct operator_state *s)
 
 static void release_join(struct operator_state *s, unsigned input, struct keyed_entry *e)
 {
+    join_interval_deinit(&((struct join_operator *)s->own)->interval); /* the state is closing */
     join_side_release(get_side(s, input), e);
 }
 
@@ -427,11 +549,36 @@ static void load_join(struct operator_state *s, unsigned input, struct keyed_ent
     join_side_load(get_side(s, input), e, c);
 }
 
+static void save_interval(const struct operator_state *s, struct saved_state *w)
+{
+    join_interval_save(&((struct join_operator *)s->own)->interval, w);
+}
+
+static void load_interval(struct operator_state *s, struct cursor *c)
+{
+    struct join_operator *j = s->own;
+    join_interval_load(&j->interval, c);
+    for (unsigned input = 0; input < 2 && j->has_interval && !c->bad; input++) {
+        const struct join_side *side = &j->sides[input];
+        struct slot_iterator it = {0};
+        for (struct keyed_entry *e; (e = key_table_next(side->table, &it)) != NULL;) {
+            for (size_t i = 0; i < join_side_count(side, e); i++) {
+                const uint8_t *cells = join_side_get(side, e, i).header + side->header_size;
+                time_queue_add(&j->interval.stored[input], join_interval_get_time(cells),
+                               key_table_get_key(side->table, e), e->key_len);
+            }
+        }
+    }
+}
+
 const struct operator_class operator_join = {.open = open_join,
                                              .apply = apply_join,
                                              .finish = finish_join,
+                                             .flush = flush_join,
                                              .list = list_join,
                                              .release = release_join,
                                              .sweep = sweep_join,
                                              .save = save_join,
-                                             .load = load_join};
+                                             .load = load_join,
+                                             .save_own = save_interval,
+                                             .load_own = load_interval};

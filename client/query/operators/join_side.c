@@ -2,6 +2,7 @@
  * of a `marked` entry is instead the root of a tree of rows. */
 #include "client/query/operators/join_side.h"
 
+#include "client/query/operators/join_interval.h"
 #include "client/query/operators/operator_impl.h"
 
 struct join_search {
@@ -47,6 +48,12 @@ static bool is_before_live_row(const struct row_node *node, const void *search)
     return c != 0 ? c < 0 : is_row_expired(s->side, node->data, s->now);
 }
 
+static bool is_before_time(const struct row_node *node, const void *search)
+{
+    const struct join_search *s = search;
+    return join_interval_get_time(node->data + s->side->header_size) < s->now;
+}
+
 size_t join_side_count(const struct join_side *side, struct keyed_entry *e)
 {
     return e != NULL && e->marked ? row_tree_get_size(get_root(side, e)) : e != NULL;
@@ -80,6 +87,18 @@ static struct keyed_entry *convert_to_tree(const struct join_side *side, struct 
     return e;
 }
 
+static size_t find_new_position(const struct join_side *side, const struct row_node *root,
+                                const uint8_t *cells, size_t len)
+{
+    struct join_search search = {side, cells, len, 0};
+    if (side->by_event_time) {
+        search.now = join_interval_get_time(cells) + 1;
+        return row_tree_search(root, is_before_time, &search);
+    }
+    return side->updating ? row_tree_search(root, is_before_new_row, &search)
+                          : row_tree_get_size(root);
+}
+
 /* Makes space for a row in an entry, and copies the cells. Returns the row's header. */
 static uint8_t *add_row(const struct join_side *side, struct keyed_entry **e, bool is_first,
                         const uint8_t *cells, size_t len)
@@ -92,9 +111,7 @@ static uint8_t *add_row(const struct join_side *side, struct keyed_entry **e, bo
         *e = (*e)->marked ? *e : convert_to_tree(side, *e, !is_first);
         struct row_node *root = get_root(side, *e);
         struct row_node *node = row_node_alloc(side->table->pool, side->header_size + len);
-        struct join_search search = {side, cells, len, 0};
-        size_t position = side->updating ? row_tree_search(root, is_before_new_row, &search)
-                                         : row_tree_get_size(root);
+        size_t position = find_new_position(side, root, cells, len);
         row_tree_insert(&root, position, node);
         set_root(side, *e, root);
         header = node->data;
@@ -135,6 +152,16 @@ size_t join_side_find(const struct join_side *side, struct keyed_entry *e, const
     bool found = !is_row_expired(side, row.header, now) &&
                  compare_cells(&search, row.header, side->header_size + row.len) == 0;
     return found ? position : SIZE_MAX;
+}
+
+size_t join_side_find_time(const struct join_side *side, struct keyed_entry *e, int64_t time)
+{
+    if (e != NULL && e->marked) {
+        const struct join_search search = {.side = side, .now = time};
+        return row_tree_search(get_root(side, e), is_before_time, &search);
+    }
+    return e != NULL &&
+           join_interval_get_time(join_side_get(side, e, 0).header + side->header_size) < time;
 }
 
 struct keyed_entry *join_side_remove(struct join_side *side, struct keyed_entry *e, size_t position)
@@ -196,6 +223,7 @@ void join_side_load(struct join_side *side, struct keyed_entry *e, struct cursor
         c->bad |= !is_row;
         const uint8_t *header = cursor_take(c, side->header_size);
         const uint8_t *cells = state_read_cells(c, side->columns, side->n_columns, &len);
+        c->bad = c->bad || (side->by_event_time && cells[0] == 0);
         if (!c->bad) {
             memcpy(add_row(side, &e, i == 0, cells, len), header, side->header_size);
         }

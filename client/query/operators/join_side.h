@@ -6,7 +6,7 @@
  *   u64 number of matches            if `counted`
  *
  * The rows of a key are in arrival order. For an updating input they are first sorted by their
- * cells, so that a retraction finds its row in O(log n). */
+ * cells, so that a retraction finds its row in O(log n), and in an interval join by event time. */
 #ifndef SLUICE_QUERY_JOIN_SIDE_H
 #define SLUICE_QUERY_JOIN_SIDE_H
 
@@ -18,7 +18,7 @@ struct join_side {
     struct key_table *table;
     const struct cell_type *columns;
     size_t n_columns;
-    bool updating, counted;
+    bool updating, counted, by_event_time;
     /* Rows never move, and a removed row stays valid until `retired` is freed. */
     bool stable;
     size_t stamp_size, header_size;
@@ -44,6 +44,8 @@ struct stored_row join_side_insert(struct join_side *side, struct keyed_entry **
 /* Returns the position of the oldest row with these cells that has not expired, or SIZE_MAX. */
 size_t join_side_find(const struct join_side *side, struct keyed_entry *e, const uint8_t *cells,
                       size_t len, int64_t now);
+/* If by_event_time: returns the position of the first row at or after an event time. */
+size_t join_side_find_time(const struct join_side *side, struct keyed_entry *e, int64_t time);
 /* Removes a row. Returns the entry, or NULL if it was removed with its last row. */
 struct keyed_entry *join_side_remove(struct join_side *side, struct keyed_entry *e,
                                      size_t position);

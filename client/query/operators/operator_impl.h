@@ -16,6 +16,8 @@ struct operator_class {
     void (*finish)(struct operator_state *s);
     /* Emits the current results with operator_emit_listed(). Needed if they can be retracted. */
     void (*list)(struct operator_state *s);
+    /* Emits the results that wait for the watermark, other than those of buffered rows. */
+    void (*flush)(struct operator_state *s);
     /* Frees what an entry points to. */
     void (*release)(struct operator_state *s, unsigned input, struct keyed_entry *e);
     /* Frees what no row at or after the watermark can see. Returns the number of rows examined. */

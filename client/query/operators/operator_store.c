@@ -34,6 +34,9 @@ static void save_state(const struct operator_state *s, struct saved_state w)
             }
         }
     }
+    if (s->kind->save_own != NULL) {
+        s->kind->save_own(s, &w);
+    }
 }
 
 void operator_save(const struct operator_state *s, struct out_buffer *out,
@@ -81,5 +84,8 @@ void operator_load(struct operator_state *s, struct cursor *c)
         for (uint64_t n = cursor_u64(c); n > 0 && !c->bad; n--) {
             load_entry(s, input, c);
         }
+    }
+    if (s->kind->load_own != NULL) {
+        s->kind->load_own(s, c);
     }
 }

@@ -87,25 +87,31 @@ static inline void put_columns(struct out_buffer *out, const struct test_row *ro
     }
 }
 
-static inline void add_test_row(struct operator_state *s, const struct test_operator *t,
+/* Returns false if the operator refuses the row as late. */
+static inline bool add_test_row(struct operator_state *s, const struct test_operator *t,
                                 const struct test_row *row)
 {
     struct out_buffer b = {0};
     put_key(&b, t, row->key);
     size_t key_len = b.len;
-    if (t->spec.kind == OPERATOR_LATEST) {
+    if (t->spec.kind == OPERATOR_LATEST || t->spec.kind == OPERATOR_VERSIONS) {
         put_fixed(&b, &row->is_delete, 1);
     }
     put_columns(&b, row);
-    operator_add(s, &(struct operator_row){.order = row->order,
-                                           .time = row->time,
-                                           .key = b.data,
-                                           .key_len = (uint32_t)key_len,
-                                           .cells = b.data + key_len,
-                                           .cells_len = (uint32_t)(b.len - key_len),
-                                           .input = row->input,
-                                           .retract = row->retract});
+    const struct operator_row added = {.order = row->order,
+                                       .time = row->time,
+                                       .key = b.data,
+                                       .key_len = (uint32_t)key_len,
+                                       .cells = b.data + key_len,
+                                       .cells_len = (uint32_t)(b.len - key_len),
+                                       .input = row->input,
+                                       .retract = row->retract};
+    bool admitted = operator_admit_row(s, &added);
+    if (admitted) {
+        operator_add(s, &added);
+    }
     out_free(&b);
+    return admitted;
 }
 
 static inline void draw_values(uint64_t *seed, const struct test_operator *t, struct test_row *row)
@@ -139,7 +145,7 @@ static inline struct operator_call draw_call(uint64_t *seed, const struct operat
 
 static inline void init_operator(struct test_operator *t, enum operator_kind kind)
 {
-    bool is_latest = kind == OPERATOR_LATEST;
+    bool is_latest = kind == OPERATOR_LATEST || kind == OPERATOR_VERSIONS;
     *t = (struct test_operator){.spec = {.kind = kind,
                                          .ordered = kind == OPERATOR_FIRST || kind == OPERATOR_OVER,
                                          .lifetime_us = OPERATOR_UNBOUNDED},
@@ -180,6 +186,25 @@ static inline void init_golden_operator(struct test_operator *t, enum operator_k
     }
     t->spec.join = OPERATOR_JOIN_LEFT;
     t->spec.limit = 2;
+}
+
+/* The operators by event time. The values select their golden files' specs in the fuzzer. */
+enum timed_operator { TIMED_LEARNED = 252, TIMED_DECLARED, TIMED_VERSIONS, TIMED_SETTLE };
+
+static inline void init_timed_operator(struct test_operator *t, enum timed_operator which)
+{
+    init_operator(t, which == TIMED_VERSIONS ? OPERATOR_VERSIONS
+                     : which == TIMED_SETTLE ? OPERATOR_SETTLE
+                                             : OPERATOR_JOIN);
+    t->spec.ordered = which == TIMED_VERSIONS;
+    t->spec.updating[0] = which == TIMED_SETTLE;
+    if (t->spec.kind == OPERATOR_JOIN) {
+        t->spec.join = OPERATOR_JOIN_LEFT;
+        t->spec.interval = (struct operator_interval){
+            .mode = which == TIMED_LEARNED ? OPERATOR_INTERVAL_LEARNED : OPERATOR_INTERVAL_DECLARED,
+            .lower_us = -2,
+            .upper_us = 10};
+    }
 }
 
 /* Makes a random, valid spec. */

@@ -1,0 +1,159 @@
+/* versions.c: OPERATOR_VERSIONS, which turns versions with event times into a table's changelog.
+ *
+ * A key has one version, whose columns are the entry's tail; the entry is `marked` if the version
+ * is deleted. A delete record has no event time of its own, so it may be sorted after a version
+ * that follows it in the stream, or before one that precedes it. Their orders decide instead. */
+#include "client/query/operators/operator_impl.h"
+
+/* A version's time is at most this far after the arrival of a delete that follows it. */
+#define DELETE_MEMORY_US INT64_C(86400000000)
+
+struct versioned_key {
+    uint8_t version[STAMP_BYTES]; /* the version's own time, and its order */
+    uint8_t removal[STAMP_BYTES]; /* the time and the greatest order of the key's deletes */
+};
+
+static size_t open_versions(struct operator_state *s)
+{
+    s->key_lifetime_us = OPERATOR_UNBOUNDED;
+    return sizeof(struct versioned_key);
+}
+
+static bool is_removal_forgotten(const struct versioned_key *k, int64_t now)
+{
+    return operator_is_expired(stamp_get_time(k->removal), now, DELETE_MEMORY_US);
+}
+
+/* Returns the entry of the row's key. A new one is deleted, and is older than all rows. */
+static struct keyed_entry *find_or_add_key(struct operator_state *s, const struct operator_row *row)
+{
+    struct key_probe key = key_probe_make(row->key, row->key_len);
+    struct keyed_entry *e = key_table_find(&s->tables[0], &key);
+    if (e != NULL && !(e->marked && is_removal_forgotten(operator_get_state(s, e), row->time))) {
+        return e;
+    }
+    e = e != NULL ? e : key_table_insert(&s->tables[0], &key, 0);
+    struct versioned_key *k = operator_get_state(s, e);
+    stamp_put(k->version, INT64_MIN, 0);
+    stamp_put(k->removal, INT64_MIN, 0);
+    e->marked = true;
+    return e;
+}
+
+static void emit_version(struct operator_state *s, struct keyed_entry *e,
+                         const struct operator_row *row, bool retract)
+{
+    operator_emit(s, &(struct operator_result){.order = row->order,
+                                               .time = row->time,
+                                               .cells = key_table_get_key(&s->tables[0], e),
+                                               .len = (size_t)e->key_len + e->tail_len,
+                                               .retract = retract});
+}
+
+static struct keyed_entry *store_version(struct operator_state *s, struct keyed_entry *e,
+                                         const uint8_t *cells, size_t len)
+{
+    e = key_table_resize(&s->tables[0], e, len);
+    memcpy(key_table_get_tail(&s->tables[0], e), cells, len);
+    e->marked = false;
+    return e;
+}
+
+static void mark_deleted(struct operator_state *s, struct keyed_entry *e)
+{
+    key_table_resize(&s->tables[0], e, 0)->marked = true;
+    s->needs_sweep = true;
+}
+
+static void apply_delete(struct operator_state *s, struct keyed_entry *e,
+                         const struct operator_row *row)
+{
+    struct versioned_key *k = operator_get_state(s, e);
+    row_order previous = stamp_get_order(k->removal);
+    stamp_put(k->removal, row->time, row->order > previous ? row->order : previous);
+    if (!e->marked && stamp_get_order(k->version) > row->order) {
+        return;
+    }
+    if (!e->marked) {
+        emit_version(s, e, row, true);
+    }
+    mark_deleted(s, e);
+}
+
+static void apply_versions(struct operator_state *s, const struct operator_row *row)
+{
+    const uint8_t *time = cell_skip(&s->types.columns[0][0], row->cells);
+    const uint8_t *cells = cell_skip(&s->types.columns[0][1], time);
+    struct keyed_entry *e = find_or_add_key(s, row);
+    if (row->cells[0] != 0 && row->cells[1] != 0) {
+        apply_delete(s, e, row);
+        return;
+    }
+    struct versioned_key *k = operator_get_state(s, e);
+    uint8_t stamp[STAMP_BYTES];
+    stamp_put(stamp, time[0] != 0 ? (int64_t)get_u64(time + 1) : row->time, row->order);
+    if (stamp_compare(stamp, k->version) < 0) {
+        return; /* a late version that a newer one has replaced */
+    }
+    memcpy(k->version, stamp, sizeof stamp);
+    if (!e->marked) {
+        emit_version(s, e, row, true);
+    }
+    if (row->order < stamp_get_order(k->removal) && !is_removal_forgotten(k, row->time)) {
+        mark_deleted(s, e);
+    } else {
+        size_t len = row->cells_len - (size_t)(cells - row->cells);
+        emit_version(s, store_version(s, e, cells, len), row, false);
+    }
+}
+
+/* The lowest order puts a version before all later changes of its key. */
+static void list_versions(struct operator_state *s)
+{
+    struct slot_iterator it = {0};
+    for (struct keyed_entry *e; (e = operator_next_live_key(s, &it)) != NULL;) {
+        const struct versioned_key *k = operator_get_state(s, e);
+        if (!e->marked) {
+            emit_version(s, e, &(struct operator_row){.time = stamp_get_time(k->version)}, false);
+        }
+    }
+}
+
+static size_t sweep_versions(struct operator_state *s, unsigned input, struct keyed_entry *e)
+{
+    if (e->marked && is_removal_forgotten(operator_get_state(s, e), s->watermark)) {
+        operator_drop_key(s, input, e);
+    }
+    return 0;
+}
+
+static void save_versions(const struct operator_state *s, unsigned input, struct keyed_entry *e,
+                          struct saved_state *w)
+{
+    out_append(w->out, operator_get_state(s, e), sizeof(struct versioned_key));
+    out_u8(w->out, e->marked);
+    state_write(w, key_table_get_tail(&s->tables[input], e), e->tail_len);
+}
+
+static void load_versions(struct operator_state *s, unsigned input, struct keyed_entry *e,
+                          struct cursor *c)
+{
+    cursor_bytes(c, operator_get_state(s, e), sizeof(struct versioned_key));
+    if (cursor_bool(c)) {
+        mark_deleted(s, e);
+        return;
+    }
+    size_t len;
+    const uint8_t *cells =
+        state_read_cells(c, s->types.columns[input] + 2, s->types.n_columns[input] - 2, &len);
+    if (cells != NULL) {
+        store_version(s, e, cells, len);
+    }
+}
+
+const struct operator_class operator_versions = {.open = open_versions,
+                                                 .apply = apply_versions,
+                                                 .list = list_versions,
+                                                 .sweep = sweep_versions,
+                                                 .save = save_versions,
+                                                 .load = load_versions};
