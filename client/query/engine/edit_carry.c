@@ -260,7 +260,9 @@ bool edit_carry_state(struct engine_edit *x, uint32_t partition, char err[ERR_MA
                             partition);
         }
         copy_watermarks(from, x->plan->statements[s].previous, p->kept, s, x->origins);
-        if (plan->spec == NULL || plan->spec->ordered) { /* it must output what it had, no more */
+        /* A statement that waits must output what it had, and no more. */
+        if (plan->spec == NULL || plan->spec->ordered ||
+            plan->spec->interval.mode == OPERATOR_INTERVAL_DECLARED) {
             p->next->states[s].watermark_max = p->kept->states[s].done;
         }
     }

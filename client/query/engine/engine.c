@@ -195,6 +195,7 @@ static bool open_feed(struct engine *e, unsigned statement, unsigned index, char
         .statement = statement,
         .index = index,
         .from_stream = from_stream,
+        .is_probe = index >= s->plan->n_feeds,
         .has_order = engine_is_version_2(e) && plan->merge == NULL,
         .has_records = engine_is_version_2(e) && plan->merge != NULL && plan->event_time,
         .is_held = s->holds_rows &&
@@ -259,9 +260,9 @@ static bool open_statement(struct engine *e, unsigned i, char err[ERR_MAX])
     s->plan = plan;
     s->pane_us = plan->window == PLAN_HOP ? gcd(plan->size_us, plan->slide_us) : plan->size_us;
     s->holds_rows = must_hold_rows(e, plan);
-    s->feeds = xcalloc(plan->n_feeds + 1, sizeof *s->feeds);
+    s->feeds = xcalloc(plan_count_feeds(plan) + 1, sizeof *s->feeds);
     bool ok = true;
-    for (unsigned k = 0; k < plan->n_feeds && ok; k++) {
+    for (unsigned k = 0; k < plan_count_feeds(plan) && ok; k++) {
         ok = open_feed(e, i, k, message);
     }
     if (plan->window == PLAN_OPERATOR) {
@@ -275,7 +276,7 @@ static bool open_statement(struct engine *e, unsigned i, char err[ERR_MAX])
 
 static void close_statement(struct engine_statement *s)
 {
-    for (size_t i = 0; s->plan != NULL && i < s->plan->n_feeds; i++) {
+    for (size_t i = 0; s->plan != NULL && i < plan_count_feeds(s->plan); i++) {
         struct engine_feed *f = &s->feeds[i];
         close_row_table(&f->rows);
         prepared_close(&f->merge);
@@ -310,7 +311,8 @@ static struct engine *engine_open_plan(struct duckdb *d, struct plan *p,
                          .results_max = o->memory_max / 2};
     e->relations = xcalloc(p->n_relations + 1, sizeof *e->relations);
     e->statements = xcalloc(p->n_statements + 1, sizeof *e->statements);
-    e->feeds = xcalloc(p->n_statements * PLAN_FEEDS_MAX + 1, sizeof(struct engine_feed *));
+    e->feeds = xcalloc(p->n_statements * (PLAN_FEEDS_MAX + PLAN_PROBES_MAX) + 1,
+                       sizeof(struct engine_feed *));
     for (size_t i = 0; i < HEAD_TYPES; i++) {
         cell_type_init(&e->heads[i], d, d->create_logical_type(head_ids[i]));
     }

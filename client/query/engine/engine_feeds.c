@@ -37,6 +37,9 @@ static uint32_t choose_partition(struct engine *e, const struct cells *c, uint64
     if (f->spread == PLAN_ALL || e->partitions == 1) {
         return 0;
     }
+    if (f->spread == PLAN_LOCAL) {
+        return e->run.task->o.shard;
+    }
     if (f->spread == PLAN_ONE || (is_operator && f->n_keys == 0)) {
         return feeds_get_single_partition(e, e->run.feed->statement);
     }
@@ -51,16 +54,31 @@ static uint32_t choose_partition(struct engine *e, const struct cells *c, uint64
     return block_partition_of((const char *)key->data, key->len, e->partitions);
 }
 
-/* Writes the scan's row up to the end of its own cells. */
-static struct open_row begin_row(struct engine *e, const struct cells *c, uint64_t row, int64_t n)
+/* Writes a feed's columns. `input` is needed only for PLAN_LOCAL. */
+static void put_columns(const struct plan_feed *f, const struct cells *c, uint64_t row,
+                        const struct input_row *input, struct out_buffer *out)
+{
+    size_t first = input != NULL && f->spread == PLAN_LOCAL && cells_null(c, row);
+    if (first > 0) {
+        out_u8(out, 1);
+        out_u32(out, input->key_len);
+        out_append(out, input->key, input->key_len);
+    }
+    cells_put_row(c + first, f->columns.n - first, row, out);
+}
+
+/* Writes the scan's row up to the end of its own cells. `input` is NULL if it has no single one. */
+static struct open_row begin_row(struct engine *e, const struct cells *c, uint64_t row,
+                                 const struct input_row *input)
 {
     struct pending_block *block = &e->run.blocks[choose_partition(e, c, row)];
     struct out_buffer *out = &block->feeds[e->run.feed->number];
     size_t key_len = 0;
     const char *key =
         e->run.statement->plan->window != PLAN_OPERATOR ? cells_text(&c[KEY], row, &key_len) : NULL;
+    int64_t n = input == NULL ? cells_bigint(&c[N], row) : input->retract ? -1 : 1;
     size_t begin = block_row_begin(out, cells_bigint(&c[TIME], row), n, key, (uint32_t)key_len);
-    cells_put_row(c + FEED_HEADS, e->run.feed->plan->columns.n, row, out);
+    put_columns(e->run.feed->plan, c + FEED_HEADS, row, input, out);
     return (struct open_row){.block = block, .out = out, .begin = begin};
 }
 
@@ -102,7 +120,7 @@ static void add_version_1_row(void *user, const struct cells *c, uint64_t row)
     if (!f->plan->event_time || e->run.clock == BLOCK_NEVER || time <= e->run.clock + DAY_US) {
         raise_to(&e->run.times[f->number].greatest, time);
     }
-    const struct open_row added = begin_row(e, c, row, cells_bigint(&c[N], row));
+    const struct open_row added = begin_row(e, c, row, NULL);
     end_row(e, &added);
 }
 
@@ -168,6 +186,17 @@ static void observe_filtered_rows(struct engine *e, const struct cells *c, uint6
     observe_time(e, c, row, arrival);
 }
 
+/* A delete record has its arrival as its time, which must not advance its stream's event time. */
+static bool is_deleted_version(const struct engine *e, const struct cells *c, uint64_t row)
+{
+    const struct operator_spec *spec = e->run.statement->plan->spec;
+    if (spec == NULL || spec->kind != OPERATOR_VERSIONS || e->run.feed->is_probe) {
+        return false;
+    }
+    const struct cells *deleted = &c[FEED_HEADS + e->run.feed->plan->n_keys];
+    return !cells_null(deleted, row) && deleted->data[row] != 0;
+}
+
 static void add_single_row(void *user, const struct cells *c, uint64_t row)
 {
     struct engine *e = user;
@@ -180,7 +209,8 @@ static void add_single_row(void *user, const struct cells *c, uint64_t row)
     if (!push_get_input(e, at, &input)) {
         return;
     }
-    bool usable = observe_time(e, c, row, input.time);
+    bool usable = is_deleted_version(e, c, row) ? is_in_calendar(cells_bigint(&c[TIME], row))
+                                                : observe_time(e, c, row, input.time);
     if (cells_null(&c[KEY], row)) {
         return;
     }
@@ -193,7 +223,7 @@ static void add_single_row(void *user, const struct cells *c, uint64_t row)
         const struct engine_record *r = &e->run.records[input.record];
         order |= (row_order)row_order_hash_key(r->key, r->key_len) << ROW_ORDER_KEY_SHIFT;
     }
-    const struct open_row added = begin_row(e, c, row, input.retract ? -1 : 1);
+    const struct open_row added = begin_row(e, c, row, &input);
     uint8_t *cell = out_room(added.out, BLOCK_ORDER_CELL);
     cell[0] = 1;
     memcpy(cell + 1, &order, sizeof order);
@@ -247,7 +277,7 @@ static void add_aggregated_row(void *user, const struct cells *c, uint64_t row)
             add_bad_time(e, (size_t)cells_bigint(inputs.values, i), c, row);
         }
     } else if (!filtered) {
-        const struct open_row added = begin_row(e, c, row, cells_bigint(&c[N], row));
+        const struct open_row added = begin_row(e, c, row, NULL);
         if (e->run.feed->has_records) {
             out_append(added.out, list->data, list->len);
             out_u32(added.out, (uint32_t)list->len);

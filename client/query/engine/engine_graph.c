@@ -121,9 +121,37 @@ static bool statement_needs_clock(const struct engine *e, const struct engine_st
     case PLAN_ARRIVED:
         return engine_is_version_2(e) ? later || s->holds_rows : s->plan->inner;
     case PLAN_OPERATOR:
-        return later || s->plan->spec->ordered;
+        return later || s->plan->spec->ordered || s->plan->spec->kind == OPERATOR_SETTLE ||
+               s->plan->spec->interval.mode == OPERATOR_INTERVAL_DECLARED;
     default:
         return true;
+    }
+}
+
+static bool reads_with_clock(const struct engine *e, const struct engine_statement *s,
+                             unsigned relation)
+{
+    bool found = false;
+    for (size_t i = 0; i < count_inputs(s->plan); i++) {
+        found |= get_input(s->plan, i) == relation && statement_needs_clock(e, s);
+    }
+    for (size_t i = s->plan->n_feeds; i < plan_count_feeds(s->plan); i++) {
+        found |= s->plan->feeds[i].relation == relation;
+    }
+    return found;
+}
+
+/* Copies a feed's bounds and limit to its rule, and marks the probes that they name. */
+static void link_probes(struct engine *e, const struct engine_feed *f)
+{
+    struct watermark_rule *r = &e->rules[f->number];
+    r->bounds = f->plan->bounds;
+    r->n_bounds = f->plan->n_bounds;
+    r->limit = f->plan->limit;
+    r->first_feed = f->number - f->index;
+    for (size_t i = 0; i <= r->n_bounds; i++) {
+        size_t probe = i < r->n_bounds ? r->bounds[i].probe : r->limit;
+        e->rules[r->first_feed + probe].is_gated |= probe != 0;
     }
 }
 
@@ -131,11 +159,8 @@ static void find_clocks(struct engine *e)
 {
     for (size_t k = e->plan->n_relations; k-- > 0;) {
         for (size_t i = 0; i < e->plan->n_statements; i++) {
-            const struct engine_statement *s = &e->statements[i];
-            for (size_t input = 0; input < count_inputs(s->plan); input++) {
-                e->relations[e->order[k]].needs_clock |=
-                    get_input(s->plan, input) == e->order[k] && statement_needs_clock(e, s);
-            }
+            e->relations[e->order[k]].needs_clock |=
+                reads_with_clock(e, &e->statements[i], e->order[k]);
         }
     }
     enum watermark_mode mode = !engine_is_version_2(e)     ? WATERMARK_VERSION_1
@@ -145,8 +170,8 @@ static void find_clocks(struct engine *e)
     for (size_t i = 0; i < e->n_feeds; i++) {
         struct engine_feed *f = e->feeds[i];
         const struct engine_relation *r = &e->relations[f->plan->relation];
-        f->needs_clock = statement_needs_clock(e, &e->statements[f->statement]);
-        for (size_t k = 0; k < r->n_origins; k++) {
+        f->needs_clock = f->is_probe || statement_needs_clock(e, &e->statements[f->statement]);
+        for (size_t k = 0; k < r->n_origins && !f->is_probe; k++) {
             e->statements[f->statement].is_further_step |= r->origins[k] == BLOCK_PARTITIONS;
         }
         e->rules[i] = (struct watermark_rule){.mode = mode,
@@ -154,6 +179,9 @@ static void find_clocks(struct engine *e)
                                               .delay_us = f->plan->delay_us,
                                               .origins = r->origins,
                                               .n_origins = r->n_origins};
+    }
+    for (size_t i = 0; i < e->n_feeds; i++) {
+        link_probes(e, e->feeds[i]);
     }
 }
 

@@ -9,7 +9,11 @@ static const char *get_reason(const struct engine *e, enum lateness kind)
         [LATE_FOR_SOME_WINDOWS] = "it came after some of its windows had been closed, and is only "
                                   "in the others. A longer `delay :=` waits for such rows",
         [LATE_FOR_OPERATOR] = "it came after the watermark had passed its time. A longer "
-                              "`delay :=` waits for such rows"};
+                              "`delay :=` waits for such rows",
+        [LATE_FOR_INTERVAL] = "the join had already dropped rows that it could match. To wait for "
+                              "such rows, read the stream with watermark() and a `delay :=`",
+        [LATE_FOR_EARLIER_ROWS] = "this version came after the watermark had passed its time, so "
+                                  "only later rows can see it. A longer `delay :=` waits for it"};
     if (kind == LATE_FOR_PLAN) {
         return "the query was updated, and its previous version could not process it";
     }

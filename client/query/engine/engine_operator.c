@@ -67,13 +67,22 @@ void operators_add(struct engine_task *t, const struct engine_feed *f, const str
                                .cells_len = r->row.cells_len - r->key_len - BLOCK_ORDER_CELL,
                                .input = (uint8_t)f->index,
                                .retract = r->row.n < 0};
+    const struct operator_spec *spec = t->engine->plan->statements[f->statement].spec;
     if (row.time < w->done && !f->plan->event_time) {
         row.time = w->done; /* nodes' clocks differ, which is no reason to lose the row */
-    } else if (row.time < w->done && t->engine->plan->statements[f->statement].spec->ordered) {
+    } else if (row.time < w->done && spec->kind == OPERATOR_VERSIONS) {
+        late_add(t, f, r, LATE_FOR_EARLIER_ROWS);
+        row.time = w->done; /* dropping it would make all later results of its key wrong */
+    } else if (row.time < w->done &&
+               (spec->ordered || spec->interval.mode == OPERATOR_INTERVAL_DECLARED)) {
         late_add(t, f, r, LATE_FOR_OPERATOR);
         return;
     }
-    operator_add(w->operator_state, &row);
+    if (operator_admit_row(w->operator_state, &row)) {
+        operator_add(w->operator_state, &row);
+    } else {
+        late_add(t, f, r, LATE_FOR_INTERVAL);
+    }
 }
 
 /* ---- the operator's sink ---- */
@@ -177,6 +186,12 @@ bool operators_advance(struct engine_task *t, unsigned s, int64_t watermark)
     }
     const struct operator_sink sink = operators_get_sink(e, s);
     char message[ERR_MAX] = "";
+    if (e->plan->statements[s].spec->interval.mode == OPERATOR_INTERVAL_LEARNED) {
+        const struct watermark_feed *probes =
+            &t->watermarks.feeds[e->statements[s].feeds[2].number];
+        int64_t left = probes[0].watermark, right = probes[1].watermark;
+        operator_set_event_time(w->operator_state, left < right ? left : right);
+    }
     if (!operator_advance(w->operator_state, w->done, &sink, message)) {
         return engine_fail(e, "line %u: %.900s", e->plan->statements[s].line, message);
     }

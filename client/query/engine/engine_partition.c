@@ -55,7 +55,7 @@ static bool receive_rows(struct engine_task *t, const struct block_feed *feed)
     bool is_operator = t->engine->plan->statements[f->statement].window == PLAN_OPERATOR;
     struct cursor c = {.p = feed->rows, .left = feed->len};
     for (struct received_row r = {0}; block_take_row(&c, &r.row);) {
-        if (!validate_row(f, &r)) {
+        if (f->is_probe || !validate_row(f, &r)) {
             return false;
         }
         if (gives_up_on(t->engine, f->statement)) {
@@ -95,10 +95,33 @@ static bool receive_block(struct engine_task *t, struct cursor *c)
 
 /* ---- further steps ---- */
 
+/* Rounds only arrival times. An event time may never advance again, and a window of a later step
+ * would then stay open. */
+static int64_t get_exact_clock(const struct engine_task *t, size_t s)
+{
+    const struct plan_statement *plan = &t->engine->plan->statements[s];
+    int64_t done = t->states[s].done;
+    if (plan->window == PLAN_HOP) {
+        return done + plan->slide_us - 1; /* the time of the next window's results */
+    }
+    if (plan->clock_by_start) {
+        int64_t start = sessions_get_oldest_start(t, (unsigned)s);
+        done = start < done ? start : done;
+    }
+    bool exact = time_floor(done + 1, CLOCK_STEP_2_US) == done + 1; /* it is a window's clock */
+    for (size_t i = 0; i < plan->n_feeds; i++) {
+        exact |= plan->feeds[i].event_time;
+    }
+    return exact ? done : time_floor(done, CLOCK_STEP_2_US);
+}
+
 /* Returns the time before which the statement will have no further result. */
 static int64_t get_statement_clock(const struct engine_task *t, size_t s)
 {
     int64_t done = t->states[s].done;
+    if (done != BLOCK_NEVER && done < FINISH_TIME / 2 && t->engine->plan->revision >= 1) {
+        return get_exact_clock(t, s);
+    }
     if (done == BLOCK_NEVER || t->engine->plan->statements[s].window == PLAN_HOP) {
         return done;
     }

@@ -170,6 +170,9 @@ static bool run_rows(struct engine *e, struct engine_relation *r, size_t from, s
         return engine_fail_statement(e, message);
     }
     size_t split = find_split(r, from, until);
+    if (split == from && x->feed != NULL && x->feed->is_probe) {
+        return true; /* the step that needs the row reports it */
+    }
     if (split == from) {
         show_rows(e, r, until - 1, until); /* of rows that are evaluated together, report one */
         error_input(e, r, until - 1, message);
@@ -193,7 +196,7 @@ bool push_relation(struct engine *e, unsigned relation)
             x->parts.started = false;
             ok = run_rows(e, r, from, until);
         }
-        for (size_t k = 0; k < s->plan->n_feeds && ok; k++) {
+        for (size_t k = 0; k < plan_count_feeds(s->plan) && ok; k++) {
             x->feed = &s->feeds[k];
             x->parts.started = false;
             ok = s->feeds[k].plan->relation != relation || s->feeds[k].is_muted ||

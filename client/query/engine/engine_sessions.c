@@ -33,6 +33,16 @@ void sessions_add(struct engine_task *t, const struct engine_feed *f, const stru
     windows_count(t, f->statement, (int64_t)block_put_row(&key->rows[f->index], r));
 }
 
+int64_t sessions_get_oldest_start(const struct engine_task *t, unsigned s)
+{
+    const struct window_keys *keys = &t->states[s].keys;
+    int64_t oldest = INT64_MAX;
+    for (size_t i = 0; i < keys->n; i++) {
+        oldest = keys->heap[i]->first < oldest ? keys->heap[i]->first : oldest;
+    }
+    return oldest;
+}
+
 /* ---- finding windows ---- */
 
 static int compare_times(const void *a, const void *b)

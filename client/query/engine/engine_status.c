@@ -123,7 +123,9 @@ static const struct engine_feed *find_slowest_feed(const struct engine_task *t, 
             time = w->watermark;
         }
     }
-    return slowest;
+    const struct engine_feed *limit = &statement->feeds[slowest->plan->limit];
+    bool is_limited = limit->is_probe && t->watermarks.feeds[limit->number].watermark <= time;
+    return is_limited ? limit : slowest;
 }
 
 static void describe_missing_row(const struct engine_task *t, const struct waiter *w,

@@ -35,6 +35,7 @@ void watermarks_init(struct watermarks *w, const struct watermark_rule *rules, s
     w->feeds = xcalloc(n_feeds + 1, sizeof *w->feeds);
     for (size_t i = 0; i < n_feeds; i++) {
         w->feeds[i].watermark = BLOCK_NEVER;
+        progress_init(&w->feeds[i].gate);
         w->feeds[i].histories = xcalloc(rules[i].n_origins + 1, sizeof(struct progress_history));
         for (size_t k = 0; k < rules[i].n_origins; k++) {
             progress_init(&w->feeds[i].histories[k]);
@@ -52,6 +53,7 @@ void watermarks_deinit(struct watermarks *w)
             progress_deinit(&w->feeds[i].histories[k]);
         }
         free(w->feeds[i].histories);
+        progress_deinit(&w->feeds[i].gate);
     }
     free(w->sources);
     free(w->feeds);
@@ -276,6 +278,27 @@ static struct source_time get_partition_time(const struct watermark_rule *r,
                                 .ignored = ignored};
 }
 
+/* Returns the time of a feed with bounds, for a partition whose clock is `clock`. */
+static struct source_time get_bounded_time(const struct watermarks *w,
+                                           const struct watermark_rule *r, int64_t clock)
+{
+    int64_t least = INT64_MAX;
+    for (const struct plan_time_bound *b = r->bounds; b < r->bounds + r->n_bounds; b++) {
+        const struct watermark_feed *probe = &w->feeds[r->first_feed + b->probe];
+        int64_t time = clock;
+        if (b->probe != 0 && probe->idle && probe->watermark == BLOCK_NEVER) {
+            continue;
+        }
+        if (b->probe != 0 && clock != BLOCK_NEVER) {
+            time = progress_at(&probe->gate, clock - b->age_us - 1);
+        }
+        least = earlier(least, time != BLOCK_NEVER ? time - b->lag_us : time);
+    }
+    bool ignored = least == INT64_MAX && clock != BLOCK_NEVER;
+    return (struct source_time){.time = least != INT64_MAX ? least : BLOCK_NEVER,
+                                .ignored = ignored};
+}
+
 static struct source_time get_source_time(const struct watermarks *w, size_t feed, size_t origin,
                                           const struct watermark_source *s)
 {
@@ -286,7 +309,8 @@ static struct source_time get_source_time(const struct watermarks *w, size_t fee
         return (struct source_time){.time = p->clock};
     }
     if (s->id.origin == BLOCK_PARTITIONS) {
-        return get_partition_time(r, p, history);
+        return r->n_bounds > 0 ? get_bounded_time(w, r, p->clock)
+                               : get_partition_time(r, p, history);
     }
     bool idle = is_idle_since(p->clock, p->active);
     if (idle && r->mode == WATERMARK_IN_ORDER) {
@@ -299,11 +323,34 @@ static struct source_time get_source_time(const struct watermarks *w, size_t fee
                                 .ignored = ignored};
 }
 
+/* Drops the points of the feed's probes that the clock of its slowest partition has passed. */
+static void trim_gates(struct watermarks *w, const struct watermark_rule *r, int64_t clock)
+{
+    for (const struct plan_time_bound *b = r->bounds; b < r->bounds + r->n_bounds; b++) {
+        if (b->probe != 0) {
+            progress_trim(&w->feeds[r->first_feed + b->probe].gate, clock - b->age_us - 1);
+        }
+    }
+}
+
+/* Returns the watermark that the feed's limit had at the arrival time `clock`. So a stream that is
+ * still being read is not late for the rows of another one that arrived after it. */
+static int64_t get_limit(struct watermarks *w, const struct watermark_rule *r, int64_t clock)
+{
+    struct watermark_feed *probe = &w->feeds[r->first_feed + r->limit];
+    if (clock == BLOCK_NEVER || find_origin(r, BLOCK_PARTITIONS) < r->n_origins) {
+        return clock == BLOCK_NEVER ? clock : probe->watermark; /* it may be an event time */
+    }
+    progress_trim(&probe->gate, clock - 1);
+    return progress_at(&probe->gate, clock - 1);
+}
+
 static void advance_feed(struct watermarks *w, size_t feed)
 {
     const struct watermark_rule *r = &w->rules[feed];
     struct watermark_feed *f = &w->feeds[feed];
     int64_t slowest = INT64_MAX, farthest_idle = BLOCK_NEVER, idle_clock = INT64_MAX;
+    int64_t first_clock = INT64_MAX, last_clock = BLOCK_NEVER;
     f->idle = f->covered;
     for (size_t origin = 0; origin < r->n_origins && f->covered; origin++) {
         int64_t slowest_clock = INT64_MAX;
@@ -314,6 +361,7 @@ static void advance_feed(struct watermarks *w, size_t feed)
             }
             const struct source_time at = get_source_time(w, feed, origin, s);
             slowest_clock = earlier(slowest_clock, s->positions[feed].clock);
+            last_clock = later(last_clock, s->positions[feed].clock);
             if (at.ignored) {
                 farthest_idle = later(farthest_idle, at.time);
                 idle_clock = earlier(idle_clock, s->positions[feed].clock);
@@ -325,11 +373,23 @@ static void advance_feed(struct watermarks *w, size_t feed)
         if (slowest_clock != BLOCK_NEVER) {
             progress_trim(&f->histories[origin], slowest_clock - WATERMARK_IDLE_US);
         }
+        if (slowest_clock != BLOCK_NEVER && r->origins[origin] == BLOCK_PARTITIONS) {
+            trim_gates(w, r, slowest_clock);
+        }
+        first_clock = earlier(first_clock, slowest_clock);
     }
     f->idle_until = idle_clock - r->delay_us;
     int64_t time = earlier(f->idle ? farthest_idle : slowest, idle_clock);
-    if (f->covered && time != BLOCK_NEVER) {
-        f->watermark = later(f->watermark, time - (r->event_time ? r->delay_us : 0));
+    time =
+        f->covered && time != BLOCK_NEVER ? time - (r->event_time ? r->delay_us : 0) : BLOCK_NEVER;
+    if (f->covered && r->limit != 0) {
+        time = earlier(f->idle ? f->idle_until : time, get_limit(w, r, first_clock));
+        f->idle = false;
+    }
+    f->watermark = later(f->watermark, time);
+    if (r->is_gated && f->watermark != BLOCK_NEVER && last_clock != BLOCK_NEVER) {
+        progress_add(&f->gate,
+                     (struct progress_point){.arrival = last_clock, .time = f->watermark});
     }
 }
 
@@ -345,7 +405,7 @@ void watermarks_advance(struct watermarks *w)
         }
         w->sources_changed = false;
     }
-    for (size_t i = 0; i < w->n_feeds; i++) {
+    for (size_t i = w->n_feeds; i-- > 0;) { /* a probe comes after the feed that names it */
         advance_feed(w, i);
     }
 }
@@ -391,6 +451,9 @@ void watermarks_save(const struct watermarks *w, struct out_buffer *out)
         for (size_t i = 0; has_history(&w->rules[k]) && i < w->rules[k].n_origins; i++) {
             progress_save(&w->feeds[k].histories[i], out);
         }
+        if (w->rules[k].is_gated) {
+            progress_save(&w->feeds[k].gate, out);
+        }
     }
 }
 
@@ -416,6 +479,9 @@ void watermarks_load(struct watermarks *w, struct cursor *c)
         w->feeds[k].watermark = progress_clamp(cursor_i64(c));
         for (size_t i = 0; has_history(&w->rules[k]) && i < w->rules[k].n_origins; i++) {
             progress_load(&w->feeds[k].histories[i], c);
+        }
+        if (w->rules[k].is_gated) {
+            progress_load(&w->feeds[k].gate, c);
         }
     }
 }

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "client/query/engine/watermark.h"
+#include "tests/unit/golden.h"
 
 #define S INT64_C(1000000)
 
@@ -411,10 +412,52 @@ static void test_the_history_is_saved(void **state)
     watermarks_deinit(&back);
 }
 
+static void test_a_probe_counts_once_its_rows_have_passed_the_steps(void **state)
+{
+    (void)state;
+    const struct plan_time_bound bounds[] = {{.probe = 1, .lag_us = 5}, {.lag_us = 120}};
+    const struct watermark_rule rules[] = {{.mode = WATERMARK_IN_ORDER,
+                                            .event_time = true,
+                                            .origins = steps,
+                                            .n_origins = 1,
+                                            .bounds = bounds,
+                                            .n_bounds = 2},
+                                           {.mode = WATERMARK_IN_ORDER,
+                                            .event_time = true,
+                                            .origins = orders,
+                                            .n_origins = 1,
+                                            .is_gated = true}};
+    const struct block_source shard = make_source(0, 0, 0, 1);
+    const struct block_source partition = make_source(BLOCK_PARTITIONS, 0, 0, 1);
+    struct watermarks w;
+    watermarks_init(&w, rules, 2);
+    for (int64_t i = 1; i <= 2; i++) {
+        const struct block_feed probe = {
+            .number = 1, .clock = 100 * i, .times = {10 + 30 * i, 100 * i, 10 + 30 * i}};
+        watermarks_update(&w, watermarks_source(&w, &shard), &probe);
+        watermarks_advance(&w);
+    }
+    uint8_t golden[64];
+    size_t len = golden_read("query_watermark_gate", golden, sizeof golden);
+    struct out_buffer saved = {0};
+    watermarks_save(&w, &saved);
+    assert_memory_equal(saved.data + saved.len - len, golden, len);
+    watermarks_deinit(&w);
+    watermarks_init(&w, rules, 2);
+    watermarks_load(&w, &(struct cursor){.p = saved.data, .left = saved.len});
+    assert_int_equal(report_progress(&w, partition, 100, 99), BLOCK_NEVER);
+    assert_int_equal(report_progress(&w, partition, 130, 99), 10);
+    assert_int_equal(report_progress(&w, partition, 200, 99), 35);
+    assert_int_equal(report_progress(&w, partition, 201, 99), 65);
+    watermarks_deinit(&w);
+    out_free(&saved);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_slowest_source_counts),
+        cmocka_unit_test(test_a_probe_counts_once_its_rows_have_passed_the_steps),
         cmocka_unit_test(test_a_split_shard_counts_until_both_parts_are_known),
         cmocka_unit_test(test_a_shard_that_expired_before_its_end_was_read_holds_up_nobody),
         cmocka_unit_test(test_the_greatest_time_less_the_delay),
