@@ -34,6 +34,31 @@ static void rewrite_within(struct editor *e, size_t within)
     editor_replace(e, tokens_between(within, end), "");
 }
 
+/* Returns true if the text gives a column the name at i, as in `expression AS name`. */
+static bool is_defined_by_alias(const struct editor *e, size_t i)
+{
+    char name[SCRIPT_NAME_MAX];
+    bool found = false, valid = script_name(&e->tokens[i].token, name);
+    for (size_t k = 0; k < e->n && valid; k++) {
+        found |= editor_is(e, k, "as") && editor_is_named(e, k + 1, name);
+    }
+    return found;
+}
+
+/* Rewrites JOIN watermark(stream, ...) FOR SYSTEM_TIME AS OF, whose FOR is at i. Returns false if
+ * the joined item is something else. */
+static bool rewrite_declared_versions(struct editor *e, size_t i, struct token_range time)
+{
+    size_t open = editor_is(e, i - 1, ")") ? e->tokens[i - 1].partner : 0;
+    if (open < 2 || !editor_is(e, open - 2, "join watermark")) {
+        return false;
+    }
+    editor_replace(e, tokens_between(open - 1, open + 1), "latest(");
+    editor_replace(e, tokens_between(i - 1, time.end),
+                   editor_format(e, ", as_of := %s)", editor_text(e, time)));
+    return true;
+}
+
 static void rewrite_system_time(struct editor *e, size_t i)
 {
     size_t name = i - 1, last = i + 4;
@@ -42,6 +67,9 @@ static void rewrite_system_time(struct editor *e, size_t i)
     }
     size_t end = editor_is(e, last + 1, "(") ? editor_skip(e, last + 1) : last + 1;
     struct token_range time = tokens_between(i + 4, end);
+    if (editor_is_identifier(e, last) && end <= e->n && rewrite_declared_versions(e, i, time)) {
+        return;
+    }
     if (!editor_is_identifier(e, name) || !editor_is_identifier(e, last) ||
         !editor_is(e, name - 1, "join")) {
         editor_fail(e, i,
@@ -49,19 +77,19 @@ static void rewrite_system_time(struct editor *e, size_t i)
                     "AS OF PROCTIME() AS c ON ...");
         return;
     }
+    const char *as_of = editor_text(e, time);
     editor_replace(e, tokens_between(i, end), "");
     if (editor_name_exists(e, name, DIALECT_TABLE)) {
         return;
     }
     /* A name that is not a column was computed in Flink's CREATE TABLE, as PROCTIME() is. */
     const char *stream = editor_text(e, token_at(name));
-    if (editor_name_exists(e, last, DIALECT_COLUMN) && !dialect_is_arrival_time(e, time)) {
-        editor_fail(e, i,
-                    "a join cannot look up a version by event time. JOIN latest(%.200s) uses the "
-                    "version that was the newest when the row arrived",
-                    stream);
-    }
-    editor_replace(e, token_at(name), editor_format(e, "latest(%s)", stream));
+    bool is_column = editor_name_exists(e, last, DIALECT_COLUMN) ||
+                     (!e->options->revision_0 && is_defined_by_alias(e, last));
+    editor_replace(e, token_at(name),
+                   is_column && !dialect_is_arrival_time(e, time)
+                       ? editor_format(e, "latest(%s, as_of := %s)", stream, as_of)
+                       : editor_format(e, "latest(%s)", stream));
 }
 
 void dialect_rewrite_joins(struct editor *e)

@@ -36,8 +36,8 @@ static void refuse_declaration(struct editor *e, struct token_range s)
                 "streams are not declared in SQL: run `sluice stream create NAME` and `sluice "
                 "stream columns NAME 'id BIGINT, ...'`, then use FROM NAME or INSERT INTO NAME. %s",
                 watermark
-                    ? "Instead of WATERMARK FOR, each window names its time and delay: "
-                      "tumble(NAME, INTERVAL 1 MINUTE, time := ts, delay := INTERVAL 5 SECOND)"
+                    ? "Instead of WATERMARK FOR, write FROM watermark(NAME, time := ts, delay := "
+                      "INTERVAL 5 SECOND), or give a window these options"
                     : "latest(NAME) reads a stream as a table, --table adds a reference "
                       "table, and deliveries write to other systems");
 }

@@ -7,6 +7,7 @@
 /* The table references within a SELECT. */
 struct ref_summary {
     unsigned plain, windows, slides, latest, tables;
+    bool watermarks;   /* a stream without a window has an event time, or latest() has as_of */
     bool updating;     /* one of the streams has retractions */
     bool same_windows; /* all windows, including slide(), have the same kind and size */
     const struct table_ref *window;
@@ -24,6 +25,7 @@ static struct ref_summary summarize_refs(struct lowering *l, json_t *node)
             continue;
         }
         r.updating |= relation->updating;
+        r.watermarks |= (ref->kind == TABLE_REF_STREAM && ref->time != NULL) || ref->as_of != NULL;
         r.plain += ref->kind == TABLE_REF_STREAM;
         r.latest += relation->kind == PLAN_LATEST;
         r.tables += relation->kind == PLAN_TABLE;
@@ -90,13 +92,14 @@ bool delegate_is_preferred(struct lowering *l, json_t *select)
     if (r.windows > 0) {
         return r.plain == 0 && r.same_windows;
     }
-    return !r.updating && r.latest == 0 && r.tables > 0 && is_row_by_row(l, select, &r);
+    return !r.updating && !r.watermarks && r.latest == 0 && r.tables > 0 &&
+           is_row_by_row(l, select, &r);
 }
 
 bool delegate_is_possible(struct lowering *l, json_t *select)
 {
     struct ref_summary r = summarize_refs(l, select);
-    return !r.updating &&
+    return !r.updating && !r.watermarks &&
            (r.slides > 0 ? r.plain == 0 && r.same_windows : is_row_by_row(l, select, &r));
 }
 

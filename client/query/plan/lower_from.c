@@ -3,11 +3,11 @@
 #include <strings.h>
 
 #include "client/query/db/stream_columns.h"
-#include "client/query/plan/lower.h"
+#include "client/query/plan/lower_join.h"
 #include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
 
-static const struct table_ref *find_ref(const struct lowering *l, json_t *from)
+const struct table_ref *lower_find_ref(const struct lowering *l, json_t *from)
 {
     for (size_t i = 0; i < l->stmt->n; i++) {
         if (l->stmt->refs[i].from == from) {
@@ -67,8 +67,8 @@ static const char *take_record_key(struct row_view *v)
     return NULL;
 }
 
-static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t *names,
-                         struct row_view *v)
+bool lower_changelog(struct lowering *l, const struct table_ref *ref, struct row_view *v,
+                     struct changelog_ids *ids)
 {
     struct planner *p = l->planner;
     unsigned relation;
@@ -90,6 +90,22 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
     }
     json_object_set_new(p->id_names, key, json_string("partition_key"));
     rename_columns(v, json_object_get(ref->from, "column_name_alias"));
+    *ids = (struct changelog_ids){.key = key, .deleted = deleted, .record_key = record_key};
+    return true;
+}
+
+static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t *names,
+                         struct row_view *v)
+{
+    struct planner *p = l->planner;
+    struct changelog_ids ids;
+    if (ref->as_of != NULL) {
+        return lower_refuse(l, "latest() with as_of := must be the right side of a stream's join");
+    }
+    if (!lower_changelog(l, ref, v, &ids)) {
+        return false;
+    }
+    const char *key = ids.key, *deleted = ids.deleted, *record_key = ids.record_key;
     view_keep_names(l, v, names);
     struct operator_input in = {.view = v};
     struct sql_list output = {0};
@@ -177,7 +193,7 @@ static bool lower_ref(struct lowering *l, const struct table_ref *ref, json_t *n
     if (r->kind == PLAN_TABLE) {
         return lower_refuse(l, "'%s' is a reference table: join it with a stream", r->name);
     }
-    if (windowed && r->updating) {
+    if ((windowed || ref->time != NULL) && r->updating) {
         return stmt_fail_updating_input(l->stmt, ref);
     }
     if (windowed && ref->window != PLAN_SLIDE && ref != l->plain_window) {
@@ -189,9 +205,10 @@ static bool lower_ref(struct lowering *l, const struct table_ref *ref, json_t *n
     view_open(l, ref->relation, ref->alias, v);
     if (ref == l->plain_window) {
         add_deferred_window_columns(l, ref->alias, v);
-    } else if (windowed && !apply_slide(l, ref, v)) {
+    } else if ((windowed || ref->time != NULL) && !apply_slide(l, ref, v)) {
         return false;
     }
+    v->watermarked |= view_has_watermark(v);
     rename_columns(v, json_object_get(ref->from, "column_name_alias"));
     view_keep_names(l, v, names);
     return true;
@@ -256,7 +273,7 @@ static bool lower_subquery(struct lowering *l, json_t *from, json_t *names, json
 bool lower_from(struct lowering *l, json_t *from, json_t *names, json_t *filters, json_t *hints,
                 struct row_view *out)
 {
-    const struct table_ref *ref = find_ref(l, from);
+    const struct table_ref *ref = lower_find_ref(l, from);
     if (ref != NULL) {
         return lower_ref(l, ref, names, out);
     }
@@ -272,7 +289,7 @@ static const char *select_static_item(struct lowering *l, const struct row_view 
                                       struct plan_columns *columns)
 {
     struct planner *p = l->planner;
-    const struct table_ref *ref = find_ref(l, item);
+    const struct table_ref *ref = lower_find_ref(l, item);
     if (ref != NULL) {
         const struct plan_relation *r = table_ref_relation(l->stmt, ref);
         plan_columns_add_all(columns, &r->columns);
@@ -325,7 +342,7 @@ bool lower_static_join(struct lowering *l, struct row_view *v, json_t *item, con
                        json_t *join, json_t *names)
 {
     struct planner *p = l->planner;
-    const struct table_ref *ref = find_ref(l, item);
+    const struct table_ref *ref = lower_find_ref(l, item);
     struct plan_columns columns = {.v = NULL};
     const char *select = select_static_item(l, v, item, &columns),
                *alias = tree_text(item, "alias");

@@ -3,16 +3,15 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/query/plan/lower.h"
+#include "client/query/plan/join_spans.h"
+#include "client/query/plan/lower_join.h"
 #include "proto/base.h"
-
-enum { LEFT_SIDE = 1, RIGHT_SIDE = 2, OTHER_NAMES = 4 };
 
 static const char *const type_names[] = {
     [OPERATOR_JOIN_INNER] = "INNER", [OPERATOR_JOIN_LEFT] = "LEFT", [OPERATOR_JOIN_RIGHT] = "RIGHT",
     [OPERATOR_JOIN_FULL] = "FULL",   [OPERATOR_JOIN_SEMI] = "SEMI", [OPERATOR_JOIN_ANTI] = "ANTI"};
 
-static enum operator_join join_type(json_t *join)
+enum operator_join join_get_type(json_t *join)
 {
     for (size_t i = 0; i < ARRAY_LEN(type_names); i++) {
         if (strcmp(tree_text(join, "join_type"), type_names[i]) == 0) {
@@ -42,8 +41,7 @@ static unsigned sides_filtered_by_where(enum operator_join type)
                                          : LEFT_SIDE;
 }
 
-/* Returns the sides whose columns a resolved expression uses. */
-static unsigned sides_of(struct lowering *l, json_t *e, const struct row_view *left)
+unsigned join_sides_of(struct lowering *l, json_t *e, const struct row_view *left)
 {
     struct sql_list ids = {0}, left_ids = {0};
     unsigned sides = tree_list_ids(l, e, &ids) ? 0 : OTHER_NAMES;
@@ -82,11 +80,20 @@ static bool is_using_column(json_t *join, const struct view_column *c)
     return used && !c->hidden && !c->qualified;
 }
 
+/* Returns true for the last column of an ASOF JOIN's USING, which is its time. */
+static bool is_asof_column(json_t *join, const char *name)
+{
+    json_t *names = json_object_get(join, "using_columns");
+    const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+    return strcmp(tree_text(join, "ref_type"), "ASOF") == 0 && last != NULL &&
+           strcasecmp(last, name) == 0;
+}
+
 json_t *join_conditions(struct lowering *l, json_t *join, const struct row_view *left,
                         const struct row_view *right, struct row_view *both)
 {
     struct planner *p = l->planner;
-    enum operator_join type = join_type(join);
+    enum operator_join type = join_get_type(join);
     json_t *conditions = planner_own_tree(p, json_array());
     struct row_view merged_left = {0}, merged_right = {0};
     concatenate_columns(l, left, right, both);
@@ -98,8 +105,9 @@ json_t *join_conditions(struct lowering *l, json_t *join, const struct row_view 
         const struct view_column *other =
             is_using_column(join, &c) ? view_find(right, NULL, c.name) : NULL;
         if (other != NULL) {
-            json_array_append(conditions,
-                              planner_expression(p, planner_text(p, "%s = %s", c.id, other->id)));
+            const char *how = is_asof_column(join, c.name) ? ">=" : "=";
+            json_array_append(conditions, planner_expression(p, planner_text(p, "%s %s %s", c.id,
+                                                                             how, other->id)));
             merged_right.columns[other - right->columns].qualified = true;
         }
         if (other != NULL && (type == OPERATOR_JOIN_RIGHT || type == OPERATOR_JOIN_FULL)) {
@@ -137,15 +145,14 @@ static const char *comparison_type(struct lowering *l, const struct row_view *v,
         l, v, planner_text(l->planner, "coalesce(CAST(NULL AS %s), CAST(NULL AS %s))", a, b));
 }
 
-/* Makes an equality between the two sides a key of the join. Returns false if e is not one. */
-static bool add_join_key(struct lowering *l, struct operator_input in[2], json_t *e)
+bool join_add_key(struct lowering *l, struct operator_input in[2], json_t *e)
 {
     json_t *operands[2] = {json_object_get(e, "left"), json_object_get(e, "right")};
     if (!tree_is(e, "COMPARE_EQUAL")) {
         return false;
     }
-    unsigned first = sides_of(l, operands[0], in[0].view);
-    unsigned second = sides_of(l, operands[1], in[0].view);
+    unsigned first = join_sides_of(l, operands[0], in[0].view);
+    unsigned second = join_sides_of(l, operands[1], in[0].view);
     if (first * second != LEFT_SIDE * RIGHT_SIDE) {
         return false;
     }
@@ -174,13 +181,13 @@ static bool choose_join_mode(struct lowering *l, const struct row_view *left,
 {
     bool keeps_right = spec->join == OPERATOR_JOIN_RIGHT || spec->join == OPERATOR_JOIN_FULL;
     spec->lookup = !left->updating && right->origin != VIEW_STREAM && !keeps_right;
-    if (spec->lookup && left->event_timed) {
+    if (spec->lookup && left->event_timed && right->origin != VIEW_VERSIONS) {
         return lower_refuse(l, "latest() is joined as of a row's arrival, and the results of an "
                                "event time window have none: join it before the window");
     }
     if (spec->lookup) {
         spec->lifetime_us = OPERATOR_UNBOUNDED;
-        return right->origin == VIEW_LATEST ||
+        return right->origin != VIEW_LATEST_STATE ||
                lower_refuse(l, "join the stream with latest() itself, before grouping it or "
                                "joining it with another latest()");
     }
@@ -217,14 +224,23 @@ static bool lower_view_join(struct lowering *l, struct row_view *left, struct ro
     if (!choose_join_mode(l, left, right, spec)) {
         return false;
     }
-    struct operator_input in[2] = {{.view = left, .by_arrival = spec->lookup}, {.view = right}};
+    struct operator_input in[2] = {
+        {.view = left, .by_arrival = spec->lookup && right->origin != VIEW_VERSIONS},
+        {.view = right}};
+    const struct join_spans *spans = NULL;
+    if (p->plan->revision >= 1 && !spec->lookup) {
+        spans = join_spans_find(l, conditions, left, right);
+        if (!spans->slides && !interval_prepare(l, spans, spec, in)) {
+            return false;
+        }
+    }
     struct sql_list rest = {0}, output = {0}, first_key = {0};
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         json_t *e = json_array_get(conditions, i);
-        unsigned sides = sides_of(l, e, left);
+        unsigned sides = join_sides_of(l, e, left);
         if ((sides == LEFT_SIDE || sides == RIGHT_SIDE) && (sides & sides_filtered_by_on(type))) {
             view_filter(l, in[sides == RIGHT_SIDE].view, lower_sql(l, e));
-        } else if (!add_join_key(l, in, e)) {
+        } else if (!join_add_key(l, in, e)) {
             list_add(l, &rest, lower_sql(l, e));
         }
     }
@@ -242,13 +258,18 @@ static bool lower_view_join(struct lowering *l, struct row_view *left, struct ro
     if (output.n > 0) {
         list_add(l, &first_key, output.v[0]);
     }
-    view_list_ids(l, left, &output);
-    view_list_ids(l, right, &output);
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t k = 0; k < in[i].columns.n; k++) {
+            list_add_once(l, &output, in[i].columns.v[k]);
+        }
+    }
     const char *condition = rest.n > 0 ? list_join(l, &rest, " AND ") : NULL;
     bool inner = type == OPERATOR_JOIN_INNER;
     if (!step_add_operator(l, spec, in, &output, inner ? NULL : condition, left)) {
         return false;
     }
+    p->facts[left->relation].spans = spans;
+    interval_add_probes(l, &p->plan->statements[p->plan->n_statements - 1]);
     if (condition != NULL && view_type_of(l, left, condition) == NULL) {
         return lower_refuse(l, "the condition of this join cannot be evaluated row by row");
     }
@@ -285,7 +306,7 @@ static bool reads_stream(struct lowering *l, json_t *part)
 static bool lower_side(struct lowering *l, json_t *join, unsigned side, json_t *names,
                        json_t *filters, json_t *hints, struct row_view *out)
 {
-    enum operator_join type = join_type(join);
+    enum operator_join type = join_get_type(join);
     bool filtered = (sides_filtered_by_where(type) & side) != 0;
     json_t *own_hints = planner_own_tree(l->planner, filtered ? json_copy(hints) : json_array());
     if ((sides_filtered_by_on(type) & side) != 0) {
@@ -302,7 +323,7 @@ static void push_filters(struct lowering *l, json_t *filters, enum operator_join
 {
     for (size_t i = 0; i < json_array_size(filters);) {
         json_t *e = view_resolve(l, both, json_array_get(filters, i), NULL, ALIAS_LAST);
-        unsigned used = sides_of(l, e, &sides[0]);
+        unsigned used = join_sides_of(l, e, &sides[0]);
         if (used == 0 || (used & ~sides_filtered_by_where(type)) != 0 ||
             tree_find(e, tree_is_subquery, NULL) != NULL) {
             i++;
@@ -331,10 +352,10 @@ static bool mark_matches(struct lowering *l, struct row_view *table)
     return marker.id != NULL;
 }
 
-static bool join_streams(struct lowering *l, json_t *join, struct row_view sides[2],
-                         json_t *filters, struct row_view *out)
+bool join_streams(struct lowering *l, json_t *join, struct row_view sides[2], json_t *filters,
+                  struct row_view *out)
 {
-    enum operator_join type = join_type(join);
+    enum operator_join type = join_get_type(join);
     struct row_view both = {0};
     if (l->plain_window != NULL && type == OPERATOR_JOIN_INNER) {
         bool table_is_right = sides[0].origin == VIEW_STREAM;
@@ -370,15 +391,19 @@ bool lower_join(struct lowering *l, json_t *from, json_t *names, json_t *filters
                 struct row_view *out)
 {
     const char *kind = tree_text(from, "ref_type");
-    enum operator_join type = join_type(from);
+    enum operator_join type = join_get_type(from);
     json_t *left = json_object_get(from, "left"), *right = json_object_get(from, "right");
-    if (strcmp(kind, "ASOF") == 0 || strcmp(kind, "POSITIONAL") == 0) {
+    bool static_right = !reads_stream(l, right), static_left = !reads_stream(l, left);
+    bool is_temporal = join_is_temporal(l, from) && !static_left && !static_right;
+    if ((strcmp(kind, "ASOF") == 0 && !is_temporal) || strcmp(kind, "POSITIONAL") == 0) {
         return lower_refuse(l, "%s JOIN needs windows, such as tumble(), on both sides", kind);
     }
     if (stmt_refs_in(l->stmt, json_object_get(from, "condition")) != 0) {
         return lower_refuse(l, "move the subquery from ON to WHERE, or write it as another join");
     }
-    bool static_right = !reads_stream(l, right), static_left = !reads_stream(l, left);
+    if (is_temporal) {
+        return lower_temporal_join(l, from, names, out);
+    }
     if (!static_left && !static_right) {
         struct row_view sides[2];
         return lower_side(l, from, LEFT_SIDE, names, filters, hints, &sides[0]) &&

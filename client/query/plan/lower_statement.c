@@ -44,6 +44,48 @@ static bool names_partition_key(const struct planner_stmt *s)
     return named;
 }
 
+/* Returns true if the two halves of an update may reach the last operator before a relation at
+ * different times. */
+static bool may_split_updates(const struct plan *plan, unsigned relation)
+{
+    bool found = false;
+    for (size_t i = 0; i < plan->n_statements; i++) {
+        const struct plan_statement *s = &plan->statements[i];
+        if (s->inner && s->into == relation) {
+            found |= s->spec != NULL
+                         ? s->spec->updating[0]
+                         : s->window == PLAN_EACH && may_split_updates(plan, s->relation);
+        }
+    }
+    return found;
+}
+
+/* Keeps rows that are only moving from being deleted. A delete waits for the clock, so this is not
+ * possible with event times, which may never advance. */
+static bool settle_deletes(struct lowering *l, struct row_view *v, const struct sql_list *ids)
+{
+    struct plan *plan = l->planner->plan;
+    if (plan->revision < 1 || v->event_timed || !may_split_updates(plan, v->relation)) {
+        return true;
+    }
+    struct operator_spec *spec = step_spec(l, OPERATOR_SETTLE);
+    struct operator_input in = {.view = v};
+    struct sql_list output = {0};
+    spec->lifetime_us = OPERATOR_UNBOUNDED;
+    list_add(l, &in.keys, v->key != NULL ? v->key : "CAST(NULL AS VARCHAR)");
+    list_add(l, &output, id_new(l, "VARCHAR"));
+    for (size_t i = 0; i < ids->n; i++) {
+        list_add_once(l, &in.columns, ids->v[i]);
+        list_add_once(l, &output, ids->v[i]);
+    }
+    if (!view_compute(l, v, &in.keys) || !step_add_operator(l, spec, &in, &output, NULL, v)) {
+        return false;
+    }
+    plan->statements[plan->n_statements - 1].feeds[0].spread = PLAN_LOCAL;
+    v->key = output.v[0];
+    return true;
+}
+
 /* Makes the user's statement write the view to its destination. */
 static bool write_result(struct lowering *l, struct row_view *v)
 {
@@ -71,6 +113,9 @@ static bool write_result(struct lowering *l, struct row_view *v)
         return false;
     }
     if (!s->out->inner && v->updating) {
+        if (!settle_deletes(l, v, &ids)) {
+            return false;
+        }
         s->out->result_key = xstrdup(has_key ? "partition_key" : v->key_text);
     }
     step_fill_each(l, v, &ids, s->out);

@@ -107,12 +107,16 @@ void step_fill_each(struct lowering *l, const struct row_view *v, const struct s
     if (!out->inner) {
         return;
     }
-    struct relation_facts facts = {
-        .keyed = v->keyed, .key_text = v->key_text, .event_timed = v->event_timed};
+    struct relation_facts facts = {.keyed = v->keyed,
+                                   .key_text = v->key_text,
+                                   .event_timed = v->event_timed,
+                                   .watermarked = v->watermarked,
+                                   .delay_us = v->slide.delay_us};
+    size_t *column = view_has_watermark(v) ? &facts.watermark_column : &facts.time_column;
+    bool has_time = v->slide.time_id == NULL || view_has_watermark(v);
     for (size_t i = 0; i < v->n_columns; i++) {
-        for (size_t k = 0; k < ids->n && v->columns[i].is_time && v->slide.time_id == NULL; k++) {
-            facts.time_column =
-                strcmp(ids->v[k], v->columns[i].id) == 0 ? k + 1 : facts.time_column;
+        for (size_t k = 0; k < ids->n && v->columns[i].is_time && has_time; k++) {
+            *column = strcmp(ids->v[k], v->columns[i].id) == 0 ? k + 1 : *column;
         }
     }
     planner_add_writer(p, out->into, &facts, v->updating);
@@ -164,11 +168,16 @@ struct operator_spec *step_summary_spec(struct lowering *l, const struct row_vie
     return spec;
 }
 
-static struct plan_feed make_feed(struct lowering *l, const struct operator_input *in)
+static struct plan_feed make_feed(struct lowering *l, const struct operator_spec *spec,
+                                  const struct operator_input *in)
 {
     struct planner *p = l->planner;
     const struct row_view *v = in->view;
-    bool event_time = v->slide.time_id != NULL && !in->by_arrival;
+    bool ignores_watermark = spec->kind == OPERATOR_GROUP || spec->kind == OPERATOR_RANK ||
+                             spec->kind == OPERATOR_REPLAY ||
+                             (spec->kind == OPERATOR_FRAMES && !spec->in_time_order);
+    bool event_time = v->slide.time_id != NULL && !in->by_arrival &&
+                      !(view_has_watermark(v) && ignores_watermark);
     struct plan_feed f = {.relation = v->relation,
                           .spread = in->keys.n > 0 ? PLAN_BY_KEY : PLAN_ONE,
                           .n_keys = in->keys.n,
@@ -203,7 +212,7 @@ static bool emits_retractions(const struct operator_spec *spec)
     case OPERATOR_OVER:
         return false;
     case OPERATOR_JOIN:
-        return !spec->lookup &&
+        return !spec->lookup && spec->interval.mode != OPERATOR_INTERVAL_DECLARED &&
                (spec->updating[0] || spec->updating[1] ||
                 (spec->join != OPERATOR_JOIN_INNER && spec->join != OPERATOR_JOIN_SEMI));
     default:
@@ -217,7 +226,8 @@ bool step_add_operator(struct lowering *l, const struct operator_spec *spec,
 {
     struct planner *p = l->planner;
     unsigned relation = 0;
-    if (tree_find_all(l->stmt->node, tree_is_collation, NULL) != NULL) {
+    if (spec->kind != OPERATOR_SETTLE &&
+        tree_find_all(l->stmt->node, tree_is_collation, NULL) != NULL) {
         return lower_refuse(l, "COLLATE is supported only in windows such as tumble(): use lower() "
                                "or strip_accents() instead");
     }
@@ -241,10 +251,11 @@ bool step_add_operator(struct lowering *l, const struct operator_spec *spec,
     struct relation_facts facts = {0};
     bool has_stream = false, by_event_time = false;
     for (size_t i = 0; i < s->n_feeds; i++) {
-        s->feeds[i] = make_feed(l, &inputs[i]);
+        s->feeds[i] = make_feed(l, spec, &inputs[i]);
         s->spec->updating[i] = inputs[i].view->updating;
         by_event_time |= s->feeds[i].event_time;
         facts.event_timed |= s->feeds[i].event_time || inputs[i].view->event_timed;
+        facts.watermarked |= inputs[i].view->watermarked;
         has_stream |= inputs[i].view->origin == VIEW_STREAM;
     }
     if (condition != NULL) {
@@ -254,8 +265,12 @@ bool step_add_operator(struct lowering *l, const struct operator_spec *spec,
     view_restart(l, v, relation);
     v->origin = has_stream ? VIEW_STREAM : VIEW_LATEST_STATE;
     v->event_timed = facts.event_timed;
+    v->watermarked = facts.watermarked;
     v->keyed = false;
     v->key_id = NULL;
+    if (view_has_watermark(v) && !by_event_time && !spec->lookup) {
+        memset(&v->slide, 0, sizeof v->slide);
+    }
     v->slide.time_id = by_event_time ? NULL : v->slide.time_id;
     return true;
 }

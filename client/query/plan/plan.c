@@ -16,6 +16,7 @@
 #include "client/query/dialect/dialect.h"
 #include "client/query/kinesis/kinesis.h"
 #include "client/query/plan/planner.h"
+#include "client/query/plan/time_bounds.h"
 #include "client/query/db/rows.h"
 #include "client/query/db/sum_functions.h"
 #include "proto/base.h"
@@ -307,7 +308,14 @@ static bool build_plan(struct plan_work *w)
         }
         p->text = planner_own(p, text);
     }
-    return load_function_lists(p) && planner_relations(p) && read_script(w) && plan_statements(w);
+    if (!load_function_lists(p) || !planner_relations(p) || !read_script(w) ||
+        !plan_statements(w)) {
+        return false;
+    }
+    if (p->plan->revision >= 1) {
+        time_bounds_derive(p);
+    }
+    return !p->failed;
 }
 
 struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys, char err[ERR_MAX])
@@ -343,7 +351,7 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys
 
 void plan_statement_free(struct plan_statement *s)
 {
-    for (size_t f = 0; f < s->n_feeds; f++) {
+    for (size_t f = 0; f < plan_count_feeds(s); f++) {
         free(s->feeds[f].scan);
         free(s->feeds[f].merge);
         plan_columns_free(&s->feeds[f].columns);

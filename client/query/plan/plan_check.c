@@ -57,6 +57,11 @@ static bool classify_statement(struct planner_stmt *s)
     for (size_t i = 0; i < s->n; i++) {
         struct table_ref *p = &s->refs[i];
         const char *at = stmt_position(s, tree_offset(p->from));
+        if (p->as_of != NULL) {
+            return planner_fail(s->planner, at,
+                                "this join by event time needs its own step: write CREATE STREAM "
+                                "name AS SELECT ..., and apply the window to that");
+        }
         if (p->kind == TABLE_REF_TABLE) {
             continue;
         }
@@ -331,8 +336,26 @@ static void clear_window_arguments(struct planner_stmt *s)
     }
 }
 
+/* Applies the watermark() of an internal stream to the references that read it. */
+static void inherit_watermarks(struct planner_stmt *s)
+{
+    for (struct table_ref *p = s->refs; p < s->refs + s->n; p++) {
+        const struct relation_facts *facts = &s->planner->facts[p->relation];
+        if (facts->watermark_column == 0) {
+            continue;
+        }
+        if (p->kind == TABLE_REF_STREAM && p->time == NULL && s->generated == NULL &&
+            s->function == NULL) {
+            const struct plan_columns *columns = &table_ref_relation(s, p)->columns;
+            p->time = planner_name(s->planner, columns->v[facts->watermark_column - 1].name);
+        }
+        p->delay_us = p->time != NULL && p->delay_us == 0 ? facts->delay_us : p->delay_us;
+    }
+}
+
 bool stmt_validate(struct planner_stmt *s)
 {
+    inherit_watermarks(s);
     return bind_with_duckdb(s) && check_deterministic(s) && check_column_names(s);
 }
 

@@ -67,7 +67,8 @@ static const char *name_operation(const struct plan *p, const struct plan_statem
 
 bool edit_statement_waits(const struct plan_statement *s)
 {
-    return s->window != PLAN_EACH && (s->spec == NULL || s->spec->ordered);
+    return s->window != PLAN_EACH && (s->spec == NULL || s->spec->ordered ||
+                                      s->spec->interval.mode == OPERATOR_INTERVAL_DECLARED);
 }
 
 /* ---- targets ---- */

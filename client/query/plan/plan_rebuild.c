@@ -100,7 +100,8 @@ static enum demand get_feed_demand(const struct plan *p, const struct plan_state
                                    size_t feed, enum demand own)
 {
     if (feed >= s->n_feeds) {
-        return own != DEMAND_NONE && statement_has_state(p, s) ? DEMAND_HISTORY : DEMAND_NONE;
+        bool is_built = own != DEMAND_NONE || s->spec != NULL; /* probes let operators drop rows */
+        return is_built && statement_has_state(p, s) ? DEMAND_HISTORY : DEMAND_NONE;
     }
     const struct plan_relation *r = &p->relations[s->feeds[feed].relation];
     if (!is_stream(r)) {

@@ -137,6 +137,10 @@ void planner_add_writer(struct planner *p, unsigned relation, const struct relat
     all->key_text = facts->key_text;
     all->event_timed |= facts->event_timed;
     all->time_column = first || all->time_column == facts->time_column ? facts->time_column : 0;
+    all->watermark_column =
+        first || all->watermark_column == facts->watermark_column ? facts->watermark_column : 0;
+    all->delay_us = facts->delay_us > all->delay_us ? facts->delay_us : all->delay_us;
+    all->watermarked |= facts->watermarked;
     p->plan->relations[relation].updating |= updating;
 }
 

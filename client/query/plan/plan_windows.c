@@ -26,6 +26,7 @@ static const struct window_function {
     {"stagger", PLAN_STAGGER, 1, true, "stagger(stream, INTERVAL 1 MINUTE, customer)"},
     {"slide", PLAN_SLIDE, 1, false, "slide(stream, INTERVAL 1 MINUTE)"},
     {"latest", PLAN_EACH, 0, false, "latest(stream)"},
+    {"watermark", PLAN_EACH, 0, false, "watermark(stream, time := ts, delay := INTERVAL 5 SECOND)"},
 };
 
 static bool is_column(json_t *e, void *unused)
@@ -75,6 +76,10 @@ static bool parse_window_size(struct planner_stmt *s, json_t *e, int64_t *us)
 static bool parse_window_option(struct planner_stmt *s, struct table_ref *p, json_t *e)
 {
     const char *name = tree_text(e, "alias"), *at = stmt_position(s, tree_offset(e));
+    if (strcasecmp(name, "as_of") == 0 && p->kind == TABLE_REF_TABLE) {
+        p->as_of = planner_own_tree(s->planner, json_deep_copy(e));
+        return json_object_set_new(p->as_of, "alias", json_string("")) == 0;
+    }
     if (strcasecmp(name, "delay") == 0) {
         return stmt_eval_interval(s, e, &p->delay_us) &&
                ((p->delay_us >= 0 && p->delay_us <= 86400 * SECOND_US) ||
@@ -172,10 +177,19 @@ static bool read_window(struct planner_stmt *s, struct table_ref *p,
 {
     json_t *list = json_object_get(json_object_get(p->from, "function"), "children");
     const char *at = stmt_position(s, tree_offset(p->from));
-    p->kind = f->intervals > 0 ? TABLE_REF_WINDOW : TABLE_REF_TABLE;
+    p->kind = f->intervals > 0                 ? TABLE_REF_WINDOW
+              : strcmp(f->name, "latest") == 0 ? TABLE_REF_TABLE
+                                               : TABLE_REF_STREAM;
     p->window = f->window;
     if (!read_stream(s, p, f->name, f->usage) || !parse_window_arguments(s, p, f, list)) {
         return false;
+    }
+    if ((p->kind == TABLE_REF_STREAM || p->as_of != NULL) && s->planner->plan->revision < 1) {
+        return planner_fail(s->planner, at,
+                            "watermark() and as_of := need feature level 15: upgrade all nodes");
+    }
+    if (p->kind == TABLE_REF_STREAM && p->time == NULL) {
+        return planner_fail(s->planner, at, "watermark() needs a time: expected %s", f->usage);
     }
     if (p->kind == TABLE_REF_TABLE) {
         return table_ref_use_latest(s, p, at);

@@ -122,7 +122,8 @@ void view_open(struct lowering *l, unsigned relation, const char *alias, struct 
                            .updating = r->updating,
                            .keyed = facts->keyed,
                            .key_text = facts->key_text,
-                           .event_timed = facts->event_timed};
+                           .event_timed = facts->event_timed,
+                           .watermarked = facts->watermarked};
     size_t time_column = r->kind == PLAN_SOURCE
                              ? r->columns.n - STREAM_COLUMNS + STREAM_ARRIVAL_TIME + 1
                              : facts->time_column;

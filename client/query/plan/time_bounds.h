@@ -1,0 +1,16 @@
+/* time_bounds.h: carries watermarks through the steps of a plan, by bounds and probes (plan.h). */
+#ifndef SLUICE_QUERY_TIME_BOUNDS_H
+#define SLUICE_QUERY_TIME_BOUNDS_H
+
+#include "client/query/plan/planner.h"
+
+/* Returns the scan of a probe. `rows` is a SELECT with __at and __time, and `time` is SQL over it
+ * for an event time in microseconds. */
+const char *probe_scan_sql(struct planner *p, const char *rows, const char *time);
+/* Adds a probe to a statement that has all its other feeds. Returns its index in s->feeds. */
+unsigned probe_add(struct plan_statement *s, unsigned relation, const char *scan, int64_t delay_us);
+
+/* Gives bounds to the feeds that read event times from earlier steps, where they can be derived. */
+void time_bounds_derive(struct planner *p);
+
+#endif
