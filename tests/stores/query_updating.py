@@ -103,7 +103,9 @@ def match(r: random.Random) -> str:
     equal = r.choice(
         ("l.g = r.g", "l.g = r.g AND l.k = r.k", "l.id % 50 = r.id % 50", "l.n = r.g", "l.x = r.x")
     )
-    extra = r.choice(("", "", "l.t <= r.t", "l.d > r.d", condition(r, "l."), condition(r, "r.")))
+    interval = "r.t BETWEEN l.t - INTERVAL '9 second' AND l.t + INTERVAL '20 second'"
+    extras = ("", "", "l.t <= r.t", interval, "l.d > r.d", condition(r, "l."), condition(r, "r."))
+    extra = r.choice(extras)
     return f"{equal} AND {extra}" if extra else equal
 
 

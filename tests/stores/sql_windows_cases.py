@@ -118,6 +118,7 @@ WINDOWS = [
     ),
 ]
 
+OTHERS_AS_OF = "1, 2, 9,10 3,10 8,10 5, 6,10 7,10"
 NAMES = "100, 101,Ada 102,Ann 103,Bob 104,"
 # (SELECT, rows in any order)
 LOOKUPS = [
@@ -143,6 +144,36 @@ LOOKUPS = [
         "SELECT a.n, b.n AS m FROM orders a JOIN orders b WITHIN 1 HOUR ON a.id = b.id "
         "WHERE a.n = 103",
         "103,103 103,104",
+    ),
+    (
+        "SELECT e.v, o.v AS w FROM watermark(events, time := t) e LEFT JOIN others o ON e.k = o.k "
+        "AND o.t BETWEEN e.t - INTERVAL 1 SECOND AND e.t + INTERVAL 13 SECOND WHERE e.v > 0",
+        "1,10 2, 9,10 3,10 8, 5,30 6, 7,",
+    ),
+    (
+        "SELECT e.v, o.v AS w FROM watermark(events, time := t) e ASOF LEFT JOIN others o "
+        "USING (k, t)",
+        OTHERS_AS_OF,
+    ),
+    (
+        "SELECT e.v, o.v AS w FROM watermark(events, time := t) e "
+        "LEFT JOIN others FOR SYSTEM_TIME AS OF e.t AS o ON e.k = o.k",
+        OTHERS_AS_OF,
+    ),
+    (
+        "SELECT o.v, e.v AS w FROM others o ASOF JOIN watermark(events, time := t) e "
+        "ON e.k = 'a' || left(o.k, 0) AND e.t < o.t",
+        "10,1 20,3 30,6",
+    ),
+    (
+        "SELECT n, name FROM orders o ASOF LEFT JOIN latest(customers) c ON o.id = c.id "
+        "AND o.approximate_arrival_time >= c.approximate_arrival_time",
+        NAMES,
+    ),
+    (
+        f"SELECT sum(o.v) AS n FROM {TUMBLE} e JOIN latest(others, as_of := e.t) o ON e.k = o.k "
+        "GROUP BY window_end",
+        "30 10 10",
     ),
 ]
 
@@ -198,6 +229,8 @@ REFUSED = [
     (f"SELECT 1 FROM {TUMBLE} JOIN others USING (k)", "has no such window"),
     ("SELECT 1 FROM tumble(events, INTERVAL 1 MONTH)", "1:"),
     ("SELECT 1 FROM orders FULL JOIN latest(customers) USING (id)", "as of each row's arrival"),
+    ("SELECT 1 FROM orders o JOIN latest(customers, as_of := o.t) USING (id)", "0 timestamp"),
+    ("SELECT 1 FROM watermark(events)", "needs a time"),
     (f"SELECT count(*) FROM (FROM {SLIDE})", "slide() must be in the FROM"),
     ("SELECT 1 FROM TABLE(CUMULATE(TABLE events, DESCRIPTOR(t), 1, 2))", "CUMULATE"),
 ]

@@ -8,8 +8,8 @@
 #include "proto/jobs/defaults.h"
 
 /* The functions that assign rows to windows come first. */
-static const char *const stream_functions[] = {"tumble",  "hop",   "session",
-                                               "stagger", "slide", "latest"};
+static const char *const stream_functions[] = {"tumble", "hop",    "session",  "stagger",
+                                               "slide",  "latest", "watermark"};
 enum { WINDOW_FUNCTIONS = 4 };
 
 /* ---- the text ---- */
@@ -44,7 +44,7 @@ static bool may_depend_on_order(const char *text)
         if (script_is(&t, "view") || script_is(&t, "macro")) {
             return false; /* a stored definition must keep reading the stream's view */
         }
-        found = found || rewrite_is_ordered_function(&t);
+        found = found || rewrite_is_ordered_function(&t) || script_is(&t, "asof");
     }
     return found;
 }
@@ -108,9 +108,13 @@ static bool parse_window(struct rewriter *r, struct stream_call *call, const cha
     struct plan_relation relation = {.kind = PLAN_SOURCE,
                                      .name = planner_text(&r->planner, "%s", call->stream)};
     struct plan *plan = r->planner.plan;
-    plan->relations = &relation;
+    plan->relations = memcpy(xmalloc(sizeof relation), &relation, sizeof relation);
     plan->n_relations = 1;
     bool ok = table_ref_parse_function(&r->stmt, &call->ref, function);
+    for (size_t i = 1; i < plan->n_relations; i++) { /* latest() adds one */
+        free(plan->relations[i].name);
+    }
+    free(plan->relations);
     plan->relations = NULL;
     plan->n_relations = 0;
     return ok;
@@ -127,7 +131,7 @@ static bool add_call(struct rewriter *r, json_t *from, const char *function)
     if (r->n_calls == REWRITE_CALLS_MAX) {
         return rewrite_fail(r, from, "this statement has too many windows and calls of latest()");
     }
-    if (json_array_size(names) != 1 || (latest && json_array_size(arguments) != 1)) {
+    if (json_array_size(names) != 1) {
         return rewrite_fail(r, from,
                             planner_text(p, "%s() takes the name of a stream, as in %s(orders%s)",
                                          function, function, latest ? "" : ", INTERVAL ..."));
@@ -137,7 +141,7 @@ static bool add_call(struct rewriter *r, json_t *from, const char *function)
     call->latest = latest;
     call->ref.from = planner_own_tree(p, json_incref(from)); /* its address must stay unique */
     call->ref.alias = alias[0] != '\0' ? planner_text(p, "%s", alias) : call->stream;
-    return latest || parse_window(r, call, function);
+    return (latest && json_array_size(arguments) == 1) || parse_window(r, call, function);
 }
 
 /* tree_find_all() visitor that adds the calls. Returns true on error. */

@@ -45,7 +45,8 @@ struct select_source {
     const char *stream;       /* the stream that it names without a call, or NULL */
     const char *alias;
     unsigned origin;
-    bool probed; /* it is the right side of a SEMI or ANTI join, and so has no columns */
+    bool replaced; /* it is a stream, watermark() or latest() that already has its final SQL */
+    bool probed;   /* it is the right side of a SEMI or ANTI join, and so has no columns */
     /* names of its hidden columns for the time in microseconds and the order of ties; or NULL */
     const char *time, *order;
 };
@@ -68,6 +69,11 @@ struct stream_table *rewrite_find_stream(const struct rewriter *r, const char *n
 struct stream_call *rewrite_find_call(struct rewriter *r, const json_t *from);
 /* Returns a FROM item for a stream, table or view, with the columns of record_columns.h. */
 const char *rewrite_records_sql(struct rewriter *r, const char *name);
+/* Returns true if the source is a call of watermark(). */
+bool rewrite_is_watermark(const struct select_source *s);
+/* Returns a FROM item for the records of a stream or of watermark(), with the columns of
+ * record_columns.h. */
+const char *rewrite_source_records_sql(struct rewriter *r, const struct select_source *s);
 /* Returns SQL for a call's time in microseconds, and for the order of its ties. */
 const char *rewrite_time_sql(struct rewriter *r, const struct table_ref *ref);
 const char *rewrite_order_sql(const struct table_ref *ref);
@@ -111,13 +117,23 @@ void rewrite_run_per_window(struct rewriter *r, json_t *node, const char *with);
 /* Breaks the ties of a SELECT with LIMIT or DISTINCT ON by its first n columns. */
 void rewrite_break_limit_ties(struct rewriter *r, json_t *node, size_t n);
 
-/* ---- rewrite_slide.c, rewrite_latest.c, rewrite_order.c ---- */
+/* ---- rewrite_slide.c, rewrite_latest.c, rewrite_temporal.c, rewrite_order.c ---- */
 
 /* Rewrites a SELECT that has slide() in its FROM. */
 void rewrite_slide(struct rewriter *r, struct select_sources *all);
 /* Makes latest() the current rows or, if `as_of` is not NULL, the rows at that time. */
 void rewrite_latest(struct rewriter *r, struct select_sources *all, struct select_source *source,
                     const char *as_of);
+/* Rewrites the joins by event time: ASOF JOIN, and latest() with as_of. */
+void rewrite_temporal_joins(struct rewriter *r, struct select_sources *all);
+/* Makes the source the rows of `sql` whose hidden columns `from` and `until` enclose a time. The
+ * condition is `from <= time < until`, or `from < time <= until` if it is strict. */
+struct version_lookup {
+    const char *sql, *from, *until, *time;
+    bool is_strict;
+};
+void rewrite_join_versions(struct rewriter *r, struct select_sources *all,
+                           const struct select_source *source, const struct version_lookup *v);
 /* Makes the functions that depend on the order of rows use the total order. Gives the streams and
  * windows of FROM the hidden columns for that, if they are needed. */
 void rewrite_order(struct rewriter *r, struct select_sources *all);

@@ -85,33 +85,42 @@ static void convert_using(struct rewriter *r, struct select_sources *all,
 
 /* ---- versions ---- */
 
-static void join_versions(struct rewriter *r, struct select_sources *all,
-                          const struct select_source *source, const char *as_of)
+void rewrite_join_versions(struct rewriter *r, struct select_sources *all,
+                           const struct select_source *source, const struct version_lookup *v)
 {
     struct planner *p = &r->planner;
-    const char *from = rewrite_new_name(r, "__from"), *until = rewrite_new_name(r, "__until");
     bool inner = source->join == NULL || strcmp(tree_text(source->join, "join_type"), "INNER") == 0;
     if (!inner && strcmp(tree_text(source->join, "ref_type"), "NATURAL") == 0) {
         rewrite_fail(r, source->from, "name the columns of this join with USING or ON");
         return;
     }
-    rewrite_replace_source(
-        r, source,
-        planner_text(p,
+    rewrite_replace_source(r, source, v->sql);
+    rewrite_hide_column(all, source, v->from);
+    rewrite_hide_column(all, source, v->until);
+    if (!inner) {
+        convert_using(r, all, source);
+    }
+    const char *condition =
+        planner_text(p, "%s %s %s AND %s %s %s", v->from, v->is_strict ? "<" : "<=", v->time,
+                     v->time, v->is_strict ? "<=" : "<", v->until);
+    rewrite_add_condition(inner ? all->select : source->join, inner ? "where_clause" : "condition",
+                          planner_expression(p, condition));
+}
+
+static void join_versions(struct rewriter *r, struct select_sources *all,
+                          const struct select_source *source, const char *as_of)
+{
+    struct version_lookup v = {.from = rewrite_new_name(r, "__from"), .time = as_of};
+    v.until = rewrite_new_name(r, "__until");
+    v.sql =
+        planner_text(&r->planner,
                      "SELECT * EXCLUDE (" RECORD_COLUMN_NAMES "), approximate_arrival_time AS %s, "
                      "lead(approximate_arrival_time, 1, 'infinity') OVER (PARTITION BY "
                      "partition_key ORDER BY " RECORD_ARRIVAL ") AS %s FROM %s WHERE " RECORD_STATE
                      " <> %d QUALIFY " RECORD_STATE " = %d AND %s < %s",
-                     from, until, rewrite_records_sql(r, source->call->stream), RECORD_FAILED,
-                     RECORD_VALID, from, until));
-    rewrite_hide_column(all, source, from);
-    rewrite_hide_column(all, source, until);
-    if (!inner) {
-        convert_using(r, all, source);
-    }
-    rewrite_add_condition(
-        inner ? all->select : source->join, inner ? "where_clause" : "condition",
-        planner_expression(p, planner_text(p, "%s <= %s AND %s < %s", from, as_of, as_of, until)));
+                     v.from, v.until, rewrite_records_sql(r, source->call->stream), RECORD_FAILED,
+                     RECORD_VALID, v.from, v.until);
+    rewrite_join_versions(r, all, source, &v);
 }
 
 void rewrite_latest(struct rewriter *r, struct select_sources *all, struct select_source *source,

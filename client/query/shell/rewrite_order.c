@@ -93,7 +93,9 @@ static bool visit_function(json_t *e, void *user)
 
 static bool has_total_order(const struct select_source *s)
 {
-    return !s->probed && (s->stream != NULL || (s->call != NULL && s->origin == ORIGIN_WINDOW));
+    return !s->probed && !s->replaced &&
+           (s->stream != NULL || rewrite_is_watermark(s) ||
+            (s->call != NULL && s->origin == ORIGIN_WINDOW));
 }
 
 static void add_hidden_columns(struct rewriter *r, struct select_sources *all,
@@ -102,12 +104,13 @@ static void add_hidden_columns(struct rewriter *r, struct select_sources *all,
     struct planner *p = &r->planner;
     s->order = rewrite_new_name(r, "__order");
     rewrite_hide_column(all, s, s->order);
-    if (s->stream != NULL) {
-        rewrite_replace_source(r, s,
-                               planner_text(p,
-                                            "SELECT * EXCLUDE (" RECORD_COLUMN_NAMES
-                                            "), " RECORD_ARRIVAL " AS %s FROM %s",
-                                            s->order, rewrite_records_sql(r, s->stream)));
+    if (s->origin != ORIGIN_WINDOW) {
+        s->replaced = true;
+        rewrite_replace_source(
+            r, s,
+            planner_text(p, "SELECT * EXCLUDE (" RECORD_COLUMN_NAMES "), %s AS %s FROM %s",
+                         s->call != NULL ? RECORD_TIEBREAK : RECORD_ARRIVAL, s->order,
+                         rewrite_source_records_sql(r, s)));
     } else {
         s->time = rewrite_new_name(r, "__time");
         rewrite_hide_column(all, s, s->time);

@@ -87,8 +87,11 @@ static unsigned resolve_source(struct rewriter *r, struct select_source *s,
     if (t != NULL) {
         t->newest_only = false;
     }
-    if (s->call == NULL || s->call->ref.window == PLAN_SLIDE) {
-        return s->call == NULL ? ORIGIN_RECORDS : ORIGIN_SLIDE;
+    if (s->call == NULL || rewrite_is_watermark(s)) {
+        return ORIGIN_RECORDS;
+    }
+    if (s->call->ref.window == PLAN_SLIDE) {
+        return ORIGIN_SLIDE;
     }
     if (s->call->rows == NULL) {
         rewrite_fail(r, s->from,
@@ -137,7 +140,7 @@ static void rewrite_lookups(struct rewriter *r, struct select_sources *all, unsi
     for (size_t i = 0; i < all->n && !r->planner.failed; i++) {
         struct select_source *s = &all->v[i];
         bool inner = s->join == NULL || strcmp(tree_text(s->join, "join_type"), "INNER") == 0;
-        if (s->origin != ORIGIN_LATEST || (s->call == NULL && !joined)) {
+        if (s->origin != ORIGIN_LATEST || s->replaced || (s->call == NULL && !joined)) {
             continue;
         }
         const char *time = joined       ? arrival_time_sql(r, all, inner ? all->n : i)
@@ -265,6 +268,7 @@ static unsigned rewrite_select(struct rewriter *r, json_t *select, struct query_
     if (p->failed) {
         return 0;
     }
+    rewrite_temporal_joins(r, all);
     rewrite_lookups(r, all, origin, scope);
     if ((origin & ORIGIN_SLIDE) != 0) {
         rewrite_slide(r, all);
@@ -274,6 +278,11 @@ static unsigned rewrite_select(struct rewriter *r, json_t *select, struct query_
     for (size_t i = 0; i < all->n && !p->failed; i++) {
         if (all->v[i].origin == ORIGIN_WINDOW && all->v[i].call != NULL) {
             rewrite_window_source(r, &all->v[i]);
+        } else if (rewrite_is_watermark(&all->v[i]) && !all->v[i].replaced) {
+            rewrite_replace_source(
+                r, &all->v[i],
+                planner_text(p, "SELECT * EXCLUDE (" RECORD_COLUMN_NAMES ") FROM %s",
+                             rewrite_source_records_sql(r, &all->v[i])));
         }
     }
     if (outermost) {
@@ -302,8 +311,8 @@ static bool is_outside_window(json_t *e, void *user)
     }
     w->v[w->n++] = call;
     const struct table_ref *a = &w->v[0]->ref, *b = &call->ref;
-    return b->window == PLAN_SLIDE || a->window != b->window || a->size_us != b->size_us ||
-           a->slide_us != b->slide_us || a->n_keys != b->n_keys;
+    return b->kind != TABLE_REF_WINDOW || b->window == PLAN_SLIDE || a->window != b->window ||
+           a->size_us != b->size_us || a->slide_us != b->slide_us || a->n_keys != b->n_keys;
 }
 
 static bool is_query(const json_t *part)

@@ -55,6 +55,22 @@ const char *rewrite_records_sql(struct rewriter *r, const char *name)
     return planner_end(p, sql_statement("sluice_records(%L)", name));
 }
 
+bool rewrite_is_watermark(const struct select_source *s)
+{
+    return s->call != NULL && !s->call->latest && s->call->ref.kind == TABLE_REF_STREAM;
+}
+
+const char *rewrite_source_records_sql(struct rewriter *r, const struct select_source *s)
+{
+    struct planner *p = &r->planner;
+    if (!rewrite_is_watermark(s)) {
+        return rewrite_records_sql(r, s->stream);
+    }
+    return planner_text(p, "(SELECT * FROM %s AS %s WHERE " RECORD_STATE " = %d AND (%s) NOTNULL)",
+                        rewrite_records_sql(r, s->call->stream), planner_name(p, s->alias),
+                        RECORD_VALID, s->call->ref.time);
+}
+
 const char *rewrite_time_sql(struct rewriter *r, const struct table_ref *ref)
 {
     return planner_text(&r->planner, "epoch_us(CAST((%s) AS TIMESTAMPTZ))",
