@@ -84,7 +84,8 @@ static bool convert_expected_decimal(struct value_writer *w, const struct schema
     if (node->precision == 0) {
         return value_fail(w, "the scale of a decimal in base64 is unknown" SCHEMA_ADVICE);
     }
-    if (is_number) {
+    /* The digits of a column with a scale have a decimal point, which base64 lacks. */
+    if (is_number && node->scale <= 0) {
         return value_fail(w, "%.*s may be a decimal's digits or its base64" SCHEMA_ADVICE,
                           (int)min_u64(value.n, 40), value.p);
     }

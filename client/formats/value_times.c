@@ -13,6 +13,7 @@ static const int64_t infinite_count = 9223372036825200000;
 static const int64_t last_day = 2145042905, last_date_year = 5874897, infinite_year = 294247;
 static const int64_t negative_infinite_year = -290000;
 static const int64_t truncated_infinite_day = -622191234, first_day = -2440588 /* 4714 BC */;
+static const int64_t wrapped_infinite_day = -2147472692; /* INT32_MAX days after 2000 */
 
 static int64_t get_units_per_second(int precision)
 {
@@ -126,7 +127,7 @@ static bool write_date(struct value_writer *w, const struct schema_node *node, i
     if (node->is_connect && (days > last_day || days < first_day)) {
         bool is_truncated = llabs(days - truncated_infinite_day) <= 1; /* by the time zone */
         if (days > 0 || days <= truncated_infinite_day + 1) {
-            return write_infinity(w, days > 0 || is_truncated);
+            return write_infinity(w, days > 0 || is_truncated || days == wrapped_infinite_day);
         }
     }
     write_instant(w, FORMAT_TYPE_DATE, days * DAY_S, 0);
