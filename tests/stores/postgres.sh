@@ -6,4 +6,5 @@ must "PostgreSQL runs" postgres_start
 stories postgres
 stories postgres_rows
 stories postgres_changes
+stories postgres_mirror
 stories postgres_copy

@@ -62,6 +62,66 @@ static void test_natural_key(void **state)
     assert_string_equal(select_all("region || n", "n"), "eu1 #13 it\\s4");
 }
 
+static void test_keys_that_are_objects(void **state)
+{
+    (void)state;
+    create_table("a int, b text, n int, PRIMARY KEY (a, b)");
+    table.natural_key = "a,b";
+    assert_string_equal(APPLY("{'a':1,'b':'x'}", "{'a':1,'n':1}", "{ 'B':'y', 'a':'2' }", "{'n':2}",
+                              "['3','z']", "{'n':3}", "{'b':'z','a':3}", ""),
+                        "WWWW");
+    assert_string_equal(APPLY("{'a':1}", "", "{'a':1,'b':'x','c':0}", "", "{'a':1,'a':1}", "",
+                              "{'a':1,'b':null}", "", "{'a':'01','b':'x'}", "", "{'a':1,'b':'x'",
+                              "", "{'a':1,'b':'x'}", "{'a':2}"),
+                        "RRRRRRR");
+    expect_refusal(0, "InvalidKey", "does not have exactly the fields a,b");
+    assert_string_equal(select_all("t", "a"), "(1,x,1) (2,y,2)");
+
+    /* A query's key may be one value that is itself JSON. */
+    for (int is_json = 0; is_json < 2; is_json++) {
+        create_table(is_json ? "k jsonb PRIMARY KEY" : "k text PRIMARY KEY");
+        table.natural_key = "k";
+        assert_string_equal(APPLY("{'x':1}", "{}", "{'k':'a'}", "{}"), "WW");
+        assert_string_equal(run_sql("SELECT count(*) FROM t WHERE k::text LIKE '%{%'"),
+                            is_json ? "2" : "1");
+    }
+}
+
+static void test_record_that_fills_no_column(void **state)
+{
+    (void)state;
+    create_table("k text PRIMARY KEY, n int");
+    table.key_column = "k";
+    assert_string_equal(APPLY("a", "{'n':1}", "a", "{'after':{'n':2}}"), "WR");
+    expect_refusal(1, "NoColumns", "no field");
+    assert_string_equal(select_all("t", "k"), "(a,1)");
+    create_table("k text PRIMARY KEY");
+    table.key_column = "k";
+    assert_string_equal(APPLY("a", "{'n':1}"), "W");
+}
+
+static void test_encoded_values_are_not_stored_silently(void **state)
+{
+    (void)state;
+    static const char *const cases[][4] = {
+        {"interval", "{'v':86400000000}", "R", ""},
+        {"interval", "{'v':90}", "W", "stored as seconds"},
+        {"bytea", "{'v':'AAEC/w=='}", "R", ""},
+        {"bytea", "{'v':'abcd'}", "W", "may be base64"},
+        {"jsonb", "{'v':'[1]'}", "W", "may contain JSON"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char columns[32];
+        snprintf(columns, sizeof columns, "v %s", cases[i][0]);
+        create_table(columns);
+        assert_string_equal(WRITE(cases[i][1]), cases[i][2]);
+        assert_non_null(strstr(batch->b.warning, cases[i][3]));
+        table.inexact = SLUICE__DELIVERY_TABLE__INEXACT__ROUND_VALUE;
+        assert_string_equal(WRITE(cases[i][1]), "W");
+        assert_string_equal(batch->b.warning, "");
+    }
+}
+
 /* The delete of auction 7's first rank must not remove auction 1's seventh. */
 static void test_wrong_column_order(void **state)
 {
@@ -227,6 +287,9 @@ int main(void)
         cmocka_unit_test(test_key_column),
         cmocka_unit_test(test_deletes_need_an_option),
         cmocka_unit_test(test_natural_key),
+        cmocka_unit_test(test_keys_that_are_objects),
+        cmocka_unit_test(test_record_that_fills_no_column),
+        cmocka_unit_test(test_encoded_values_are_not_stored_silently),
         cmocka_unit_test(test_wrong_column_order),
         cmocka_unit_test(test_key_types),
         cmocka_unit_test(test_rows_are_replaced),

@@ -189,7 +189,7 @@ static bool write_value(struct row_writer *w, const struct column_type *t,
         }
         return t->kind == COLUMN_MAP ? write_collection(w, t, v) : write_struct(w, t, v);
     default:
-        problem = row_value_write(t, w->origin, v, w->out);
+        problem = row_value_write(t, t->is_declared ? COLUMN_DECLARED : w->origin, v, w->out);
         return problem == NULL || writer_fail(w, t, v, problem);
     }
 }

@@ -3,10 +3,13 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "client/common/rows/row_time.h"
+#include "proto/base.h"
+#include "proto/base64.h"
 #include "proto/util/json_escape.h"
 
 enum { DAY_S = 86400 };
@@ -135,6 +138,23 @@ static const char *write_time(enum column_kind kind, const struct json_node *v, 
                                      : "has nanoseconds, which require the type timestamp(9)";
 }
 
+/* Writes the escapes with which DuckDB casts a string to bytes. */
+static const char *write_blob(const struct json_node *v, struct strbuf *out)
+{
+    uint8_t *bytes = xmalloc(v->len + 1);
+    size_t n = 0, bad_at;
+    bool ok =
+        v->type == JSON_IS_TEXT && base64_decode(bytes, v->text, v->len, &n, &bad_at) == BASE64_OK;
+    for (size_t i = 0; ok && i < n; i++) {
+        char escape[] = "\\\\x00";
+        hex_write(escape + 3, &bytes[i], 1);
+        bool plain = bytes[i] >= ' ' && bytes[i] <= '~' && bytes[i] != '"' && bytes[i] != '\\';
+        strbuf_add(out, plain ? (const char *)&bytes[i] : escape, plain ? 1 : strlen(escape));
+    }
+    free(bytes);
+    return ok ? NULL : "is not base64";
+}
+
 const char *row_value_write(const struct column_type *t, enum column_origin origin,
                             const struct json_node *v, struct strbuf *out)
 {
@@ -146,9 +166,10 @@ const char *row_value_write(const struct column_type *t, enum column_origin orig
     bool time =
         t->kind == COLUMN_TIMESTAMP || t->kind == COLUMN_TIMESTAMP_NS || t->kind == COLUMN_DATE;
     strbuf_putc(out, '"');
-    const char *problem = t->kind == COLUMN_BOOLEAN ? write_boolean(origin, v, out)
-                          : time                    ? write_time(t->kind, v, out)
-                                                    : write_number(t, origin, v, out);
+    const char *problem = t->kind == COLUMN_BOOLEAN  ? write_boolean(origin, v, out)
+                          : t->kind == COLUMN_BINARY ? write_blob(v, out)
+                          : time                     ? write_time(t->kind, v, out)
+                                                     : write_number(t, origin, v, out);
     strbuf_putc(out, '"');
     return problem;
 }

@@ -94,7 +94,14 @@ void batch_add(struct batch *b, const struct sluice_consumer_record *r)
 void batch_fail(struct batch *b, const struct failed_record *f)
 {
     ARRAY_GROW(b->failed, b->n_failed, b->failed_cap, 16);
-    b->failed[b->n_failed++] = *f;
+    b->failed[b->n_failed] = *f;
+    struct sink_record *r = &b->failed[b->n_failed++].record;
+    if (r->decoding != NULL) {
+        r->data = r->decoding->source_data;
+        r->len = r->decoding->source_len;
+        r->key = r->decoding->source_key;
+        r->key_len = r->decoding->source_key_len;
+    }
 }
 
 void batch_clear(struct batch *b)

@@ -9,7 +9,7 @@
 #include "client/worker/delivery/sink.h"
 
 /* A record that could not be transformed or written. `record` holds the data that was to be
- * written. */
+ * written or, if the delivery decodes records, the source record's key and data. */
 struct failed_record {
     struct sink_record record;
     const char *failure;  /* Firehose's error output type, such as "processing-failed" */

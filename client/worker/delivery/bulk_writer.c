@@ -39,7 +39,7 @@ struct bulk_cursor {
 /* A document in the current request. */
 struct bulk_action {
     size_t record, number, count; /* `number` starts at 1 */
-    bool has_user_id, creates, deletes;
+    bool has_user_id, creates, deletes, updates;
 };
 
 struct bulk_writer {
@@ -49,8 +49,9 @@ struct bulk_writer {
     struct strbuf body, id;
     struct bulk_action *actions;
     size_t n_actions;
-    json_t *data_streams; /* set of the index names that turned out to be data streams */
-    bool resend;          /* the current request revealed one of those */
+    json_t *data_streams;  /* set of the index names that turned out to be data streams */
+    json_t *last_replaced; /* by key, the last record that is not partial; NULL until needed */
+    bool resend;           /* the current request revealed one of those */
     const char *stop_code, *stop_message; /* why no further request is sent; NULL: continue */
     unsigned failed_requests; /* consecutive requests without a result for each document */
     /* the record whose documents are getting their results */
@@ -106,6 +107,18 @@ static bool has_user_ids(const struct bulk_target *target)
     return target->key_as_id || target->id_path[0] != '\0';
 }
 
+/* Returns the value of a decoded key that has just one field, or else an empty slice. */
+static struct json_slice find_single_key_field(const struct sink_record *r)
+{
+    struct json_slice name, value = {0}, other;
+    if (r->decoding == NULL || !r->decoding->has_decoded_key) {
+        return value;
+    }
+    struct document_iterator it = document_enter(document_get_key_object(r));
+    bool single = document_next_member(&it, &name, &value) && !document_next(&it, &other);
+    return single ? value : (struct json_slice){0};
+}
+
 /* Sets w->id to the document's own id, or to "" if it has none. That is the record's partition key,
  * a string or the text of a number. */
 static void read_user_id(struct bulk_writer *w, const struct sink_record *r,
@@ -115,13 +128,15 @@ static void read_user_id(struct bulk_writer *w, const struct sink_record *r,
     struct json_slice id = w->target->id_path[0] != '\0'
                                ? document_find(document, w->target->id_path, &ambiguous)
                                : (struct json_slice){0};
+    id = w->target->key_as_id ? find_single_key_field(r) : id;
     strbuf_truncate(&w->id, 0);
-    if (w->target->key_as_id) {
-        strbuf_add(&w->id, r->key, r->key_len);
-    } else if (id.text != NULL && id.text[0] == '"') {
+    if (id.text != NULL && id.text[0] == '"') {
         document_decode_string(id, &w->id);
     } else if (id.text != NULL && strchr("-0123456789", id.text[0]) != NULL) {
         strbuf_add(&w->id, id.text, id.len);
+    }
+    if (w->target->key_as_id && w->id.len == 0) {
+        strbuf_add(&w->id, r->key, r->key_len);
     }
 }
 
@@ -194,17 +209,40 @@ static void set_result(struct bulk_writer *w, const struct bulk_action *a,
 
 /* ---- building a request ---- */
 
-/* Returns the number of the record's actions, or 0 after refusing the record. */
+static bool is_partial(const struct sink_record *r)
+{
+    return r->len > 0 && r->decoding != NULL && r->decoding->n_unavailable > 0;
+}
+
+/* Returns why the record's key cannot be its document's id, or NULL. */
+static const char *validate_key(struct bulk_writer *w, const struct sink_record *r)
+{
+    if (r->key_len == 0 || !utf8_valid(r->key, r->key_len)) {
+        return "--key-as-id needs a partition key in UTF-8";
+    }
+    read_user_id(w, r, (struct json_slice){0});
+    return w->id.len > USER_ID_MAX ? "the record's key exceeds 512 bytes" : NULL;
+}
+
+/* Returns the number of the record's actions, or 0 after refusing or dropping the record. */
 static size_t validate_record(struct bulk_writer *w, size_t i)
 {
     const struct sink_record *r = &w->b->v[i];
     char err[ERR_MAX];
-    if (w->target->key_as_id && (r->key_len == 0 || !utf8_valid(r->key, r->key_len))) {
-        fail_record(w, i, SINK_REFUSED, "InvalidKey", "--key-as-id needs a partition key in UTF-8");
+    if (sink_is_truncate(r)) {
+        fail_record(w, i, SINK_REFUSED, "Truncate",
+                    "the source table was truncated; empty the index and take a new snapshot");
+        return 0;
+    }
+    const char *problem = w->target->key_as_id ? validate_key(w, r) : NULL;
+    if ((problem != NULL || !w->target->key_as_id) && sink_drop_tombstone(w->b, i)) {
+        return 0;
+    }
+    if (problem != NULL) {
+        fail_record(w, i, SINK_REFUSED, "InvalidKey", problem);
         return 0;
     }
     if (r->len == 0 && !w->target->key_as_id) {
-        w->b->cannot_delete = true;
         fail_record(w, i, SINK_REFUSED, "NoDocument",
                     "the record is empty; to delete the document of its partition key, use a "
                     "delivery with --key-as-id");
@@ -259,6 +297,7 @@ static void add_action(struct bulk_writer *w, struct json_slice document)
                                   w->at.count,
                                   .has_user_id = w->id.len > 0,
                                   .deletes = r->len == 0,
+                                  .updates = w->target->key_as_id && is_partial(r),
                                   .creates = w->id.len == 0 ||
                                              json_object_get(w->data_streams, index) != NULL};
     if (!a.has_user_id) {
@@ -270,15 +309,17 @@ static void add_action(struct bulk_writer *w, struct json_slice document)
     }
     strbuf_printf(&w->body, "{\"%s\":{\"_index\":\"%s\",\"_id\":",
                   a.deletes   ? "delete"
+                  : a.updates ? "update"
                   : a.creates ? "create"
                               : "index",
                   index);
     json_add_string(&w->body, w->id.data, w->id.len);
     strbuf_puts(&w->body, "}}\n");
     if (!a.deletes) {
+        strbuf_puts(&w->body, a.updates ? "{\"detect_noop\":false,\"doc\":" : "");
         char *line = strbuf_reserve(&w->body, document.len);
         strbuf_commit(&w->body, document_copy(line, document.text, document.len));
-        strbuf_putc(&w->body, '\n');
+        strbuf_puts(&w->body, a.updates ? "}\n" : "\n");
     }
     w->actions[w->n_actions++] = a;
 }
@@ -320,15 +361,36 @@ static void detect_data_stream(void *user, size_t i, const struct bulk_item *ite
     }
 }
 
+/* Returns true if a later record replaces or deletes the document of record i. An earlier attempt
+ * at the batch may then have deleted it already. */
+static bool is_superseded(struct bulk_writer *w, size_t i)
+{
+    const struct sink_batch *b = w->b;
+    if (w->last_replaced == NULL) {
+        w->last_replaced = json_object();
+        for (size_t k = 0; k < b->n; k++) {
+            if (!is_partial(&b->v[k])) {
+                json_object_setn_new_nocheck(w->last_replaced, b->v[k].key, b->v[k].key_len,
+                                             json_integer((json_int_t)k));
+            }
+        }
+    }
+    const json_t *last = json_object_getn(w->last_replaced, b->v[i].key, b->v[i].key_len);
+    return (size_t)json_integer_value(last) > i;
+}
+
 static void on_item_result(void *user, size_t i, const struct bulk_item *item)
 {
     struct bulk_writer *w = user;
     const struct bulk_action *a = &w->actions[i];
     enum bulk_result result = bulk_item_classify(item);
     bool exists = result == BULK_CONFLICT && a->creates;
+    bool missing = a->updates && item->status == 404;
     if (result == BULK_STORED || (exists && !a->has_user_id) ||
-        (a->deletes && bulk_item_is_absent(item))) {
+        (a->deletes && bulk_item_is_absent(item)) || (missing && is_superseded(w, a->record))) {
         set_result(w, a, SINK_WRITTEN, NULL, NULL);
+    } else if (missing) {
+        set_result(w, a, SINK_REFUSED, "UnavailableValue", DECODING_UNAVAILABLE_PROBLEM);
     } else if (exists) {
         set_result(w, a, SINK_DUPLICATE, "Duplicate", "the data stream has a document with the id");
     } else if (result == BULK_DROPPED) {
@@ -480,7 +542,7 @@ static void keep_order_of_ids(struct bulk_writer *w, size_t sent)
         struct sink_record *r = &w->b->v[i];
         bool again =
             r->outcome == SINK_RETRY || (r->outcome == SINK_REFUSED && w->b->retries_refused);
-        if ((!again && message == NULL) ||
+        if ((!again && message == NULL) || (r->outcome == SINK_DROPPED && r->len == 0) ||
             (r->outcome != SINK_WRITTEN && !w->target->key_as_id && document_count(r, err) == 0)) {
             continue;
         }
@@ -523,6 +585,7 @@ void bulk_write(const struct bulk_target *target, struct sink_batch *b)
         keep_order_of_ids(&w, min_u64(w.at.record + 1, b->n));
     }
     json_decref(w.data_streams);
+    json_decref(w.last_replaced);
     free(w.actions);
     strbuf_free(&w.body);
     strbuf_free(&w.id);

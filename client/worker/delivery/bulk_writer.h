@@ -4,6 +4,7 @@
  * its own document, which counts as success. With an id path, a field is the id and the last
  * document with an id wins. A data stream only appends, so there the first one stays. With the
  * partition key as the id, the last record wins too, and an empty one deletes the document.
+ * A change event that lacks unchanged values updates its document instead of replacing it.
  *
  * The server has no transactions. If only some of a record's documents fail, the record fails as a
  * whole, and its error line lists them. */

@@ -437,7 +437,7 @@ bool database_fail(struct database_session *u, const char *state, const char *fo
 
 enum sink_test_result database_test(const struct sink_options *o, const atomic_bool *cancel,
                                     bool (*check_table)(struct database_session *u,
-                                                        const Sluice__DeliveryTable *table),
+                                                        const Sluice__Delivery *d),
                                     char message[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
@@ -453,7 +453,7 @@ enum sink_test_result database_test(const struct sink_options *o, const atomic_b
         return SINK_TEST_FAILED;
     }
     bool ok = open_connection(&u) &&
-              (table != NULL ? check_table(&u, table) : database_execute(&u, "SELECT 1"));
+              (table != NULL ? check_table(&u, o->delivery) : database_execute(&u, "SELECT 1"));
     if (!ok) {
         err_set(message, "%s", u.error);
     } else if (table != NULL) {
@@ -463,5 +463,8 @@ enum sink_test_result database_test(const struct sink_options *o, const atomic_b
     }
     PQfinish(u.c);
     database_close(u.database);
+    if (strcmp(u.state, DATABASE_STATE_NO_TABLE_YET) == 0) {
+        return SINK_TEST_INCONCLUSIVE;
+    }
     return ok ? SINK_TEST_PASSED : SINK_TEST_FAILED;
 }

@@ -54,11 +54,14 @@ bool database_copy_end(struct database_session *u, size_t *rows);
 bool database_fail(struct database_session *u, const char *state, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* The state of a failure that is none yet: the delivery may create its table later. */
+#define DATABASE_STATE_NO_TABLE_YET "01000"
+
 /* Implements a sink's test(): logs in and, if the delivery has a table, calls `check_table`, which
  * returns false with the session's error set if the table cannot be written. */
 enum sink_test_result database_test(const struct sink_options *o, const atomic_bool *cancel,
                                     bool (*check_table)(struct database_session *u,
-                                                        const Sluice__DeliveryTable *table),
+                                                        const Sluice__Delivery *d),
                                     char message[ERR_MAX]);
 
 #endif

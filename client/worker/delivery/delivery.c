@@ -8,6 +8,7 @@
 #include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
+#include "client/worker/schemas/job_schemas.h"
 #include "proto/base.h"
 #include "proto/connection.h"
 #include "proto/internal_stream.h"
@@ -105,6 +106,20 @@ static bool ops_is_compacted(void *user)
     return job_source_is_compacted(((struct delivery_lease *)user)->running->job);
 }
 
+static enum schema_result ops_get_schema(void *user, const Sluice__RecordFormats *formats,
+                                         uint32_t id, Sluice__Schema **out, char err[ERR_MAX])
+{
+    const struct delivery_job *r = ((struct delivery_lease *)user)->running;
+    const struct job_schemas schemas = {
+        .job = r->job, .formats = formats, .waits = true, .cancel = &r->cancel};
+    return job_get_schema(&schemas, id, out, err);
+}
+
+static int64_t ops_get_only_shard(void *user)
+{
+    return job_get_only_source_shard(((struct delivery_lease *)user)->running->job);
+}
+
 static const struct delivery *ops_earlier(void *user, uint64_t version)
 {
     return earlier_open(((struct delivery_lease *)user)->running, version);
@@ -151,6 +166,8 @@ static int initialize(struct sluice_consumer_shard *s,
                                            .wall_ms = ops_wall_ms,
                                            .retention_ms = ops_retention_ms,
                                            .is_compacted = ops_is_compacted,
+                                           .get_schema = ops_get_schema,
+                                           .get_only_shard = ops_get_only_shard,
                                            .earlier = ops_earlier,
                                            .log = ops_log,
                                            .user = h,
@@ -264,6 +281,13 @@ static void target_close(const struct delivery_target *p)
     }
 }
 
+/* These stay set while the sinks are closed. */
+static void set_formats(struct delivery *d, const Sluice__Delivery *m)
+{
+    d->formats = record_formats_are_plain(m->formats) ? NULL : m->formats;
+    d->delete_field = m->delete_field[0] != '\0' ? m->delete_field : NULL;
+}
+
 static int targets_open(struct delivery *d, const Sluice__Delivery *m, const struct delivery_job *r,
                         char err[ERR_MAX])
 {
@@ -283,8 +307,7 @@ static int targets_open(struct delivery *d, const Sluice__Delivery *m, const str
     } else if (destination_find(m->to)->stores_failures) {
         d->failures = d->to; /* failed records go to the same bucket, under another prefix */
     }
-    if (m->transform == NULL ||
-        (m->transform->connection[0] == '\0' && m->transform->function[0] == '\0')) {
+    if (!delivery_transforms(m)) {
         return 0;
     }
     const struct transform_options f = {.calls = d->transform_calls,
@@ -375,7 +398,9 @@ static const struct delivery *earlier_open(struct delivery_job *r, uint64_t vers
                                         .cancel = now->cancel};
         e->usable = info != NULL && info->delivery != NULL &&
                     targets_open(&e->delivery, info->delivery, r, err) == 0;
-        if (!e->usable) {
+        if (e->usable) {
+            set_formats(&e->delivery, info->delivery);
+        } else {
             job_log(
                 r->job,
                 "cannot use configuration version %llu, under which some batches were started: %s. "
@@ -473,6 +498,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
         .monitor = delivery_monitor_open(j, task),
         .transform_calls = &r->transform_calls,
         .cancel = &r->cancel};
+    set_formats(&r->delivery, m);
     if (!sinks_acquire(r, err)) { /* reports wrong settings before the first record arrives */
         delivery_monitor_log(r->delivery.monitor, NULL, err);
         delivery_close(r);

@@ -116,6 +116,20 @@ size_t document_count(const struct sink_record *r, char err[ERR_MAX])
     return 0;
 }
 
+struct json_slice document_get_key_object(const struct sink_record *r)
+{
+    struct json_slice key = {r->key, r->key_len};
+    bool is_decoded = r->decoding != NULL && r->decoding->has_decoded_key;
+    if (!is_decoded && r->extras != NULL && r->extras->key != NULL) { /* a long Kafka key */
+        key = (struct json_slice){(const char *)r->extras->key, r->extras->key_len};
+    }
+    char ignored[ERR_MAX];
+    return key.len > 0 && key.text[0] == '{' &&
+                   check_document(key.text, key.text + key.len, 0, ignored) == key.text + key.len
+               ? key
+               : (struct json_slice){0};
+}
+
 bool document_has_duplicate_keys(struct json_slice value)
 {
     if (memchr(value.text, '{', value.len) == NULL) {

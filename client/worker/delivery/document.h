@@ -36,6 +36,9 @@ struct document_iterator {
  * and fills `err` if the record is empty or contains anything else. */
 size_t document_count(const struct sink_record *r, char err[ERR_MAX]);
 
+/* Returns the record's key if it is one JSON object, or else an empty slice. */
+struct json_slice document_get_key_object(const struct sink_record *r);
+
 /* Returns an iterator over the documents in a record's data. Skips a byte order mark. */
 struct document_iterator document_iterate(const void *data, size_t len);
 /* Returns an iterator over the members of an object or the elements of an array. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/common/rows/row_infer.h"
+#include "client/worker/delivery/parquet_columns.h"
 #include "client/worker/delivery/parquet_process.h"
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/job.h"
@@ -19,6 +20,7 @@ struct parquet {
     const char *schema_key;
     Sluice__DeliveryObjects__Compression compression;
     struct row_schema declared; /* has no columns if they are inferred */
+    bool uses_record_types;
 };
 
 struct parquet *parquet_open(const struct sink_options *options, char err[ERR_MAX])
@@ -28,6 +30,7 @@ struct parquet *parquet_open(const struct sink_options *options, char err[ERR_MA
     *p = (struct parquet){.job = options->job,
                           .schema_key = options->backup ? JOB_BACKUP_SCHEMA_KEY : JOB_SCHEMA_KEY,
                           .compression = o->compression,
+                          .uses_record_types = !delivery_transforms(options->delivery),
                           .declared = ROW_SCHEMA_INIT(COLUMN_DECLARED)};
     for (size_t i = 0; i < o->n_columns; i++) {
         const Sluice__DeliveryColumn *c = o->columns[i];
@@ -72,6 +75,18 @@ static bool record_parse(struct parquet_input *in, size_t i)
 
 /* ---- the inferred schema ---- */
 
+static void schema_add_record_types(struct row_schema *schema, const struct parquet_input *in)
+{
+    const struct format_column *merged = NULL;
+    for (size_t i = 0; i < in->n; i++) {
+        const struct record_decoding *d = in->records[i]->decoding;
+        if (d != NULL && d->value_type != NULL && d->value_type != merged) {
+            merged = d->value_type;
+            parquet_columns_merge(schema, merged);
+        }
+    }
+}
+
 static void schema_widen(struct row_schema *schema, struct parquet_input *in)
 {
     memset(in->refusals, 0, in->n * sizeof *in->refusals);
@@ -94,6 +109,9 @@ static enum job_item_result schema_update(const struct parquet *p, struct row_sc
                                     : "the delivery's schema is from a newer worker");
         free(stored);
         return JOB_ITEM_FAILED;
+    }
+    if (p->uses_record_types) {
+        schema_add_record_types(schema, in);
     }
     schema_widen(schema, in);
     struct strbuf text = {0};

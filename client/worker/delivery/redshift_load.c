@@ -505,10 +505,9 @@ static enum redshift_step load_records(struct redshift_load *l)
 
 static void refuse_invalid_records(struct sink_batch *b)
 {
-    b->cannot_delete = true;
     for (size_t i = 0; i < b->n; i++) {
         char err[ERR_MAX];
-        if (document_count(&b->v[i], err) == 0) {
+        if (b->v[i].outcome == SINK_WRITTEN && document_count(&b->v[i], err) == 0) {
             sink_set_outcome(b, i, 1, SINK_REFUSED, "NoDocument",
                              sink_format_message(b, "%s", err));
         }
@@ -567,6 +566,9 @@ static void load_batch(struct redshift_load *l)
     /* MAXERROR asks not to stop at a bad record, which a refusal without a failure target would. */
     l->accepts_skips = l->r->skips_errors && b->retries_refused;
     l->splits_documents = l->r->loads_documents && !l->accepts_skips;
+    for (size_t i = 0; i < b->n; i++) {
+        sink_drop_tombstone(b, i); /* its empty line would be one of the few that may be rejected */
+    }
     if (l->splits_documents) {
         refuse_invalid_records(b);
     }

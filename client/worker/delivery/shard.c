@@ -7,15 +7,12 @@
 #include "client/consumer/consumer_host.h"
 #include "client/worker/delivery/monitor.h"
 #include "client/worker/delivery/shard_impl.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
 #include "proto/job_items.h"
 #include "proto/util/err.h"
 
-enum {
-    /* maximum records in a batch; tiny records need more memory than their data */
-    RECORDS_MAX = 500000,
-    TRANSFORM_RECORDS_MAX = 10000
-};
+enum { TRANSFORM_RECORDS_MAX = 10000 };
 
 static uint64_t now(const struct delivery_shard *s)
 {
@@ -214,7 +211,7 @@ static enum shard_result back_up(struct delivery_shard *s)
         }
         size_t left = 0, failed = b->n_failed;
         for (size_t i = 0; i < b->n && done; i++) {
-            if (copy[i].outcome == SINK_REFUSED) {
+            if (copy[i].outcome == SINK_REFUSED && !sink_is_tombstone(&copy[i])) {
                 add_failed_record(s, &copy[i], &c, p->sink->failure, NULL);
             } else {
                 b->v[left++] = b->v[i];
@@ -231,6 +228,21 @@ static enum shard_result back_up(struct delivery_shard *s)
         if (!done) {
             return retry_step(s, "cannot write to the backup", text);
         }
+    }
+    step_to(s, DECODE);
+    return SHARD_DONE;
+}
+
+static enum shard_result decode_batch(struct delivery_shard *s)
+{
+    if (delivery_decodes(s->delivery)) {
+        char err[ERR_MAX];
+        s->attempts++;
+        if (!shard_decode_records(s, has_failure_target(s), err)) {
+            return retry_step(s, "cannot decode a record", err);
+        }
+        shard_close_decoder(s);
+        count_memory(s, 0);
     }
     step_to(s, PROCESS);
     return SHARD_DONE;
@@ -357,7 +369,7 @@ static enum shard_result write_records(struct delivery_shard *s)
         s->attempts++;
         d->to.sink->write(d->to.open, &c.batch);
         s->split = c.batch.split;
-        if (c.batch.retries_refused) {
+        if (!delivery_deletes_by_key(d)) {
             shard_drop_tombstones(&c.batch);
         }
         delivery_monitor_written(s->latest->monitor, &c.batch);
@@ -466,7 +478,8 @@ static void discard_batch(struct delivery_shard *s)
     sluice__job_state__init(&s->counts);
     shard_release_memory(s);
     s->gather_ms = s->gap_end = 0;
-    s->planned = s->split = false;
+    s->planned = s->split = s->lacks_schema = false;
+    shard_close_decoder(s);
     s->delivery = s->latest;
 }
 
@@ -516,6 +529,9 @@ static enum shard_result deliver(struct delivery_shard *s)
         case BACK_UP:
             a = back_up(s);
             break;
+        case DECODE:
+            a = decode_batch(s);
+            break;
         case PROCESS:
             a = process_batch(s);
             break;
@@ -543,49 +559,6 @@ static enum shard_result deliver(struct delivery_shard *s)
 
 /* ---- gathering ---- */
 
-static bool batch_due(const struct delivery_shard *s, uint64_t now_ms)
-{
-    const struct batch *b = &s->batch;
-    if (b->n == 0) {
-        return false;
-    }
-    if (s->planned) {
-        return position_compare(s->next, s->intent.last) > 0;
-    }
-    return max_u64(b->bytes, s->processed.bytes) >= s->delivery->buffer_bytes ||
-           max_u64(b->n, s->processed.parts) >= RECORDS_MAX || shard_fills_request(s) ||
-           now_ms - s->gather_ms >= s->delivery->buffer_ms;
-}
-
-/* Returns the index of the first record that has not been added to a batch yet. A retried call
- * passes earlier records again. */
-static size_t first_unseen_record(const struct delivery_shard *s,
-                                  const struct sluice_consumer_records *r)
-{
-    size_t i = 0;
-    while (i < r->n &&
-           position_compare((struct sluice_consumer_position){r->v[i].offset, r->v[i].sub},
-                            s->next) < 0) {
-        i++;
-    }
-    return i;
-}
-
-/* Returns false if the record is past the end of the write intent, so that the batch must end
- * before it. Drops the intent if all of its records have expired or are absent. */
-static bool within_intent(struct delivery_shard *s, const struct sluice_consumer_record *r)
-{
-    if (s->planned && position_compare((struct sluice_consumer_position){r->offset, r->sub},
-                                       s->intent.last) > 0) {
-        if (s->batch.n > 0) {
-            return false;
-        }
-        s->planned = false;
-        s->delivery = s->latest;
-    }
-    return true;
-}
-
 /* Passes absent offsets that no record follows yet. They can complete a write intent. */
 static enum shard_result pass_final_gap(struct delivery_shard *s,
                                         const struct sluice_consumer_records *r)
@@ -594,7 +567,7 @@ static enum shard_result pass_final_gap(struct delivery_shard *s,
     if (shard_gap_is_due(s)) {
         step_to(s, CHECKPOINT);
     }
-    return s->step != GATHER || batch_due(s, now(s)) ? deliver(s) : SHARD_DONE;
+    return s->step != GATHER || shard_batch_is_due(s, now(s)) ? deliver(s) : SHARD_DONE;
 }
 
 enum shard_result delivery_shard_process(struct delivery_shard *s,
@@ -605,14 +578,14 @@ enum shard_result delivery_shard_process(struct delivery_shard *s,
     if (r->n > 0) {
         shard_check_compaction(s);
     }
-    size_t i = first_unseen_record(s, r);
+    size_t i = shard_find_unseen_record(s, r);
     uint64_t at = now(s);
     bool full = false;
     for (;;) {
         /* Under memory pressure, flush the batch at the end of every call. */
         bool last = i == r->n && s->batch.n > 0 && !s->planned &&
                     memory_under_pressure(s->delivery->memory, at);
-        if (s->step != GATHER || full || last || batch_due(s, at)) {
+        if (s->step != GATHER || full || last || shard_batch_is_due(s, at)) {
             enum shard_result a = deliver(s);
             if (a != SHARD_DONE) {
                 return a;
@@ -622,11 +595,12 @@ enum shard_result delivery_shard_process(struct delivery_shard *s,
         if (i == r->n) {
             return r->gap_end != 0 ? pass_final_gap(s, r) : SHARD_DONE;
         }
-        if (processor_has_steps(&s->delivery->processor) && atomic_load(s->delivery->cancel)) {
+        if ((processor_has_steps(&s->delivery->processor) || delivery_decodes(s->delivery)) &&
+            atomic_load(s->delivery->cancel)) {
             return SHARD_RETRY; /* measuring highly compressed records takes long */
         }
         shard_pass_absent(s, consumer_absent_before(r, i), r->v[i].offset);
-        full = !within_intent(s, &r->v[i]) || !shard_reserve_memory(s, &r->v[i]);
+        full = !shard_is_within_intent(s, &r->v[i]) || !shard_reserve_memory(s, &r->v[i]);
         if (full && s->batch.n == 0) {
             shard_wait_for_memory(s, at);
             return SHARD_RETRY;

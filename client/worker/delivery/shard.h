@@ -1,6 +1,6 @@
 /* shard.h: the state machine that delivers one shard's records to their destination.
  *
- *   gather -> save intent -> back up -> process -> transform -> write -> dead letters
+ *   gather -> save intent -> back up -> decode -> process -> transform -> write -> dead letters
  *          -> write failures -> checkpoint
  *
  * A failed step is retried at the next call. After a crash, the write intent in the checkpoint's
@@ -16,6 +16,7 @@
 #include "client/consumer/consumer.h"
 #include "client/worker/dead_letter.h"
 #include "client/worker/memory.h"
+#include "proto/record_formats.h"
 
 struct delivery_target {
     const struct sink *sink; /* NULL: this target is not configured */
@@ -35,6 +36,8 @@ struct delivery {
     bool failures_separate;
     /* optional target that gets a copy of every record before transformation */
     struct delivery_target backup_all;
+    const Sluice__RecordFormats *formats; /* of the source; NULL: plain */
+    const char *delete_field;             /* NULL: none */
     struct processor processor;
     struct transform transform; /* the transformation; its `write` is NULL if there is none */
     Sluice__JobRecord *const *skips;
@@ -60,6 +63,10 @@ struct delivery_shard_ops {
     uint64_t (*retention_ms)(void *user); /* returns the source stream's retention; 0: unknown */
     /* Returns true if compaction can remove records between two reads. NULL: it cannot. */
     bool (*is_compacted)(void *user);
+    /* Gets a schema from the registry of `formats`, as job_get_schema() does. */
+    enum schema_result (*get_schema)(void *user, const Sluice__RecordFormats *formats, uint32_t id,
+                                     Sluice__Schema **out, char err[ERR_MAX]);
+    int64_t (*get_only_shard)(void *user); /* as job_get_only_source_shard() */
     /* Returns the delivery with the settings of an earlier version, or NULL if they are
      * unavailable. The result lives as long as the current delivery. */
     const struct delivery *(*earlier)(void *user, uint64_t version);

@@ -11,6 +11,7 @@ enum step {
     GATHER,
     SAVE_INTENT,
     BACK_UP,
+    DECODE,
     PROCESS,
     TRANSFORM,
     WRITE,
@@ -18,6 +19,10 @@ enum step {
     FAILURES,
     CHECKPOINT
 };
+
+/* Gathering ends a batch well below this size. Only a batch that was gathered under other settings
+ * can reach it. */
+enum { PROCESSED_BYTES_MAX = 256 << 20 };
 
 struct delivery_shard {
     /* settings for the current batch: `latest`, or the version under which it was planned */
@@ -30,6 +35,9 @@ struct delivery_shard {
     enum step step;
     struct batch batch;
     struct processor_size processed; /* the size that the batch will have after processing */
+    struct format_decoder *decoder;  /* open only until the batch is decoded */
+    const struct delivery *decoder_settings;
+    bool lacks_schema; /* the last record could not be measured, so it ends the batch */
     struct write_intent intent;
     bool planned; /* the write intent is saved, and fixes where the batch ends */
     /* bytes reserved from the worker's budget; the part of them that records use */
@@ -73,6 +81,11 @@ static inline uint64_t wall_now(const struct delivery_shard *s)
     return s->ops.wall_ms(s->ops.user);
 }
 
+static inline bool delivery_deletes_by_key(const struct delivery *d)
+{
+    return d->to.sink->deletes_by_key != NULL && d->to.sink->deletes_by_key(d->to.open);
+}
+
 /* shard_status.c */
 void log_shard(const struct delivery_shard *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -83,6 +96,16 @@ void shard_log_warning(struct delivery_shard *s, const char *warning);
 /* Switches to the current settings if the batch's own have failed for a minute. Returns true if the
  * shard must then restart. */
 bool shard_replace_old_settings(struct delivery_shard *s, uint64_t now_ms);
+
+/* shard_gather.c */
+bool shard_batch_is_due(const struct delivery_shard *s, uint64_t now_ms);
+/* Returns the index of the first record that has not been added to a batch yet. A retried call
+ * passes earlier records again. */
+size_t shard_find_unseen_record(const struct delivery_shard *s,
+                                const struct sluice_consumer_records *r);
+/* Returns false if the record is past the end of the write intent, so that the batch must end
+ * before it. Drops the intent if all of its records have expired or are absent. */
+bool shard_is_within_intent(struct delivery_shard *s, const struct sluice_consumer_record *r);
 
 /* shard_memory.c */
 /* Reserves memory for one more record and its processed parts, and adds those to `processed`.
@@ -105,6 +128,16 @@ void shard_check_compaction(struct delivery_shard *s);
 /* Returns true if the batch must end, so that a retry with fewer records keeps its request id. */
 bool shard_fills_request(const struct delivery_shard *s);
 
+/* shard_decode.c */
+bool delivery_decodes(const struct delivery *d);
+/* Returns the size of a record after decoding and processing, or sets `lacks_schema`. */
+struct processor_size shard_measure_decoded(struct delivery_shard *s,
+                                            const struct sluice_consumer_record *r);
+/* Replaces the batch's records with decoded ones. Returns false, fills `err` and changes nothing if
+ * a schema is unavailable, the delivery is canceled, or a record fails without `may_fail`. */
+bool shard_decode_records(struct delivery_shard *s, bool may_fail, char err[ERR_MAX]);
+void shard_close_decoder(struct delivery_shard *s);
+
 /* shard_process.c */
 /* Replaces the batch's records with their processed parts. Returns false, and changes nothing, if
  * the delivery is canceled, or if a record fails without `may_fail`; that case fills `err`. */
@@ -117,8 +150,7 @@ const struct sink_record *shard_name_stuck_record(struct delivery_shard *s,
                                                   const struct sink_record *v, size_t n);
 /* Removes from the batch, and counts, the records that a user has asked to skip. */
 void shard_remove_skipped(struct delivery_shard *s);
-/* Drops the refused tombstones that cannot delete anything. They have no data, and would otherwise
- * block a delivery without a failure target. */
+/* Drops the tombstones that a sink which does not delete by key has refused. They have no data. */
 void shard_drop_tombstones(struct sink_batch *b);
 /* Call this before the transformation replaces the records' data. */
 void shard_keep_originals(struct delivery_shard *s);

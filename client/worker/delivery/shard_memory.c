@@ -39,10 +39,12 @@ bool shard_reserve_memory(struct delivery_shard *s, const struct sluice_consumer
     }
     size_t bytes = s->planned ? max_u64(s->intent.memory, record_memory(r)) : record_memory(r);
     struct processor_size size = {0};
-    if (!s->planned && processor_has_steps(&s->delivery->processor)) {
+    if (!s->planned && delivery_decodes(s->delivery)) {
+        size = shard_measure_decoded(s, r);
+    } else if (!s->planned && processor_has_steps(&s->delivery->processor)) {
         size = processor_measure(&s->delivery->processor, r->data, r->data_len);
-        bytes += 2 * (size.bytes + size.parts * sizeof(struct sink_record));
     }
+    bytes += 2 * (size.bytes + size.parts * sizeof(struct sink_record));
     if (s->memory - s->memory_used < bytes) {
         size_t more = reserve_more(s, bytes);
         if (more == 0) {

@@ -5,10 +5,6 @@
 #include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
 
-/* Gathering ends a batch well below this size. Only a batch that was gathered under other settings
- * can reach it. */
-enum { PROCESSED_BYTES_MAX = 256 << 20 };
-
 struct processed_records {
     struct sink_record *v;
     size_t n, capacity;

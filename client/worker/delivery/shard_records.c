@@ -92,15 +92,8 @@ void shard_remove_skipped(struct delivery_shard *s)
 void shard_drop_tombstones(struct sink_batch *b)
 {
     for (size_t i = 0; i < b->n; i++) {
-        struct sink_record *r = &b->v[i];
-        if (r->outcome != SINK_REFUSED || r->len > 0 || r->extras == NULL ||
-            !r->extras->null_value) {
-            continue;
-        }
-        if (b->cannot_delete || batch_key_is_null(r->key, r->key_len)) {
-            r->outcome = SINK_DROPPED;
-            sink_warn(b, "Kafka tombstones count as dropped if the destination does not delete by "
-                         "key, or if they have no key");
+        if (b->v[i].outcome == SINK_REFUSED) {
+            sink_drop_tombstone(b, i);
         }
     }
 }
@@ -108,7 +101,8 @@ void shard_drop_tombstones(struct sink_batch *b)
 void shard_keep_originals(struct delivery_shard *s)
 {
     struct batch *b = &s->batch;
-    if (s->latest->dead_letter != NULL && b->originals == NULL && b->n > 0) {
+    if (s->latest->dead_letter != NULL && b->originals == NULL && b->n > 0 &&
+        b->v[0].decoding == NULL) { /* a decoded record has its own original */
         b->originals = memcpy(batch_alloc(b, b->n * sizeof *b->v), b->v, b->n * sizeof *b->v);
         b->n_originals = b->n;
     }

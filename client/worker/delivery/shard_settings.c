@@ -14,8 +14,10 @@ static bool changes_records(const struct delivery *d)
 static bool must_start_over(const struct delivery_shard *s)
 {
     bool prepared = s->step == TRANSFORM || s->step == WRITE;
+    bool decoded = (prepared || s->step == PROCESS) &&
+                   (delivery_decodes(s->delivery) || delivery_decodes(s->latest));
     bool stores_failures = s->latest->failures.sink != NULL || s->latest->dead_letter != NULL;
-    return (prepared && (changes_records(s->delivery) || changes_records(s->latest))) ||
+    return decoded || (prepared && (changes_records(s->delivery) || changes_records(s->latest))) ||
            (s->batch.n_failed > 0 && !stores_failures);
 }
 

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "client/worker/delivery/decoding.h"
 #include "proto/batch_extras.h"
 #include "proto/jobs/destination.h"
 #include "proto/util/err.h"
@@ -55,7 +56,8 @@ struct sink_record {
      * Allocated in the batch's arena; NULL: none. */
     const char *detail;
     const struct sink_key *keys;
-    const struct batch_extras *extras; /* of the source record; NULL: none */
+    const struct batch_extras *extras;      /* of the source record; NULL: none */
+    const struct record_decoding *decoding; /* NULL if the delivery does not decode its records */
 };
 
 struct write_intent;
@@ -100,9 +102,6 @@ struct sink_batch {
     /* Output of the sink: it made progress before it stopped. The remaining records have only now
      * had their turn, so their retry time starts again. */
     bool restart_retry_time;
-    /* Output of the sink: it takes only documents and does not delete by key, so a tombstone can
-     * have no effect. It depends on the delivery's settings, not only on the kind of sink. */
-    bool cannot_delete;
     /* Allocates memory in the batch's arena, valid until the batch is done. */
     void *(*alloc_memory)(struct sink_batch *b, size_t bytes);
 };
@@ -143,6 +142,8 @@ struct sink {
     /* Writes a batch and sets the outcome of each record. */
     void (*write)(void *sink, struct sink_batch *b);
     void (*close)(void *sink);
+    /* Returns true if a record without data deletes by its key. NULL: it never does. */
+    bool (*deletes_by_key)(const void *sink);
     /* Only for sinks whose request ids depend on how the records are grouped. */
     struct sink_request_limit (*get_request_limit)(const void *sink);
     /* Tests the connection that o->delivery names, without writing anything that users could see.
@@ -154,6 +155,7 @@ struct sink {
     /* Firehose's error output type for records that this kind of destination refuses, such as
      * "http-endpoint-failed". */
     const char *failure;
+    bool takes_json_as_string; /* for change events, as in struct format_spec */
 };
 
 /* Returns the job's connection with this name, or NULL if there is none. */

@@ -101,6 +101,29 @@ void sink_set_outcome(struct sink_batch *b, size_t from, size_t n, enum sink_out
     }
 }
 
+bool sink_is_tombstone(const struct sink_record *r)
+{
+    return r->len == 0 && (r->decoding != NULL ? r->decoding->source_len == 0
+                                               : r->extras != NULL && r->extras->null_value);
+}
+
+bool sink_is_truncate(const struct sink_record *r)
+{
+    return r->len == 0 && r->decoding != NULL && r->decoding->operation == 't';
+}
+
+bool sink_drop_tombstone(struct sink_batch *b, size_t i)
+{
+    static const char reason[] = "tombstones count as dropped if the destination does not delete "
+                                 "by key, or if they have no key that it can hold";
+    if (!sink_is_tombstone(&b->v[i])) {
+        return false;
+    }
+    sink_set_outcome(b, i, 1, SINK_DROPPED, "Tombstone", reason);
+    sink_warn(b, "%s", reason);
+    return true;
+}
+
 /* Returns how many records from index `from` on fit into one request. */
 static size_t measure_chunk(const struct sink_chunking *p, const struct sink_batch *b, size_t from,
                             size_t max_records)

@@ -22,6 +22,14 @@ void sink_warn_of_duplicates(struct sink_batch *b);
 void sink_set_outcome(struct sink_batch *b, size_t from, size_t n, enum sink_outcome outcome,
                       const char *code, const char *message);
 
+/* Returns true for a Kafka tombstone, or a decoded record that was empty in the stream. */
+bool sink_is_tombstone(const struct sink_record *r);
+/* Returns true for the change event of a truncated table. */
+bool sink_is_truncate(const struct sink_record *r);
+/* If record i is a tombstone, drops it with a warning and returns true. Call this for a record that
+ * can have no effect, before it holds back later ones. */
+bool sink_drop_tombstone(struct sink_batch *b, size_t i);
+
 enum sink_send_result {
     SINK_SEND_DONE,
     /* the request was too large and must be split; not allowed for a single record */

@@ -19,6 +19,7 @@
 #include "client/worker/delivery/table_insert.h"
 #include "client/worker/delivery/table_keys.h"
 #include "client/worker/delivery/table_marker.h"
+#include "client/worker/delivery/table_mirror.h"
 #include "client/worker/delivery/table_statement.h"
 #include "proto/base.h"
 #include "proto/message.h"
@@ -28,12 +29,44 @@
  * it do not try one. */
 enum { COPY_PAUSE_BATCHES = 16 };
 
+/* What a delivery does with its table. */
+struct postgres_mode {
+    bool takes_changes;
+    bool mirrors, alters; /* see table_mirror.h */
+};
+
 struct postgres_sink {
+    struct postgres_mode mode;
     struct database *database;
     Sluice__DeliveryTable *settings;
     char job_id[33];
     atomic_int copy_pause; /* batches until COPY is tried again */
 };
+
+static struct postgres_mode choose_mode(const Sluice__Delivery *d)
+{
+    bool mirrors = delivery_mirrors(d) && d->table->upsert_key[0] == '\0';
+    return (struct postgres_mode){.takes_changes = delivery_reads_changes(d),
+                                  .mirrors = mirrors,
+                                  .alters = mirrors && d->table->n_columns == 0 &&
+                                            d->table->key_column[0] == '\0' &&
+                                            !delivery_transforms(d)};
+}
+
+static bool describe_table(struct database_session *u, const Sluice__DeliveryTable *settings,
+                           struct postgres_mode mode, const struct sink_batch *b,
+                           struct pg_table *out)
+{
+    return mode.mirrors ? pg_mirror_describe(u, settings, mode.alters, b, out)
+                        : pg_table_describe(u, settings, mode.takes_changes, out);
+}
+
+static bool postgres_deletes_by_key(const void *sink)
+{
+    const struct postgres_sink *p = sink;
+    return p->mode.mirrors || p->settings->key_column[0] != '\0' ||
+           p->settings->natural_key[0] != '\0';
+}
 
 static void postgres_close(void *sink)
 {
@@ -57,6 +90,7 @@ static void *postgres_open(const struct sink_options *o, char err[ERR_MAX])
         return NULL;
     }
     struct postgres_sink *p = xcalloc(1, sizeof *p);
+    p->mode = choose_mode(o->delivery);
     p->settings = message_clone(&table->base);
     *hex_write(p->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
     p->database = database_open(c, err);
@@ -139,7 +173,7 @@ static bool write_uncommitted(struct postgres_sink *p, struct database_session *
               write_records(p, u, b, t, &m, b->n);
     /* A change that was refused before may succeed now. It must not win over later ones, so those
      * are then repeated. */
-    size_t overtaken = ok && t->upserts ? find_overtaken(b, &m) : b->n;
+    size_t overtaken = ok && t->keeps_order ? find_overtaken(b, &m) : b->n;
     if (overtaken < b->n) {
         ok = database_execute(u, "ROLLBACK TO SAVEPOINT sluice_batch") &&
              write_records(p, u, b, t, &m, overtaken);
@@ -178,7 +212,7 @@ static bool write_batch(struct postgres_sink *p, struct database_session *u, str
         ok = database_execute(u, "ROLLBACK") && pg_marker_create_table(u, t) &&
              write_uncommitted(p, u, b, t);
     }
-    if (ok && t->upserts && b->retries_refused) {
+    if (ok && t->keeps_order && b->retries_refused) {
         ok = stop_at_refusal(p, u, b, t);
     }
     return ok && database_execute(u, "COMMIT");
@@ -194,10 +228,12 @@ static void postgres_write(void *sink, struct sink_batch *b)
                          sink_format_message(b, "%s", u.error));
         return;
     }
-    bool ok = pg_table_describe(&u, p->settings, &t);
+    bool ok = describe_table(&u, p->settings, p->mode, b, &t);
     if (ok) {
         ok = write_batch(p, &u, b, &t);
         pg_table_free(&t);
+    } else {
+        ok = strcmp(u.state, DATABASE_STATE_NO_TABLE_YET) == 0; /* there is nothing to delete */
     }
     if (ok) {
         sink_warn_of_duplicates(b);
@@ -241,10 +277,10 @@ static bool run_probe(struct database_session *u, const struct pg_table *t, enum
     return ok;
 }
 
-static bool check_table(struct database_session *u, const Sluice__DeliveryTable *settings)
+static bool check_table(struct database_session *u, const Sluice__Delivery *d)
 {
     struct pg_table t;
-    if (!pg_table_describe(u, settings, &t)) {
+    if (!describe_table(u, d->table, choose_mode(d), NULL, &t)) {
         return false;
     }
     bool ok = pg_keys_load(u, &t) && run_probe(u, &t, PG_PROBE_INSERT) &&
@@ -264,5 +300,7 @@ const struct sink sink_postgres = {.kind = SLUICE__CONNECTION__KIND__POSTGRES,
                                    .open = postgres_open,
                                    .write = postgres_write,
                                    .close = postgres_close,
+                                   .deletes_by_key = postgres_deletes_by_key,
                                    .test = postgres_test,
-                                   .failure = "postgres-failed"};
+                                   .failure = "postgres-failed",
+                                   .takes_json_as_string = true};

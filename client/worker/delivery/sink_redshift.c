@@ -197,9 +197,9 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
 
 /* ---- testing ---- */
 
-static bool check_table(struct database_session *u, const Sluice__DeliveryTable *table)
+static bool check_table(struct database_session *u, const Sluice__Delivery *d)
 {
-    const char *const name = table->name;
+    const char *const name = d->table->name;
     PGresult *r = database_query(u, "SELECT has_table_privilege($1::text, 'INSERT')", 1, &name);
     bool ok = r != NULL && ((PQntuples(r) > 0 && PQgetvalue(r, 0, 0)[0] == 't') ||
                             database_fail(u, "42501", "the user needs INSERT on '%.150s'", name));

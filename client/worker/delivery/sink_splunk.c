@@ -253,7 +253,6 @@ static void splunk_write(void *sink, struct sink_batch *b)
             w.problems[i] = sink_format_message(b, "%s", err);
         }
     }
-    b->cannot_delete = true;
     sink_send_in_chunks(&chunking, &w, b);
     for (size_t i = 0; i < b->n; i++) {
         if (w.problems[i] != NULL) {

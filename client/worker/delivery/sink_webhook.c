@@ -291,7 +291,6 @@ static bool measure_record(const struct webhook_sink *w, struct sink_batch *b,
     if (w->body == BODY(RECORD)) {
         return true;
     }
-    b->cannot_delete = true;
     size_t documents = document_count(r, err);
     *len += documents; /* their separators */
     if (documents == 0) {

@@ -10,26 +10,28 @@
 #include "proto/base.h"
 
 /* Lists a table's writable columns. The recursion resolves domains, arrays and ranges to a base
- * type. to_jsonb() reads a column that pg_range lacks before PostgreSQL 14. */
+ * type. to_jsonb() reads a column that pg_range lacks before PostgreSQL 14. $2 lists the identity
+ * columns that are written although they are GENERATED ALWAYS. */
 static const char catalog_query[] =
     "SELECT format('%I.%I', n.nspname, c.relname), format('%I.sluice_deliveries', n.nspname),"
     " a.attname, quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),"
-    " base.oid::regtype, base.is_array, base.is_range, base.has_modifier,"
+    " base.oid::regtype, base.is_array, base.is_range, base.modifier, a.attidentity = 'a',"
     " c.relkind IN ('r', 'p') AND NOT a.atthasdef AND a.attidentity = '' AND base.depth = 0"
     "  AND has_column_privilege(c.oid, a.attnum, 'INSERT')"
     " FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace"
     " JOIN pg_attribute a ON a.attrelid = c.oid, LATERAL ("
-    "  WITH RECURSIVE r (oid, is_array, is_range, has_modifier, depth) AS ("
-    "   SELECT a.atttypid, false, false, a.atttypmod >= 0, 0 UNION ALL"
+    "  WITH RECURSIVE r (oid, is_array, is_range, modifier, depth) AS ("
+    "   SELECT a.atttypid, false, false, a.atttypmod, 0 UNION ALL"
     "   SELECT CASE WHEN t.typtype = 'd' THEN t.typbasetype WHEN t.typtype IN ('r', 'm') THEN"
     "     (SELECT rngsubtype FROM pg_range g"
     "      WHERE t.oid IN (rngtypid, (to_jsonb(g)->>'rngmultitypid')::oid)) ELSE t.typelem END,"
     "    r.is_array OR t.typtype = 'b', r.is_range OR t.typtype IN ('r', 'm'),"
-    "    r.has_modifier OR t.typtypmod >= 0, r.depth + 1 FROM r JOIN pg_type t ON t.oid = r.oid"
+    "    greatest(r.modifier, t.typtypmod), r.depth + 1 FROM r JOIN pg_type t ON t.oid = r.oid"
     "   WHERE t.typtype IN ('d', 'r', 'm') OR t.typcategory = 'A')"
     "  SELECT * FROM r ORDER BY depth DESC LIMIT 1) base"
     " WHERE c.oid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped"
-    " AND a.attgenerated = '' AND a.attidentity <> 'a' ORDER BY a.attnum";
+    " AND a.attgenerated = '' AND (a.attidentity <> 'a' OR a.attname = ANY ("
+    "  string_to_array($2, ','))) ORDER BY a.attnum";
 
 enum catalog_field {
     CATALOG_TABLE,
@@ -40,7 +42,8 @@ enum catalog_field {
     CATALOG_BASE_TYPE,
     CATALOG_IS_ARRAY,
     CATALOG_IS_RANGE,
-    CATALOG_HAS_MODIFIER,
+    CATALOG_MODIFIER,
+    CATALOG_IS_IDENTITY,
     CATALOG_DEFAULTS_TO_NULL
 };
 
@@ -62,7 +65,8 @@ static const struct pg_base_type {
     {"name", PG_VALUE_TEXT, true, "text", false},
     {"\"char\"", PG_VALUE_TEXT, true, "text", false},
     {"numeric", PG_VALUE_OTHER, false, "numeric", false},
-    {"interval", PG_VALUE_OTHER, false, "interval", false},
+    {"bytea", .kind = PG_VALUE_BYTES},
+    {"interval", PG_VALUE_INTERVAL, false, "interval", false},
     {"time with time zone", PG_VALUE_TIME, false, "timetz", false},
     {"timestamp with time zone", PG_VALUE_TIMESTAMP, false, "timestamptz", false},
     {"date", PG_VALUE_DATE, true, "timestamp", false},
@@ -91,14 +95,18 @@ static struct pg_column read_column(const PGresult *r, int row)
     struct pg_column c = {.name = xstrdup(PQgetvalue(r, row, CATALOG_NAME)),
                           .quoted = xstrdup(PQgetvalue(r, row, CATALOG_QUOTED)),
                           .type = xstrdup(PQgetvalue(r, row, CATALOG_TYPE)),
+                          .modifier = (int)strtol(PQgetvalue(r, row, CATALOG_MODIFIER), NULL, 10),
+                          .is_identity = get_flag(r, row, CATALOG_IS_IDENTITY),
                           .is_array = get_flag(r, row, CATALOG_IS_ARRAY),
                           .is_range = get_flag(r, row, CATALOG_IS_RANGE),
                           .defaults_to_null = get_flag(r, row, CATALOG_DEFAULTS_TO_NULL)};
     const char *base_type = PQgetvalue(r, row, CATALOG_BASE_TYPE);
+    const char *dot = strrchr(base_type, '.');
+    c.base_type = xstrdup(dot != NULL ? dot + 1 : base_type);
     c.is_json = strcmp(base_type, "json") == 0 || strcmp(base_type, "jsonb") == 0;
     for (size_t i = 0; i < ARRAY_LEN(base_types); i++) {
         if (strcmp(base_types[i].name, base_type) == 0) {
-            apply_base_type(&c, &base_types[i], get_flag(r, row, CATALOG_HAS_MODIFIER));
+            apply_base_type(&c, &base_types[i], c.modifier >= 0);
         }
     }
     return c;
@@ -219,11 +227,23 @@ static bool mark_key_columns(struct database_session *u, const PGresult *r, stru
     return ok;
 }
 
+/* A change event has JSON as a string, which keeps its whitespace and its null. It has money as a
+ * number, whose meaning must not depend on the server's locale. */
+static void set_input_types(struct pg_table *t)
+{
+    for (struct pg_column *c = t->v; c < t->v + t->n; c++) {
+        if (!c->is_key && (c->is_json || strcmp(c->base_type, "money") == 0)) {
+            c->input_type = c->is_json ? "text" : "numeric";
+        }
+    }
+}
+
 bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *settings,
-                       struct pg_table *out)
+                       bool takes_changes, struct pg_table *out)
 {
     const char *const name = settings->name;
-    PGresult *r = database_query(u, catalog_query, 1, &name);
+    const char *const parameters[] = {name, takes_changes ? settings->natural_key : ""};
+    PGresult *r = database_query(u, catalog_query, 2, parameters);
     if (r == NULL) {
         return false;
     }
@@ -236,6 +256,8 @@ bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *
                              .name = xstrdup(PQgetvalue(r, 0, CATALOG_TABLE)),
                              .marker_table = xstrdup(PQgetvalue(r, 0, CATALOG_MARKER_TABLE)),
                              .upserts = deletes || settings->upsert_key[0] != '\0',
+                             .keeps_order = deletes || settings->upsert_key[0] != '\0',
+                             .takes_changes = takes_changes,
                              .deletes = deletes,
                              .by_name = json_object(),
                              .by_folded_name = json_object()};
@@ -244,6 +266,8 @@ bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *
     PQclear(r);
     if (!ok) {
         pg_table_free(out);
+    } else if (takes_changes) {
+        set_input_types(out);
     }
     return ok;
 }
@@ -254,6 +278,7 @@ void pg_table_free(struct pg_table *t)
         free(t->v[i].name);
         free(t->v[i].quoted);
         free(t->v[i].type);
+        free(t->v[i].base_type);
     }
     for (size_t i = 0; i < t->n_keys; i++) {
         free(t->keys[i].indexes);
@@ -264,6 +289,8 @@ void pg_table_free(struct pg_table *t)
     free(t->v);
     free(t->name);
     free(t->marker_table);
+    sluice__delivery_table__free_unpacked(t->mirror_settings, NULL);
+    json_decref(t->generated);
     json_decref(t->by_name);
     json_decref(t->by_folded_name);
     *t = (struct pg_table){.n = 0};

@@ -21,12 +21,18 @@ enum pg_value_kind {
     PG_VALUE_DOUBLE,
     PG_VALUE_TIME,
     PG_VALUE_DATE,
-    PG_VALUE_TIMESTAMP
+    PG_VALUE_TIMESTAMP,
+    PG_VALUE_INTERVAL,
+    PG_VALUE_BYTES
 };
 
 struct pg_column {
     char *name, *quoted;
-    char *type; /* as in SQL, such as "numeric(10,2)" */
+    char *type;      /* as in SQL, such as "numeric(10,2)" */
+    char *base_type; /* without its schema and modifier, such as "numeric" */
+    int modifier;    /* PostgreSQL's typmod, or -1 */
+    /* If not NULL, the type as which values, or their elements, are read before they are cast. */
+    const char *input_type;
     enum pg_value_kind kind;
     bool is_json; /* the base type is json or jsonb */
     bool is_array;
@@ -37,6 +43,7 @@ struct pg_column {
     bool ignores_zone;     /* the column's type discards a time zone, and `wide_type` keeps it */
     bool defaults_to_null; /* inserting NULL is the same as not naming the column */
     bool is_key;           /* part of the key for upserts */
+    bool is_identity;      /* a key that is GENERATED ALWAYS, and gets the source's values */
     size_t key_position;   /* its index in the table's `key_columns` */
     bool in_constraint;    /* part of one of the table's `keys` */
     /* path of the column's value in a document; NULL: the field with the column's name */
@@ -59,6 +66,12 @@ struct pg_table {
     char *name;         /* quoted, schema-qualified name of the table */
     char *marker_table; /* quoted name of the table of progress markers, in the same schema */
     bool upserts;
+    bool keeps_order;   /* a record must not overtake an earlier one */
+    bool takes_changes; /* the records are decoded change events */
+    /* The following three are set by table_mirror.h. */
+    bool mirrors;
+    Sluice__DeliveryTable *mirror_settings; /* owns `settings` */
+    json_t *generated;                      /* the names of the generated columns, as a set */
     /* The key comes from the partition key. A record replaces the whole row, or deletes it. */
     bool deletes;
     const char *key_option; /* the option that names the key of upserts, for messages */
@@ -79,7 +92,7 @@ struct pg_table {
 /* Reads the table's writable columns from the catalog, or only those that `settings` lists.
  * `settings` must outlive the result. Returns false, with the session's error set, on failure. */
 bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *settings,
-                       struct pg_table *out);
+                       bool takes_changes, struct pg_table *out);
 void pg_table_free(struct pg_table *t);
 
 /* Returns the index of the column for a top-level field, or -1 if there is none. Sets *exact to

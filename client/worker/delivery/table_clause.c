@@ -20,7 +20,7 @@ void pg_add_literal(struct strbuf *sql, const char *text)
 static bool is_checked(const struct pg_table *t, const char *shape, size_t i)
 {
     /* A rounded key would give two partition keys the same row. */
-    return shape[i] != PG_SHAPE_OMITTED && t->v[i].wide_type != NULL &&
+    return pg_shape_has_value(shape, i) && t->v[i].wide_type != NULL &&
            (t->settings->inexact == SLUICE__DELIVERY_TABLE__INEXACT__REFUSE_VALUE ||
             (t->deletes && t->v[i].is_key));
 }
@@ -41,8 +41,11 @@ void pg_add_sources(struct strbuf *sql, const struct pg_table *t, const char *sh
     const char *comma = "";
     strbuf_printf(sql, "json_to_record(%s) r (", doc);
     for (size_t i = 0; i < t->n; i++) {
-        if (shape[i] != PG_SHAPE_OMITTED) {
-            strbuf_printf(sql, "%s\"%zu\" %s", comma, i, t->v[i].type);
+        if (pg_shape_has_value(shape, i)) {
+            const struct pg_column *c = &t->v[i];
+            strbuf_printf(sql, "%s\"%zu\" %s%s", comma, i,
+                          c->input_type != NULL ? c->input_type : c->type,
+                          c->input_type != NULL && c->is_array ? "[]" : "");
             comma = ", ";
         }
     }
@@ -101,20 +104,32 @@ void pg_add_inexact_column(struct strbuf *sql, const struct pg_table *t, const c
     strbuf_puts(sql, " END");
 }
 
+/* Appends the value of `r` for column i. */
+static void add_column_value(struct strbuf *sql, const struct pg_table *t, size_t i)
+{
+    strbuf_printf(sql, "r.\"%zu\"", i);
+    if (t->v[i].input_type != NULL) {
+        strbuf_printf(sql, "::%s", t->v[i].type);
+    }
+}
+
 void pg_add_insert(struct strbuf *sql, const struct pg_table *t, const char *shape)
 {
     const char *comma = "";
+    bool has_identity = false;
     strbuf_printf(sql, "INSERT INTO %s AS sluice_target (", t->name);
     for (size_t i = 0; i < t->n; i++) {
-        if (shape[i] != PG_SHAPE_OMITTED) {
+        if (pg_shape_has_value(shape, i)) {
             strbuf_printf(sql, "%s%s", comma, t->v[i].quoted);
+            has_identity = has_identity || t->v[i].is_identity;
             comma = ", ";
         }
     }
-    comma = ") SELECT ";
+    comma = has_identity ? ") OVERRIDING SYSTEM VALUE SELECT " : ") SELECT ";
     for (size_t i = 0; i < t->n; i++) {
-        if (shape[i] != PG_SHAPE_OMITTED) {
-            strbuf_printf(sql, "%sr.\"%zu\"", comma, i);
+        if (pg_shape_has_value(shape, i)) {
+            strbuf_puts(sql, comma);
+            add_column_value(sql, t, i);
             comma = ", ";
         }
     }
@@ -188,27 +203,38 @@ static bool add_skip_clause(struct strbuf *sql, const struct pg_table *t, const 
 /* Returns true if an upsert assigns column i, which is not part of its key. */
 static bool is_assigned(const struct pg_table *t, const char *shape, size_t i)
 {
-    return !t->v[i].is_key && (t->deletes || shape[i] != PG_SHAPE_OMITTED);
+    return !t->v[i].is_key && shape[i] != PG_SHAPE_KEPT &&
+           (t->deletes || shape[i] != PG_SHAPE_OMITTED);
+}
+
+bool pg_assigns_nothing(const struct pg_table *t, const char *shape)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        if (t->v[i].is_key ? !t->v[i].is_identity : is_assigned(t, shape, i)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Appends the SET clause of an upsert. */
 static void add_assignments(struct strbuf *sql, const struct pg_table *t, const char *shape)
 {
-    bool only_keys = true;
+    bool only_keys = true, is_update = t->emulates_upsert || pg_shape_is_partial(shape);
     for (size_t i = 0; i < t->n; i++) {
         only_keys = only_keys && !is_assigned(t, shape, i);
     }
     const char *separator = " SET ";
     for (size_t i = 0; i < t->n; i++) {
         /* Assigning a key takes a stronger lock, so do that only if there is no other column. */
-        if (only_keys ? !t->v[i].is_key : !is_assigned(t, shape, i)) {
+        if (only_keys ? !t->v[i].is_key || t->v[i].is_identity : !is_assigned(t, shape, i)) {
             continue;
         }
         strbuf_printf(sql, "%s%s = ", separator, t->v[i].quoted);
-        if (t->emulates_upsert && shape[i] == PG_SHAPE_OMITTED) {
+        if (is_update && shape[i] == PG_SHAPE_OMITTED) {
             strbuf_puts(sql, "DEFAULT");
-        } else if (t->emulates_upsert) {
-            strbuf_printf(sql, "r.\"%zu\"", i);
+        } else if (is_update) {
+            add_column_value(sql, t, i);
         } else {
             strbuf_printf(sql, "excluded.%s", t->v[i].quoted);
         }
@@ -231,7 +257,7 @@ bool pg_add_on_conflict(struct strbuf *sql, const struct pg_table *t, const char
             separator = ", ";
         }
     }
-    strbuf_puts(sql, ") DO UPDATE");
+    strbuf_puts(sql, pg_assigns_nothing(t, shape) ? ") DO NOTHING" : ") DO UPDATE");
     add_assignments(sql, t, shape);
     return true;
 }

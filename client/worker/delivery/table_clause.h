@@ -32,6 +32,9 @@ void pg_add_exact_condition(struct strbuf *sql, const struct pg_table *t, const 
  * another value than its partition key, or NULL. */
 void pg_add_mismatched_column(struct strbuf *sql, const struct pg_table *t, const char *doc);
 
+/* Returns true if an upsert has no column to assign, since even the key's cannot be updated. */
+bool pg_assigns_nothing(const struct pg_table *t, const char *shape);
+
 /* Appends the ON CONFLICT clause of an INSERT. Returns false if it has none. */
 bool pg_add_on_conflict(struct strbuf *sql, const struct pg_table *t, const char *shape);
 
@@ -39,7 +42,7 @@ bool pg_add_on_conflict(struct strbuf *sql, const struct pg_table *t, const char
 void pg_add_key_match(struct strbuf *sql, const struct pg_table *t, const char *shape,
                       const char *doc);
 
-/* Appends the UPDATE of an emulated upsert. */
+/* Appends the UPDATE of an emulated upsert, or of a partial row. */
 void pg_add_update(struct strbuf *sql, const struct pg_table *t, const char *shape,
                    const char *doc);
 

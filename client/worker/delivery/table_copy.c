@@ -73,7 +73,7 @@ static bool add_value(struct pg_copy *copy, const struct pg_column *c)
     bool is_container = value.text[0] == '{' || value.text[0] == '[';
     bool has_escapes = memchr(value.text, '\\', value.len) != NULL;
     /* The server converts JSON to arrays and composite types, and normalizes a JSON string. */
-    if ((c->is_array && !is_string) || (is_string && c->is_json) ||
+    if ((c->is_array && !is_string) || (is_string && c->is_json) || c->input_type != NULL ||
         (is_container && !c->is_json && c->kind != PG_VALUE_TEXT) ||
         (has_escapes && strstr(value.text, "\\u0000") != NULL)) {
         return false;
@@ -97,9 +97,9 @@ static bool add_value(struct pg_copy *copy, const struct pg_column *c)
 
 /* ---- rows ---- */
 
-/* Appends the current document as a line. A statement's first row selects its columns. Returns
- * false if the document needs other columns or the general path. */
-static bool add_line(struct pg_copy *copy)
+/* Appends record i's current document as a line. A statement's first row selects its columns.
+ * Returns false if the document needs other columns or the general path. */
+static bool add_line(struct pg_copy *copy, size_t i)
 {
     const struct pg_table *t = copy->rows->table;
     struct pg_value_writer w = {.settings = t->settings, .out = &copy->value};
@@ -116,7 +116,7 @@ static bool add_line(struct pg_copy *copy)
         strbuf_truncate(&copy->value, 0);
         if (value.text == NULL || value.text[0] == 'n') {
             strbuf_puts(&copy->lines, "\\N");
-        } else if (!pg_value_write(&w, &t->v[k], value) || !add_value(copy, &t->v[k])) {
+        } else if (!pg_rows_write_field(copy->rows, &w, i, k) || !add_value(copy, &t->v[k])) {
             return false;
         }
         strbuf_putc(&copy->lines, '\t');
@@ -139,7 +139,7 @@ static bool add_record_lines(struct pg_copy *copy, size_t i)
     size_t left = document_count(r, err);
     bool ok = left > 0;
     for (struct document_iterator it = document_iterate(r->data, r->len); ok && left > 0; left--) {
-        ok = pg_rows_match_document(copy->rows, i, document_take(&it, left)) && add_line(copy);
+        ok = pg_rows_match_document(copy->rows, i, document_take(&it, left)) && add_line(copy, i);
     }
     if (!ok) {
         strbuf_truncate(&copy->lines, len);

@@ -20,6 +20,7 @@
 #include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/delivery/table_statement.h"
 #include "proto/base.h"
+#include "proto/util/str.h"
 
 /* Each split repeats the rows before the failed one, so there are few levels of many parts. */
 enum { GUARDED_RECORDS_MAX = 64, SPLIT_PARTS = 20 };
@@ -28,19 +29,22 @@ enum { SET_SHAPES_MAX = 64 };
 
 enum insert_attempt { INSERT_DONE, INSERT_UNDONE, INSERT_FAILED };
 
-/* Runs and frees a statement. Undoes it if a row caused an error, or if `expected_rows` is not 0
- * and another number of rows was stored. */
-static enum insert_attempt try_statement(struct database_session *u, char *sql,
-                                         size_t expected_rows)
+/* Runs and frees a statement, and then `next` unless that is NULL. Undoes both if a row caused an
+ * error, or if `expected_rows` is not 0 and the first stored another number of rows. */
+static enum insert_attempt try_statements(struct database_session *u, char *sql,
+                                          size_t expected_rows, char *next)
 {
     PGresult *r = database_execute(u, "SAVEPOINT sluice") ? database_query(u, sql, 0, NULL) : NULL;
-    free(sql);
-    if (r == NULL && !pg_is_row_error(u->state)) {
-        return INSERT_FAILED;
-    }
     bool done =
         r != NULL && (expected_rows == 0 || strtoull(PQcmdTuples(r), NULL, 10) == expected_rows);
+    bool failed = r == NULL || (done && next != NULL && !database_execute(u, next));
     PQclear(r);
+    free(sql);
+    free(next);
+    if (failed && !pg_is_row_error(u->state)) {
+        return INSERT_FAILED;
+    }
+    done = done && !failed;
     if ((!done && !database_execute(u, "ROLLBACK TO SAVEPOINT sluice")) ||
         !database_execute(u, "RELEASE SAVEPOINT sluice")) {
         return INSERT_FAILED;
@@ -59,8 +63,9 @@ static bool insert_range(struct database_session *u, const struct pg_table *t,
 {
     enum insert_attempt result =
         t->deletes && allows_sets_of_rows(t) && json_object_size(s->shapes) <= SET_SHAPES_MAX
-            ? try_statement(u, pg_statement_apply_latest(t, s, from, to), 1)
-            : try_statement(u, pg_statement_insert_each(t, s, from, to, false), 0);
+            ? try_statements(u, pg_statement_apply_latest(t, s, from, to), 1,
+                             pg_statement_apply_partial(t, s, from, to))
+            : try_statements(u, pg_statement_insert_each(t, s, from, to, false), 0, NULL);
     if (result != INSERT_UNDONE) {
         return result == INSERT_DONE;
     }
@@ -82,11 +87,27 @@ static bool insert_segment(struct database_session *u, const struct pg_table *t,
                            const struct pg_segment *s)
 {
     enum insert_attempt result = s->n_rows > 0 ? INSERT_UNDONE : INSERT_DONE;
-    if (json_object_size(s->shapes) == 1 && allows_sets_of_rows(t) && !t->deletes) {
-        const char *shape = json_object_iter_key(json_object_iter(s->shapes));
-        result = try_statement(u, pg_statement_insert_all(t, shape, s->from, s->to), s->n_rows);
+    const char *shape = json_object_iter_key(json_object_iter(s->shapes));
+    if (json_object_size(s->shapes) == 1 && allows_sets_of_rows(t) && !t->deletes &&
+        !pg_shape_is_partial(shape)) {
+        result =
+            try_statements(u, pg_statement_insert_all(t, shape, s->from, s->to), s->n_rows, NULL);
     }
     return result == INSERT_UNDONE ? insert_range(u, t, s, s->from, s->to) : result == INSERT_DONE;
+}
+
+/* Unlike TRUNCATE, DELETE needs no further privilege, and blocks no reader. */
+static bool empty_table(struct database_session *u, struct pg_rows *rows, size_t i)
+{
+    struct strbuf sql = {0};
+    strbuf_printf(&sql, "DELETE FROM %s", rows->table->name);
+    enum insert_attempt result = try_statements(u, strbuf_detach(&sql), 0, NULL);
+    if (result == INSERT_UNDONE) {
+        struct sink_batch *b = rows->batch;
+        sink_set_outcome(b, i, 1, SINK_REFUSED, sink_format_message(b, "%s", u->state),
+                         sink_format_message(b, "cannot apply a truncate: %s", u->error));
+    }
+    return result != INSERT_FAILED;
 }
 
 static bool stage_rows(struct database_session *u, struct pg_rows *rows)
@@ -113,7 +134,8 @@ static bool read_outcomes(struct database_session *u, struct sink_batch *b)
         } else if (strcmp(PQgetvalue(r, row, 1), PG_STATE_DIVERTED) == 0) {
             sink_warn(b, "a trigger or rule skips or redirects rows, or a policy prevents deletes; "
                          "they count as written");
-        } else {
+        } else if (!str_has_prefix(PQgetvalue(r, row, 2), PG_KEY_MISFIT) ||
+                   !sink_drop_tombstone(b, i)) {
             sink_set_outcome(b, i, 1, SINK_REFUSED,
                              sink_format_message(b, "%s", PQgetvalue(r, row, 1)),
                              sink_format_message(b, "%s", PQgetvalue(r, row, 2)));
@@ -130,7 +152,8 @@ bool pg_insert_rows(struct database_session *u, struct pg_rows *rows)
     }
     bool ok = stage_rows(u, rows);
     for (size_t i = 0; ok && i < rows->n_segments; i++) {
-        ok = insert_segment(u, rows->table, &rows->segments[i]);
+        const struct pg_segment *s = &rows->segments[i];
+        ok = s->truncates ? empty_table(u, rows, s->from) : insert_segment(u, rows->table, s);
     }
     return ok && read_outcomes(u, rows->batch);
 }

@@ -104,7 +104,7 @@ bool pg_marker_create_table(struct database_session *u, const struct pg_table *t
 bool pg_marker_lock(struct database_session *u, const struct pg_table *t, const char *job_id,
                     const struct sink_batch *b, struct pg_marker *m)
 {
-    *m = (struct pg_marker){.table = t->marker_table, .upserts = t->upserts};
+    *m = (struct pg_marker){.table = t->marker_table, .upserts = t->keeps_order};
     snprintf(m->delivery, sizeof m->delivery, "%.128s %s", b->job, job_id);
     snprintf(m->shard, sizeof m->shard, "%.128s %llu %u", b->stream,
              (unsigned long long)b->created_s, b->shard);

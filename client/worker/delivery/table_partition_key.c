@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "client/worker/delivery/table_value.h"
 #include "proto/base.h"
@@ -17,6 +18,7 @@ void pg_partition_key_deinit(struct pg_partition_key *k)
     strbuf_free(&k->scratch[0]);
     strbuf_free(&k->scratch[1]);
     free(k->ends);
+    free(k->fields);
 }
 
 /* ---- one value ---- */
@@ -109,11 +111,100 @@ static bool decode_array(struct pg_partition_key *k, const struct pg_table *t,
     return true;
 }
 
-bool pg_partition_key_decode(struct pg_partition_key *k, const struct pg_table *t,
+/* Returns the position in the key of the column for a field, or SIZE_MAX. */
+static size_t find_key_position(const struct pg_table *t, const char *field)
+{
+    size_t similar = SIZE_MAX;
+    for (size_t i = 0; i < t->n_key_columns; i++) {
+        const struct pg_column *c = &t->v[t->key_columns[i]];
+        if (strcmp(c->path != NULL ? c->path : c->name, field) == 0) {
+            return i;
+        }
+        similar = strcasecmp(c->name, field) == 0 ? i : similar;
+    }
+    return similar;
+}
+
+/* Fills k->fields. Returns false unless the object has exactly one field for each key column. */
+static bool match_key_fields(struct pg_partition_key *k, const struct pg_table *t,
+                             struct json_slice object)
+{
+    memset(k->fields, 0, t->n_key_columns * sizeof *k->fields);
+    struct document_iterator it = document_enter(object);
+    size_t n = 0;
+    for (struct json_slice name, value; document_next_member(&it, &name, &value); n++) {
+        document_decode_string(name, &k->scratch[0]);
+        size_t position = find_key_position(t, k->scratch[0].data);
+        if (position == SIZE_MAX || k->fields[position].text != NULL) {
+            return false;
+        }
+        k->fields[position] = value;
+    }
+    return n == t->n_key_columns;
+}
+
+/* Appends k->fields, which are read like the fields of a row, but must fit exactly. */
+static bool add_key_fields(struct pg_partition_key *k, struct pg_decoded *decoded,
+                           const struct sink_record *r, char err[ERR_MAX])
+{
+    const struct pg_table *t = decoded->table;
+    Sluice__DeliveryTable exact = *t->settings;
+    exact.inexact = SLUICE__DELIVERY_TABLE__INEXACT__REFUSE_VALUE;
+    for (size_t i = 0; i < t->n_key_columns; i++) {
+        const struct pg_column *c = &t->v[t->key_columns[i]];
+        const struct json_slice value = k->fields[i];
+        struct pg_value_writer w = {.settings = &exact, .out = &k->values};
+        bool fits = value.text[0] != 'n';
+        if (c->kind == PG_VALUE_INTEGER && value.text[0] == '"') {
+            document_decode_string(value, &k->scratch[0]);
+            fits = is_canonical_integer(k->scratch[0].data);
+        }
+        const struct format_column *type = r->decoding != NULL ? r->decoding->key_type : NULL;
+        if (!fits || !pg_decoded_write(decoded, &w, c, type, value) || w.rounded_time) {
+            return err_fail(err, "the key has %.*s, but column '%.63s' %.130s",
+                            (int)min_u64(value.len, 40), value.text, c->name,
+                            w.problem != NULL ? w.problem : "cannot hold that exactly");
+        }
+        k->ends[i] = k->values.len;
+    }
+    return true;
+}
+
+/* Returns true if a key that is a JSON object may be the one value of a query's key. */
+static bool may_be_single_value(const struct pg_table *t, bool is_decoded)
+{
+    const struct pg_column *c = &t->v[t->key_columns[0]];
+    return t->n_key_columns == 1 && !is_decoded &&
+           (c->kind == PG_VALUE_TEXT || c->kind == PG_VALUE_OTHER || c->is_array);
+}
+
+bool pg_partition_key_decode(struct pg_partition_key *k, struct pg_decoded *decoded,
                              const struct sink_record *r, char err[ERR_MAX])
 {
+    const struct pg_table *t = decoded->table;
     const struct json_slice key = {r->key, r->key_len};
-    bool encoded = t->settings->natural_key[0] != '\0';
+    bool is_natural = t->settings->natural_key[0] != '\0';
+    bool is_decoded = r->decoding != NULL && r->decoding->has_decoded_key;
+    bool encoded = is_natural && !is_decoded;
+    k->ends = k->ends != NULL ? k->ends : xcalloc(t->n_key_columns, sizeof *k->ends);
+    k->fields = k->fields != NULL ? k->fields : xcalloc(t->n_key_columns, sizeof *k->fields);
+    strbuf_truncate(&k->values, 0);
+    const struct json_slice object =
+        is_natural ? document_get_key_object(r) : (struct json_slice){0};
+    bool may_be_value = may_be_single_value(t, is_decoded);
+    if (object.text != NULL && !(may_be_value && t->v[t->key_columns[0]].is_json) &&
+        match_key_fields(k, t, object)) {
+        return add_key_fields(k, decoded, r, err);
+    }
+    if (object.text != NULL && !may_be_value) {
+        return err_fail(err,
+                        "the key %.*s does not have exactly the fields %.80s; name the key's "
+                        "columns with --natural-key",
+                        (int)min_u64(object.len, 80), object.text, t->settings->natural_key);
+    }
+    if (t->mirrors && batch_key_is_null(key.text, key.len)) {
+        return err_fail(err, "the event has no key, but the table has one");
+    }
     if (key.len == 0 || !utf8_valid(key.text, key.len)) {
         return err_fail(err, "%s needs a partition key in UTF-8", t->key_option);
     }
@@ -134,8 +225,6 @@ bool pg_partition_key_decode(struct pg_partition_key *k, const struct pg_table *
                         (int)min_u64(key.len, 100), key.text, n, n == 1 ? "" : "s",
                         t->n_key_columns, t->n_key_columns == 1 ? "" : "s");
     }
-    k->ends = k->ends != NULL ? k->ends : xcalloc(n, sizeof *k->ends);
-    strbuf_truncate(&k->values, 0);
     if (is_array) {
         return decode_array(k, t, key, err);
     }

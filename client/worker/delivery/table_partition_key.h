@@ -5,13 +5,13 @@
  * queries give the keys of updating results: one value is its text, unless that is empty or starts
  * with '[' or '#'. Those, and several values, are a JSON array of strings. A key that starts with
  * '#' is a hash, which cannot be decoded.
+ * The key may also be a JSON object whose fields are exactly the key columns, in any order.
  *
  * Upserts and deletes both take the key columns from here, so they always find the same row. */
 #ifndef SLUICE_DELIVERY_TABLE_PARTITION_KEY_H
 #define SLUICE_DELIVERY_TABLE_PARTITION_KEY_H
 
-#include "client/worker/delivery/document.h"
-#include "client/worker/delivery/table.h"
+#include "client/worker/delivery/table_decoded.h"
 
 /* The end of every message about a partition key that does not match its record. The name of the
  * option follows. */
@@ -19,15 +19,16 @@
 
 /* Zero-initialize it. It may be reused for the records of one table. */
 struct pg_partition_key {
-    struct strbuf values; /* the JSON of each value, as pg_value_write() has prepared it */
-    size_t *ends;         /* for each key column, the end of its value in `values` */
+    struct strbuf values;      /* the JSON of each value, as pg_value_write() has prepared it */
+    size_t *ends;              /* for each key column, the end of its value in `values` */
+    struct json_slice *fields; /* for each key column, its field in a key that is an object */
     struct strbuf scratch[2];
 };
 
 void pg_partition_key_deinit(struct pg_partition_key *k);
 
-/* Decodes the record's partition key. Returns false and fills `err` if it is not a key of `t`. */
-bool pg_partition_key_decode(struct pg_partition_key *k, const struct pg_table *t,
+/* Decodes the record's key. Returns false and fills `err` if it is not a key of the table. */
+bool pg_partition_key_decode(struct pg_partition_key *k, struct pg_decoded *decoded,
                              const struct sink_record *r, char err[ERR_MAX]);
 /* Returns the decoded value of a key column. */
 struct json_slice pg_partition_key_get(const struct pg_partition_key *k, const struct pg_column *c);

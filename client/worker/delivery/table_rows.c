@@ -14,12 +14,16 @@
  * the time that it takes. */
 enum { SEGMENT_SHAPES = 32, SEGMENT_ROWS = 20000 };
 
+static const char no_key_problem[] =
+    "an update or delete needs a key, but neither the table nor the events have one";
+
 void pg_rows_init(struct pg_rows *rows, const struct pg_table *t, struct sink_batch *b)
 {
     /* the signature, no flags, and no header extension */
     static const char header[19] = "PGCOPY\n\377\r\n";
     *rows = (struct pg_rows){.table = t,
                              .batch = b,
+                             .decoded = {.table = t},
                              .fields = xcalloc(t->n, sizeof *rows->fields),
                              .shape = xcalloc(t->n + 1, 1)};
     strbuf_add(&rows->copy, header, sizeof header);
@@ -36,6 +40,7 @@ void pg_rows_deinit(struct pg_rows *rows)
     strbuf_free(&rows->copy);
     strbuf_free(&rows->name);
     pg_partition_key_deinit(&rows->key);
+    pg_decoded_deinit(&rows->decoded);
 }
 
 static bool refuse_record(struct pg_rows *rows, size_t i, const char *code, const char *message)
@@ -85,6 +90,14 @@ static bool is_column_name(const struct pg_table *t, size_t k, struct json_slice
     return *p == '"' && *wanted == '\0';
 }
 
+/* Returns true if a mirror loses nothing without a column for the field in rows->name. */
+static bool needs_no_column(const struct pg_rows *rows, struct json_slice value)
+{
+    const struct pg_table *t = rows->table;
+    return t->mirrors && (value.text[0] == 'n' ||
+                          json_object_getn(t->generated, rows->name.data, rows->name.len) != NULL);
+}
+
 /* Fills rows->fields. Returns the name of the first top-level field that has no column of its name,
  * or an empty slice. */
 static struct json_slice match_fields(struct pg_rows *rows, struct json_slice document)
@@ -104,7 +117,11 @@ static struct json_slice match_fields(struct pg_rows *rows, struct json_slice do
         f.exact = is_column_name(t, (size_t)++column, f.name); /* the order is often the table's */
         if (!f.exact) {
             document_decode_string(f.name, &rows->name);
+            bool is_optional = needs_no_column(rows, f.value);
             column = pg_table_match_field(t, rows->name.data, rows->name.len, &f.exact);
+            if (column < 0 && is_optional) {
+                continue;
+            }
         }
         struct json_slice left = column >= 0 ? assign_field(&rows->fields[column], &f) : f.name;
         extra = extra.text != NULL ? extra : left;
@@ -116,7 +133,8 @@ static struct json_slice match_fields(struct pg_rows *rows, struct json_slice do
 static bool check_fields(struct pg_rows *rows, size_t i, struct json_slice extra)
 {
     const struct pg_table *t = rows->table;
-    bool any = t->deletes;
+    /* With a key from elsewhere, a row needs no value if the record or the table has no others. */
+    bool any = t->deletes && (extra.text == NULL || t->n == t->n_key_columns);
     for (size_t k = 0; k < t->n; k++) {
         const struct pg_field *f = &rows->fields[k];
         if (f->ambiguous) {
@@ -138,10 +156,11 @@ static bool check_fields(struct pg_rows *rows, size_t i, struct json_slice extra
     }
     int len = (int)min_u64(extra.len, 100);
     if (t->settings->extra_fields == SLUICE__DELIVERY_TABLE__EXTRA_FIELDS__REFUSE_FIELD) {
-        return refuse_record(rows, i, "ExtraField",
-                             sink_format_message(rows->batch,
-                                                 "field %.*s has no column that can be written",
-                                                 len, extra.text));
+        return refuse_record(
+            rows, i, "ExtraField",
+            sink_format_message(rows->batch, "field %.*s has no column that can be written%s", len,
+                                extra.text,
+                                t->mirrors ? "; add one, or select others with --columns" : ""));
     }
     sink_warn(rows->batch,
               "field %.*s has no column that can be written, and is left out; add a column, or "
@@ -150,9 +169,51 @@ static bool check_fields(struct pg_rows *rows, size_t i, struct json_slice extra
     return true;
 }
 
+static void mark_unavailable_fields(struct pg_rows *rows, const struct record_decoding *d)
+{
+    const struct pg_table *t = rows->table;
+    for (size_t i = 0; i < d->n_unavailable; i++) {
+        const char *field = d->unavailable[i];
+        size_t len = strlen(field);
+        bool exact;
+        strbuf_truncate(&rows->name, 0);
+        strbuf_puts(&rows->name, field);
+        int column = pg_table_match_field(t, rows->name.data, len, &exact);
+        for (size_t k = 0; k < t->n; k++) {
+            const char *path = t->v[k].path != NULL ? t->v[k].path : "";
+            path += strncmp(path, "$.", 2) == 0 ? 2 : 0;
+            bool within = strncmp(path, field, len) == 0 && (path[len] == '\0' || path[len] == '.');
+            if (((int)k == column || within) && rows->fields[k].value.text == NULL) {
+                rows->fields[k].unavailable = true;
+            }
+        }
+    }
+}
+
 bool pg_rows_match_document(struct pg_rows *rows, size_t i, struct json_slice document)
 {
-    return check_fields(rows, i, match_fields(rows, document));
+    const struct record_decoding *d = rows->batch->v[i].decoding;
+    if (rows->table->mirrors && !rows->table->deletes && d != NULL && d->operation == 'u') {
+        return refuse_record(rows, i, "NoKey", no_key_problem);
+    }
+    const struct json_slice extra = match_fields(rows, document);
+    if (d != NULL) {
+        mark_unavailable_fields(rows, d);
+    }
+    return check_fields(rows, i, extra);
+}
+
+bool pg_rows_write_field(struct pg_rows *rows, struct pg_value_writer *w, size_t i, size_t k)
+{
+    const struct record_decoding *d = rows->batch->v[i].decoding;
+    const struct pg_column *c = &rows->table->v[k];
+    w->doubt = NULL;
+    bool ok = pg_decoded_write(&rows->decoded, w, c, d != NULL ? d->value_type : NULL,
+                               rows->fields[k].value);
+    if (ok && w->doubt != NULL) {
+        sink_warn(rows->batch, "column '%s' %s", c->name, w->doubt);
+    }
+    return ok;
 }
 
 void pg_rows_warn_of_rounding(struct pg_rows *rows)
@@ -171,6 +232,9 @@ static char get_column_shape(const struct pg_rows *rows, size_t k, bool is_delet
     const char *value = rows->fields[k].value.text;
     if (is_delete) {
         return c->is_key ? PG_SHAPE_DELETE : PG_SHAPE_OMITTED;
+    }
+    if (rows->fields[k].unavailable && t->upserts && !c->is_key) {
+        return PG_SHAPE_KEPT;
     }
     if (c->in_constraint && !t->upserts && value != NULL && value[0] != 'n') {
         return PG_SHAPE_KEY_VALUE;
@@ -207,7 +271,7 @@ static bool write_key_value(struct pg_rows *rows, struct pg_value_writer *w, siz
     size_t end = w->out->len;
     strbuf_printf(w->out, ",\"f%zu\":", k);
     size_t start = w->out->len;
-    if (!pg_value_write(w, c, own)) {
+    if (!pg_rows_write_field(rows, w, i, k)) {
         return refuse_column(rows, i, c, w->code, w->problem);
     }
     const struct json_slice written = {w->out->data + start, w->out->len - start};
@@ -241,7 +305,7 @@ static bool write_values(struct pg_rows *rows, size_t i)
         if (from_key && !write_key_value(rows, &w, i, k)) {
             return false;
         }
-        if (!from_key && !pg_value_write(&w, &t->v[k], rows->fields[k].value)) {
+        if (!from_key && !pg_rows_write_field(rows, &w, i, k)) {
             return refuse_column(rows, i, &t->v[k], w.code, w.problem);
         }
     }
@@ -278,13 +342,15 @@ static bool add_row(struct pg_rows *rows, struct pg_segment *s, size_t i, size_t
 }
 
 /* Returns the segment for record i. */
-static struct pg_segment *open_segment(struct pg_rows *rows, size_t i)
+static struct pg_segment *open_segment(struct pg_rows *rows, size_t i, bool truncates)
 {
     struct pg_segment *s = rows->n_segments > 0 ? &rows->segments[rows->n_segments - 1] : NULL;
-    if (s == NULL || s->n_rows >= SEGMENT_ROWS || json_object_size(s->shapes) >= SEGMENT_SHAPES) {
+    if (s == NULL || truncates || s->truncates || s->n_rows >= SEGMENT_ROWS ||
+        json_object_size(s->shapes) >= SEGMENT_SHAPES) {
         rows->segments = xrealloc(rows->segments, (rows->n_segments + 1) * sizeof *s);
         s = &rows->segments[rows->n_segments++];
-        *s = (struct pg_segment){.from = i, .to = i, .shapes = json_object()};
+        *s = (struct pg_segment){
+            .from = i, .to = i, .truncates = truncates, .shapes = json_object()};
     }
     return s;
 }
@@ -301,23 +367,29 @@ static void truncate_shapes(json_t *shapes, size_t kept)
 }
 
 /* Returns the number of rows of record i, and decodes its partition key if the table needs that.
- * Returns 0 after refusing the record. */
+ * Returns 0 after refusing or dropping the record. */
 static size_t validate_record(struct pg_rows *rows, size_t i)
 {
     const struct sink_record *r = &rows->batch->v[i];
     char err[ERR_MAX];
     if (r->len == 0 && !rows->table->deletes) {
-        rows->batch->cannot_delete = true;
-        refuse_record(rows, i, "NoDocument",
-                      "the record is empty; to delete the row of its partition key, update the "
-                      "delivery with --key-column or --natural-key");
+        if (!sink_drop_tombstone(rows->batch, i)) {
+            refuse_record(rows, i, "NoDocument",
+                          rows->table->mirrors
+                              ? no_key_problem
+                              : "the record is empty; to delete the row of its partition key, "
+                                "update the delivery with --key-column or --natural-key");
+        }
         return 0;
     }
     size_t count = r->len > 0 ? document_count(r, err) : 1;
     if (count == 0) {
         refuse_record(rows, i, "NoDocument", sink_format_message(rows->batch, "%s", err));
-    } else if (rows->table->deletes && !pg_partition_key_decode(&rows->key, rows->table, r, err)) {
-        refuse_record(rows, i, "InvalidKey", sink_format_message(rows->batch, "%s", err));
+    } else if (rows->table->deletes &&
+               !pg_partition_key_decode(&rows->key, &rows->decoded, r, err)) {
+        if (!sink_drop_tombstone(rows->batch, i)) {
+            refuse_record(rows, i, "InvalidKey", sink_format_message(rows->batch, "%s", err));
+        }
         return 0;
     }
     return count;
@@ -326,11 +398,15 @@ static size_t validate_record(struct pg_rows *rows, size_t i)
 void pg_rows_add_record(struct pg_rows *rows, size_t i)
 {
     struct sink_record *r = &rows->batch->v[i];
+    if (sink_is_truncate(r)) {
+        open_segment(rows, i, true);
+        return;
+    }
     size_t count = validate_record(rows, i), n = 0;
     if (count == 0) {
         return;
     }
-    struct pg_segment *s = open_segment(rows, i);
+    struct pg_segment *s = open_segment(rows, i, false);
     size_t copy_len = rows->copy.len, n_shapes = json_object_size(s->shapes);
     struct document_iterator it = document_iterate(r->data, r->len);
     bool ok = r->len > 0 || add_row(rows, s, i, 0, (struct json_slice){0});

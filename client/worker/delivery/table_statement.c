@@ -64,12 +64,14 @@ static void add_rows_of_shape(struct strbuf *sql, const char *relation, int numb
 }
 
 /* Appends a WITH query that applies the latest changes of one shape. Appends to `checks` the
- * conditions that all rows of the shape are valid, and that each change had its effect. */
+ * condition that each change had its effect. */
 static void add_changes(struct strbuf *sql, struct strbuf *checks, const struct pg_table *t,
                         const char *shape, int number)
 {
+    bool may_skip = !is_delete(shape) && pg_assigns_nothing(t, shape);
     strbuf_printf(sql, ", applied%d AS (", number);
-    strbuf_printf(checks, " AND (SELECT count(*) FROM applied%d) = (SELECT count(*) FROM ", number);
+    strbuf_printf(checks, " AND (SELECT count(*) FROM applied%d) %s (SELECT count(*) FROM ", number,
+                  may_skip ? "<=" : "=");
     if (is_delete(shape)) {
         strbuf_printf(sql, "DELETE FROM %s AS sluice_target USING ", t->name);
         add_rows_of_shape(sql, "latest", number);
@@ -85,8 +87,15 @@ static void add_changes(struct strbuf *sql, struct strbuf *checks, const struct 
         strbuf_printf(checks, "latest WHERE shape = %d", number);
     }
     strbuf_puts(sql, " RETURNING 1)");
+    strbuf_putc(checks, ')');
+}
+
+/* Appends the condition that all changes of one shape are valid. */
+static void add_validity(struct strbuf *checks, const struct pg_table *t, const char *shape,
+                         int number)
+{
     strbuf_printf(checks,
-                  ") AND (SELECT count(*) FROM changes WHERE shape = %d) = (SELECT count(*) FROM ",
+                  " AND (SELECT count(*) FROM changes WHERE shape = %d) = (SELECT count(*) FROM ",
                   number);
     add_rows_of_shape(checks, "changes", number);
     pg_add_sources(checks, t, shape, "s.doc");
@@ -97,25 +106,53 @@ static void add_changes(struct strbuf *sql, struct strbuf *checks, const struct 
     strbuf_puts(checks, " IS NULL)");
 }
 
+static void add_key_list(struct strbuf *sql, const struct pg_table *t)
+{
+    for (size_t i = 0; i < t->n_key_columns; i++) {
+        strbuf_printf(sql, "%sr.\"%zu\"", i > 0 ? ", " : "", t->key_columns[i]);
+    }
+}
+
+/* Appends a condition that is true if the row `s` has one of the segment's partial shapes. Returns
+ * false if there are none. */
+static bool add_partial_condition(struct strbuf *sql, const struct pg_segment *s)
+{
+    bool any = false;
+    strbuf_puts(sql, "(false");
+    for (void *it = json_object_iter(s->shapes); it; it = json_object_iter_next(s->shapes, it)) {
+        if (pg_shape_is_partial(json_object_iter_key(it))) {
+            strbuf_printf(sql, " OR s.shape = %d",
+                          (int)json_integer_value(json_object_iter_value(it)));
+            any = true;
+        }
+    }
+    strbuf_putc(sql, ')');
+    return any;
+}
+
 char *pg_statement_apply_latest(const struct pg_table *t, const struct pg_segment *s, size_t from,
                                 size_t to)
 {
     struct strbuf sql = {0}, key = {0}, checks = {0};
     char *key_shape = make_delete_shape(t);
-    for (size_t i = 0; i < t->n_key_columns; i++) {
-        strbuf_printf(&key, "%sr.\"%zu\"", i > 0 ? ", " : "", t->key_columns[i]);
-    }
+    add_key_list(&key, t);
     strbuf_printf(&sql,
                   "WITH changes AS (SELECT record, n, shape, convert_from(doc, 'UTF8')::json AS doc"
                   " FROM " PG_STAGED_ROWS " WHERE record >= %zu AND record < %zu),"
                   " latest AS (SELECT DISTINCT ON (%s) s.* FROM changes s, ",
                   from, to, key.data);
     pg_add_sources(&sql, t, key_shape, "s.doc");
+    strbuf_puts(&sql, " WHERE NOT ");
+    add_partial_condition(&sql, s);
     strbuf_printf(&sql, " ORDER BY %s, s.record DESC, s.n DESC)", key.data);
     strbuf_puts(&checks, " SELECT WHERE true");
     for (void *it = json_object_iter(s->shapes); it; it = json_object_iter_next(s->shapes, it)) {
-        add_changes(&sql, &checks, t, json_object_iter_key(it),
-                    (int)json_integer_value(json_object_iter_value(it)));
+        const char *shape = json_object_iter_key(it);
+        int number = (int)json_integer_value(json_object_iter_value(it));
+        if (!pg_shape_is_partial(shape)) {
+            add_changes(&sql, &checks, t, shape, number);
+        }
+        add_validity(&checks, t, shape, number);
     }
     strbuf_puts(&sql, checks.data);
     strbuf_free(&checks);
@@ -130,7 +167,7 @@ char *pg_statement_apply_latest(const struct pg_table *t, const struct pg_segmen
 static void add_key_step(struct strbuf *sql, const struct pg_table *t)
 {
     char *shape = make_delete_shape(t);
-    strbuf_puts(sql, " sluice_part := 'the partition key does not fit'; SELECT ");
+    strbuf_puts(sql, " sluice_part := '" PG_KEY_MISFIT "'; SELECT ");
     if (pg_has_checks(t, shape)) {
         pg_add_inexact_column(sql, t, shape);
     } else {
@@ -168,6 +205,21 @@ static void add_delete_step(struct strbuf *sql, const struct pg_table *t, const 
     strbuf_puts(sql, "; sluice_diverted := sluice_diverted OR FOUND; END IF;");
 }
 
+/* Appends the PL/pgSQL that updates the row with the key in sluice_doc, and opens an ELSE branch
+ * for the case that there is none. */
+static void add_update_step(struct strbuf *sql, const struct pg_table *t, const char *shape)
+{
+    strbuf_printf(sql, "PERFORM FROM %s AS sluice_target, ", t->name);
+    pg_add_key_match(sql, t, shape, "sluice_doc");
+    strbuf_puts(sql, " FOR NO KEY UPDATE OF sluice_target; IF FOUND THEN ");
+    if (pg_assigns_nothing(t, shape)) {
+        strbuf_puts(sql, "NULL");
+    } else {
+        pg_add_update(sql, t, shape, "sluice_doc");
+    }
+    strbuf_puts(sql, "; ELSE ");
+}
+
 /* Appends the PL/pgSQL that writes the row in the variable sluice_doc. */
 static void add_row_step(struct strbuf *sql, const struct pg_table *t, const char *shape)
 {
@@ -184,19 +236,22 @@ static void add_row_step(struct strbuf *sql, const struct pg_table *t, const cha
                          " RAISE data_exception USING MESSAGE = 'column ''' || sluice_column ||"
                          " ''' " PG_INEXACT_ADVICE "'; END IF; ");
     }
-    if (t->emulates_upsert) {
-        strbuf_printf(sql, "PERFORM FROM %s AS sluice_target, ", t->name);
-        pg_add_key_match(sql, t, shape, "sluice_doc");
-        strbuf_puts(sql, " FOR NO KEY UPDATE OF sluice_target; IF FOUND THEN ");
-        pg_add_update(sql, t, shape, "sluice_doc");
-        strbuf_puts(sql, "; ELSE ");
+    bool updates = t->emulates_upsert || pg_shape_is_partial(shape), skips_duplicates = false;
+    if (updates) {
+        add_update_step(sql, t, shape);
     }
-    pg_add_insert(sql, t, shape);
-    pg_add_sources(sql, t, shape, "sluice_doc");
-    bool skips_duplicates = pg_add_on_conflict(sql, t, shape) && !t->may_divert;
-    strbuf_printf(sql, ";%s IF NOT FOUND THEN %s := true; END IF;",
-                  t->emulates_upsert ? " END IF;" : "",
-                  skips_duplicates ? "sluice_duplicate" : "sluice_diverted");
+    if (pg_shape_is_partial(shape)) {
+        strbuf_puts(sql, "RAISE data_exception USING MESSAGE = '" DECODING_UNAVAILABLE_PROBLEM "'");
+    } else {
+        pg_add_insert(sql, t, shape);
+        pg_add_sources(sql, t, shape, "sluice_doc");
+        skips_duplicates = pg_add_on_conflict(sql, t, shape) && !t->may_divert;
+    }
+    strbuf_puts(sql, updates ? "; END IF;" : ";");
+    if (!t->upserts || !pg_assigns_nothing(t, shape)) {
+        strbuf_printf(sql, " IF NOT FOUND THEN %s := true; END IF;",
+                      skips_duplicates ? "sluice_duplicate" : "sluice_diverted");
+    }
 }
 
 /* Appends the PL/pgSQL that lists the keys that a shape supplies in sluice_keys. */
@@ -240,24 +295,25 @@ static void add_error_handler(struct strbuf *sql)
                 " END, sluice_part, SQLERRM, nullif(sluice_detail, '')), 1024));");
 }
 
-char *pg_statement_insert_each(const struct pg_table *t, const struct pg_segment *s, size_t from,
-                               size_t to, bool guarded)
+/* Returns the block that applies `rows`, a relation with the columns of the staged rows. */
+static char *make_loop(const struct pg_table *t, const struct pg_segment *s, const char *rows,
+                       bool guarded)
 {
     struct strbuf body = {0}, sql = {0};
     bool handles_duplicates = guarded && !t->upserts && t->n_keys > 0;
-    strbuf_printf(&body,
-                  "#variable_conflict use_column\n"
-                  "DECLARE sluice_record record; sluice_n int; sluice_bytes bytea; sluice_doc json;"
-                  " sluice_duplicate boolean; sluice_column text; sluice_detail text;"
-                  " sluice_diverted boolean := false; sluice_keys int[]; sluice_schema text;"
-                  " sluice_index text; sluice_part text;"
-                  " BEGIN FOR sluice_record IN SELECT s.record AS i,"
-                  " array_agg(shape ORDER BY n) AS shapes, array_agg(doc ORDER BY n) AS docs"
-                  " FROM " PG_STAGED_ROWS " s WHERE s.record >= %zu AND s.record < %zu"
-                  " GROUP BY 1 ORDER BY 1 LOOP BEGIN sluice_n := 0; sluice_duplicate := false;"
-                  " FOREACH sluice_bytes IN ARRAY sluice_record.docs LOOP sluice_n := sluice_n + 1;"
-                  " sluice_doc := convert_from(sluice_bytes, 'UTF8')::json;",
-                  from, to);
+    strbuf_printf(
+        &body,
+        "#variable_conflict use_column\n"
+        "DECLARE sluice_record record; sluice_n int; sluice_bytes bytea; sluice_doc json;"
+        " sluice_duplicate boolean; sluice_column text; sluice_detail text;"
+        " sluice_diverted boolean := false; sluice_keys int[]; sluice_schema text;"
+        " sluice_index text; sluice_part text;"
+        " BEGIN FOR sluice_record IN SELECT s.record AS i,"
+        " array_agg(shape ORDER BY n) AS shapes, array_agg(doc ORDER BY n) AS docs"
+        " FROM (%s) s GROUP BY 1 ORDER BY 1 LOOP BEGIN sluice_n := 0; sluice_duplicate := false;"
+        " FOREACH sluice_bytes IN ARRAY sluice_record.docs LOOP sluice_n := sluice_n + 1;"
+        " sluice_doc := convert_from(sluice_bytes, 'UTF8')::json;",
+        rows);
     if (t->deletes) {
         add_key_step(&body, t);
     }
@@ -284,6 +340,39 @@ char *pg_statement_insert_each(const struct pg_table *t, const struct pg_segment
     pg_add_literal(&sql, body.data);
     strbuf_free(&body);
     return strbuf_detach(&sql);
+}
+
+char *pg_statement_insert_each(const struct pg_table *t, const struct pg_segment *s, size_t from,
+                               size_t to, bool guarded)
+{
+    char rows[128];
+    snprintf(rows, sizeof rows,
+             "SELECT * FROM " PG_STAGED_ROWS " WHERE record >= %zu AND record < %zu", from, to);
+    return make_loop(t, s, rows, guarded);
+}
+
+char *pg_statement_apply_partial(const struct pg_table *t, const struct pg_segment *s, size_t from,
+                                 size_t to)
+{
+    struct strbuf rows = {0}, key = {0};
+    char *key_shape = make_delete_shape(t);
+    add_key_list(&key, t);
+    strbuf_puts(&rows, "SELECT * FROM (SELECT s.*, bool_and(");
+    bool any = add_partial_condition(&rows, s);
+    strbuf_printf(&rows,
+                  ") OVER (PARTITION BY %s ORDER BY s.record DESC, s.n DESC) AS is_current,"
+                  " row_number() OVER (PARTITION BY %s, s.shape ORDER BY s.record DESC, s.n DESC)"
+                  " AS age FROM " PG_STAGED_ROWS " s, ",
+                  key.data, key.data);
+    pg_add_sources(&rows, t, key_shape, "convert_from(s.doc, 'UTF8')::json");
+    strbuf_printf(&rows,
+                  " WHERE s.record >= %zu AND s.record < %zu) c WHERE is_current AND age = 1", from,
+                  to);
+    char *sql = any ? make_loop(t, s, rows.data, false) : NULL;
+    strbuf_free(&rows);
+    strbuf_free(&key);
+    free(key_shape);
+    return sql;
 }
 
 char *pg_statement_probe(const struct pg_table *t, enum pg_probe probe)

@@ -13,6 +13,8 @@
 #define PG_OUTCOMES_COLUMNS "(record int, state text, reason text)"
 /* A `state` that is about no particular record: a trigger or rule skipped or redirected a row. */
 #define PG_STATE_DIVERTED "00000"
+/* The start of the reason for a key that no row of the table can have. */
+#define PG_KEY_MISFIT "the partition key does not fit"
 
 /* Returns true if the SQLSTATE blames a row's values, a constraint or a trigger, so that retrying
  * the row cannot help. */
@@ -24,10 +26,15 @@ bool pg_is_row_error(const char *state);
 char *pg_statement_insert_all(const struct pg_table *t, const char *shape, size_t from, size_t to);
 
 /* Returns one statement for the staged rows of records from..to-1 of a segment, if the table
- * applies deletes. It validates all rows, but applies only the last change of each key. Unless it
- * returns one row, it must be undone. The caller frees it. */
+ * applies deletes. It validates all rows, but applies only the last change of each key that is not
+ * partial. Unless it returns one row, it must be undone. The caller frees it. */
 char *pg_statement_apply_latest(const struct pg_table *t, const struct pg_segment *s, size_t from,
                                 size_t to);
+
+/* Returns the block that must follow that statement, or NULL if no row is partial. Of the partial
+ * rows after a key's last other change, it applies the last of each shape. The caller frees it. */
+char *pg_statement_apply_partial(const struct pg_table *t, const struct pg_segment *s, size_t from,
+                                 size_t to);
 
 /* Returns a block that applies the staged rows of records from..to-1 of a segment one by one, and
  * notes records with duplicates in PG_OUTCOMES. If `guarded`, each record has a subtransaction, and

@@ -14,7 +14,8 @@ struct pg_value_writer {
     const Sluice__DeliveryTable *settings;
     struct strbuf *out;
     bool rounded_time;          /* output: a time had digits below a microsecond */
-    const char *code, *problem; /* output: static strings that explain a refusal */
+    const char *code, *problem; /* output: strings that explain a refusal */
+    const char *doubt;          /* output: how a value was read that may mean something else */
 };
 
 /* Appends the JSON that PostgreSQL is to convert to the column's type. `value` must be valid JSON.

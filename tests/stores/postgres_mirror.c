@@ -1,0 +1,394 @@
+/* Tests that Debezium's change events keep a table current, from the shard's decoder to a real
+ * server (STORE_POSTGRES). */
+#include "tests/unit/worker/worker_shard_events.h"
+
+#include "postgres_table.h"
+
+#define CHANGE(op, row) "{'op':'" op "','source':{},'before':null,'after':" row "}"
+#define DELETE CHANGE("d", "null")
+#define TOAST "'__debezium_unavailable_value'"
+#define FIELD(name, type) "{'field':'" name "','optional':true," type "}"
+#define STRUCT(fields) "'type':'struct','fields':[" fields "]"
+#define TYPED_KEY(fields, key) "{'schema':{" STRUCT(fields) "},'payload':" key "}"
+#define TYPED(op, fields, row) \
+    "{'schema':{'name':'db.public.t.Envelope'," STRUCT( \
+        FIELD("before", STRUCT(fields)) "," FIELD("after", STRUCT(fields)) "," FIELD( \
+            "source", STRUCT("")) "," FIELD("op", \
+                                            "'type':'string'")) "},'payload':" CHANGE(op, row) "}"
+#define ID FIELD("id", "'type':'int32'")
+#define KEY(n) TYPED_KEY(ID, "{'id':" #n "}")
+
+static struct delivery_fixture *scene;
+static struct event_list events;
+static Sluice__RecordFormats formats;
+
+static int64_t get_only_shard(void *user)
+{
+    (void)user;
+    return 0;
+}
+
+static int stop_mirror(void **state)
+{
+    (void)state;
+    if (scene != NULL) {
+        sink_postgres.close(scene->delivery.to.open);
+        scene_close(scene);
+    }
+    scene = NULL;
+    events_clear(&events);
+    return 0;
+}
+
+/* Starts a new delivery with the current settings. */
+static void start_mirror(void)
+{
+    stop_mirror(NULL);
+    scene = scene_open();
+    scene->memory.max = scene->delivery.buffer_bytes = 128 << 20;
+    scene->delivery.formats = delivery.formats;
+    scene->delivery.to = (struct delivery_target){
+        &sink_postgres, open_test_sink(&sink_postgres, &delivery, &connection)};
+    scene->world.get_only_shard = get_only_shard;
+    worker_start(scene);
+}
+
+static void expect_delivered(void)
+{
+    if (events_deliver(&events, scene) != SHARD_DONE) {
+        fail_msg("%s", shard_reason(scene));
+    }
+}
+#define MIRROR(...) (EVENTS(&events, scene, __VA_ARGS__), expect_delivered())
+
+static void expect_stuck(const char *reason)
+{
+    assert_int_equal(events_deliver(&events, scene), SHARD_RETRY);
+    assert_contains(shard_reason(scene), reason);
+}
+#define STUCK(reason, ...) (EVENTS(&events, scene, __VA_ARGS__), expect_stuck(reason))
+
+static const char *column_types(void)
+{
+    return run_sql("SELECT string_agg(attname || ' ' || format_type(atttypid, atttypmod), ', '"
+                   " ORDER BY attnum) FROM pg_attribute WHERE attrelid = 't'::regclass"
+                   " AND attnum > 0");
+}
+
+static void test_changes(void **state)
+{
+    (void)state;
+    static const char *const tables[] = {"id int PRIMARY KEY, v text", "id int UNIQUE, v text",
+                                         "id int PRIMARY KEY DEFERRABLE, v text",
+                                         "id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, v text"};
+    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+        create_table(tables[i]);
+        start_mirror();
+        MIRROR("{'id':1}", CHANGE("r", "{'id':1,'v':'a'}"), "{'id':2}", "{'id':2,'v':'flat'}",
+               "{'id':3}", CHANGE("c", "{'id':3,'v':'c'}"), "{'id':9}", TOMBSTONE);
+        /* Row 3 gets the key 4. */
+        MIRROR("{'id':1}", CHANGE("u", "{'id':1,'v':null}"), "{'id':3}", DELETE, "{'id':3}",
+               TOMBSTONE, "{'id':4}", CHANGE("c", "{'id':4,'v':'c'}"), NO_KEY, TOMBSTONE);
+        assert_string_equal(select_all("t", "id"), "(1,) (2,flat) (4,c)");
+        MIRROR("{'id':5}", CHANGE("c", "{'id':5}"), NO_KEY, CHANGE("t", "null"), "{'id':6}",
+               CHANGE("c", "{'id':6,'v':'new'}"));
+        assert_string_equal(select_all("t", "id"), "(6,new)");
+        assert_int_equal(scene->counted.records_dropped, 1);
+        STUCK("does not have exactly the fields id", "{'id':7}", "{'id':7}", "{'id':6,'x':1}",
+              DELETE);
+    }
+}
+
+static void test_tables_with_only_a_key(void **state)
+{
+    (void)state;
+    create_table("a int, day date, b bytea, PRIMARY KEY (a, day, b)");
+    start_mirror();
+#define ROW "{'day':20000,'a':1,'b':'AP8='}"
+    MIRROR(ROW, CHANGE("c", ROW), "{'a':2,'day':0,'b':''}", "{'a':2,'day':0,'b':''}");
+    MIRROR(ROW, CHANGE("r", ROW), "{'b':'','a':2,'day':0}", TOMBSTONE);
+    assert_string_equal(select_all("concat_ws('/', a, day, b)", "a"), "1/2024-10-04/\\x00ff");
+
+    create_table("id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY");
+    start_mirror();
+    MIRROR("{'id':7}", CHANGE("c", "{'id':7}"));
+    MIRROR("{'id':7}", CHANGE("r", "{'id':7}"));
+    assert_string_equal(select_all("id", "id"), "7");
+    assert_string_equal(scene->log, "");
+}
+
+static void test_table_without_a_key(void **state)
+{
+    (void)state;
+    create_table("day date, doc jsonb");
+    start_mirror();
+    MIRROR(NO_KEY, CHANGE("c", "{'day':0}"), NO_KEY, CHANGE("t", "null"), NO_KEY,
+           CHANGE("c", "{'day':1,'doc':'null'}"), NO_KEY, CHANGE("c", "{'day':1}"));
+    STUCK("needs a key", NO_KEY, CHANGE("u", "{'day':2}"), NO_KEY, CHANGE("t", "null"));
+    assert_string_equal(select_all("t", "doc"), "(1970-01-02,null) (1970-01-02,)");
+}
+
+/* A truncate that is repeated after a crash must not remove the rows of a later batch. */
+static void test_repeated_batch(void **state)
+{
+    (void)state;
+    create_table("id int PRIMARY KEY");
+    start_mirror();
+    scene->fail_save = true;
+    STUCK("checkpoint", NO_KEY, CHANGE("t", "null"), "{'id':1}", "{'id':1}");
+    run_sql("INSERT INTO t VALUES (2)");
+    scene->fail_save = false;
+    worker_dies(scene);
+    expect_delivered();
+    assert_string_equal(select_all("id", "id"), "1 2");
+}
+
+static void test_unavailable_values(void **state)
+{
+    (void)state;
+    static const char *const changes[] = {
+        CHANGE("c", "{'id':1,'n':0,'a':'a0','b':'b0'}"),
+        CHANGE("u", "{'id':1,'n':1,'a':" TOAST ",'b':" TOAST "}"),
+        CHANGE("u", "{'id':1,'n':2,'a':'a2','b':" TOAST "}"),
+        CHANGE("u", "{'id':1,'n':3,'a':" TOAST ",'b':'b3'}"),
+        CHANGE("u", "{'id':1,'n':4,'a':'a4','b':" TOAST "}"),
+        CHANGE("u", "{'id':1,'n':5,'a':" TOAST ",'b':" TOAST "}")};
+    for (size_t per_batch = 1; per_batch <= 2 * ARRAY_LEN(changes); per_batch++) {
+        create_table("id int PRIMARY KEY, n int, a text NOT NULL, b text NOT NULL");
+        table.upsert_key = per_batch > ARRAY_LEN(changes) ? "id" : "";
+        start_mirror();
+        for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+            events_add(&events, scene, "{'id':1}", changes[i]);
+            if ((i + 1) % per_batch == 0) {
+                expect_delivered();
+            }
+        }
+        expect_delivered();
+        assert_string_equal(select_all("t", "id"), "(1,5,a4,b3)");
+    }
+    table.upsert_key = "";
+    start_mirror();
+    MIRROR("{'id':1}", changes[3], "{'id':1}", changes[0], "{'id':1}", changes[1]);
+    assert_string_equal(select_all("t", "id"), "(1,1,a0,b0)");
+    STUCK("REPLICA IDENTITY FULL", "{'id':1}", DELETE, "{'id':1}", changes[1]);
+    assert_string_equal(select_all("t", "id"), "");
+}
+
+#define NAMED(type, name) "'type':'" type "','name':'" name "'"
+#define TIME(type, name) NAMED(type, "io.debezium.time." name)
+#define DECIMAL(scale) \
+    NAMED("bytes", "org.apache.kafka.connect.data.Decimal") ",'parameters':{'scale':'" #scale "'}"
+#define ARRAY(items) "'type':'array','items':{'optional':true," items "}"
+#define JSON_TEXT NAMED("string", "io.debezium.data.Json")
+#define STRING "'type':'string'"
+
+/* A column's type, Debezium's schema and value for it, and the source's value. */
+static const struct value_case {
+    const char *type, *schema, *sent, *source;
+} value_cases[] = {
+    {"bigint", "'type':'int64'", "-9223372036854775808", "-9223372036854775808"},
+    {"boolean", "'type':'boolean'", "true", "true"},
+    {"real", "'type':'float'", "3.4028235E38", "3.4028235e38"},
+    {"real", "'type':'float'", "1.2345679E8", "123456792"},
+    {"float8", "'type':'double'", "'NaN'", "NaN"},
+    {"float8", "'type':'double'", "'-Infinity'", "-Infinity"},
+    {"float8", "'type':'double'", "4.9E-324", "5e-324"},
+    {"numeric(10,2)", DECIMAL(2), "'+y4='", "-12.34"},
+    {"numeric(10,2)", DECIMAL(2), "'1234'", "-26588.24"},
+    {"numeric(10,2)", STRING, "'12.30'", "12.30"},
+    {"numeric(10,2)[]", ARRAY(DECIMAL(2)), "['BNI=',null]", "{12.34,NULL}"},
+    {"numeric",
+     NAMED("struct", "io.debezium.data.VariableScaleDecimal") ",'fields':[" FIELD(
+         "scale", "'type':'int32'") "," FIELD("value", "'type':'bytes'") "]",
+     "{'scale':20,'value':'AQ=='}", "0.00000000000000000001"},
+    {"numeric", STRING, "'NAN'", "NaN"},
+    {"money", DECIMAL(2), "'BNI='", "12.34"},
+    {"bytea", "'type':'bytes'", "'AAEC/w=='", "\\x000102ff"},
+    {"bytea", "'type':'bytes'", "'abcd'", "\\x69b71d"},
+    {"bytea[]", ARRAY("'type':'bytes'"), "['AA==','']", "{\"\\\\x00\",\"\"}"},
+    {"char(3)", STRING, "'a  '", "a"},
+    {"text[]", ARRAY(STRING), "['a,b',null,'NULL']", "{\"a,b\",NULL,\"NULL\"}"},
+    {"json", JSON_TEXT, "' {\\'a\\' : 1,\\'a\\':2}'", " {\"a\" : 1,\"a\":2}"},
+    {"jsonb", JSON_TEXT, "'{\\'a\\':1.10}'", "{\"a\":1.10}"},
+    {"jsonb", JSON_TEXT, "'null'", "null"},
+    {"jsonb", JSON_TEXT, "'\\'12\\''", "\"12\""},
+    {"jsonb[]", ARRAY(JSON_TEXT), "['[1]','null',null]", "{[1],\"null\",NULL}"},
+    {"hstore", JSON_TEXT, "'{\\'a\\':\\'x\\\\\\'y\\',\\'b\\':null}'", "a=>\"x\\\"y\",b=>NULL"},
+    {"date", TIME("int32", "Date"), "20000", "2024-10-04"},
+    {"date", TIME("int32", "Date"), "-735160", "0044-03-15 BC"},
+    {"date", TIME("int32", "Date"), "-2147472692", "infinity"},
+    {"date[]", ARRAY(TIME("int32", "Date")), "[-1]", "{1969-12-31}"},
+    {"time", TIME("int64", "MicroTime"), "47100000001", "13:05:00.000001"},
+    {"time", TIME("int64", "MicroTime"), "86400000000", "24:00:00"},
+    {"time(3)", TIME("int32", "Time"), "47100250", "13:05:00.25"},
+    {"timetz", TIME("string", "ZonedTime"), "'13:05:00.25Z'", "13:05:00.25+00"},
+    {"timestamp", TIME("int64", "MicroTimestamp"), "1728047100000001",
+     "2024-10-04 13:05:00.000001"},
+    {"timestamp", TIME("int64", "MicroTimestamp"), "-2208988800000000", "1900-01-01"},
+    {"timestamp", TIME("int64", "MicroTimestamp"), "9223372036825200000", "infinity"},
+    {"timestamp(0)", TIME("int64", "Timestamp"), "1728047100000", "2024-10-04 13:05:00"},
+    {"timestamp(3)", TIME("int64", "Timestamp"), "-9223372036832400000", "-infinity"},
+    {"timestamptz", TIME("string", "ZonedTimestamp"), "'2024-10-04T13:05:00.000001Z'",
+     "2024-10-04 13:05:00.000001+00"},
+    {"timestamptz", TIME("string", "ZonedTimestamp"), "'-0043-03-15T12:00:00.000000Z'",
+     "0044-03-15 12:00:00+00 BC"},
+    {"timestamptz", TIME("string", "ZonedTimestamp"), "'infinity'", "infinity"},
+    {"interval", TIME("int64", "MicroDuration"), "-1500001", "-00:00:01.500001"},
+    {"interval", TIME("string", "Interval"), "'P1Y2M-3DT4H5M6.78S'",
+     "1 year 2 mons -3 days 04:05:06.78"},
+    {"uuid", NAMED("string", "io.debezium.data.Uuid"), "'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'",
+     "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"},
+    {"mood", NAMED("string", "io.debezium.data.Enum"), "'sad'", "sad"},
+    {"bit(1)", "'type':'boolean'", "true", "1"},
+    {"bit(10)", NAMED("bytes", "io.debezium.data.Bits") ",'parameters':{'length':'10'}", "'BQE='",
+     "0100000101"},
+    {"inet", STRING, "'10.0.0.1/8'", "10.0.0.1/8"},
+    {"int4range", STRING, "'[1,5)'", "[1,5)"},
+    {"daterange", STRING, "'[2024-01-01,infinity)'", "[2024-01-01,infinity)"},
+    {"tstzrange", STRING, "'[\\'2024-01-01 10:00:00.5+02\\',)'", "[2024-01-01 08:00:00.5+00,)"},
+    {"point",
+     NAMED("struct", "io.debezium.data.geometry.Point") ",'fields':[" FIELD(
+         "x", "'type':'double'") "," FIELD("y", "'type':'double'") "]",
+     "{'x':1.5,'y':-2.0}", "(1.5,-2)"},
+};
+
+static void test_values(void **state)
+{
+    (void)state;
+    run_sql("CREATE EXTENSION IF NOT EXISTS hstore; CREATE TYPE mood AS ENUM ('sad')");
+    size_t wrong = 0;
+    for (size_t i = 0; i < 2 * ARRAY_LEN(value_cases); i++) {
+        const struct value_case *c = &value_cases[i / 2];
+        char text[2048];
+        snprintf(text, sizeof text, "id int PRIMARY KEY, v %s", c->type);
+        create_table(text);
+        start_mirror();
+        if (i % 2 == 0) {
+            snprintf(text, sizeof text, TYPED("c", ID "," FIELD("v", "%s"), "{'id':1,'v':%s}"),
+                     c->schema, c->schema, c->sent);
+        } else {
+            snprintf(text, sizeof text, CHANGE("c", "{'id':1,'v':%s}"), c->sent);
+        }
+        events_add(&events, scene, "{'id':1}", text);
+        events_deliver(&events, scene);
+        snprintf(text, sizeof text, "SELECT v::text = $$%s$$::%s::text FROM t", c->source, c->type);
+        if (strcmp(run_sql(text), "t") != 0) {
+            print_error("%s %s %s a schema became '%s' %s\n", c->type, c->sent,
+                        i % 2 == 0 ? "with" : "without", select_all("v", "id"),
+                        shard_reason(scene));
+            wrong++;
+        }
+    }
+    assert_int_equal(wrong, 0);
+}
+
+static void test_values_that_cannot_be_known(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"varbit", CHANGE("c", "{'id':1,'v':'BQ=='}")},
+        {"numeric", CHANGE("c", "{'id':1,'v':'BNI='}")},
+        {"numeric(10,0)", CHANGE("c", "{'id':1,'v':'1234'}")},
+        {"timestamp", CHANGE("c", "{'id':1,'v':1728047100000}")},
+        {"timestamp(3)", CHANGE("c", "{'id':1,'v':1728047100000000}")},
+        {"bytea", TYPED("c", ID "," FIELD("v", STRING), "{'id':1,'v':'00ff'}")},
+        {"interval", TYPED("c", ID "," FIELD("v", "'type':'int64'"), "{'id':1,'v':5}")},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char columns[64];
+        snprintf(columns, sizeof columns, "id int PRIMARY KEY, v %s", cases[i][0]);
+        create_table(columns);
+        start_mirror();
+        STUCK("column 'v'", "{'id':1}", cases[i][1]);
+    }
+}
+
+static void test_table_follows_the_schema(void **state)
+{
+    (void)state;
+    create_table("");
+    run_sql("DROP TABLE t");
+    expect_test(SINK_TEST_INCONCLUSIVE, "will be created");
+    start_mirror();
+    STUCK("the events have no schema", "{'id':1}", CHANGE("c", "{'id':1}"));
+    start_mirror();
+    MIRROR(KEY(9), TOMBSTONE);
+#define FIRST ID "," FIELD("a\\'; B", TIME("int32", "Date"))
+#define ADDED \
+    FIRST "," FIELD("n", "'type':'int64','default':7") "," FIELD( \
+        "ip", STRING ",'parameters':{'__debezium.source.column.type':'INET'}")
+    MIRROR(KEY(1), TYPED("c", FIRST, "{'id':1,'a\\'; B':1}"));
+    MIRROR(KEY(2), TYPED("c", FIRST, "{'id':2,'a\\'; B':2}"), KEY(3),
+           TYPED("c", ADDED, "{'id':3,'a\\'; B':3,'n':null,'ip':'::1'}"));
+    assert_string_equal(column_types(), "id integer, a\"; B date, n bigint, ip inet");
+    assert_string_equal(select_all("t", "id"),
+                        "(1,1970-01-02,7,) (2,1970-01-03,7,) (3,1970-01-04,,::1)");
+    expect_test(SINK_TEST_PASSED, "may write");
+}
+
+static void test_no_column_is_lost(void **state)
+{
+    (void)state;
+    create_table("id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED");
+    start_mirror();
+    MIRROR("{'id':1}", CHANGE("r", "{'id':1,'twice':2,'wait':null}"));
+    STUCK("field \"wait\" has no column", "{'id':1}", CHANGE("u", "{'id':1,'wait':60000000}"));
+    run_sql("ALTER TABLE t ADD wait interval");
+    expect_delivered();
+    assert_string_equal(select_all("t", "id"), "(1,2,00:01:00)");
+
+    run_sql("CREATE USER guest PASSWORD 'open sesame'; GRANT ALL ON t, sluice_deliveries TO guest");
+    connection.user = "guest";
+    start_mirror();
+    connection.user = "postgres";
+    STUCK("cannot add the column \"v\" text to table 't': must be owner", KEY(2),
+          TYPED("c", ID "," FIELD("v", STRING), "{'id':2,'v':'x'}"));
+    run_sql("ALTER TABLE t ADD v text");
+    expect_delivered();
+    assert_string_equal(select_all("v", "id"), "x");
+}
+
+/* Each write would cost a pause, so a batch must need just one, whatever is in it. */
+static void test_tombstones_and_bad_rows_hold_nothing_back(void **state)
+{
+    (void)state;
+    delivery.formats = NULL;
+    for (int mode = 0; mode < 6; mode++) {
+        bool has_bad_rows = mode >= 3;
+        create_table("id int PRIMARY KEY CHECK (id >= 0)");
+        table.upsert_key = mode % 3 == 1 ? "id" : "";
+        table.natural_key = mode % 3 == 2 ? "id" : "";
+        start_mirror();
+        scene->delivery.dead_letter = has_bad_rows ? "dead" : NULL;
+        for (int i = 1; i <= 1000; i++) {
+            char row[32];
+            snprintf(row, sizeof row, "{'id':%d}", has_bad_rows && i % 2 == 0 ? -i : i);
+            EVENTS(&events, scene, row, row, i % 2 == 0 ? "other" : NO_KEY, TOMBSTONE);
+        }
+        expect_delivered();
+        assert_string_equal(run_sql("SELECT count(*) FROM t"), has_bad_rows ? "500" : "1000");
+        assert_int_equal(scene->counted.records_dropped, 1000);
+    }
+    delivery.formats = &formats;
+}
+
+int main(void)
+{
+    init_settings();
+    sluice__record_formats__init(&formats);
+    formats.debezium = true;
+    delivery.formats = &formats;
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_changes),
+        cmocka_unit_test(test_tables_with_only_a_key),
+        cmocka_unit_test(test_table_without_a_key),
+        cmocka_unit_test(test_repeated_batch),
+        cmocka_unit_test(test_unavailable_values),
+        cmocka_unit_test(test_values),
+        cmocka_unit_test(test_values_that_cannot_be_known),
+        cmocka_unit_test(test_table_follows_the_schema),
+        cmocka_unit_test(test_no_column_is_lost),
+        cmocka_unit_test(test_tombstones_and_bad_rows_hold_nothing_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, stop_mirror);
+}
