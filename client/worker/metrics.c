@@ -165,6 +165,17 @@ static void print_queries(struct worker *w, const struct job_metrics_row *v, siz
     print_gauge(out, "query_memory_max_bytes",
                 "Memory limit for query engines (the query-memory setting).",
                 w->settings->query.memory_kib << 10);
+    const struct queries_rebuild_totals rebuilds = queries_get_rebuild_totals();
+    print_gauge(out, "query_rebuilds", "Edited queries whose state this worker is computing.",
+                rebuilds.running);
+    print_gauge(out, "query_rebuild_pending_records",
+                "Records that these rebuilds have yet to read.", rebuilds.pending_records);
+    print_counter(out, "query_rebuild_records", "Records that rebuilds have read.",
+                  rebuilds.records);
+    print_counter(out, "query_rebuilds_failed", "Attempts of rebuilds that failed.",
+                  rebuilds.failed);
+    print_counter(out, "query_rebuilds_incomplete", "Rebuilds that lacked expired records.",
+                  rebuilds.incomplete);
     fputs("# HELP sluice_job_state_bytes Size of the state of the query's partitions on this "
           "worker.\n"
           "# TYPE sluice_job_state_bytes gauge\n",

@@ -337,12 +337,12 @@ static bool check_query(const Sluice__JobInfo *job, char err[ERR_MAX])
 static bool merge_update(const Sluice__JobInfo *stored, Sluice__JobInfo *next, char err[ERR_MAX])
 {
     uint32_t partitions = stored->query->partitions;
-    if (next->query->partitions != 0 && next->query->partitions != partitions) {
+    if (partitions != 0 && next->query->partitions != 0 && next->query->partitions != partitions) {
         return err_fail(err,
                         "query:%s has %u partitions, which cannot be changed; create a new query",
                         stored->name, partitions);
     }
-    next->query->partitions = partitions;
+    next->query->partitions = partitions != 0 ? partitions : next->query->partitions;
     if (next->query->engine == 0) { /* the client may be too old to have these fields */
         next->query->engine = stored->query->engine;
         next->query->close_when_idle = stored->query->close_when_idle;

@@ -17,18 +17,24 @@ enum { PIPE_BYTES = 1 << 20, STEPS_MAX = 4096 };
 
 /* ---- starting the process ---- */
 
+static struct wire_head describe_query(uint32_t kind, const struct query_engine_options *o,
+                                       size_t len)
+{
+    return (struct wire_head){.kind = kind,
+                              .flags = o->kafka_keys ? WIRE_OPEN_KAFKA_KEYS : 0,
+                              .a = o->partitions,
+                              .b = o->memory_max,
+                              .c = o->record_max,
+                              .d = o->start_ms,
+                              .len = len};
+}
+
 /* Sends WIRE_OPEN with the query. Returns the reply, the list of targets, or NULL on failure. */
 static char *send_open(struct query_engine *e, char err[ERR_MAX])
 {
     size_t len;
     uint8_t *query = message_pack(&e->o.query->base, &len);
-    struct wire_head head = {.kind = WIRE_OPEN,
-                             .flags = e->o.kafka_keys ? WIRE_OPEN_KAFKA_KEYS : 0,
-                             .a = e->o.partitions,
-                             .b = e->o.memory_max,
-                             .c = e->o.record_max,
-                             .d = e->o.start_ms,
-                             .len = len};
+    struct wire_head head = describe_query(WIRE_OPEN, &e->o, len);
     bool ok = query_pipe_begin_request(e, &head) && query_pipe_put(e, query, len) &&
               query_pipe_await_reply(e, WIRE_OPEN, &head, err);
     free(query);
@@ -46,7 +52,7 @@ static char *send_open(struct query_engine *e, char err[ERR_MAX])
  * in `err` on failure or during the restart backoff. */
 static char *engine_start(struct query_engine *e, char reason[ERR_MAX])
 {
-    if (atomic_load(&e->cancel) || worker_now_ms() < e->not_before_ms) {
+    if (atomic_load(&e->cancel) || e->is_editing || worker_now_ms() < e->not_before_ms) {
         err_set(reason, "%s", e->ended);
         return NULL;
     }
@@ -193,7 +199,10 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
         head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len +
                     extras_packed_size(in->v[i].extras);
     }
-    bool ok = query_pipe_begin_request(e, &head) &&
+    size_t spared = in->spared != NULL ? sizeof *in->spared : 0;
+    head.flags |= spared > 0 ? WIRE_RUN_SPARES : 0U;
+    head.len += spared;
+    bool ok = query_pipe_begin_request(e, &head) && query_pipe_put(e, in->spared, spared) &&
               query_pipe_put(e, in->cuts, in->n_cuts * sizeof *in->cuts);
     struct strbuf packed = {0};
     for (size_t i = 0; i < in->n && ok; i++) {
@@ -284,7 +293,7 @@ void query_reply_free(struct query_engine *e, struct query_reply *a)
 /* ---- saving ---- */
 
 struct state_transfer {
-    bool (*piece)(void *user, const void *data, size_t len, uint32_t number, uint32_t of);
+    query_piece_cb *piece;
     void *user;
     uint8_t *buffer;
     uint32_t pieces; /* in the messages so far */
@@ -315,23 +324,102 @@ static bool transfer_pieces(struct query_engine *e, struct state_transfer *s, ui
     return true;
 }
 
-bool query_task_save(struct query_engine *e, const struct query_task *t,
-                     bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
-                                   uint32_t of),
-                     void *user, char err[ERR_MAX])
+/* Sends a request whose reply consists of pieces. */
+static bool receive_pieces(struct query_engine *e, uint32_t kind, const struct query_task *t,
+                           struct state_transfer s, char err[ERR_MAX])
 {
-    struct wire_head head = {.kind = WIRE_SAVE, .task = t->number, .flags = WIRE_STREAMED};
+    struct wire_head head = {.kind = kind, .task = t->number, .flags = WIRE_STREAMED};
     if (!task_begin(e, t, err)) {
         return false;
     }
-    struct state_transfer s = {
-        .piece = piece, .user = user, .buffer = xmalloc(QUERY_TEXT_MAX), .wanted = true};
+    s.buffer = xmalloc(QUERY_TEXT_MAX);
+    s.wanted = true;
     bool ok = query_pipe_begin_request(e, &head);
     for (bool more = true; ok && more; more = (head.flags & WIRE_MORE) != 0) {
-        ok = query_pipe_await_reply(e, WIRE_SAVE, &head, err) && transfer_pieces(e, &s, head.n);
+        ok = query_pipe_await_reply(e, kind, &head, err) && transfer_pieces(e, &s, head.n);
     }
     free(s.buffer);
     return finish_call(e, ok, err) && s.wanted;
+}
+
+bool query_task_save(struct query_engine *e, const struct query_task *t, query_piece_cb *piece,
+                     void *user, char err[ERR_MAX])
+{
+    return receive_pieces(e, WIRE_SAVE, t, (struct state_transfer){.piece = piece, .user = user},
+                          err);
+}
+
+/* ---- edits ---- */
+
+/* Reads the reply to WIRE_EDIT. Returns its lines, or NULL. */
+static char *read_edit(struct query_engine *e, struct wire_edit *summary, char err[ERR_MAX])
+{
+    struct wire_head head;
+    if (!query_pipe_await_reply(e, WIRE_EDIT, &head, err)) {
+        return NULL;
+    }
+    if (head.len < sizeof *summary) {
+        query_pipe_broken(e, "the engine sent a malformed reply and was terminated");
+        return NULL;
+    }
+    return query_pipe_get(e, summary, sizeof *summary)
+               ? query_pipe_text(e, head.len - sizeof *summary)
+               : NULL;
+}
+
+char *query_edit_open(struct query_engine *e, const struct query_edit_options *o,
+                      struct wire_edit *summary, char err[ERR_MAX])
+{
+    if (!task_begin(e, &(struct query_task){.life = e->life}, err)) {
+        return NULL;
+    }
+    size_t len;
+    uint8_t *query = message_pack(&o->previous.query->base, &len);
+    struct wire_head head = describe_query(WIRE_EDIT, &o->previous, sizeof o->finished + len);
+    head.flags |= o->restarts ? WIRE_EDIT_RESTARTS : 0U;
+    e->is_editing = true;
+    bool sent = query_pipe_begin_request(e, &head) &&
+                query_pipe_put(e, &o->finished, sizeof o->finished) &&
+                query_pipe_put(e, query, len);
+    free(query);
+    char *lines = sent ? read_edit(e, summary, err) : NULL;
+    e->tasks += lines != NULL;
+    finish_call(e, lines != NULL, err);
+    return lines;
+}
+
+/* Sends a request whose reply has no body, and stores the reply in *head. */
+static bool call_edit(struct query_engine *e, struct wire_head *head, const void *body,
+                      char err[ERR_MAX])
+{
+    if (!task_begin(e, &(struct query_task){.life = e->life}, err)) {
+        return false;
+    }
+    bool ok = query_pipe_begin_request(e, head) && query_pipe_put(e, body, head->len) &&
+              query_pipe_await_reply(e, head->kind, head, err);
+    return finish_call(e, ok, err);
+}
+
+bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms, char err[ERR_MAX])
+{
+    struct wire_head head = {.kind = WIRE_EDIT_BEGIN,
+                             .len = e->o.query->n_inputs * sizeof *horizons_ms};
+    return call_edit(e, &head, horizons_ms, err);
+}
+
+bool query_edit_end(struct query_engine *e, uint64_t *rejected, char err[ERR_MAX])
+{
+    struct wire_head head = {.kind = WIRE_EDIT_END};
+    bool ok = call_edit(e, &head, NULL, err);
+    *rejected = head.b + head.c;
+    return ok;
+}
+
+bool query_edit_save_results(struct query_engine *e, query_piece_cb *piece, void *user,
+                             char err[ERR_MAX])
+{
+    return receive_pieces(e, WIRE_EDIT_RESULTS, &(struct query_task){.life = e->life},
+                          (struct state_transfer){.piece = piece, .user = user}, err);
 }
 
 /* ---- opening and closing ---- */

@@ -70,11 +70,12 @@ bool query_task_restore(struct query_engine *e, const struct query_task *t, cons
 struct query_input {
     const struct sluice_consumer_record *v;
     size_t n;
-    uint64_t tip_ms; /* this and the next six fields are as in struct engine_input */
+    uint64_t tip_ms; /* this and the next seven fields are as in struct engine_input */
     const uint64_t *cuts;
     size_t n_cuts;
     bool ended, wants_status, gives_up;
     uint64_t give_up_offset;
+    const struct statement_set *spared;
     uint64_t closed_ms; /* with `ended`: no record of the shard's children is earlier; 0: unknown */
     /* NULL, or the n records as decoded_record_pack() has written them, one after the other */
     const struct out_buffer *decoded;
@@ -89,13 +90,33 @@ bool query_task_run(struct query_engine *e, const struct query_task *t,
                     const struct query_input *in, struct query_reply *out, char err[ERR_MAX]);
 void query_reply_free(struct query_engine *e, struct query_reply *a);
 
-/* Saves the task's state by calling `piece` for each of its pieces, numbered from 0. `of` is
- * the number of pieces that are known so far, which in the last call is the total. The
- * engine is blocked meanwhile. If `piece` returns false, the rest is discarded and this returns
- * false with an empty `err`. */
-bool query_task_save(struct query_engine *e, const struct query_task *t,
-                     bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
-                                   uint32_t of),
+/* Gets a piece of a state, numbered from 0. `of` is the number of pieces that are known so far,
+ * which in the last call is the total. */
+typedef bool query_piece_cb(void *user, const void *data, size_t len, uint32_t number, uint32_t of);
+/* Saves the task's state by calling `piece` for each of its pieces. The engine is blocked
+ * meanwhile. If `piece` returns false, the rest is discarded and this returns false with an empty
+ * `err`. */
+bool query_task_save(struct query_engine *e, const struct query_task *t, query_piece_cb *piece,
                      void *user, char err[ERR_MAX]);
+
+/* ---- edits (client/query/engine/engine_edit.h) ---- */
+
+struct query_edit_options {
+    struct query_engine_options previous; /* only the members that describe the query are used */
+    struct statement_set finished;
+    bool restarts;
+};
+/* Compares the query with a previous version, directly after query_engine_targets(). From then on
+ * the engine serves only this edit, and is not restarted. Returns lines for the log, which the
+ * caller frees, or NULL. */
+char *query_edit_open(struct query_engine *e, const struct query_edit_options *o,
+                      struct wire_edit *summary, char err[ERR_MAX]);
+/* `horizons_ms` has a time for each of the query's inputs. */
+bool query_edit_begin(struct query_engine *e, const uint64_t *horizons_ms, char err[ERR_MAX]);
+/* Sets *rejected to the number of late and failed records. */
+bool query_edit_end(struct query_engine *e, uint64_t *rejected, char err[ERR_MAX]);
+/* Like query_task_save(), with a block of corrections in each piece. */
+bool query_edit_save_results(struct query_engine *e, query_piece_cb *piece, void *user,
+                             char err[ERR_MAX]);
 
 #endif

@@ -26,7 +26,8 @@ struct query_engine {
     pthread_mutex_t lock; /* protects all following fields */
     struct sql_process process;
     uint64_t life, started_ms;
-    unsigned tasks;
+    unsigned tasks; /* an edit counts as one */
+    bool is_editing;
     uint32_t number, plan;
     struct query_plan_shape shape;
     uint64_t until_ms; /* deadline of the call in flight */

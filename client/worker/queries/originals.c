@@ -18,7 +18,7 @@ enum {
     LOOKAHEAD_OUTPUTS = 20000
 };
 
-static void range_clear(struct original_range *r)
+void original_range_clear(struct original_range *r)
 {
     for (size_t i = 0; i < r->n; i++) {
         free((void *)(uintptr_t)r->v[i].key);
@@ -66,8 +66,8 @@ static void range_add_stored(struct original_range *r, const struct batch_record
     r->until = stored->offset + 1;
 }
 
-static bool range_unpack(struct original_range *r, const struct sluice_fetched *f, uint64_t until,
-                         char err[ERR_MAX])
+bool original_range_unpack(struct original_range *r, const struct sluice_fetched *f, uint64_t until,
+                           char err[ERR_MAX])
 {
     struct unpacker unpacker = {0};
     const char *reason = "";
@@ -111,7 +111,7 @@ static bool range_fetch(struct query_originals *o, struct original_range *r, uin
     }
     r->shard_created_s = f.shard_created_s;
     r->until = r->from >= f.end_offset ? until : f.offset;
-    bool ok = range_unpack(r, &f, until, err);
+    bool ok = original_range_unpack(r, &f, until, err);
     free(f.data);
     return ok && (r->until > r->from || err_fail(err, "the node returned no record"));
 }
@@ -166,11 +166,11 @@ bool query_originals_get(struct query_originals *o, const struct query_output *o
     if (r == NULL) {
         char reason[ERR_MAX];
         r = &o->ranges[o->next++ % QUERY_ORIGINAL_RANGES];
-        range_clear(r);
+        original_range_clear(r);
         *r = (struct original_range){
             .input = wanted.input, .shard = wanted.shard, .from = wanted.offset};
         if (!range_fetch(o, r, find_range_end(outputs, n), reason)) {
-            range_clear(r);
+            original_range_clear(r);
             return err_fail(err,
                             "cannot read a late or failed record from stream '%.128s', shard %u: "
                             "%.250s",
@@ -189,6 +189,6 @@ bool query_originals_get(struct query_originals *o, const struct query_output *o
 void query_originals_deinit(struct query_originals *o)
 {
     for (size_t i = 0; i < QUERY_ORIGINAL_RANGES; i++) {
-        range_clear(&o->ranges[i]);
+        original_range_clear(&o->ranges[i]);
     }
 }

@@ -20,6 +20,11 @@ struct original_range {
 };
 
 /* Set the first two fields, and zero the rest. */
+/* Appends the fetched records before `until`, up to a few MiB, and raises r->until past them. */
+bool original_range_unpack(struct original_range *r, const struct sluice_fetched *f, uint64_t until,
+                           char err[ERR_MAX]);
+void original_range_clear(struct original_range *r);
+
 struct query_originals {
     struct job *job;
     const Sluice__Query *query;

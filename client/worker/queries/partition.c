@@ -19,7 +19,7 @@ enum {
 /* ---- saving ---- */
 
 struct partition_save {
-    struct query_shard *shard;
+    const struct query_partition *partition;
     struct query_link *link;
     struct query_piece piece;
     uint64_t bytes;
@@ -28,7 +28,7 @@ struct partition_save {
 static bool save_piece(void *user, const void *data, size_t len, uint32_t number, uint32_t of)
 {
     struct partition_save *s = user;
-    const struct query_run *q = s->shard->run;
+    struct query_run *q = s->partition->run;
     uint8_t head[QUERY_PIECE_HEAD];
     if (atomic_load(&q->stopping) && atomic_load(&q->checkpoint_failed)) {
         return false;
@@ -37,37 +37,38 @@ static bool save_piece(void *user, const void *data, size_t len, uint32_t number
     s->piece.of = of;
     s->bytes += sizeof head + len;
     query_piece_write(&s->piece, head);
-    const struct query_record r = {.hash = &q->hashes[s->shard->consumer->shard],
+    const struct query_record r = {.hash = &q->hashes[s->partition->number],
                                    .key = QUERY_KEY_STATE,
                                    .head = head,
                                    .head_len = sizeof head,
                                    .data = data,
                                    .data_len = len};
     if (!query_link_put(s->link, &r)) {
-        atomic_store(&s->shard->run->checkpoint_failed, true);
+        atomic_store(&q->checkpoint_failed, true);
         return false;
     }
     return true;
 }
 
-static bool save_pieces(struct query_shard *h, struct query_saved_state *saved, char err[ERR_MAX])
+bool query_state_write(const struct query_partition *p, struct query_saved_state *saved,
+                       char err[ERR_MAX])
 {
     struct query_note *note = &saved->note;
-    struct partition_save s = {.shard = h};
+    struct partition_save s = {.partition = p};
     if (getrandom(s.piece.id, QUERY_ID, 0) != QUERY_ID) {
         return err_fail(err, "cannot get random numbers");
     }
-    s.link = query_link_acquire(h->run);
+    s.link = query_link_acquire(p->run);
     if (s.link == NULL) {
         return err_fail(err, "out of memory");
     }
-    bool ok = query_task_save(h->run->engine, &h->task, save_piece, &s, err);
+    bool ok = query_task_save(p->run->engine, p->task, save_piece, &s, err);
     char text[ERR_MAX] = "";
     ok = query_link_flush(s.link, &note->first, &note->last, text) && ok;
     if (err[0] == '\0') {
         memcpy(err, text, sizeof text);
     }
-    query_link_release(h->run, s.link);
+    query_link_release(p->run, s.link);
     memcpy(note->id, s.piece.id, QUERY_ID);
     note->pieces = s.piece.of;
     saved->bytes = s.bytes;
@@ -94,7 +95,8 @@ static int store_checkpoint(struct query_shard *h, const struct sluice_consumer_
 int query_partition_save(struct query_shard *h, char err[ERR_MAX])
 {
     struct query_saved_state saved = {.note = {.plan = h->run->plan}};
-    if (h->kept > 0 && !save_pieces(h, &saved, err)) {
+    const struct query_partition p = {h->run, h->consumer->shard, &h->task};
+    if (h->kept > 0 && !query_state_write(&p, &saved, err)) {
         return -1;
     }
     return store_checkpoint(h, &h->last, saved);
@@ -150,6 +152,7 @@ struct partition_restore {
         size_t len;
     } * v; /* pieces that have not been passed to the engine yet */
     size_t n, bytes;
+    uint64_t total_bytes;
 };
 
 static bool gather_piece(void *user, uint64_t offset, const struct batch_record *r)
@@ -180,19 +183,36 @@ static void drop_pieces(struct partition_restore *s)
 
 /* Reads the next pieces of the state and passes them to the engine. Returns false and fills `err`
  * if they cannot be read or the engine rejects them. */
-static bool restore_pieces(struct query_shard *h, struct query_link *link,
+static bool restore_pieces(const struct query_partition *p, struct query_link *link,
                            struct partition_restore *s, char err[ERR_MAX])
 {
     uint64_t from = s->offset;
-    bool ok = query_link_read(link, h->consumer->shard, from, gather_piece, s, err);
+    bool ok = query_link_read(link, p->number, from, gather_piece, s, err);
     for (size_t i = 0; i < s->n && ok; i++) {
-        ok = query_task_restore(h->run->engine, &h->task, s->v[i].data, s->v[i].len, err);
-        h->saved.bytes += QUERY_PIECE_HEAD + s->v[i].len;
+        ok = query_task_restore(p->run->engine, p->task, s->v[i].data, s->v[i].len, err);
+        s->total_bytes += QUERY_PIECE_HEAD + s->v[i].len;
     }
     drop_pieces(s);
     if (ok && s->offset == from) {
-        err_set(err, "a part of its state is missing in '%.100s'", h->run->hidden);
+        err_set(err, "a part of its state is missing in '%.100s'", p->run->hidden);
         ok = false;
+    }
+    return ok;
+}
+
+bool query_state_read(const struct query_partition *p, struct query_saved_state *saved,
+                      char err[ERR_MAX])
+{
+    struct partition_restore s = {.note = &saved->note, .offset = saved->note.first};
+    struct query_link *link = query_link_acquire(p->run);
+    bool ok = link != NULL || err_fail(err, "out of memory");
+    while (ok && s.next < saved->note.pieces) {
+        ok = restore_pieces(p, link, &s, err);
+    }
+    free(s.v);
+    saved->bytes = s.total_bytes;
+    if (link != NULL) {
+        query_link_release(p->run, link);
     }
     return ok;
 }
@@ -200,38 +220,30 @@ static bool restore_pieces(struct query_shard *h, struct query_link *link,
 bool query_partition_restore(struct query_shard *h, char err[ERR_MAX])
 {
     const struct sluice_consumer_shard *c = h->consumer;
+    const struct query_checkpoint checkpoint = {c->shard, h->saved.checkpoint, c->note,
+                                                c->note_len};
     struct query_note note;
-    if (c->note_len == 0) {
-        return true; /* the engine had no state at this checkpoint */
-    }
-    if (!query_note_read(c->note, c->note_len, &note)) {
+    if (!query_revision_find_state(&h->run->revision, &checkpoint, &note)) {
         return err_fail(err, "its state was written by a newer version: upgrade this worker");
     }
-    bool drained = note.first < h->run->revision.first_offsets[c->shard];
-    if (!drained && note.plan != h->run->plan && h->run->update != NULL) {
+    if (note.pieces == 0) {
+        return true; /* the engine had no state at this checkpoint */
+    }
+    if (note.plan != h->run->plan && h->run->update != NULL) {
         atomic_store(&h->run->update->bypassed, true);
         return false;
     }
-    if (drained || note.plan != h->run->plan) {
+    if (note.plan != h->run->plan) {
         job_log(h->run->job,
-                "partition %u: the query has changed, so its previous state is discarded%s%s",
-                c->shard, drained ? "" : ", with an unknown number of rows that had no result yet",
-                h->run->changelogs[0] != '\0'
-                    ? ". To fill latest() again, pause the query and resume it with --start"
-                    : "");
-        return drained || query_loss_save(h->run, err);
+                "partition %u: the query was changed while the cluster or a worker had an earlier "
+                "release, so its state is discarded, with an unknown number of rows that had no "
+                "result yet. To rebuild it, pause the query and resume it with --start",
+                c->shard);
+        return query_loss_save(h->run, err);
     }
-    struct partition_restore s = {.note = &note, .offset = note.first};
-    struct query_link *link = query_link_acquire(h->run);
-    bool ok = link != NULL;
-    while (ok && s.next < note.pieces) {
-        ok = restore_pieces(h, link, &s, err);
-    }
-    free(s.v);
     h->saved.note = note;
+    bool ok =
+        query_state_read(&(struct query_partition){h->run, c->shard, &h->task}, &h->saved, err);
     h->kept = h->saved.bytes; /* until the engine reports its own estimate */
-    if (link != NULL) {
-        query_link_release(h->run, link);
-    }
     return ok;
 }

@@ -15,5 +15,12 @@ struct queries_options {
 void queries_open(const struct queries_options *o);
 /* Returns the part of the budget that engines have reserved. Thread-safe. */
 uint64_t queries_get_reserved_bytes(void);
+/* The rebuilds of edited queries on this worker. */
+struct queries_rebuild_totals {
+    uint64_t running, pending_records;
+    uint64_t records, failed, incomplete; /* since the worker started */
+};
+/* Thread-safe. */
+struct queries_rebuild_totals queries_get_rebuild_totals(void);
 
 #endif

@@ -130,8 +130,8 @@ static void cache_description(struct query_run *q, Sluice__StreamReply *r)
     pthread_mutex_unlock(&q->lock);
 }
 
-static Sluice__StreamReply *describe_stream(struct query_run *q, const char *stream,
-                                            char err[ERR_MAX])
+Sluice__StreamReply *query_describe_stream(struct query_run *q, const char *stream,
+                                           char err[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     struct job_reply reply;
@@ -155,7 +155,7 @@ bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shar
     if (find_shard(q, s, out) && (!ended || out->ended_ms != 0)) {
         return true;
     }
-    Sluice__StreamReply *r = describe_stream(q, s->stream, err);
+    Sluice__StreamReply *r = query_describe_stream(q, s->stream, err);
     if (r == NULL) {
         return false;
     }
@@ -180,7 +180,7 @@ static void collect_sources(struct query_run *q)
  * the maximum record size. Returns false and fills `err` on failure. */
 static bool load_partitions(struct query_run *q, char err[ERR_MAX])
 {
-    Sluice__StreamReply *r = q->partitions > 0 ? describe_stream(q, q->hidden, err) : NULL;
+    Sluice__StreamReply *r = q->partitions > 0 ? query_describe_stream(q, q->hidden, err) : NULL;
     if (r == NULL) {
         return q->partitions == 0;
     }
@@ -193,6 +193,7 @@ static bool load_partitions(struct query_run *q, char err[ERR_MAX])
         }
     }
     q->record_max = r->stream->record_max;
+    memcpy(q->hidden_id, r->stream->id.data, min_u64(r->stream->id.len, sizeof q->hidden_id));
     atomic_store(&q->settings_version, r->stream->settings_version);
     cache_description(q, r);
     if (found != q->partitions) {
@@ -214,9 +215,9 @@ static void log_consumer_error(const char *text, void *user)
     log_line(user, text);
 }
 
-static uint64_t memory_kib(const Sluice__Query *m)
+static uint64_t memory_kib(uint32_t memory_mib)
 {
-    return (uint64_t)(m->memory_mib != 0 ? m->memory_mib : MEMORY_MIB) << 10;
+    return (uint64_t)(memory_mib != 0 ? memory_mib : MEMORY_MIB) << 10;
 }
 
 bool query_reserve_engine(struct query_run *q, char err[ERR_MAX])
@@ -254,15 +255,18 @@ static bool on_engine_memory(void *user, uint64_t bytes, char err[ERR_MAX])
     return fits;
 }
 
-static void close_engine(struct query_run *q)
+void query_close_engine(struct query_run *q)
 {
-    if (q->engine != NULL) {
-        query_engine_close(q->engine);
+    pthread_mutex_lock(&q->lock);
+    struct query_engine *engine = q->engine;
+    q->engine = NULL;
+    pthread_mutex_unlock(&q->lock);
+    if (engine != NULL) {
+        query_engine_close(engine);
     }
     if (q->engine_users > 0) {
         query_budget_release_base(&budget);
     }
-    q->engine = NULL;
     q->engine_users = 0;
 }
 
@@ -275,7 +279,7 @@ static void run_free(void *running)
     if (q->tables != NULL) {
         query_tables_close(q->tables);
     }
-    close_engine(q);
+    query_close_engine(q);
     if (q->update != NULL) {
         run_free(q->update->next);
         sluice__query__free_unpacked(q->update->previous, NULL);
@@ -310,36 +314,54 @@ static struct sluice_position start_position(uint64_t created_ms, const Sluice__
                                     .time_ms = latest ? created_ms : start->time_ms};
 }
 
+struct query_engine_options query_describe_engine(struct query_run *q, const Sluice__Query *query,
+                                                  uint32_t memory_mib)
+{
+    const struct sluice_position start = start_position(q->created_ms, query->start);
+    return (struct query_engine_options){.query = query,
+                                         .partitions = query->partitions,
+                                         .memory_max = memory_kib(memory_mib) << 10,
+                                         .record_max = q->record_max,
+                                         .reply_timeout_ms = options->reply_timeout_ms,
+                                         .memory = job_memory(q->job),
+                                         .start_ms =
+                                             start.kind == SLUICE_AT_TIME ? start.time_ms : 0,
+                                         .kafka_keys = q->kafka_output,
+                                         .on_memory = on_engine_memory,
+                                         .log_error = log_line,
+                                         .user = q};
+}
+
+char *query_open_engine(struct query_run *q, uint32_t memory_mib, char err[ERR_MAX])
+{
+    char text[ERR_MAX] = "";
+    if (!query_reserve_engine(q, err)) {
+        return NULL;
+    }
+    const struct query_engine_options o = query_describe_engine(q, q->query, memory_mib);
+    pthread_mutex_lock(&q->lock); /* see query_cancel() */
+    q->engine = query_engine_open(&o);
+    pthread_mutex_unlock(&q->lock);
+    char *targets = query_engine_targets(q->engine, &q->plan, text);
+    err_set(err, "%.255s", text);
+    return targets;
+}
+
 static bool engine_begin(struct query_run *q, char err[ERR_MAX])
 {
-    uint64_t kib = memory_kib(q->query);
     char text[ERR_MAX] = "";
     if (!load_partitions(q, text)) {
         return err_fail(err, "%.255s", text);
     }
-    if (!query_reserve_engine(q, err)) {
+    /* The idle shards of engine 1 report their clocks too rarely for alignment. */
+    q->alignment.waiting_bytes_max =
+        q->query->engine != 0 ? (memory_kib(q->query->memory_mib) << 10) / WAITING_SHARE : 0;
+    char *targets = query_open_engine(q, q->query->memory_mib, err);
+    if (targets == NULL) {
         return false;
     }
-    const struct sluice_position start = start_position(q->created_ms, q->query->start);
-    /* The idle shards of engine 1 report their clocks too rarely for alignment. */
-    q->alignment.waiting_bytes_max = q->query->engine != 0 ? (kib << 10) / WAITING_SHARE : 0;
-    const struct query_engine_options o = {.query = q->query,
-                                           .partitions = q->partitions,
-                                           .memory_max = kib << 10,
-                                           .record_max = q->record_max,
-                                           .reply_timeout_ms = options->reply_timeout_ms,
-                                           .memory = job_memory(q->job),
-                                           .start_ms =
-                                               start.kind == SLUICE_AT_TIME ? start.time_ms : 0,
-                                           .kafka_keys = q->kafka_output,
-                                           .on_memory = on_engine_memory,
-                                           .log_error = log_line,
-                                           .user = q};
-    q->engine = query_engine_open(&o);
-    char *targets = query_engine_targets(q->engine, &q->plan, text);
     q->shape = query_engine_get_shape(q->engine);
-    err_set(err, "%.255s", text);
-    bool ok = targets != NULL && query_parse_targets(q, targets, err);
+    bool ok = query_parse_targets(q, targets, err);
     free(targets);
     if (q->partitions == 0) { /* its shards reserve the engine when they have records */
         query_engine_end_if_unused(q->engine);
@@ -415,7 +437,7 @@ static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, cons
     struct query_run *q = xcalloc(1, sizeof *q);
     q->job = j;
     q->query = m;
-    q->partitions = job->query->partitions;
+    q->partitions = m->partitions;
     q->created_ms = job_latest_ms(job);
     q->version = job->version;
     q->kafka_output = job->kafka_output;
@@ -430,18 +452,21 @@ static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, cons
 }
 
 /* Returns a run of the settings that an update replaces. It owns `next` and `previous`. */
-static struct query_run *run_new_previous(struct query_run *next, const Sluice__JobInfo *job,
+static struct query_run *run_new_previous(struct query_run *next, const Sluice__JobTaskReply *task,
                                           Sluice__Query *previous)
 {
+    const Sluice__JobInfo *job = task->job;
     struct query_update *u = xcalloc(1, sizeof *u);
-    close_engine(next);
     u->next = next;
+    u->task = task;
     u->previous = previous;
-    u->settings = *previous;
+    /* After a restart no shard runs the previous settings, which may no longer be valid. */
+    u->settings = next->revision.restarts ? *job->query : *previous;
     u->settings.dead_letter = job->query->dead_letter;
     /* All windows close at once, and the update may repair a query that has outgrown its limit. */
-    uint64_t kib = max_u64(min_u64(options->memory_kib / 2, UPDATE_MEMORY_MAX_KIB),
-                           max_u64(memory_kib(previous), memory_kib(job->query)));
+    uint64_t kib =
+        max_u64(min_u64(options->memory_kib / 2, UPDATE_MEMORY_MAX_KIB),
+                max_u64(memory_kib(previous->memory_mib), memory_kib(job->query->memory_mib)));
     u->settings.memory_mib = (uint32_t)(kib >> 10);
     u->run = run_new(next->job, job, &u->settings);
     u->run->update = u;
@@ -472,7 +497,9 @@ static bool adopt_application_streams(struct query_run *q, char err[ERR_MAX])
 static bool begin_update(struct query_run *q, char err[ERR_MAX])
 {
     char reason[ERR_MAX];
-    if (!engine_begin(q, reason)) {
+    bool compared = query_update_compare(q->update, reason);
+    query_close_engine(q->update->next);
+    if (!compared || !engine_begin(q, reason)) {
         return err_fail(err, "cannot start the previous version to finish its records: %.255s",
                         reason);
     }
@@ -486,8 +513,8 @@ static bool begin_update(struct query_run *q, char err[ERR_MAX])
 static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     const Sluice__Query *m = task->job->query;
-    if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || m->engine > QUERY_ENGINE_2 ||
-        m->revision > QUERY_REVISION || options->off) {
+    if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || m->n_inputs > QUERY_SOURCES_MAX ||
+        m->engine > QUERY_ENGINE_2 || m->revision > QUERY_REVISION || options->off) {
         err_set(err, "%s",
                 options->off ? "queries are disabled on this worker: its setting 'queries' is off"
                              : "this worker does not support the query's settings; it may be older "
@@ -496,16 +523,19 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char e
     }
     struct query_run *q = run_new(j, task->job, m);
     Sluice__Query *previous = NULL;
-    bool ok = engine_begin(q, err) && query_update_load(q, &previous, err);
+    bool ok =
+        engine_begin(q, err) && query_update_load(q, task->job->released_query, &previous, err);
     if (previous != NULL) {
-        q = run_new_previous(q, task->job, previous);
+        q = run_new_previous(q, task, previous);
         ok = begin_update(q, err);
     }
+    unsigned number;
+    bool gains_partitions = q->partitions > 0 && !query_names_find(q->streams, q->hidden, &number);
     if (ok && q->partitions > 0) {
         query_names_add(&q->streams, q->hidden);
         q->tables = query_tables_open(q, task);
     }
-    if (ok && q->update == NULL && q->revision.generation > 1) {
+    if (ok && (q->update == NULL || gains_partitions) && q->revision.generation > 1) {
         ok = query_application_set_streams(q, err);
     }
     int code = ok ? job_run_on_loop(j, transform_begin, q) : 0;
@@ -549,7 +579,16 @@ static void query_stop(void *running)
 
 static void query_cancel(void *running)
 {
-    query_engine_cancel(((struct query_run *)running)->engine);
+    struct query_run *q = running;
+    query_engine_cancel(q->engine);
+    if (q->update != NULL) { /* a rebuild has an engine of its own */
+        struct query_run *next = q->update->next;
+        pthread_mutex_lock(&next->lock);
+        if (next->engine != NULL) {
+            query_engine_cancel(next->engine);
+        }
+        pthread_mutex_unlock(&next->lock);
+    }
 }
 
 static bool query_drain(void *running)

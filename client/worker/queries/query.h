@@ -6,13 +6,15 @@
  *   batch.c      passes a batch to the engine, and writes its outputs (batch.h)
  *   partition*.c saves and restores a partition's state; rewrites it under a new key
  *   tables.c     reference tables, loaded by the worker that holds partition 0
- *   update*.c    changes of the settings (update.h) */
+ *   update*.c    changes of the settings (update.h)
+ *   rebuild*.c   the state of the new settings (rebuild.h) */
 #ifndef SLUICE_WORKER_QUERY_IMPL_H
 #define SLUICE_WORKER_QUERY_IMPL_H
 
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "client/query/engine/block.h"
 #include "client/query/engine/engine.h"
 #include "client/transform/transform_host.h"
 #include "client/worker/clock.h"
@@ -44,6 +46,7 @@ struct query_run {
     bool kafka_output;              /* see JobInfo */
     struct query_update *update; /* NULL, unless `query` has the settings that an update replaces */
     char hidden[100];            /* name of the hidden stream, whose shards are the partitions */
+    uint8_t hidden_id[16];
     /* number of shards and maximum record size of the hidden stream */
     uint32_t partitions, record_max;
     struct hash128 hashes[QUERY_PARTITIONS_MAX]; /* an explicit hash key for each partition */
@@ -89,6 +92,16 @@ struct query_run {
  * and fills `err` if the worker has too little. */
 bool query_reserve_engine(struct query_run *q, char err[ERR_MAX]);
 void query_release_engine(struct query_run *q);
+/* Returns the options that describe a query of this run's job to an engine. */
+struct query_engine_options query_describe_engine(struct query_run *q, const Sluice__Query *query,
+                                                  uint32_t memory_mib);
+/* Starts q->engine with this memory, and plans the query. Returns the engine's lines, which the
+ * caller frees, or NULL. Call query_close_engine() in either case. */
+char *query_open_engine(struct query_run *q, uint32_t memory_mib, char err[ERR_MAX]);
+void query_close_engine(struct query_run *q);
+/* Returns a description that the caller frees, or NULL. */
+Sluice__StreamReply *query_describe_stream(struct query_run *q, const char *stream,
+                                           char err[ERR_MAX]);
 /* Returns true if another query is waiting for memory for its engine. */
 bool query_engine_is_wanted(void);
 /* Returns an idle or new link for the calling thread's exclusive use, or NULL if none can be
@@ -138,6 +151,8 @@ struct query_shard_update {
     uint32_t step;        /* of the revision, as last read */
     uint32_t replaced;    /* a bit for each target that is deleted or denied */
     bool stopped;         /* the remaining records are for the new settings */
+    bool is_suspended;    /* the update is in QUERY_REBUILDING */
+    uint64_t lookup_ms;   /* a changelog is read at least up to this time */
     bool gives_up;        /* with the next field: see struct engine_input */
     uint64_t give_up_offset;
     unsigned failures; /* of the engine, on the records in [failed_offset, failed_end) */
@@ -154,6 +169,7 @@ struct query_shard {
      * exits with the last one. `awake`: the shard has reserved the engine. */
     bool awake, reported;
     bool warns_of_loss; /* see query_loss_save() */
+    uint64_t skip_ms;   /* see struct query_skip */
     uint64_t active_ms; /* when it last had records */
     /* the shard's task in the engine; if it is closed, the shard must restart */
     struct query_task task;
@@ -203,6 +219,17 @@ int query_shard_save(struct query_shard *h);
 bool query_batch_run(struct query_shard *h, const struct query_input *in, char err[ERR_MAX]);
 
 /* partition.c */
+struct query_partition {
+    struct query_run *run;
+    uint32_t number;
+    const struct query_task *task; /* in the run's engine */
+};
+/* Writes the task's state to the partition's shard, and locates it in saved->note. */
+bool query_state_write(const struct query_partition *p, struct query_saved_state *saved,
+                       char err[ERR_MAX]);
+/* Loads the state that saved->note locates into the task, and sets saved->bytes. */
+bool query_state_read(const struct query_partition *p, struct query_saved_state *saved,
+                      char err[ERR_MAX]);
 /* Loads the state that the checkpoint's note refers to into the open task. Returns false and fills
  * `err` on failure. */
 bool query_partition_restore(struct query_shard *h, char err[ERR_MAX]);
@@ -221,6 +248,9 @@ void query_partition_follow_key(struct query_shard *h, bool idle);
 /* tables.c */
 /* Sets up loading of the query's reference tables. Returns NULL if it has none. */
 struct query_tables *query_tables_open(struct query_run *q, const Sluice__JobTaskReply *task);
+/* Calls block() for each part of a table's file. Returns false as soon as that does. */
+bool query_table_split(const struct query_run *q, struct block_table_part whole,
+                       bool (*block)(void *user, const struct block_table_part *p), void *user);
 /* Makes a load in progress abort soon. */
 void query_tables_cancel(struct query_tables *t);
 void query_tables_close(struct query_tables *t);

@@ -73,7 +73,10 @@ static bool format_warning(const struct query_shard *h, char text[256])
                  time, h->consumer->stream);
     }
     if (text[0] == '\0' && h->run->update != NULL) {
-        snprintf(text, 256, "updating: the previous version is finishing the records in flight");
+        blocks = query_update_describe(h, text);
+    }
+    if (text[0] == '\0' && h->run->revision.incomplete[0] != '\0') {
+        snprintf(text, 256, "%s", h->run->revision.incomplete);
     }
     if (text[0] == '\0' && h->warns_of_loss) {
         snprintf(text, 256,
@@ -166,17 +169,21 @@ static bool is_engine_block(const struct query_shard *h, const struct sluice_con
     return !query_is_piece(r->key, r->key_len) && !query_update_is_obsolete(h, r);
 }
 
-/* Sets *v to the records for the engine, without a partition's state and obsolete blocks, and
- * returns their number. The caller frees *v if it differs from r->v. */
+/* Sets *v to the records for the engine, without a partition's state, obsolete blocks and what a
+ * rebuild has read. Returns their number. For a partition, the caller frees *v if it is not r->v. */
 static size_t filter_records(const struct query_shard *h, const struct sluice_consumer_records *r,
                              const struct sluice_consumer_record **v)
 {
     size_t n = 0, first = 0;
-    while (h->partition && first < r->n && is_engine_block(h, &r->v[first])) {
+    while (first < r->n &&
+           (h->partition ? is_engine_block(h, &r->v[first]) : r->v[first].time_ms < h->skip_ms)) {
         first++;
     }
-    *v = r->v;
-    if (!h->partition || first == r->n) {
+    *v = h->partition || first == 0 ? r->v : r->v + first;
+    if (!h->partition) {
+        return r->n - first;
+    }
+    if (first == r->n) {
         return r->n;
     }
     struct sluice_consumer_record *some = xcalloc(r->n, sizeof *some);
@@ -395,14 +402,15 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
                              .tip_ms = r->tip_ms,
                              .wants_status = h->partition,
                              .gives_up = h->update.gives_up,
-                             .give_up_offset = h->update.give_up_offset};
+                             .give_up_offset = h->update.give_up_offset,
+                             .spared = query_update_get_spared(h)};
     in.n_cuts = in.n > 0 ? cuts_from(h, in.v[0].offset, &in.cuts) : 0;
     /* Skip the engine for an empty batch unless it must pass on the watermark. A partition gets its
      * time from its records, and a query without partitions needs none. */
     bool ok =
         (in.n == 0 && (h->partition || h->run->partitions == 0)) || query_batch_run(h, &in, err);
     if (ok) {
-        count_input(h, in.v, in.n);
+        count_input(h, h->partition ? in.v : r->v, h->partition ? in.n : r->n);
         advance_position(h, r->v, r->n);
         pass_missing(h, r);
         commit_counts(h);
@@ -411,7 +419,7 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
         h->failing_until = ok ? h->failing_until : in.v[in.n - 1].offset;
         set_failing(h, !ok || h->last.offset < h->failing_until);
     }
-    if (v != r->v) {
+    if (h->partition && v != r->v) {
         free((void *)(uintptr_t)v);
     }
     if (!ok) {
@@ -439,19 +447,29 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     if (h->run->update == NULL) {
         return query_update_check_tables(h, r, err) ? process_batch(s, r) : restart_shard(h, err);
     }
-    /* Once the update is complete, the hidden stream gets the blocks of the next plan. */
-    if (query_update_drains(h) && (r->n > 0 || h->unsaved) && !query_update_check(h, err)) {
+    /* Once the drain is complete, the hidden stream gets the state and blocks of the next plan. */
+    bool checks = query_update_drains(h) && (r->n > 0 || h->unsaved);
+    if (checks && !h->update.is_suspended && !query_update_check(h, err)) {
         return restart_shard(h, err);
+    }
+    if (h->update.is_suspended || atomic_load(&h->run->update->is_rebuilding)) {
+        h->update.is_suspended = true;
+        shard_close_task(h); /* the rebuild needs the memory */
+        report_state(h, SLUICE__JOB_STATE__STATE__RUNNING, "");
+        return query_update_report(h, r, err) ? 0 : restart_shard(h, err);
     }
     /* The records after these stay past the checkpoint, and so must the source's clock. */
     struct sluice_consumer_records due = *r;
     due.n = query_update_limit_batch(h, r);
-    due.tip_ms = 0;
+    due.tip_ms = h->update.lookup_ms == 0 || h->update.stopped ? 0
+                 : due.n < r->n                                ? r->v[due.n].time_ms
+                                                               : r->tip_ms;
     due.gap_end = r->gap_end <= h->update.written_end ? r->gap_end : 0;
     bool advances = due.n > 0 || due.gap_end != 0;
     due.expired = advances ? r->expired : 0;
     due.absent = advances ? r->absent : 0;
-    int code = advances || h->partition || !h->reported ? process_batch(s, &due) : 0;
+    int code =
+        advances || due.tip_ms != 0 || h->partition || !h->reported ? process_batch(s, &due) : 0;
     return code != 0 || query_update_report(h, r, err) ? code : restart_shard(h, err);
 }
 
@@ -496,8 +514,10 @@ int query_shard_shutdown(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
     bool intact = h->task.life != 0 || shard_is_asleep(h);
-    return h->unsaved && intact && !atomic_load(&h->run->checkpoint_failed) ? query_shard_save(h)
-                                                                            : 0;
+    return h->unsaved && intact && !h->update.is_suspended &&
+                   !atomic_load(&h->run->checkpoint_failed)
+               ? query_shard_save(h)
+               : 0;
 }
 
 int query_shard_lost(struct sluice_consumer_shard *s)
@@ -541,6 +561,7 @@ static struct query_shard *shard_new(struct sluice_consumer_shard *s)
     sluice__job_state__init(&h->state);
     h->state.state = SLUICE__JOB_STATE__STATE__WAITING;
     h->state.since_ms = worker_wall_ms();
+    h->skip_ms = query_revision_get_skip(&q->revision, s->stream);
     return h;
 }
 
@@ -576,11 +597,12 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     h->saved =
         (struct query_saved_state){.checkpoint = checkpoint != NULL ? checkpoint->offset : 0};
     h->saved_ms = worker_now_ms();
-    if (!query_update_open_shard(h, err) || (!shard_is_asleep(h) && !start_shard(h, err))) {
+    if (!query_update_open_shard(h, err) ||
+        (!shard_is_asleep(h) && !h->update.is_suspended && !start_shard(h, err))) {
         restart_shard(h, err);
         return SLUICE_CONSUMER_AGAIN;
     }
-    if (h->partition && s->shard == 0 && h->run->tables != NULL) {
+    if (h->partition && s->shard == 0 && h->run->tables != NULL && !h->update.is_suspended) {
         query_tables_set_owner(h->run->tables, consumer_get_lease_counter(s));
     }
     log_idle_warning(h);

@@ -1,9 +1,16 @@
 /* state.c: see state.h. */
 #include "client/worker/queries/state.h"
 
+#include <stdio.h>
+
 #include "proto/base.h"
 
 enum { VERSION = 1 };
+
+void query_results_format_key(uint64_t attempt, char key[QUERY_RESULTS_KEY_SIZE])
+{
+    snprintf(key, QUERY_RESULTS_KEY_SIZE, "r%016llx", (unsigned long long)attempt);
+}
 
 void query_piece_write(const struct query_piece *p, uint8_t head[QUERY_PIECE_HEAD])
 {

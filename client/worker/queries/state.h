@@ -6,6 +6,7 @@
  *
  *   key "block"   data: as the engine produced it
  *   key "t" + 8   from feature level 15, a block with a part of a table (table_definition.h)
+ *   key "r" + 16  from feature level 15, a block with corrections, and its rebuild's id in hex
  *   key "state"   version 1 (1 byte), zeros (3), id (16), the piece's number from 0 (4),
  *                 number of pieces known so far (4), the piece
  *
@@ -15,7 +16,7 @@
  *   note          version 1 (1 byte), zeros (3), number of pieces (4), id (16), offsets of the
  *                 first and the last piece (8 each), id of the plan (4)
  *
- * A state is ignored if the plan's id differs, because the query's SQL has changed. Numbers are
+ * An update converts the state to the new plan, and stores that note in its revision. Numbers are
  * little-endian. Pieces come after the checkpoint that refers to them, since they are written later
  * than the records before it. Everything before a checkpoint can therefore be trimmed
  * (client/worker/job_trim.c), and each checkpoint replaces the previous state. */
@@ -28,7 +29,9 @@
 
 #define QUERY_KEY_BLOCK "block"
 #define QUERY_KEY_STATE "state"
-enum { QUERY_ID = 16, QUERY_PIECE_HEAD = 28, QUERY_NOTE = 44 };
+enum { QUERY_ID = 16, QUERY_PIECE_HEAD = 28, QUERY_NOTE = 44, QUERY_RESULTS_KEY_SIZE = 18 };
+
+void query_results_format_key(uint64_t attempt, char key[QUERY_RESULTS_KEY_SIZE]);
 
 struct query_piece {
     uint8_t id[QUERY_ID];

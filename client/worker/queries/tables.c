@@ -56,16 +56,36 @@ struct query_tables {
 
 /* ---- one table ---- */
 
-static bool write_part(struct query_tables *t, struct query_link *link,
-                       const struct block_table_part *p)
+bool query_table_split(const struct query_run *q, struct block_table_part whole,
+                       bool (*block)(void *user, const struct block_table_part *p), void *user)
 {
+    const size_t part_max = engine_block_max(q->record_max) - PART_HEAD;
+    struct block_table_part p = whole;
+    bool ok = true;
+    for (p.parts = (uint32_t)(whole.len / part_max + 1); ok && p.part < p.parts; p.part++) {
+        p.data = (const uint8_t *)whole.data + p.part * part_max;
+        p.len = min_u64(whole.len - p.part * part_max, part_max);
+        ok = block(user, &p);
+    }
+    return ok;
+}
+
+struct table_writer {
+    struct query_tables *tables;
+    struct query_link *link;
+};
+
+static bool write_part(void *user, const struct block_table_part *p)
+{
+    const struct table_writer *w = user;
+    struct query_tables *t = w->tables;
     struct out_buffer block = {0};
     char key[TABLE_KEY_SIZE] = QUERY_KEY_BLOCK;
     if (job_get_cluster_level(t->run->job) >= TABLE_KEY_FEATURE_LEVEL) {
         table_format_key(t->v[p->table].settings, key);
     }
     block_put_table_part(&block, t->run->plan, p);
-    query_link_broadcast(t->run, link, key, &block);
+    query_link_broadcast(t->run, w->link, key, &block);
     out_free(&block);
     return !atomic_load(&t->cancel);
 }
@@ -74,16 +94,10 @@ static bool write_table(struct query_tables *t, uint32_t number, uint64_t load, 
                         size_t len, char err[ERR_MAX])
 {
     struct query_link *link = query_link_acquire(t->run);
-    const size_t part_max = engine_block_max(t->run->record_max) - PART_HEAD;
-    struct block_table_part p = {
-        .table = number, .load = load, .parts = (uint32_t)(len / part_max + 1)};
+    const struct block_table_part whole = {.table = number, .load = load, .data = data, .len = len};
     char text[ERR_MAX] = "out of memory";
-    bool ok = link != NULL;
-    for (; ok && p.part < p.parts; p.part++) {
-        p.data = data + p.part * part_max;
-        p.len = min_u64(len - p.part * part_max, part_max);
-        ok = write_part(t, link, &p);
-    }
+    bool ok = link != NULL &&
+              query_table_split(t->run, whole, write_part, &(struct table_writer){t, link});
     if (link != NULL) {
         ok = query_link_flush(link, NULL, NULL, text) && ok;
         query_link_release(t->run, link);
@@ -267,7 +281,7 @@ struct query_tables *query_tables_open(struct query_run *q, const Sluice__JobTas
 {
     bool settles = q->revision.phase == QUERY_SETTLING;
     const struct query_run *owner = settles ? q->update->next : q;
-    if (owner->query->n_tables == 0) {
+    if (owner->query->n_tables == 0 || q->revision.phase >= QUERY_REBUILDING) {
         return NULL;
     }
     struct query_tables *t = xcalloc(1, sizeof *t);

@@ -7,7 +7,9 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "client/lib/unpack.h"
 #include "client/query/engine/block.h"
+#include "client/worker/queries/rebuild.h"
 #include "proto/message.h"
 
 enum { FETCH_TIMEOUT_MS = 5000, FAST_POLLS = 100, SLOW_POLL_MS = 1000 };
@@ -70,37 +72,69 @@ static void enter_phase(struct query_revision *r, enum query_phase phase, uint64
     r->step = 0;
 }
 
-/* Puts the settings of `q` into effect. */
-static enum job_item_result activate_settings(const struct query_run *q, struct stored_revision *s,
+/* Stores these settings of the run's job as those in effect. */
+static enum job_item_result activate_settings(const struct query_run *q,
+                                              const Sluice__Query *settings,
+                                              struct stored_revision *s, enum query_phase phase,
                                               char err[ERR_MAX])
 {
-    enter_phase(&s->revision, QUERY_RUNNING, q->version);
-    s->revision.partitions = q->partitions;
-    if (!fetch_run(q->job, &s->revision.run, err)) {
+    struct query_revision *r = &s->revision;
+    const struct query_revision before = *r;
+    enter_phase(r, phase, q->version);
+    r->partitions = settings->partitions;
+    r->kafka_output = q->kafka_output;
+    r->restarts = false;
+    r->lookup_ms = 0;
+    r->finished = (struct statement_set){0};
+    r->n_skips = 0;
+    for (size_t i = 0; i < settings->n_inputs; i++) {
+        const char *stream = settings->inputs[i]->stream;
+        query_revision_add_skip(r, stream, query_revision_get_skip(&before, stream));
+    }
+    if (!fetch_run(q->job, &r->run, err)) {
         return JOB_ITEM_FAILED;
     }
-    s->revision.run = max_u64(s->revision.run, 1); /* the first worker begins run 1 */
-    return query_revision_save(q->job, s, q->query, err);
+    r->run = max_u64(r->run, 1); /* the first worker begins run 1 */
+    return query_revision_save(q->job, s, settings, err);
+}
+
+bool query_update_clear_partitions(const struct query_run *q, struct query_revision *r,
+                                   char err[ERR_MAX])
+{
+    bool ok = true, unread;
+    for (uint32_t i = 0; i < q->partitions && ok; i++) {
+        r->states[i] = (struct query_note){0};
+        ok = fetch_end(q, i, 0, &r->first_offsets[i], &unread, err);
+    }
+    return ok;
 }
 
 /* ---- beginning ---- */
 
-/* A query that was resumed at another position needs nothing of what was in flight. */
-static enum job_item_result activate_after_reset(const struct query_run *q,
-                                                 struct stored_revision *s, char err[ERR_MAX])
+/* A query that was resumed at another position needs nothing of what was in flight. Its state is
+ * only needed to find the rows that it has written. */
+static enum job_item_result begin_restart(const struct query_run *q, struct stored_revision *s,
+                                          uint64_t run, char err[ERR_MAX])
 {
-    for (uint32_t i = 0; i < q->partitions; i++) {
-        bool unread;
-        if (!fetch_end(q, i, 0, &s->revision.first_offsets[i], &unread, err)) {
-            return JOB_ITEM_FAILED;
-        }
-    }
     const Sluice__Position *start = q->query->start;
     bool rereads = start == NULL || start->kind == SLUICE__POSITION__KIND__TRIM_HORIZON;
+    struct query_revision *r = &s->revision;
     if (!rereads && q->partitions > 0 && !query_loss_save(q, err)) {
         return JOB_ITEM_FAILED;
     }
-    enum job_item_result result = activate_settings(q, s, err);
+    r->n_skips = 0;
+    r->incomplete[0] = '\0';
+    enum job_item_result result = JOB_ITEM_FAILED;
+    if (r->partitions == 0 || q->query->engine == 0) { /* no result is updating */
+        result = query_update_clear_partitions(q, r, err)
+                     ? activate_settings(q, q->query, s, QUERY_RUNNING, err)
+                     : JOB_ITEM_FAILED;
+    } else if (query_revision_locate_states(q, r, err)) {
+        enter_phase(r, QUERY_REBUILDING, q->version);
+        r->restarts = true;
+        r->run = run;
+        result = query_revision_save(q->job, s, NULL, err);
+    }
     if (result == JOB_ITEM_SAVED) {
         job_log_loss(q->job, "resumed at a new position: earlier records that were unread or in "
                              "flight are abandoned, and their number is unknown");
@@ -108,16 +142,30 @@ static enum job_item_result activate_after_reset(const struct query_run *q,
     return result;
 }
 
+static bool has_same_start(const Sluice__Query *a, const Sluice__Query *b)
+{
+    return message_equals((const ProtobufCMessage *)a->start, (const ProtobufCMessage *)b->start);
+}
+
+/* Stores a query's first revision. Returns JOB_ITEM_CONFLICT if an update has to follow. */
+static enum job_item_result activate_first(const struct query_run *q, const Sluice__Query *released,
+                                           struct stored_revision *s, char err[ERR_MAX])
+{
+    if (job_get_cluster_level(q->job) < QUERY_REVISION_FEATURE_LEVEL) {
+        return JOB_ITEM_SAVED;
+    }
+    if (released == NULL || !has_same_start(released, q->query)) {
+        return activate_settings(q, q->query, s, QUERY_RUNNING, err);
+    }
+    enum job_item_result result = activate_settings(q, released, s, QUERY_RUNNING, err);
+    return result == JOB_ITEM_SAVED ? JOB_ITEM_CONFLICT : result;
+}
+
 /* Puts the job's settings into effect if that needs no update, and otherwise sets *pending. */
 static enum job_item_result choose_settings(const struct query_run *q, struct stored_revision *s,
                                             const Sluice__Query *stored, bool *pending,
                                             char err[ERR_MAX])
 {
-    if (stored == NULL) {
-        return job_get_cluster_level(q->job) >= QUERY_REVISION_FEATURE_LEVEL
-                   ? activate_settings(q, s, err)
-                   : JOB_ITEM_SAVED;
-    }
     if (s->revision.phase == QUERY_RUNNING && have_same_outputs(stored, q->query)) {
         return stored->memory_mib != q->query->memory_mib
                    ? query_revision_save(q->job, s, q->query, err)
@@ -129,16 +177,20 @@ static enum job_item_result choose_settings(const struct query_run *q, struct st
         return JOB_ITEM_FAILED;
     }
     uint64_t run = s->revision.run;
-    if (!message_equals((const ProtobufCMessage *)stored->start,
-                        (const ProtobufCMessage *)q->query->start) &&
-        !fetch_run(q->job, &run, err)) {
+    if (!has_same_start(stored, q->query) && !fetch_run(q->job, &run, err)) {
         return JOB_ITEM_FAILED;
     }
-    *pending = run == s->revision.run;
-    return *pending ? JOB_ITEM_SAVED : activate_after_reset(q, s, err);
+    if (run == s->revision.run) {
+        *pending = true;
+        return JOB_ITEM_SAVED;
+    }
+    enum job_item_result result = begin_restart(q, s, run, err);
+    *pending = result == JOB_ITEM_SAVED && s->revision.restarts;
+    return result;
 }
 
-bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[ERR_MAX])
+bool query_update_load(struct query_run *q, const Sluice__Query *released, Sluice__Query **previous,
+                       char err[ERR_MAX])
 {
     enum job_item_result result = JOB_ITEM_CONFLICT;
     while (result == JOB_ITEM_CONFLICT) { /* another worker has made the decision */
@@ -148,7 +200,8 @@ bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[E
         if (!query_revision_load(q->job, &s, &stored, err)) {
             return false;
         }
-        result = choose_settings(q, &s, stored, &pending, err);
+        result = stored != NULL ? choose_settings(q, &s, stored, &pending, err)
+                                : activate_first(q, released, &s, err);
         q->revision = s.revision;
         if (pending) {
             *previous = stored;
@@ -159,14 +212,44 @@ bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[E
     return result == JOB_ITEM_SAVED;
 }
 
+char *query_update_open_edit(struct query_update *u, const struct query_revision *r,
+                             char err[ERR_MAX])
+{
+    struct query_edit_options o = {
+        .previous = query_describe_engine(u->next, u->previous, u->settings.memory_mib),
+        .finished = r->finished,
+        .restarts = r->restarts};
+    o.previous.kafka_keys = r->kafka_output;
+    return query_edit_open(u->next->engine, &o, &u->edit, err);
+}
+
+bool query_update_compare(struct query_update *u, char err[ERR_MAX])
+{
+    const struct query_revision *r = &u->next->revision;
+    if (u->next->partitions == 0 || r->restarts || r->phase == QUERY_CORRECTING) {
+        return true;
+    }
+    char *lines = query_update_open_edit(u, r, err);
+    bool ok = lines != NULL;
+    free(lines);
+    return ok;
+}
+
 bool query_update_begin(struct query_update *u, char err[ERR_MAX])
 {
     struct query_run *q = u->run;
-    bool keeps_state = q->partitions == 0 || q->plan == u->next->plan;
-    enum query_phase phase = keeps_state ? QUERY_SETTLING : QUERY_DRAINING;
+    bool keeps_plan = u->next->partitions == 0 ||
+                      (q->plan == u->next->plan && q->partitions == u->next->partitions &&
+                       (u->edit.flags & WIRE_EDIT_KEEPS_ALL) != 0);
+    enum query_phase phase = keeps_plan ? QUERY_SETTLING : QUERY_DRAINING;
     struct stored_revision s;
     q->revision = u->next->revision;
-    if (q->revision.phase >= phase) {
+    /* A second edit may end statements that the first one would have kept. */
+    struct statement_set finished = q->revision.finished;
+    bool ends_more = statement_set_add_all(&finished, &u->edit.finishing);
+    if (q->revision.phase == QUERY_REBUILDING && ends_more) {
+        phase = QUERY_DRAINING;
+    } else if (q->revision.phase >= phase) {
         return true;
     }
     if (!query_revision_load(q->job, &s, NULL, err)) {
@@ -188,15 +271,22 @@ bool query_update_begin(struct query_update *u, char err[ERR_MAX])
 
 /* ---- completing ---- */
 
-static bool write_finish_blocks(struct query_run *q, uint32_t step, char err[ERR_MAX])
+static bool write_finish_blocks(struct query_update *u, const struct query_revision *r,
+                                char err[ERR_MAX])
 {
+    struct query_run *q = u->run;
     struct query_link *link = query_link_acquire(q);
     struct out_buffer block = {0};
     if (link == NULL) {
         return err_fail(err, "out of memory");
     }
-    block_put_finish(&block, q->plan,
-                     &(struct block_finish){.generation = q->revision.generation, .step = step});
+    const struct block_finish finish = {.generation = r->generation,
+                                        .step = r->step,
+                                        .is_partial = true,
+                                        .continues_joins =
+                                            (u->edit.flags & WIRE_EDIT_CONTINUES_JOINS) != 0,
+                                        .statements = r->finished};
+    block_put_finish(&block, q->plan, &finish);
     query_link_broadcast(q, link, QUERY_KEY_BLOCK, &block);
     bool ok = query_link_flush(link, NULL, NULL, err);
     query_link_release(q, link);
@@ -204,31 +294,126 @@ static bool write_finish_blocks(struct query_run *q, uint32_t step, char err[ERR
     return ok;
 }
 
-/* Ends the input of the next step if no block is in flight. Returns true once all steps have ended
- * and the partitions have saved their counts.
+/* Returns true if no block is in flight, and sets *saved if the checkpoints cover all of them.
  *
  * A partition reports after writing its outputs, and the ends are read after all reports. If they
  * agree, no partition can receive another row. */
-static bool drain_partitions(struct query_run *q, struct stored_revision *s,
-                             const struct query_progress *progress, char err[ERR_MAX])
+static bool are_partitions_idle(const struct query_run *q, const struct query_progress *progress,
+                                bool *saved, char err[ERR_MAX])
 {
-    uint64_t ends[QUERY_PARTITIONS_MAX] = {0};
-    bool saved = true;
+    *saved = true;
     for (uint32_t i = 0; i < q->partitions; i++) {
+        uint64_t end;
         bool unread;
-        if (!fetch_end(q, i, progress[i].offset, &ends[i], &unread, err) || unread) {
+        if (!fetch_end(q, i, progress[i].offset, &end, &unread, err) || unread) {
             return false;
         }
-        saved &= progress[i].saved;
+        *saved &= progress[i].saved;
     }
-    if (s->revision.step < q->shape.steps) {
-        if (write_finish_blocks(q, ++s->revision.step, err)) {
-            query_revision_save(q->job, s, NULL, err);
-        }
+    return true;
+}
+
+struct source_clock {
+    const struct query_run *run;
+    uint64_t latest_ms; /* of the records that the source shards have processed */
+};
+
+/* A shard that cannot be read does not count: the update may be about to remove it. */
+static void raise_source_clock(void *user, const Sluice__ApplicationInfo *info,
+                               const Sluice__Lease *l)
+{
+    struct source_clock *c = user;
+    (void)info;
+    if (l->checkpoint == NULL || l->checkpoint->offset == 0 ||
+        strcmp(l->id->stream, c->run->hidden) == 0) {
+        return;
+    }
+    const struct sluice_fetch_options o = {.offset = l->checkpoint->offset - 1,
+                                           .accepts = UNPACK_ACCEPTS,
+                                           .max_records = 1,
+                                           .timeout_ms = FETCH_TIMEOUT_MS};
+    struct sluice_fetched f;
+    struct batch_header last;
+    char ignored[ERR_MAX];
+    if (job_fetch(c->run->job, l->id->stream, l->id->shard, &o, &f, ignored) == 0 && f.len > 0 &&
+        batch_header_decode(&last, f.data, f.len, false, NULL) == 0) {
+        c->latest_ms = max_u64(c->latest_ms, last.time_ms);
+    }
+    free(f.data);
+}
+
+/* A lookup that ends early needs the changes that preceded its rows, so the changelogs read on. */
+static void complete_changelogs(struct query_run *q, struct stored_revision *s, char err[ERR_MAX])
+{
+    struct source_clock clock = {.run = q};
+    if (query_application_visit(q->job, raise_source_clock, &clock, err)) {
+        enter_phase(&s->revision, QUERY_DRAINING, q->version);
+        s->revision.lookup_ms = clock.latest_ms + 1;
+        query_revision_save(q->job, s, NULL, err);
+    }
+}
+
+/* Takes the next step of a drain whose partitions are idle. Returns true if none is left. The
+ * statements are stored before they end, so that a second edit does not keep their state. */
+static bool finish_statements(struct query_update *u, struct stored_revision *s, char err[ERR_MAX])
+{
+    static const struct statement_set none;
+    struct query_run *q = u->run;
+    struct query_revision *r = &s->revision;
+    if ((u->edit.flags & WIRE_EDIT_ENDS_LOOKUP) != 0 && r->lookup_ms == 0) {
+        complete_changelogs(q, s, err);
         return false;
     }
-    memcpy(s->revision.first_offsets, ends, sizeof ends);
-    return saved;
+    if (statement_set_add_all(&r->finished, &u->edit.finishing)) {
+        r->step = 0;
+    } else if (r->step >= q->shape.steps) {
+        return true;
+    } else if (memcmp(&r->finished, &none, sizeof none) == 0) {
+        r->step = q->shape.steps;
+    } else {
+        r->step++;
+        if (!write_finish_blocks(u, r, err)) {
+            return false;
+        }
+    }
+    query_revision_save(q->job, s, NULL, err);
+    return false;
+}
+
+static void log_completion(const struct query_run *q, const struct query_revision *r)
+{
+    job_log(q->job, "updated: configuration version %llu is in effect",
+            (unsigned long long)r->job_version);
+}
+
+bool query_update_commit(struct query_update *u, struct stored_revision *s, enum query_phase phase,
+                         char err[ERR_MAX])
+{
+    struct query_backlog backlog = {0};
+    if (!s->revision.restarts && !query_backlog_measure(u->next, &backlog, err)) {
+        return false;
+    }
+    s->skipped = backlog.records;
+    if (activate_settings(u->next, u->next->query, s, phase, err) != JOB_ITEM_SAVED) {
+        return false;
+    }
+    query_backlog_log(u->run->job, &backlog);
+    if (phase == QUERY_RUNNING) {
+        log_completion(u->run, &s->revision);
+    }
+    query_progress_clear(u->run);
+    return true;
+}
+
+static bool complete_corrections(struct query_run *q, struct stored_revision *s, char err[ERR_MAX])
+{
+    enter_phase(&s->revision, QUERY_RUNNING, 0);
+    if (query_revision_save(q->job, s, NULL, err) != JOB_ITEM_SAVED) {
+        return false;
+    }
+    log_completion(q, &s->revision);
+    query_progress_clear(q);
+    return true;
 }
 
 /* Takes the update's next step if it is due. Returns true if the run's generation is over. */
@@ -237,28 +422,40 @@ static bool advance_update(struct query_update *u, char err[ERR_MAX])
     struct query_run *q = u->run;
     struct query_progress progress[QUERY_PARTITIONS_MAX] = {{0}};
     struct stored_revision s;
+    bool saved;
     if (!query_revision_load(q->job, &s, NULL, err)) {
         return false;
     }
     if (s.revision.generation != q->revision.generation) {
         return true;
     }
-    bool ready = atomic_load(&u->bypassed) ||
-                 (query_progress_collect(q, progress, err) &&
-                  (s.revision.phase == QUERY_SETTLING || drain_partitions(q, &s, progress, err)));
-    struct query_backlog backlog;
-    if (!ready || !query_backlog_measure(u->next, &backlog, err)) {
+    if (s.revision.phase == QUERY_REBUILDING) {
+        /* The drain was completed for other settings; query_update_begin() resumes it. */
+        bool ends_more = statement_set_add_all(&s.revision.finished, &u->edit.finishing);
+        atomic_store(&u->is_rebuilding, true);
+        return ends_more || query_rebuild_advance(u, &s, err);
+    }
+    if (atomic_load(&u->bypassed)) {
+        return query_update_commit(u, &s, QUERY_RUNNING, err);
+    }
+    if (!query_progress_collect(q, progress, err)) {
         return false;
     }
-    s.skipped = backlog.records;
-    if (activate_settings(u->next, &s, err) != JOB_ITEM_SAVED) {
+    if (s.revision.phase == QUERY_SETTLING) {
+        return query_update_commit(u, &s, QUERY_RUNNING, err);
+    }
+    if (!are_partitions_idle(q, progress, &saved, err)) {
         return false;
     }
-    query_backlog_log(q->job, &backlog);
-    job_log(q->job, "updated: configuration version %llu is in effect",
-            (unsigned long long)q->version);
-    query_progress_clear(q);
-    return true;
+    if (s.revision.phase == QUERY_CORRECTING) {
+        return saved && complete_corrections(q, &s, err);
+    }
+    if (!finish_statements(u, &s, err) || !saved) {
+        return false;
+    }
+    s.revision.phase = QUERY_REBUILDING;
+    query_revision_save(q->job, &s, NULL, err);
+    return false;
 }
 
 static void run_coordinator(struct thread_task *task)

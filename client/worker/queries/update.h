@@ -5,6 +5,7 @@
  *   update_shard.c  a shard's part
  *   update_loss.c   reports what a change leaves without results
  *   update_store.c  the requests to the cluster
+ *   rebuild.h       computes the state of the new settings
  *
  * The functions block. Those with `err` fill it if they return false or NULL. */
 #ifndef SLUICE_WORKER_QUERY_UPDATE_H
@@ -17,23 +18,47 @@ enum { QUERY_UPDATE_POLL_MS = 100 };
 /* Belongs to a run that finishes the work of the previous settings. */
 struct query_update {
     struct query_run *run;
-    struct query_run *next;  /* has the job's settings and their targets, but no engine */
+    struct query_run *next; /* has the job's settings and their targets, but no engine */
+    const Sluice__JobTaskReply *task;
     Sluice__Query *previous; /* as stored */
     Sluice__Query settings;  /* of `run`: `previous`, with the new dead-letter stream and memory */
     unsigned n_targets;      /* of the transformation, without those that only `next` has */
     /* The target that takes the outputs of each target that is deleted or denied; -1: none. */
     int replacements[QUERY_TRANSFORM_TARGETS_MAX];
-    bool adds_sources; /* `next` reads a stream that `run` does not */
+    bool adds_sources;     /* `next` reads a stream that `run` does not */
+    struct wire_edit edit; /* the comparison of both settings, if it was needed */
+    /* The coordinator's view of QUERY_REBUILDING. run->lock protects `rebuild`. */
+    struct query_rebuild_progress rebuild;
+    uint64_t rebuild_version, rebuild_seen_ms; /* of its item, and when that last changed */
     struct thread_task coordinator;
-    atomic_bool coordinating;
+    atomic_bool coordinating, is_rebuilding;
     atomic_bool bypassed; /* a worker of an earlier release has already run another plan */
+};
+
+struct stored_revision {
+    struct query_revision revision;
+    uint64_t version; /* of the item; 0: there is none */
+    uint64_t skipped; /* records that are counted atomically with saving new settings */
 };
 
 /* ---- update.c ---- */
 
 /* Sets q->revision for a run with the job's settings, whose engine is open. If other settings are
- * still in effect, sets *previous to them, which the caller frees. */
-bool query_update_load(struct query_run *q, Sluice__Query **previous, char err[ERR_MAX]);
+ * still in effect, sets *previous to them, which the caller frees. `released`: see JobInfo. */
+bool query_update_load(struct query_run *q, const Sluice__Query *released, Sluice__Query **previous,
+                       char err[ERR_MAX]);
+/* Sets u->edit, with the engine of u->next, which then has to be closed. */
+bool query_update_compare(struct query_update *u, char err[ERR_MAX]);
+/* Begins the edit in the engine of u->next. Returns like query_edit_open(). */
+char *query_update_open_edit(struct query_update *u, const struct query_revision *r,
+                             char err[ERR_MAX]);
+/* Sets the revision's first offsets to the ends of the partitions, which get no state. */
+bool query_update_clear_partitions(const struct query_run *q, struct query_revision *r,
+                                   char err[ERR_MAX]);
+/* Stores the job's settings with the revision, and logs that. Returns false with an empty `err` if
+ * another worker has changed the revision. */
+bool query_update_commit(struct query_update *u, struct stored_revision *s, enum query_phase phase,
+                         char err[ERR_MAX]);
 /* Stores the phase that the update needs, once the engine of u->run is open. */
 bool query_update_begin(struct query_update *u, char err[ERR_MAX]);
 /* Returns true if this table of the new settings has another source or definition than before. */
@@ -56,9 +81,16 @@ bool query_update_open_shard(struct query_shard *h, char err[ERR_MAX]);
 bool query_update_drains(const struct query_shard *h);
 /* Returns true if a partition must not pass this block to the engine. */
 bool query_update_is_obsolete(const struct query_shard *h, const struct sluice_consumer_record *r);
+/* Returns true if a block was written for other settings than these, or by a failed rebuild. */
+bool query_block_is_foreign(const Sluice__Query *q, const struct query_revision *revision,
+                            const struct sluice_consumer_record *r);
+/* Writes the shard's status during an update. Returns true if the update is stuck. */
+bool query_update_describe(const struct query_shard *h, char text[QUERY_TEXT_SIZE]);
 /* Returns how many records of the batch the previous settings must process. */
 size_t query_update_limit_batch(const struct query_shard *h,
                                 const struct sluice_consumer_records *r);
+/* Returns the statements that a partition which gives up still runs, or NULL. */
+const struct statement_set *query_update_get_spared(const struct query_shard *h);
 /* Records that the engine has failed on a batch. */
 void query_update_note_failure(struct query_shard *h, const struct query_input *in,
                                const char *reason);
@@ -84,11 +116,6 @@ void query_backlog_log(struct job *j, const struct query_backlog *b);
 
 /* ---- update_store.c ---- */
 
-struct stored_revision {
-    struct query_revision revision;
-    uint64_t version; /* of the item; 0: there is none */
-    uint64_t skipped; /* records that are counted atomically with saving new settings */
-};
 /* Reads the revision and, unless `settings` is NULL, its settings, which the caller frees. */
 bool query_revision_load(struct job *j, struct stored_revision *out, Sluice__Query **settings,
                          char err[ERR_MAX]);
@@ -103,6 +130,22 @@ bool query_progress_collect(const struct query_run *q, struct query_progress *pa
                             char err[ERR_MAX]);
 /* Removes the reports up to the run's generation. Those that remain are ignored later. */
 void query_progress_clear(const struct query_run *q);
+/* Reads the progress of a rebuild and its item's version. A missing item is all zeros. */
+bool query_rebuild_progress_load(struct job *j, struct query_rebuild_progress *p, uint64_t *version,
+                                 char err[ERR_MAX]);
+/* Stores it if the item still has *version, or in any case if that is NULL. */
+enum job_item_result query_rebuild_progress_save(struct job *j,
+                                                 const struct query_rebuild_progress *p,
+                                                 const uint64_t *version, char err[ERR_MAX]);
+/* Sets the revision's first offsets and states to where its partitions would continue. This also
+ * works after a reset of the application, until a worker takes the partitions. */
+bool query_revision_locate_states(const struct query_run *q, struct query_revision *r,
+                                  char err[ERR_MAX]);
+/* Calls each() for all leases of the job's application. */
+bool query_application_visit(struct job *j,
+                             void (*each)(void *user, const Sluice__ApplicationInfo *info,
+                                          const Sluice__Lease *l),
+                             void *user, char err[ERR_MAX]);
 /* Makes the job's application read q->streams, if an update has changed them. */
 bool query_application_set_streams(const struct query_run *q, char err[ERR_MAX]);
 /* Describes the job's application, with the leases after `after`, which may be NULL. */

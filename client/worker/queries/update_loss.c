@@ -34,40 +34,30 @@ bool query_loss_load(struct query_shard *h, char err[ERR_MAX])
     return true;
 }
 
-static void add_backlog(const struct query_run *next, const Sluice__Lease *l,
-                        struct query_backlog *b)
+struct backlog_count {
+    const struct query_run *next;
+    struct query_backlog *sum;
+};
+
+static void add_backlog(void *user, const Sluice__ApplicationInfo *info, const Sluice__Lease *l)
 {
+    const struct backlog_count *c = user;
     unsigned number;
-    if (l->id == NULL || strcmp(l->id->stream, next->hidden) == 0 ||
-        query_names_find(next->streams, l->id->stream, &number) ||
+    (void)info;
+    if (strcmp(l->id->stream, c->next->hidden) == 0 ||
+        query_names_find(c->next->streams, l->id->stream, &number) ||
         (l->checkpoint != NULL && l->checkpoint->ended)) {
         return;
     }
-    b->records += l->lag_known ? l->records_behind : 0;
-    b->incomplete |= !l->lag_known;
+    c->sum->records += l->lag_known ? l->records_behind : 0;
+    c->sum->incomplete |= !l->lag_known;
 }
 
 bool query_backlog_measure(const struct query_run *next, struct query_backlog *out,
                            char err[ERR_MAX])
 {
     *out = (struct query_backlog){0};
-    Sluice__ApplicationReply *page = query_application_describe(next->job, NULL, err);
-    bool more = true;
-    while (page != NULL) {
-        const Sluice__ApplicationInfo *info = page->application;
-        Sluice__ApplicationReply *following = NULL;
-        for (size_t i = 0; i < info->n_leases; i++) {
-            add_backlog(next, info->leases[i], out);
-        }
-        more = info->more && info->n_leases > 0;
-        if (more) {
-            following =
-                query_application_describe(next->job, info->leases[info->n_leases - 1]->id, err);
-        }
-        sluice__application_reply__free_unpacked(page, NULL);
-        page = following;
-    }
-    return !more;
+    return query_application_visit(next->job, add_backlog, &(struct backlog_count){next, out}, err);
 }
 
 void query_backlog_log(struct job *j, const struct query_backlog *b)

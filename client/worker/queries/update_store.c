@@ -7,7 +7,7 @@
 #include "proto/job_items.h"
 #include "proto/message.h"
 
-enum { PAGE_ITEMS = 500, TIMEOUT_MS = 5000 };
+enum { PAGE_ITEMS = 500, TIMEOUT_MS = 5000, LEASE_KEY_LEN = 22 };
 
 static ProtobufCBinaryData wrap_string(const char *s)
 {
@@ -42,6 +42,31 @@ Sluice__ApplicationReply *query_application_describe(struct job *j, Sluice__Leas
         return NULL;
     }
     return r;
+}
+
+bool query_application_visit(struct job *j,
+                             void (*each)(void *user, const Sluice__ApplicationInfo *info,
+                                          const Sluice__Lease *l),
+                             void *user, char err[ERR_MAX])
+{
+    Sluice__ApplicationReply *page = query_application_describe(j, NULL, err);
+    bool more = true;
+    while (page != NULL) {
+        const Sluice__ApplicationInfo *info = page->application;
+        Sluice__ApplicationReply *following = NULL;
+        for (size_t i = 0; i < info->n_leases; i++) {
+            if (info->leases[i]->id != NULL) {
+                each(user, info, info->leases[i]);
+            }
+        }
+        more = info->more && info->n_leases > 0;
+        if (more) {
+            following = query_application_describe(j, info->leases[info->n_leases - 1]->id, err);
+        }
+        sluice__application_reply__free_unpacked(page, NULL);
+        page = following;
+    }
+    return !more;
 }
 
 bool query_application_set_streams(const struct query_run *q, char err[ERR_MAX])
@@ -161,6 +186,92 @@ enum job_item_result query_revision_save(struct job *j, const struct stored_revi
     enum job_item_result result = write_items(j, writes, n, err);
     free(writes[2].value.data);
     free(writes[1].value.data);
+    out_free(&value);
+    return result;
+}
+
+/* Writes the key of a partition's LeaseItem. */
+static ProtobufCBinaryData make_lease_key(uint8_t key[LEASE_KEY_LEN], const struct query_run *q,
+                                          uint32_t partition)
+{
+    key[0] = 'l';
+    key[1] = '/';
+    memcpy(key + 2, q->hidden_id, sizeof q->hidden_id);
+    memset(key + 2 + sizeof q->hidden_id, 0, 3); /* the number is big-endian */
+    key[LEASE_KEY_LEN - 1] = (uint8_t)partition;
+    return (ProtobufCBinaryData){LEASE_KEY_LEN, key};
+}
+
+static bool locate_state(struct query_revision *r, uint32_t partition, const Sluice__Item *item)
+{
+    Sluice__LeaseItem *lease = sluice__lease_item__unpack(NULL, item->value.len, item->value.data);
+    struct query_checkpoint c = {.partition = partition};
+    if (lease != NULL && lease->checkpoint != NULL) {
+        c.offset = lease->checkpoint->offset;
+        c.note = lease->checkpoint->note.data;
+        c.note_len = lease->checkpoint->note.len;
+    }
+    struct query_note state;
+    bool ok = lease != NULL && query_revision_find_state(r, &c, &state);
+    if (ok) {
+        r->states[partition] = state;
+        r->first_offsets[partition] = max_u64(r->first_offsets[partition], c.offset);
+    }
+    sluice__lease_item__free_unpacked(lease, NULL);
+    return ok;
+}
+
+bool query_revision_locate_states(const struct query_run *q, struct query_revision *r,
+                                  char err[ERR_MAX])
+{
+    uint8_t bytes[QUERY_PARTITIONS_MAX][LEASE_KEY_LEN];
+    ProtobufCBinaryData keys[QUERY_PARTITIONS_MAX];
+    if (r->partitions == 0) {
+        return true;
+    }
+    for (uint32_t i = 0; i < r->partitions; i++) {
+        keys[i] = make_lease_key(bytes[i], q, i);
+    }
+    Sluice__ItemsReply *reply = read_items(q->job, keys, r->partitions, err);
+    bool ok = reply != NULL;
+    for (uint32_t i = 0; i < r->partitions && ok; i++) {
+        ok = locate_state(r, i, reply->items[i]) ||
+             err_fail(err, "its state was written by a newer version: upgrade this worker");
+    }
+    sluice__items_reply__free_unpacked(reply, NULL);
+    return ok;
+}
+
+/* ---- the progress of a rebuild ---- */
+
+bool query_rebuild_progress_load(struct job *j, struct query_rebuild_progress *p, uint64_t *version,
+                                 char err[ERR_MAX])
+{
+    ProtobufCBinaryData key = wrap_string(QUERY_REBUILD_KEY);
+    Sluice__ItemsReply *r = read_items(j, &key, 1, err);
+    if (r == NULL) {
+        return false;
+    }
+    *version = r->items[0]->version;
+    if (!query_rebuild_progress_read(r->items[0]->value.data, r->items[0]->value.len, p)) {
+        *p = (struct query_rebuild_progress){0};
+    }
+    sluice__items_reply__free_unpacked(r, NULL);
+    return true;
+}
+
+enum job_item_result query_rebuild_progress_save(struct job *j,
+                                                 const struct query_rebuild_progress *p,
+                                                 const uint64_t *version, char err[ERR_MAX])
+{
+    Sluice__Items__Write write = SLUICE__ITEMS__WRITE__INIT;
+    struct out_buffer value = {0};
+    query_rebuild_progress_write(p, &value);
+    write.key = wrap_string(QUERY_REBUILD_KEY);
+    write.value = (ProtobufCBinaryData){value.len, value.data};
+    write.any = version == NULL;
+    write.expected = version != NULL ? *version : 0;
+    enum job_item_result result = write_items(j, &write, 1, err);
     out_free(&value);
     return result;
 }

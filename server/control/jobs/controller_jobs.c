@@ -32,6 +32,7 @@
 #include "server/tiering/store/store_role.h"
 
 enum { JOBS_MAX = 2000, DRAIN_BUFFER_MS = 1000, TABLE_SEAL_BYTES = KEYRING_BLOB + 4 };
+enum { QUERY_EDIT_LEVEL = 15 }; /* workers rebuild the state of edited queries */
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -65,9 +66,12 @@ static int encode_job(struct job_change *x, Sluice__JobInfo next)
     next.trouble = TEXT(empty_string);
     next.updated_ms = controller_time(x->call->c);
     next.version++;
-    size_t n = sluice__job_info__get_packed_size(&next);
     int most = next.releases != NULL ? RELEASES_JOB_SIZE_MAX
                                      : (int)job_descriptor_find((int)x->m->job->kind)->size_max;
+    if (sluice__job_info__get_packed_size(&next) > (size_t)most) {
+        next.released_query = NULL; /* it must not make a change fail */
+    }
+    size_t n = sluice__job_info__get_packed_size(&next);
     /* A query at the limit still fits after its tables were encrypted. */
     size_t overhead = next.query != NULL ? next.query->n_tables * TABLE_SEAL_BYTES : 0;
     if (n > (size_t)most + overhead && !job_change_revokes(x->m)) {
@@ -205,6 +209,7 @@ static int create_job(struct job_change *x)
     next.version = 0;
     next.n_skips = 0;
     next.releases = NULL;
+    next.released_query = NULL;
     next.latest_ms = latest_start_ms(x->call->c);
     next.deleting = next.draining = false;
     next.kafka_output = enables_kafka_output(x);
@@ -240,6 +245,30 @@ static int change_tags(struct job_change *x, Sluice__JobInfo *job)
     return encode_job(x, next);
 }
 
+/* A query that no worker has run at level 15 has its previous settings nowhere else. */
+static int encode_updated_query(struct job_change *x, const Sluice__JobInfo *job,
+                                Sluice__JobInfo next)
+{
+    bool has_revisions = x->call->c->map->level >= QUERY_EDIT_LEVEL;
+    if (!has_revisions && next.query->partitions != job->query->partitions) {
+        return err_code(SLUICE_E_INVALID, x->err,
+                        "%s was created without grouping or joins, and can only gain them from "
+                        "feature level %d; create a new query",
+                        x->before->name, QUERY_EDIT_LEVEL);
+    }
+    if (!has_revisions || job->released_query != NULL || job->query->revision != 0) {
+        return encode_job_as_owner(x, job, next);
+    }
+    Sluice__Query *released = next.released_query = message_clone(&job->query->base);
+    for (size_t i = 0; i < released->n_tables; i++) {
+        released->tables[i]->data.len = 0; /* the state has the rows */
+    }
+    released->aws.len = 0;
+    int code = encode_job_as_owner(x, job, next);
+    sluice__query__free_unpacked(released, NULL);
+    return code;
+}
+
 static int update_job(struct job_change *x, const Sluice__JobInfo *job)
 {
     const Sluice__JobInfo *m = x->m->job;
@@ -261,7 +290,9 @@ static int update_job(struct job_change *x, const Sluice__JobInfo *job)
     bool merges = d->merge_update != NULL && job_get_descriptor(job) == d;
     bool allowed = !merges || d->merge_update(job, &next, x->err);
     releases_mark_modified(&next, controller_time(x->call->c));
-    int code = allowed ? encode_job_as_owner(x, job, next) : SLUICE_E_INVALID;
+    int code = !allowed                                   ? SLUICE_E_INVALID
+               : job->query != NULL && next.query != NULL ? encode_updated_query(x, job, next)
+                                                          : encode_job_as_owner(x, job, next);
     free(settings);
     return code;
 }

@@ -164,6 +164,10 @@ int job_show(const struct call *call, const struct access_object *o, Sluice__Job
     if (!secrets || job->function == NULL) {
         job_field_clear(job_field_find(&job->base, "releases"));
     }
+    if (call->kind != FRAME_JOB_TASK) {
+        sluice__query__free_unpacked(job->released_query, NULL);
+        job->released_query = NULL;
+    }
     hide_permissions(call, job);
     for (size_t i = 0; (f = release_get_settings(job, i)) != NULL; i++) {
         int one = show_environment(call, o, f, secrets && (i == 0 || call->kind == FRAME_JOB_TASK));

@@ -224,7 +224,21 @@ static void the_formats_of_an_update_are_stable(void **state)
 {
     (void)state;
     struct out_buffer out = {0};
-    struct query_revision r = {QUERY_DRAINING, 3, 4, 5, 6, 2, {7, 8}};
+    struct query_revision r = {
+        .phase = QUERY_DRAINING,
+        .generation = 3,
+        .job_version = 4,
+        .run = 5,
+        .step = 6,
+        .kafka_output = true,
+        .lookup_ms = 11,
+        .attempt = 12,
+        .finished = {{5}},
+        .partitions = 2,
+        .first_offsets = {7, 8},
+        .states = {[1] = {{1}, .pieces = 2, .plan = 3, .first = 8, .last = 9}},
+        .incomplete = "incomplete"};
+    query_revision_add_skip(&r, "orders", 13);
     query_revision_write(&r, &out);
     for (size_t len = 0; len <= out.len; len++) {
         assert_int_equal(query_revision_read(out.data, len, &r), len == out.len);
@@ -246,7 +260,29 @@ static void the_formats_of_an_update_are_stable(void **state)
     block_put_finish(&out, 7, &(struct block_finish){.generation = 3, .step = 2});
     assert_golden("query_block_finish", &out);
     assert_int_equal(block_count_records(out.data, out.len), 0);
+
+    out.len = 0;
+    block_put_finish(&out, 7, &(struct block_finish){3, 2, true, true, {{5}}});
+    assert_golden("query_block_finish_partial", &out);
+
+    struct query_rebuild_progress rebuild = {3, 4, 5, 6, "error"};
+    out.len = 0;
+    query_rebuild_progress_write(&rebuild, &out);
+    assert_golden("query_rebuild_progress", &out);
+    for (size_t len = 0; len <= out.len; len++) {
+        assert_int_equal(query_rebuild_progress_read(out.data, len, &rebuild), len == out.len);
+    }
+    assert_string_equal(rebuild.error, "error");
     out_free(&out);
+
+    assert_int_equal(query_revision_get_skip(&r, "orders"), 13);
+    assert_int_equal(query_revision_get_skip(&r, "order"), 0);
+    /* A checkpoint has the revision's state until it passes the first offset. */
+    struct query_note found;
+    assert_true(query_revision_find_state(&r, &(struct query_checkpoint){1, 8, "old", 3}, &found));
+    assert_int_equal(found.last, 9);
+    assert_true(query_revision_find_state(&r, &(struct query_checkpoint){1, 9, NULL, 0}, &found));
+    assert_int_equal(found.pieces, 0);
 }
 
 static void a_table_is_read_only_by_its_definition(void **state)

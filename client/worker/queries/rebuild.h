@@ -1,0 +1,63 @@
+/* rebuild.h: computes the state of a query's new settings, while no shard runs.
+ *
+ *   rebuild.c          chooses the worker, and reports progress
+ *   rebuild_state.c    one attempt: from the stored states to the commit
+ *   rebuild_history.c  reads the source streams up to the query's position
+ *
+ * An attempt changes nothing before its commit, which is one conditional write. Attempts may thus
+ * fail, overlap or be replaced at any point. */
+#ifndef SLUICE_WORKER_QUERY_REBUILD_H
+#define SLUICE_WORKER_QUERY_REBUILD_H
+
+#include "client/worker/queries/update.h"
+
+/* Rebuilds unless another worker does. Blocks until an attempt is committed or no longer needed.
+ * Returns true if the revision's generation is over. */
+bool query_rebuild_advance(struct query_update *u, const struct stored_revision *s,
+                           char err[ERR_MAX]);
+
+struct query_rebuild {
+    struct query_update *update;
+    struct query_run *run; /* has the new settings, and the attempt's engine */
+    struct stored_revision stored;
+    struct query_rebuild_progress progress;
+    uint64_t reported_ms;
+    uint64_t pending_records; /* as counted in the metrics */
+    bool is_obsolete;         /* the revision has changed */
+    bool engine_failed;       /* in the last attempt */
+    char err[ERR_MAX];        /* The functions below fill it if they return false. */
+};
+
+/* ---- rebuild.c ---- */
+
+/* Publishes the progress if that is due. Returns false if the rebuild must stop. */
+bool rebuild_report(struct query_rebuild *b);
+/* Shows b->err in the status, and waits. Returns like rebuild_report(). */
+bool rebuild_wait(struct query_rebuild *b, uint64_t ms);
+void rebuild_count_records(struct query_rebuild *b, uint64_t records);
+void rebuild_count_incomplete(void);
+
+/* ---- rebuild_state.c ---- */
+
+/* Returns true once the new settings are committed. */
+bool rebuild_attempt(struct query_rebuild *b);
+/* Commits a restart without state and corrections. */
+bool rebuild_abandon(struct query_rebuild *b);
+/* Passes a batch to the engine, which keeps its outputs. */
+bool rebuild_run_task(struct query_rebuild *b, const struct query_task *t,
+                      const struct query_input *in);
+
+/* ---- rebuild_history.c ---- */
+
+struct query_history;
+/* Finds the range of each source shard, and sets b->progress.total. Returns NULL on failure. */
+struct query_history *history_open(struct query_rebuild *b);
+void history_close(struct query_history *h);
+/* Returns the argument for query_edit_begin(). */
+const uint64_t *history_get_horizons(const struct query_history *h);
+/* Runs the records through the engine, roughly in the order of their arrival. */
+bool history_replay(struct query_history *h);
+/* Adds the streams that the query must pass over, and describes the records that were missing. */
+void history_update_revision(const struct query_history *h, struct query_revision *r);
+
+#endif

@@ -1,0 +1,297 @@
+/* rebuild_state.c: one attempt to compute and commit the state of the new settings. It takes the
+ * steps of client/query/engine/engine_edit.h. */
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include "client/worker/queries/rebuild.h"
+#include "client/worker/queries/table_load.h"
+
+enum { TABLE_LOAD = 1 }; /* precedes all loads of a running query */
+
+struct rebuild_attempt {
+    struct query_rebuild *rebuild;
+    struct query_run *run;
+    struct query_revision before; /* locates the previous states */
+    struct stored_revision after;
+    struct query_history *history; /* NULL if nothing is rebuilt */
+    struct query_task previous[QUERY_PARTITIONS_MAX], next[QUERY_PARTITIONS_MAX];
+    uint32_t first, end; /* the partitions that are being converted */
+    uint64_t rejected, result_blocks;
+    struct query_link *link; /* while corrections are written */
+};
+
+/* Passes on the result of a call to the engine. */
+static bool check_engine(struct query_rebuild *b, bool ok)
+{
+    b->engine_failed |= !ok;
+    return ok && rebuild_report(b);
+}
+
+static bool has_flag(const struct rebuild_attempt *a, enum wire_edit_flag flag)
+{
+    return (a->rebuild->update->edit.flags & flag) != 0;
+}
+
+bool rebuild_run_task(struct query_rebuild *b, const struct query_task *t,
+                      const struct query_input *in)
+{
+    struct query_reply reply;
+    bool ok = query_task_run(b->run->engine, t, in, &reply, b->err);
+    if (ok) {
+        query_reply_free(b->run->engine, &reply);
+    }
+    return check_engine(b, ok);
+}
+
+/* ---- the previous state ---- */
+
+struct block_replay {
+    struct rebuild_attempt *attempt;
+    uint32_t partition;
+    bool ok;
+};
+
+static bool replay_block(void *user, uint64_t offset, const struct batch_record *stored)
+{
+    struct block_replay *r = user;
+    struct rebuild_attempt *a = r->attempt;
+    const struct sluice_consumer_record block = {.offset = offset,
+                                                 .key = stored->key,
+                                                 .key_len = stored->key_len,
+                                                 .data = stored->data,
+                                                 .data_len = stored->data_len};
+    r->ok = query_is_piece(block.key, block.key_len) ||
+            query_block_is_foreign(a->rebuild->update->previous, &a->before, &block) ||
+            rebuild_run_task(a->rebuild, &a->previous[r->partition],
+                             &(struct query_input){.v = &block, .n = 1});
+    return r->ok;
+}
+
+/* A restart has no drain, so the targets may have results of the blocks after the state. */
+static bool replay_blocks(struct rebuild_attempt *a, uint32_t partition)
+{
+    struct block_replay r = {.attempt = a, .partition = partition, .ok = true};
+    struct query_link *link = query_link_acquire(a->run);
+    char err[ERR_MAX] = "out of memory";
+    bool ok = link != NULL && query_link_read(link, partition, a->before.first_offsets[partition],
+                                              replay_block, &r, err);
+    if (link != NULL) {
+        query_link_release(a->run, link);
+    }
+    return r.ok && (ok || err_fail(a->rebuild->err, "%s", err));
+}
+
+static bool open_partition(struct rebuild_attempt *a, uint32_t i)
+{
+    struct query_rebuild *b = a->rebuild;
+    struct wire_task task = {.shard = i, .partition = 1};
+    if (!check_engine(
+            b, query_task_open(a->run->engine, &task, a->run->hidden, &a->next[i], b->err))) {
+        return false;
+    }
+    if (i >= a->before.partitions) {
+        return true;
+    }
+    const struct query_partition p = {a->run, i, &a->previous[i]};
+    struct query_saved_state saved = {.note = a->before.states[i]};
+    task.partition = WIRE_PREVIOUS_PARTITION;
+    bool ok =
+        query_task_open(a->run->engine, &task, a->run->hidden, &a->previous[i], b->err) &&
+        (saved.note.plan != b->update->edit.previous_plan || query_state_read(&p, &saved, b->err));
+    return check_engine(b, ok) && (!a->before.restarts || replay_blocks(a, i));
+}
+
+/* ---- reference tables ---- */
+
+static bool pass_table_part(void *user, const struct block_table_part *p)
+{
+    struct rebuild_attempt *a = user;
+    struct out_buffer bytes = {0};
+    block_put_table_part(&bytes, a->run->plan, p);
+    const struct sluice_consumer_record block = {
+        .key = "", .data = bytes.data, .data_len = bytes.len};
+    bool ok = true;
+    for (uint32_t i = a->first; i < a->end && ok; i++) {
+        ok = rebuild_run_task(a->rebuild, &a->next[i], &(struct query_input){.v = &block, .n = 1});
+    }
+    out_free(&bytes);
+    return ok;
+}
+
+static bool pass_table(struct rebuild_attempt *a, uint32_t number)
+{
+    struct query_update *u = a->rebuild->update;
+    const Sluice__QueryTable *table = a->run->query->tables[number];
+    struct memory *budget = job_memory(a->run->job);
+    struct block_table_part whole = {.table = number, .load = TABLE_LOAD};
+    uint8_t *data = NULL;
+    char err[ERR_MAX];
+    memory_force_reserve(budget, TABLE_BYTES_MAX);
+    bool ok = table_load(table, u->task, job_get_s3_role(a->run->job), &u->run->stopping, &data,
+                         &whole.len, err) ||
+              err_fail(a->rebuild->err, "cannot load table '%.60s': %.400s", table->name, err);
+    whole.data = data;
+    ok = ok && query_table_split(a->run, whole, pass_table_part, a);
+    free(data);
+    memory_release(budget, TABLE_BYTES_MAX);
+    return ok;
+}
+
+/* ---- the new state ---- */
+
+static bool save_partition(struct rebuild_attempt *a, uint32_t i)
+{
+    struct query_saved_state saved = {.note = {.plan = a->run->plan}};
+    bool ok = has_flag(a, WIRE_EDIT_ONLY_DELETES) ||
+              query_state_write(&(struct query_partition){a->run, i, &a->next[i]}, &saved,
+                                a->rebuild->err);
+    a->after.revision.states[i] = saved.note;
+    query_task_close(a->run->engine, &a->next[i]);
+    return ok && rebuild_report(a->rebuild);
+}
+
+static bool convert_partitions(struct rebuild_attempt *a)
+{
+    static const uint64_t no_horizons[QUERY_SOURCES_MAX];
+    struct query_rebuild *b = a->rebuild;
+    struct query_engine *engine = a->run->engine;
+    bool ok = true;
+    for (uint32_t i = a->first; i < a->end && ok; i++) {
+        ok = open_partition(a, i);
+    }
+    for (uint32_t i = 0; i < a->run->query->n_tables && ok; i++) {
+        ok = (b->update->edit.tables >> i % 64 & 1) == 0 || pass_table(a, i);
+    }
+    const uint64_t *horizons = a->history != NULL ? history_get_horizons(a->history) : no_horizons;
+    ok = ok && check_engine(b, query_edit_begin(engine, horizons, b->err));
+    for (uint32_t i = a->first; i < a->end; i++) {
+        query_task_close(engine, &a->previous[i]);
+    }
+    ok = ok && (a->history == NULL || history_replay(a->history)) &&
+         check_engine(b, query_edit_end(engine, &a->rejected, b->err));
+    for (uint32_t i = a->first; i < a->end && ok; i++) {
+        ok = save_partition(a, i);
+    }
+    return ok;
+}
+
+/* No key has two corrections, so any partition can write any block. */
+static bool put_results(void *user, const void *data, size_t len, uint32_t number, uint32_t of)
+{
+    struct rebuild_attempt *a = user;
+    char key[QUERY_RESULTS_KEY_SIZE];
+    (void)of;
+    query_results_format_key(a->after.revision.attempt, key);
+    a->result_blocks++;
+    const struct query_record r = {.hash = &a->run->hashes[number % a->run->partitions],
+                                   .key = key,
+                                   .data = data,
+                                   .data_len = len};
+    return query_link_put(a->link, &r) && rebuild_report(a->rebuild);
+}
+
+static bool write_results(struct rebuild_attempt *a)
+{
+    char *err = a->rebuild->err, text[ERR_MAX] = "";
+    uint64_t *attempt = &a->after.revision.attempt;
+    if (getrandom(attempt, sizeof *attempt, 0) != sizeof *attempt) {
+        return err_fail(err, "cannot get random numbers");
+    }
+    a->link = query_link_acquire(a->run);
+    if (a->link == NULL) {
+        return err_fail(err, "out of memory");
+    }
+    bool ok = query_edit_save_results(a->run->engine, put_results, a, err);
+    if (!query_link_flush(a->link, NULL, NULL, text)) {
+        ok = err_fail(err, "cannot write the corrections: %.400s", text);
+    }
+    query_link_release(a->run, a->link);
+    return ok;
+}
+
+static bool compute_state(struct rebuild_attempt *a)
+{
+    struct query_rebuild *b = a->rebuild;
+    bool rebuilds = has_flag(a, WIRE_EDIT_REBUILDS);
+    if (!rebuilds && !has_flag(a, WIRE_EDIT_KEEPS)) {
+        return true;
+    }
+    if ((!a->before.restarts && !query_revision_locate_states(a->run, &a->before, b->err)) ||
+        (rebuilds && (a->history = history_open(b)) == NULL)) {
+        return false;
+    }
+    uint32_t together = has_flag(a, WIRE_EDIT_IS_LOCAL) ? 1 : a->run->partitions;
+    bool ok = true;
+    for (; a->first < a->run->partitions && ok; a->first = a->end) {
+        a->end = a->first + together;
+        ok = convert_partitions(a);
+    }
+    if (ok && rebuilds && !has_flag(a, WIRE_EDIT_ONLY_DELETES)) {
+        history_update_revision(a->history, &a->after.revision);
+    }
+    return ok && (!rebuilds || write_results(a));
+}
+
+/* ---- the commit ---- */
+
+static void log_outcome(const struct rebuild_attempt *a, char *lines)
+{
+    struct job *j = a->run->job;
+    for (char *line; (line = strsep(&lines, "\n")) != NULL && line[0] != '\0';) {
+        job_log(j, "%.255s", line);
+    }
+    if (a->rebuild->progress.total > 0) {
+        job_log(j, "the rebuild has read %llu records",
+                (unsigned long long)a->rebuild->progress.done);
+    }
+    if (a->history == NULL || has_flag(a, WIRE_EDIT_ONLY_DELETES)) {
+        return;
+    }
+    if (a->rejected > 0) {
+        job_log_loss(j,
+                     "the rebuilt state lacks %llu records or rows that are late or fail. They "
+                     "are not reported again",
+                     (unsigned long long)a->rejected);
+    }
+    if (a->after.revision.incomplete[0] != '\0') {
+        job_log_loss(j, "%s", a->after.revision.incomplete);
+        rebuild_count_incomplete();
+    }
+}
+
+bool rebuild_attempt(struct query_rebuild *b)
+{
+    struct query_update *u = b->update;
+    struct rebuild_attempt *a = xcalloc(1, sizeof *a);
+    a->rebuild = b;
+    a->run = b->run;
+    a->before = b->stored.revision;
+    a->after = b->stored;
+    char *targets = query_open_engine(b->run, u->settings.memory_mib, b->err);
+    char *lines = targets != NULL ? query_update_open_edit(u, &a->before, b->err) : NULL;
+    bool ok = check_engine(b, lines != NULL) &&
+              query_update_clear_partitions(b->run, &a->after.revision, b->err) && compute_state(a);
+    ok = ok && query_update_commit(u, &a->after,
+                                   a->result_blocks > 0 ? QUERY_CORRECTING : QUERY_RUNNING, b->err);
+    if (ok) {
+        log_outcome(a, lines);
+    }
+    history_close(a->history);
+    query_close_engine(b->run);
+    free(targets);
+    free(lines);
+    free(a);
+    return ok;
+}
+
+bool rebuild_abandon(struct query_rebuild *b)
+{
+    struct stored_revision after = b->stored;
+    if (!query_update_clear_partitions(b->run, &after.revision, b->err) ||
+        !query_update_commit(b->update, &after, QUERY_RUNNING, b->err)) {
+        return false;
+    }
+    job_log_loss(b->run->job, "the query starts again without comparing its results, so its "
+                              "updating targets may keep stale rows");
+    return true;
+}
