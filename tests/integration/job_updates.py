@@ -22,6 +22,11 @@ def create_streams(name):
     create_stream(name + "_errors")
 
 
+def change_meaning(stream):
+    """Makes the next update close the stream's windows, although their statements stay."""
+    sluice("stream", "columns", stream, "id INTEGER, item BIGINT")
+
+
 def put_ids(stream, first, end):
     put(stream, ({"id": i, "item": 1} for i in range(first, end)))
 
@@ -139,6 +144,7 @@ def rows_without_a_target_fail():
     with worker():
         await_status("c", "records_in", 100)
         sluice("stream", "delete", "c_old", "--force")
+        change_meaning("c")
         sluice("query", "update", "c", "INSERT INTO c_out " + select)
         check_ids("the remaining target gets its rows", lambda: rows("c_out"), 100)
         check_ids("the others are errors", lambda: read_errors("c"), 100)
@@ -369,6 +375,7 @@ def only_unambiguous_targets_are_replaced():
             await_status(name, "records_in", 100)
         for name in ("q1", "q2", "q3", "q7"):
             sluice("stream", "delete", name, "--force")
+        change_meaning("q")
         sluice("query", "update", "q", text(q4="b", q5="a", q6="other"))
         sluice("query", "update", "single", text(q_out="edited", q8="other"))
         sluice("query", "update", "moved", text(q_out="a", q6="b"))

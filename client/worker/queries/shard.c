@@ -170,7 +170,7 @@ static bool is_engine_block(const struct query_shard *h, const struct sluice_con
 }
 
 /* Sets *v to the records for the engine, without a partition's state, obsolete blocks and what a
- * rebuild has read. Returns their number. For a partition, the caller frees *v if it is not r->v. */
+ * rebuild has read. Returns their number. A partition frees *v if it is not r->v. */
 static size_t filter_records(const struct query_shard *h, const struct sluice_consumer_records *r,
                              const struct sluice_consumer_record **v)
 {
