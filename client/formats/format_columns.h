@@ -32,7 +32,7 @@ enum format_type {
     FORMAT_TYPE_JSON_TEXT,    /* a JSON column of the source, or an hstore: the JSON itself */
     FORMAT_TYPE_BITS,         /* "0101" */
     FORMAT_TYPE_POINT,        /* "(1.5,2)" */
-    FORMAT_TYPE_GEOMETRY,     /* EWKB in hexadecimal, which is PostGIS's own text form */
+    FORMAT_TYPE_GEOMETRY,     /* PostGIS's EWKB in hexadecimal, or PostgreSQL's "<(1,2),3>" */
     FORMAT_TYPE_ARRAY,        /* children[0] is the elements' type */
     FORMAT_TYPE_MAP,          /* an object; children[0] is the values' type */
     FORMAT_TYPE_STRUCT        /* an object; the children are its fields */

@@ -49,16 +49,22 @@ void value_write_integer(struct value_writer *w, int64_t value)
     value_write_digits(w, value < 0 ? -(uint64_t)value : (uint64_t)value, 1);
 }
 
+static void write_zeros(struct value_writer *w, size_t n)
+{
+    char *zeros = out_room(w->out, n);
+    memset(zeros, '0', n);
+}
+
 /* Writes digits / 10^scale. */
 static void write_scaled(struct value_writer *w, struct text_span digits, int64_t scale)
 {
     size_t fraction = scale > 0 ? min_u64((uint64_t)scale, digits.n) : 0;
     value_append(w, digits.p, digits.n - fraction);
     if (scale < 0 && !value_span_is(digits, "0")) {
-        memset(out_room(w->out, (size_t)-scale), '0', (size_t)-scale);
+        write_zeros(w, (size_t)-scale);
     } else if (scale > 0) {
         value_puts(w, fraction == digits.n ? "0." : ".");
-        memset(out_room(w->out, (size_t)scale - fraction), '0', (size_t)scale - fraction);
+        write_zeros(w, (size_t)scale - fraction);
         value_append(w, digits.p + digits.n - fraction, fraction);
     }
 }

@@ -1,9 +1,11 @@
 /* value_objects.c: converts the scalars that Debezium encodes as structs: decimals with their own
  * scale, geometry, and the times of time.precision.mode=structured. */
+#include <math.h>
+
 #include "client/formats/json_members.h"
 #include "client/formats/value_writer.h"
 
-enum { WKB_HEADER_BYTES = 5, EWKB_HAS_SRID = 0x20000000 };
+enum { WKB_HEADER_BYTES = 5, WKB_POINT_BYTES = 16, BOX_POINTS = 5, EWKB_HAS_SRID = 0x20000000 };
 
 static bool write_variable_decimal(struct value_writer *w, struct text_span object)
 {
@@ -74,6 +76,51 @@ static bool write_point(struct value_writer *w, struct text_span object)
     return ok;
 }
 
+/* Writes a coordinate in little-endian WKB, without the quotes of NaN and the infinities. */
+static void write_wkb_coordinate(struct value_writer *w, const char *before, const uint8_t *bytes)
+{
+    double value;
+    memcpy(&value, bytes, sizeof value);
+    value_puts(w, before);
+    if (isfinite(value)) {
+        value_write_floating(w, value, false);
+    } else {
+        value_puts(w, isnan(value) ? "NaN" : value > 0 ? "Infinity" : "-Infinity");
+    }
+}
+
+/* Writes PostgreSQL's own box, lseg, path or polygon, which Debezium has converted to a line string
+ * or to a polygon with one closed ring. `extensions` names the original type. */
+static bool write_native_shape(struct value_writer *w, struct text_span object,
+                               struct text_span extensions)
+{
+    const struct text_span type = member_find(extensions, "type");
+    bool is_box = value_span_is(type, "\"box\"");
+    bool is_ring = is_box || value_span_is(type, "\"polygon\"");
+    if (!is_ring && !value_span_is(type, "\"path\"") && !value_span_is(type, "\"lseg\"")) {
+        return write_ewkb(w, object);
+    }
+    size_t start = WKB_HEADER_BYTES + (is_ring ? 2 : 1) * sizeof(uint32_t);
+    bool ok = member_read_base64(member_find(object, "wkb"), &w->bytes) && w->bytes.len > start &&
+              w->bytes.data[0] == 1;
+    size_t n = ok ? get_u32(w->bytes.data + start - sizeof(uint32_t)) : 0;
+    if (!ok || w->bytes.len != start + n * WKB_POINT_BYTES || (is_box && n != BOX_POINTS)) {
+        return value_fail(w, "a geometry's WKB does not fit its type");
+    }
+    const uint8_t *points = w->bytes.data + start;
+    n -= is_ring && n > 1 &&
+         memcmp(points, points + (n - 1) * WKB_POINT_BYTES, WKB_POINT_BYTES) == 0;
+    bool is_closed = is_ring || value_span_is(member_find(extensions, "closed"), "\"true\"");
+    value_puts(w, is_closed ? "\"(" : "\"[");
+    for (size_t i = 0; i < (is_box ? 3 : n); i += is_box ? 2 : 1) { /* a box's opposite corners */
+        write_wkb_coordinate(w, i == 0 ? "(" : ",(", points + i * WKB_POINT_BYTES);
+        write_wkb_coordinate(w, ",", points + i * WKB_POINT_BYTES + sizeof(double));
+        value_put(w, ')');
+    }
+    value_puts(w, is_closed ? ")\"" : "]\"");
+    return true;
+}
+
 static bool write_geometry(struct value_writer *w, const struct schema_node *node,
                            struct text_span object)
 {
@@ -88,7 +135,7 @@ static bool write_geometry(struct value_writer *w, const struct schema_node *nod
              write_coordinate(w, ",", object, "c");
         value_puts(w, "}\"");
     } else {
-        ok = write_ewkb(w, object);
+        ok = write_native_shape(w, object, member_find(object, "extensions"));
     }
     return ok;
 }

@@ -177,6 +177,12 @@ static void test_other_logical_types(void **state)
          "'(1.5,-2.0)'"},
         {DATA("struct", "geometry.Circle"), "{'center':{'x':1,'y':2},'radius':3}", "'<(1,2),3>'"},
         {DATA("struct", "geometry.Line"), "{'a':1,'b':2,'c':3}", "'{1,2,3}'"},
+        {DATA("struct", "geometry.Geometry"),
+         "{'wkb':'AQIAAAACAAAAAAAAAAAA8D8AAAAAAAAAQAAAAAAAAAhAAAAAAAAAEEA=',"
+         "'extensions':{'type':'path','closed':'true'}}",
+         "'((1.0,2.0),(3.0,4.0))'"},
+        {DATA("struct", "geometry.Geometry"), "{'wkb':'AQcAAAAAAAAA','extensions':{'type':'box'}}",
+         "!does not fit its type"},
         /* An empty collection: MySQL's lacks its SRID, and PostGIS's has it. */
         {DATA("struct", "geometry.Geometry"), "{'wkb':'AQcAAAAAAAAA','srid':4326}",
          "'0107000020e610000000000000'"},
