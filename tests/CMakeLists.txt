@@ -46,6 +46,11 @@ add_executable(bench-index EXCLUDE_FROM_ALL bench/index.c)
 set_target_properties(bench-index PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_link_libraries(bench-index PRIVATE sluice_storage sluice_env_uv)
 
+# The program of tests/bench/avro.
+add_executable(bench-avro EXCLUDE_FROM_ALL bench/avro.c)
+set_target_properties(bench-avro PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+target_link_libraries(bench-avro PRIVATE sluice_formats avro)
+
 # The large cluster of tests/bench/large.
 add_executable(sluice-large EXCLUDE_FROM_ALL bench/large.c)
 set_target_properties(sluice-large PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
@@ -62,6 +67,7 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt)
     add_subdirectory(sim)
 endif()
 add_subdirectory(crash)
+add_subdirectory(formats)
 add_subdirectory(nonces)
 add_subdirectory(stores)
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/integration/CMakeLists.txt)
