@@ -122,7 +122,8 @@ struct cli_command cli_delivery_update = {
     1,
     "Update a delivery. Omitted options keep their values. The delivery runs with the permissions "
     "of its role, or else of the user who last updated it.",
-    .run = cli_job_update};
+    {CLI_JOB_DRY_RUN_OPTION},
+    cli_job_update};
 const struct cli_command cli_delivery_pause = {
     "delivery",
     "pause",

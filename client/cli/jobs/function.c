@@ -7,6 +7,7 @@
 
 #include "client/cli/jobs/job_options.h"
 #include "proto/function.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -183,16 +184,47 @@ static int run_create(struct cli *c)
     return status;
 }
 
-/* Returns true if any option other than --zip and --folder is given. */
+/* Returns true if any option other than --zip, --folder and --dry-run is given. */
 static bool has_settings(const struct cli *c)
 {
     for (size_t i = 0; c->command->options[i].name != NULL; i++) {
         const char *name = c->command->options[i].name;
-        if (c->values[i] != NULL && strcmp(name, "zip") != 0 && strcmp(name, "folder") != 0) {
+        if (c->values[i] != NULL && strcmp(name, "zip") != 0 && strcmp(name, "folder") != 0 &&
+            strcmp(name, "dry-run") != 0) {
             return true;
         }
     }
     return false;
+}
+
+/* Returns true if a variable keeps its position and gets another value. Values are not shown. */
+static bool changes_variable(const Sluice__Function *stored, const Sluice__Function *next)
+{
+    bool differs = false;
+    for (size_t i = 0; i < stored->n_environment && i < next->n_environment; i++) {
+        differs |= strcmp(stored->environment[i]->key, next->environment[i]->key) == 0 &&
+                   strcmp(stored->environment[i]->value, next->environment[i]->value) != 0;
+    }
+    return differs;
+}
+
+static int preview_update(struct cli *c, const Sluice__JobInfo *stored, bool uploads)
+{
+    Sluice__JobInfo *next = message_clone(&stored->base);
+    int status = CLI_USAGE;
+    if (!has_settings(c) || cli_job_read_options(c, next, false)) {
+        json_t *changes = cli_job_list_changes(stored, next);
+        if (changes_variable(stored->function, next->function)) {
+            cli_job_add_change(changes, "env-values", "stored", "new");
+        }
+        if (uploads) {
+            cli_job_add_change(changes, "code", stored->function->code != NULL ? "stored" : NULL,
+                               "new");
+        }
+        status = cli_job_print_dry_run(c, stored, changes, NULL);
+    }
+    cli_free(next);
+    return status;
 }
 
 static int run_update(struct cli *c)
@@ -221,6 +253,12 @@ static int run_update(struct cli *c)
     }
     /* The archive is stored first: if that is refused, the settings have not changed either. */
     bool uploads = archive.data != NULL && !same;
+    if (status == CLI_DONE && cli_flag(c, "dry-run")) {
+        status = preview_update(c, now, uploads);
+        cli_free(reply);
+        free(archive.data);
+        return status;
+    }
     uint8_t hash[FUNCTION_HASH];
     Sluice__FunctionCode code;
     if (status == CLI_DONE && uploads) {
@@ -262,7 +300,8 @@ struct cli_command cli_function_update = {
     1,
     1,
     "Update a function's code or settings. Omitted options keep their values.",
-    .run = run_update};
+    {CLI_JOB_DRY_RUN_OPTION},
+    run_update};
 const struct cli_command cli_function_list = {
     "function",       "list",  "", 0, 0, "List the functions and their states.",
     {{.name = NULL}}, run_list};

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/jobs/job.h"
+#include "proto/message.h"
 #include "proto/utf8.h"
 
 /* ---- parsing ---- */
@@ -111,14 +112,18 @@ int cli_job_update(struct cli *c)
     if (status != CLI_DONE) {
         return status;
     }
-    Sluice__JobInfo *job = reply->jobs[0];
+    Sluice__JobInfo *job = message_clone(&reply->jobs[0]->base);
     if (job_get_descriptor(job) == NULL) {
         status = cli_error("cannot update %s %s: you do not have permission to read its settings",
                            job_noun(cli_job_kind(c)), c->words[0]);
+    } else if (!cli_job_read_options(c, job, false)) {
+        status = CLI_USAGE;
+    } else if (cli_flag(c, "dry-run")) {
+        status = cli_job_print_dry_run(c, job, cli_job_list_changes(reply->jobs[0], job), NULL);
     } else {
-        status = cli_job_read_options(c, job, false) ? cli_job_send_update(c, job, "updated")
-                                                     : CLI_USAGE;
+        status = cli_job_send_update(c, job, "updated");
     }
+    cli_free(job);
     cli_free(reply);
     return status;
 }

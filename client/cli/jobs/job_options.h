@@ -27,6 +27,21 @@ void cli_job_print_settings(const Sluice__JobInfo *job);
 /* Adds the options that have a JSON key to `out`, and all that are set as "options". */
 void cli_job_add_settings_json(json_t *out, const Sluice__JobInfo *job);
 
+/* ---- job_dry_run.c: shows an update instead of sending it ---- */
+
+/* clang-format off */
+#define CLI_JOB_DRY_RUN_OPTION {"dry-run", NULL, "show what would change, and change nothing"}
+/* clang-format on */
+
+/* Returns a JSON array with an entry for each option whose value differs. */
+json_t *cli_job_list_changes(const Sluice__JobInfo *stored, const Sluice__JobInfo *next);
+/* Appends such an entry. A value is NULL if it is not set. */
+void cli_job_add_change(json_t *changes, const char *option, const char *from, const char *to);
+/* Prints the changes. `more` is NULL, or has further members for JSON output. Takes ownership of
+ * both, and returns the exit status. */
+int cli_job_print_dry_run(struct cli *c, const Sluice__JobInfo *stored, json_t *changes,
+                          json_t *more);
+
 /* ---- job_help.c: the flags of the commands, and their documentation ---- */
 
 /* Fills in the options of the commands `create` and `update`. Call it once, before parsing. */

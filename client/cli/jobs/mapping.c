@@ -106,7 +106,8 @@ struct cli_command cli_mapping_update = {
     1,
     "Update a mapping. Omitted options keep their values. The mapping runs with the permissions of "
     "its function's role, or else of the user who last updated it.",
-    .run = run_update};
+    {CLI_JOB_DRY_RUN_OPTION},
+    run_update};
 const struct cli_command cli_mapping_list = {
     "mapping", "list", "", 0, 0, "List the mappings and their states.", {{.name = NULL}}, run_list};
 const struct cli_command cli_mapping_describe = {
