@@ -172,6 +172,12 @@ static void warn_if_role_unbound(struct cli *c, const Sluice__JobInfo *stored)
 
 int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done)
 {
+    return cli_job_change_with_json(c, m, job, done, NULL);
+}
+
+int cli_job_change_with_json(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job,
+                             const char *done, json_t *more)
+{
     Sluice__JobReply *reply;
     m->job = job;
     job->name = TEXT(c->words[0]);
@@ -189,8 +195,10 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
         warn_if_role_unbound(c, reply->job);
     }
     if (done != NULL && c->json) {
-        cli_print_json(json_pack("{s:s, s:I}", done, job->name, "version",
-                                 reply->job != NULL ? (json_int_t)reply->job->version : 0));
+        json_t *out = json_pack("{s:s, s:I}", done, job->name, "version",
+                                reply->job != NULL ? (json_int_t)reply->job->version : 0);
+        json_object_update(out, more);
+        cli_print_json(out);
     } else if (done != NULL) {
         fprintf(stderr, "%s %s %s\n", done, job_noun(job->kind), job->name);
     }

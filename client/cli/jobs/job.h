@@ -73,6 +73,9 @@ json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s);
 /* Sends a change for the job named on the command line. On success prints a line such as "created
  * delivery logs", where `done` is the verb; NULL prints nothing. Returns the exit status. */
 int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done);
+/* Like cli_job_change(), and adds the members of `more` to JSON output. */
+int cli_job_change_with_json(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job,
+                             const char *done, json_t *more);
 /* These implement the commands of the same names, and return the exit status. */
 int cli_job_pause(struct cli *c);
 int cli_job_resume(struct cli *c);

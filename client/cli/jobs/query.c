@@ -174,70 +174,6 @@ static int run_create(struct cli *c)
     return status;
 }
 
-/* Decides the engine of an update, after the options were applied to `q`. New statements get the
- * newest one. Sets *plan if the engine may change. Returns false after printing an error. */
-static bool choose_engine(struct cli *c, Sluice__Query *q, uint32_t stored, bool new_text,
-                          bool *plan)
-{
-    if (stored != 0 && q->engine == 0) {
-        cli_usage(c, "a query cannot be downgraded to engine 1: create a new query");
-        return false;
-    }
-    if (stored == 0 && new_text && cli_value(c, "engine") == NULL) {
-        q->engine = QUERY_ENGINE_NEWEST;
-    }
-    if (q->engine == QUERY_ENGINE_2 && (new_text || stored == 0)) {
-        q->revision = QUERY_REVISION;
-    }
-    *plan = *plan || q->engine != stored;
-    return true;
-}
-
-/* Applies the options to an existing query. SQL that groups or joins needs partitions, which a
- * query gets only at creation, so a change that needs new ones is refused. */
-static int update_query(struct cli *c, Sluice__JobInfo *now)
-{
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    uint32_t partitions = now->query->partitions, engine = now->query->engine;
-    bool had_lifetime = now->query->state_lifetime_ms != 0;
-    char *text = xstrdup(now->query->text);
-    Sluice__Query *planned = NULL;
-    bool plan;
-    bool valid = query_options_read(c, now, false, &plan);
-    bool new_text = strcmp(text, now->query->text) != 0;
-    free(text);
-    if (!valid || !choose_engine(c, now->query, engine, new_text, &plan)) {
-        return CLI_USAGE;
-    }
-    int status = plan ? query_complete(c, now->query, &planned) : CLI_DONE;
-    if (status == CLI_DONE && planned != NULL && planned->partitions != partitions) {
-        status = cli_error("these statements group or join, but query %s was created without "
-                           "grouping or joins: create a new query",
-                           now->name);
-    }
-    job.query = planned != NULL ? planned : now->query;
-    if (status == CLI_DONE && job.query->engine == 0 && cli_flag(c, "no-close-when-idle")) {
-        status = cli_error("--no-close-when-idle requires --engine 2, which ends open windows");
-    }
-    if (status == CLI_DONE) {
-        job.kind = KIND;
-        job.role = cli_value(c, "role") != NULL ? now->role : job.role;
-        m.change = CHANGE(UPDATE);
-        m.version = now->version;
-        status = cli_job_change(c, &m, &job, "updated");
-    }
-    if (status == CLI_DONE && partitions > 0 &&
-        (new_text || job.query->engine != engine ||
-         had_lifetime != (job.query->state_lifetime_ms != 0))) {
-        fprintf(stderr,
-                "note: this change can discard the query's state. To rebuild it from the streams, "
-                "pause the query and resume it with --start oldest\n");
-    }
-    cli_free(planned);
-    return status;
-}
-
 static int run_update(struct cli *c)
 {
     Sluice__JobListReply *reply;
@@ -245,7 +181,7 @@ static int run_update(struct cli *c)
     if (status == CLI_DONE) {
         status =
             reply->jobs[0]->query != NULL
-                ? update_query(c, reply->jobs[0])
+                ? query_update(c, reply->jobs[0])
                 : cli_error(
                       "cannot update query %s: you do not have permission to read its settings",
                       c->words[0]);
@@ -278,9 +214,11 @@ struct cli_command cli_query_update = {
     "NAME [STATEMENTS]",
     1,
     2,
-    "Update a query. Omitted options keep their values. The query runs with the permissions of its "
-    "role, or else of the user who last updated it.",
-    .run = run_update};
+    "Update a query, and show which state is kept or rebuilt. Omitted options keep their values. "
+    "The query runs with the permissions of its role, or else of the user who last updated it.",
+    {CLI_JOB_DRY_RUN_OPTION,
+     {"yes", NULL, "on a terminal, do not ask before discarding state that cannot be rebuilt"}},
+    run_update};
 const struct cli_command cli_query_list = {
     "query",          "list",  "", 0, 0, "List the queries with their sources and states.",
     {{.name = NULL}}, run_list};

@@ -12,6 +12,9 @@ bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool
  * it has none. Sets *out to the completed message, which the caller frees. Returns the exit
  * status. */
 int query_complete(struct cli *c, const Sluice__Query *q, Sluice__Query **out);
+/* Applies the command line to the stored query, or only shows the effect if it has --dry-run.
+ * Returns the exit status. */
+int query_update(struct cli *c, const Sluice__JobInfo *stored);
 /* Restarts the paused query named on the command line from `start`. Returns the exit status. */
 int query_resume_from(struct cli *c, Sluice__Position *start);
 

@@ -1,7 +1,10 @@
 /* plan_command.c: sluice-query plan, for developers and for validating queries. Reads a packed
  * Query from standard input and prints its plan as JSON, or an error. The exit status is 1 for an
  * invalid query and 2 for any other failure. Workers pass `locked` to plan untrusted SQL in the
- * sandbox. */
+ * sandbox.
+ *
+ * With Query.edit, the plan has the member `edit`: the preview (edit_preview.h), and the `revision`
+ * and each input's `columns` that the query must be stored with. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +13,7 @@
 #include "client/query/db/duckdb.h"
 #include "client/query/engine/lockdown.h"
 #include "client/query/plan/plan.h"
+#include "client/query/shell/edit_preview.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -88,6 +92,45 @@ static json_t *plan_to_json(const struct plan *p)
                      "statements", statements);
 }
 
+/* All fields of a column are strings or flags. */
+static json_t *column_to_json(const Sluice__QueryColumn *c)
+{
+    json_t *out = json_object();
+    for (unsigned i = 0; i < c->base.descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &c->base.descriptor->fields[i];
+        const void *member = (const char *)c + f->offset;
+        json_object_set_new(out, f->name,
+                            f->type == PROTOBUF_C_TYPE_STRING
+                                ? json_string(*(char *const *)member)
+                                : json_boolean(*(const protobuf_c_boolean *)member));
+    }
+    return out;
+}
+
+static json_t *edit_to_json(const Sluice__Query *q, json_t *preview)
+{
+    json_t *inputs = json_array();
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        json_t *list = json_array();
+        for (size_t k = 0; k < q->inputs[i]->n_columns; k++) {
+            json_array_append_new(list, column_to_json(q->inputs[i]->columns[k]));
+        }
+        json_array_append_new(inputs, json_pack("{s:s, s:s, s:o}", "stream", q->inputs[i]->stream,
+                                                "name", q->inputs[i]->name, "columns", list));
+    }
+    return json_pack("{s:O, s:i, s:o}", "preview", preview, "revision", (int)q->revision, "inputs",
+                     inputs);
+}
+
+static struct plan *make_plan(struct duckdb *d, Sluice__Query *q, struct edit_request *edit,
+                              char err[ERR_MAX])
+{
+    if (q->edit == NULL) {
+        return plan_make(d, q, false, err);
+    }
+    return edit_request_init(edit, q, err) ? edit_preview_plan(d, q, edit, err) : NULL;
+}
+
 int command_plan(bool locked)
 {
     char err[ERR_MAX];
@@ -108,9 +151,13 @@ int command_plan(bool locked)
         fprintf(stderr, "%s\n", err);
         return 2;
     }
-    struct plan *p = d != NULL ? plan_make(d, q, false, err) : NULL;
+    struct edit_request edit = {0};
+    struct plan *p = d != NULL ? make_plan(d, q, &edit, err) : NULL;
     if (p != NULL) {
         json_t *plan = plan_to_json(p);
+        if (edit.preview != NULL) {
+            json_object_set_new(plan, "edit", edit_to_json(q, edit.preview));
+        }
         json_dumpf(plan, stdout, JSON_INDENT(1) | JSON_PRESERVE_ORDER);
         fputs("\n", stdout);
         json_decref(plan);
@@ -119,6 +166,7 @@ int command_plan(bool locked)
     }
     int status = p != NULL ? 0 : d != NULL ? 1 : 2;
     plan_free(p);
+    edit_request_deinit(&edit);
     if (d != NULL) {
         duckdb_end(d);
     }

@@ -10,6 +10,8 @@
 #include "client/query/dialect/dialect.h"
 #include "client/query/plan/planner.h"
 #include "client/query/shell/columns.h"
+#include "client/query/shell/edit_columns.h"
+#include "client/query/shell/edit_preview.h"
 #include "client/query/shell/table_columns.h"
 #include "client/query/plan/script.h"
 #include "client/query/db/sql.h"
@@ -26,9 +28,10 @@ enum { LEVEL_QUERIES = 9, LEVEL_ENGINE_2 = 10 }; /* feature levels of the cluste
 struct compose_context {
     struct streams *streams;
     Sluice__Query *q;
-    char *err;        /* ERR_MAX */
-    const char *text; /* the statements, with the spellings of other dialects translated */
-    char *notice;     /* ERR_MAX */
+    char *err;                 /* ERR_MAX */
+    const char *text;          /* the statements, with the spellings of other dialects translated */
+    char *notice;              /* ERR_MAX */
+    struct edit_request *edit; /* NULL for a new query */
 };
 
 /* ---- columns ---- */
@@ -55,6 +58,9 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
         return err_fail(x->err, "%s", err[0] != '\0' ? err : "one of its streams does not exist");
     }
     move_columns(found, &in->columns, &in->n_columns);
+    if (x->edit != NULL && edit_find_input(x->edit->stored->query, in) != NULL) {
+        return true; /* it has stored columns */
+    }
     return !empty || err_fail(x->err,
                               "stream %s has no records yet from which to infer its columns. "
                               "Declare them: sluice stream columns %s 'id BIGINT, ...'",
@@ -251,12 +257,12 @@ static bool fetch_feature_level(const struct compose_context *x, uint32_t *level
 static bool choose_engine(const struct compose_context *x)
 {
     uint32_t level = LEVEL_ENGINE_2; /* the planner refuses a query without inputs */
-    if (x->q->engine == 0) {
-        x->q->revision = 0;
-        return true;
-    }
-    if (x->q->n_inputs > 0 && !fetch_feature_level(x, &level)) {
+    if (x->q->n_inputs > 0 && (x->q->engine != 0 || x->edit != NULL) &&
+        !fetch_feature_level(x, &level) && x->q->engine != 0) {
         return false;
+    }
+    if (x->edit != NULL) {
+        x->edit->feature_level = level;
     }
     /* A new cluster has a low level for a moment. If it stays low, nodes refuse any query. */
     bool supported = level >= LEVEL_ENGINE_2 || (level > 0 && level < LEVEL_QUERIES);
@@ -308,15 +314,21 @@ static bool is_used(const struct plan *p, size_t input)
     return false;
 }
 
+static struct plan *make_plan(const struct compose_context *x, struct duckdb *d)
+{
+    return x->edit != NULL ? edit_preview_plan(d, x->q, x->edit, x->err)
+                           : plan_make(d, x->q, false, x->err);
+}
+
 static bool plan_and_check(const struct compose_context *x, bool found)
 {
     struct duckdb *d = duckdb_start(PLANNER_MEMORY, 1, x->err);
-    struct plan *p = d != NULL ? plan_make(d, x->q, false, x->err) : NULL;
+    struct plan *p = d != NULL ? make_plan(x, d) : NULL;
     if (d != NULL && p == NULL && add_metadata_columns(x->q)) { /* a valid query never changes */
         duckdb_end(d);
         x->err[0] = '\0';
         d = duckdb_start(PLANNER_MEMORY, 1, x->err);
-        p = d != NULL ? plan_make(d, x->q, false, x->err) : NULL;
+        p = d != NULL ? make_plan(x, d) : NULL;
     }
     bool ok = p != NULL;
     for (size_t i = 0; ok && i < p->n_targets; i++) {
@@ -351,21 +363,51 @@ static bool find_translated_inputs(struct compose_context x)
     return ok;
 }
 
-bool compose_query(struct streams *s, Sluice__Query *q, char notice[ERR_MAX], char err[ERR_MAX])
+static bool check_table(const struct compose_context *x, Sluice__QueryTable *t)
 {
-    const struct compose_context x = {.streams = s, .q = q, .err = err, .notice = notice};
+    struct duckdb *d = x->streams->duckdb;
+    bool infers = t->n_columns == 0;
+    if (!table_columns_check(d, t, x->q->dialect == SLUICE__QUERY__DIALECT__KINESIS, x->err)) {
+        return false;
+    }
+    if (infers && x->edit != NULL) {
+        edit_keep_table_types(d, x->edit->stored->query, x->q, t);
+    }
+    return true;
+}
+
+static bool complete_query(const struct compose_context *x)
+{
+    Sluice__Query *q = x->q;
     bool find = q->n_inputs == 0;
-    err[0] = notice[0] = '\0';
-    bool ok = (!find || find_translated_inputs(x)) && choose_engine(&x);
+    bool ok = (!find || find_translated_inputs(*x)) && choose_engine(x);
     for (size_t i = 0; i < q->n_tables && ok; i++) {
-        ok = table_columns_check(s->duckdb, q->tables[i],
-                                 q->dialect == SLUICE__QUERY__DIALECT__KINESIS, err);
+        ok = check_table(x, q->tables[i]);
     }
     for (size_t i = 0; i < q->n_inputs && ok; i++) {
-        ok = find_columns(&x, q->inputs[i]);
-        if (q->engine < 2) { /* older nodes and workers do not know the flag */
+        ok = find_columns(x, q->inputs[i]);
+        /* Older nodes and workers do not know the flag. An edit needs it until it is planned. */
+        if (q->engine < 2 && x->edit == NULL) {
             columns_clear_inferred(q->inputs[i]->columns, q->inputs[i]->n_columns);
         }
     }
-    return ok && plan_and_check(&x, find);
+    return ok && plan_and_check(x, find);
+}
+
+bool compose_query(struct streams *s, Sluice__Query *q, char notice[ERR_MAX], char err[ERR_MAX])
+{
+    struct edit_request edit = {0};
+    const struct compose_context x = {
+        .streams = s, .q = q, .err = err, .notice = notice, .edit = q->edit != NULL ? &edit : NULL};
+    err[0] = notice[0] = '\0';
+    bool ok = (x.edit == NULL || edit_request_init(&edit, q, err)) && complete_query(&x);
+    if (ok && x.edit != NULL) {
+        edit_sources_check(s, edit.preview);
+        q->edit = xmalloc(sizeof *q->edit);
+        sluice__query_edit__init(q->edit);
+        q->edit->preview = json_dumps(edit.preview, JSON_COMPACT);
+        sluice_assert(q->edit->preview != NULL);
+    }
+    edit_request_deinit(&edit);
+    return ok;
 }

@@ -10,7 +10,9 @@
  * them, infers undeclared columns, plans the query, checks that its destinations exist, and sets a
  * default number of partitions if it needs any. Replaces the engine QUERY_ENGINE_NEWEST with the
  * newest that the cluster supports. Sets `notice` to a line for the user, or to "". Returns false
- * and fills err on failure. */
+ * and fills err on failure.
+ *
+ * If q->edit has the stored query, keeps its inferred columns and sets q->edit->preview. */
 bool compose_query(struct streams *s, Sluice__Query *q, char notice[ERR_MAX], char err[ERR_MAX]);
 
 #endif

@@ -1,18 +1,24 @@
 /* queries.c: see queries.h. */
 #include "client/query/shell/queries.h"
 
+#include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/query/shell/compose.h"
 #include "client/query/plan/script.h"
 #include "proto/base.h"
 #include "proto/jobs/defaults.h"
+#include "proto/jobs/field.h"
+#include "proto/message.h"
 #include "proto/util/err.h"
 
 enum { REQUEST_TIMEOUT_MS = 30000 };
 
 struct query_command {
     bool create;
+    bool replace; /* CREATE OR REPLACE */
+    bool explain; /* only shows what would happen */
     char name[SCRIPT_NAME_MAX];
     const char *text, *end; /* start and end of the SQL that the query is to run */
 };
@@ -26,12 +32,24 @@ static bool next_is(const char **p, const char *word)
     return is;
 }
 
+/* Moves *p past "[EXPLAIN] CREATE [OR REPLACE] QUERY" or "DROP QUERY". Returns false if the text
+ * starts differently. */
+static bool read_verb(const char **p, struct query_command *out)
+{
+    out->explain = next_is(p, "explain");
+    out->create = next_is(p, "create");
+    out->replace = out->create && next_is(p, "or");
+    bool valid =
+        out->create ? !out->replace || next_is(p, "replace") : !out->explain && next_is(p, "drop");
+    return valid && next_is(p, "query");
+}
+
 /* Returns the position after "CREATE QUERY name AS", or NULL if the text starts differently. */
 static const char *create_query_body(const char *text)
 {
     struct script_token name;
-    return next_is(&text, "create") && next_is(&text, "query") && script_next(&text, &name) &&
-                   next_is(&text, "as")
+    struct query_command x;
+    return read_verb(&text, &x) && x.create && script_next(&text, &name) && next_is(&text, "as")
                ? text
                : NULL;
 }
@@ -63,17 +81,15 @@ const char *queries_end(const char *text)
 
 bool queries_is_command(const char *statement)
 {
-    const char *p = statement;
-    return (next_is(&p, "create") || next_is(&p, "drop")) && next_is(&p, "query");
+    struct query_command x;
+    return read_verb(&statement, &x);
 }
 
 static bool read_statement(const char *p, struct query_command *out, char err[ERR_MAX])
 {
     struct script_token name;
     const char *after_end;
-    out->create = next_is(&p, "create");
-    if ((!out->create && !next_is(&p, "drop")) || !next_is(&p, "query") ||
-        !script_next(&p, &name) || !script_name(&name, out->name)) {
+    if (!read_verb(&p, out) || !script_next(&p, &name) || !script_name(&name, out->name)) {
         return err_fail(
             err, "expected a query name, as in CREATE QUERY counts AS INSERT INTO ... SELECT ...;");
     }
@@ -92,29 +108,29 @@ static bool read_statement(const char *p, struct query_command *out, char err[ER
     return out->end != NULL || err_fail(err, "END; is missing");
 }
 
-/* Sends a request to the cluster. Returns the reply, which the caller frees, or NULL with the
- * reason in err. */
-static ProtobufCMessage *send_request(struct sql_session *s, enum frame_kind kind,
-                                      const ProtobufCMessage *m, char err[ERR_MAX])
+/* Sends a request to the cluster. Returns 0 and sets *reply, which the caller frees, or returns a
+ * SLUICE_E_ code with the reason in err. */
+static int send_request(struct sql_session *s, enum frame_kind kind, const ProtobufCMessage *m,
+                        ProtobufCMessage **reply, char err[ERR_MAX])
 {
     struct sluice *handle;
-    ProtobufCMessage *reply = NULL;
     const struct sluice_call_options o = {.timeout_ms = REQUEST_TIMEOUT_MS};
     int code = streams_acquire_connection(&s->streams, &handle);
     if (code != 0) {
         err_set(err, "%s", sluice_error_text(code));
-        return NULL;
+        return code;
     }
-    code = sluice_request(handle, kind, m, &o, &reply);
+    code = sluice_request(handle, kind, m, &o, reply);
     if (code != 0) {
         const char *message = sluice_message(handle);
         err_set(err, "%s", message[0] != '\0' ? message : sluice_error_text(code));
     }
     streams_release_connection(&s->streams, handle);
-    return code == 0 ? reply : NULL;
+    return code;
 }
 
-static bool change_query(struct sql_session *s, Sluice__JobChange__Change what, const char *name,
+/* Creates the query `q`, updates `stored` to it, or deletes the query if `q` is NULL. */
+static bool change_query(struct sql_session *s, const char *name, const Sluice__JobInfo *stored,
                          Sluice__Query *q, char err[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
@@ -122,27 +138,101 @@ static bool change_query(struct sql_session *s, Sluice__JobChange__Change what, 
     job.kind = SLUICE__JOB_KIND__QUERY;
     job.name = (char *)(uintptr_t)name;
     job.query = q;
-    m.change = what;
-    m.kafka_output = what == SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    m.change = q == NULL        ? SLUICE__JOB_CHANGE__CHANGE__DELETE
+               : stored != NULL ? SLUICE__JOB_CHANGE__CHANGE__UPDATE
+                                : SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    m.kafka_output = m.change == SLUICE__JOB_CHANGE__CHANGE__CREATE;
+    m.version = stored != NULL ? stored->version : 0;
     m.job = &job;
-    ProtobufCMessage *reply = send_request(s, FRAME_JOB_CHANGE, &m.base, err);
+    ProtobufCMessage *reply;
+    if (send_request(s, FRAME_JOB_CHANGE, &m.base, &reply, err) != 0) {
+        return false;
+    }
     protobuf_c_message_free_unpacked(reply, NULL);
-    return reply != NULL;
+    return true;
 }
 
-static bool create_query(struct sql_session *s, const struct query_command *x, char err[ERR_MAX])
+/* Sets *out to the query of that name, which the caller frees, or to NULL if there is none. */
+static bool fetch_query(struct sql_session *s, const char *name, Sluice__JobInfo **out,
+                        char err[ERR_MAX])
 {
-    char notice[ERR_MAX], reason[ERR_MAX];
-    sluice_assert(x->text != NULL);
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    m.kind = SLUICE__JOB_KIND__QUERY;
+    m.name = (char *)(uintptr_t)name;
+    ProtobufCMessage *reply;
+    int code = send_request(s, FRAME_JOB_LIST, &m.base, &reply, err);
+    if (code != 0) {
+        return code == SLUICE_E_NOT_FOUND;
+    }
+    const Sluice__JobListReply *r = (const Sluice__JobListReply *)reply;
+    *out = r->n_jobs == 1 && r->jobs[0]->query != NULL ? message_clone(&r->jobs[0]->base) : NULL;
+    protobuf_c_message_free_unpacked(reply, NULL);
+    if (*out == NULL) {
+        return err_fail(err, "you do not have permission to read the settings of query %s", name);
+    }
+    return (*out)->query->dialect == SLUICE__QUERY__DIALECT__SLUICE ||
+           err_fail(err, "query %s has the dialect kinesis: use 'sluice query update'", name);
+}
+
+static Sluice__Query *new_query(const struct query_command *x)
+{
     Sluice__Query *q = xmalloc(sizeof *q);
     sluice__query__init(q);
-    q->text = strndup(x->text, (size_t)(x->end - x->text));
+    job_string_set(&q->text, x->text, (size_t)(x->end - x->text));
     q->engine = QUERY_ENGINE_NEWEST;
     q->start = xmalloc(sizeof *q->start); /* the default position is the oldest record */
     sluice__position__init(q->start);
-    sluice_assert(q->text != NULL);
+    return q;
+}
+
+/* Returns the stored settings with the command's text, as `sluice query update` does. */
+static Sluice__Query *edit_query(const struct query_command *x, const Sluice__JobInfo *stored)
+{
+    Sluice__Query *q = message_clone(&stored->query->base);
+    job_string_set(&q->text, x->text, (size_t)(x->end - x->text));
+    job_field_clear(job_field_find(&q->base, "inputs")); /* the statements name them */
+    if (strcmp(q->text, stored->query->text) != 0) {
+        q->engine = QUERY_ENGINE_NEWEST;
+    }
+    q->edit = xmalloc(sizeof *q->edit);
+    sluice__query_edit__init(q->edit);
+    q->edit->stored.data = message_pack(&stored->base, &q->edit->stored.len);
+    return q;
+}
+
+/* Prints and removes q->edit. Returns true if the update discards state that cannot be rebuilt. */
+static bool print_preview(Sluice__Query *q, FILE *to)
+{
+    json_t *preview = json_loads(q->edit->preview, 0, NULL);
+    const json_t *summary = json_object_get(preview, "summary");
+    for (size_t i = 0; i < json_array_size(summary); i++) {
+        const json_t *line = json_array_get(summary, i);
+        fprintf(to, "%-11s %s\n", json_string_value(json_object_get(line, "label")),
+                json_string_value(json_object_get(line, "text")));
+    }
+    bool loses_state = json_is_true(json_object_get(preview, "loses_state"));
+    json_decref(preview);
+    sluice__query_edit__free_unpacked(q->edit, NULL);
+    q->edit = NULL;
+    return loses_state;
+}
+
+/* Creates the query, or updates it if `stored` is not NULL. */
+static bool save_query(struct sql_session *s, const struct query_command *x,
+                       const Sluice__JobInfo *stored, FILE *to, char err[ERR_MAX])
+{
+    char notice[ERR_MAX], reason[ERR_MAX];
+    sluice_assert(x->text != NULL);
+    Sluice__Query *q = stored != NULL ? edit_query(x, stored) : new_query(x);
     bool ok = compose_query(&s->streams, q, notice, reason) || err_fail(err, "%.500s", reason);
-    ok = ok && change_query(s, SLUICE__JOB_CHANGE__CHANGE__CREATE, x->name, q, err);
+    bool shows_rows = s->format != OUTPUT_TABLE;
+    if (ok && stored != NULL && print_preview(q, shows_rows ? stderr : to) && !x->explain) {
+        ok = err_fail(err,
+                      "query %s was not updated, because it would lose state that cannot be "
+                      "rebuilt completely. To accept that, use 'sluice query update'",
+                      x->name);
+    }
+    ok = ok && (x->explain || change_query(s, x->name, stored, q, err));
     if (ok && notice[0] != '\0') {
         fprintf(stderr, "sluice sql: %s\n", notice);
     }
@@ -153,11 +243,17 @@ static bool create_query(struct sql_session *s, const struct query_command *x, c
 bool queries_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX])
 {
     struct query_command x = {0};
-    bool ok = read_statement(statement, &x, err) &&
-              (x.create ? create_query(s, &x, err)
-                        : change_query(s, SLUICE__JOB_CHANGE__CHANGE__DELETE, x.name, NULL, err));
+    Sluice__JobInfo *stored = NULL;
+    bool ok =
+        read_statement(statement, &x, err) &&
+        (!x.replace || fetch_query(s, x.name, &stored, err)) &&
+        (x.create ? save_query(s, &x, stored, to, err) : change_query(s, x.name, NULL, NULL, err));
     if (ok && s->format == OUTPUT_TABLE) {
-        fprintf(to, "%s query %s\n", x.create ? "created" : "deleted", x.name);
+        const char *verb = stored != NULL ? "update" : x.create ? "create" : "delete";
+        fprintf(to, x.explain ? "would %s query %s\n" : "%sd query %s\n", verb, x.name);
+    }
+    if (stored != NULL) {
+        sluice__job_info__free_unpacked(stored, NULL);
     }
     return ok;
 }
@@ -169,8 +265,8 @@ bool queries_list(struct sql_session *s, FILE *to, char err[ERR_MAX])
         Sluice__JobList m = SLUICE__JOB_LIST__INIT;
         m.kind = SLUICE__JOB_KIND__QUERY;
         m.after = after;
-        ProtobufCMessage *reply = send_request(s, FRAME_JOB_LIST, &m.base, err);
-        if (reply == NULL) {
+        ProtobufCMessage *reply;
+        if (send_request(s, FRAME_JOB_LIST, &m.base, &reply, err) != 0) {
             return false;
         }
         const Sluice__JobListReply *r = (const Sluice__JobListReply *)reply;

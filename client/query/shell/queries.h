@@ -8,9 +8,9 @@
 /* Like statement_end() of session.h, but treats CREATE QUERY name AS BEGIN ...; ...; END; as one
  * statement. */
 const char *queries_end(const char *text);
-/* Returns true if the statement is CREATE QUERY or DROP QUERY. */
+/* Returns true if the statement is [EXPLAIN] CREATE [OR REPLACE] QUERY or DROP QUERY. */
 bool queries_is_command(const char *statement);
-/* Runs a CREATE QUERY or DROP QUERY statement. Returns false and fills err on failure. */
+/* Runs such a statement. Returns false and fills err on failure. */
 bool queries_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX]);
 /* Prints the name of each continuous query and the streams that it reads. Returns false and fills
  * err on failure. */

@@ -160,6 +160,8 @@ static int print_help(struct shell *s)
           "  CREATE QUERY counts AS INSERT INTO ... SELECT ... ;\n"
           "                    create a continuous query; put several statements between BEGIN and "
           "END;\n"
+          "  [EXPLAIN] CREATE OR REPLACE QUERY counts AS ... ;\n"
+          "                    update it; EXPLAIN only shows which state is kept\n"
           "  DROP QUERY counts ;\n"
           "  \\dq               list the continuous queries\n"
           "  \\follow SELECT ;  rerun a query as records arrive, until Ctrl+C\n"

@@ -1,0 +1,169 @@
+/* query_update.c: `sluice query update`. sluice-query completes the new settings, and describes
+ * what they do to the query's state (client/query/shell/edit_preview.h). */
+#include "client/cli/jobs/query.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/jobs/job_options.h"
+#include "client/cli/undo.h"
+#include "client/common/program_path.h"
+#include "proto/jobs/defaults.h"
+#include "proto/message.h"
+
+/* Decides the engine of an update, after the options were applied to `q`. New statements get the
+ * newest one. Sets *plan if the engine may change. Returns false after printing an error. */
+static bool choose_engine(struct cli *c, Sluice__Query *q, const Sluice__Query *stored, bool *plan)
+{
+    bool new_text = strcmp(stored->text, q->text) != 0;
+    if (stored->engine != 0 && q->engine == 0) {
+        cli_usage(c, "a query cannot be downgraded to engine 1: create a new query");
+        return false;
+    }
+    if (stored->engine == 0 && new_text && cli_value(c, "engine") == NULL) {
+        q->engine = QUERY_ENGINE_NEWEST;
+    }
+    if (q->engine == QUERY_ENGINE_2 && (new_text || stored->engine == 0)) {
+        q->revision = QUERY_REVISION;
+    }
+    *plan = *plan || q->engine != stored->engine;
+    return true;
+}
+
+/* ---- the preview ---- */
+
+/* Completes next->query, and replaces it if `replaces`. Sets *preview, unless sluice-query is of an
+ * earlier release. Returns the exit status. */
+static int plan_update(struct cli *c, const Sluice__JobInfo *stored, Sluice__JobInfo *next,
+                       bool replaces, json_t **preview)
+{
+    Sluice__QueryEdit edit = SLUICE__QUERY_EDIT__INIT;
+    Sluice__Query request = *next->query, *planned;
+    edit.stored.data = message_pack(&stored->base, &edit.stored.len);
+    request.edit = &edit;
+    int status = query_complete(c, &request, &planned);
+    free(edit.stored.data);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    *preview = planned->edit != NULL ? json_loads(planned->edit->preview, 0, NULL) : NULL;
+    cli_free(planned->edit);
+    planned->edit = NULL;
+    cli_free(replaces ? next->query : planned);
+    next->query = replaces ? planned : next->query;
+    return CLI_DONE;
+}
+
+/* An update of other settings needs no planner, and must work without one. It can still cause a
+ * rebuild, because it takes over the current formats of the streams. */
+static int request_preview(struct cli *c, const Sluice__JobInfo *stored, Sluice__JobInfo *next,
+                           bool plan, json_t **preview)
+{
+    char path[PATH_MAX];
+    if (plan || cli_flag(c, "dry-run")) {
+        return plan_update(c, stored, next, plan, preview);
+    }
+    if (stored->query->partitions > 0 && program_path_find("sluice-query", path)) {
+        (void)plan_update(c, stored, next, false, preview);
+    }
+    return CLI_DONE;
+}
+
+static bool queries_are_equal(const Sluice__Query *a, const Sluice__Query *b)
+{
+    size_t a_len, b_len;
+    uint8_t *a_bytes = message_pack(&a->base, &a_len), *b_bytes = message_pack(&b->base, &b_len);
+    bool equal = a_len == b_len && memcmp(a_bytes, b_bytes, a_len) == 0;
+    free(a_bytes);
+    free(b_bytes);
+    return equal;
+}
+
+static void print_preview(const json_t *preview, FILE *to)
+{
+    const json_t *summary = json_object_get(preview, "summary");
+    if (json_is_true(json_object_get(preview, "unchanged"))) {
+        fprintf(to, "%-11s the query already has this SQL and these settings\n", "unchanged");
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(summary); i++) {
+        const char *label, *text;
+        if (json_unpack(json_array_get(summary, i), "{s:s, s:s}", "label", &label, "text", &text) ==
+            0) {
+            fprintf(to, "%-11s %s\n", label, text);
+        }
+    }
+    fflush(to);
+}
+
+/* Returns false if the user declines. A script only gets the warning, as in earlier releases. */
+static bool confirm_loss(struct cli *c, const Sluice__JobInfo *stored, const json_t *preview)
+{
+    if (json_object_get(preview, "state") == NULL && stored->query->partitions > 0) {
+        cli_error("warning: cannot check whether this update keeps the query's state");
+    }
+    if (!json_is_true(json_object_get(preview, "loses_state"))) {
+        return true;
+    }
+    cli_error("warning: this update discards state of query %s that cannot be rebuilt completely",
+              stored->name);
+    return cli_flag(c, "dry-run") || !cli_may_ask(c) || cli_confirm(c, "Continue?");
+}
+
+/* ---- the command ---- */
+
+static int send_update(struct cli *c, const Sluice__JobInfo *next, json_t *preview)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    job.kind = next->kind;
+    job.query = next->query;
+    job.role = cli_value(c, "role") != NULL ? next->role : job.role;
+    m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
+    m.version = next->version;
+    return cli_job_change_with_json(c, &m, &job, "updated", preview);
+}
+
+static int finish_update(struct cli *c, const Sluice__JobInfo *stored, const Sluice__JobInfo *next,
+                         json_t *preview)
+{
+    bool dry_run = cli_flag(c, "dry-run");
+    bool unchanged =
+        queries_are_equal(stored->query, next->query) && strcmp(stored->role, next->role) == 0;
+    json_object_set_new(preview, "unchanged", json_boolean(unchanged));
+    if (!c->json || (!dry_run && json_is_true(json_object_get(preview, "loses_state")))) {
+        print_preview(preview, dry_run ? stdout : stderr);
+    }
+    if (!confirm_loss(c, stored, preview)) {
+        return cli_error("canceled: nothing was changed");
+    }
+    if (!dry_run) {
+        return send_update(c, next, preview);
+    }
+    json_t *changes = cli_job_list_changes(stored, next);
+    if (strcmp(stored->query->text, next->query->text) != 0) {
+        cli_job_add_change(changes, "statements", "stored", "new");
+    }
+    return cli_job_print_dry_run(c, stored, changes, json_incref(preview));
+}
+
+int query_update(struct cli *c, const Sluice__JobInfo *stored)
+{
+    Sluice__JobInfo *next = message_clone(&stored->base);
+    json_t *preview = NULL;
+    bool plan;
+    int status = query_options_read(c, next, false, &plan) &&
+                         choose_engine(c, next->query, stored->query, &plan)
+                     ? request_preview(c, stored, next, plan, &preview)
+                     : CLI_USAGE;
+    if (status == CLI_DONE && next->query->engine == 0 && cli_flag(c, "no-close-when-idle")) {
+        status = cli_error("--no-close-when-idle requires --engine 2, which ends open windows");
+    }
+    if (status == CLI_DONE) {
+        preview = preview != NULL ? preview : json_object();
+        status = finish_update(c, stored, next, preview);
+    }
+    json_decref(preview);
+    cli_free(next);
+    return status;
+}

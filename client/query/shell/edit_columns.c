@@ -1,0 +1,168 @@
+/* edit_columns.c: see edit_columns.h. */
+#include "client/query/shell/edit_columns.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "client/query/plan/script.h"
+#include "client/query/shell/columns.h"
+#include "client/query/shell/table_columns.h"
+#include "proto/message.h"
+#include "proto/util/array.h"
+
+/* ---- the texts ---- */
+
+static bool text_has_name(const char *text, const char *name)
+{
+    struct script_token t;
+    char word[SCRIPT_NAME_MAX];
+    while (script_next(&text, &t) && t.kind != SCRIPT_END) {
+        if (script_name(&t, word) && strcasecmp(word, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if a select list has `*`, as opposed to count(*) or a product. */
+static bool text_has_star(const char *text)
+{
+    struct script_token t;
+    bool starts_item = false;
+    while (script_next(&text, &t) && t.kind != SCRIPT_END) {
+        if (starts_item && script_is(&t, "*")) {
+            return true;
+        }
+        starts_item = script_is(&t, "select") || script_is(&t, "distinct") ||
+                      script_is(&t, "stream") || script_is(&t, ",") || script_is(&t, ".");
+    }
+    return false;
+}
+
+static bool is_newly_named(const Sluice__Query *stored, const Sluice__Query *q, const char *name)
+{
+    return text_has_name(q->text, name) && !text_has_name(stored->text, name);
+}
+
+/* ---- streams ---- */
+
+const Sluice__QueryInput *edit_find_input(const Sluice__Query *stored, const Sluice__QueryInput *in)
+{
+    for (size_t i = 0; i < stored->n_inputs; i++) {
+        const Sluice__QueryInput *old = stored->inputs[i];
+        if (strcmp(old->stream, in->stream) == 0 && strcmp(old->name, in->name) == 0) {
+            return old;
+        }
+    }
+    return NULL;
+}
+
+void edit_keep_input_order(const Sluice__Query *stored, Sluice__Query *q)
+{
+    size_t placed = 0;
+    for (size_t k = 0; k < stored->n_inputs; k++) {
+        for (size_t i = placed; i < q->n_inputs; i++) {
+            Sluice__QueryInput *in = q->inputs[i];
+            if (edit_find_input(stored, in) == stored->inputs[k]) {
+                memmove(&q->inputs[placed + 1], &q->inputs[placed],
+                        (i - placed) * sizeof *q->inputs);
+                q->inputs[placed++] = in;
+            }
+        }
+    }
+}
+
+/* The columns of record metadata are never flagged, so any flag is sufficient. */
+static bool is_inferred(const Sluice__QueryInput *in)
+{
+    bool inferred = in->n_columns == 0;
+    for (size_t i = 0; i < in->n_columns; i++) {
+        inferred |= in->columns[i]->inferred;
+    }
+    return inferred;
+}
+
+static Sluice__QueryColumn *find_column(Sluice__QueryColumn *const *columns, size_t n,
+                                        const char *name)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcasecmp(columns[i]->name, name) == 0) {
+            return columns[i];
+        }
+    }
+    return NULL;
+}
+
+static void keep_input_columns(const Sluice__Query *stored, const Sluice__QueryInput *old,
+                               const Sluice__Query *q, Sluice__QueryInput *in)
+{
+    /* At revision 0, `*` has only the listed members, and an update is the way to add new ones. */
+    bool adds_all = q->revision == 0 && stored->partitions == 0 && text_has_star(q->text);
+    bool used_all = text_has_star(stored->text);
+    Sluice__QueryColumn **kept = xcalloc(old->n_columns + in->n_columns + 1, sizeof *kept);
+    size_t n = 0;
+    for (; n < old->n_columns; n++) {
+        const Sluice__QueryColumn *column = old->columns[n];
+        const Sluice__QueryColumn *sampled = find_column(in->columns, in->n_columns, column->name);
+        bool replaced = sampled != NULL && !used_all && is_newly_named(stored, q, column->name);
+        kept[n] = message_clone(replaced ? &sampled->base : &column->base);
+    }
+    for (size_t i = 0; i < in->n_columns; i++) {
+        Sluice__QueryColumn *sampled = in->columns[i];
+        if (find_column(old->columns, old->n_columns, sampled->name) == NULL &&
+            (adds_all || is_newly_named(stored, q, sampled->name))) {
+            kept[n++] = sampled;
+        } else {
+            sluice__query_column__free_unpacked(sampled, NULL);
+        }
+    }
+    free(in->columns);
+    in->columns = kept;
+    in->n_columns = n;
+}
+
+void edit_keep_columns(const Sluice__Query *stored, Sluice__Query *q)
+{
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        Sluice__QueryInput *in = q->inputs[i];
+        const Sluice__QueryInput *old = edit_find_input(stored, in);
+        /* Engine 1 does not store the flag. */
+        if (old != NULL && is_inferred(in) && (is_inferred(old) || stored->engine == 0)) {
+            keep_input_columns(stored, old, q, in);
+        }
+    }
+}
+
+/* ---- reference tables ---- */
+
+static void try_stored_type(struct duckdb *d, const Sluice__Query *q, Sluice__QueryTable *t,
+                            Sluice__QueryColumn *column, const Sluice__QueryColumn *old)
+{
+    char ignored[ERR_MAX];
+    const Sluice__QueryColumn sampled = *column;
+    column->type = old->type;
+    column->inferred = true; /* a value that would be rounded does not fit */
+    bool fits = table_columns_check(d, t, q->dialect == SLUICE__QUERY__DIALECT__KINESIS, ignored);
+    *column = sampled;
+    if (fits) {
+        free(column->type);
+        column->type = xstrdup(old->type);
+    }
+}
+
+void edit_keep_table_types(struct duckdb *d, const Sluice__Query *stored, const Sluice__Query *q,
+                           Sluice__QueryTable *t)
+{
+    size_t number = ARRAY_INDEX_OF(stored->tables, stored->n_tables, ->name, t->name);
+    for (size_t i = 0; number < stored->n_tables && i < t->n_columns; i++) {
+        const Sluice__QueryTable *table = stored->tables[number];
+        Sluice__QueryColumn *column = t->columns[i];
+        const Sluice__QueryColumn *old =
+            find_column(table->columns, table->n_columns, column->name);
+        if (old != NULL && strcmp(old->type, column->type) != 0 &&
+            !is_newly_named(stored, q, column->name)) {
+            try_stored_type(d, q, t, column, old);
+        }
+    }
+}

@@ -1,0 +1,335 @@
+/* edit_preview.c: see edit_preview.h. */
+#include "client/query/shell/edit_preview.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/query/plan/plan_edit.h"
+#include "client/query/shell/columns.h"
+#include "client/query/shell/edit_columns.h"
+#include "proto/job.h"
+#include "proto/jobs/defaults.h"
+#include "proto/message.h"
+#include "proto/utf8.h"
+#include "proto/util/strbuf.h"
+
+enum { LEVEL_REBUILDS = 15 }; /* below it, workers discard the state unless the plan's id stays */
+
+/* One way to plan the new version. */
+struct edit_candidate {
+    struct plan *plan;
+    struct plan_edit *edit; /* NULL if the stored version cannot be planned */
+};
+
+struct preview_context {
+    struct duckdb *duckdb;
+    const struct edit_request *request;
+    const struct plan *previous; /* NULL if it cannot be planned */
+    Sluice__Query *q;
+};
+
+bool edit_request_init(struct edit_request *out, Sluice__Query *q, char err[ERR_MAX])
+{
+    const ProtobufCBinaryData packed = q->edit->stored;
+    *out = (struct edit_request){.stored = sluice__job_info__unpack(NULL, packed.len, packed.data),
+                                 .feature_level = q->edit->feature_level};
+    sluice__query_edit__free_unpacked(q->edit, NULL);
+    q->edit = NULL;
+    return (out->stored != NULL && out->stored->query != NULL) ||
+           err_fail(err, "the request does not have the stored query");
+}
+
+void edit_request_deinit(struct edit_request *r)
+{
+    if (r->stored != NULL) {
+        sluice__job_info__free_unpacked(r->stored, NULL);
+    }
+    json_decref(r->preview);
+}
+
+/* ---- planning ---- */
+
+static struct edit_candidate plan_candidate(const struct preview_context *x, char err[ERR_MAX])
+{
+    const Sluice__JobInfo *stored = x->request->stored;
+    for (size_t i = 0; x->q->engine == 0 && i < x->q->n_inputs; i++) {
+        columns_clear_inferred(x->q->inputs[i]->columns, x->q->inputs[i]->n_columns);
+    }
+    struct edit_candidate c = {.plan = plan_make(x->duckdb, x->q, stored->kafka_output, err)};
+    if (c.plan != NULL && x->previous != NULL) {
+        c.edit = plan_edit_compare(x->duckdb,
+                                   &(struct plan_edit_options){.previous_query = stored->query,
+                                                               .query = x->q,
+                                                               .previous_plan = x->previous,
+                                                               .plan = c.plan});
+    }
+    return c;
+}
+
+static void free_candidate(struct edit_candidate c)
+{
+    if (c.edit != NULL) {
+        plan_edit_free(c.edit);
+    }
+    plan_free(c.plan);
+}
+
+/* Plans with the stored columns. If the new text is invalid with them, plans with the new ones. */
+static struct edit_candidate choose_columns(const struct preview_context *x, char err[ERR_MAX])
+{
+    Sluice__Query *q = x->q, *sampled = message_clone(&q->base);
+    char ignored[ERR_MAX];
+    edit_keep_columns(x->request->stored->query, q);
+    struct edit_candidate c = plan_candidate(x, err);
+    if (c.plan == NULL) {
+        Sluice__QueryInput **kept = q->inputs;
+        q->inputs = sampled->inputs;
+        sampled->inputs = kept;
+        c = plan_candidate(x, ignored);
+    }
+    sluice__query__free_unpacked(sampled, NULL);
+    return c;
+}
+
+static size_t count_discarded(const struct plan_edit *e)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < e->n_previous; i++) {
+        n += e->previous[i].operation != NULL && !e->previous[i].is_kept;
+    }
+    return n;
+}
+
+/* New text gets the newest revision, unless the stored one keeps more state. Takes `newest`. */
+static struct edit_candidate choose_revision(const struct preview_context *x,
+                                             struct edit_candidate newest)
+{
+    const Sluice__Query *stored = x->request->stored->query;
+    const uint32_t revision = x->q->revision;
+    char ignored[ERR_MAX];
+    if (newest.edit == NULL || stored->engine == 0 || stored->revision == revision ||
+        count_discarded(newest.edit) == 0) {
+        return newest;
+    }
+    x->q->revision = stored->revision;
+    struct edit_candidate older = plan_candidate(x, ignored);
+    bool is_better =
+        older.edit != NULL && count_discarded(older.edit) < count_discarded(newest.edit);
+    x->q->revision = is_better ? stored->revision : revision;
+    free_candidate(is_better ? newest : older);
+    return is_better ? older : newest;
+}
+
+/* Changes the comparison to what workers do below LEVEL_REBUILDS. */
+static void remove_rebuild(const struct preview_context *x, const struct edit_candidate *c)
+{
+    struct plan_edit *e = c->edit;
+    bool keeps = c->plan->id == x->previous->id;
+    for (size_t i = 0; i < e->n_statements; i++) {
+        struct edit_statement *s = &e->statements[i];
+        if (s->outcome != EDIT_STATELESS) {
+            s->outcome = keeps ? EDIT_KEPT : EDIT_STARTS_EMPTY;
+            s->reason = "a rebuild needs feature level 15";
+        }
+    }
+    for (size_t i = 0; i < e->n_previous; i++) {
+        e->previous[i].is_kept = keeps;
+        e->previous[i].ends_early = false;
+    }
+    memset(e->inputs, 0, x->q->n_inputs * sizeof *e->inputs);
+    memset(e->corrects, 0, c->plan->n_targets * sizeof *e->corrects);
+}
+
+/* ---- the description ---- */
+
+void edit_preview_add_line(json_t *preview, const char *label, const char *format, ...)
+{
+    char text[2 * ERR_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    utf8_replace_invalid(text, strlen(text));
+    utf8_tame(text, strlen(text), "");
+    json_t *summary = json_object_get(preview, "summary");
+    json_t *line = json_pack("{s:s, s:s}", "label", label, "text", text);
+    bool is_new = true;
+    for (size_t i = 0; i < json_array_size(summary); i++) {
+        is_new &= !json_equal(json_array_get(summary, i), line);
+    }
+    if (is_new) {
+        json_array_append(summary, line);
+    }
+    json_decref(line);
+}
+
+static void describe_step(const Sluice__Query *q, const struct edit_statement *s, unsigned line,
+                          json_t *preview)
+{
+    static const char *const outcomes[] = {
+        [EDIT_KEPT] = "kept", [EDIT_REBUILT] = "rebuilt", [EDIT_STARTS_EMPTY] = "starts_empty"};
+    const char *reason = s->outcome != EDIT_KEPT && s->reason != NULL ? s->reason : "";
+    json_t *streams = json_array();
+    struct strbuf names = {0};
+    for (size_t i = 0; s->outcome == EDIT_REBUILT && i < q->n_inputs; i++) {
+        if ((s->inputs >> i & 1) != 0) {
+            json_array_append_new(streams, json_string(q->inputs[i]->stream));
+            strbuf_printf(&names, "%s%s", names.len > 0 ? ", " : "", q->inputs[i]->stream);
+        }
+    }
+    json_array_append_new(json_object_get(preview, "state"),
+                          json_pack("{s:i, s:s, s:s, s:s, s:o}", "line", (int)line, "operation",
+                                    s->operation, "outcome", outcomes[s->outcome], "reason", reason,
+                                    "streams", streams));
+    if (s->outcome == EDIT_KEPT) {
+        edit_preview_add_line(preview, "kept", "line %u: %s", line, s->operation);
+    } else if (s->outcome == EDIT_REBUILT) {
+        edit_preview_add_line(preview, "rebuilt", "line %u: %s, from %s (%s)", line, s->operation,
+                              names.len > 0 ? names.data : "the state that is kept", reason);
+    } else {
+        edit_preview_add_line(preview, "empty", "line %u: %s starts empty (%s)", line, s->operation,
+                              reason);
+    }
+    strbuf_free(&names);
+}
+
+static bool has_replacement(const struct plan_edit *e, const char *operation)
+{
+    for (size_t i = 0; i < e->n_statements; i++) {
+        const struct edit_statement *s = &e->statements[i];
+        if (s->outcome > EDIT_KEPT && strcmp(s->operation, operation) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void describe_discarded(const struct plan *previous, const struct plan_edit *e,
+                               json_t *preview)
+{
+    for (size_t i = 0; i < e->n_previous; i++) {
+        const struct edit_previous *s = &e->previous[i];
+        unsigned line = previous->statements[i].line;
+        if (s->operation == NULL || s->is_kept) {
+            continue;
+        }
+        json_array_append_new(json_object_get(preview, "discarded"),
+                              json_pack("{s:i, s:s, s:b}", "line", (int)line, "operation",
+                                        s->operation, "ends_early", s->ends_early));
+        if (s->ends_early) {
+            edit_preview_add_line(preview, "ends early",
+                                  "previous line %u: %s writes the results of its waiting rows",
+                                  line, s->operation);
+        } else if (!has_replacement(e, s->operation)) {
+            edit_preview_add_line(preview, "removed", "previous line %u: %s", line, s->operation);
+        }
+    }
+}
+
+static void describe_targets(const struct edit_candidate *c, json_t *preview)
+{
+    for (size_t i = 0; i < c->plan->n_targets; i++) {
+        const struct plan_target *t = &c->plan->targets[i];
+        if (c->edit->corrects[i]) {
+            json_t *name = t->stream[0] != '\0' ? json_string(t->stream)
+                                                : json_sprintf("delivery.%s", t->delivery);
+            edit_preview_add_line(preview, "corrected",
+                                  "%s: changed rows are rewritten, and stale rows are retracted",
+                                  json_string_value(name));
+            json_array_append_new(json_object_get(preview, "corrected"), name);
+        }
+    }
+}
+
+static uint64_t get_start_ms(const Sluice__JobInfo *job)
+{
+    const Sluice__Position *start = job->query->start;
+    if (start != NULL && start->kind == SLUICE__POSITION__KIND__LATEST) {
+        return job_latest_ms(job);
+    }
+    return start != NULL && start->kind == SLUICE__POSITION__KIND__AT_TIME ? start->time_ms : 0;
+}
+
+/* Returns true if only the newest record of each key of the input matters. */
+static bool is_only_changelog(const struct plan *p, size_t input)
+{
+    for (size_t i = 0; i < p->n_statements; i++) {
+        const struct plan_statement *s = &p->statements[i];
+        for (size_t f = 0; f < max_u64(s->n_feeds, 1); f++) {
+            const struct plan_relation *r =
+                &p->relations[s->n_feeds > 0 ? s->feeds[f].relation : s->relation];
+            if (r->kind == PLAN_SOURCE && r->of == input && !r->is_changelog) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void describe_sources(const struct preview_context *x, const struct edit_candidate *c,
+                             json_t *preview)
+{
+    const Sluice__JobInfo *stored = x->request->stored;
+    for (size_t i = 0; i < x->q->n_inputs; i++) {
+        const struct edit_input *in = &c->edit->inputs[i];
+        if (in->is_replayed) {
+            json_array_append_new(
+                json_object_get(preview, "sources"),
+                json_pack("{s:s, s:I, s:b, s:b}", "stream", x->q->inputs[i]->stream, "from_ms",
+                          (json_int_t)(in->from_oldest ? 0 : get_start_ms(stored)), "changelog",
+                          is_only_changelog(c->plan, i), "added",
+                          !job_reads(stored, x->q->inputs[i]->stream)));
+        }
+    }
+}
+
+static json_t *describe_edit(const struct preview_context *x, const struct edit_candidate *c)
+{
+    bool rebuilds = x->request->feature_level >= LEVEL_REBUILDS;
+    if (c->edit != NULL && !rebuilds) {
+        remove_rebuild(x, c);
+    }
+    json_t *preview = json_pack(
+        "{s:[], s:[], s:[], s:[], s:b, s:[]}", "state", "discarded", "corrected", "sources",
+        "loses_state", c->edit != NULL && !rebuilds && count_discarded(c->edit) > 0, "summary");
+    if (c->edit == NULL) {
+        edit_preview_add_line(preview, "empty", "the stored SQL is invalid, so it has no state");
+        return preview;
+    }
+    for (size_t i = 0; i < c->edit->n_statements; i++) {
+        if (c->edit->statements[i].outcome != EDIT_STATELESS) {
+            describe_step(x->q, &c->edit->statements[i], c->plan->statements[i].line, preview);
+        }
+    }
+    describe_discarded(x->previous, c->edit, preview);
+    describe_targets(c, preview);
+    describe_sources(x, c, preview);
+    return preview;
+}
+
+struct plan *edit_preview_plan(struct duckdb *d, Sluice__Query *q, struct edit_request *r,
+                               char err[ERR_MAX])
+{
+    const Sluice__Query *stored = r->stored->query;
+    char ignored[ERR_MAX];
+    struct plan *previous = plan_make(d, stored, r->stored->kafka_output, ignored);
+    const struct preview_context x = {.duckdb = d, .request = r, .previous = previous, .q = q};
+    edit_keep_input_order(stored, q);
+    struct edit_candidate c = choose_revision(&x, choose_columns(&x, err));
+    struct plan *plan = NULL;
+    if (c.plan != NULL && c.plan->partitioned && stored->partitions == 0 &&
+        r->feature_level < LEVEL_REBUILDS) {
+        err_set(err,
+                "these statements group or join, but query %s was created without grouping or "
+                "joins: create a new query",
+                r->stored->name);
+    } else if (c.plan != NULL) {
+        r->preview = describe_edit(&x, &c);
+        plan = c.plan;
+        c.plan = NULL;
+    }
+    free_candidate(c);
+    plan_free(previous);
+    return plan;
+}

@@ -1,0 +1,114 @@
+/* edit_sources.c: checks whether the records for a rebuild still exist. See edit_preview.h. */
+#include "client/query/shell/edit_preview.h"
+#include "client/query/shell/streams.h"
+#include "proto/batch.h"
+#include "proto/compaction.h"
+#include "proto/util/calendar.h"
+
+enum { REQUEST_TIMEOUT_MS = 5000 };
+
+enum source_state { SOURCE_COMPLETE, SOURCE_INCOMPLETE, SOURCE_UNKNOWN };
+
+struct replayed_source {
+    const char *stream;
+    uint64_t from_ms;
+    bool is_changelog;
+};
+
+static bool has_all_parents(const Sluice__StreamInfo *info, const Sluice__ShardInfo *shard)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < info->n_shards && found < shard->n_parents; i++) {
+        for (size_t k = 0; k < shard->n_parents; k++) {
+            found += info->shards[i]->shard == shard->parents[k];
+        }
+    }
+    return found == shard->n_parents;
+}
+
+static enum source_state check_shard(struct sluice *handle, const struct replayed_source *source,
+                                     uint32_t shard)
+{
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.shard = shard;
+    m.accepts = BATCH_ACCEPTS_SPARSE;
+    m.kind = source->from_ms != 0 ? SLUICE__POSITION__KIND__AT_TIME
+                                  : SLUICE__POSITION__KIND__TRIM_HORIZON;
+    m.time_ms = source->from_ms;
+    const struct sluice_call_options o = {
+        .stream = source->stream, .shard = shard, .timeout_ms = REQUEST_TIMEOUT_MS};
+    ProtobufCMessage *reply;
+    if (sluice_request(handle, FRAME_POSITION, &m.base, &o, &reply) != 0) {
+        return SOURCE_UNKNOWN;
+    }
+    const Sluice__PositionReply *p = (const Sluice__PositionReply *)reply;
+    bool has_start = p->offset == 0 || (source->from_ms != 0 && p->offset > p->first_offset) ||
+                     (p->previous_ms != 0 && p->previous_ms < source->from_ms);
+    bool complete = has_start && (p->absent == 0 || source->is_changelog);
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return complete ? SOURCE_COMPLETE : SOURCE_INCOMPLETE;
+}
+
+static enum source_state check_stream(struct sluice *handle, const struct replayed_source *source)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    m.name = (char *)(uintptr_t)source->stream;
+    const struct sluice_call_options o = {.timeout_ms = REQUEST_TIMEOUT_MS};
+    ProtobufCMessage *reply;
+    if (sluice_request(handle, FRAME_STREAM_DESCRIBE, &m.base, &o, &reply) != 0) {
+        return SOURCE_UNKNOWN;
+    }
+    const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply;
+    const Sluice__StreamInfo *info = r->stream;
+    enum source_state state = info != NULL ? SOURCE_COMPLETE : SOURCE_UNKNOWN;
+    bool can_expire = info != NULL && !(source->is_changelog && compaction_never_expires(r));
+    for (size_t i = 0; can_expire && state == SOURCE_COMPLETE && i < info->n_shards; i++) {
+        const Sluice__ShardInfo *shard = info->shards[i];
+        bool needs_parents = (shard->created_s + 1) * 1000 > source->from_ms;
+        state = needs_parents && !has_all_parents(info, shard)
+                    ? SOURCE_INCOMPLETE
+                    : check_shard(handle, source, shard->shard);
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return state;
+}
+
+static void describe_source(json_t *preview, json_t *entry, const struct replayed_source *source,
+                            enum source_state state)
+{
+    static const char *const texts[] = {
+        [SOURCE_COMPLETE] = "all records still exist",
+        [SOURCE_INCOMPLETE] = "some records have expired, so the results will omit them",
+        [SOURCE_UNKNOWN] = "cannot check whether records have expired"};
+    char time[CALENDAR_TEXT_MAX];
+    json_object_set_new(entry, "complete",
+                        state == SOURCE_UNKNOWN ? json_null()
+                                                : json_boolean(state == SOURCE_COMPLETE));
+    edit_preview_add_line(preview, "reads", "%s from %s: %s", source->stream,
+                          source->from_ms != 0 ? calendar_format_iso_ms(time, source->from_ms)
+                                               : "its oldest record",
+                          texts[state]);
+    if (state != SOURCE_COMPLETE && !json_is_true(json_object_get(entry, "added")) &&
+        json_array_size(json_object_get(preview, "discarded")) > 0) {
+        json_object_set_new(preview, "loses_state", json_true());
+    }
+}
+
+void edit_sources_check(struct streams *s, json_t *preview)
+{
+    json_t *sources = json_object_get(preview, "sources");
+    for (size_t i = 0; i < json_array_size(sources); i++) {
+        json_t *entry = json_array_get(sources, i);
+        const struct replayed_source source = {
+            .stream = json_string_value(json_object_get(entry, "stream")),
+            .from_ms = (uint64_t)json_integer_value(json_object_get(entry, "from_ms")),
+            .is_changelog = json_is_true(json_object_get(entry, "changelog"))};
+        enum source_state state = SOURCE_UNKNOWN;
+        struct sluice *handle;
+        if (streams_acquire_connection(s, &handle) == 0) {
+            state = check_stream(handle, &source);
+            streams_release_connection(s, handle);
+        }
+        describe_source(preview, entry, &source, state);
+    }
+}
