@@ -1,5 +1,6 @@
-/* The call `query_plan`: {"query": Query}. A worker validates a continuous query whose inputs have
- * their columns. The response is the output of `sluice-query plan`. Nothing is stored.
+/* The call `query_plan`: {"query": Query, "replaces": JobInfo}. A worker validates a continuous
+ * query whose inputs have their columns, and compares it with the optional job that it replaces.
+ * The response is the output of `sluice-query plan`. Nothing is stored.
  *
  * The worker needs no identity for this: the planner gets only the request, and has no access to
  * streams, connections or files (tests/stores/plan_files.sh). */
@@ -11,6 +12,7 @@
 #include "proto/message.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
+#include "server/state/cluster_map.h"
 #include "server/work/work.h"
 
 static void cancel_check(void *work)
@@ -52,16 +54,48 @@ static Sluice__Query *read_query(const struct console_call *k, char err[ERR_MAX]
     return job.query;
 }
 
+/* Adds the job that the query replaces, if the request has one. Returns false and fills `err`. */
+static bool read_replaced_job(const struct console_call *k, Sluice__Query *query, char err[ERR_MAX])
+{
+    const json_t *object = json_object_get(k->input, "replaces");
+    if (object == NULL) {
+        return true;
+    }
+    if (!json_is_object(object)) {
+        return err_fail(err, "'replaces' must be an object");
+    }
+    Sluice__JobInfo *stored =
+        (Sluice__JobInfo *)message_from_json(&sluice__job_info__descriptor, object, err);
+    if (stored == NULL) {
+        return false;
+    }
+    Sluice__JobInfo settings = SLUICE__JOB_INFO__INIT;
+    settings.kind = SLUICE__JOB_KIND__QUERY;
+    settings.query = stored->query;
+    bool ok = job_ok(&settings, err);
+    if (ok) {
+        const struct cluster_map *map = k->console->lane->map;
+        query->edit = xmalloc(sizeof *query->edit);
+        sluice__query_edit__init(query->edit);
+        query->edit->stored.data = message_pack(&stored->base, &query->edit->stored.len);
+        query->edit->feature_level = map != NULL ? map->level : 0;
+    }
+    sluice__job_info__free_unpacked(stored, NULL);
+    return ok;
+}
+
 void query_plan_request(struct console_call *k)
 {
-    static const struct console_member members[] = {{"query", CONSOLE_ANY, 0, 0}};
+    static const struct console_member members[] = {{"query", CONSOLE_ANY, 0, 0},
+                                                    {"replaces", CONSOLE_ANY, 0, 0}};
     char err[ERR_MAX];
     if (!console_check_input(k, members, ARRAY_LEN(members)) ||
         !console_authorize(k, "kinesisanalytics:RunStatement")) {
         return;
     }
     Sluice__Query *query = read_query(k, err);
-    if (query == NULL) {
+    if (query == NULL || !read_replaced_job(k, query, err)) {
+        protobuf_c_message_free_unpacked((ProtobufCMessage *)query, NULL);
         console_fail(k, SLUICE_E_INVALID, err, NULL);
         return;
     }

@@ -284,7 +284,7 @@ await step("a query is completed as on the command line, edited and restarted", 
   await click("Edit");
   await enter({ statements: text("path") });
   await click("Save changes");
-  await confirm("Save and discard");
+  await confirm("Save");
   await heading("count");
   sluice("query update count-cli --", text("path"));
   await sameAsTwin("query", "count");
@@ -297,7 +297,7 @@ await step("a query is completed as on the command line, edited and restarted", 
   writeFileSync(`${work}/names.csv`, "\ufeffstatus;label\r\n204;from-csv\r\n");
   await field("table-file").setInputFiles(`${work}/names.csv`);
   await click("Save changes");
-  await confirm("Save and discard");
+  await confirm("Save");
   await heading("count");
   await eventually(async () => {
     await api("put", { stream: "logs", key: "d", data: '{"status": 204}' });

@@ -59,6 +59,11 @@ def query_plan(t):
     return {"query": {"text": "INSERT INTO target SELECT v FROM source", "inputs": [source]}}
 
 
+def query_preview(t):
+    stored = {"kind": "QUERY", "name": "stored"} | query_plan(t)
+    return query_plan(t) | {"replaces": stored}
+
+
 def public(path):
     return console(path, "", lambda t: {}, public=True, own_account=True)
 
@@ -97,6 +102,12 @@ ROUTES = [
     console("/api/job_kinds", "", lambda t: {}, own_account=True),
     console("/api/job_build", "", lambda t: {"kind": "query"}, own_account=True),
     console("/api/query_plan", "kinesisanalytics:RunStatement *", query_plan, own_account=True),
+    console(
+        "/api/query_plan replaces",
+        "kinesisanalytics:RunStatement *",
+        query_preview,
+        own_account=True,
+    ),
     console("/api/audit", "sluice:GetAuditLog *", lambda t: {}),
     console("/api/may", "kinesis:DeleteStream stream", may, verdict=may_verdict),
     session("GET"),

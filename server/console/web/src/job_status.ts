@@ -69,7 +69,8 @@ export const shardTag = (s: ShardStatus): HTMLElement => tag(...(shardLabels[s.s
 /** Returns a banner with the reason for the state, or with the warning of a running job. */
 export function reason(s: JobStatus): Child {
   const stuck = s.state === "STUCK";
-  const title = h("b", {}, stuck ? "Stuck" : s.state === "RUNNING" ? "Warning" : "Reason");
+  const running = /^(updating|rebuilding):/.test(s.reason) ? "In progress" : "Warning";
+  const title = h("b", {}, stuck ? "Stuck" : s.state === "RUNNING" ? running : "Reason");
   const banner = stuck ? "div.verdict.bad" : "div.verdict.warn";
   return s.reason !== "" && h(banner, {}, title, h("span", {}, s.reason));
 }

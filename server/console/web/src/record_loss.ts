@@ -7,7 +7,7 @@ import type { StreamInfo } from "./types";
 // A round that meets a new shard or leader is incomplete, and is repeated within seconds.
 const BACKUP_BEHIND_MS = 120000;
 const SHARDS_PER_REQUEST = 64;
-const ACCEPTS_SPARSE = 1; // BATCH_ACCEPTS_SPARSE of proto/batch.h
+export const ACCEPTS_SPARSE = 1; // BATCH_ACCEPTS_SPARSE of proto/batch.h
 
 interface Backup {
   state: "NONE" | "ACTIVE" | "PAUSED" | "FENCED";

@@ -7,7 +7,8 @@ import { FieldError, leaveNotice } from "./errors";
 import { labeled, plainField, showField } from "./fields";
 import { type FormContext, type FormPart, hasChanges, type Submission } from "./form_part";
 import { type Query, runStatement } from "./model";
-import { planQuery } from "./query_plan";
+import { type PlannedQuery, planQuery } from "./query_plan";
+import { confirmPreview, unknownPreview } from "./query_preview";
 import { tablesEditor } from "./query_tables";
 
 const EXAMPLE = `INSERT INTO totals
@@ -33,25 +34,6 @@ async function createOutputs(who: Session, names: string[]): Promise<boolean> {
   return true;
 }
 
-/** Asks before a change that can discard the state. Returns false if the user declines. */
-async function confirmStateLoss(stored: Query, next: Query): Promise<boolean> {
-  const keepsState =
-    next.text === stored.text &&
-    next.engine === stored.engine &&
-    !next.state_lifetime_ms === !stored.state_lifetime_ms;
-  if (stored.partitions === 0 || keepsState) return true;
-  return confirmAction({
-    title: "Discard the query's state?",
-    body: h(
-      "p",
-      {},
-      "This change ends open windows, and can discard groups and joins. To rebuild them from " +
-        "the source streams afterward, pause the query and restart it from the oldest record.",
-    ),
-    action: "Save and discard",
-  });
-}
-
 /** Returns the engine to plan with. New statements get the newest one by default. */
 function requestedEngine(s: Submission, next: Query): number | "newest" {
   const stored = s.stored?.query;
@@ -74,19 +56,19 @@ async function saveQuery(who: Session, s: Submission, edits: Partial<Query>): Pr
     throw new FieldError(query.inputs.length === 0 ? "source" : "target", message);
   }
   const engine = requestedEngine(s, query);
-  let planned = { query, missingStreams: [] as string[], notices: [] as string[] };
+  const hasState = stored !== undefined && stored.partitions > 0;
+  let planned: PlannedQuery = { query, missingStreams: [], notices: [] };
   if (changesInputs || engine !== stored?.engine) {
     s.progress("Planning the query…");
-    planned = await planQuery(who, query, engine, stored?.inputs ?? []);
+    planned = await planQuery(who, query, engine, s.stored);
     query = planned.query;
+  } else if (hasState) {
+    // Other settings can cause a rebuild too, but are saved even if no worker can plan.
+    s.progress("Planning the query…");
+    planned.preview = (await planQuery(who, query, engine, s.stored).catch(() => null))?.preview;
   }
-  if (stored && query.partitions !== stored.partitions)
-    throw new FieldError(
-      "statements",
-      "These statements group or join records, but the query was created without partitions. " +
-        "Create another query for them.",
-    );
-  if (stored && !(await confirmStateLoss(stored, query))) return false;
+  const preview = planned.preview ?? (hasState ? unknownPreview() : null);
+  if (preview && !(await confirmPreview(s.name, preview))) return false;
   if (!(await createOutputs(who, planned.missingStreams))) return false;
   if (!stored) query.start ??= { kind: "TRIM_HORIZON" };
   await s.send({ ...job, query });

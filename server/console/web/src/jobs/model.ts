@@ -37,6 +37,8 @@ export interface Query {
   partitions: number;
   /** 2, or 0 for version 1. */
   engine: number;
+  /** The rules by which engine 2 plans the text. */
+  revision: number;
   state_lifetime_ms: number;
   start?: object;
 }
@@ -58,6 +60,8 @@ export interface Job {
   version: number;
   created_ms: number;
   updated_ms: number;
+  latest_ms: number;
+  kafka_output: boolean;
   paused: boolean;
   deleting: boolean;
   draining: boolean;

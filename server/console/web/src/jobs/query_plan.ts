@@ -3,11 +3,13 @@
 import { ApiError, call, type Session } from "../api";
 import { may } from "../may";
 import { FieldError } from "./errors";
-import type { Query, QueryInput } from "./model";
+import type { Job, Query, QueryInput } from "./model";
+import type { Preview } from "./query_preview";
 import { describeSource, findStreams } from "./query_sources";
 
 const LEVEL_QUERIES = 9; // feature levels of the cluster
 const LEVEL_ENGINE_2 = 10;
+const LEVEL_REVISION_1 = 15;
 
 interface Target {
   stream?: string;
@@ -23,12 +25,15 @@ interface Plan {
     into: number;
     result_key?: string;
   }[];
+  /** For an update, unless the worker is of an earlier release. */
+  edit?: { preview: Preview; revision: number; inputs: QueryInput[] };
 }
 export interface PlannedQuery {
   query: Query;
   /** The output streams that do not exist. */
   missingStreams: string[];
   notices: string[];
+  preview?: Preview | undefined;
 }
 
 const textError = (message: string): FieldError => new FieldError("statements", message);
@@ -88,10 +93,19 @@ function chooseEngine(requested: number | "newest", level: number): number {
   return requested;
 }
 
-async function requestPlan(query: Query, emptyStreams: string[]): Promise<Plan> {
+async function requestPlan(query: Query, stored: Job | null, emptyStreams: string[]): Promise<Plan> {
+  const replaces = stored && {
+    kind: stored.kind,
+    name: stored.name,
+    created_ms: stored.created_ms,
+    latest_ms: stored.latest_ms,
+    kafka_output: stored.kafka_output,
+    query: stored.query,
+  };
   try {
     // An input that turns out to be unused may have the name of the error stream.
-    return await call<Plan>("query_plan", { query: { ...query, errors: "" } });
+    const request = { query: { ...query, errors: "" }, replaces: replaces ?? undefined };
+    return await call<Plan>("query_plan", request);
   } catch (e) {
     if (!(e instanceof ApiError) || e.status !== 400 || e.message.startsWith("--")) throw e;
     const message = e.message.replace(/^(\d+):(\d+):/, "Line $1, column $2:");
@@ -101,14 +115,15 @@ async function requestPlan(query: Query, emptyStreams: string[]): Promise<Plan> 
 
 /**
  * Finds the query's inputs unless it lists them, adds their columns, plans it, and sets the number
- * of partitions. `storedInputs` keep their order, on which the query's saved state depends.
+ * of partitions. The inputs of a `stored` query keep their order and their inferred columns.
  */
 export async function planQuery(
   who: Session,
   draft: Query,
   engine: number | "newest",
-  storedInputs: QueryInput[],
+  stored: Job | null,
 ): Promise<PlannedQuery> {
+  const storedInputs = stored?.query?.inputs ?? [];
   const query = structuredClone(draft);
   const searches = query.inputs.length === 0;
   if (searches) {
@@ -125,16 +140,28 @@ export async function planQuery(
     level = source.featureLevel;
     if (input.columns.length > 0) continue;
     input.columns = source.columns;
-    if (source.empty) emptyStreams.push(input.stream);
+    const hasStoredColumns = storedInputs.some((old) => old.stream === input.stream);
+    if (source.empty && !hasStoredColumns) emptyStreams.push(input.stream);
   }
   query.engine = chooseEngine(engine, level);
+  if (query.text !== stored?.query?.text || stored.query.engine === 0) {
+    const isOlder = level >= LEVEL_QUERIES && level < LEVEL_REVISION_1;
+    query.revision = query.engine === 0 || isOlder ? 0 : 1;
+  }
+  const plan = await requestPlan(query, stored, emptyStreams);
+  if (plan.edit) {
+    query.revision = plan.edit.revision;
+    query.inputs = plan.edit.inputs.map(({ stream, name, columns }) => {
+      const isSame = (input: QueryInput) => input.stream === stream && (input.name ?? "") === name;
+      return { ...query.inputs.find(isSame)!, columns };
+    });
+  }
   if (query.engine < 2)
     for (const column of query.inputs.flatMap((input) => input.columns)) column.inferred = false;
-  const plan = await requestPlan(query, emptyStreams);
   if (searches) query.inputs = query.inputs.filter((_, i) => isRead(plan, i));
   const empty = query.inputs.find((input) => emptyStreams.includes(input.stream));
   if (empty) throw textError(noColumns(empty.stream));
   query.partitions ||= plan.partitions;
   const missingStreams = await findMissingStreams(who, plan, query);
-  return { query, missingStreams, notices: describeResults(plan) };
+  return { query, missingStreams, notices: describeResults(plan), preview: plan.edit?.preview };
 }
