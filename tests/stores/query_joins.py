@@ -159,6 +159,25 @@ CASES: list[tuple[str, Callable[[Rows, Rows], Result]]] = [
         lambda a, b: count(x.t for x, _ in join([x for x, _ in join(a, b, -20, 90)], b, 0, 59)),
     ),
     (
+        window("SELECT greatest(a.t, b.t) AS t FROM a JOIN b USING (k) WHERE a.id < 20"),
+        lambda a, b: count(max(x.t, y.t) for x, y in join(a[:20], b, -END, END)),
+    ),
+    (
+        insert(f"SELECT a.id FROM {TIMED_A} ANTI JOIN b ON {NEAR} AND b.id < 20"),
+        lambda a, b: [(x.id,) for x in lone(a, b[:20], -20, 90)],
+    ),
+    (
+        window("SELECT a.t FROM a LEFT JOIN latest(b) b ON a.k + 100 = b.k WHERE a.k < 9"),
+        lambda a, _: count(x.t for x in a),
+    ),
+    (
+        window(
+            "SELECT a.t FROM slide(a, INTERVAL 20 SECOND, time := t) a"
+            " JOIN slide(b, INTERVAL 20 SECOND, time := t) b USING (k)"
+        ),
+        lambda a, b: count(x.t for x, _ in join(a, b, -20, 20)),
+    ),
+    (
         window(f"SELECT t FROM a WHERE EXISTS (SELECT 1 FROM b WHERE {NEAR})"),
         lambda a, b: count(x.t for x in {x for x, _ in join(a, b, -20, 90)}),
     ),

@@ -32,12 +32,16 @@ bool view_set_event_time(struct lowering *l, struct row_view *v, json_t *e, int6
         return true;
     }
     v->slide.time = e;
-    v->slide.progress = NULL;
     v->slide.time_id = view_compute_time(l, v, e);
+    if (v->slide.time_id == NULL) {
+        return false;
+    }
+    v->slide.progress = probe_scan_sql(l->planner, v->sql, v->slide.time_id);
+    v->slide.filtered = false;
     for (size_t i = 0; i < v->n_columns; i++) {
         v->columns[i].is_time = column != NULL && strcmp(v->columns[i].id, column) == 0;
     }
-    return v->slide.time_id != NULL;
+    return true;
 }
 
 /* Returns a span with two limits, preferably one of a declared time, or NULL. Equal times alone are
@@ -114,6 +118,8 @@ void interval_add_probes(struct lowering *l, struct plan_statement *s)
     for (size_t i = 0; i < 2 && s->spec->interval.mode == OPERATOR_INTERVAL_LEARNED; i++) {
         const struct plan_feed *f = &s->feeds[i];
         const char *time = f->columns.v[f->n_keys].name;
-        probe_add(s, f->relation, probe_scan_sql(l->planner, f->scan, time), 0);
+        const char *scan = probe_feed_sql(l->planner, f, id_expression(l, time));
+        probe_add(s, f->relation, scan != NULL ? scan : probe_scan_sql(l->planner, f->scan, time),
+                  0);
     }
 }

@@ -111,6 +111,15 @@ static json_t *trace_scan(struct planner *p, const struct plan_feed *f, json_t *
     return lineage_trace(p, f->scan, e, &table);
 }
 
+const char *probe_feed_sql(struct planner *p, const struct plan_feed *f, json_t *e)
+{
+    json_t *unfiltered = trace_scan(p, f, e);
+    const char *time = planner_expression_text(p, unfiltered != NULL ? unfiltered : e);
+    const char *rows =
+        unfiltered != NULL ? planner_text(p, "SELECT * FROM part_%u", f->relation) : f->scan;
+    return time != NULL ? probe_scan_sql(p, rows, time) : NULL;
+}
+
 /* Returns the time of a feed's rows as an expression over its relation, or NULL. */
 static json_t *get_feed_time(struct planner *p, const struct plan_feed *f)
 {
@@ -159,10 +168,10 @@ static bool follow_feed(struct bound_search *b, const struct plan_feed *f, struc
         return true;
     }
     b->n = n;
-    const char *sql = may_probe ? planner_expression_text(p, t.e) : NULL;
-    return sql != NULL &&
+    const char *scan = may_probe ? probe_feed_sql(p, f, t.e) : NULL;
+    return scan != NULL &&
            add_bound(b, (struct found_bound){.bound = {.age_us = age_us, .lag_us = t.lag_us},
-                                             .scan = probe_scan_sql(p, f->scan, sql),
+                                             .scan = scan,
                                              .relation = f->relation});
 }
 
@@ -280,11 +289,43 @@ static bool follow_join(struct bound_search *b, const struct plan_statement *s, 
     return spans->slides && follow_feed(b, &s->feeds[input], own, s->spec->lifetime_us);
 }
 
+/* Returns the microseconds of an operand of a function of times, or NULL. */
+static json_t *convert_operand(struct planner *p, json_t *operand)
+{
+    const char *sql = planner_expression_text(p, operand);
+    return sql != NULL
+               ? planner_expression(p, planner_text(p, "epoch_us(CAST(%s AS TIMESTAMPTZ))", sql))
+               : NULL;
+}
+
+/* The greatest of a time of each side is not before the time of the row that came last. */
+static bool follow_later_side(struct bound_search *b, const struct plan_statement *s,
+                              struct shifted_time greatest, struct followed_time t)
+{
+    json_t *operands = json_object_get(greatest.base, "children");
+    bool ok = !s->spec->lookup && !s->feeds[0].event_time;
+    t.lag_us -= greatest.offset_us;
+    for (size_t input = 0; input < 2 && ok; input++) {
+        t.e = NULL;
+        for (size_t i = 0; i < json_array_size(operands) && t.e == NULL; i++) {
+            json_t *operand = json_array_get(operands, i);
+            t.e = tree_is_constant(operand)
+                      ? NULL
+                      : trace_operator(b->planner, s, input, convert_operand(b->planner, operand));
+        }
+        ok = follow_feed(b, &s->feeds[input], t, 0);
+    }
+    return ok;
+}
+
 static bool follow_operator(struct bound_search *b, const struct plan_statement *s,
                             struct followed_time t)
 {
     if (s->spec->kind == OPERATOR_JOIN) {
-        return follow_join(b, s, trace_operator(b->planner, s, 0, t.e) == NULL, t);
+        const struct shifted_time time = time_find_base(b->planner, t.e, false);
+        return strcasecmp(tree_text(time.base, "function_name"), "greatest") == 0
+                   ? follow_later_side(b, s, time, t)
+                   : follow_join(b, s, trace_operator(b->planner, s, 0, t.e) == NULL, t);
     }
     t.e = trace_operator(b->planner, s, 0, t.e);
     return s->spec->ordered && follow_feed(b, &s->feeds[0], t, 0);
@@ -318,11 +359,7 @@ static bool follow_operands(struct bound_search *b, unsigned relation, json_t *o
 {
     bool ok = true;
     for (size_t i = 0; i < json_array_size(operands) && ok; i++) {
-        const char *sql = planner_expression_text(b->planner, json_array_get(operands, i));
-        t.e = sql != NULL ? planner_expression(
-                                b->planner,
-                                planner_text(b->planner, "epoch_us(CAST(%s AS TIMESTAMPTZ))", sql))
-                          : NULL;
+        t.e = convert_operand(b->planner, json_array_get(operands, i));
         ok = follow_relation(b, relation, t);
     }
     return ok;
@@ -412,4 +449,31 @@ void time_bounds_derive(struct planner *p)
             }
         }
     }
+}
+
+/* Returns true if a join of two streams writes the relation, directly or through PLAN_EACH. */
+static bool comes_from_join(const struct plan *plan, unsigned relation)
+{
+    bool found = false;
+    for (size_t i = 0; i < plan->n_statements && !found; i++) {
+        const struct plan_statement *s = &plan->statements[i];
+        if (s->inner && s->into == relation) {
+            found = s->spec != NULL ? s->spec->kind == OPERATOR_JOIN && !s->spec->lookup
+                                    : s->window == PLAN_EACH && comes_from_join(plan, s->relation);
+        }
+    }
+    return found;
+}
+
+const struct plan_statement *time_bounds_find_missing(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->n_statements && plan->revision >= 1; i++) {
+        const struct plan_statement *s = &plan->statements[i];
+        for (const struct plan_feed *f = s->feeds; f != NULL && f < s->feeds + s->n_feeds; f++) {
+            if (f->event_time && f->n_bounds == 0 && comes_from_join(plan, f->relation)) {
+                return s;
+            }
+        }
+    }
+    return NULL;
 }
