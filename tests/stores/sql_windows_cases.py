@@ -171,6 +171,12 @@ LOOKUPS = [
         NAMES,
     ),
     (
+        "SELECT e.v, o.v AS w, r.v AS x FROM watermark(events, time := t, delay := '5 second') e "
+        "LEFT JOIN others o ON o.k = e.k AND o.t BETWEEN e.t AND e.t + INTERVAL 1 MINUTE "
+        "JOIN latest(others, time := t, as_of := e.t) r ON r.k = e.k WHERE e.v > 6",
+        "9,,10 8,,10 7,,10",
+    ),
+    (
         f"SELECT sum(o.v) AS n FROM {TUMBLE} e JOIN latest(others, as_of := e.t) o ON e.k = o.k "
         "GROUP BY window_end",
         "30 10 10",
