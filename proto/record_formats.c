@@ -18,10 +18,14 @@ enum { SCHEMA_DEPTH_MAX = 400, PLACEHOLDER_MAX = 64 };
 static const Sluice__RecordFormats plain = SLUICE__RECORD_FORMATS__INIT;
 static const char *const encodings[] = {"plain", "avro", "registry"};
 
+bool record_formats_are_encoded(const Sluice__RecordFormats *f)
+{
+    return f != NULL && (f->keys != ENCODING(PLAIN) || f->values != ENCODING(PLAIN));
+}
+
 bool record_formats_are_plain(const Sluice__RecordFormats *f)
 {
-    return f == NULL ||
-           (f->keys == ENCODING(PLAIN) && f->values == ENCODING(PLAIN) && !f->debezium);
+    return f == NULL || (!record_formats_are_encoded(f) && !f->debezium);
 }
 
 bool record_formats_use_registry(const Sluice__RecordFormats *f)

@@ -36,6 +36,8 @@ enum schema_result {
 
 /* Returns true if readers have nothing to decode. */
 bool record_formats_are_plain(const Sluice__RecordFormats *f);
+/* Returns true if keys or values are not plain. */
+bool record_formats_are_encoded(const Sluice__RecordFormats *f);
 bool record_formats_use_registry(const Sluice__RecordFormats *f);
 bool record_formats_equal(const Sluice__RecordFormats *a, const Sluice__RecordFormats *b);
 

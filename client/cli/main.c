@@ -21,7 +21,9 @@
 #include "proto/version.h"
 
 const struct cli_command *const cli_commands[] = {
-    &cli_stream_create, &cli_stream_update, &cli_stream_list, &cli_stream_describe, &cli_stream_delete, &cli_stream_tag, &cli_stream_policy, &cli_stream_columns, &cli_stream_encrypt, &cli_stream_explain, &cli_stream_metrics,
+    &cli_stream_create, &cli_stream_update, &cli_stream_list, &cli_stream_describe, &cli_stream_delete, &cli_stream_tag, &cli_stream_policy, &cli_stream_columns,
+    &cli_stream_formats,
+    &cli_stream_encrypt, &cli_stream_explain, &cli_stream_metrics,
     &cli_stream_trim,
     &cli_put_command, &cli_produce_command, &cli_get_command, &cli_tail_command, &cli_consume_command, &cli_transform_command, &cli_sql_command,
     &cli_shard_list, &cli_shard_heat, &cli_shard_split, &cli_shard_merge, &cli_shard_transfer,

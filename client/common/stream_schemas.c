@@ -11,6 +11,9 @@ static enum schema_result request_schema(const struct stream_schemas *s, Sluice_
     m->stream = (char *)(uintptr_t)s->stream;
     m->connection = s->formats != NULL ? s->formats->connection : m->connection;
     int code = sluice_request(s->client, FRAME_SCHEMA_GET, &m->base, &o, &message);
+    if (s->last_code != NULL) {
+        *s->last_code = code;
+    }
     if (code != 0) {
         const char *reason = sluice_message(s->client);
         return err_code(SCHEMA_UNAVAILABLE, err, "%s",

@@ -11,6 +11,7 @@ struct stream_schemas {
     struct sluice *client;
     const char *stream;
     const Sluice__RecordFormats *formats; /* in effect; they name the connection */
+    int *last_code;                       /* receives the request's error code, or 0; may be NULL */
 };
 
 /* With SCHEMA_FOUND the caller frees *out. Otherwise `err` has the reason. SCHEMA_UNAVAILABLE also

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/jobs/job_options.h"
+#include "client/cli/streams/stream_formats.h"
 #include "client/cli/undo.h"
 #include "proto/job.h"
 
@@ -122,13 +123,20 @@ int cli_job_describe(struct cli *c,
         return status;
     }
     cli_job_state(c, reply, &s);
+    json_t *formats = job_formats_to_json(c, reply->jobs[0]);
     if (c->json) {
-        cli_print_json(json(reply->jobs[0], &s));
+        json_t *object = json(reply->jobs[0], &s);
+        if (json_array_size(formats) > 0) {
+            json_object_set(object, "formats", formats);
+        }
+        cli_print_json(object);
     } else {
         printf("name        %s\n", reply->jobs[0]->name);
         cli_job_print_state(&s);
+        job_formats_print(formats);
         print(reply->jobs[0], &s);
     }
+    json_decref(formats);
     cli_free(reply);
     return CLI_DONE;
 }

@@ -64,15 +64,19 @@ static int print_records(struct sluice_consumer_shard *s, const struct sluice_co
     struct consume_context *m = s->user;
     struct kafka_base storage;
     const struct kafka_base *base;
-    if (!consume_find_base(s, &storage, &base)) {
+    struct strbuf decoded = {0};
+    if (!consume_find_base(s, &storage, &base) ||
+        (m->decoders != NULL && !consume_decode_batch(s, r, base, &decoded))) {
         return 1;
     }
-    for (size_t i = 0; i < r->n && !m->out.broken; i++) {
+    records_out_add_lines(&m->out, &decoded);
+    for (size_t i = 0; i < r->n && decoded.len == 0 && !m->out.broken; i++) {
         struct batch_record v;
         struct sluice_records one;
         int64_t sub = consume_convert_record(s, &r->v[i], &v, &one);
         records_out_add(&m->out, &one, 0, sub, base);
     }
+    strbuf_free(&decoded);
     if (!records_out_flush(&m->out)) {
         consume_abort(m);
         return 1;
@@ -149,10 +153,12 @@ static int run_consume(struct cli *c)
     if (multilang && c->program == NULL) {
         return cli_usage(c, "--protocol multilang requires a program: -- COMMAND ...");
     }
-    if (multilang && (format != NULL || cli_flag(c, "kafka-offsets"))) {
+    if (multilang && (format != NULL || cli_flag(c, "kafka-offsets") || cli_flag(c, "decode"))) {
         return cli_usage(
             c, "--%s cannot be combined with --protocol multilang, which has its own format",
-            format != NULL ? "format" : "kafka-offsets");
+            format != NULL          ? "format"
+            : cli_flag(c, "decode") ? "decode"
+                                    : "kafka-offsets");
     }
     if (!child_program_exists(&m)) {
         return CLI_FAILED;
@@ -171,7 +177,9 @@ static int run_consume(struct cli *c)
     sluice_client_environment(&client);
     records_out_open(&m.out, m.json);
     m.kafka = kafka_offsets_open(c);
+    m.decoders = consume_decoders_open(c);
     int code = sluice_consumer_run_until(&o, c->program == NULL ? is_output_closed : NULL);
+    consume_decoders_close(m.decoders);
     kafka_offsets_close(m.kafka);
     records_out_close(&m.out);
     return code == 0 && !m.broken ? CLI_DONE : CLI_FAILED;
@@ -192,6 +200,7 @@ const struct cli_command cli_consume_command = {
       "where a new application starts: oldest (default), latest, or a time: " MOMENT_FORMS},
      {"format", "data|json", "output only the data (default), or a JSON object per record"},
      KAFKA_OFFSETS_OPTION,
+     {"decode", NULL, "decode the records by their stream's formats, as get does"},
      {"protocol", "lines|multilang",
       "multilang: run COMMAND as an AWS MultiLangDaemon record processor, one per shard"},
      {"parallel", "N", "run COMMAND for up to N shards at a time (default 16)"},

@@ -15,8 +15,18 @@ struct consume_context {
     bool json;
     bool broken; /* set by any thread after a fatal error */
     struct records_out out;
-    struct kafka_bases *kafka; /* NULL without --kafka-offsets */
+    struct kafka_bases *kafka;         /* NULL without --kafka-offsets */
+    struct consume_decoders *decoders; /* NULL without --decode */
 };
+
+/* consume_decode.c. Returns NULL without --decode. */
+struct consume_decoders *consume_decoders_open(const struct cli *c);
+void consume_decoders_close(struct consume_decoders *all);
+/* Appends the batch's decoded lines, or nothing if its stream is plain. Returns false after
+ * printing an error, and the batch must then be retried. Any thread. */
+bool consume_decode_batch(const struct sluice_consumer_shard *s,
+                          const struct sluice_consumer_records *r, const struct kafka_base *base,
+                          struct strbuf *lines);
 
 /* Sets *base to NULL without --kafka-offsets, and otherwise to `storage` with the shard's base.
  * Returns false after a fatal error. */

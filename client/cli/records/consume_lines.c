@@ -43,11 +43,20 @@ int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_
     struct consume_child child;
     struct kafka_base storage;
     const struct kafka_base *base;
-    if (!consume_find_base(s, &storage, &base) || !child_start(&child, m, s, false)) {
+    struct strbuf decoded = {0};
+    if (!consume_find_base(s, &storage, &base) ||
+        (m->decoders != NULL && !consume_decode_batch(s, r, base, &decoded)) ||
+        !child_start(&child, m, s, false)) {
+        strbuf_free(&decoded);
         return 1;
     }
     struct line_writer l = {.to = child.input};
-    for (size_t i = 0; i < r->n && !l.broken; i++) {
+    for (size_t at = 0; at < decoded.len && !l.broken;) {
+        size_t n = strcspn(decoded.data + at, "\n");
+        add_line(&l, "", decoded.data + at, n);
+        at += n + 1;
+    }
+    for (size_t i = 0; i < r->n && decoded.len == 0 && !l.broken; i++) {
         if (m->json) {
             struct batch_record v;
             struct sluice_records one;
@@ -65,6 +74,7 @@ int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_
         flush_lines(&l);
     }
     strbuf_free(&l.text);
+    strbuf_free(&decoded);
     /* a program that did not read all its input may still succeed */
     return child_finish(&child, m) ? 0 : 1;
 }

@@ -40,6 +40,7 @@ struct putting {
     struct kafka_bases *kafka; /* NULL without --kafka-offsets, or after its failure */
     struct cli_input input;
     bool eof, told_encoding;
+    bool checked_formats; /* a record looked like JSON, so the stream's formats were requested */
     struct lines lines;
     const char *line; /* cut and not yet taken by the producer */
     size_t line_len;
@@ -250,6 +251,30 @@ static bool parse_json_line(struct putting *p)
     return false;
 }
 
+static void on_formats(const struct sluice_result *r, void *user)
+{
+    const Sluice__StreamInfo *s =
+        r->code == 0 ? ((const Sluice__StreamReply *)r->reply)->stream : NULL;
+    if (s != NULL && s->formats != NULL &&
+        s->formats->values != SLUICE__RECORD_FORMATS__ENCODING__PLAIN) {
+        note(user,
+             "warning: the input is JSON, but stream '%s' declares encoded values, so its readers "
+             "cannot decode these records. To copy records, use --format json with get and put",
+             s->name);
+    }
+}
+
+/* `get` prints decoded values, which are not what an encoded stream stores. */
+static void check_formats(struct putting *p, const struct sluice_record *r)
+{
+    const char *data = r->data;
+    if (!p->checked_formats && r->data_len > 0 &&
+        (data[0] == '{' || data[0] == '[' || data[0] == '"')) {
+        p->checked_formats = true;
+        sluice_stream_describe(p->cli->client, p->cli->words[0], on_formats, p);
+    }
+}
+
 static bool put_line(struct putting *p)
 {
     char spread[16];
@@ -282,6 +307,7 @@ static bool put_line(struct putting *p)
         r.key = spread;
         r.key_len = spread_key(p, spread);
     }
+    check_formats(p, &r);
     int code = sluice_producer_put_extras(p->producer, &r, x, put_done,
                                           line_tag(p->n_lines + 1, r.data_len));
     if (code == SLUICE_E_BUSY) {

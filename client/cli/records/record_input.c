@@ -6,6 +6,8 @@
 #include "client/common/moment.h"
 #include "proto/base64.h"
 #include "proto/utf8.h"
+#include "proto/util/json_scan.h"
+#include "proto/util/str.h"
 
 /* Reads a JSON member that is given as text (`name`) or as base64 (`name_base64`), the forms in
  * which records are printed. The caller frees *own. Returns false if the base64 member is
@@ -60,9 +62,10 @@ bool record_input_parse(struct record_input *in, json_t *object, char err[ERR_MA
 /* Refuses what an import would lose or change: unknown members, and keys or data of other types. */
 static bool check_members(json_t *object, char err[ERR_MAX])
 {
-    static const char *const known[] = {"key",    "key_base64", "data",      "data_base64",
-                                        "extras", "shard",      "sequence",  "sub_sequence",
-                                        "offset", "time_ms",    "partition", "kafka_offset"};
+    static const char *const known[] = {"key",     "key_base64",  "data",      "data_base64",
+                                        "extras",  "shard",       "sequence",  "sub_sequence",
+                                        "offset",  "time_ms",     "partition", "kafka_offset",
+                                        "decoded", "decode_error"};
     enum { STRINGS = 4 };
     size_t found = 0;
     for (size_t i = 0; i < ARRAY_LEN(known); i++) {
@@ -76,11 +79,36 @@ static bool check_members(json_t *object, char err[ERR_MAX])
            err_fail(err, "has an unknown field; expected \"data\", \"key\" and \"extras\"");
 }
 
+/* Returns a copy of the line in which the value of "decoded" is a 0 and spaces, or NULL if it has
+ * none. That value only repeats the record, and may have numbers that the parser would refuse. */
+static char *blank_decoded_member(const char *line, size_t len)
+{
+    static const char name[] = "decoded";
+    const char *end = line + len, *start = json_skip_space(line, end);
+    if (start == end || *start != '{' || memmem(line, len, name, strlen(name)) == NULL) {
+        return NULL;
+    }
+    for (struct json_entries e = json_entries_begin(start, end); json_entries_next(&e);) {
+        size_t at = (size_t)(e.p - line);
+        e.p = json_skip_value(e.p, end);
+        if (str_compare_bytes(e.name.p, e.name.n, name, strlen(name)) == 0) {
+            char *copy = memcpy(xmalloc(len), line, len);
+            memset(copy + at, ' ', (size_t)(e.p - line) - at);
+            copy[at] = '0';
+            return copy;
+        }
+    }
+    return NULL;
+}
+
 bool record_input_parse_line(struct record_input *in, const char *line, size_t len,
                              char err[ERR_MAX])
 {
     json_error_t error;
-    json_t *object = json_loadb(line, len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    char *copy = blank_decoded_member(line, len);
+    json_t *object = json_loadb(copy != NULL ? copy : line, len,
+                                JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    free(copy);
     if (object == NULL) {
         utf8_tame(error.text, strlen(error.text), "");
         return err_fail(err, "is not valid JSON (one object per line is expected): %s", error.text);

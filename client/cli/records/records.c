@@ -474,6 +474,22 @@ int records_read(struct records *g, const Sluice__StreamInfo *info)
     return status;
 }
 
+static void flush_before_wait(void *arg)
+{
+    records_out_flush(arg);
+}
+
+static bool open_decoder(struct records *g, const Sluice__StreamInfo *info)
+{
+    const struct record_decoder_options o = {.endpoints = g->cli->endpoints,
+                                             .json = g->out.json,
+                                             .exits_on_interrupt = true,
+                                             .will_wait = g->follow ? flush_before_wait : NULL,
+                                             .arg = &g->out,
+                                             .advice = ". Use --raw to print the stored bytes"};
+    return cli_flag(g->cli, "raw") || record_decoder_open(&o, info, &g->out.decoder);
+}
+
 int records_run(struct records *g)
 {
     Sluice__StreamReply *reply = NULL;
@@ -489,8 +505,10 @@ int records_run(struct records *g)
     }
     g->kafka = kafka_offsets_open_stream(g->cli, reply->stream, g->out.json);
     records_out_open(&g->out, g->out.json);
-    status = g->by_partition ? records_read_partition(g, reply->stream)
-                             : records_read(g, reply->stream);
+    status = !open_decoder(g, reply->stream) ? CLI_FAILED
+             : g->by_partition               ? records_read_partition(g, reply->stream)
+                                             : records_read(g, reply->stream);
+    record_decoder_close(g->out.decoder);
     cli_close(g->cli);
     kafka_offsets_close(g->kafka);
     records_out_close(&g->out);

@@ -8,6 +8,7 @@
 #include "client/lib/aggregate.h"
 #include "client/cli/cli.h"
 #include "client/cli/records/kafka_offsets.h"
+#include "client/cli/records/record_decoder.h"
 #include "client/common/merge.h"
 
 struct records;
@@ -38,7 +39,12 @@ struct records_source {
 };
 
 /* Where the lines go. */
-struct records_out { char *text; size_t len; bool json, broken, terminal; };
+struct records_out {
+    char *text;
+    size_t len;
+    bool json, broken, terminal;
+    struct record_decoder *decoder; /* may be NULL */
+};
 
 struct records {
     struct cli *cli;
@@ -79,6 +85,7 @@ struct records {
 #define RECORDS_OPTIONS_FORMAT \
     {"format", "data|json", "print only the data (default), or a JSON object per record"}, \
     KAFKA_OFFSETS_OPTION, \
+    {"raw", NULL, "do not decode the records by their stream's formats"}, \
     {"deaggregate", NULL, \
      "unpack aggregates created by the KPL or a publisher, and print the records in them"}
 /* Reads them into *r. otherwise: the position without --start. 0 or CLI_USAGE. */
@@ -120,6 +127,11 @@ bool records_out_add(struct records_out *o, const struct sluice_records *b, size
  * record's Kafka position is shown. */
 char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequence,
                    const struct kafka_base *base);
+/* Appends the start of a line for record_decoder_format(): the object, or the Kafka position. */
+void records_begin_line(const struct sluice_records *b, size_t i, int64_t sub_sequence,
+                        const struct kafka_base *base, bool json, struct strbuf *line);
+/* Adds lines that are already formatted. */
+void records_out_add_lines(struct records_out *o, const struct strbuf *lines);
 bool records_out_flush(struct records_out *o);
 /* A follower that has nothing to write would not notice that its reader has gone. */
 bool records_out_gone(void);

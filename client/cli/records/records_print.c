@@ -95,9 +95,46 @@ char *records_json(const struct sluice_records *b, size_t i, int64_t sub_sequenc
     return text;
 }
 
+void records_begin_line(const struct sluice_records *b, size_t i, int64_t sub_sequence,
+                        const struct kafka_base *base, bool json, struct strbuf *line)
+{
+    char position[KAFKA_POSITION_TEXT_MAX];
+    if (json) {
+        char *text = records_json(b, i, sub_sequence, base);
+        strbuf_puts(line, text);
+        free(text);
+    } else if (base != NULL) {
+        strbuf_printf(line, "%s\t", kafka_position_text(base, b->v[i].offset, position));
+    }
+}
+
+void records_out_add_lines(struct records_out *o, const struct strbuf *lines)
+{
+    out_add(o, lines->data, lines->len);
+}
+
+static bool out_add_decoded(struct records_out *o, const struct sluice_records *b, size_t i,
+                            int64_t sub_sequence, const struct kafka_base *base)
+{
+    struct strbuf line = {0};
+    records_begin_line(b, i, sub_sequence, base, o->json, &line);
+    bool decoded = record_decoder_format(o->decoder, b, i, &line);
+    if (decoded) {
+        strbuf_putc(&line, '\n');
+        records_out_add_lines(o, &line);
+    } else {
+        records_out_flush(o);
+    }
+    strbuf_free(&line);
+    return decoded && !o->broken;
+}
+
 bool records_out_add(struct records_out *o, const struct sluice_records *b, size_t i,
                      int64_t sub_sequence, const struct kafka_base *base)
 {
+    if (o->decoder != NULL) {
+        return out_add_decoded(o, b, i, sub_sequence, base);
+    }
     if (o->json) {
         char *text = records_json(b, i, sub_sequence, base);
         out_add(o, text, strlen(text));

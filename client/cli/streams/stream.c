@@ -1,6 +1,7 @@
 /* sluice stream create|update|list|describe|delete|encrypt */
 #include "client/cli/streams/stream_compaction.h"
 #include "client/cli/streams/stream_config.h"
+#include "client/cli/streams/stream_formats.h"
 #include "client/cli/streams/stream_keys.h"
 #include "client/cli/streams/stream_partitions.h"
 #include "client/cli/streams/stream_removal.h"
@@ -35,6 +36,7 @@ static json_t *stream_json(const Sluice__StreamInfo *s)
                         json_string(s->spread ? "auto" : s->by_partition ? "kafka" : "keys"));
     stream_topic_add_json(j, s);
     stream_replicas_add_json(j, s);
+    stream_formats_add_json(j, s->formats);
     json_object_set_new(j, "record_max", json_integer((json_int_t)s->record_max));
     json_object_set_new(j, "consumers", json_integer((json_int_t)s->consumers));
     json_object_set_new(j, "key", s->key[0] != '\0' ? json_string(s->key) : json_null());
@@ -88,6 +90,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
     if (s->wanted_replicas > s->replicas || s->shards_pending > 0) {
         printf("replication %s\n", stream_replicas_text(s, replicas));
     }
+    stream_formats_print(s->formats);
     stream_topic_print(s);
     stream_compaction_print(compaction);
     json_decref(compaction);
