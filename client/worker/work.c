@@ -173,6 +173,7 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
                                    : m->statement != NULL ? work_statement_run
                                    : m->test != NULL      ? work_test_run
                                    : m->schema != NULL    ? work_schema_run
+                                   : m->decode != NULL    ? work_decode_run
                                                           : work_check_run};
     explicit_bzero(packed, n); /* a test has secrets */
     free(packed);

@@ -72,22 +72,28 @@ static json_t *permissions_to_json(const struct job_descriptor *d)
     return all;
 }
 
-static json_t *destination_to_json(const struct job_destination *d)
+static json_t *connection_kind_to_json(const struct job_destination *d)
 {
     static const char *const addresses[] = {[DESTINATION_URL] = "url",
                                             [DESTINATION_DATABASE] = "database",
                                             [DESTINATION_DIRECTORY] = "directory"};
     const ProtobufCEnumValue *kind =
         protobuf_c_enum_descriptor_get_value(&sluice__connection__kind__descriptor, (int)d->kind);
-    return json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:b}", "name", d->noun, "title", d->title,
-                     "target", option_to_json(&d->target), "options", options_to_json(d->options),
-                     "kind", kind->name, "address", addresses[d->address], "has_auth",
-                     d->auth_level != 0);
+    return json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", d->noun, "title", d->title, "kind",
+                     kind->name, "address", addresses[d->address], "has_auth", d->auth_level != 0);
+}
+
+static json_t *destination_to_json(const struct job_destination *d)
+{
+    json_t *object = connection_kind_to_json(d);
+    json_object_set_new(object, "target", option_to_json(&d->target));
+    json_object_set_new(object, "options", options_to_json(d->options));
+    return object;
 }
 
 json_t *job_kinds_to_json(void)
 {
-    json_t *kinds = json_array(), *destinations = json_array();
+    json_t *kinds = json_array(), *destinations = json_array(), *connection_kinds = json_array();
     for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
         const struct job_descriptor *d = job_descriptor_find(kind);
         json_array_append_new(kinds, json_pack("{s:s, s:o, s:o}", "name", d->noun, "options",
@@ -97,8 +103,12 @@ json_t *job_kinds_to_json(void)
     for (size_t i = 0; destination_get(i) != NULL; i++) {
         json_array_append_new(destinations, destination_to_json(destination_get(i)));
     }
-    return json_pack("{s:o, s:o, s:o}", "kinds", kinds, "destinations", destinations,
-                     "connection_options", options_to_json(connection_options));
+    for (size_t i = 0; connection_kind_get(i) != NULL; i++) {
+        json_array_append_new(connection_kinds, connection_kind_to_json(connection_kind_get(i)));
+    }
+    return json_pack("{s:o, s:o, s:o, s:o}", "kinds", kinds, "destinations", destinations,
+                     "connection_kinds", connection_kinds, "connection_options",
+                     options_to_json(connection_options));
 }
 
 static void add_setting(void *settings, const struct job_option *o, const char *value,

@@ -14,7 +14,8 @@
  * The response's "shards" give the offsets to continue from; scanned records are not returned
  * again, whether they matched or not. "from" is the offset at which the scan began, "from_ms" and
  * "to_ms" are the times of the first and last scanned record, "first" is the shard's oldest offset,
- * and "end" is the offset of its next record. Compaction leaves offsets without a record. */
+ * and "end" is the offset of its next record. Compaction leaves offsets without a record.
+ * records_decode.h has the members of records whose stream declares formats. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 #include "server/console/console_impl.h"
+#include "server/console/records_decode.h"
 #include "server/state/map_compaction.h"
 #include "sluice.pb-c.h"
 
@@ -62,8 +64,9 @@ struct record_scan {
     const char *text, *key;
     size_t limit, per_shard;
     uint64_t wait_ms;
-    bool waited, whole;
+    bool waited, whole, responding;
     json_t *records;
+    struct records_decoding *decoding; /* NULL if the stream is plain */
     unsigned n_pending, n;
     int code;
     char err[ERR_MAX];
@@ -136,6 +139,9 @@ static void add_record(struct shard_scan *s, const struct batch_record *r,
     if (subs > 0) {
         json_object_set_new(o, "sub", json_integer(sub));
         json_object_set_new(o, "subs", json_integer(subs));
+    }
+    if (l->decoding != NULL) {
+        records_decoding_add(l->decoding, o, r, x);
     }
     json_array_append_new(l->records, o);
 }
@@ -228,6 +234,7 @@ static void record_scan_free(void *work)
             sluice_fetch_cancel(l->shards[i].fetch);
         }
     }
+    records_decoding_close(l->decoding);
     json_decref(l->records);
     free(l->stream);
     free(l);
@@ -247,8 +254,14 @@ static void send_records(struct record_scan *l)
         }
         json_array_append_new(shards, o);
     }
-    console_reply(l->call,
-                  json_pack("{s:o,s:o}", "records", sort_by_time(l->records), "shards", shards));
+    json_t *response =
+        json_pack("{s:o,s:o}", "records", sort_by_time(l->records), "shards", shards);
+    l->responding = true;
+    if (l->decoding != NULL) {
+        records_decoding_reply(l->decoding, response);
+    } else {
+        console_reply(l->call, response);
+    }
 }
 
 static void fetch_all(struct record_scan *l, uint64_t wait_ms);
@@ -259,7 +272,7 @@ static void on_fetched(struct sluice_fetched *f, void *user)
     struct record_scan *l = s->scan;
     s->fetch = NULL;
     l->n_pending--;
-    if (l->call->http == NULL) { /* the response has already been sent */
+    if (l->call->http == NULL || l->responding) { /* the response is complete */
         return;
     }
     if (f->code != 0 && l->code == 0) {
@@ -595,6 +608,7 @@ void records_request(struct console_call *k)
                               .wait_ms = console_number(k, "wait_ms", 0),
                               .whole = json_is_true(json_object_get(k->input, "whole")),
                               .records = json_array()};
+    l->decoding = records_decoding_open(k, s, l->whole ? UINT32_MAX : DATA_SHOWN_MAX);
     k->work = l;
     k->end = record_scan_free;
     if (!select_shards(l, s, wanted)) {

@@ -8,6 +8,7 @@ import type { Where } from "./pages";
 import { errorBanner } from "./parts";
 import { type From, type Reader, reader } from "./reader";
 import { parseExtras, renderExtras } from "./record_extras";
+import { dataText, keyText } from "./record_text";
 import type { Row, Stored } from "./types";
 
 const FOLLOWED_ROWS_MAX = 500;
@@ -82,18 +83,16 @@ function recordDetails(stream: string, first: Row): HTMLElement {
   const facts = h("p.quiet");
   const errorView = errorBanner();
   const show = (format: string): void => {
+    const source = (format === "decoded" ? r.decoded_data : r.data) ?? "";
     text.textContent =
-      format === "hex"
-        ? hex(bytesOf(r))
-        : format === "json"
-          ? pretty(r.data ?? "")
-          : (r.data ?? "");
+      format === "hex" ? hex(bytesOf(r)) : format === "text" ? source : (pretty(source) ?? source);
     for (const b of buttons.children)
       b.setAttribute("aria-pressed", String(b.getAttribute("data-how") === format));
   };
   const draw = (): void => {
     const json = r.data !== undefined && pretty(r.data) !== null;
     const formats = [
+      ...(r.decoded_data !== undefined ? [["decoded", "Decoded"]] : []),
       ...(json ? [["json", "JSON"]] : []),
       ...(r.data !== undefined ? [["text", "Text"]] : []),
       ["hex", "Hex"],
@@ -110,8 +109,9 @@ function recordDetails(stream: string, first: Row): HTMLElement {
       `Sequence number ${r.sequence} in shard ${r.shard}, ${bytes(r.size)}, arrived ${instant(r.time_ms)} UTC.`,
       formatKafkaPosition(r),
       r.subs ? ` Record ${(r.sub ?? 0) + 1} of ${r.subs} in an aggregated record.` : "",
-      shown < r.size && [
-        ` The first ${bytes(shown)} are shown. `,
+      r.decode_error !== undefined && ` Not decoded: ${r.decode_error}.`,
+      (shown < r.size || r.decoded_truncated === true) && [
+        shown < r.size ? ` The first ${bytes(shown)} are shown. ` : " The decoded record is cut. ",
         h(
           "button.small",
           { onclick: () => void whole().then(() => errorView.show(null), errorView.show) },
@@ -141,8 +141,8 @@ const when = (ms: number): string =>
   instant(ms).slice(instant(ms).slice(0, 10) === instant(nodeTime()).slice(0, 10) ? 11 : 5);
 
 function line(stream: string, r: Row): HTMLElement[] {
-  const key = r.key ?? `0x${r.key_hex ?? ""}`;
-  const data = (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 400);
+  const key = keyText(r);
+  const data = dataText(r).slice(0, 400);
   const below = h("tr.inside", { hidden: true }, h("td", { colspan: 5 }));
   const open = h(
     "button.plain",

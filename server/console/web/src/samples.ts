@@ -4,6 +4,7 @@ import { type Child, h, update } from "./dom";
 import { ago } from "./format";
 import { type Page, poll } from "./live";
 import { table } from "./parts";
+import { dataText, keyText } from "./record_text";
 import type { Row } from "./types";
 
 const SHOWN = 5;
@@ -13,8 +14,6 @@ export interface Sampled {
   stream: string;
   what: string;
 }
-
-const text = (r: Row): string => (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 300);
 
 /** Shows the newest records of the streams that `which` returns; it is called on every poll. */
 export function samples(which: () => Sampled[]): Page {
@@ -38,8 +37,8 @@ export function samples(which: () => Sampled[]): Page {
         table(
           [
             { name: "Arrived", cell: (r: Row) => h("span.quiet", {}, ago(r.time_ms)) },
-            { name: "Key", cell: (r: Row) => h("code", {}, r.key ?? `0x${r.key_hex ?? ""}`) },
-            { name: "Data", cell: (r: Row) => h("code", {}, text(r)) },
+            { name: "Key", cell: (r: Row) => h("code", {}, keyText(r)) },
+            { name: "Data", cell: (r: Row) => h("code", {}, dataText(r).slice(0, 300)) },
           ],
           rows,
           "No recent records.",

@@ -135,6 +135,11 @@ export interface Row extends Stored {
   key_hex?: string;
   data?: string;
   data_hex?: string;
+  /** JSON, if the stream declares an encoding. */
+  decoded_key?: string;
+  decoded_data?: string;
+  decoded_truncated?: boolean;
+  decode_error?: string;
   sub?: number;
   subs?: number;
   extras?: Extras;

@@ -71,7 +71,7 @@ function secretField(creating: boolean) {
 
 function renderForm(where: Where, descriptors: Descriptors, opened: Connection | null) {
   let stored = opened;
-  const { destinations } = descriptors;
+  const kinds = descriptors.connection_kinds;
   const options = descriptors.connection_options.filter((o) => o.name !== "kind");
   const fields = optionFields(options, stored === null);
   const field = (name: string) => fields.find((f) => f.name === name)!;
@@ -81,16 +81,16 @@ function renderForm(where: Where, descriptors: Descriptors, opened: Connection |
   const kind = h(
     "select",
     { name: "kind", disabled: stored !== null, onchange: () => showKind() },
-    destinations.map((d) =>
+    kinds.map((d) =>
       h("option", { value: d.name, selected: d.kind === stored?.kind }, capitalize(d.title)),
     ),
   );
   const showKind = (): void => {
-    const d = destinations.find((x) => x.name === kind.value)!;
+    const d = kinds.find((x) => x.name === kind.value)!;
     fill(field("address").element.querySelector(".help")!, addressHelp[d.address]);
     for (const f of [field("user"), field("ca"), secret, tls])
       showField(f, d.address !== "directory");
-    showField(field("region"), d.address === "url");
+    showField(field("region"), d.address === "url" && d.kind !== "REGISTRY");
     showField(field("auth"), d.has_auth);
   };
   const load = (c: Connection): void => {
@@ -166,7 +166,7 @@ export function connectionForm(name: string | null, where: Where): Page {
     if (session.read_only || !allowed) refuseForm(session, "edit this connection");
     const descriptors = await loadDescriptors(signal);
     const stored = name === null ? null : (await listConnections(name, signal))[0]!;
-    if (stored && !descriptors.destinations.some((d) => d.kind === stored.kind))
+    if (stored && !descriptors.connection_kinds.some((d) => d.kind === stored.kind))
       throw new Error("This node does not support the connection's kind. Upgrade it.");
     return renderForm(where, descriptors, stored);
   });

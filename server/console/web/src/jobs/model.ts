@@ -223,6 +223,7 @@ export interface Destination {
 export interface Descriptors {
   kinds: { name: string; options: Option[] }[];
   destinations: Destination[];
+  connection_kinds: Omit<Destination, "target" | "options">[];
   connection_options: Option[];
 }
 

@@ -1,4 +1,4 @@
-// A stream's Settings tab: its configuration, SQL columns, tags and registered consumers.
+// A stream's Settings tab: its configuration, formats, SQL columns, tags and registered consumers.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { bytes, plural, time } from "../format";
@@ -11,6 +11,7 @@ import { formatDistribution, formatExactRetention, HOUR_MS, topicSettings } from
 import type { StreamInfo } from "../types";
 import { columnsCard } from "./stream_columns";
 import { confirmDeletion } from "./stream_delete";
+import { formatsCard } from "./stream_formats";
 import { topicCard } from "./stream_topic";
 
 interface Consumer {
@@ -34,6 +35,7 @@ export function settings(
 ): Page {
   const facts = h("div.cards");
   const columns = h("div.cards");
+  const formats = h("div.cards");
   const forms = h("div.cards");
   const change = (request: string, message: object): Promise<boolean> =>
     call(request, message).then(
@@ -127,6 +129,7 @@ export function settings(
   };
   draw().catch(onError);
   columnsCard(where.session, name).then((element) => fill(columns, element), onError);
+  formatsCard(where.session, name).then((element) => fill(formats, element), onError);
 
   const close = poll(
     4000,
@@ -200,7 +203,7 @@ export function settings(
   );
   const topic = topicCard(where.session, name);
   return {
-    element: h("div", {}, facts, topic.element, columns, forms),
+    element: h("div", {}, facts, topic.element, formats, columns, forms),
     close(): void {
       close();
       topic.close();
