@@ -7,7 +7,7 @@ from entry import Entry, allow, exact_policy, parse_needs
 from table_native import subscribe
 from world import ALLOW_ALL
 
-TICKET_READS = ("fetch", "position", "stream_describe", "stream_list", "ping")
+TICKET_READS = ("fetch", "position", "stream_describe", "stream_list", "ping", "schema_get")
 
 
 def obtain_ticket(world, user):
@@ -42,6 +42,7 @@ def run_tickets(checker, entries):
             expected = {DENIED, entry.closed} if entry.closed else {DENIED}
             checker.cell(entry, "ticket", ticket, entry.build(victim), expected)
             checker.check_state(entry.title, "ticket")
+    world.start_worker()  # for schemas; earlier, it could have taken the ticket's statement
     for entry in reads:
         request, needs = entry.build(world.scratch), parse_needs(entry.needs)
         world.grant(exact_policy(needs, world.scratch))

@@ -9,6 +9,11 @@ import mock_http
 class Handler(mock_http.Handler):
     protocol_version = "HTTP/1.0"
 
+    def do_GET(self):
+        """Serves a registry whose schemas are named by the connection's entry in `results`."""
+        doc = self.server.results.get(self.path.partition("/schemas/")[0], "")
+        self.respond(200, {"schema": json.dumps({"type": "record", "name": doc, "fields": []})})
+
     def do_POST(self):
         self.server.calls[self.path] += 1
         self.respond(200, json.dumps({"result": self.server.results.get(self.path, "")}))

@@ -354,6 +354,15 @@ STREAMS = [
         fresh="stream",
     ),
     update(
+        "formats", "sluice:UpdateStreamFormats", {"formats": {"debezium": True}}, fresh="stream"
+    ),
+    update(
+        "registry",
+        "sluice:UseConnection registry_connection;sluice:UpdateStreamFormats",
+        lambda t: {"formats": {"values": "REGISTRY", "connection": t.registry_connection}},
+        fresh="stream",
+    ),
+    update(
         "encrypt",
         "kinesis:StartStreamEncryption",
         lambda t: {"encryption": "START", "key": t.key},

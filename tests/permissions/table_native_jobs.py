@@ -6,6 +6,7 @@ from common import DENIED, INVALID, NOT_FOUND
 from table_native import native, tag
 
 RUN_JOBS = "sluice:RunJobs *"
+USE_REGISTRY = "sluice:UseConnection registry_connection"
 INVOKE = "lambda:InvokeFunction function"
 # For each kind of job: its service, then the actions for the changes, describing and listing.
 COLUMNS = ["CREATE", "UPDATE", "PAUSE", "RESUME", "DELETE", "TAG", "UNTAG", "DESCRIBE", "LIST"]
@@ -63,6 +64,11 @@ def code(t):
 def skip(_):
     number = 2 << 184 | 1600000000 << 148 | 1700000000 << 36 | 2  # see proto/seqno.h
     return {"skips": [{"sequence_number": str(number)}]}
+
+
+def cache_victims_schema(t):
+    victim = t.world.victim
+    victim.native("schema_get", stream=victim.avro_stream, id=1)
 
 
 def job_entries(kind):
@@ -275,6 +281,11 @@ CONNECTIONS = [
         query_with_table,
     ),
     native(
+        "job_change.CREATE.DELIVERY source-registry",
+        f"{CREATE_DELIVERY};sluice:UseConnection connection;{USE_REGISTRY}",
+        lambda t: create(t, "DELIVERY", stream=t.avro_stream, **settings(t, "DELIVERY")),
+    ),
+    native(
         "job_change.CREATE.FUNCTION over-http",
         "lambda:CreateFunction new_function;sluice:UseConnection connection",
         lambda t: create(t, "FUNCTION", function={"connection": t.connection}),
@@ -317,6 +328,13 @@ WORK = [
         "connection_test delivery",
         "firehose:DescribeDeliveryStream delivery;sluice:UseConnection firehose.delivery",
         lambda t: {"account": t.account, "delivery": t.delivery},
+    ),
+    native(
+        "schema_get",
+        f"kinesis:GetRecords avro_stream;{USE_REGISTRY}",
+        lambda t: {"account": t.account, "stream": t.avro_stream, "id": 1},
+        "schema",
+        prepare=cache_victims_schema,
     ),
     native(
         "invoke",

@@ -496,6 +496,20 @@ class Tenant:
             self.name, "HTTP", self.function_path(self.name), secret
         )
 
+    @resource
+    def registry_connection(self):
+        name = f"{self.name}-registry"
+        self.world.endpoint.results[f"/{name}"] = self.marker("schema")
+        secret = self.marker("connection secret")
+        return self.world.create_connection(name, "REGISTRY", f"/{name}", secret, user="u")
+
+    @resource
+    def avro_stream(self):
+        name = self.create_stream(f"{self.name}-avro")
+        formats = {"values": "REGISTRY", "connection": self.registry_connection}
+        self.native("stream_update", name=name, formats=formats)
+        return name
+
     # ---- jobs: all but `http_function` are paused, so that their state is constant ----
 
     @resource

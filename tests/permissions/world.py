@@ -182,6 +182,8 @@ class World:
 
     def start_worker(self):
         """Starts a worker that ends with this process, and waits until it runs statements."""
+        if self.worker and self.worker.poll() is None:
+            return
         user = self.users["worker"]
         environment = {
             k: v for k, v in os.environ.items() if k not in ("SLUICE_CERT", "SLUICE_KEY")

@@ -204,6 +204,7 @@ static const char *get_sample(const struct job_option *o, struct strbuf *buffer)
         {"NAME=DEST", "OUT=delivery:d"},
         {"TARGET", "opensearch:logs"},
         {"STORE", "files:failed/"},
+        {"FORMATS", "debezium,registry=reg"},
     };
     if (o->arg == NULL) {
         return "yes";
