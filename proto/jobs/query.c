@@ -394,7 +394,7 @@ const struct job_descriptor query_descriptor = {
     .options = options,
     /* The planner or AWS's API sets these. */
     .internal_fields = "query.aws query.edit query.inputs.format query.inputs.separator "
-                       "query.inputs.formats query.inputs.reader_schema_id "
+                       "query.revision query.inputs.formats query.inputs.reader_schema_id "
                        "query.inputs.row_path query.inputs.row_separator "
                        "query.inputs.columns query.outputs.format query.tables.separator "
                        "query.tables.row_path query.tables.row_separator",
