@@ -303,6 +303,22 @@ def lookups_see_the_versions_of_their_time():
     ]
 
 
+def joins_by_event_time_continue():
+    at = "approximate_arrival_time"
+    near = f"a.v = b.p AND b.{at} BETWEEN a.{at} AND a.{at} + INTERVAL 9 SECOND"
+    for join in (
+        f"o a LEFT JOIN o b ON {near}",
+        f"watermark(o, time := {at}) a LEFT JOIN o b ON {near}",
+        f"o a LEFT JOIN latest(p, time := {at}, as_of := a.{at}) b ON b.id = a.p",
+    ):
+        text = f"SELECT a.k, sum(b.id) AS s, count(*) AS n FROM {join} GROUP BY a.k"
+        check_updating(text, text + " -- edited", "k")
+        check_updating(text, text.replace("sum(", "max("), "kr")
+        check_updating(text, text.replace("LEFT ", ""), "kr" if "latest" in join else "r")
+    pairs = f"SELECT a.id, b.id AS other FROM o a JOIN o b ON {near}"
+    check_appending(pairs, pairs + " -- edited", "k")
+
+
 def windows_stay_open():
     after = f"SELECT sum(v) AS s, k FROM tumble(o, {HOUR}) x GROUP BY k HAVING count(*) > 1"
     check_appending(WINDOW, Query(after, "po"), "k")
