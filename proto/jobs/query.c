@@ -6,6 +6,7 @@
 #include "proto/jobs/defaults.h"
 #include "proto/jobs/descriptor.h"
 #include "proto/jobs/job_formats.h"
+#include "proto/jobs/query_columns.h"
 #include "proto/jobs/query_types.h"
 #include "proto/utf8.h"
 #include "proto/util/array.h"
@@ -14,7 +15,8 @@
 enum {
     TEXT_BYTES = 100000,
     NAME_BYTES = 128,
-    TYPE_BYTES = 255,
+    TYPE_BYTES = 4096,
+    RELEASED_TYPE_BYTES = 255,
     PATH_BYTES = 1024,
     SEPARATOR_BYTES = 16,
     INPUTS_MAX = 32,
@@ -91,9 +93,23 @@ static const struct job_option options[] = {
 static bool type_ok(const char *type)
 {
     static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_ (),[]";
-    size_t n = strlen(type);
-    return n > 0 && n <= TYPE_BYTES && strspn(type, letters) == n;
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_ (),[]\"";
+    size_t n = strlen(type), quotes = 0;
+    for (size_t i = 0; i < n; i++) {
+        quotes += type[i] == '"';
+    }
+    return n > 0 && n <= TYPE_BYTES && strspn(type, letters) == n && quotes % 2 == 0;
+}
+
+unsigned query_columns_get_feature_level(Sluice__QueryColumn *const *columns, size_t n)
+{
+    bool is_new = false;
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__QueryColumn *c = columns[i];
+        is_new |= c->sample[0] != '\0' || c->from_schema || strchr(c->type, '"') != NULL ||
+                  strlen(c->type) > RELEASED_TYPE_BYTES;
+    }
+    return is_new ? JOB_LEVEL_QUERY_REVISION : 0;
 }
 
 bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char err[ERR_MAX])
@@ -114,7 +130,7 @@ bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char err[ER
         if (!type_ok(c->type)) {
             return err_fail(err, "column %s needs a type such as BIGINT or DECIMAL(18,2)", c->name);
         }
-        bytes += strlen(c->name) + strlen(c->type) + strlen(c->path);
+        bytes += strlen(c->name) + strlen(c->type) + strlen(c->path) + strlen(c->sample);
         if (bytes > QUERY_COLUMNS_BYTES) {
             return err_fail(err, "the column names, types and paths exceed %d KiB",
                             QUERY_COLUMNS_BYTES >> 10);
@@ -300,13 +316,18 @@ static unsigned get_feature_level(const Sluice__JobInfo *job)
 {
     const Sluice__Query *q = job->query;
     bool needed = q->engine != 0 || q->close_when_idle || q->state_lifetime_ms != 0;
+    bool is_new = q->revision != 0;
     for (size_t i = 0; i < q->n_inputs; i++) {
+        is_new |=
+            query_columns_get_feature_level(q->inputs[i]->columns, q->inputs[i]->n_columns) > 0;
         needed |= q->inputs[i]->row_path[0] != '\0' || q->inputs[i]->row_separator[0] != '\0';
     }
     for (size_t i = 0; i < q->n_tables; i++) {
+        is_new |=
+            query_columns_get_feature_level(q->tables[i]->columns, q->tables[i]->n_columns) > 0;
         needed |= q->tables[i]->row_path[0] != '\0' || q->tables[i]->row_separator[0] != '\0';
     }
-    return q->revision != 0 ? JOB_LEVEL_QUERY_REVISION : needed ? ENGINE_2_LEVEL : 0;
+    return is_new ? JOB_LEVEL_QUERY_REVISION : needed ? ENGINE_2_LEVEL : 0;
 }
 
 static bool check_query(const Sluice__JobInfo *job, char err[ERR_MAX])

@@ -4,6 +4,7 @@
 
 #include "../unit/query/query_records_fixture.h"
 #include "client/query/db/fields.h"
+#include "client/query/db/values.h"
 #include "client/query/engine/table_file.h"
 
 static const char columns[] = "a BIGINT, b VARCHAR, c DOUBLE, d JSON, e TIMESTAMP_NS, f TIME, "
@@ -23,6 +24,52 @@ static void check_inference(struct fixture *f, const char *text, size_t n)
         sluice_assert(!fails || json_valid_value_end(memchr(text, '{', n), text + n) == NULL);
     }
     fields_free(&fields);
+}
+
+/* Any text may be a stored sample. */
+static void check_sample(const char *text, size_t n)
+{
+    char *sample = fuzz_text(text, n);
+    struct field f = {0}, again = {0};
+    struct strbuf written = {0};
+    field_read_sample(&f, sample);
+    field_write_sample(&f, SIZE_MAX, &written);
+    field_read_sample(&again, written.data);
+    sluice_assert((f.type == FIELD_JSON) == (again.type == FIELD_JSON));
+    field_deinit(&f);
+    field_deinit(&again);
+    strbuf_free(&written);
+    free(sample);
+}
+
+/* A value that fits MAP(BIGINT, STRUCT(a BLOB[], b JSON)), or a part of it, is a valid cell. */
+static void check_nested(const char *text, size_t n)
+{
+    char a[] = "a", b[] = "b", *names[] = {a, b};
+    struct cell_type blob = {.form = CELL_TEXT, .id = DUCKDB_BLOB};
+    struct cell_type members[] = {
+        {.form = CELL_LIST, .id = DUCKDB_LIST, .children = &blob, .n_children = 1},
+        fixture_type("JSON")};
+    struct cell_type pair[] = {fixture_type("BIGINT"),
+                               {.form = CELL_STRUCT,
+                                .id = DUCKDB_STRUCT,
+                                .children = members,
+                                .n_children = 2,
+                                .names = names}};
+    struct cell_type entry = {.form = CELL_STRUCT, .children = pair, .n_children = 2};
+    struct cell_type map = {
+        .form = CELL_LIST, .id = DUCKDB_MAP, .children = &entry, .n_children = 1};
+    const struct cell_type *types[] = {&map, &pair[1], &members[0]};
+    const char *end = n > 0 ? json_value_end(text, text + n) : NULL;
+    for (size_t i = 0; end != NULL && i < ARRAY_LEN(types); i++) {
+        struct out_buffer cell = {0};
+        if (value_put_cell(types[i], (struct text_span){text, (size_t)(end - text)}, &cell)) {
+            struct cursor c = {.p = cell.data, .left = cell.len};
+            cell_check(types[i], &c);
+            sluice_assert(!c.bad && c.left == 0);
+        }
+        out_free(&cell);
+    }
 }
 
 static bool check_misfit(void *user, size_t line, struct text_span row, const char *reason)
@@ -67,6 +114,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     check_inference(&f, text, size);
+    check_sample(text, size);
+    check_nested(text, size);
     check_table(&f, SLUICE__QUERY_FORMAT__QUERY_CSV, text, size);
     check_table(&f, SLUICE__QUERY_FORMAT__QUERY_JSON, text, size);
     fixture_close(&f);

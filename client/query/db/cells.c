@@ -1,6 +1,7 @@
 /* cells.c: see cells.h. */
 #include "client/query/db/cells.h"
 
+#include "client/query/db/open_numbers.h"
 #include "proto/utf8.h"
 
 enum { DEPTH_MAX = 64 };
@@ -67,6 +68,7 @@ void cell_type_init(struct cell_type *t, struct duckdb *d, void *logical)
     case DUCKDB_VARCHAR:
     case DUCKDB_BLOB:
         t->form = CELL_TEXT;
+        t->base64 = t->id == DUCKDB_BLOB && d->writes_base64;
         alias = d->logical_type_get_alias(logical);
         if (alias != NULL) {
             t->json = strcmp(alias, "JSON") == 0;
@@ -78,6 +80,7 @@ void cell_type_init(struct cell_type *t, struct duckdb *d, void *logical)
         t->width = fixed_width(d->decimal_internal_type(logical));
         t->scale = d->decimal_scale(logical);
         t->digits = d->decimal_width(logical);
+        t->trimmed = d->has_open_numbers && t->scale >= OPEN_NUMBER_SCALE;
         break;
     case DUCKDB_ENUM:
         t->form = CELL_FIXED;

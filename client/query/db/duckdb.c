@@ -11,6 +11,7 @@
 
 #include "client/common/program_path.h"
 #include "client/query/db/duckdb_api.h"
+#include "client/query/db/field_functions.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "proto/util/str.h"
@@ -163,6 +164,7 @@ void duckdb_close_database(struct duckdb *d)
 void duckdb_end(struct duckdb *d)
 {
     duckdb_close_database(d);
+    field_functions_free(d);
     free(d); /* the library stays loaded, because its threads may still be running */
 }
 

@@ -8,7 +8,6 @@
 
 #include "proto/util/numbers.h"
 #include "proto/utf8.h"
-#include "proto/util/array.h"
 #include "proto/util/calendar.h"
 
 /* ---- the type of one value ---- */
@@ -201,6 +200,157 @@ char *field_type_name(const struct field *f, char out[FIELD_TYPE_NAME_MAX])
     return out;
 }
 
+/* ---- nested fields ---- */
+
+static bool add_json(struct field *f, struct text_span value, bool is_table,
+                     struct out_buffer *buffer)
+{
+    f->kinds |= *value.p == '"'   ? FIELD_HAS_STRING
+                : *value.p == '{' ? FIELD_HAS_OBJECT
+                : *value.p == '[' ? FIELD_HAS_ARRAY
+                : *value.p != 'n' ? FIELD_HAS_LITERAL
+                                  : 0;
+    return widen_field(f, classify_json(value, is_table, buffer));
+}
+
+bool field_add_json(struct field *f, struct text_span value)
+{
+    struct out_buffer buffer = {0};
+    unsigned kinds = f->kinds;
+    bool changed = add_json(f, value, false, &buffer);
+    out_free(&buffer);
+    return changed || kinds != f->kinds;
+}
+
+static bool is_usable_name(struct text_span name)
+{
+    return name.n > 0 && memchr(name.p, '\0', name.n) == NULL && utf8_valid(name.p, name.n);
+}
+
+/* Returns the link to the member of exactly this name, or the end of the list. Sets *n to the
+ * number of members before it. */
+static struct field **find_member_link(struct field *f, struct text_span name, size_t *n)
+{
+    struct field **link = &f->members;
+    for (*n = 0; *link != NULL && !span_equals(name, (*link)->name); ++*n) {
+        link = &(*link)->next_member;
+    }
+    return link;
+}
+
+static struct field *new_field(struct text_span name)
+{
+    struct field *f = xcalloc(1, sizeof *f);
+    f->name = strndup(name.p, name.n);
+    sluice_assert(f->name != NULL);
+    return f;
+}
+
+static struct field *get_exact_member(struct field *f, const char *name)
+{
+    size_t n;
+    const struct text_span text = {name, strlen(name)};
+    struct field **link = find_member_link(f, text, &n);
+    return *link != NULL ? *link : (*link = new_field(text));
+}
+
+struct field *field_get_member(struct field *f, const char *name)
+{
+    struct field *similar = NULL;
+    for (struct field *m = f->members; m != NULL; m = m->next_member) {
+        if (strcmp(m->name, name) == 0) {
+            return m;
+        }
+        similar = similar == NULL && m->kinds != 0 && strcasecmp(m->name, name) == 0 ? m : similar;
+    }
+    return similar != NULL ? similar : get_exact_member(f, name);
+}
+
+struct field *field_get_element(struct field *f)
+{
+    return f->element != NULL ? f->element : (f->element = new_field((struct text_span){"", 0}));
+}
+
+struct nested_inference {
+    size_t *n_nested;
+    struct out_buffer *buffer;
+};
+
+/* Returns the field of the current entry, or NULL if a limit forbids adding it. */
+static struct field *get_entry_field(const struct nested_inference *x, struct field *f,
+                                     const struct json_entries *e)
+{
+    struct text_span name =
+        e->is_object ? json_entries_name(e, x->buffer) : (struct text_span){"", 0};
+    size_t n = 0;
+    struct field **link = e->is_object ? find_member_link(f, name, &n) : &f->element;
+    if (*link == NULL && *x->n_nested < FIELDS_NESTED_MAX && n < FIELD_MEMBERS_MAX &&
+        (!e->is_object || is_usable_name(name))) {
+        *link = new_field(name);
+        ++*x->n_nested;
+    }
+    return *link;
+}
+
+static void infer_nested(const struct nested_inference *x, struct field *f, struct text_span value,
+                         unsigned depth)
+{
+    if ((*value.p != '{' && *value.p != '[') || depth == FIELD_DEPTH_MAX) {
+        return;
+    }
+    const char *end = value.p + value.n;
+    for (struct json_entries e = json_entries_begin(value.p, end); json_entries_next(&e);) {
+        const char *start = e.p;
+        e.p = json_value_end(start, end);
+        struct field *nested = e.p != NULL ? get_entry_field(x, f, &e) : NULL;
+        if (nested != NULL) {
+            const struct text_span inner = {start, (size_t)(e.p - start)};
+            add_json(nested, inner, false, x->buffer);
+            infer_nested(x, nested, inner, depth + 1);
+        }
+    }
+}
+
+void field_adopt(struct field *to, const struct field *from)
+{
+    if (to->type == FIELD_UNKNOWN) {
+        widen_field(to, *from);
+        to->kinds = from->kinds;
+    }
+    for (const struct field *m = from->members; m != NULL; m = m->next_member) {
+        field_adopt(get_exact_member(to, m->name), m);
+    }
+    if (from->element != NULL) {
+        field_adopt(field_get_element(to), from->element);
+    }
+}
+
+void field_deinit(struct field *f)
+{
+    for (struct field *m = f->members, *next; m != NULL; m = next) {
+        next = m->next_member;
+        field_deinit(m);
+        free(m);
+    }
+    if (f->element != NULL) {
+        field_deinit(f->element);
+        free(f->element);
+    }
+    free(f->name);
+}
+
+void field_read_sample(struct field *f, const char *sample)
+{
+    const struct text_span value = {sample, strlen(sample)};
+    struct out_buffer buffer = {0};
+    size_t n_nested = 0;
+    if (value.n > 0 && json_value_end(sample, sample + value.n) == sample + value.n) {
+        add_json(f, value, false, &buffer);
+        infer_nested(&(struct nested_inference){&n_nested, &buffer}, f, value, 0);
+    }
+    out_free(&buffer);
+}
+
 /* ---- records ---- */
 
 struct field *fields_find(const struct fields *f, struct text_span name)
@@ -216,14 +366,22 @@ struct field *fields_find(const struct fields *f, struct text_span name)
 /* Appends a field of unknown type. Returns NULL if the name is unusable or f is full. */
 static struct field *add_field(struct fields *f, struct text_span name)
 {
-    if (f->n == FIELDS_MAX || name.n == 0 || memchr(name.p, '\0', name.n) != NULL ||
-        !utf8_valid(name.p, name.n)) {
+    if (f->n == FIELDS_MAX || !is_usable_name(name)) {
         return NULL;
     }
-    ARRAY_GROW(f->v, f->n, f->cap, 16);
+    if (f->v == NULL) {
+        f->v = xcalloc(FIELDS_MAX, sizeof *f->v);
+    }
     f->v[f->n] = (struct field){.name = strndup(name.p, name.n)};
     sluice_assert(f->v[f->n].name != NULL);
     return &f->v[f->n++];
+}
+
+struct field *fields_get(struct fields *f, const char *name)
+{
+    const struct text_span text = {name, strlen(name)};
+    struct field *found = fields_find(f, text);
+    return found != NULL ? found : add_field(f, text);
 }
 
 static bool is_one_object(const char *p, const char *end)
@@ -258,7 +416,10 @@ bool fields_infer(struct fields *f, const char *text, size_t n, bool add_members
         }
         if (field != NULL) {
             const struct text_span value = {start, (size_t)(e.p - start)};
-            changed |= widen_field(field, classify_json(value, f->is_table, &buffer));
+            changed |= add_json(field, value, f->is_table, &buffer);
+            if (add_members) {
+                infer_nested(&(struct nested_inference){&f->n_nested, &buffer}, field, value, 0);
+            }
         }
     }
     out_free(&buffer);
@@ -272,7 +433,7 @@ bool fields_merge_new(struct fields *to, const struct fields *from)
         const struct text_span name = {from->v[i].name, strlen(from->v[i].name)};
         struct field *added = fields_find(to, name) == NULL ? add_field(to, name) : NULL;
         if (added != NULL) {
-            widen_field(added, from->v[i]);
+            field_adopt(added, &from->v[i]);
         }
     }
     return to->n > before;
@@ -281,7 +442,7 @@ bool fields_merge_new(struct fields *to, const struct fields *from)
 void fields_free(struct fields *f)
 {
     for (size_t i = 0; i < f->n; i++) {
-        free(f->v[i].name);
+        field_deinit(&f->v[i]);
     }
     free(f->v);
     *f = (struct fields){0};

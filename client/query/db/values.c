@@ -115,6 +115,18 @@ static bool parse_time_of_day(struct text_span text, struct calendar_instant *ou
 static bool parse_time(const struct cell_type *t, struct text_span text, uint8_t *out)
 {
     struct calendar_instant at;
+    bool is_negative = text.n > 0 && *text.p == '-';
+    if (t->id != DUCKDB_TIME && text.n - is_negative == strlen("infinity") &&
+        memcmp(text.p + is_negative, "infinity", text.n - is_negative) == 0) {
+        int64_t infinity = t->id == DUCKDB_DATE ? INT32_MAX : INT64_MAX;
+        put_u64(out, (uint64_t)(is_negative ? -infinity : infinity));
+        return true;
+    }
+    if (t->id == DUCKDB_TIME && text.n == strlen("24:00:00") &&
+        memcmp(text.p, "24:00:00", text.n) == 0) { /* PostgreSQL and DuckDB have this time */
+        put_u64(out, DAY_S * UINT64_C(1000000));
+        return true;
+    }
     if (t->id == DUCKDB_TIME ? !parse_time_of_day(text, &at) : !parse_timestamp(text, &at)) {
         return false;
     }
@@ -135,12 +147,35 @@ static bool parse_time(const struct cell_type *t, struct text_span text, uint8_t
 
 /* ---- any type ---- */
 
+/* DuckDB inverts the first bit, so that UUIDs sort like their text. */
+static bool parse_uuid(struct text_span text, uint8_t *out)
+{
+    static const char layout[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    number_u128 v = 0;
+    bool ok = text.n == strlen(layout);
+    for (size_t i = 0; ok && i < text.n; i++) {
+        int digit = hex_digit(text.p[i]);
+        ok = layout[i] == '-' ? text.p[i] == '-' : digit >= 0;
+        v = digit >= 0 ? v << 4 | (unsigned)digit : v;
+    }
+    v ^= (number_u128)1 << 127;
+    memcpy(out, &v, sizeof v);
+    return ok;
+}
+
 bool value_type_known(const struct cell_type *t)
 {
-    if (t->id > DUCKDB_DECIMAL) {
-        return t->id == DUCKDB_TIMESTAMP_TZ || t->id == DUCKDB_TIMESTAMP_NS;
+    if (t->form == CELL_LIST || t->form == CELL_STRUCT) {
+        bool known = t->id != DUCKDB_MAP || t->children->children->n_children == 0;
+        for (size_t i = 0; i < t->n_children; i++) {
+            known = known && value_type_known(&t->children[i]);
+        }
+        return known;
     }
-    return t->id != DUCKDB_INTERVAL && t->id != DUCKDB_BLOB && t->form != CELL_OTHER;
+    if (t->id > DUCKDB_DECIMAL) {
+        return t->id == DUCKDB_TIMESTAMP_TZ || t->id == DUCKDB_TIMESTAMP_NS || t->id == DUCKDB_UUID;
+    }
+    return t->id != DUCKDB_INTERVAL && t->form != CELL_OTHER;
 }
 
 bool value_parse(const struct cell_type *t, struct text_span text, uint8_t out[VALUE_BYTES])
@@ -166,6 +201,8 @@ bool value_parse(const struct cell_type *t, struct text_span text, uint8_t out[V
     case DUCKDB_TIMESTAMP_NS:
     case DUCKDB_TIMESTAMP_TZ:
         return parse_time(t, text, out);
+    case DUCKDB_UUID:
+        return parse_uuid(text, out);
     default:
         return parse_scaled(t, text, out);
     }
@@ -188,4 +225,40 @@ bool value_parse_exact(const struct cell_type *t, struct text_span text, bool is
     default:
         return !is_string && value_parse(t, text, out);
     }
+}
+
+/* Rounds a number to the decimals of a DECIMAL, unless fewer than nine digits would remain. */
+static bool round_to_scale(const struct cell_type *t, struct number x, uint8_t *out)
+{
+    enum { KEPT_DIGITS_MIN = 9 };
+    int dropped = -x.exponent - t->scale;
+    if (dropped <= 0 || x.n_digits > NUMBER_DIGITS_MAX || x.n_digits - dropped < KEPT_DIGITS_MIN) {
+        return false;
+    }
+    for (; dropped > 1; dropped--) {
+        x.digits /= 10;
+    }
+    number_i128 v = (number_i128)((x.digits + 5) / 10);
+    v = x.negative ? -v : v;
+    memcpy(out, &v, sizeof v);
+    return true;
+}
+
+bool value_parse_open(const struct cell_type *t, struct text_span text, bool is_string,
+                      uint8_t out[VALUE_BYTES])
+{
+    struct number x;
+    if (t->id == DUCKDB_BOOLEAN || t->id == DUCKDB_TIMESTAMP_TZ) {
+        return value_parse(t, text, out);
+    }
+    if (is_string && json_number_end(text.p, text.p + text.n) != text.p + text.n) {
+        return t->id == DUCKDB_DOUBLE && field_is_nan_text(text) && value_parse(t, text, out);
+    }
+    if (t->id == DUCKDB_DOUBLE) {
+        return parse_floating(t, text, true, out) ||
+               (number_parse(text.p, text.n, &x) && !x.is_integer && value_parse(t, text, out));
+    }
+    return value_parse(t, text, out) ||
+           (t->id == DUCKDB_DECIMAL && number_parse(text.p, text.n, &x) &&
+            round_to_scale(t, x, out));
 }

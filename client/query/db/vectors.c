@@ -28,10 +28,19 @@ void vector_stream_column(struct duckdb *d, void *vector, uint64_t row, enum str
     char text[SEQNO_TEXT_MAX];
     switch (column) {
     case STREAM_PARTITION_KEY:
-        vector_text(d, vector, row, r->key, r->key_len);
+        if (r->decoded != NULL && r->decoded->key.n > 0) {
+            vector_text(d, vector, row, r->decoded->key.p, r->decoded->key.n);
+        } else {
+            vector_text(d, vector, row, r->key, r->key_len);
+        }
         break;
     case STREAM_DATA:
-        vector_text(d, vector, row, r->data, r->data_len);
+        if (r->decoded != NULL && r->decoded->kind != DECODED_FAILED) { /* empty for a delete */
+            vector_text(d, vector, row, r->decoded->value.p,
+                        r->decoded->kind == DECODED_ROW ? r->decoded->value.n : 0);
+        } else {
+            vector_text(d, vector, row, r->data, r->data_len);
+        }
         break;
     case STREAM_ARRIVAL_TIME:
         ((int64_t *)d->vector_get_data(vector))[row] = (int64_t)r->time_ms * 1000;

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/query/db/stream_columns.h"
+#include "proto/base64.h"
 #include "proto/util/json_scan.h"
 #include "proto/util/numbers.h"
 #include "proto/base.h"
@@ -184,8 +186,8 @@ void encode_name(struct out_buffer *out, const char *name)
 
 bool encode_known(const struct cell_type *t)
 {
-    bool known = t->form != CELL_OTHER && t->id != DUCKDB_INTERVAL && t->id != DUCKDB_UUID &&
-                 t->id != DUCKDB_BLOB;
+    bool known =
+        t->form != CELL_OTHER && t->id != DUCKDB_INTERVAL && (t->id != DUCKDB_BLOB || t->base64);
     for (size_t i = 0; i < t->n_children; i++) {
         known = known && encode_known(&t->children[i]);
     }
@@ -242,6 +244,7 @@ static bool needs_quotes(const struct cells *c, uint64_t row)
     case DUCKDB_TIMESTAMP_TZ:
     case DUCKDB_DATE:
     case DUCKDB_TIME:
+    case DUCKDB_UUID:
         return true;
     case DUCKDB_FLOAT:
     case DUCKDB_DOUBLE:
@@ -251,7 +254,33 @@ static bool needs_quotes(const struct cells *c, uint64_t row)
     }
 }
 
-/* Writes a number, Boolean or time, without quotes. */
+/* DuckDB inverts the first bit of a UUID. */
+static void write_uuid(struct out_buffer *out, const uint8_t *p)
+{
+    for (unsigned i = 0; i < 16; i++) {
+        unsigned byte = p[15 - i] ^ (i == 0 ? 0x80U : 0);
+        out_append(out, "-", i == 4 || i == 6 || i == 8 || i == 10);
+        out_u8(out, (uint8_t) "0123456789abcdef"[byte >> 4]);
+        out_u8(out, (uint8_t) "0123456789abcdef"[byte & 15]);
+    }
+}
+
+static void write_base64(struct out_buffer *out, const char *bytes, size_t n)
+{
+    base64_encode((char *)out_reserve(out, base64_encoded_size(n) + 1), bytes, n);
+    out->len += base64_encoded_size(n);
+}
+
+/* Removes the zeros, and then the decimal point, at the end of a number that has decimals. */
+static void trim_decimals(struct out_buffer *out)
+{
+    while (out->data[out->len - 1] == '0') {
+        out->len--;
+    }
+    out->len -= out->data[out->len - 1] == '.';
+}
+
+/* Writes a number, Boolean, time or UUID, without quotes. */
 static void write_fixed(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
     const struct cell_type *t = c->type;
@@ -292,15 +321,19 @@ static void write_fixed(struct out_buffer *out, const struct cells *c, uint64_t 
     case DUCKDB_TIMESTAMP_NS:
         write_timestamp(out, (int64_t)get_u64(p), SECOND_NS);
         break;
+    case DUCKDB_UUID:
+        write_uuid(out, p);
+        break;
     default: {
         number_i128 v = read_integer(c, row);
         bool negative = v < 0 && t->id != DUCKDB_UHUGEINT;
         write_decimal(out, negative, negative ? -(number_u128)v : (number_u128)v, t->scale);
+        if (t->trimmed) {
+            trim_decimals(out);
+        }
     }
     }
 }
-
-static void write_json(struct out_buffer *out, const struct cells *c, uint64_t row);
 
 static void write_nested(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
@@ -314,10 +347,10 @@ static void write_nested(struct out_buffer *out, const struct cells *c, uint64_t
             out_u8(out, ',');
         }
         if (list) {
-            write_json(out, &c->children[0], entry[0] + i);
+            encode_json(out, &c->children[0], entry[0] + i);
         } else if (map) { /* JSON has only strings as keys */
             struct out_buffer key = {0};
-            write_json(&key, &c->children[0].children[0], entry[0] + i);
+            encode_json(&key, &c->children[0].children[0], entry[0] + i);
             sluice_assert(key.data != NULL);
             if (key.data[0] == '"') {
                 out_append(out, key.data, key.len);
@@ -326,16 +359,16 @@ static void write_nested(struct out_buffer *out, const struct cells *c, uint64_t
             }
             out_free(&key);
             out_u8(out, ':');
-            write_json(out, &c->children[0].children[1], entry[0] + i);
+            encode_json(out, &c->children[0].children[1], entry[0] + i);
         } else {
             encode_name(out, t->names[i]);
-            write_json(out, &c->children[i], row);
+            encode_json(out, &c->children[i], row);
         }
     }
     out_u8(out, list ? ']' : '}');
 }
 
-static void write_json(struct out_buffer *out, const struct cells *c, uint64_t row)
+void encode_json(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
     const struct cell_type *t = c->type;
     size_t n;
@@ -345,6 +378,10 @@ static void write_json(struct out_buffer *out, const struct cells *c, uint64_t r
         const char *text = cells_text(c, row, &n);
         if (t->json) {
             out_append(out, text, n);
+        } else if (t->base64) {
+            out_u8(out, '"');
+            write_base64(out, text, n);
+            out_u8(out, '"');
         } else {
             encode_text(out, text, n);
         }
@@ -362,17 +399,65 @@ static void write_json(struct out_buffer *out, const struct cells *c, uint64_t r
     }
 }
 
+/* Returns true if one of the n encoded names is `name`, which is still encoded. */
+static bool has_name(const struct out_buffer *names, size_t n, struct text_span name)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (names[i].len == name.n + strlen("\"\":") &&
+            memcmp(names[i].data + 1, name.p, name.n) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends the members of the object `text`. A name that a column has gets the suffix _2. */
+static void write_other_fields(struct out_buffer *out, struct text_span text,
+                               const struct out_buffer *names, size_t n)
+{
+    const char *end = text.p + text.n;
+    struct out_buffer name = {0};
+    for (struct json_entries e = json_entries_begin(text.p, end); json_entries_next(&e);) {
+        const char *value = e.p;
+        e.p = json_skip_value(value, end);
+        name.len = 0;
+        out_u8(&name, '"');
+        out_append(&name, e.name.p, e.name.n);
+        while (has_name(names, n, (struct text_span){(char *)name.data + 1, name.len - 1})) {
+            write_word(&name, "_2");
+        }
+        out_append(out, name.data, name.len);
+        write_word(out, "\":");
+        out_append(out, value, (size_t)(e.p - value));
+        out_u8(out, ',');
+    }
+    out_free(&name);
+}
+
+static bool has_other_fields(const struct cells *c, const struct out_buffer *name)
+{
+    static const char prefix[] = "\"" OTHER_FIELDS_COLUMN;
+    return c->type->json && name->len > strlen(prefix) &&
+           memcmp(name->data, prefix, strlen(prefix)) == 0;
+}
+
 void encode_json_row(struct out_buffer *out, const struct cells *c, const struct out_buffer *names,
                      size_t n, uint64_t row)
 {
     out_u8(out, '{');
+    size_t start = out->len;
     for (size_t i = 0; i < n; i++) {
-        if (i > 0) {
+        if (!has_other_fields(&c[i], &names[i])) {
+            out_append(out, names[i].data, names[i].len);
+            encode_json(out, &c[i], row);
             out_u8(out, ',');
+        } else if (!cells_null(&c[i], row)) {
+            struct text_span text;
+            text.p = cells_text(&c[i], row, &text.n);
+            write_other_fields(out, text, names, n);
         }
-        out_append(out, names[i].data, names[i].len);
-        write_json(out, &c[i], row);
     }
+    out->len -= out->len > start; /* removes the last comma */
     out_u8(out, '}');
 }
 
@@ -388,7 +473,11 @@ void encode_csv_row(struct out_buffer *out, const struct cells *c, size_t n, uin
         if (cells_null(&c[i], row)) {
             continue;
         }
-        if (c[i].type->form == CELL_TEXT) {
+        if (c[i].type->base64) {
+            const char *bytes = cells_text(&c[i], row, &len);
+            write_base64(out, bytes, len);
+            out_append(out, "\"\"", len == 0 ? 2 : 0); /* an empty field is NULL */
+        } else if (c[i].type->form == CELL_TEXT) {
             const char *text = cells_text(&c[i], row, &len);
             csv_write_field(byte_writer_buffer(out), text, len);
         } else if (c[i].type->id == DUCKDB_ENUM) {
@@ -398,7 +487,7 @@ void encode_csv_row(struct out_buffer *out, const struct cells *c, size_t n, uin
             write_fixed(out, &c[i], row);
         } else {
             struct out_buffer nested = {0};
-            write_json(&nested, &c[i], row);
+            encode_json(&nested, &c[i], row);
             csv_write_field(byte_writer_buffer(out), (const char *)nested.data, nested.len);
             out_free(&nested);
         }

@@ -11,7 +11,10 @@
 
 /* Returns false if values of the type must be cast to VARCHAR before they can be encoded. */
 bool encode_known(const struct cell_type *t);
-/* Appends a row of n columns as {"name":value,...}. `names` are the results of encode_name(). */
+/* Appends one value as JSON. */
+void encode_json(struct out_buffer *out, const struct cells *c, uint64_t row);
+/* Appends a row of n columns as {"name":value,...}. `names` are the results of encode_name(). A
+ * column of other fields (stream_columns.h) is replaced by its members. */
 void encode_json_row(struct out_buffer *out, const struct cells *c, const struct out_buffer *names,
                      size_t n, uint64_t row);
 /* Appends a row of n columns as a,"b ""quoted""",c without a line break. */

@@ -1,5 +1,6 @@
 /* record_format.c: validates the description of an input or table; see records.h. */
 #include "client/query/engine/records.h"
+#include "client/query/db/fields.h"
 #include "client/query/db/values.h"
 
 /* Checks that column c flattens the same array as the earlier columns. */
@@ -50,6 +51,15 @@ static bool init_column_path(struct record_format *f, struct record_column *c, c
     return c->n_array_steps == 0 || check_flattened(f, c, err);
 }
 
+static void read_sample(struct record_column *c)
+{
+    struct field sampled = {0};
+    c->is_open = c->declared->inferred && c->declared->sample[0] != '\0';
+    field_read_sample(&sampled, c->is_open ? c->declared->sample : "");
+    c->sampled_type = (int)sampled.type;
+    field_deinit(&sampled);
+}
+
 static bool init_columns(struct record_format *f, const struct record_options *o, char err[ERR_MAX])
 {
     f->columns = xcalloc(o->n_columns + 1, sizeof *f->columns);
@@ -65,14 +75,17 @@ static bool init_columns(struct record_format *f, const struct record_options *o
             continue;
         }
         c->index = f->n_in_data++;
-        f->inferred |= c->declared->inferred != 0;
+        f->inferred |= c->declared->inferred != 0 || c->declared->from_schema != 0;
         if (!value_type_known(c->type)) {
             return err_fail(err,
                             "column %s: records have no values of the type %s. Declare it as JSON "
                             "or VARCHAR, and cast it where you use it",
                             c->declared->name, c->declared->type);
         }
-        if (!f->csv && !init_column_path(f, c, err)) {
+        read_sample(c);
+        if (!f->csv && c->type->json && strcmp(c->declared->path, OTHER_FIELDS_PATH) == 0) {
+            f->others = c;
+        } else if (!f->csv && !init_column_path(f, c, err)) {
             return false;
         }
     }

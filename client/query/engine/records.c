@@ -1,4 +1,7 @@
 /* records.c: the format-independent part of a record reader; see records.h. */
+#include <strings.h>
+
+#include "client/query/engine/encode.h"
 #include "client/query/engine/records_impl.h"
 #include "proto/utf8.h"
 
@@ -77,6 +80,14 @@ struct text_span record_use_decoded(const struct record_reader *r, size_t offset
     v->decoded.offset = offset;
     v->decoded.n = r->decoded.len - offset;
     return (struct text_span){(const char *)r->decoded.data + offset, v->decoded.n};
+}
+
+bool record_use_cell(struct record_reader *r, const struct cell_type *t, struct text_span json,
+                     struct record_value *v)
+{
+    v->kind = VALUE_CELL;
+    v->decoded.offset = r->decoded.len;
+    return value_put_cell(t, json, &r->decoded);
 }
 
 void record_reader_set_null(struct record_reader *r)
@@ -169,16 +180,60 @@ void record_reader_store(struct record_reader *r, size_t index, uint64_t row)
         } else if (v->kind == VALUE_DECODED) {
             const char *text = (const char *)r->decoded.data + v->decoded.offset;
             store_text(r->duckdb, w, row, (struct text_span){text, v->decoded.n}, false);
+        } else if (v->kind == VALUE_CELL) {
+            cell_take(w->column->type, r->duckdb, w->vector, row,
+                      r->decoded.data + v->decoded.offset);
+        } else if (w->column->type->form == CELL_STRUCT) { /* its members must be NULL too */
+            cell_take(w->column->type, r->duckdb, w->vector, row, &(const uint8_t){0});
         } else {
             store_null(r->duckdb, w, row);
         }
     }
 }
 
+static bool is_unavailable(const struct record_column *c, struct text_span names)
+{
+    const struct text_span *member = c->path.n > 0 ? &c->path.steps->name : NULL;
+    for (const char *p = names.p; member != NULL && p < names.p + names.n; p += strlen(p) + 1) {
+        if (strlen(p) == member->n && strncasecmp(p, member->p, member->n) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Stores the names of the columns whose members are among `names`, or NULL if there are none. */
+static void store_unavailable(const struct record_reader *r, struct text_span names, void *vector,
+                              uint64_t row)
+{
+    struct out_buffer list = {0};
+    for (size_t i = 0; i < r->format->n; i++) {
+        const struct record_column *c = &r->format->columns[i];
+        if (is_unavailable(c, names)) {
+            out_u8(&list, list.len == 0 ? '[' : ',');
+            encode_text(&list, c->declared->name, strlen(c->declared->name));
+        }
+    }
+    if (list.len == 0) {
+        vector_null(r->duckdb, vector, row);
+        return;
+    }
+    out_u8(&list, ']');
+    vector_text(r->duckdb, vector, row, list.data, list.len);
+    out_free(&list);
+}
+
 void record_reader_store_metadata(struct record_reader *r, const struct vector_record *record,
                                   uint64_t row)
 {
+    const struct decoded_record *decoded = record->decoded;
     for (size_t i = r->n_wanted; i < r->n_wanted + r->n_metadata; i++) {
-        metadata_store(r->duckdb, r->wanted[i].vector, row, r->wanted[i].column->metadata, record);
+        const struct record_wanted *w = &r->wanted[i];
+        if (w->column->metadata == &metadata_columns[METADATA_UNAVAILABLE] && decoded != NULL &&
+            decoded->kind == DECODED_ROW && decoded->note.n > 0) {
+            store_unavailable(r, decoded->note, w->vector, row);
+        } else {
+            metadata_store(r->duckdb, w->vector, row, w->column->metadata, record);
+        }
     }
 }

@@ -24,6 +24,30 @@ static bool is_blank(struct text_span text)
     return json_skip_space(text.p, text.p + text.n) == text.p + text.n;
 }
 
+/* Converts a BLOB, or the JSON of a nested type. `text` may point into r->decoded. */
+static bool convert_to_cell(struct record_reader *r, const struct cell_type *t,
+                            struct text_span text, struct record_value *v)
+{
+    struct out_buffer cell = {0};
+    bool ok;
+    if (t->id == DUCKDB_BLOB) {
+        out_u8(&cell, 1);
+        out_u32(&cell, 0);
+        ok = value_decode_blob(text, r->format->is_table, &cell);
+        put_u32(cell.data + 1, (uint32_t)(cell.len - 5));
+    } else {
+        const char *end = text.p + text.n, *p = json_skip_space(text.p, end);
+        ok = is_json(text) &&
+             value_put_cell(t, (struct text_span){p, (size_t)(json_value_end(p, end) - p)}, &cell);
+    }
+    if (ok) {
+        *v = (struct record_value){.kind = VALUE_CELL, .decoded.offset = r->decoded.len};
+        out_append(&r->decoded, cell.data, cell.len);
+    }
+    out_free(&cell);
+    return ok;
+}
+
 static bool convert_field(struct record_reader *r, const struct record_column *c,
                           const struct csv_field *field, struct record_value *v)
 {
@@ -44,6 +68,8 @@ static bool convert_field(struct record_reader *r, const struct record_column *c
     bool ok;
     if (c->type->id == DUCKDB_VARCHAR) {
         ok = is_string ? utf8_valid(text.p, text.n) : is_json(text);
+    } else if (c->type->form != CELL_FIXED) {
+        ok = convert_to_cell(r, c->type, text, v);
     } else {
         v->kind = VALUE_FIXED;
         ok = value_parse(c->type, text, v->bytes);

@@ -7,13 +7,13 @@
 
 /* A converted value that waits to be stored. */
 struct record_value {
-    enum { VALUE_NULL, VALUE_FIXED, VALUE_IN_RECORD, VALUE_DECODED } kind;
+    enum { VALUE_NULL, VALUE_FIXED, VALUE_IN_RECORD, VALUE_DECODED, VALUE_CELL } kind;
     union {
         uint8_t bytes[VALUE_BYTES]; /* VALUE_FIXED */
         struct text_span text;      /* VALUE_IN_RECORD */
         struct {
             size_t offset, n;
-        } decoded; /* VALUE_DECODED: a range of record_reader.decoded */
+        } decoded; /* VALUE_DECODED, VALUE_CELL: a range of record_reader.decoded */
     };
 };
 
@@ -65,6 +65,9 @@ struct record_reader {
     struct record_slot *slots;
     size_t n_slots, array_slot;
     struct out_buffer name;
+    /* JSON: if the column of other fields is read, the sorted names of the members with columns */
+    struct text_span *members;
+    size_t n_members;
 
     /* CSV: the first fields of the current row */
     struct csv_field *fields;
@@ -80,6 +83,20 @@ bool record_report_mismatch(struct record_reader *r, const struct record_column 
  * the value of v. */
 struct text_span record_use_decoded(const struct record_reader *r, size_t offset,
                                     struct record_value *v);
+
+/* Makes JSON the value of v, for a BLOB or a nested type. Returns false if it does not fit. */
+bool record_use_cell(struct record_reader *r, const struct cell_type *t, struct text_span json,
+                     struct record_value *v);
+
+/* records_open.c: the columns whose types the planner has chosen (../typing/README.md). */
+
+void record_others_init(struct record_reader *r);
+/* Sets v to the members of the row that have no column. Returns false if one is malformed. */
+bool record_collect_others(struct record_reader *r, struct text_span row, struct record_value *v);
+/* Gives a scalar in a JSON column the spelling that the type of the column's sample has in results,
+ * if it has that type. */
+void record_respell(struct record_reader *r, const struct record_column *c, struct text_span json,
+                    struct record_value *v);
 
 /* The parse functions append the record's rows. They return false and fill r->err on failure. */
 void record_json_init(struct record_reader *r);

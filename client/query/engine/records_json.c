@@ -36,7 +36,9 @@ void record_json_init(struct record_reader *r)
     r->root.slot = r->n_slots++;
     for (size_t i = 0; i < r->n_wanted; i++) {
         const struct record_column *c = r->wanted[i].column;
-        if (c->n_array_steps == 0) {
+        if (c == r->format->others) { /* its slot is the root's */
+            record_others_init(r);
+        } else if (c->n_array_steps == 0) {
             struct path_node *node = add_path(r, &r->root, c, c->path.steps, c->path.n);
             node->ignores_case |= c->declared->path[0] == '\0'; /* as SQL names do */
             r->wanted[i].slot = node->slot;
@@ -72,6 +74,7 @@ void record_json_deinit(struct record_reader *r)
     free_children(&r->root);
     free_children(&r->element);
     free(r->slots);
+    free(r->members);
     out_free(&r->name);
 }
 
@@ -188,7 +191,8 @@ static const char *capture_members(struct record_reader *r, const struct path_no
         }
     }
     if (has_other_member && node == &r->root) {
-        r->notices.unknown_member = r->format->inferred && r->n_wanted == r->format->n_in_data;
+        r->notices.unknown_member =
+            r->format->inferred && r->format->others == NULL && r->n_wanted == r->format->n_in_data;
     }
     return e.p;
 }
@@ -249,8 +253,17 @@ static bool convert_value(struct record_reader *r, const struct record_column *c
     struct text_span text = json;
     v->kind = VALUE_IN_RECORD;
     v->text = json;
+    if (c == r->format->others) {
+        return record_collect_others(r, json, v);
+    }
     if (c->type->json) { /* malformed JSON would make DuckDB's functions fail the statement */
+        if (c->is_open) {
+            record_respell(r, c, json, v);
+        }
         return json_valid_value_end(json.p, json.p + json.n) != NULL;
+    }
+    if (c->type->form != CELL_FIXED && c->type->id != DUCKDB_VARCHAR) {
+        return record_use_cell(r, c->type, json, v);
     }
     if (is_string && !unquote_string(r, json, v, &text)) {
         return false;
@@ -260,14 +273,15 @@ static bool convert_value(struct record_reader *r, const struct record_column *c
             text = (struct text_span){*json.p == 't' ? "1" : "0", 1};
         }
         v->kind = VALUE_FIXED;
-        return c->declared->inferred ? value_parse_exact(c->type, text, is_string, v->bytes)
-                                     : value_parse(c->type, text, v->bytes);
-    }
-    if (*json.p == '{' || *json.p == '[') { /* as a string, it would be encoded a second time */
-        return !c->declared->inferred && utf8_valid(json.p, json.n);
+        return c->is_open              ? value_parse_open(c->type, text, is_string, v->bytes)
+               : c->declared->inferred ? value_parse_exact(c->type, text, is_string, v->bytes)
+                                       : value_parse(c->type, text, v->bytes);
     }
     if (!is_string && c->declared->inferred) {
         r->notices.text_column = c->declared->name;
+    }
+    if (*json.p == '{' || *json.p == '[') { /* as a string, it would be encoded a second time */
+        return (!c->declared->inferred || c->is_open) && utf8_valid(json.p, json.n);
     }
     return true;
 }

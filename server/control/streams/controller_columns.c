@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/jobs/query_columns.h"
 #include "proto/message.h"
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
@@ -33,6 +34,11 @@ int check_declaration(struct call *call, const Sluice__StreamUpdate *m, const ch
     bool valid = m->formats != NULL
                      ? record_formats_check(m->formats, call->reason)
                      : query_columns_ok(m->columns->columns, m->columns->n_columns, call->reason);
+    if (m->formats == NULL) {
+        call->level =
+            (unsigned)max_u64(call->level, query_columns_get_feature_level(m->columns->columns,
+                                                                           m->columns->n_columns));
+    }
     return valid ? SLUICE_E_OK : SLUICE_E_INVALID;
 }
 

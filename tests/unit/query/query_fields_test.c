@@ -192,6 +192,63 @@ static void test_doubles_agree_with_the_c_library(void **state)
     }
 }
 
+/* Returns the sample of the member v, after checking that it gives the same type again. */
+static const char *sample_of(const char *first, const char *second, size_t limit)
+{
+    static char text[256];
+    char type[FIELD_TYPE_NAME_MAX], again[FIELD_TYPE_NAME_MAX];
+    struct strbuf sample = strbuf_fixed(text, sizeof text);
+    struct field read = {0};
+    fields_free(&fields);
+    infer_types(first);
+    infer_types(second);
+    field_write_sample(&fields.v[0], limit, &sample);
+    field_read_sample(&read, text);
+    assert_string_equal(field_type_name(&read, again), field_type_name(&fields.v[0], type));
+    field_deinit(&read);
+    return text;
+}
+
+static void test_samples_keep_types_and_no_values(void **state)
+{
+    (void)state;
+    static const char *const cases[][3] = {
+        {"12", "null", "0"},
+        {"12", "9007199254740993", "1000000000000000"},
+        {"12", "18446744073709551615", "100000000000000000000"},
+        {"12", "2.5", "0.5"},
+        {"9007199254740993", "0.25", "777777777777777777.77"},
+        {"\"secret\"", "1", "\"\""},
+        {"\"2026-01-31T12:00:00Z\"", "null", "\"2000-01-01T00:00Z\""},
+        {"null", "null", "null"},
+        {"[]", "[[1],[2.5]]", "[[0.5]]"},
+        {"{\"a\":1,\"\\\"\":true}", "{\"a\":\"x\",\"c\":{}}",
+         "{\"a\":null,\"\\\"\":true,\"c\":{}}"}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char records[2][64];
+        for (size_t k = 0; k < 2; k++) {
+            snprintf(records[k], sizeof records[k], "{\"v\":%s}", cases[i][k]);
+        }
+        assert_string_equal(sample_of(records[0], records[1], SIZE_MAX), cases[i][2]);
+    }
+    assert_string_equal(sample_of("{\"v\":{\"a\":1}}", "{\"v\":{\"b\":1}}", 3), "{\"a\":0}");
+}
+
+static void test_nested_fields_have_limits(void **state)
+{
+    (void)state;
+    char record[64];
+    for (unsigned i = 0; i < 20000; i++) {
+        snprintf(record, sizeof record, "{\"v%u\":{\"key %u\":1}}", i < 1000 ? 0 : i % 50, i);
+        infer_types(record);
+        assert_true(i != 999 || fields.n_nested == FIELD_MEMBERS_MAX);
+    }
+    assert_int_equal(fields.n_nested, FIELDS_NESTED_MAX);
+    fields_free(&fields);
+    infer_types("{\"v\":[[[[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]]]]}");
+    assert_int_equal(fields.n_nested, FIELD_DEPTH_MAX);
+}
+
 static void test_ends_of_statements(void **state)
 {
     (void)state;
@@ -221,6 +278,8 @@ int main(void)
         cmocka_unit_test_teardown(test_malformed_records_add_no_columns, free_fields),
         cmocka_unit_test_teardown(test_json_types_hold_all_values, free_fields),
         cmocka_unit_test_teardown(test_csv_types_guess_nothing, free_fields),
+        cmocka_unit_test_teardown(test_samples_keep_types_and_no_values, free_fields),
+        cmocka_unit_test_teardown(test_nested_fields_have_limits, free_fields),
         cmocka_unit_test(test_doubles_agree_with_the_c_library),
         cmocka_unit_test(test_ends_of_statements),
     };
