@@ -8,6 +8,7 @@
 #include "client/query/db/sum_functions.h"
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
+#include "client/query/engine/record_binary.h"
 #include "proto/util/str.h"
 
 /* ---- failures ---- */
@@ -303,12 +304,20 @@ static struct engine *engine_open_plan(struct duckdb *d, struct plan *p,
     struct engine *e = xcalloc(1, sizeof *e);
     *e = (struct engine){.duckdb = d,
                          .plan = p,
-                         .query = o->query,
+                         .query = p->query,
                          .partitions = o->partitions,
                          .start_ms = o->start_ms,
                          .block_max = engine_block_max(o->record_max),
                          .state_max = o->memory_max / 2,
                          .results_max = o->memory_max / 2};
+    for (size_t i = 0; i < p->query->n_inputs; i++) {
+        const Sluice__QueryInput *in = p->query->inputs[i];
+        d->writes_base64 |= record_columns_are_binary(in->columns, in->n_columns);
+    }
+    for (size_t i = 0; i < p->query->n_tables; i++) {
+        const Sluice__QueryTable *t = p->query->tables[i];
+        d->writes_base64 |= record_columns_are_binary(t->columns, t->n_columns);
+    }
     e->relations = xcalloc(p->n_relations + 1, sizeof *e->relations);
     e->statements = xcalloc(p->n_statements + 1, sizeof *e->statements);
     e->feeds = xcalloc(p->n_statements * (PLAN_FEEDS_MAX + PLAN_PROBES_MAX) + 1,

@@ -15,6 +15,7 @@
 
 #include "client/query/dialect/dialect.h"
 #include "client/query/kinesis/kinesis.h"
+#include "client/query/plan/plan_typed.h"
 #include "client/query/plan/planner.h"
 #include "client/query/plan/time_bounds.h"
 #include "client/query/db/rows.h"
@@ -285,7 +286,7 @@ static void finish_plan(struct planner *p)
     plan->id = compute_plan_id(p);
 }
 
-static bool build_plan(struct plan_work *w)
+static bool build_plan(struct plan_work *w, const char *typed_text)
 {
     struct planner *p = &w->planner;
     const Sluice__Query *q = p->query;
@@ -300,6 +301,8 @@ static bool build_plan(struct plan_work *w)
         }
         p->translated = true;
         p->text = planner_own(p, text);
+    } else if (typed_text != NULL) {
+        p->text = typed_text;
     } else if (p->plan->version >= 2) {
         char *text = dialect_translate_query(q, p->err);
         p->failed = text == NULL;
@@ -318,7 +321,8 @@ static bool build_plan(struct plan_work *w)
     return !p->failed;
 }
 
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys, char err[ERR_MAX])
+struct plan *plan_make_exact(struct duckdb *d, const Sluice__Query *q, const char *typed_text,
+                             bool kafka_keys, char err[ERR_MAX])
 {
     struct plan_work *w = xcalloc(1, sizeof *w);
     char ignored[ERR_MAX];
@@ -332,7 +336,7 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys
     duckdb_run(d, "SET errors_as_json = true", ignored); /* otherwise errors have no position */
     bool ok = plan->version < 2 || exact_sum_register(d, err);
     duckdb_run(d, "BEGIN", ignored);
-    ok = ok && build_plan(w);
+    ok = ok && build_plan(w, typed_text);
     duckdb_run(d, "ROLLBACK", ignored);
     duckdb_run(d, "RESET errors_as_json", ignored);
     if (ok) {
@@ -385,6 +389,7 @@ void plan_free(struct plan *p)
         free(p->relations);
         free(p->statements);
         free(p->targets);
+        protobuf_c_message_free_unpacked((ProtobufCMessage *)p->typed_query, NULL);
         free(p);
     }
 }

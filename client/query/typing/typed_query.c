@@ -1,0 +1,374 @@
+/* typed_query.c: see typed_query.h. */
+#include "client/query/typing/typed_query.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "client/query/db/open_numbers.h"
+#include "client/query/db/stream_columns.h"
+#include "client/query/dialect/dialect.h"
+#include "client/query/typing/typing.h"
+#include "proto/jobs/field.h"
+#include "proto/message.h"
+
+/* An input or a reference table. */
+struct typed_source {
+    const char *name;
+    Sluice__QueryInput *input; /* NULL for a table */
+    Sluice__QueryColumn **columns;
+    size_t n_columns;
+    struct field *fields; /* of each column, and of the other fields */
+};
+
+struct typed_statement {
+    struct script_statement script;
+    json_t *node; /* NULL if it has no SELECT */
+    struct typed_row row;
+    bool is_visited, is_rewritten;
+};
+
+struct query_typing {
+    struct typing typing;
+    struct planner planner;
+    struct typed_source *sources;
+    size_t n_sources;
+    struct typed_statement statements[2 * PLAN_STATEMENTS_MAX];
+    size_t n_statements;
+};
+
+/* ---- sources ---- */
+
+static bool is_open(const Sluice__QueryColumn *c)
+{
+    return c->inferred && c->sample[0] != '\0';
+}
+
+static bool is_json(const Sluice__QueryColumn *c)
+{
+    return strcasecmp(c->type, "JSON") == 0;
+}
+
+static void add_source(struct query_typing *x, struct typed_source source)
+{
+    source.fields = xcalloc(source.n_columns + 1, sizeof *source.fields);
+    for (size_t i = 0; i < source.n_columns; i++) {
+        struct field *f = &source.fields[i];
+        f->name = xstrdup(source.columns[i]->name);
+        field_read_sample(f, source.columns[i]->sample);
+        f->type = is_json(source.columns[i]) ? FIELD_JSON : f->type;
+    }
+    x->sources[x->n_sources++] = source;
+}
+
+static void add_sources(struct query_typing *x, const Sluice__Query *q)
+{
+    x->sources = xcalloc(q->n_inputs + q->n_tables + 1, sizeof *x->sources);
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        Sluice__QueryInput *in = q->inputs[i];
+        add_source(x, (struct typed_source){.name = in->name[0] != '\0' ? in->name : in->stream,
+                                            .input = in,
+                                            .columns = in->columns,
+                                            .n_columns = in->n_columns});
+    }
+    for (size_t i = 0; i < q->n_tables; i++) {
+        const Sluice__QueryTable *t = q->tables[i];
+        add_source(x, (struct typed_source){
+                          .name = t->name, .columns = t->columns, .n_columns = t->n_columns});
+    }
+}
+
+/* Returns true if the user has not chosen which members are columns. */
+static bool may_gain_members(const struct typed_source *s)
+{
+    bool found = false;
+    for (size_t i = 0; i < s->n_columns; i++) {
+        found |= is_open(s->columns[i]) || s->columns[i]->from_schema;
+    }
+    return found && s->input != NULL && s->n_columns < PLAN_COLUMNS_MAX;
+}
+
+static void list_source(struct typing *t, const struct typed_source *s, struct typed_row *out)
+{
+    for (size_t i = 0; i < s->n_columns; i++) {
+        const Sluice__QueryColumn *c = s->columns[i];
+        const struct typed_column column = {.name = c->name,
+                                            .value = is_open(c) || is_json(c)
+                                                         ? typing_column_value(&s->fields[i])
+                                                         : typing_declared_value(c->type)};
+        typing_add_column(t, out, &column);
+    }
+    for (size_t i = 0; s->input != NULL && i < STREAM_COLUMNS; i++) {
+        const struct typed_column column = {.name = stream_columns[i],
+                                            .value.hint =
+                                                i == STREAM_ARRIVAL_TIME ? USE_TIME : USE_TEXT};
+        typing_add_column(t, out, &column);
+    }
+    if (may_gain_members(s)) {
+        const struct typed_column column = {
+            .name = "", .value.field = &s->fields[s->n_columns], .has_other_fields = true};
+        typing_add_column(t, out, &column);
+    }
+}
+
+/* ---- statements ---- */
+
+static bool names_stream(const struct typed_statement *s, const char *name)
+{
+    return s->script.schema[0] == '\0' && strcasecmp(s->script.name, name) == 0;
+}
+
+/* Returns the statement that creates an internal stream, or NULL. */
+static const struct typed_statement *find_creation(const struct query_typing *x, const char *name)
+{
+    for (size_t i = 0; i < x->n_statements; i++) {
+        if (x->statements[i].script.create && names_stream(&x->statements[i], name)) {
+            return &x->statements[i];
+        }
+    }
+    return NULL;
+}
+
+static size_t count_writers(const struct query_typing *x, const char *name)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < x->n_statements; i++) {
+        n += x->statements[i].node != NULL && names_stream(&x->statements[i], name);
+    }
+    return n;
+}
+
+static void mark_written(const struct typed_row *row)
+{
+    for (size_t i = 0; i < row->n; i++) {
+        const struct typed_column *c = &row->v[i];
+        bool is_needed = strcasecmp(c->name, "partition_key") == 0;
+        for (size_t k = 0; c->has_other_fields && k < i; k++) { /* the names would collide */
+            is_needed |= row->v[k].value.field == c->value.field;
+        }
+        typing_mark(&c->value, is_needed ? USE_VALUE | USE_TEXT : USE_WRITTEN);
+    }
+}
+
+static void visit_statement(struct query_typing *x, struct typed_statement *s)
+{
+    if (s->is_visited || s->node == NULL) {
+        return;
+    }
+    size_t n_changes = x->typing.n_changes;
+    s->is_visited = true; /* the planner reports a cycle */
+    s->row = typing_visit(&x->typing, s->node);
+    s->is_rewritten = x->typing.n_changes > n_changes;
+    const struct typed_statement *creation =
+        s->script.schema[0] == '\0' ? find_creation(x, s->script.name) : NULL;
+    if (creation != NULL && creation->script.columns.p != NULL) {
+        typing_mark_row(&s->row, USE_VALUE | USE_TEXT); /* they are cast to the declared types */
+        s->row = (struct typed_row){0};
+    } else if (creation != NULL &&
+               (count_writers(x, s->script.name) > 1 || s->script.columns.p != NULL)) {
+        typing_mark_row(&s->row, USE_UNKNOWN); /* the first writer determines the types */
+    } else if (s->script.columns.p != NULL) {
+        typing_mark_row(&s->row, USE_VALUE);
+    } else if (creation == NULL) {
+        mark_written(&s->row);
+    }
+}
+
+static void find_table(struct typing *t, const char *name, struct typed_row *out)
+{
+    struct query_typing *x = container_of(t, struct query_typing, typing);
+    for (size_t i = 0; i < x->n_sources; i++) {
+        if (strcasecmp(x->sources[i].name, name) == 0) {
+            list_source(t, &x->sources[i], out);
+            return;
+        }
+    }
+    for (size_t i = 0; i < x->n_statements && find_creation(x, name) != NULL; i++) {
+        struct typed_statement *s = &x->statements[i];
+        if (s->node != NULL && names_stream(s, name)) {
+            size_t n_changes = t->n_changes;
+            visit_statement(x, s);
+            t->n_changes = n_changes; /* they are not those of the statement that reads it */
+            for (size_t k = 0; k < s->row.n; k++) {
+                typing_add_column(t, out, &s->row.v[k]);
+            }
+            return;
+        }
+    }
+}
+
+static bool parse_statements(struct query_typing *x)
+{
+    struct planner *p = &x->planner;
+    const char *at = p->text;
+    struct script_statement script;
+    char err[ERR_MAX];
+    while (script_statement(&at, &script, err)) {
+        if (x->n_statements == ARRAY_LEN(x->statements)) {
+            return false;
+        }
+        struct typed_statement *s = &x->statements[x->n_statements++];
+        s->script = script;
+        if (script.query.p != NULL) {
+            char *text = planner_text(p, "%.*s", (int)script.query.n, script.query.p);
+            script_rename_time(text);
+            s->node = planner_parse(p, text, NULL);
+        }
+    }
+    return err[0] == '\0' && !p->failed;
+}
+
+static void visit_statements(struct query_typing *x)
+{
+    for (size_t i = 0; i < x->n_statements; i++) {
+        x->statements[i].is_visited = false;
+        x->statements[i].row = (struct typed_row){0};
+    }
+    for (size_t i = 0; i < x->n_statements; i++) {
+        visit_statement(x, &x->statements[i]);
+    }
+}
+
+/* ---- results ---- */
+
+/* Sets out->text. Returns false if a statement cannot be printed. */
+static bool print_statements(struct query_typing *x, struct typed_query *out)
+{
+    struct strbuf text = {0};
+    const char *copied = x->planner.text;
+    bool ok = true;
+    for (size_t i = 0; i < x->n_statements && ok; i++) {
+        const struct typed_statement *s = &x->statements[i];
+        const char *sql = s->is_rewritten ? planner_query_text(&x->planner, s->node) : NULL;
+        ok = sql != NULL || !s->is_rewritten;
+        if (sql != NULL) {
+            strbuf_add(&text, copied, (size_t)(s->script.query.p - copied));
+            strbuf_puts(&text, sql);
+            for (copied = s->script.query.p; copied < s->script.query.p + s->script.query.n;) {
+                strbuf_add(&text, "\n", *copied++ == '\n');
+            }
+        }
+    }
+    strbuf_puts(&text, copied);
+    out->text = strbuf_detach(&text);
+    return ok && !x->planner.failed;
+}
+
+static void add_other_fields(Sluice__QueryInput *in, size_t number)
+{
+    char name[64];
+    Sluice__QueryColumn *c = job_field_append_message(job_field_find(&in->base, "columns"));
+    snprintf(name, sizeof name, OTHER_FIELDS_COLUMN "%zu", number);
+    job_string_set(&c->name, name, strlen(name));
+    job_string_set(&c->type, "JSON", strlen("JSON"));
+    job_string_set(&c->path, OTHER_FIELDS_PATH, strlen(OTHER_FIELDS_PATH));
+}
+
+/* Returns the type to which a schema's evolution may promote a column's type. */
+static const char *promote_type(const char *type)
+{
+    return strcmp(type, "SMALLINT") == 0 || strcmp(type, "INTEGER") == 0 ? "BIGINT"
+           : strcmp(type, "FLOAT") == 0                                  ? "DOUBLE"
+                                                                         : type;
+}
+
+/* Gives the source's columns their types. Returns true if any has changed. */
+static bool set_column_types(struct query_typing *x, struct typed_source *s)
+{
+    bool changed = false;
+    for (size_t i = 0; i < s->n_columns; i++) {
+        Sluice__QueryColumn *c = s->columns[i];
+        char buffer[FIELD_TYPE_NAME_MAX];
+        const char *type =
+            c->from_schema && !x->typing.keeps_integers ? promote_type(c->type) : c->type;
+        if (is_open(c)) {
+            const struct field chosen = typing_choose(&x->typing, &s->fields[i], true);
+            x->typing.has_open_numbers |= typing_is_open_number(&x->typing, &chosen);
+            type = field_type_name(&chosen, buffer);
+        }
+        if (strcmp(type, c->type) != 0) {
+            job_string_set(&c->type, type, strlen(type));
+            changed = true;
+        }
+    }
+    if (s->fields[s->n_columns].uses == USE_WRITTEN) {
+        add_other_fields(s->input, (size_t)(s - x->sources));
+        changed = true;
+    }
+    return changed;
+}
+
+static bool type_statements(struct query_typing *x, struct typed_query *out)
+{
+    if (!parse_statements(x)) {
+        return false;
+    }
+    visit_statements(x);
+    x->typing.rewrites = true;
+    visit_statements(x);
+    bool changed = false;
+    for (size_t i = 0; i < x->n_sources; i++) {
+        changed |= set_column_types(x, &x->sources[i]);
+    }
+    for (size_t i = 0; i < x->n_statements; i++) {
+        changed |= x->statements[i].is_rewritten;
+    }
+    out->has_open_numbers = x->typing.has_open_numbers;
+    return print_statements(x, out) && changed &&
+           (!out->has_open_numbers || open_numbers_register(x->planner.duckdb));
+}
+
+static bool has_fields(Sluice__QueryColumn *const *columns, size_t n)
+{
+    bool found = false;
+    for (size_t i = 0; i < n; i++) {
+        found |= is_open(columns[i]) || is_json(columns[i]) || columns[i]->from_schema;
+    }
+    return found;
+}
+
+static bool needs_typing(const Sluice__Query *q)
+{
+    bool found = false;
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        found |= has_fields(q->inputs[i]->columns, q->inputs[i]->n_columns);
+    }
+    for (size_t i = 0; i < q->n_tables; i++) {
+        found |= has_fields(q->tables[i]->columns, q->tables[i]->n_columns);
+    }
+    return found && q->engine >= 2 && q->revision >= 1 &&
+           q->dialect == SLUICE__QUERY__DIALECT__SLUICE;
+}
+
+bool typed_query_make(struct duckdb *d, const Sluice__Query *q, bool keeps_integers,
+                      struct typed_query *out)
+{
+    char ignored[ERR_MAX]; /* the planner reports the same errors */
+    char *text = needs_typing(q) ? dialect_translate_query(q, ignored) : NULL;
+    if (text == NULL) {
+        return false;
+    }
+    struct plan plan = {.version = 2};
+    struct query_typing *x = xcalloc(1, sizeof *x);
+    x->planner = (struct planner){.duckdb = d, .text = text, .plan = &plan, .err = ignored};
+    x->typing = (struct typing){
+        .planner = &x->planner, .find_table = find_table, .keeps_integers = keeps_integers};
+    *out = (struct typed_query){.query = message_clone(&q->base)};
+    add_sources(x, out->query);
+    bool ok = type_statements(x, out);
+    for (size_t i = 0; i < x->n_sources; i++) {
+        for (size_t k = 0; k <= x->sources[i].n_columns; k++) {
+            field_deinit(&x->sources[i].fields[k]);
+        }
+        free(x->sources[i].fields);
+    }
+    if (!ok) {
+        sluice__query__free_unpacked(out->query, NULL);
+        free(out->text);
+    }
+    planner_free(&x->planner);
+    free(x->sources);
+    free(x);
+    free(text);
+    return ok;
+}

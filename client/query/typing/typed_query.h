@@ -1,0 +1,23 @@
+/* typed_query.h: gives a continuous query's inferred columns the types that its statements need. */
+#ifndef SLUICE_QUERY_TYPED_QUERY_H
+#define SLUICE_QUERY_TYPED_QUERY_H
+
+#include <stdbool.h>
+
+#include "sluice.pb-c.h"
+
+struct duckdb;
+
+struct typed_query {
+    Sluice__Query *query; /* a copy with the chosen types */
+    char *text;           /* the translated statements, each on the line that it had */
+    bool has_open_numbers;
+};
+
+/* Types a query, and registers the functions that it then needs. With keeps_integers, no column
+ * becomes an open number. Returns false if the query needs no change, or if its statements cannot
+ * be parsed. Otherwise the caller frees out->query and out->text. */
+bool typed_query_make(struct duckdb *d, const Sluice__Query *q, bool keeps_integers,
+                      struct typed_query *out);
+
+#endif

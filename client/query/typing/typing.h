@@ -1,0 +1,81 @@
+/* typing.h: finds the uses of inferred fields in a SELECT, and makes it read nested fields as their
+ * types. README.md has the rules. The planner owns all memory. */
+#ifndef SLUICE_QUERY_TYPING_H
+#define SLUICE_QUERY_TYPING_H
+
+#include "client/query/db/fields.h"
+#include "client/query/plan/planner.h"
+
+/* The set in field.uses. */
+enum field_use {
+    USE_VALUE = 1 << 0,    /* it is compared, grouped or computed with */
+    USE_ORDER = 1 << 1,    /* it is sorted */
+    USE_INTEGER = 1 << 2,  /* a fraction might change the meaning of the SQL */
+    USE_SPELLING = 1 << 3, /* a string function reads it */
+    USE_SHOWN = 1 << 4,    /* the shell prints it */
+    /* These choose the type of a field whose type is unknown. */
+    USE_NUMBER = 1 << 5,
+    USE_BOOLEAN = 1 << 6,
+    USE_TIME = 1 << 7,
+    USE_TEXT = 1 << 8,
+    /* These need no conversion. */
+    USE_JSON = 1 << 9,    /* a JSON function reads it */
+    USE_NESTED = 1 << 10, /* its members or elements are read */
+    USE_WRITTEN = 1 << 11,
+
+    USE_UNKNOWN = USE_VALUE | USE_INTEGER /* by a construct that is not followed */
+};
+
+enum { TYPING_NUMBERS_MAX = 16 };
+
+/* What is known about the value of an expression. */
+struct typed_value {
+    struct field *field; /* the value is this field's, or NULL if it was computed */
+    bool is_column;      /* the field is not nested, so the record reader converts it */
+    bool is_list;        /* the value is an SQL list, and the other members describe its elements */
+    unsigned hint;       /* without a field: USE_NUMBER, USE_BOOLEAN, USE_TIME, USE_TEXT or 0 */
+    /* the fields on whose numeric types the value's type depends */
+    struct field *numbers[TYPING_NUMBERS_MAX];
+    size_t n_numbers;
+};
+
+struct typed_column {
+    const char *table, *name;
+    struct typed_value value;
+    bool is_hidden;        /* from a star without a table's name */
+    bool has_other_fields; /* see OTHER_FIELDS_COLUMN; any use but USE_WRITTEN rules it out */
+};
+struct typed_row {
+    struct typed_column *v;
+    size_t n, cap;
+};
+
+struct typing {
+    struct planner *planner;
+    /* Appends the columns of a stream or table to `out`, if the name is known. */
+    void (*find_table)(struct typing *t, const char *name, struct typed_row *out);
+    /* The shell's; NULL in a continuous query. Returns the field's number for the watcher. */
+    uint32_t (*number_field)(struct typing *t, struct field *f);
+    bool keeps_integers; /* a continuous query has no open numbers */
+    bool rewrites;       /* this is the second pass */
+    size_t n_changes;    /* of the tree */
+    bool has_open_numbers;
+};
+
+/* Marks the uses in a query node, or rewrites it. Returns its result columns. */
+struct typed_row typing_visit(struct typing *t, json_t *node);
+
+void typing_add_column(struct typing *t, struct typed_row *row, const struct typed_column *c);
+/* Returns the value of an inferred column, or of one that has the SQL type. */
+struct typed_value typing_column_value(struct field *f);
+struct typed_value typing_declared_value(const char *type);
+void typing_mark(const struct typed_value *v, unsigned uses);
+void typing_mark_row(const struct typed_row *row, unsigned uses);
+/* Removes the marks of a field and of its nested fields. */
+void typing_clear_marks(struct field *f);
+
+/* Returns the type, with its scale, in which the marked field is read. */
+struct field typing_choose(const struct typing *t, const struct field *f, bool is_column);
+bool typing_is_open_number(const struct typing *t, const struct field *type);
+
+#endif
