@@ -22,9 +22,19 @@ struct decoded_record {
     struct text_span note;
 };
 
+/* Events in different shards have no order, so nobody knows which rows preceded a truncate. */
+#define DECODED_TRUNCATE_REASON \
+    "the source table was truncated, but latest() keeps its rows. Delete them instead, or take a " \
+    "snapshot into a new stream"
+
+struct batch_extras;
+struct format_record;
 struct format_spec;
 struct format_result;
 
+/* Sets *out to a stored record's key and value, as Kafka's clients see them. `x` may be NULL. */
+void decoded_record_get_input(struct text_span key, struct text_span data,
+                              const struct batch_extras *x, struct format_record *out);
 /* Appends the packed form of what format_decode() has returned, which must not be
  * FORMAT_NEEDS_SCHEMA. `outcome` is an enum format_outcome. */
 void decoded_record_pack(struct out_buffer *out, const struct format_spec *spec, int outcome,

@@ -32,6 +32,7 @@ struct engine_server {
     size_t n_tasks;
     struct engine_record *records;
     struct batch_extras *extras; /* of `records` */
+    struct decoded_record *decoded;
     size_t cap_records;
     struct out_buffer body, reply;
     struct wire_head head; /* header of the reply */
@@ -212,6 +213,7 @@ static bool read_records(struct engine_server *s, const struct wire_head *h, str
         s->cap_records = (size_t)h->n * 2;
         s->records = xrealloc(s->records, s->cap_records * sizeof *s->records);
         s->extras = xrealloc(s->extras, s->cap_records * sizeof *s->extras);
+        s->decoded = xrealloc(s->decoded, s->cap_records * sizeof *s->decoded);
     }
     for (uint32_t i = 0; i < h->n && !c->bad; i++) {
         struct wire_record w;
@@ -232,6 +234,10 @@ static bool read_records(struct engine_server *s, const struct wire_head *h, str
                 s->records[i].extras = &s->extras[i];
             }
         }
+    }
+    for (uint32_t i = 0; i < h->n && !c->bad && (h->flags & WIRE_RUN_DECODED) != 0; i++) {
+        decoded_record_unpack(c, &s->decoded[i]);
+        s->records[i].decoded = &s->decoded[i];
     }
     return !c->bad && c->left == 0;
 }
@@ -455,6 +461,7 @@ int command_engine(int n, char **args)
     free(s.tasks);
     free(s.records);
     free(s.extras);
+    free(s.decoded);
     out_free(&s.body);
     out_free(&s.reply);
     return 0;

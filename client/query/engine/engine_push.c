@@ -33,10 +33,12 @@ bool push_get_input(struct engine *e, size_t at, struct input_row *row)
                                    .shard = e->run.task->o.shard,
                                    .offset = x->offset,
                                    .sub = x->sub};
-    *row = (struct input_row){.order = record_ref_to_order(&ref),
-                              .time = (int64_t)x->time_ms * 1000,
-                              .record = at,
-                              .retract = r->plan->kind == PLAN_LATEST && x->data_len == 0};
+    *row = (struct input_row){
+        .order = record_ref_to_order(&ref),
+        .time = (int64_t)x->time_ms * 1000,
+        .record = at,
+        .retract = r->plan->kind == PLAN_LATEST &&
+                   (x->decoded != NULL ? decoded_record_deletes(x->decoded) : x->data_len == 0)};
     return true;
 }
 

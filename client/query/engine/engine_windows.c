@@ -1,6 +1,7 @@
 /* engine_windows.c: a partition's state for each statement. Stores the rows that it receives, and
  * runs the statement when their windows have ended. */
 #include "client/query/engine/engine_impl.h"
+#include "client/query/engine/unavailable.h"
 #include "proto/util/array.h"
 
 static bool has_panes(const struct plan_statement *s)
@@ -110,13 +111,16 @@ void windows_set_newest(struct engine_task *t, const struct engine_feed *f,
 {
     struct window_keys *keys = &t->states[f->statement].feeds[f->index].newest;
     struct window_key *key = window_keys_at(keys, r->key, r->key_len);
+    struct out_buffer cells = {0};
+    const struct block_row row = unavailable_fill(t->engine, f, key->rows, r, &cells);
     task_count_bytes(t, -(int64_t)key->rows->len);
     key->rows->len = 0;
     if (r->n < 0) {
         window_keys_remove(keys, key);
     } else {
-        task_count_bytes(t, (int64_t)block_put_row(key->rows, r));
+        task_count_bytes(t, (int64_t)block_put_row(key->rows, &row));
     }
+    out_free(&cells);
 }
 
 static void add_to_pane(struct engine_task *t, unsigned s, struct panes *panes,

@@ -84,18 +84,72 @@ static void log_notices(struct engine_relation *r, const struct record_notices *
     }
 }
 
+/* Logs a fact about a decoded record, unless *logged is set. */
+static void log_once(const struct engine_relation *r, const struct engine_record *x, bool *logged,
+                     const char *fact)
+{
+    const struct engine_run *run = &r->engine->run;
+    char message[ERR_MAX];
+    if (!*logged) {
+        *logged = true;
+        snprintf(message, sizeof message,
+                 "stream %s, shard %u: the record at offset %" PRIu64 " %s", r->stream,
+                 run->task->o.shard, x->offset, fact);
+        run->to->log(run->to->user, message);
+    }
+}
+
+/* Returns false if the decoded record `at` has no row, after reporting why. */
+static bool check_decoded(struct engine_relation *r, size_t at, bool is_table)
+{
+    const struct engine_record *x = &r->engine->run.records[at];
+    const struct decoded_record *decoded = x->decoded;
+    char reason[ERR_MAX];
+    if (decoded->kind == DECODED_FAILED) {
+        err_set(reason, "%.*s", (int)decoded->note.n, decoded->note.p);
+        error_record(r->engine, at, reason);
+        return false;
+    }
+    if (decoded->kind == DECODED_TRUNCATE && is_table) {
+        error_record(r->engine, at, DECODED_TRUNCATE_REASON);
+        return false;
+    }
+    if (decoded->kind == DECODED_SKIPPED) {
+        log_once(r, x, &r->logged_skipped,
+                 "is no change of a row, but a heartbeat or the like. Such records are skipped");
+        return false;
+    }
+    if (decoded->kind == DECODED_ROW && decoded->note.n > 0) {
+        log_once(
+            r, x, &r->logged_unavailable,
+            "lacks unchanged large values, which " UNAVAILABLE_COLUMN " names. They are NULL, "
+            "unless latest() has the row's previous version. REPLICA IDENTITY FULL sends them");
+    }
+    return true;
+}
+
 /* Converts record `at`. Returns the number of its rows, which is 0 if it is skipped or fails. */
 static size_t parse_record(struct engine_relation *r, struct source_scan *s, size_t at)
 {
     struct engine *e = r->engine;
     const struct engine_record *x = &e->run.records[at];
-    if (x->data_len == 0 && e->plan->version >= 2) { /* a delete record */
+    const struct decoded_record *decoded = x->decoded;
+    bool is_table = r->plan->is_changelog || r->plan->kind == PLAN_LATEST;
+    struct text_span data = {x->data, x->data_len};
+    if (decoded != NULL) {
+        if (!check_decoded(r, at, is_table)) {
+            return 0;
+        }
+        data = decoded->value;
+        data.n = decoded_record_deletes(decoded) && is_table ? 0 : data.n;
+    }
+    if (data.n == 0 && (e->plan->version >= 2 || decoded != NULL)) { /* as for a delete record */
         record_reader_set_null(s->reader);
-        return r->plan->is_changelog || r->plan->kind == PLAN_LATEST;
+        return is_table || (decoded != NULL && decoded->kind != DECODED_TOMBSTONE);
     }
     char reason[ERR_MAX];
     size_t n_rows;
-    if (record_reader_parse(s->reader, x->data, x->data_len, &n_rows, reason) != RECORD_OK) {
+    if (record_reader_parse(s->reader, data.p, data.n, &n_rows, reason) != RECORD_OK) {
         error_record(e, at, reason);
         return 0;
     }
@@ -117,7 +171,8 @@ static void store_built_in(const struct engine *e, const struct source_scan *s, 
                                          .offset = x->offset,
                                          .time_ms = x->time_ms,
                                          .shard_created_s = o->created_s,
-                                         .extras = x->extras};
+                                         .extras = x->extras,
+                                         .decoded = x->decoded};
     record_reader_store_metadata(s->reader, &record, row);
     struct duckdb *d = e->duckdb;
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {

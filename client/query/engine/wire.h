@@ -21,7 +21,7 @@
  *               records, flags: enum wire_run_flag.
  *               The body has the cuts (uint64_t), and then each struct wire_record
  *               with key, data and packed extras (proto/record_extras.h). With
- *               WIRE_RUN_DECODED, a packed struct decoded_record follows each record.
+ *               WIRE_RUN_DECODED, a packed struct decoded_record for each follows them.
  *               The reply has n times a struct wire_output with key and data, and a: rows, b: late,
  *               c: failed, d: engine_state_bytes(). An output's target is one of engine.h, or
  *               WIRE_LOG for a line of the log.

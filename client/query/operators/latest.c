@@ -2,7 +2,7 @@
  *
  * The state of a key is the time of its version, and its tail has the version's columns. A deleted
  * key stays as a `marked` entry while a later row could still have an earlier time. */
-#include "client/query/operators/operator_impl.h"
+#include "client/query/operators/change_column.h"
 
 static size_t open_latest(struct operator_state *s)
 {
@@ -37,7 +37,7 @@ static void mark_deleted(struct operator_state *s, struct keyed_entry *e)
 
 static void apply_latest(struct operator_state *s, const struct operator_row *row)
 {
-    bool is_delete = row->cells[0] != 0 && row->cells[1] != 0;
+    bool is_delete = change_is_delete(s, row);
     const uint8_t *cells = cell_skip(&s->types.columns[0][0], row->cells);
     size_t len = row->cells_len - (size_t)(cells - row->cells);
     struct key_probe key = key_probe_make(row->key, row->key_len);
@@ -56,8 +56,7 @@ static void apply_latest(struct operator_state *s, const struct operator_row *ro
         emit_version(s, e, row, true, false);
     }
     if (!is_delete) {
-        e->marked = false;
-        emit_version(s, store_version(s, e, cells, len), row, false, exists);
+        emit_version(s, change_store(s, e, row, 1, exists), row, false, exists);
     } else if (s->spec->ordered || s->watermark == INT64_MIN) {
         operator_drop_key(s, 0, e); /* without a watermark, nothing would ever free the entry */
     } else {

@@ -3,7 +3,7 @@
  * A key has one version, whose columns are the entry's tail; the entry is `marked` if the version
  * is deleted. A delete record has no event time of its own, so it may be sorted after a version
  * that follows it in the stream, or before one that precedes it. Their orders decide instead. */
-#include "client/query/operators/operator_impl.h"
+#include "client/query/operators/change_column.h"
 
 /* A version's time is at most this far after the arrival of a delete that follows it. */
 #define DELETE_MEMORY_US INT64_C(86400000000)
@@ -83,9 +83,8 @@ static void apply_delete(struct operator_state *s, struct keyed_entry *e,
 static void apply_versions(struct operator_state *s, const struct operator_row *row)
 {
     const uint8_t *time = cell_skip(&s->types.columns[0][0], row->cells);
-    const uint8_t *cells = cell_skip(&s->types.columns[0][1], time);
     struct keyed_entry *e = find_or_add_key(s, row);
-    if (row->cells[0] != 0 && row->cells[1] != 0) {
+    if (change_is_delete(s, row)) {
         apply_delete(s, e, row);
         return;
     }
@@ -102,8 +101,7 @@ static void apply_versions(struct operator_state *s, const struct operator_row *
     if (row->order < stamp_get_order(k->removal) && !is_removal_forgotten(k, row->time)) {
         mark_deleted(s, e);
     } else {
-        size_t len = row->cells_len - (size_t)(cells - row->cells);
-        emit_version(s, store_version(s, e, cells, len), row, false);
+        emit_version(s, change_store(s, e, row, 2, !e->marked), row, false);
     }
 }
 

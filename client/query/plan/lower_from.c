@@ -6,6 +6,7 @@
 #include "client/query/plan/lower_join.h"
 #include "client/query/plan/plan_keys.h"
 #include "proto/base.h"
+#include "proto/util/array.h"
 
 const struct table_ref *lower_find_ref(const struct lowering *l, json_t *from)
 {
@@ -67,6 +68,41 @@ static const char *take_record_key(struct row_view *v)
     return NULL;
 }
 
+static void find_unavailable(struct lowering *l, const struct row_view *v, struct changelog_ids *ids)
+{
+    const struct plan *plan = l->planner->plan;
+    const Sluice__QueryInput *in = plan->query->inputs[plan->relations[v->relation].of];
+    size_t at = ARRAY_INDEX_OF(in->columns, in->n_columns, ->path, UNAVAILABLE_PATH);
+    for (size_t i = 0; at < in->n_columns && i < in->n_columns; i++) {
+        view_add_column(l, &ids->named, &v->columns[i]);
+        ids->unavailable = v->columns[at].id;
+    }
+}
+
+const char *lower_change(struct lowering *l, struct row_view *v, const struct changelog_ids *ids,
+                         const char *const *stored, size_t n)
+{
+    struct planner *p = l->planner;
+    const struct row_view *named = &ids->named;
+    struct sql_list flags = {0};
+    if (ids->unavailable == NULL) {
+        return ids->deleted;
+    }
+    list_add(l, &flags, "'u'");
+    for (size_t i = 0; i < n; i++) {
+        size_t k = ARRAY_INDEX_OF(named->columns, named->n_columns, .id, stored[i]);
+        list_add(l, &flags,
+                 k == named->n_columns
+                     ? "'0'"
+                     : planner_end(p, sql_statement("CAST(json_contains(%s, to_json(%L)) AS INT)",
+                                                    ids->unavailable, named->columns[k].name)));
+    }
+    return view_compute_one(
+        l, v,
+        planner_text(p, "CASE WHEN %s THEN 'd' WHEN %s IS NULL THEN 'u' ELSE concat(%s) END",
+                     ids->deleted, ids->unavailable, list_join(l, &flags, ", ")));
+}
+
 bool lower_changelog(struct lowering *l, const struct table_ref *ref, struct row_view *v,
                      struct changelog_ids *ids)
 {
@@ -89,8 +125,9 @@ bool lower_changelog(struct lowering *l, const struct table_ref *ref, struct row
             view_compute_one(l, v, planner_text(p, "nullif(%s, encode(%s))", record_key, key));
     }
     json_object_set_new(p->id_names, key, json_string("partition_key"));
-    rename_columns(v, json_object_get(ref->from, "column_name_alias"));
     *ids = (struct changelog_ids){.key = key, .deleted = deleted, .record_key = record_key};
+    find_unavailable(l, v, ids);
+    rename_columns(v, json_object_get(ref->from, "column_name_alias"));
     return true;
 }
 
@@ -105,7 +142,7 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
     if (!lower_changelog(l, ref, v, &ids)) {
         return false;
     }
-    const char *key = ids.key, *deleted = ids.deleted, *record_key = ids.record_key;
+    const char *key = ids.key, *record_key = ids.record_key;
     view_keep_names(l, v, names);
     struct operator_input in = {.view = v};
     struct sql_list output = {0};
@@ -115,7 +152,11 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
     if (record_key != NULL) {
         list_add(l, &output, record_key);
     }
-    list_add(l, &in.columns, deleted);
+    const char *change = lower_change(l, v, &ids, output.v + 1, output.n - 1);
+    if (change == NULL) {
+        return false;
+    }
+    list_add(l, &in.columns, change);
     for (size_t i = 1; i < output.n; i++) {
         list_add(l, &in.columns, output.v[i]);
     }

@@ -15,10 +15,17 @@ const struct table_ref *lower_find_ref(const struct lowering *l, json_t *from);
 struct changelog_ids {
     const char *key, *deleted;
     const char *record_key; /* NULL without Kafka keys */
+    /* For change events: the list of unavailable columns, and all columns under their own names. */
+    const char *unavailable;
+    struct row_view named;
 };
 /* Starts a view of all records of the stream that latest() reads. */
 bool lower_changelog(struct lowering *l, const struct table_ref *ref, struct row_view *v,
                      struct changelog_ids *ids);
+/* Returns the id of the first column (operators/change_column.h) of an operator that stores the n
+ * columns `stored`, or NULL on error. ids->deleted must be an id. */
+const char *lower_change(struct lowering *l, struct row_view *v, const struct changelog_ids *ids,
+                         const char *const *stored, size_t n);
 
 /* ---- lower_join.c ---- */
 

@@ -14,7 +14,7 @@ struct temporal_join {
     const struct table_ref *latest; /* NULL unless the right side is latest() */
     struct row_view sides[2];
     struct operator_input versions;
-    const char *deleted; /* SQL that is true for a delete record */
+    struct changelog_ids ids; /* `deleted` is SQL that is true for a delete record */
     json_t *times[2];    /* resolved */
     bool is_strict;      /* a version is valid only after its time */
 };
@@ -90,16 +90,15 @@ static bool lower_sides(struct temporal_join *j, json_t *join, json_t *names)
 {
     struct lowering *l = j->lowering;
     json_t *none = planner_own_tree(l->planner, json_array());
-    struct changelog_ids ids = {.deleted = "false"};
+    j->ids.deleted = "false";
     if (!lower_from(l, json_object_get(join, "left"), names, none, none, &j->sides[0]) ||
         !(j->latest != NULL
-              ? lower_changelog(l, j->latest, &j->sides[1], &ids)
+              ? lower_changelog(l, j->latest, &j->sides[1], &j->ids)
               : lower_from(l, json_object_get(join, "right"), names, none, none, &j->sides[1]))) {
         return false;
     }
-    j->deleted = ids.deleted;
     if (j->latest != NULL) {
-        list_add(l, &j->versions.keys, ids.key);
+        list_add(l, &j->versions.keys, j->ids.key);
     }
     for (size_t i = 0; i < 2; i++) {
         if (j->sides[i].updating || j->sides[i].slide.size_us > 0) {
@@ -122,7 +121,7 @@ static const char *compute_version_time(struct temporal_join *j, int64_t delay_u
     }
     const char *time = v->slide.time_id;
     if (j->latest != NULL) {
-        time = planner_text(p, "coalesce(%s, CASE WHEN %s THEN __time END)", time, j->deleted);
+        time = planner_text(p, "coalesce(%s, CASE WHEN %s THEN __time END)", time, j->ids.deleted);
     }
     return view_compute_one(l, v, j->is_strict ? planner_text(p, "%s + 1", time) : time);
 }
@@ -137,8 +136,8 @@ static bool add_versions(struct temporal_join *j, json_t *names)
                        : v->event_timed                             ? 0
                                                                     : left->slide.delay_us;
     const char *time = compute_version_time(j, delay_us);
-    const char *deleted = time != NULL ? view_compute_one(l, v, j->deleted) : NULL;
-    if (deleted == NULL || !view_compute_keys(l, v, &in->keys)) {
+    j->ids.deleted = time != NULL ? view_compute_one(l, v, j->ids.deleted) : NULL;
+    if (j->ids.deleted == NULL || !view_compute_keys(l, v, &in->keys)) {
         return false;
     }
     if (j->latest != NULL) {
@@ -148,7 +147,11 @@ static bool add_versions(struct temporal_join *j, json_t *names)
     v->slide.time_id = NULL;
     view_list_ids(l, v, &columns);
     v->slide.time_id = time;
-    list_add(l, &in->columns, deleted);
+    const char *change = lower_change(l, v, &j->ids, columns.v, columns.n);
+    if (change == NULL) {
+        return false;
+    }
+    list_add(l, &in->columns, change);
     list_add(l, &in->columns, time);
     for (size_t i = 0; i < in->keys.n; i++) {
         list_add(l, &output, id_new(l, id_type(l, in->keys.v[i])));

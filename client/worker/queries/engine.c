@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/message.h"
 #include "proto/record_extras.h"
+#include "proto/util/cursor.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
 
@@ -199,6 +200,10 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
         head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len +
                     extras_packed_size(in->v[i].extras);
     }
+    if (in->decoded != NULL) {
+        head.flags |= WIRE_RUN_DECODED;
+        head.len += in->decoded->len;
+    }
     size_t spared = in->spared != NULL ? sizeof *in->spared : 0;
     head.flags |= spared > 0 ? WIRE_RUN_SPARES : 0U;
     head.len += spared;
@@ -221,7 +226,7 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
         }
     }
     strbuf_free(&packed);
-    return ok;
+    return ok && (in->decoded == NULL || query_pipe_put(e, in->decoded->data, in->decoded->len));
 }
 
 /* Waits until the budget has memory for the first message of a reply. Returns false if the engine

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/formats/formats.h"
 #include "client/lib/unpack.h"
+#include "client/worker/queries/decoding.h"
 #include "client/worker/queries/originals.h"
 #include "client/worker/queries/rebuild.h"
 #include "proto/compaction.h"
@@ -38,6 +40,7 @@ struct history_stream {
     uint64_t until_ms;
     uint64_t missing; /* records that have expired or were compacted */
     bool lacks_more;  /* the number of further missing records is unknown */
+    struct format_decoder *decoder;
 };
 
 struct query_history {
@@ -317,6 +320,7 @@ void history_close(struct query_history *h)
 {
     for (size_t i = 0; h != NULL && i < h->n; i++) {
         sluice__stream_reply__free_unpacked(h->streams[i].description, NULL);
+        format_decoder_close(h->streams[i].decoder);
         free(h->streams[i].shards);
     }
     free(h);
@@ -340,6 +344,29 @@ static bool open_task(struct query_history *h, struct history_shard *s)
     return query_task_open(b->run->engine, &task, s->stream->name, &s->task, b->err);
 }
 
+/* Runs the records through the shard's task. An unavailable schema only delays. */
+static bool run_decoded(struct query_rebuild *b, struct history_shard *s,
+                        const struct query_input *in)
+{
+    struct query_decoding d = {.run = b->run,
+                               .query = b->run->query,
+                               .stream = s->stream->name,
+                               .decoder = &s->stream->decoder,
+                               .all = in};
+    struct query_input part;
+    bool ok;
+    do {
+        if (query_decoding_next(&d, &part, b->err)) {
+            b->err[0] = '\0';
+            ok = rebuild_run_task(b, &s->task, &part);
+        } else {
+            ok = rebuild_wait(b, RETRY_MS);
+        }
+    } while (ok && d.done < in->n);
+    query_decoding_end(&d);
+    return ok;
+}
+
 /* Passes on these records, and the shard's time. Closes the shard if it has no more. */
 static bool run_shard(struct query_history *h, struct history_shard *s, struct query_input in)
 {
@@ -352,7 +379,7 @@ static bool run_shard(struct query_history *h, struct history_shard *s, struct q
     in.tip_ms = s->is_exhausted ? 0 : s->next_ms;
     in.ended = s->has_ended;
     in.closed_ms = s->has_ended ? s->info->ended_ms : 0;
-    bool ok = rebuild_run_task(b, &s->task, &in);
+    bool ok = run_decoded(b, s, &in);
     if (s->is_done) {
         query_task_close(b->run->engine, &s->task);
     }

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "client/consumer/consumer_host.h"
+#include "client/formats/formats.h"
+#include "client/worker/queries/decoding.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/update.h"
@@ -379,6 +381,27 @@ uint32_t query_shard_get_pause_ms(struct sluice_consumer_shard *s)
                : 0;
 }
 
+/* Runs the records through the engine. Returns false and fills `err` on failure, and sets *waits if
+ * only a schema is unavailable and nothing has run. */
+static bool run_decoded(struct query_shard *h, const struct query_input *in, bool *waits,
+                        char err[ERR_MAX])
+{
+    struct query_decoding d = {.run = h->run,
+                               .query = h->run->query,
+                               .stream = h->consumer->stream,
+                               .decoder = &h->decoder,
+                               .all = in};
+    struct query_input part;
+    bool ok;
+    do {
+        ok = query_decoding_next(&d, &part, err);
+        *waits = !ok && d.done == 0;
+        ok = ok && query_batch_run(h, &part, err);
+    } while (ok && d.done < in->n);
+    query_decoding_end(&d);
+    return ok;
+}
+
 static int process_batch(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct query_shard *h = s->state;
@@ -407,8 +430,13 @@ static int process_batch(struct sluice_consumer_shard *s, const struct sluice_co
     in.n_cuts = in.n > 0 ? cuts_from(h, in.v[0].offset, &in.cuts) : 0;
     /* Skip the engine for an empty batch unless it must pass on the watermark. A partition gets its
      * time from its records, and a query without partitions needs none. */
-    bool ok =
-        (in.n == 0 && (h->partition || h->run->partitions == 0)) || query_batch_run(h, &in, err);
+    bool waits = false;
+    bool ok = (in.n == 0 && (h->partition || h->run->partitions == 0)) ||
+              run_decoded(h, &in, &waits, err);
+    if (waits) { /* the partitions get no clock from this shard, so their watermarks wait too */
+        report_state(h, SLUICE__JOB_STATE__STATE__STUCK, err);
+        return SLUICE_CONSUMER_AGAIN;
+    }
     if (ok) {
         count_input(h, h->partition ? in.v : r->v, h->partition ? in.n : r->n);
         advance_position(h, r->v, r->n);
@@ -530,6 +558,7 @@ int query_shard_lost(struct sluice_consumer_shard *s)
         set_failing(h, false);
         shard_close_task(h);
         job_report_shard_released(h->run->job, s->stream_id, s->shard, &h->state);
+        format_decoder_close(h->decoder);
         free(h);
         s->state = NULL;
     }
