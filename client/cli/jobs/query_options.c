@@ -191,7 +191,7 @@ bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool
 {
     Sluice__Query *q = job->query;
     *planned = cli_value(c, "dialect") != NULL || cli_value(c, "source") != NULL ||
-               cli_value(c, "target") != NULL;
+               cli_value(c, "target") != NULL || cli_value(c, "source-format") != NULL;
     if (!read_statements(c, q, planned) || !parse_tables(c, q, planned) ||
         !cli_job_apply_options(c, job, creating)) {
         return false;

@@ -105,6 +105,9 @@ int command_columns(int n, char **args)
         /* ignore the declared columns, which are being replaced */
         s.streams.ignore_declared = true;
         c = columns_for_stream(&s.streams, args[0], &empty, err);
+        while (c != NULL && c->n_columns > 0 && c->columns[c->n_columns - 1]->path[0] == '[') {
+            sluice__query_column__free_unpacked(c->columns[--c->n_columns], NULL); /* of a change */
+        }
     }
     if (c != NULL) {
         columns_clear_inferred(c->columns, c->n_columns); /* they become a declaration */

@@ -187,17 +187,20 @@ static bool deliver_json_row(void *user, const struct row_text *values, size_t n
     return j->sink->row(j->sink->user, &(struct row_text){j->line.data, j->line.len}, 1);
 }
 
-bool rows_query_json(struct duckdb *d, const char *query, const struct rows_sink *sink,
-                     char err[ERR_MAX])
+bool rows_query_json(struct duckdb *d, const char *query, const char *cases,
+                     const struct rows_sink *sink, char err[ERR_MAX])
 {
     /* to_json() would round the long numbers inside JSON values, and large decimals */
-    static const char expression[] =
-        "CASE WHEN typeof(COLUMNS(*)) = 'JSON' THEN CAST(COLUMNS(*) AS VARCHAR) "
-        "ELSE CAST(to_json(COLUMNS(*)) AS VARCHAR) END";
+    struct strbuf expression = {0};
+    strbuf_printf(&expression,
+                  "CASE WHEN typeof(COLUMNS(*)) = 'JSON' THEN CAST(COLUMNS(*) AS VARCHAR) %s "
+                  "ELSE CAST(to_json(COLUMNS(*)) AS VARCHAR) END",
+                  cases);
     struct json_rows j = {.sink = sink};
     const struct rows_sink adapter = {
         .begin = begin_json_rows, .row = deliver_json_row, .user = &j};
-    bool ok = query_with_expression(d, query, expression, &adapter, err);
+    bool ok = query_with_expression(d, query, expression.data, &adapter, err);
+    strbuf_free(&expression);
     strbuf_free(&j.line);
     return ok;
 }

@@ -27,9 +27,10 @@ bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, c
 bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink,
                 char err[ERR_MAX]);
 /* Like rows_query(), but delivers each row as one value: a JSON object on one line. Values of the
- * type JSON keep all their digits. NaN and the infinities become strings. */
-bool rows_query_json(struct duckdb *d, const char *query, const struct rows_sink *sink,
-                     char err[ERR_MAX]);
+ * type JSON keep all their digits. NaN and the infinities become strings. `cases` is "", or further
+ * clauses of the CASE that encodes COLUMNS(*). */
+bool rows_query_json(struct duckdb *d, const char *query, const char *cases,
+                     const struct rows_sink *sink, char err[ERR_MAX]);
 /* Improves the error of a statement that wraps `query`. If the query fails to prepare on its own,
  * replaces err with that message, which does not quote the wrapper. */
 void rows_explain(struct duckdb *d, const char *query, char err[ERR_MAX]);

@@ -46,8 +46,8 @@ struct keyed_entry *change_store(struct operator_state *s, struct keyed_entry *e
     const uint8_t *text = get_text(s, row, &n_text);
     struct out_buffer merged = {0};
     if (has_previous && n_text > 1 && n_text - 1 == s->types.n_columns[0] - first) {
-        merge_cells(types + first, text + 1, n_text - 1, key_table_get_tail(&s->tables[0], e), cells,
-                    &merged);
+        merge_cells(types + first, text + 1, n_text - 1, key_table_get_tail(&s->tables[0], e),
+                    cells, &merged);
         cells = merged.data;
         len = merged.len;
     }

@@ -68,7 +68,8 @@ static const char *take_record_key(struct row_view *v)
     return NULL;
 }
 
-static void find_unavailable(struct lowering *l, const struct row_view *v, struct changelog_ids *ids)
+static void find_unavailable(struct lowering *l, const struct row_view *v,
+                             struct changelog_ids *ids)
 {
     const struct plan *plan = l->planner->plan;
     const Sluice__QueryInput *in = plan->query->inputs[plan->relations[v->relation].of];

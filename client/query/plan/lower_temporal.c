@@ -15,8 +15,8 @@ struct temporal_join {
     struct row_view sides[2];
     struct operator_input versions;
     struct changelog_ids ids; /* `deleted` is SQL that is true for a delete record */
-    json_t *times[2];    /* resolved */
-    bool is_strict;      /* a version is valid only after its time */
+    json_t *times[2];         /* resolved */
+    bool is_strict;           /* a version is valid only after its time */
 };
 
 static const struct table_ref *find_latest(const struct lowering *l, json_t *from)

@@ -4,16 +4,24 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/util/numbers.h"
+#include "client/common/column_text.h"
+#include "client/query/db/field_functions.h"
 #include "client/query/engine/prepared.h"
 #include "client/query/engine/table_file.h"
+#include "client/query/plan/script.h"
+#include "client/query/shell/stream_decoding.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/jobs/field.h"
 #include "proto/message.h"
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
 
-enum { MEMBER_NAME_MAX = 100 };
+enum {
+    MEMBER_NAME_MAX = 100,
+    SAMPLE_BYTES = 16 << 10,   /* of all columns; further nested fields have no known types */
+    SAMPLE_GROWTH_BYTES = 1024 /* by which an update may extend a sample */
+};
 
 /* ---- declared columns ---- */
 
@@ -55,33 +63,32 @@ struct declared_columns *declared_open(struct duckdb *d, Sluice__StreamColumns *
     return c;
 }
 
-/* Creates the type without running SQL, which is impossible while a statement is being bound. */
-static void *create_field_type(struct duckdb *d, const struct field *f)
+struct declared_columns *declared_infer(struct duckdb *d, const struct stream_table *t)
 {
-    static const int ids[FIELD_JSON + 1] = {[FIELD_BOOLEAN] = DUCKDB_BOOLEAN,
-                                            [FIELD_BIGINT] = DUCKDB_BIGINT,
-                                            [FIELD_HUGEINT] = DUCKDB_HUGEINT,
-                                            [FIELD_DOUBLE] = DUCKDB_DOUBLE,
-                                            [FIELD_TIME] = DUCKDB_TIMESTAMP_TZ};
-    if (f->type == FIELD_DECIMAL) {
-        return d->create_decimal_type(NUMBER_DIGITS_MAX, (uint8_t)f->scale);
-    }
-    void *type = d->create_logical_type(ids[f->type] != 0 ? ids[f->type] : DUCKDB_VARCHAR);
-    if (f->type == FIELD_JSON) {
-        d->logical_type_set_alias(type, "JSON");
-    }
-    return type;
-}
-
-struct declared_columns *declared_from_fields(struct duckdb *d, const struct fields *fields)
-{
+    const struct fields *fields = &t->fields;
     struct declared_columns *c = xcalloc(1, sizeof *c);
     char err[ERR_MAX];
+    c->is_inferred = true;
     c->columns = columns_new();
-    c->types = xcalloc(fields->n + 1, sizeof *c->types);
     for (size_t i = 0; i < fields->n; i++) {
-        columns_add_field(c->columns, &fields->v[i], fields->v[i].name)->inferred = true;
-        cell_type_init(&c->types[i], d, create_field_type(d, &fields->v[i]));
+        columns_add_field(c->columns, &fields->v[i], fields->v[i].name);
+    }
+    columns_add_change(c->columns, t);
+    c->types = xcalloc(c->columns->n_columns + 1, sizeof *c->types);
+    for (size_t i = 0; i < c->columns->n_columns; i++) {
+        Sluice__QueryColumn *column = c->columns->columns[i];
+        const struct schema_type *given =
+            t->decoding != NULL && i < fields->n ? &t->decoding->types[i] : NULL;
+        const struct field change = {.type = i == fields->n ? FIELD_TEXT : FIELD_JSON};
+        if (given != NULL && given->name != NULL) {
+            job_string_set(&column->type, given->name, strlen(given->name));
+            column->from_schema = true;
+            c->types[i] = given->type;
+        } else {
+            column->inferred = i < fields->n;
+            cell_type_init(&c->types[i], d,
+                           field_create_type(d, i < fields->n ? &fields->v[i] : &change));
+        }
     }
     bool ok = init_format(c, err);
     sluice_assert(ok); /* inferred columns have supported types, and no paths */
@@ -90,12 +97,18 @@ struct declared_columns *declared_from_fields(struct duckdb *d, const struct fie
 
 void declared_close(struct duckdb *d, struct declared_columns *c)
 {
-    if (c != NULL) {
-        record_format_deinit(&c->format);
-        types_free(d, c->types, c->types != NULL ? c->columns->n_columns : 0);
-        sluice__stream_columns__free_unpacked(c->columns, NULL);
-        free(c);
+    if (c == NULL) {
+        return;
     }
+    record_format_deinit(&c->format);
+    for (size_t i = 0; c->types != NULL && i < c->columns->n_columns; i++) {
+        if (!c->is_inferred || !c->columns->columns[i]->from_schema) {
+            cell_type_deinit(&c->types[i], d);
+        }
+    }
+    free(c->types);
+    sluice__stream_columns__free_unpacked(c->columns, NULL);
+    free(c);
 }
 
 bool columns_same(const Sluice__StreamColumns *a, const Sluice__StreamColumns *b)
@@ -145,8 +158,60 @@ Sluice__QueryColumn *columns_add_field(Sluice__StreamColumns *to, const struct f
     return c;
 }
 
+void columns_add_change(Sluice__StreamColumns *to, const struct stream_table *t)
+{
+    bool has_changes = t->decoding != NULL && t->decoding->formats->debezium;
+    for (size_t kind = METADATA_OPERATION; has_changes && kind <= METADATA_UNAVAILABLE; kind++) {
+        const struct metadata_column *c = &metadata_columns[kind];
+        char name[SCRIPT_NAME_MAX];
+        snprintf(name, sizeof name, "%s", c->name);
+        for (unsigned n = 2; columns_contain(to->columns, to->n_columns, name); n++) {
+            snprintf(name, sizeof name, "%s_%u", c->name, n);
+        }
+        columns_add(to, name, strlen(name), c->type, strlen(c->type))->path = xstrdup(c->path);
+    }
+}
+
+void columns_set_sample(Sluice__QueryColumn *c, const struct field *f, size_t *used)
+{
+    struct strbuf sample = {0};
+    field_write_sample(f, SAMPLE_BYTES - min_u64(*used, SAMPLE_BYTES), &sample);
+    *used += sample.len;
+    job_string_set(&c->sample, sample.data, sample.len);
+    strbuf_free(&sample);
+}
+
+void columns_merge_sample(Sluice__QueryColumn *stored, const Sluice__QueryColumn *fresh)
+{
+    struct field known = {0}, found = {0};
+    char type[FIELD_TYPE_NAME_MAX];
+    field_read_sample(&known, stored->sample);
+    field_read_sample(&found, fresh->sample);
+    if (known.type == FIELD_UNKNOWN && strcmp(stored->type, "JSON") != 0) {
+        field_type_name(&found, type);
+        job_string_set(&stored->type, type, strlen(type));
+    }
+    if (strcmp(stored->type, "JSON") != 0 || found.type == FIELD_JSON) {
+        field_adopt(&known, &found);
+    }
+    size_t limit = max_u64(strlen(stored->sample), strlen(fresh->sample)) + SAMPLE_GROWTH_BYTES;
+    size_t used = SAMPLE_BYTES - min_u64(limit, SAMPLE_BYTES);
+    columns_set_sample(stored, &known, &used);
+    field_deinit(&known);
+    field_deinit(&found);
+}
+
+void columns_clear_samples(Sluice__QueryColumn *const *columns, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        job_string_set(&columns[i]->sample, "", 0);
+        columns[i]->from_schema = false;
+    }
+}
+
 void columns_clear_inferred(Sluice__QueryColumn *const *columns, size_t n)
 {
+    columns_clear_samples(columns, n);
     for (size_t i = 0; i < n; i++) {
         columns[i]->inferred = false;
     }
@@ -181,19 +246,38 @@ void columns_free_names(char **names)
  * columns, such as those that start with __, which the engine reserves. */
 static Sluice__StreamColumns *infer_columns(struct streams *s, const struct stream_table *t)
 {
-    struct declared_columns *all = declared_from_fields(s->duckdb, &t->fields);
-    char **names = columns_sql_names(all->columns);
+    struct declared_columns *all = declared_infer(s->duckdb, t);
+    char **names = columns_sql_names(all->columns), ignored[ERR_MAX];
     Sluice__StreamColumns *usable = columns_new();
+    size_t sample_bytes = 0;
     for (size_t i = 0; i < t->fields.n; i++) {
+        const Sluice__QueryColumn *found = all->columns->columns[i];
         const char *member = t->fields.v[i].name;
-        if (strchr(member, '"') == NULL && strlen(member) <= MEMBER_NAME_MAX &&
-            strncmp(member, "__", 2) != 0) {
-            columns_add_field(usable, &t->fields.v[i], names[i])->inferred = true;
+        if (strchr(member, '"') != NULL || strlen(member) > MEMBER_NAME_MAX ||
+            strncmp(member, "__", 2) == 0) {
+            continue;
         }
+        Sluice__QueryColumn *c = columns_add_field(usable, &t->fields.v[i], names[i]);
+        job_string_set(&c->type, found->type, strlen(found->type));
+        c->inferred = found->inferred;
+        c->from_schema = found->from_schema;
+        if (c->inferred) {
+            columns_set_sample(c, &t->fields.v[i], &sample_bytes);
+        }
+    }
+    columns_add_change(usable, t);
+    if (!query_columns_ok(usable->columns, usable->n_columns,
+                          ignored)) { /* they may be too large */
+        columns_clear_samples(usable->columns, usable->n_columns);
     }
     columns_free_names(names);
     declared_close(s->duckdb, all);
     return usable;
+}
+
+Sluice__StreamColumns *columns_of_table(struct streams *s, const struct stream_table *t)
+{
+    return t->declared != NULL ? message_clone(&t->declared->columns->base) : infer_columns(s, t);
 }
 
 Sluice__StreamColumns *columns_for_stream(struct streams *s, const char *stream, bool *empty,
@@ -204,5 +288,5 @@ Sluice__StreamColumns *columns_for_stream(struct streams *s, const char *stream,
         return NULL;
     }
     *empty = t->declared == NULL && !t->has_records;
-    return t->declared != NULL ? message_clone(&t->declared->columns->base) : infer_columns(s, t);
+    return columns_of_table(s, t);
 }

@@ -13,6 +13,7 @@
 #include "client/query/shell/columns.h"
 #include "client/query/shell/edit_columns.h"
 #include "client/query/shell/edit_preview.h"
+#include "client/query/shell/stream_decoding.h"
 #include "client/query/shell/table_columns.h"
 #include "client/query/plan/script.h"
 #include "client/query/db/sql.h"
@@ -59,6 +60,12 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
         return err_fail(x->err, "%s", err[0] != '\0' ? err : "one of its streams does not exist");
     }
     move_columns(found, &in->columns, &in->n_columns);
+    for (size_t i = 0; i < x->streams->n_tables; i++) {
+        const struct stream_table *t = x->streams->tables[i];
+        if (strcmp(t->name, in->stream) == 0 && t->decoding != NULL) {
+            in->reader_schema_id = t->decoding->reader_schema_id;
+        }
+    }
     if (x->edit != NULL && edit_find_input(x->edit->stored->query, in) != NULL) {
         return true; /* it has stored columns */
     }
@@ -117,9 +124,12 @@ static bool is_internal_stream(const char *text, const char *name)
 static bool add_input_if_stream(const struct compose_context *x, const char *name)
 {
     char err[ERR_MAX];
-    if (name[0] == '\0' || is_known_source(x, name) || is_internal_stream(x->text, name) ||
-        streams_table(x->streams, name, err) == NULL) {
+    if (name[0] == '\0' || is_known_source(x, name) || is_internal_stream(x->text, name)) {
         return true;
+    }
+    if (streams_table(x->streams, name, err) == NULL) {
+        return !atomic_exchange(&x->streams->lacks_schema, false) || err[0] == '\0' ||
+               err_fail(x->err, "%s", err);
     }
     Sluice__QueryInput *in = xmalloc(sizeof *in);
     sluice__query_input__init(in);
@@ -393,12 +403,21 @@ static bool complete_query(const struct compose_context *x)
     bool ok = (!find || find_translated_inputs(*x)) && choose_engine(x);
     for (size_t i = 0; i < q->n_tables && ok; i++) {
         ok = check_table(x, q->tables[i]);
+        if (q->revision == 0) {
+            columns_clear_samples(q->tables[i]->columns, q->tables[i]->n_columns);
+        }
     }
     for (size_t i = 0; i < q->n_inputs && ok; i++) {
         ok = find_columns(x, q->inputs[i]);
+        if (x->edit != NULL && q->inputs[i]->format == SLUICE__QUERY_FORMAT__QUERY_JSON) {
+            /* The controller copies the current formats, and the preview must compare those. */
+            streams_get_formats(x->streams, q->inputs[i]->stream, &q->inputs[i]->formats);
+        }
         /* Older nodes and workers do not know the flag. An edit needs it until it is planned. */
         if (q->engine < 2 && x->edit == NULL) {
             columns_clear_inferred(q->inputs[i]->columns, q->inputs[i]->n_columns);
+        } else if (q->revision == 0 || q->dialect != SLUICE__QUERY__DIALECT__SLUICE) {
+            columns_clear_samples(q->inputs[i]->columns, q->inputs[i]->n_columns);
         }
     }
     return ok && plan_and_check(x, find);
@@ -410,7 +429,9 @@ bool compose_query(struct streams *s, Sluice__Query *q, char notice[ERR_MAX], ch
     const struct compose_context x = {
         .streams = s, .q = q, .err = err, .notice = notice, .edit = q->edit != NULL ? &edit : NULL};
     err[0] = notice[0] = '\0';
+    s->source_format = q->source_format;
     bool ok = (x.edit == NULL || edit_request_init(&edit, q, err)) && complete_query(&x);
+    s->source_format = NULL;
     if (ok && x.edit != NULL) {
         edit_sources_check(s, edit.preview);
         q->edit = xmalloc(sizeof *q->edit);

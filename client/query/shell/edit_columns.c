@@ -78,7 +78,7 @@ static bool is_inferred(const Sluice__QueryInput *in)
 {
     bool inferred = in->n_columns == 0;
     for (size_t i = 0; i < in->n_columns; i++) {
-        inferred |= in->columns[i]->inferred;
+        inferred |= in->columns[i]->inferred || in->columns[i]->from_schema;
     }
     return inferred;
 }
@@ -106,12 +106,18 @@ static void keep_input_columns(const Sluice__Query *stored, const Sluice__QueryI
         const Sluice__QueryColumn *column = old->columns[n];
         const Sluice__QueryColumn *sampled = find_column(in->columns, in->n_columns, column->name);
         bool replaced = sampled != NULL && !used_all && is_newly_named(stored, q, column->name);
+        replaced |= sampled != NULL && (sampled->from_schema || column->from_schema);
         kept[n] = message_clone(replaced ? &sampled->base : &column->base);
+        if (!replaced && sampled != NULL && sampled->sample[0] != '\0' &&
+            (column->sample[0] != '\0' || strcmp(column->type, "JSON") == 0) &&
+            strcmp(stored->text, q->text) != 0) {
+            columns_merge_sample(kept[n], sampled);
+        }
     }
     for (size_t i = 0; i < in->n_columns; i++) {
         Sluice__QueryColumn *sampled = in->columns[i];
         if (find_column(old->columns, old->n_columns, sampled->name) == NULL &&
-            (adds_all || is_newly_named(stored, q, sampled->name))) {
+            (adds_all || sampled->from_schema || is_newly_named(stored, q, sampled->name))) {
             kept[n++] = sampled;
         } else {
             sluice__query_column__free_unpacked(sampled, NULL);
@@ -128,7 +134,8 @@ void edit_keep_columns(const Sluice__Query *stored, Sluice__Query *q)
         Sluice__QueryInput *in = q->inputs[i];
         const Sluice__QueryInput *old = edit_find_input(stored, in);
         /* Engine 1 does not store the flag. */
-        if (old != NULL && is_inferred(in) && (is_inferred(old) || stored->engine == 0)) {
+        if (old != NULL && record_formats_equal(old->formats, in->formats) && is_inferred(in) &&
+            (is_inferred(old) || stored->engine == 0)) {
             keep_input_columns(stored, old, q, in);
         }
     }

@@ -10,6 +10,7 @@
 #include "client/query/db/sql.h"
 #include "client/query/shell/record_columns.h"
 #include "client/query/shell/rewrite.h"
+#include "client/query/shell/stream_decoding.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -27,6 +28,18 @@ static void wait_a_second(const volatile int *stop)
     for (unsigned i = 0; i < 10 && !*stop; i++) {
         nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS / 10 * 1000000L}, NULL);
     }
+}
+
+/* Returns true if the last round failed only because a registry is unavailable. Prints the reason,
+ * unless *is_waiting shows that the previous round has failed likewise. */
+static bool waits_for_schema(struct sql_session *s, bool ok, bool *is_waiting, const char *err)
+{
+    bool waits = atomic_exchange(&s->streams.lacks_schema, false) && !ok;
+    if (waits && !*is_waiting) {
+        fprintf(stderr, "sluice: %s; waiting\n", err);
+    }
+    *is_waiting = waits;
+    return waits;
 }
 
 /* ---- choosing the mode ---- */
@@ -88,16 +101,16 @@ static void set_resume(struct sql_session *s, bool on)
 static bool follow_rows(struct sql_session *s, const char *statement, FILE *to,
                         const volatile int *stop, char err[ERR_MAX])
 {
-    bool ok = true;
+    bool ok = true, is_waiting = false;
     set_resume(s, false);
-    for (bool first = true; ok && should_continue(to, stop); first = false) {
-        s->rows_alone = !first;
+    for (s->rows_alone = false; ok && should_continue(to, stop); wait_a_second(stop)) {
         ok = session_run(s, statement, to, err);
         if (ok) {
             streams_commit(&s->streams);
+            s->rows_alone = true;
         }
+        ok |= waits_for_schema(s, ok, &is_waiting, err) && !s->has_written;
         set_resume(s, true);
-        wait_a_second(stop);
     }
     s->rows_alone = false;
     set_resume(s, false);
@@ -123,7 +136,9 @@ static bool cache_newest_records(struct sql_session *s, struct stream_table *t, 
     sql_begin(&sql);
     sql_write(sql.out, "CREATE OR REPLACE TEMP TABLE %I AS SELECT * EXCLUDE (__sluice_new) FROM (",
               t->kept);
-    rewrite_write_newest(sql.out, records.text);
+    char *versions = stream_table_versions_sql(&s->streams, t, records.text);
+    rewrite_write_newest(sql.out, versions);
+    free(versions);
     fprintf(sql.out, ") WHERE __sluice_new OR " RECORD_STATE " = %d", RECORD_VALID);
     free(records.text);
     return sql_run(&sql, s->duckdb, err);
@@ -202,6 +217,9 @@ static bool read_new_records(struct sql_session *s, const char *statement, char 
                 break;
             }
             if (!t->widened) {
+                if (begin) {
+                    restart_cache(t);
+                }
                 return false;
             }
             t->widened = false;
@@ -232,7 +250,7 @@ static bool follow_results(struct sql_session *s, const char *statement, FILE *t
                            const volatile int *stop, char err[ERR_MAX])
 {
     char *before = NULL;
-    bool ok = true;
+    bool ok = true, is_waiting = false;
     while (ok && should_continue(to, stop)) {
         char *text;
         size_t len;
@@ -245,8 +263,9 @@ static bool follow_results(struct sql_session *s, const char *statement, FILE *t
             fwrite(text, 1, len, to);
             fflush(to);
         }
-        free(before);
-        before = text;
+        free(ok ? before : text);
+        before = ok ? text : before;
+        ok |= waits_for_schema(s, ok, &is_waiting, err);
         wait_a_second(stop);
     }
     free(before);
@@ -265,7 +284,7 @@ bool follow_run(struct sql_session *s, const char *statement, FILE *to, bool red
     if (sql == NULL) {
         return false;
     }
-    bool row_by_row = strcmp(sql, s->prepared) == 0 && is_row_by_row(s, sql);
+    bool row_by_row = !s->rewrote_calls && is_row_by_row(s, sql);
     free(sql);
     return row_by_row ? follow_rows(s, statement, to, stop, err)
                       : follow_results(s, statement, to, redraw, stop, err);

@@ -46,9 +46,9 @@ void record_columns_write(struct duckdb *d, void *chunk, uint64_t row,
         write_value(d, chunk, at[1], row, &tiebreak, sizeof tiebreak);
     }
     if (at[2] >= 0) {
-        int64_t state = record->data_len == 0 ? RECORD_DELETE
-                        : r->failed           ? RECORD_FAILED
-                                              : RECORD_VALID;
+        int64_t state = record->data_len == 0 || r->is_tombstone ? RECORD_DELETE
+                        : r->failed                              ? RECORD_FAILED
+                                                                 : RECORD_VALID;
         write_value(d, chunk, at[2], row, &state, sizeof state);
     }
 }

@@ -30,6 +30,7 @@ struct record_columns_row {
     uint32_t shard;
     uint32_t index; /* among the rows that have the record's offset */
     bool failed;
+    bool is_tombstone; /* it is one when it is decoded, even if it has data */
 };
 /* Writes a row's columns. at[i] is the index of column i in the chunk, or -1 if it is unused. */
 void record_columns_write(struct duckdb *d, void *chunk, uint64_t row,

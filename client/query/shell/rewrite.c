@@ -195,11 +195,13 @@ static bool is_valid(struct planner *p, const char *query)
     return valid;
 }
 
-char *rewrite_statement(struct sql_session *s, const char *statement, char err[ERR_MAX])
+/* Rewrites the windows, latest() and ordered functions. */
+static char *rewrite_calls(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
     bool reads_streams = false;
+    s->rewrote_calls = false;
     for (size_t i = 0; i < s->streams.n_tables; i++) {
-        s->streams.tables[i]->newest_only = false;
+        s->streams.tables[i]->newest_only = s->streams.tables[i]->reads_latest = false;
         reads_streams = reads_streams || s->streams.tables[i]->used;
     }
     const struct script_statement script = {.query = locate_query(statement)};
@@ -221,6 +223,7 @@ char *rewrite_statement(struct sql_session *s, const char *statement, char err[E
     if (sql != NULL && (r->n_calls > 0 || is_valid(p, sql))) {
         result = xstrdup(planner_text(p, "%.*s%s%s", (int)(script.query.p - statement), statement,
                                       sql, script.query.p + script.query.n));
+        s->rewrote_calls = true;
     } else if (p->failed && has_calls && (r->n_calls > 0 || !s->has_definitions)) {
         err_set(err, "%s", reason);
     } else {
@@ -229,4 +232,43 @@ char *rewrite_statement(struct sql_session *s, const char *statement, char err[E
     planner_free(p);
     free(r);
     return result;
+}
+
+/* Like rewrite_calls(), but also fills err if the result is invalid. */
+static char *rewrite_and_validate(struct sql_session *s, const char *statement, char err[ERR_MAX])
+{
+    err[0] = '\0';
+    char *sql = rewrite_calls(s, statement, err);
+    if (sql != NULL) {
+        rows_explain(s->duckdb, sql, err);
+    }
+    return sql;
+}
+
+char *rewrite_statement(struct sql_session *s, const char *statement, char err[ERR_MAX])
+{
+    const struct script_piece query = locate_query(statement);
+    char *text = query.p != NULL ? copy_query(query) : NULL;
+    char *typed = text != NULL ? rewrite_nested_fields(s, statement, query, text) : NULL;
+    char typed_err[ERR_MAX], own_err[ERR_MAX];
+    free(text);
+    if (typed == NULL) {
+        return rewrite_calls(s, statement, err);
+    }
+    char *sql = rewrite_and_validate(s, typed, typed_err);
+    free(typed);
+    if (typed_err[0] == '\0') {
+        return sql;
+    }
+    /* The user's own text may be valid with JSON values. Otherwise it gives the better error,
+     * unless it fails only for lack of the types. */
+    char *own = rewrite_and_validate(s, statement, own_err);
+    bool prefers_own =
+        own_err[0] == '\0' || strncmp(own_err, typed_err, strcspn(typed_err, "\n")) == 0;
+    char *chosen = prefers_own ? own : sql;
+    free(prefers_own ? sql : own);
+    if (chosen == NULL) {
+        err_set(err, "%s", prefers_own ? own_err : typed_err);
+    }
+    return chosen;
 }

@@ -74,6 +74,13 @@ bool rewrite_is_watermark(const struct select_source *s);
 /* Returns a FROM item for the records of a stream or of watermark(), with the columns of
  * record_columns.h. */
 const char *rewrite_source_records_sql(struct rewriter *r, const struct select_source *s);
+/* Like rewrite_records_sql(), for latest(). */
+const char *rewrite_versions_sql(struct rewriter *r, const char *stream);
+
+/* Returns the statement with the nested fields of its query converted to their types, or NULL if
+ * there are none. `text` is the query, as rewrite_copy_query() returns it. The caller frees it. */
+char *rewrite_nested_fields(struct sql_session *s, const char *statement, struct script_piece query,
+                            const char *text);
 /* Returns SQL for a call's time in microseconds, and for the order of its ties. */
 const char *rewrite_time_sql(struct rewriter *r, const struct table_ref *ref);
 const char *rewrite_order_sql(const struct table_ref *ref);

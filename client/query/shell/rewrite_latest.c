@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "client/query/shell/rewrite_impl.h"
+#include "client/query/shell/stream_decoding.h"
 
 void rewrite_write_newest(FILE *out, const char *records)
 {
@@ -14,6 +15,17 @@ void rewrite_write_newest(FILE *out, const char *records)
             "SELECT * FROM %s WHERE " RECORD_STATE " <> %d QUALIFY row_number() OVER (PARTITION BY "
             "partition_key ORDER BY " RECORD_ARRIVAL " DESC) = 1 OFFSET 0",
             records, RECORD_FAILED);
+}
+
+const char *rewrite_versions_sql(struct rewriter *r, const char *stream)
+{
+    struct stream_table *t = rewrite_find_stream(r, stream);
+    if (t == NULL) {
+        return rewrite_records_sql(r, stream);
+    }
+    t->reads_latest = true;
+    return planner_own(&r->planner, stream_table_versions_sql(&r->session->streams, t,
+                                                              rewrite_records_sql(r, stream)));
 }
 
 static const char *current_rows_sql(struct rewriter *r, const char *records)
@@ -118,7 +130,7 @@ static void join_versions(struct rewriter *r, struct select_sources *all,
                      "lead(approximate_arrival_time, 1, 'infinity') OVER (PARTITION BY "
                      "partition_key ORDER BY " RECORD_ARRIVAL ") AS %s FROM %s WHERE " RECORD_STATE
                      " <> %d QUALIFY " RECORD_STATE " = %d AND %s < %s",
-                     v.from, v.until, rewrite_records_sql(r, source->call->stream), RECORD_FAILED,
+                     v.from, v.until, rewrite_versions_sql(r, source->call->stream), RECORD_FAILED,
                      RECORD_VALID, v.from, v.until);
     rewrite_join_versions(r, all, source, &v);
 }
@@ -135,6 +147,6 @@ void rewrite_latest(struct rewriter *r, struct select_sources *all, struct selec
         t->newest_only = false;
         join_versions(r, all, source, as_of);
     } else {
-        rewrite_replace_source(r, source, current_rows_sql(r, rewrite_records_sql(r, t->name)));
+        rewrite_replace_source(r, source, current_rows_sql(r, rewrite_versions_sql(r, t->name)));
     }
 }

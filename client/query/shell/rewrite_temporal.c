@@ -106,7 +106,7 @@ static const char *versions_sql(struct rewriter *r, const struct select_source *
         p,
         "SELECT *, coalesce(CAST((%s) AS TIMESTAMPTZ), CASE WHEN " RECORD_STATE " = %d THEN "
         "approximate_arrival_time END) AS %s FROM %s AS %s WHERE " RECORD_STATE " <> %d",
-        time, RECORD_DELETE, v->from, rewrite_records_sql(r, s->call->stream),
+        time, RECORD_DELETE, v->from, rewrite_versions_sql(r, s->call->stream),
         planner_name(p, s->alias), RECORD_FAILED);
     const char *versions = planner_text(
         p,

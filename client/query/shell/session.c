@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "client/query/shell/binary_output.h"
 #include "client/query/shell/conditions.h"
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/sql.h"
@@ -48,6 +49,7 @@ void session_close(struct sql_session *s)
     free(s->executed);
     free(s->with_metadata);
     json_decref(s->aggregates);
+    json_decref(s->definitions);
 }
 
 /* ---- the streams of a statement ---- */
@@ -280,12 +282,13 @@ static bool is_query(struct sql_session *s, const char *statement)
 static bool run_query(struct sql_session *s, const char *statement, const struct rows_sink *sink,
                       char err[ERR_MAX])
 {
-    return s->format == OUTPUT_JSON ? rows_query_json(s->duckdb, statement, sink, err)
+    return s->format == OUTPUT_JSON ? binary_output_query(s, statement, sink, err)
                                     : rows_query(s->duckdb, statement, sink, err);
 }
 
 bool session_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX])
 {
+    s->has_written = false;
     return session_prepare(s, statement, err) && session_run_prepared(s, s->prepared, to, err);
 }
 
@@ -368,9 +371,11 @@ static bool run_with_retries(struct sql_session *s, const char *statement, FILE 
         struct result_writer *o = output_open(s->format, s->cut, s->rows_alone, to);
         struct rows_sink sink = s->limit != NULL ? result_limit_sink(s->limit, o) : output_sink(o);
         ok = query ? run_query(s, text, &sink, err) : rows_run(s->duckdb, text, &sink, err);
-        bool written = output_written(o) && s->limit == NULL;
+        bool written = s->has_written = output_written(o) && s->limit == NULL;
         /* SELECT * is repeated if older records have members that the sample lacked */
-        bool repeatable = query && !written && !s->rows_alone && attempt < ATTEMPTS_MAX;
+        bool has_header = s->format != OUTPUT_JSON && s->format != OUTPUT_LIST;
+        bool repeatable =
+            query && !written && !(s->rows_alone && has_header) && attempt < ATTEMPTS_MAX;
         if (ok && !(repeatable && streams_add_found_members(&s->streams))) {
             output_close(o);
             break;

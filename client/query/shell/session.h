@@ -25,6 +25,12 @@ struct sql_session {
     json_t *aggregates;   /* set of the names of aggregate functions; empty until it is needed */
     char *with_metadata;  /* the last statement, if it needed metadata columns; otherwise NULL */
     unsigned defined_metadata; /* the set of metadata columns that views and macros use */
+    bool has_written;          /* the last statement has written rows, even if it failed */
+    bool rewrote_calls;        /* the last statement has windows, latest() or ordered functions */
+    /* For each table and view that was created from a query, by its name in lower case: a list of
+     * [column, number of its field or 0]. NULL if there is none. */
+    json_t *definitions;
+    bool has_binary_function; /* see binary_output.h */
 };
 
 struct session_options {

@@ -15,10 +15,12 @@
 #include "client/query/db/duckdb_api.h"
 #include "client/query/shell/record_columns.h"
 #include "client/query/shell/scan.h"
+#include "client/query/shell/stream_decoding.h"
 #include "client/query/shell/streams.h"
 #include "client/query/db/vectors.h"
 #include "proto/base.h"
 #include "proto/record_extras.h"
+#include "proto/utf8.h"
 #include "proto/util/err.h"
 
 enum { THREADS_MAX = 16 };
@@ -56,6 +58,8 @@ struct stream_scan_local {
     bool failed;                  /* the needed columns could not be read from that record */
     uint32_t rows_at_offset;      /* rows so far of the aggregated or single record */
     bool has_warned;
+    struct scan_decoder decoder; /* used if the table has formats */
+    struct text_span data;       /* the JSON of the record before `at` */
 };
 
 /* global, because DuckDB's callbacks get no pointer to the function table */
@@ -113,7 +117,7 @@ static void stream_bind(void *info)
     }
     struct stream_bind_data *b = xcalloc(1, sizeof *b);
     *b = (struct stream_bind_data){.streams = s, .table = t};
-    b->inferred = t->declared == NULL ? declared_from_fields(api, &t->fields) : NULL;
+    b->inferred = t->declared == NULL ? declared_infer(api, t) : NULL;
     b->columns = t->declared != NULL ? t->declared : b->inferred;
     char **names = columns_sql_names(b->columns->columns);
     for (size_t i = 0; names[i] != NULL; i++) {
@@ -179,6 +183,7 @@ static void free_local_state(void *p)
         streams_release_connection(o->bind_data->streams, o->handle);
     }
     record_reader_close(o->reader);
+    scan_decoder_deinit(&o->decoder);
     free(o);
 }
 
@@ -187,6 +192,7 @@ static void init_local(void *info)
     const struct stream_bind_data *b = api->init_get_bind_data(info);
     struct stream_scan_local *o = xcalloc(1, sizeof *o);
     o->bind_data = b;
+    o->decoder = (struct scan_decoder){.streams = b->streams, .table = b->table};
     if (streams_acquire_connection(b->streams, &o->handle) != 0) {
         api->init_set_error(info, "no connection to the cluster");
     }
@@ -265,6 +271,11 @@ static bool more_rows(struct stream_scan_local *o, struct stream_scan_global *al
     return true;
 }
 
+static const struct decoded_record *get_decoded(const struct stream_scan_local *o)
+{
+    return o->bind_data->table->decoding != NULL ? &o->decoder.record : NULL;
+}
+
 static void put_metadata(const struct stream_scan_local *o, const struct stream_scan_global *all,
                          void *chunk, uint64_t row, struct vector_record record)
 {
@@ -292,7 +303,8 @@ static void put_stream_columns(const struct stream_scan_local *o,
                                          .shard = o->shard->shard,
                                          .offset = r->offset,
                                          .time_ms = r->time_ms,
-                                         .shard_created_s = scan_shard_created_s(o->scan)};
+                                         .shard_created_s = scan_shard_created_s(o->scan),
+                                         .decoded = get_decoded(o)};
     const struct record_format *format = &o->bind_data->columns->format;
     if (o->bind_data->n_metadata > 0 || format->n_in_data < format->n) {
         put_metadata(o, all, chunk, row, record);
@@ -327,10 +339,10 @@ __attribute__((format(printf, 2, 3))) static void warn_once(struct stream_scan_l
 }
 
 /* Returns true if the record starts like a JSON object or an array of them, unlike a log line. */
-static bool resembles_json(const struct scan_row *r)
+static bool resembles_json(struct text_span data)
 {
-    const char *end = (const char *)r->data + r->data_len;
-    const char *p = json_skip_space(json_skip_byte_order_mark((const char *)r->data, end), end);
+    const char *end = data.p + data.n;
+    const char *p = json_skip_space(json_skip_byte_order_mark(data.p, end), end);
     if (p < end && *p == '[') {
         p = json_skip_space(p + 1, end);
     }
@@ -338,23 +350,23 @@ static bool resembles_json(const struct scan_row *r)
 }
 
 /* Widens the inferred columns for the record. Returns true if the statement must be run again. */
-static bool widen_columns(const struct stream_bind_data *b, const struct scan_row *r)
+static bool widen_columns(const struct stream_bind_data *b, struct text_span data)
 {
     pthread_mutex_lock(&b->streams->lock);
-    b->table->widened |= fields_infer(&b->table->fields, (const char *)r->data, r->data_len, false);
+    b->table->widened |= fields_infer(&b->table->fields, data.p, data.n, false);
     bool widened = b->table->widened;
     pthread_mutex_unlock(&b->streams->lock);
     return widened;
 }
 
-static void handle_notices(struct stream_scan_local *o, const struct scan_row *r)
+static void handle_notices(struct stream_scan_local *o)
 {
     const struct stream_bind_data *b = o->bind_data;
     const struct record_notices *notices = record_reader_notices(o->reader);
     if (notices->unknown_member) {
         pthread_mutex_lock(&b->streams->lock);
         b->table->has_other_members = true;
-        fields_infer(&b->table->other_fields, (const char *)r->data, r->data_len, true);
+        fields_infer(&b->table->other_fields, o->data.p, o->data.n, true);
         pthread_mutex_unlock(&b->streams->lock);
     }
     if (notices->duplicate_column != NULL) {
@@ -371,16 +383,32 @@ static void handle_notices(struct stream_scan_local *o, const struct scan_row *r
     }
 }
 
-/* Converts a record to rows. Returns false and fills err if a column had to be widened. */
-static bool parse_record(struct stream_scan_local *o, const struct scan_row *r, char err[ERR_MAX])
+/* Returns true if the record has a number or Boolean in a column that only had nulls so far. */
+static bool reveals_type(const struct stream_scan_local *o)
+{
+    const struct stream_bind_data *b = o->bind_data;
+    const char *name = record_reader_notices(o->reader)->text_column;
+    if (name == NULL || b->inferred == NULL) {
+        return false;
+    }
+    pthread_mutex_lock(&b->streams->lock);
+    const struct field *f = fields_find(&b->table->fields, (struct text_span){name, strlen(name)});
+    bool is_unknown = f != NULL && f->type == FIELD_UNKNOWN;
+    pthread_mutex_unlock(&b->streams->lock);
+    return is_unknown;
+}
+
+/* Converts o->data to rows. Returns false and fills err if a column had to be widened. */
+static bool parse_record(struct stream_scan_local *o, char err[ERR_MAX])
 {
     const struct stream_bind_data *b = o->bind_data;
     char reason[ERR_MAX];
     enum record_result result =
-        record_reader_parse(o->reader, r->data, r->data_len, &o->n_rows, reason);
+        record_reader_parse(o->reader, o->data.p, o->data.n, &o->n_rows, reason);
     o->next_row = 0;
     o->failed = result != RECORD_OK;
-    if (result == RECORD_MISMATCH && b->inferred != NULL && widen_columns(b, r)) {
+    if (((result == RECORD_MISMATCH && b->inferred != NULL) || reveals_type(o)) &&
+        widen_columns(b, o->data)) {
         return err_fail(err,
                         "stream %s: a value does not fit the inferred type of its column. The type "
                         "is wider now: run the statement again in this shell, or declare the "
@@ -388,8 +416,8 @@ static bool parse_record(struct stream_scan_local *o, const struct scan_row *r, 
                         b->table->name);
     }
     if (result == RECORD_OK) {
-        handle_notices(o, r);
-    } else if (result == RECORD_MISMATCH || resembles_json(r)) {
+        handle_notices(o);
+    } else if (result == RECORD_MISMATCH || resembles_json(o->data)) {
         warn_once(o, "records that do not fit its %s columns, and count as empty: %.300s",
                   b->inferred != NULL ? "inferred" : "declared", reason);
     }
@@ -398,10 +426,69 @@ static bool parse_record(struct stream_scan_local *o, const struct scan_row *r, 
 
 /* ---- chunks ---- */
 
-static bool in_range(const struct stream_range *range, const struct scan_row *r)
+static bool in_range(const struct stream_range *range, struct text_span key)
 {
     size_t n = strlen(range->key);
-    return n == 0 || (r->key_len == n && memcmp(r->key, range->key, n) == 0);
+    return n == 0 || (key.n == n && memcmp(key.p, range->key, n) == 0);
+}
+
+/* Returns false and fills err if latest() must be rewritten to complete the decoded update. */
+static bool check_unavailable(const struct stream_scan_local *o, char err[ERR_MAX])
+{
+    struct stream_table *t = o->bind_data->table;
+    pthread_mutex_lock(&o->bind_data->streams->lock);
+    bool is_new =
+        stream_decoding_note_unavailable(t->decoding, &o->decoder.record) && t->reads_latest;
+    t->widened |= is_new;
+    pthread_mutex_unlock(&o->bind_data->streams->lock);
+    return !is_new ||
+           err_fail(err,
+                    "stream %s has updates that lack a column's value: run the statement "
+                    "again in this shell",
+                    t->name);
+}
+
+/* Like read_record(), for a stream with formats. */
+static bool read_decoded(struct stream_scan_local *o, const struct scan_row *r, char err[ERR_MAX])
+{
+    const struct stream_table *t = o->bind_data->table;
+    const struct decoded_record *d = &o->decoder.record;
+    if (!scan_decoder_read(&o->decoder, r, err)) {
+        return false;
+    }
+    const struct text_span key = {(const char *)r->key, r->key_len};
+    if (d->kind == DECODED_TRUNCATE && t->reads_latest) {
+        warn_once(o, "a truncate event: " DECODED_TRUNCATE_REASON);
+    }
+    if (d->kind == DECODED_SKIPPED || !in_range(&t->range, d->key.n > 0 ? d->key : key)) {
+        return true;
+    }
+    if (d->value.n > 0) {
+        o->data = d->value;
+        return (d->note.n == 0 || check_unavailable(o, err)) && parse_record(o, err);
+    }
+    record_reader_set_null(o->reader);
+    o->next_row = 0;
+    o->n_rows = 1;
+    o->failed = d->kind == DECODED_FAILED;
+    if (o->failed) {
+        warn_once(o, "records that cannot be decoded, and count as empty: %.*s",
+                  (int)utf8_cut(d->note.p, d->note.n, 300), d->note.p);
+    }
+    return true;
+}
+
+/* Makes the record's rows the current ones, if it is in range. Returns false and fills err if the
+ * statement cannot continue. */
+static bool read_record(struct stream_scan_local *o, const struct scan_row *r, char err[ERR_MAX])
+{
+    const struct stream_table *t = o->bind_data->table;
+    if (t->decoding != NULL) {
+        return read_decoded(o, r, err);
+    }
+    o->data = (struct text_span){(const char *)r->data, r->data_len};
+    return !in_range(&t->range, (struct text_span){(const char *)r->key, r->key_len}) ||
+           parse_record(o, err);
 }
 
 static void fill_chunk(void *info, void *chunk)
@@ -417,8 +504,10 @@ static void fill_chunk(void *info, void *chunk)
     record_reader_begin_chunk(o->reader, api, chunk);
     while (row < DUCKDB_VECTOR && (o->next_row < o->n_rows || more_rows(o, all, err))) {
         if (o->next_row < o->n_rows) {
-            const struct record_columns_row current = {&o->rows[o->at - 1], o->shard->shard,
-                                                       o->rows_at_offset++, o->failed};
+            const struct decoded_record *decoded = get_decoded(o);
+            const struct record_columns_row current = {
+                &o->rows[o->at - 1], o->shard->shard, o->rows_at_offset++, o->failed,
+                decoded != NULL && decoded->kind == DECODED_TOMBSTONE};
             put_stream_columns(o, all, chunk, row, &o->rows[o->at - 1]);
             record_columns_write(api, chunk, row, all->built_in + STREAM_COLUMNS, &current);
             record_reader_store(o->reader, o->next_row++, row++);
@@ -428,7 +517,7 @@ static void fill_chunk(void *info, void *chunk)
         o->rows_at_offset = r->sub == 0 ? 0 : o->rows_at_offset;
         read++;
         bytes += r->key_len + r->data_len;
-        if (in_range(&o->bind_data->table->range, r) && !parse_record(o, r, err)) {
+        if (!read_record(o, r, err)) {
             break;
         }
     }

@@ -8,6 +8,8 @@
 
 #include "client/query/shell/columns.h"
 #include "client/query/shell/scan.h"
+#include "client/query/shell/stream_decoding.h"
+#include "client/query/db/field_functions.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 #include "proto/compaction.h"
@@ -19,12 +21,33 @@ enum { SAMPLE_RECORDS = 1000 };
 
 static const struct stream_range everything = {.until_ms = UINT64_MAX, .shard = UINT32_MAX};
 
+static bool widen_nested_field(void *user, uint32_t number, struct text_span value)
+{
+    struct streams *s = user;
+    pthread_mutex_lock(&s->lock);
+    bool widened = number <= s->n_numbered && field_add_json(s->numbered[number - 1], value);
+    s->nested_widened |= widened;
+    pthread_mutex_unlock(&s->lock);
+    return widened;
+}
+
+uint32_t streams_number_field(struct streams *s, struct field *f)
+{
+    if (f->number == 0) {
+        s->numbered = xrealloc(s->numbered, (s->n_numbered + 1) * sizeof(struct field *));
+        s->numbered[s->n_numbered++] = f;
+        f->number = (uint32_t)s->n_numbered;
+    }
+    return f->number;
+}
+
 bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_client_options *client,
                   char err[ERR_MAX])
 {
     *s = (struct streams){.duckdb = d, .client = *client};
     pthread_mutex_init(&s->lock, NULL);
-    if (!stream_function_register(s)) {
+    field_functions_watch(d, widen_nested_field, s);
+    if (!stream_function_register(s) || !columns_function_register(s)) {
         return err_fail(err, "cannot register the stream table function with DuckDB");
     }
     return true;
@@ -34,7 +57,9 @@ static void free_table(struct streams *s, struct stream_table *t)
 {
     declared_close(s->duckdb, t->declared);
     fields_free(&t->fields);
+    fields_free(&t->json_columns);
     fields_free(&t->other_fields);
+    stream_decoding_close(s, t->decoding);
     free(t->shards);
     free(t);
 }
@@ -47,6 +72,11 @@ void streams_close(struct streams *s)
     for (size_t i = 0; i < s->n_tables; i++) {
         free_table(s, s->tables[i]);
     }
+    for (size_t i = 0; i < s->n_retired; i++) {
+        fields_free(&s->retired[i]);
+    }
+    free(s->retired);
+    free(s->numbered);
     free(s->tables);
     pthread_mutex_destroy(&s->lock);
 }
@@ -81,12 +111,67 @@ static void format_stream_error(struct sluice *handle, const char *name, int cod
     err_set(err, "stream %s: %s", name, message[0] != '\0' ? message : sluice_error_text(code));
 }
 
+static bool apply_source_format(const struct streams *s, const Sluice__StreamInfo *info,
+                                Sluice__RecordFormats **out, char err[ERR_MAX])
+{
+    return record_formats_apply(info->formats, s->source_format != NULL ? s->source_format : "",
+                                out, err);
+}
+
+void streams_get_formats(struct streams *s, const char *name, Sluice__RecordFormats **formats)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    Sluice__RecordFormats *current;
+    ProtobufCMessage *reply;
+    struct sluice *handle;
+    char ignored[ERR_MAX];
+    m.name = (char *)(uintptr_t)name;
+    if (streams_acquire_connection(s, &handle) != 0) {
+        return;
+    }
+    if (sluice_request(handle, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply) == 0) {
+        if (apply_source_format(s, ((Sluice__StreamReply *)reply)->stream, &current, ignored)) {
+            protobuf_c_message_free_unpacked((ProtobufCMessage *)*formats, NULL);
+            *formats = current;
+        }
+        protobuf_c_message_free_unpacked(reply, NULL);
+    }
+    streams_release_connection(s, handle);
+}
+
+/* Updates the table's formats from `info`, and discards the columns that came from other ones.
+ * Returns false and fills err if the overriding words are invalid. */
+static bool update_formats(struct streams *s, struct stream_table *t,
+                           const Sluice__StreamInfo *info, char err[ERR_MAX])
+{
+    Sluice__RecordFormats *formats;
+    if (!apply_source_format(s, info, &formats, err)) {
+        return false;
+    }
+    if (record_formats_equal(formats, t->decoding != NULL ? t->decoding->formats : NULL)) {
+        protobuf_c_message_free_unpacked((ProtobufCMessage *)formats, NULL);
+        return true;
+    }
+    stream_decoding_close(s, t->decoding);
+    t->decoding = formats != NULL ? stream_decoding_open(formats) : NULL;
+    if (t->fields.v != NULL) {
+        s->retired = xrealloc(s->retired, (s->n_retired + 1) * sizeof *s->retired);
+        s->retired[s->n_retired++] = t->fields;
+    }
+    t->fields = (struct fields){0};
+    t->sampled = t->has_records = t->view_is_current = false;
+    return true;
+}
+
 /* Updates the table's declared columns from `info`, since they may have changed after the last
  * statement. Returns false and fills err if they are invalid. */
 static bool update_declared(struct streams *s, struct stream_table *t, Sluice__StreamInfo *info,
                             char err[ERR_MAX])
 {
     Sluice__StreamColumns *declaration = s->ignore_declared ? NULL : info->columns;
+    if (declaration != NULL) {
+        columns_add_change(declaration, t);
+    }
     if (columns_same(declaration, t->declared != NULL ? t->declared->columns : NULL)) {
         return true;
     }
@@ -128,7 +213,7 @@ static int refresh_stream_info(struct streams *s, struct sluice *handle, struct 
     t->shards = now;
     t->n_shards = info->n_shards;
     t->has_gaps = compaction_leaves_gaps((Sluice__StreamReply *)reply);
-    bool ok = update_declared(s, t, info, err);
+    bool ok = update_formats(s, t, info, err) && update_declared(s, t, info, err);
     protobuf_c_message_free_unpacked(reply, NULL);
     return ok ? 0 : SLUICE_E_INTERNAL;
 }
@@ -151,10 +236,30 @@ static int find_sample_offset(struct sluice *handle, const char *stream, uint32_
     return code;
 }
 
+/* Infers columns from n records. Returns false and fills err if a schema is unavailable. */
+static bool sample_rows(struct scan_decoder *d, const struct scan_row *rows, int64_t n,
+                        char err[ERR_MAX])
+{
+    struct stream_table *t = d->table;
+    for (int64_t k = 0; k < n; k++) {
+        struct text_span data = {(const char *)rows[k].data, rows[k].data_len};
+        if (t->decoding != NULL) {
+            if (!scan_decoder_sample(d, &rows[k], err)) {
+                return false;
+            }
+            data = d->record.kind == DECODED_ROW ? d->record.value : (struct text_span){"", 0};
+        }
+        t->has_records |= data.n > 0;
+        fields_infer(&t->fields, data.p, data.n, true);
+    }
+    return true;
+}
+
 /* Infers columns from one batch of each shard, which starts `each` records before its end. */
-static int sample_shards(struct sluice *handle, struct stream_table *t, uint64_t each,
+static int sample_shards(struct sluice *handle, struct scan_decoder *d, uint64_t each,
                          char err[ERR_MAX])
 {
+    const struct stream_table *t = d->table;
     for (size_t i = 0; i < t->n_shards; i++) {
         struct scan_options o = {.stream = t->name,
                                  .shard = t->shards[i].shard,
@@ -175,28 +280,33 @@ static int sample_shards(struct sluice *handle, struct stream_table *t, uint64_t
             return code;
         }
         int64_t n = scan_next(x, &rows, &scan_err);
-        for (int64_t k = 0; k < n; k++) {
-            t->has_records |= rows[k].data_len > 0;
-            fields_infer(&t->fields, (const char *)rows[k].data, rows[k].data_len, true);
-        }
-        if (n < 0) {
-            err_set(err, "stream %s: %s", t->name, scan_err);
-        }
+        bool ok = n >= 0 ? sample_rows(d, rows, n, err)
+                         : err_fail(err, "stream %s: %s", t->name, scan_err);
         scan_close(x);
-        if (n < 0) {
+        if (!ok) {
             return SLUICE_E_INTERNAL;
         }
     }
     return 0;
 }
 
-static int sample_records(struct sluice *handle, struct stream_table *t, char err[ERR_MAX])
+static int sample_records(struct streams *s, struct sluice *handle, struct stream_table *t,
+                          char err[ERR_MAX])
 {
-    int code = sample_shards(handle, t, SAMPLE_RECORDS / max_u64(t->n_shards, 1) + 1, err);
+    struct scan_decoder d = {.streams = s, .table = t};
+    char subject_err[ERR_MAX];
+    bool is_described = t->decoding == NULL || scan_decoder_describe(&d, subject_err);
+    int code = sample_shards(handle, &d, SAMPLE_RECORDS / max_u64(t->n_shards, 1) + 1, err);
     /* The newest offsets may all be absent, or have delete records, which are empty. */
     if (code == 0 && (!t->has_records || t->has_gaps)) {
-        code = sample_shards(handle, t, UINT64_MAX, err);
+        code = sample_shards(handle, &d, UINT64_MAX, err);
     }
+    if (code == 0 && !is_described && !t->has_records) {
+        atomic_store(&s->lacks_schema, true);
+        code = err_code(SLUICE_E_INTERNAL, err, "%s", subject_err);
+    }
+    scan_decoder_deinit(&d);
+    t->has_records |= t->decoding != NULL && t->decoding->has_schema;
     t->sampled |= code == 0;
     return code;
 }
@@ -260,8 +370,8 @@ struct stream_table *streams_table(struct streams *s, const char *name, char err
         err_set(err, "%s", sluice_error_text(code));
     } else {
         code = refresh_stream_info(s, handle, t, err);
-        code =
-            code == 0 && t->declared == NULL && !t->sampled ? sample_records(handle, t, err) : code;
+        code = code == 0 && t->declared == NULL && !t->sampled ? sample_records(s, handle, t, err)
+                                                               : code;
         streams_release_connection(s, handle);
     }
     if (!known && code != 0) {
@@ -285,7 +395,8 @@ struct stream_table *streams_table(struct streams *s, const char *name, char err
 
 bool streams_refresh_views(struct streams *s, char err[ERR_MAX])
 {
-    bool renewed = false;
+    bool renewed = s->nested_widened;
+    s->nested_widened = false;
     for (size_t i = 0; i < s->n_tables; i++) {
         if (s->tables[i]->widened) {
             if (!create_view(s, s->tables[i], err)) {
@@ -321,9 +432,10 @@ bool streams_resample(struct streams *s)
         struct stream_table *t = s->tables[i];
         size_t before = t->fields.n;
         if (t->used && t->declared == NULL && t->kept[0] == '\0' &&
-            sample_records(handle, t, err) == 0 && t->fields.n > before) {
+            sample_records(s, handle, t, err) == 0 && t->fields.n > before) {
             t->widened = more = true;
         }
+        t->view_is_current &= t->decoding == NULL || t->kept[0] != '\0'; /* types may differ now */
     }
     streams_release_connection(s, handle);
     return more;

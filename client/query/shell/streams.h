@@ -13,6 +13,7 @@
 #include "client/query/db/fields.h"
 #include "client/query/db/stream_columns.h"
 #include "client/sluice.h"
+#include "proto/record_formats.h"
 #include "proto/util/err.h"
 
 /* The part of a stream that a statement must read. It is the whole stream unless a condition
@@ -24,6 +25,7 @@ struct stream_range {
 };
 
 struct declared_columns; /* see columns.h */
+struct stream_decoding;  /* see stream_decoding.h */
 
 struct stream_table {
     char name[252];
@@ -32,6 +34,8 @@ struct stream_table {
     /* the last statement's first warning, which continues "stream NAME has"; "" if none */
     char misfit[400];
     struct fields fields;
+    struct fields json_columns;       /* the declared ones, for their nested fields */
+    struct stream_decoding *decoding; /* NULL unless the stream declares formats */
     /* The last statement read all inferred columns, and found records with further members.
      * other_fields has the members of those records. */
     bool has_other_members;
@@ -54,6 +58,7 @@ struct stream_table {
     /* name of the temporary table that caches the records for follow.c; "" if none */
     char kept[40];
     bool newest_only;     /* the statement needs only the newest record of each partition key */
+    bool reads_latest;    /* the statement calls latest() on it */
     bool view_is_current; /* the view exists and matches the current columns */
     bool widened;         /* a column's type was widened, so the statement must be run again */
 };
@@ -63,13 +68,20 @@ struct streams {
     struct sluice_client_options client;
     /* always infer columns from the newest records, even if some are declared */
     bool ignore_declared;
-    unsigned metadata; /* the set of undeclared metadata columns that all views have */
+    const char *source_format; /* words that override the streams' formats; may be NULL */
+    atomic_bool lacks_schema;  /* a statement has failed because a schema is unavailable */
+    unsigned metadata;         /* the set of undeclared metadata columns that all views have */
     atomic_uint_fast64_t read_records, read_bytes; /* totals over all statements */
     pthread_mutex_t lock;                          /* protects the fields below */
     struct stream_table **tables;
     size_t n_tables;
     struct sluice *idle[16]; /* pool of idle connections */
     size_t n_idle;
+    struct field **numbered; /* the nested fields that statements read, by their number less one */
+    size_t n_numbered;
+    bool nested_widened;    /* one of them was widened, so the statement must be run again */
+    struct fields *retired; /* of earlier formats; views may still refer to them */
+    size_t n_retired;
 };
 
 /* Initializes s and registers sluice_stream() with DuckDB. The strings in `client` must outlive s.
@@ -83,9 +95,15 @@ void streams_close(struct streams *s);
  * the newest records to infer the columns. Returns NULL on failure; err is then "" if the stream
  * does not exist. */
 struct stream_table *streams_table(struct streams *s, const char *name, char err[ERR_MAX]);
-/* Recreates the views of tables whose columns were widened. Returns false if there are none, or on
- * failure, which fills err. */
+/* Recreates the views of tables whose columns were widened. Returns false if no column or nested
+ * field was, or on failure, which fills err. */
 bool streams_refresh_views(struct streams *s, char err[ERR_MAX]);
+
+/* Replaces *formats with those that apply to a stream, unless it cannot be described. */
+void streams_get_formats(struct streams *s, const char *name, Sluice__RecordFormats **formats);
+
+/* Returns the number of a nested field, by which its functions report values that do not fit. */
+uint32_t streams_number_field(struct streams *s, struct field *f);
 
 /* Gives all views this set of metadata columns (record_metadata.h). Returns false and fills err on
  * failure. */

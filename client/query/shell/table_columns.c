@@ -41,9 +41,12 @@ static void infer_json_columns(const struct table_file *f, Sluice__StreamColumns
         fields_infer(&fields, f->rows[i].p, f->rows[i].n, true);
     }
     char **names = xcalloc(fields.n + 1, sizeof *names);
-    for (size_t k = 0; k < fields.n; k++) {
+    for (size_t k = 0, sample_bytes = 0; k < fields.n; k++) {
         names[k] = table_unique_name(fields.v[k].name, names, k);
-        columns_add_field(columns, &fields.v[k], names[k]);
+        Sluice__QueryColumn *c = columns_add_field(columns, &fields.v[k], names[k]);
+        if (fields.v[k].type == FIELD_JSON) {
+            columns_set_sample(c, &fields.v[k], &sample_bytes);
+        }
     }
     str_free_list(names, fields.n);
     fields_free(&fields);

@@ -7,11 +7,16 @@ export interface Column {
   type: string;
   path?: string;
   inferred?: boolean;
+  /** A JSON value of the inferred type, from which the planner chooses a wider one. */
+  sample?: string;
+  from_schema?: boolean;
 }
 export interface QueryInput {
   name?: string;
   stream: string;
   columns: Column[];
+  reader_schema_id?: number;
+  formats?: object | undefined;
 }
 export interface QueryTable {
   name: string;
@@ -37,6 +42,7 @@ export interface Query {
   partitions: number;
   /** 2, or 0 for version 1. */
   engine: number;
+  source_format?: string;
   /** The rules by which engine 2 plans the text. */
   revision: number;
   state_lifetime_ms: number;

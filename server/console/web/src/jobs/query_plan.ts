@@ -138,10 +138,13 @@ export async function planQuery(
   for (const input of query.inputs) {
     const source = await describeSource(input.stream);
     level = source.featureLevel;
+    // The controller copies the current formats, and the preview must compare those.
+    const old = storedInputs.find(({ stream }) => stream === input.stream);
+    if (stored) input.formats = query.source_format ? old?.formats : source.formats;
     if (input.columns.length > 0) continue;
     input.columns = source.columns;
-    const hasStoredColumns = storedInputs.some((old) => old.stream === input.stream);
-    if (source.empty && !hasStoredColumns) emptyStreams.push(input.stream);
+    input.reader_schema_id = source.reader_schema_id ?? 0;
+    if (source.empty && !old) emptyStreams.push(input.stream);
   }
   query.engine = chooseEngine(engine, level);
   if (query.text !== stored?.query?.text || stored.query.engine === 0) {
@@ -158,6 +161,9 @@ export async function planQuery(
   }
   if (query.engine < 2)
     for (const column of query.inputs.flatMap((input) => input.columns)) column.inferred = false;
+  if (query.revision === 0 || query.dialect === "KINESIS")
+    for (const column of query.inputs.flatMap((input) => input.columns))
+      Object.assign(column, { sample: "", from_schema: false });
   if (searches) query.inputs = query.inputs.filter((_, i) => isRead(plan, i));
   const empty = query.inputs.find((input) => emptyStreams.includes(input.stream));
   if (empty) throw textError(noColumns(empty.stream));

@@ -5,6 +5,7 @@ import type { Column, Query } from "./model";
 
 const BUILT_IN_COLUMNS = 5; // they follow the columns of the records: client/query/db
 const MEMBER_NAME_MAX = 100;
+const LEVEL_SAMPLES = 15;
 
 const tokenPattern = new RegExp(
   [
@@ -95,15 +96,36 @@ export interface Source {
   columns: Column[];
   /** True if the stream has neither declared columns nor records to infer them from. */
   empty: boolean;
+  reader_schema_id?: number;
+  formats?: object | undefined;
   featureLevel: number;
+}
+
+/** Returns the source as the command line finds it, or null if the worker is too old for that. */
+async function requestSource(stream: string): Promise<Omit<Source, "featureLevel"> | null> {
+  const name = `'${stream.replaceAll("'", "''")}'`;
+  try {
+    const { payload } = await select(
+      `SELECT sluice_input(${name})::JSON AS input, EXISTS (FROM ${quoteName(stream)} LIMIT 0)`,
+    );
+    return (JSON.parse(payload!) as { input: Omit<Source, "featureLevel"> }).input;
+  } catch (e) {
+    if (e instanceof ApiError && e.message.includes("sluice_input does not exist")) return null;
+    throw e;
+  }
 }
 
 /** Returns a stream's declared columns, or those that a worker infers from its newest records. */
 export async function describeSource(stream: string): Promise<Source> {
-  type Reply = { stream: { columns?: { columns: Column[] } }; feature_level: number };
+  type Stream = { columns?: { columns: Column[] }; formats?: object };
+  type Reply = { stream: Stream; feature_level: number };
   const described = await call<Reply>("stream_describe", { name: stream, columns: true });
   const featureLevel = described.feature_level;
   const declared = described.stream.columns?.columns;
+  const { formats } = described.stream;
+  const needsWorker = !declared || formats;
+  const source = needsWorker && featureLevel >= LEVEL_SAMPLES ? await requestSource(stream) : null;
+  if (source) return { ...source, formats, featureLevel };
   if (declared) return { columns: declared, empty: false, featureLevel };
   const all = (await select(`SELECT * FROM ${quoteName(stream)} LIMIT 0`)).columns;
   const names = all.map((c) => c.name);
