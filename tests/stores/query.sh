@@ -15,3 +15,5 @@ compare() {
 check "plan version 1 gives PostgreSQL's results" compare --engine 1
 check "plan version 2 gives PostgreSQL's results" compare --engine 2
 check "updating results equal PostgreSQL's" compare --engine 2 --updating --statements 12
+check "so do windows over inferred columns" compare --engine 2 --inferred --statements 4
+check "and updating results over them" compare --engine 2 --inferred --updating --statements 3

@@ -1,7 +1,7 @@
 """Compares continuous queries with PostgreSQL.
 
 Usage: query_differential.py PROGRAM [--seeds 1-20] [--statements N] [--only N] [--alone]
-                             [--engine 1|2] [--updating] [--verbose]
+                             [--engine 1|2] [--updating] [--inferred] [--verbose]
 
 Each seed is a query with many statements over two streams. Records arrive in random order, shards
 are split, and tasks are lost and taken over (query_engine.py). The final window results must equal
@@ -9,6 +9,8 @@ PostgreSQL's results for the same rows (query_grammar.py).
 
 With --updating, the statements are nested ones without windows (query_updating.py), and their
 results are compared after applying upserts and deletes.
+
+With --inferred, the columns have samples, so that the planner chooses their types.
 
 PROGRAM is sluice-query. psql finds its server through the environment. With --alone, PostgreSQL is
 not used, and the results must equal those of a run without faults.
@@ -35,6 +37,8 @@ from query_engine import EngineFailed, Play, Record, Stream, message
 from query_results import WrongResult, apply_changes, is_key_of
 
 STREAMS = ("orders", "payments", "customers", "accounts")  # the last only with --updating
+SAMPLES = {"int": "0", "text": '""', "float": "0.5", "bool": "true", "time": '"2000-01-01T00:00Z"'}
+SAMPLES |= {"big": "1000000000000000", "decimal": "7777777777777777.7777"}
 TABLES = """
 SET client_min_messages = error; SET TimeZone = UTC; SET jit = off; SET enable_nestloop = on;
 CREATE TEMP TABLE rows(c int, stream text, id bigint, k text, g bigint, n bigint, d numeric(18,4), x float8, b bool, t timestamptz, arrived timestamptz, pkey text, deletes bool);
@@ -105,11 +109,13 @@ def query_of(
     partitions: int,
     engine: int,
     close_when_idle: bool = False,
+    inferred: bool = False,
 ) -> bytes:
     """Returns an encoded sluice.Query with one statement per line."""
     text = "\n".join(s.text.format(out=f"out{i}") for i, s in statements.items())
     columns = [
-        (5, message((1, name), (2, grammar.TYPES[kind]))) for name, kind in grammar.COLUMNS.items()
+        (5, message((1, name), (2, grammar.TYPES[kind]), *[(4, 1), (5, SAMPLES[kind])] * inferred))
+        for name, kind in grammar.COLUMNS.items()
     ]
     table = message(
         (1, "names"),
@@ -125,6 +131,7 @@ def query_of(
         (5, table),
         (6, partitions),
         *([(41, engine), (42, int(close_when_idle))] if engine > 1 else []),
+        *[(44, 1)] * inferred,
     )
 
 
@@ -172,7 +179,7 @@ def play(o: argparse.Namespace, seed: int, only: int | None, faults: float) -> C
         try:
             player = Play(
                 o.program,
-                query_of(left, streams, partitions, o.engine, close_when_idle),
+                query_of(left, streams, partitions, o.engine, close_when_idle, o.inferred),
                 partitions,
                 streams,
                 [names_table()],
@@ -355,6 +362,7 @@ def main() -> None:
     p.add_argument("--faults", type=float, default=0.1, help="how likely a portion is disturbed")
     p.add_argument("--engine", type=int, choices=(1, 2), default=1, help="the plan version")
     p.add_argument("--updating", action="store_true", help="needs --engine 2")
+    p.add_argument("--inferred", action="store_true", help="needs --engine 2")
     p.add_argument("--alone", action="store_true")
     p.add_argument("--verbose", action="store_true")
     o = p.parse_args()

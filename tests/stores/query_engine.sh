@@ -9,3 +9,4 @@ check "all stories end well" /usr/bin/python3 "$stores/query_stories.py" "$build
 check "plans of version 2 run" /usr/bin/python3 -B "$stores/query_version_2.py" "$build/sluice-query"
 check "records and reference tables are read exactly" /usr/bin/python3 "$stores/query_records.py" "$build/sluice-query"
 check "edits keep, rebuild and correct" /usr/bin/python3 -B "$stores/query_engine_edits.py" "$build/sluice-query"
+check "columns have the types that the SQL needs" /usr/bin/python3 -B "$stores/query_types.py" "$build/sluice-query"

@@ -1,0 +1,235 @@
+"""Tests the types of a continuous query's columns, in its engine.
+
+Usage: query_types.py PROGRAM [TEST]...
+"""
+
+import json
+import struct
+import sys
+from decimal import Decimal
+
+import query_version_2
+import sql_types_cases as cases
+from checks import check, equal, finish
+from query_engine import HIDDEN, RECORD, REJECTED, RUN, Engine, EngineFailed, message
+from query_version_2 import NOW, read_outputs
+from sql_types_cases import sort
+
+DECODED = 256  # a flag of RUN
+ROW, DELETE, TOMBSTONE, TRUNCATE, SKIPPED, FAILED = range(6)  # client/formats/decoded_record.h
+SAMPLED = [message((1, n), (2, kind), (4, 1), (5, sample)) for n, kind, sample in cases.COLUMNS]
+RECORDS = [cases.FIRST, *cases.LATER]
+
+
+def declare(*columns):
+    return [message(*enumerate(column, 1)) for column in columns]
+
+
+def make_query(text, columns, revision=1):
+    source = message((2, "s"), *((5, column) for column in columns))
+    return message((1, text), (3, source), (41, 2), (44, revision))
+
+
+class Query(query_version_2.Query):
+    """A query over the stream `s`, whose results keep their text."""
+
+    def __init__(self, select, columns=SAMPLED, before="", revision=1):
+        query = make_query(f"{before}INSERT INTO out {select}", columns, revision)
+        self.engine = Engine(sys.argv[1], query, 2)
+        self.restarts, self.offsets, self.failed, self.results, self.reasons = True, {}, 0, [], []
+        self.seconds = NOW
+        for partition in range(2):
+            self.open_task(partition, ">query:q", partition, (0, 2**128 - 1))
+        self.open_task(100, "s", 0, (0, 2**128 - 1))
+
+    def run(self, task, records, at, tip, decoded=b""):
+        body = b""
+        for key, data in records:
+            offset = self.offsets[task] = self.offsets.get(task, -1) + 1
+            body += RECORD.pack(offset, at * 1000, 0, len(key), len(data), 0) + key + data
+        flags = DECODED if decoded else 0
+        head, reply = self.engine.call(RUN, task, flags, len(records), tip, body=body + decoded)
+        self.failed += head[6]
+        outputs = list(read_outputs(reply, head[3]))
+        self.results += [(key, data.decode()) for target, _, key, data in outputs if target >= 0]
+        self.reasons += [data for target, _, _, data in outputs if target in (-2, REJECTED)]
+        return [(partition, data) for target, partition, _, data in outputs if target == HIDDEN]
+
+    def feed(self, records, decoded=b""):
+        """Passes the records, and then lets an hour pass."""
+        pairs = [(b"k", r.encode() if isinstance(r, str) else r) for r in records]
+        for batch, extra in ((pairs, decoded), ([], b""), ([], b"")):
+            self.seconds += 1 if batch else 3600
+            self.deliver(self.run(100, batch, self.seconds, self.seconds * 1000 + 1, extra))
+        return self
+
+    def texts(self):
+        """Returns the rows after applying the changes, and ends the engine."""
+        self.engine.kill()
+        appended = [text for key, text in self.results if key in (b"", b"k")]
+        keyed = {key: text for key, text in self.results if key not in (b"", b"k")}
+        return appended + [text for text in keyed.values() if text]
+
+    def rows(self):
+        return sort(tuple(json.loads(t, parse_float=Decimal).values()) for t in self.texts())
+
+
+def test_cases():
+    for select, expected in cases.CASES:
+        try:
+            q = Query(select).feed(RECORDS)
+        except EngineFailed as error:
+            check(select, False, error)
+            continue
+        equal(select, (q.rows(), q.reasons), (sort(expected), []))
+
+
+def test_spellings():
+    q = Query("SELECT id, sum(price) AS total FROM s GROUP BY id").feed(RECORDS[:2])
+    equal(
+        "whole numbers have no decimals, in rows and in keys",
+        sorted(q.results),
+        [(b"1", '{"id":1,"total":10}'), (b"%d" % cases.BIG, f'{{"id":{cases.BIG},"total":10.5}}')],
+    )
+    q.engine.kill()
+    equal(
+        "a value that is passed on looks as it does in its inferred type, and keeps its name",
+        Query('SELECT "at", after.city, len(tags) FROM s').feed(RECORDS[:1]).texts(),
+        ['{"at":"2026-01-31T12:00:00.000Z","city":"Rome","len(tags)":2}'],
+    )
+
+
+def test_star():
+    own = {"id": 5, "data": "d", "__op": "u", "flag": [1], "late": float("nan")}
+    for select, before in (
+        ("SELECT *, 1 AS flag FROM s WHERE id > 1", ""),
+        ("SELECT t.*, 1 AS flag FROM t WHERE id > 1", "CREATE STREAM t AS SELECT * FROM s;"),
+        (
+            "SELECT *, 1 AS flag FROM s WHERE id > 1 QUALIFY row_number() OVER (PARTITION BY id "
+            "ORDER BY approximate_arrival_time DESC) = 1",
+            "",
+        ),
+    ):
+        texts = Query(select, before=before).feed([*RECORDS[:2], json.dumps(own)]).texts()
+        small, large = sorted((json.loads(text) for text in texts), key=lambda row: row["id"])
+        check(select, json.loads(RECORDS[1]).items() <= large.items(), large)
+        names = ("data_2", "__op", "flag", "flag_2", "late")
+        equal("names collide", [small.get(name) for name in names], ["d", "u", 1, [1], "NaN"])
+
+
+def test_windows_and_internal_streams():
+    q = Query(
+        "SELECT sum(price), max(a.amount) FROM tumble(t, INTERVAL 1 MINUTE)",
+        before="CREATE STREAM t; INSERT INTO t SELECT price, after AS a FROM s;\n",
+    )
+    equal("a window", q.feed(RECORDS).rows(), [(Decimal("120.5"), Decimal("10.25"))])
+    q = Query("SELECT count(*) FROM tumble(s, INTERVAL 1 MINUTE, time := after.at)")
+    times = [json.dumps({"after": {"at": f"2020-01-01T00:0{m}:00.123456789Z"}}) for m in (0, 0, 5)]
+    equal("a nested event time", q.feed(times).rows(), [(2,)])
+
+
+def test_values_that_cannot_be_computed_fail():
+    bad = ['{"price":"n/a"}', '{"price":1e-30}', '{"after":{"amount":[]}}', '{"qty":1.5}']
+    good = ['{"price":"7"}', '{"price":1.2345678901234567e-5}']
+    q = Query("SELECT price + 0, after.amount + 0, qty // 1 FROM s").feed(bad + good)
+    equal("numbers", [row[0] for row in q.rows()], [Decimal("0.000012345678901235"), 7])
+    equal("failures", q.failed, len(bad))
+    check("the reason names the field", any(b"after.amount" in r for r in q.reasons), q.reasons)
+
+
+def test_errors_and_stored_queries():
+    for select, part in (
+        ("SELECT sum(after.amount),\n nothing FROM s", '"nothing" not found'),
+        ("SELECT 1,\n nothing FROM s", "2:2:"),
+        ("SELECT after.city AS c\nFROM s;\nINSERT INTO out SELECT nothing FROM s", "3:24:"),
+    ):
+        try:
+            Query(select).engine.kill()
+            check(f"{select} is refused", False)
+        except EngineFailed as error:
+            check(f"the error of {select}", part in str(error), error)
+    stored = [message((1, name), (2, kind), (4, 1)) for name, kind, _ in cases.COLUMNS]
+    plans = [Query("SELECT id, sum(price) FROM s GROUP BY id", stored, "", r) for r in (0, 1)]
+    for q in plans:
+        equal("without samples, types stay", (q.feed(RECORDS).failed, len(q.rows())), (1, 2))
+    q = Query("SELECT max(after.amount) FROM s", stored, revision=0)
+    equal("a stored query keeps its plan", q.feed(RECORDS).rows(), [(9,)])
+
+
+def test_declared_nested_and_binary():
+    columns = declare(
+        ("p", 'STRUCT("order" BIGINT, tags VARCHAR[], raw BLOB)'),
+        ("m", "MAP(VARCHAR, DECIMAL(5,2)[])"),
+        ("b", "BLOB"),
+        ("u", "UUID[]"),
+        ("d", "DATE"),
+    )
+    good = (
+        '{"p":{"order":1,"tags":["a",null,"\\u0000"],"raw":"AP8="},"m":{"x":[1.50],"y":[]},'
+        '"b":"","u":["123e4567-e89b-12d3-a456-426614174000"],"d":"infinity"}'
+    )
+    empty = '{"p":null,"m":null,"b":null,"u":null,"d":null}'
+    bad = ['{"p":[]}', '{"p":{"order":1.5}}', '{"m":{"x":[],"x":[]}}', '{"b":"?"}', '{"u":["1"]}']
+    q = Query("SELECT p, m, b, u, d FROM s", columns).feed([good, "{}", *bad] * 700)
+    equal("values round-trip", (q.texts(), q.failed), ([good, empty] * 700, len(bad) * 700))
+    select = "SELECT max(p.order), sum(m['x'][1]), max(p.tags[1]), max(hex(p.raw)) FROM s"
+    equal(select, Query(select, columns).feed([good, "{}"]).rows(), [(1, 1.5, "a", "00FF")])
+    q = Query("SELECT raw, octet_length(raw) FROM s", declare(("raw", "BLOB", "[data]")))
+    equal("a record's data", q.feed([b"\0\xff"]).rows(), [("AP8=", 2)])
+    q = Query("SELECT key FROM s", declare(("key", "BLOB", "[key]")))
+    equal("a key alone stays text", q.feed([b"x"]).rows(), [("k",)])
+
+
+def change(kind, operation, key, value=None, note=b""):
+    parts = (json.dumps({"id": key}).encode(), json.dumps(value).encode() if value else b"", note)
+    return bytes([kind]) + operation + b"".join(struct.pack("<I", len(p)) + p for p in parts)
+
+
+def test_changes():
+    columns = declare(
+        ("id", "BIGINT"),
+        ("n", "BIGINT"),
+        ("data_2", "VARCHAR", "$.data"),
+        ("record_operation", "VARCHAR", "[operation]"),
+        ("record_unavailable", "JSON", "[unavailable]"),
+    )
+    changes = [
+        change(ROW, b"r", 1, {"id": 1, "n": 1, "data": "large"}),
+        change(ROW, b"c", 2, {"id": 2, "n": 2, "data": "x"}),
+        change(ROW, b"u", 1, {"id": 1, "n": 3}, b"data\0"),
+        change(ROW, b"u", 1, {"id": 1, "n": 4}, b"data\0"),
+        change(DELETE, b"d", 2, {"id": 2}),
+        change(ROW, b"c", 3, {"id": 3, "n": 5, "data": "y"}),
+        change(TOMBSTONE, b"\0", 3),
+        change(TRUNCATE, b"t", 0),
+        change(SKIPPED, b"\0", 0, note=b"a heartbeat"),
+        change(FAILED, b"\0", 0, note=b"not Avro"),
+    ]
+
+    def run(select):
+        q = Query(select, columns).feed([b"\0raw"] * len(changes), b"".join(changes))
+        return q.rows(), q.failed
+
+    equal("the table", run("SELECT id, n, data_2 FROM latest(s)"), ([(1, 4, "large")], 2))
+    windowed = (
+        "SELECT count(*), (SELECT list(n || data_2) FROM latest(s)) "
+        "FROM tumble(s, INTERVAL 1 MINUTE)"
+    )
+    equal("the table in a window", run(windowed), ([(7, ["4large"])], 2))
+    operations = [
+        (1, "snapshot", None),
+        (2, "insert", None),
+        *[(1, "update", ["data_2"])] * 2,
+        (2, "delete", None),
+        (3, "insert", None),
+        (None, "truncate", None),
+    ]
+    select = "SELECT id, record_operation, record_unavailable FROM s"
+    equal("the changes", run(select), (sort(operations), 1))
+
+
+if __name__ == "__main__":
+    for name, test in list(globals().items()):
+        if name.startswith("test_") and (len(sys.argv) == 2 or name[5:] in sys.argv[2:]):
+            test()
+    finish("types of continuous queries")
