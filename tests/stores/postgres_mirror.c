@@ -246,6 +246,10 @@ static const struct value_case {
     {"int4range", STRING, "'[1,5)'", "[1,5)"},
     {"daterange", STRING, "'[2024-01-01,infinity)'", "[2024-01-01,infinity)"},
     {"tstzrange", STRING, "'[\\'2024-01-01 10:00:00.5+02\\',)'", "[2024-01-01 08:00:00.5+00,)"},
+    {"path", NAMED("struct", "io.debezium.data.geometry.Geometry") ",'fields':[]",
+     "{'wkb':'AQIAAAACAAAAAAAAAAAA8D8AAAAAAAAAQAAAAAAAAAhAAAAAAAAAEEA=',"
+     "'extensions':{'type':'path'}}",
+     "[(1,2),(3,4)]"},
     {"point",
      NAMED("struct", "io.debezium.data.geometry.Point") ",'fields':[" FIELD(
          "x", "'type':'double'") "," FIELD("y", "'type':'double'") "]",

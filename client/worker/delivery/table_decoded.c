@@ -59,6 +59,12 @@ static struct format_column get_expected_type(const struct pg_table *t, const st
         {"bit", FORMAT_TYPE_BITS},
         {"bit varying", FORMAT_TYPE_BITS},
         {"point", FORMAT_TYPE_POINT},
+        {"box", FORMAT_TYPE_GEOMETRY},
+        {"lseg", FORMAT_TYPE_GEOMETRY},
+        {"path", FORMAT_TYPE_GEOMETRY},
+        {"polygon", FORMAT_TYPE_GEOMETRY},
+        {"circle", FORMAT_TYPE_GEOMETRY},
+        {"line", FORMAT_TYPE_GEOMETRY},
         {"geometry", FORMAT_TYPE_GEOMETRY},
         {"geography", FORMAT_TYPE_GEOMETRY},
     };
