@@ -59,6 +59,10 @@ def start_worker():
     return start(BUILD / "sluice-worker", "--endpoints", endpoints, "--metrics", "", *files)
 
 
+def kill_node(chance):
+    run(HERE / "../../deploy/cluster", "kill", str(chance.randint(1, 3)), "--dir", CLUSTER)
+
+
 # ---- the destinations ----
 
 
@@ -130,13 +134,11 @@ DELIVERIES = {
 NAMES = sys.argv[5:] or list(DELIVERIES)
 
 
-def create_jobs():
+def create_connections():
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     postgres_port = POSTGRES.split(":")[1].split("/")[0]
     start("/usr/bin/python3", HERE / "redshift.py", str(port), postgres_port, server.url)
-    sql(f"CREATE TABLE keyed ({COLUMNS}, PRIMARY KEY (id)); CREATE TABLE loaded ({COLUMNS})")
-    sql(f"CREATE TABLE latest (k text PRIMARY KEY, {COLUMNS})")
     (WORK / "files").mkdir()
     connections = {
         "s3": f"{server.url} --user key --region us-east-1",
@@ -155,6 +157,12 @@ def create_jobs():
             sluice(*command.split(), env=None if kind == "files" else secret)
     for stream in ("source", "dead"):
         sluice("stream", "create", stream, "--shards", "2", "--limits", "off")
+
+
+def create_jobs():
+    create_connections()
+    sql(f"CREATE TABLE keyed ({COLUMNS}, PRIMARY KEY (id)); CREATE TABLE loaded ({COLUMNS})")
+    sql(f"CREATE TABLE latest (k text PRIMARY KEY, {COLUMNS})")
     for name in NAMES:
         options = f"--from source --every 1s --buffer 1m --dead-letter dead {DELIVERIES[name][0]}"
         sluice("delivery", "create", name, *options.split())
@@ -231,8 +239,7 @@ def main():
     start_worker()
 
     put()
-    node = str(generator.random.randint(1, 3))
-    run(HERE / "../../deploy/cluster", "kill", node, "--dir", CLUSTER)
+    kill_node(generator.random)
     put()
     wait_for_deliveries(generator)
     until(4, lambda: all(s["records_behind"] == 0 for s in statuses().values()), pause_s=0.5)
@@ -248,5 +255,6 @@ def main():
     return 1 if failures else 0
 
 
-with processes:
-    sys.exit(main())
+if __name__ == "__main__":
+    with processes:
+        sys.exit(main())

@@ -10,8 +10,8 @@ python=$("$stores/moto")/tools/bin/python # has Apache Arrow
 must "PostgreSQL runs" postgres_start
 must "three nodes start" cluster_up "$work/cluster" --workers 0 --set tls=off
 run_driver() {
-    "$python" -B "$stores/accounting.py" "$build" "$work" "$work/cluster" "${SEED:-1}" "$@" \
-        2>"$work/accounting.log" && return
+    "$python" -B "$stores/${ACCOUNTING_DRIVER:-accounting.py}" "$build" "$work" "$work/cluster" \
+        "${SEED:-1}" "$@" 2>"$work/accounting.log" && return
     grep -v 'Connection refused' "$work/accounting.log" | tail -n 30
     return 1
 }

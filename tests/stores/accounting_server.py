@@ -88,6 +88,11 @@ class Handler(mock_http.Handler):
         if kind == "delete":
             found = index.pop(names["_id"], None) is not None
             return {"status": 200 if found else 404, "result": "deleted" if found else "not_found"}
+        if kind == "update":
+            if names["_id"] not in index:
+                return {"status": 404, "error": {"type": "document_missing_exception"}}
+            merged = json.loads(index[names["_id"]]) | json.loads(document)["doc"]
+            document = json.dumps(merged).encode()
         try:
             (pairs,) = json.loads(b"[%s]" % document, object_pairs_hook=list)
             if len(dict(pairs)) < len(pairs):
