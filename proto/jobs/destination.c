@@ -269,6 +269,7 @@ static bool check_foreign_flags(const struct job_destination *d, bool creating,
             if (!ignores_flag(d, o->name)) {
                 return false;
             }
+            err_append(err, "; it is ignored");
             input->warn(input->arg, err);
         }
     }

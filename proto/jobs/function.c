@@ -1,4 +1,5 @@
 /* function.c: the descriptor of functions: code that workers run, or an HTTP address. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
@@ -9,6 +10,7 @@
 #include "proto/jobs/layer.h"
 #include "proto/utf8.h"
 #include "proto/util/array.h"
+#include "proto/util/ini.h"
 #include "proto/util/str.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -16,26 +18,37 @@ enum { ENVIRONMENT_MAX = 4096 };
 
 /* ---- options ---- */
 
-/* Each line is NAME=VALUE, a comment that starts with '#', or empty. */
+static void add_variable(const struct job_option_value *v, const struct ini_reader *r)
+{
+    Sluice__Tag *variable = job_field_append_message(v->field);
+    job_string_set(&variable->key, r->key, strlen(r->key));
+    job_string_set(&variable->value, r->value, strlen(r->value));
+    if (r->ambiguous && v->input->warn != NULL) {
+        char message[ERR_MAX];
+        err_set(message,
+                "--%s: the value in line %u includes its quotes or its #, because it is not "
+                "enclosed in one pair of quotes",
+                v->option->name, r->line);
+        v->input->warn(v->input->arg, message);
+    }
+}
+
+/* Messages quote nothing from the file, because it may contain secrets. */
 static bool parse_environment(const struct job_option_value *v)
 {
+    size_t size = strlen(v->text);
+    char *text = xstrdup(v->text);
+    struct ini_reader r = ini_open(text, INI_ENVIRONMENT);
+    enum ini_result result;
     job_field_clear(v->field);
-    for (const char *line = v->text; *line != '\0'; line += strspn(line, "\n")) {
-        size_t line_len = strcspn(line, "\n"), key_len = strcspn(line, "=\n");
-        size_t len = line_len - (line_len > 0 && line[line_len - 1] == '\r');
-        if (len > 0 && line[0] != '#') {
-            if (key_len >= len) {
-                return err_fail(v->err,
-                                "--%s: a line has no '='; expected NAME=VALUE, or # for a comment",
-                                v->option->name);
-            }
-            Sluice__Tag *variable = job_field_append_message(v->field);
-            job_string_set(&variable->key, line, key_len);
-            job_string_set(&variable->value, line + key_len + 1, len - key_len - 1);
-        }
-        line += line_len;
+    while ((result = ini_next(&r)) == INI_PAIR) {
+        add_variable(v, &r);
     }
-    return true;
+    explicit_bzero(text, size);
+    free(text);
+    return result == INI_END ||
+           err_fail(v->err, "--%s: line %u has no '='; expected NAME=VALUE, or # for a comment",
+                    v->option->name, r.line);
 }
 
 /* Values may be secrets, so only the names are displayed. */
@@ -75,7 +88,8 @@ static const struct job_option options[] = {
     {"processes", "N", "concurrent processes on each worker", "function.processes",
      .type = &job_type_number, .max = FUNCTION_PROCESSES_MAX, .title = "the number of processes",
      .default_text = "as many as needed", .json_key = "processes"},
-    {"env-file", "FILE", "environment variables, one NAME=VALUE per line, up to 4 KiB",
+    {"env-file", "FILE",
+     "environment variables, one NAME=VALUE or NAME=\"VALUE\" per line, up to 4 KiB",
      "function.environment", .type = &type_environment, .refers_to = "file", .file_kib = 16},
     {"about", "TEXT", "description of the function", "function.description",
      .type = &job_type_string, .max = 256, .title = "the description", .json_key = "description"},

@@ -48,7 +48,7 @@ struct job_option_input {
     /* These two report their own errors. The caller frees the file's contents. */
     char *(*read_file)(void *arg, const char *path, unsigned kib);
     bool (*parse_time)(void *arg, const char *name, const char *text, uint64_t *ms);
-    /* Reports an option that has no effect on the chosen destination. */
+    /* Reports an option that has no effect, or a value that may not mean what was intended. */
     void (*warn)(void *arg, const char *message);
 };
 

@@ -22,7 +22,7 @@ static size_t space_length(const struct ini_reader *r, const char *p)
     if (*p == ' ' || *p == '\t') {
         return 1;
     }
-    if (r->dialect != INI_NODE) {
+    if (r->dialect == INI_WORKER) {
         return 0;
     }
     /* No-break spaces come with text that was copied from a web page. */
@@ -85,6 +85,31 @@ static char *read_value(const struct ini_reader *r, char *p)
     return value;
 }
 
+/* Like read_value() for INI_ENVIRONMENT, in which no value is invalid. */
+static char *read_variable_value(struct ini_reader *r, char *p)
+{
+    char *value = skip_space(r, p);
+    size_t quoted = ini_quoted_length(value);
+    const char *rest = skip_space(r, value + quoted);
+    if (quoted > 0 && (*rest == '\0' || (rest > value + quoted && starts_comment(rest)))) {
+        size_t quote_len = *value == '"' || *value == '\'' ? 1 : strlen("\u201c");
+        value[quoted - quote_len] = '\0';
+        return value + quote_len;
+    }
+    r->ambiguous =
+        *value == '"' || *value == '\'' || strstr(p, " #") != NULL || strstr(p, "\t#") != NULL;
+    terminate_trimmed(r, value, value + strlen(value));
+    return value;
+}
+
+/* Returns the key after the shell's word `export`, or `key` itself. */
+static char *skip_export(const struct ini_reader *r, char *key)
+{
+    size_t n = strlen("export");
+    bool exported = strncmp(key, "export", n) == 0 && space_length(r, key + n) > 0;
+    return exported ? skip_space(r, key + n) : key;
+}
+
 static char *next_line(struct ini_reader *r)
 {
     char *line = r->rest, *end = line + strcspn(line, "\r\n");
@@ -103,6 +128,7 @@ struct ini_reader ini_open(char *text, enum ini_dialect dialect)
 enum ini_result ini_next(struct ini_reader *r)
 {
     r->value = NULL;
+    r->ambiguous = false;
     do {
         if (r->rest == NULL) {
             return INI_END;
@@ -117,7 +143,9 @@ enum ini_result ini_next(struct ini_reader *r)
     if (separator == NULL) {
         return INI_NO_SEPARATOR;
     }
-    r->value = read_value(r, separator + 1);
+    bool is_variable = r->dialect == INI_ENVIRONMENT;
+    r->value = is_variable ? read_variable_value(r, separator + 1) : read_value(r, separator + 1);
     terminate_trimmed(r, r->key, separator);
+    r->key = is_variable ? skip_export(r, r->key) : r->key;
     return r->value != NULL ? INI_PAIR : INI_BAD_QUOTE;
 }

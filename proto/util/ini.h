@@ -5,9 +5,10 @@
 #ifndef SLUICE_UTIL_INI_H
 #define SLUICE_UTIL_INI_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
-/* The two dialects are those of released programs, whose files must keep their meaning. */
+/* The dialects are those of released programs, whose files must keep their meaning. */
 enum ini_dialect {
     /* The dialect of sluiced. A colon also separates key and value. Form feeds, vertical tabs and
      * no-break spaces are whitespace. A value keeps its quotes, which are any that
@@ -15,7 +16,11 @@ enum ini_dialect {
     INI_NODE,
     /* The dialect of sluice-worker. Double quotes are removed, and the rest of their line is
      * ignored. A comment may directly follow the equals sign. */
-    INI_WORKER
+    INI_WORKER,
+    /* The dialect of a function's environment. Only whole lines are comments, and `export` may
+     * precede a key. A value that is wholly in quotes, as in INI_NODE, loses them and may be
+     * followed by a comment. Any other value is the rest of its line. */
+    INI_ENVIRONMENT
 };
 
 enum ini_result {
@@ -31,6 +36,8 @@ struct ini_reader {
     char *rest;        /* the unread text; NULL at the end */
     unsigned line;     /* the number of the last line read, from 1 */
     char *key, *value; /* point into the text; `value` is NULL unless the result is INI_PAIR */
+    /* INI_ENVIRONMENT: the value has an opening quote or what looks like a comment, and keeps it */
+    bool ambiguous;
 };
 
 /* Returns a reader for the NUL-terminated text, which reading modifies. */

@@ -59,6 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_csv(p, size - 1, (char)data[0]);
         check_ini(p, size - 1, INI_NODE);
         check_ini(p, size - 1, INI_WORKER);
+        check_ini(p, size - 1, INI_ENVIRONMENT);
     }
     return 0;
 }

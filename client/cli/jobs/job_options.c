@@ -36,7 +36,7 @@ static bool parse_time(void *cli, const char *name, const char *text, uint64_t *
 static void print_warning(void *cli, const char *message)
 {
     (void)cli;
-    fprintf(stderr, "warning: %s; it is ignored\n", message);
+    fprintf(stderr, "warning: %s\n", message);
 }
 
 /* Prints `err` unless `ok` is true or the error was already printed. Returns `ok`. */

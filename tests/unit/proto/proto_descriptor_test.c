@@ -315,6 +315,36 @@ static void expect_refusal(Sluice__JobKind kind, const char **words, const char 
     sluice__job_info__free_unpacked(job, NULL);
 }
 
+static void environment_files_are_read_as_people_write_them(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *file, *value;
+        unsigned warnings;
+    } cases[] = {{"A=\"hello world\"\n", "hello world", 0},
+                 {"A='a \"b\" #c' # comment", "a \"b\" #c", 0},
+                 {"A=\u201c x \u201d", " x ", 0},
+                 {"A=\"\"", "", 0},
+                 {"\xef\xbb\xbf  # comment\r\n \t\r\nexport\tA = b c \r\n  ", "b c", 0},
+                 {"; comment\rA=b\r", "b", 0},
+                 {"A=#fff;it's a ;b:c", "#fff;it's a ;b:c", 0},
+                 {"A={\"a\": \"$B\\n\"}", "{\"a\": \"$B\\n\"}", 0},
+                 {"A=b # c", "b # c", 1},
+                 {"A=\"b\" \"c\"", "\"b\" \"c\"", 1},
+                 {"A='b", "'b", 1}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        n_warnings = 0;
+        Sluice__JobInfo *job = create_job(KIND(FUNCTION), WORDS("runtime", "python3.12", "handler",
+                                                                "a.b", "env-file", cases[i].file));
+        assert_int_equal(job->function->n_environment, 1);
+        assert_string_equal(job->function->environment[0]->key, "A");
+        assert_string_equal(job->function->environment[0]->value, cases[i].value);
+        assert_int_equal(n_warnings, cases[i].warnings);
+        sluice__job_info__free_unpacked(job, NULL);
+    }
+    expect_refusal(KIND(FUNCTION), WORDS("http", "c", "env-file", "A=\"b\n\nc\""), "line 3 has no");
+}
+
 static void values_are_stored_in_the_units_of_their_fields(void **state)
 {
     (void)state;
@@ -567,6 +597,7 @@ int main(void)
         cmocka_unit_test(every_kind_has_a_descriptor),
         cmocka_unit_test(every_destination_has_a_descriptor_and_a_sink),
         cmocka_unit_test(every_option_round_trips),
+        cmocka_unit_test(environment_files_are_read_as_people_write_them),
         cmocka_unit_test(values_are_stored_in_the_units_of_their_fields),
         cmocka_unit_test(an_update_keeps_what_is_not_given),
         cmocka_unit_test(an_update_can_undo_options),
