@@ -31,6 +31,8 @@ struct transform_function {
     char *account, *region, *name;
     bool source;
     struct transform_calls *calls;
+    /* The most records in one call, since a response was too large. All shards share it. */
+    atomic_size_t records_max;
 };
 
 /* ---- the request ---- */
@@ -276,9 +278,22 @@ bool transform_calls_finish(struct transform_calls *calls)
     return ended_ms == 0 || worker_now_ms() >= ended_ms + JOB_CANCEL_MS;
 }
 
-static void call_function(void *user, struct sink_batch *b)
+/* Lowers the limit after a call with n records was too large, and raises it again once twice as
+ * many records are likely to fit. */
+static void adjust_records_max(struct transform_function *f, size_t n,
+                               const struct function_result *a)
 {
-    struct transform_function *f = user;
+    if (a->too_large) {
+        atomic_store(&f->records_max, max_u64(n / 2, 1));
+    } else if (a->outcome == FUNCTION_RETURNED && a->len < FUNCTION_PAYLOAD_MAX / 3) {
+        atomic_compare_exchange_strong(&f->records_max, &n, 2 * n);
+    }
+}
+
+/* Passes all records of the batch to the function. Returns false, and leaves them unchanged, if
+ * they are too many for one call. */
+static bool call_function(struct transform_function *f, struct sink_batch *b)
+{
     char *event = transform_format_event(b, f->account, f->region, f->source);
     const struct function_call c = {.account = f->account,
                                     .name = f->name,
@@ -299,11 +314,14 @@ static void call_function(void *user, struct sink_batch *b)
     }
     atomic_fetch_sub(&f->calls->running, 1);
     b->interrupted = a.outcome == FUNCTION_INTERRUPTED;
-    if (a.outcome != FUNCTION_RETURNED) {
+    adjust_records_max(f, b->n, &a);
+    bool fits = !a.too_large || b->n == 1;
+    if (fits && a.outcome != FUNCTION_RETURNED) {
         call_failed(b, f->name, firehose_error_code(&a),
                     a.outcome != FUNCTION_FAILED || a.payload == NULL ? a.err : (char *)a.payload);
+        b->v[0].outcome = a.too_large ? SINK_REFUSED : SINK_RETRY;
         b->retry_after_ms = a.retry_after_ms;
-    } else {
+    } else if (fits) {
         const char *err = transform_apply_response(b, (const char *)a.payload, a.len);
         if (err != NULL) {
             call_failed(b, f->name, "Lambda.JsonProcessingException", err);
@@ -311,6 +329,35 @@ static void call_function(void *user, struct sink_batch *b)
     }
     function_result_free(&a);
     free(event);
+    return fits;
+}
+
+/* Transforms the batch in as many calls as the limit on a response requires. */
+static void transform_batch(void *user, struct sink_batch *b)
+{
+    struct transform_function *f = user;
+    struct sink_record *all = b->v;
+    const struct sink_record *failed = NULL;
+    size_t n = b->n;
+    for (size_t done = 0; done < n && failed == NULL;) {
+        b->v = all + done;
+        b->n = min_u64(n - done, atomic_load(&f->records_max));
+        if (done > 0 && b->cancel != NULL && atomic_load(b->cancel)) {
+            call_failed(b, f->name, "Lambda.FunctionUnreachable", "the delivery is stopping");
+            b->interrupted = true;
+        } else if (!call_function(f, b)) {
+            continue;
+        }
+        failed = b->v[0].outcome == SINK_RETRY ? b->v : NULL;
+        done += b->n;
+    }
+    b->v = all;
+    b->n = n;
+    for (size_t i = 0; i < n && failed != NULL; i++) {
+        all[i].outcome = SINK_RETRY;
+        all[i].code = failed->code;
+        all[i].message = failed->message;
+    }
 }
 
 int delivery_transform_open(const struct transform_options *o, struct transform *out,
@@ -327,9 +374,10 @@ int delivery_transform_open(const struct transform_options *o, struct transform 
                                      .region = xstrdup(o->region),
                                      .name = xstrdup(c != NULL ? c->name : o->transform->function),
                                      .source = o->source,
-                                     .calls = o->calls};
+                                     .calls = o->calls,
+                                     .records_max = SIZE_MAX};
     *out = (struct transform){
-        .write = call_function,
+        .write = transform_batch,
         .function = f,
         .address = f->name,
         .buffer_bytes = o->transform->buffer_bytes != 0 ? o->transform->buffer_bytes

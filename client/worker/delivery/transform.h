@@ -3,7 +3,8 @@
  *
  * A transformation is called like a sink. SINK_WRITTEN means that the record continues, with new
  * data and partition keys. SINK_DROPPED and SINK_REFUSED are the function's verdicts. SINK_RETRY,
- * set on all records, means that the call failed. */
+ * set on all records, means that a call failed. Records whose results exceed the limit of a
+ * response are passed again in smaller calls, and refused if one alone exceeds it. */
 #ifndef SLUICE_DELIVERY_TRANSFORM_H
 #define SLUICE_DELIVERY_TRANSFORM_H
 

@@ -14,6 +14,9 @@
 
 enum { FUNCTION_PAYLOAD_MAX = 6 << 20, FUNCTION_TAIL_MAX = 4096 };
 
+/* Lambda's errorType for a response that exceeds FUNCTION_PAYLOAD_MAX. */
+#define FUNCTION_RESPONSE_TOO_LARGE "Function.ResponseSizeTooLarge"
+
 enum function_outcome {
     FUNCTION_RETURNED, /* the call succeeded; `payload` is the return value */
     /* the function raised an error, died or timed out; `payload` is JSON with errorType and
@@ -56,6 +59,7 @@ struct function_result {
     /* with FUNCTION_FAILED: the function reported the error, and its process did not die */
     bool handled;
     bool timed_out; /* with FUNCTION_FAILED: the call exceeded its timeout */
+    bool too_large; /* with FUNCTION_FAILED: the event or the response exceeded its limit */
     /* HTTP status if a function that is called over HTTP did not respond with 2xx; otherwise 0 */
     int status;
     uint64_t retry_after_ms; /* delay that the endpoint requested with Retry-After; 0: none */

@@ -80,9 +80,12 @@ static void interpret_response(const struct remote_response *a, struct function_
         out->outcome = FUNCTION_FAILED;
         out->handled = len == 7 && strncasecmp(error, "handled", len) == 0;
         copy_payload(a, out);
+        out->too_large =
+            strstr((char *)out->payload, "\"" FUNCTION_RESPONSE_TOO_LARGE "\"") != NULL;
     } else if (a->status == 429 || a->status == 503) {
         err_set(out->err, "status %d: the endpoint is throttling or unavailable", a->status);
     } else {
+        out->too_large = a->status == 413;
         runner_fail(out, "Function.HttpStatus", "status %d: %.300s", a->status,
                     a->body_len > 0 ? (const char *)a->body : "");
     }
@@ -116,6 +119,9 @@ void http_function_call(struct http_function *h, const struct function_call *c, 
         interpret_response(&a, out);
     } else if (code == SLUICE_E_SHUTTING_DOWN || (c->cancelled != NULL && c->cancelled(c->user))) {
         runner_interrupt(out, "the caller stopped waiting");
+    } else if (code == SLUICE_E_TOO_LARGE) {
+        out->too_large = true;
+        runner_fail(out, FUNCTION_RESPONSE_TOO_LARGE, "%s", a.error);
     } else if (a.received) {
         out->timed_out = code == SLUICE_E_TIMEOUT;
         runner_fail(out, out->timed_out ? "Sandbox.Timedout" : "Function.Connection", "%s",

@@ -87,6 +87,7 @@ static void call_done(struct env_msg *m)
                                                        .payload = (const char *)c->answer.payload,
                                                        .len = c->answer.len,
                                                        .err = err,
+                                                       .too_large = c->answer.too_large,
                                                        .retry_after_ms = c->answer.retry_after_ms});
     function_result_free(&c->answer);
     mapping_lease_wake(h);

@@ -68,15 +68,16 @@ static void attempt_failed(struct mapping_shard *s, struct key_group *l)
 }
 
 static void batch_failed(struct mapping_shard *s, struct key_group *l, const struct event_result *a,
-                         const char *error, const char *err)
+                         const struct mapping_call_result *call)
 {
-    bool smaller = key_group_split(l, a->failed, a->named, s->m->bisect);
+    bool returned = call->outcome == FUNCTION_RETURNED;
+    bool smaller = key_group_split(l, a->failed, a->named, s->m->bisect || call->too_large);
     /* the user records of an aggregate share the sequence number by which one is named */
     bool first_failed = l->n_batch - a->failed == 1 || (a->named && l->batch[a->failed]->subs == 1);
     mapping_drop_records(s, l, a->failed);
     l->first_failed = first_failed;
-    l->error = error;
-    mapping_record_failure(s, l, "failed", err);
+    l->error = returned ? NULL : function_error;
+    mapping_record_failure(s, l, "failed", returned ? a->err : call->err);
     if (smaller) {
         s->dirty = true;
     } else if (a->failed > 0) { /* as in Lambda, the remaining records are a new batch */
@@ -154,8 +155,7 @@ void mapping_shard_called(struct mapping_shard *s, uint32_t group,
     if (result.failed == l->n_batch) {
         mapping_drop_records(s, l, result.failed);
     } else {
-        batch_failed(s, l, &result, returned ? NULL : function_error,
-                     returned ? result.err : a->err);
+        batch_failed(s, l, &result, a);
         apply_retry_after(s, l, a);
     }
     free(result.state);

@@ -59,6 +59,7 @@ struct mapping_call_result {
     size_t len;
     const char *err;         /* error message for the other outcomes */
     uint64_t retry_after_ms; /* delay that the function's endpoint requested; 0: none */
+    bool too_large;          /* see struct function_result */
 };
 
 /* A discarded batch. The records and strings stay valid until the write has ended. */

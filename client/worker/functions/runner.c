@@ -229,7 +229,8 @@ static void collect_result(struct runner *r, struct function_result *out)
     out->handled = state == RUNTIME_FAILED;
     if (state == RUNTIME_TOO_LARGE) {
         free(out->payload);
-        runner_fail(out, "Function.ResponseSizeTooLarge",
+        out->too_large = true;
+        runner_fail(out, FUNCTION_RESPONSE_TOO_LARGE,
                     "Response payload size exceeded maximum allowed payload size (%d bytes).",
                     FUNCTION_PAYLOAD_MAX);
     }

@@ -125,6 +125,30 @@ static void test_halves(void **state)
     fixture_close(g);
 }
 
+static void test_a_batch_whose_response_is_too_large_is_split(void **state)
+{
+    (void)state;
+    struct mapping_fixture *g = fixture_open((struct mapping){.gives_up = true});
+    feed_records(g, "a", 8);
+    run_steps(g);
+    size_t delivered = 0;
+    for (unsigned calls = 0; calls < 7; calls++) {
+        if (g->calls[0].n <= 2) {
+            delivered += g->calls[0].n;
+            complete_call(g, 0, FUNCTION_RETURNED, "");
+            continue;
+        }
+        g->calling[0] = false;
+        mapping_shard_called(g->s, 0,
+                             &(struct mapping_call_result){
+                                 .outcome = FUNCTION_FAILED, .err = "large", .too_large = true});
+        run_steps(g);
+    }
+    assert_int_equal(delivered, 8);
+    assert_done(g);
+    fixture_close(g);
+}
+
 static void test_a_record_that_is_named_goes_alone(void **state)
 {
     (void)state;
@@ -455,6 +479,7 @@ int main(void)
         cmocka_unit_test(test_batches),
         cmocka_unit_test(test_retries_are_counted_and_survive_the_worker),
         cmocka_unit_test(test_halves),
+        cmocka_unit_test(test_a_batch_whose_response_is_too_large_is_split),
         cmocka_unit_test(test_the_rest_of_a_batch_has_its_own_retries),
         cmocka_unit_test(test_a_record_that_is_named_goes_alone),
         cmocka_unit_test(test_a_lane_that_fails_holds_up_no_other),
