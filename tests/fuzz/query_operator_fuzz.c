@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct test_operator t;
     uint64_t seed = data[0];
-    if (seed <= OPERATOR_REPLAY) {
+    if (seed <= OPERATOR_FRAMES) {
         init_golden_operator(&t, (enum operator_kind)seed);
     } else if (seed >= TIMED_LEARNED) {
         init_timed_operator(&t, (enum timed_operator)seed);

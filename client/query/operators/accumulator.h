@@ -83,6 +83,10 @@ static inline void accumulator_put_fixed(struct out_buffer *out, const void *val
     memcpy(p + 1, value, width);
 }
 
+__extension__ typedef __int128 huge_int;
+/* Returns the signed integer that has `width` bytes at p. */
+huge_int accumulator_read_integer(const uint8_t *p, size_t width);
+
 /* The order for minimum and maximum. Bytes break ties, so that arrival order does not. */
 int accumulator_compare(const struct cell_type *t, const uint8_t *a, const uint8_t *b);
 /* Compares the first members of two struct cells that are not NULL. */

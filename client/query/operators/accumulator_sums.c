@@ -2,7 +2,6 @@
 #include "client/query/db/exact_sum.h"
 #include "client/query/operators/accumulator.h"
 
-__extension__ typedef __int128 huge_int;
 __extension__ typedef unsigned __int128 huge_uint;
 
 /* ---- integers and decimals ---- */
@@ -18,7 +17,7 @@ static size_t get_integer_size(const struct accumulator *a)
     return sizeof(struct integer_total);
 }
 
-static huge_int read_integer(const uint8_t *p, size_t width)
+huge_int accumulator_read_integer(const uint8_t *p, size_t width)
 {
     switch (width) {
     case 1:
@@ -50,7 +49,7 @@ static void add_integer(const struct accumulator *a, void *state, const uint8_t 
     (void)row;
     struct integer_total *t = state;
     t->count++;
-    update_integer_total(t, read_integer(cell + 1, a->values.cell->width), false);
+    update_integer_total(t, accumulator_read_integer(cell + 1, a->values.cell->width), false);
 }
 
 static void retract_integer(const struct accumulator *a, void *state, const uint8_t *cell)
@@ -61,7 +60,7 @@ static void retract_integer(const struct accumulator *a, void *state, const uint
         return;
     }
     t->count--;
-    update_integer_total(t, read_integer(cell + 1, a->values.cell->width), true);
+    update_integer_total(t, accumulator_read_integer(cell + 1, a->values.cell->width), true);
 }
 
 static bool put_integer_total(const struct accumulator *a, const void *state,
@@ -73,7 +72,7 @@ static bool put_integer_total(const struct accumulator *a, const void *state,
         return true;
     }
     const huge_int limit = (huge_int)10000000000000000000U * 10000000000000000000U;
-    huge_int v = read_integer((const uint8_t *)t->limbs, sizeof v);
+    huge_int v = accumulator_read_integer((const uint8_t *)t->limbs, sizeof v);
     accumulator_put_fixed(out, &v, sizeof v);
     return t->limbs[2] == (v < 0 ? UINT64_MAX : 0) &&
            (a->values.cell->id != DUCKDB_DECIMAL || (v > -limit && v < limit));

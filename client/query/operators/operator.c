@@ -11,11 +11,11 @@ struct operator_state *operator_open(const struct operator_spec *spec,
                                      const struct operator_types *types)
 {
     static const struct operator_class *const kinds[] = {
-        [OPERATOR_GROUP] = &operator_group,  [OPERATOR_RANK] = &operator_rank,
-        [OPERATOR_FIRST] = &operator_first,  [OPERATOR_LATEST] = &operator_latest,
-        [OPERATOR_OVER] = &operator_over,    [OPERATOR_JOIN] = &operator_join,
-        [OPERATOR_REPLAY] = &operator_rank,  [OPERATOR_VERSIONS] = &operator_versions,
-        [OPERATOR_SETTLE] = &operator_settle};
+        [OPERATOR_GROUP] = &operator_group,       [OPERATOR_RANK] = &operator_rank,
+        [OPERATOR_FIRST] = &operator_first,       [OPERATOR_LATEST] = &operator_latest,
+        [OPERATOR_OVER] = &operator_over,         [OPERATOR_JOIN] = &operator_join,
+        [OPERATOR_FRAMES] = &operator_frames,     [OPERATOR_REPLAY] = &operator_rank,
+        [OPERATOR_VERSIONS] = &operator_versions, [OPERATOR_SETTLE] = &operator_settle};
     struct operator_state *s = xcalloc(1, sizeof *s);
     s->spec = s->buffer.spec = spec;
     s->types = *types;

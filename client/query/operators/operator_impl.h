@@ -31,7 +31,7 @@ struct operator_class {
     void (*load_own)(struct operator_state *s, struct cursor *c);
 };
 extern const struct operator_class operator_group, operator_rank, operator_first, operator_latest,
-    operator_over, operator_versions, operator_settle, operator_join;
+    operator_over, operator_versions, operator_settle, operator_join, operator_frames;
 
 struct operator_state {
     const struct operator_spec *spec;

@@ -252,33 +252,14 @@ static void save_rank(const struct operator_state *s, unsigned input, struct key
                       struct saved_state *w)
 {
     (void)input;
-    struct row_node *rows = get_ranking(s, e)->rows;
-    struct row_iterator it;
-    row_iterator_init(&it, rows);
-    out_u64(w->out, row_tree_get_size(rows));
-    for (const struct row_node *node; (node = row_iterator_next(&it)) != NULL;) {
-        out_u8(w->out, 1);
-        state_write(w, node->data, node->len);
-    }
+    ranking_save(get_ranking(s, e), w);
 }
 
 static void load_rank(struct operator_state *s, unsigned input, struct keyed_entry *e,
                       struct cursor *c)
 {
     const struct rank_operator *r = s->own;
-    struct ranking *ranking = get_ranking(s, e);
-    uint64_t n = state_read_count(c);
-    c->bad |= n == 0 || (n > r->limit && !s->spec->updating[input]);
-    for (; n > 0 && !c->bad; n--) {
-        struct ranking_probe row = {.order = &r->order};
-        bool is_row = cursor_u8(c) == 1;
-        c->bad |= !is_row;
-        row.stamp = cursor_take(c, r->order.stamp_size);
-        row.cells = state_read_cells(c, r->order.columns, r->order.n_columns, &row.len);
-        if (!c->bad) {
-            ranking_insert(ranking, ranking_search(ranking, &row), &row);
-        }
-    }
+    ranking_load(get_ranking(s, e), &r->order, s->spec->updating[input] ? SIZE_MAX : r->limit, c);
 }
 
 const struct operator_class operator_rank = {.defers_output = true,

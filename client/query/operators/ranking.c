@@ -2,13 +2,7 @@
  * range, in the rows as in the index, so the first of them is the same in both. */
 #include "client/query/operators/ranking.h"
 
-static struct ranking_probe get_row(const struct ranking_order *o, const struct row_node *node)
-{
-    return (struct ranking_probe){o, node->data, node->data + o->stamp_size,
-                                  node->len - o->stamp_size};
-}
-
-static const uint8_t *find_column(const struct ranking_order *o, const uint8_t *p, unsigned column)
+const uint8_t *ranking_find_column(const struct ranking_order *o, const uint8_t *p, unsigned column)
 {
     for (unsigned i = 0; i < column; i++) {
         p = cell_skip(&o->columns[i], p);
@@ -16,10 +10,11 @@ static const uint8_t *find_column(const struct ranking_order *o, const uint8_t *
     return p;
 }
 
-static int compare_sort_columns(const struct ranking_order *o, const uint8_t *a, const uint8_t *b)
+int ranking_compare_sort_columns(const struct ranking_order *o, const uint8_t *a, const uint8_t *b)
 {
     for (const struct operator_sort *by = o->sorts; by < o->sorts + o->n_sorts; by++) {
-        const uint8_t *x = find_column(o, a, by->column), *y = find_column(o, b, by->column);
+        const uint8_t *x = ranking_find_column(o, a, by->column),
+                      *y = ranking_find_column(o, b, by->column);
         int c = cell_compare(&o->columns[by->column], x, y);
         if (c != 0) {
             return (*x == 0 || *y == 0 ? by->nulls_first : by->descending) ? -c : c;
@@ -47,8 +42,8 @@ static int compare_cell_bytes(const struct ranking_probe *a, const struct rankin
 bool ranking_is_before(const struct row_node *node, const struct ranking_probe *row)
 {
     const struct ranking_order *o = row->order;
-    struct ranking_probe stored = get_row(o, node);
-    int c = compare_sort_columns(o, stored.cells, row->cells);
+    struct ranking_probe stored = ranking_get_row(o, node);
+    int c = ranking_compare_sort_columns(o, stored.cells, row->cells);
     if (c != 0) {
         return c < 0;
     }
@@ -68,7 +63,7 @@ static struct ranking_probe get_indexed_row(const struct ranking_order *o,
 {
     const struct row_node *node;
     memcpy(&node, index_node->data, sizeof node);
-    return get_row(o, node);
+    return ranking_get_row(o, node);
 }
 
 /* A probe without a stamp sorts before all rows with its cells. */
@@ -93,7 +88,7 @@ size_t ranking_search(const struct ranking *r, const struct ranking_probe *row)
     return row_tree_search(r->rows, is_row_before, row);
 }
 
-void ranking_insert(struct ranking *r, size_t position, const struct ranking_probe *row)
+struct row_node *ranking_copy_row(const struct ranking_probe *row)
 {
     const struct ranking_order *o = row->order;
     struct row_node *node = row_node_alloc(o->pool, o->stamp_size + row->len);
@@ -101,6 +96,13 @@ void ranking_insert(struct ranking *r, size_t position, const struct ranking_pro
     if (row->len > 0) {
         memcpy(node->data + o->stamp_size, row->cells, row->len);
     }
+    return node;
+}
+
+void ranking_insert(struct ranking *r, size_t position, const struct ranking_probe *row)
+{
+    const struct ranking_order *o = row->order;
+    struct row_node *node = ranking_copy_row(row);
     row_tree_insert(&r->rows, position, node);
     if (o->indexed) {
         struct row_node *pointer = row_node_alloc(o->pool, sizeof node);
@@ -135,6 +137,34 @@ size_t ranking_find_retracted(struct ranking *r, const struct ranking_probe *row
     if (node == NULL) {
         return SIZE_MAX;
     }
-    struct ranking_probe stored = get_row(row->order, node);
+    struct ranking_probe stored = ranking_get_row(row->order, node);
     return compare_cell_bytes(&stored, row) == 0 ? position : SIZE_MAX;
+}
+
+void ranking_save(const struct ranking *r, struct saved_state *w)
+{
+    struct row_iterator it;
+    row_iterator_init(&it, r->rows);
+    out_u64(w->out, row_tree_get_size(r->rows));
+    for (const struct row_node *node; (node = row_iterator_next(&it)) != NULL;) {
+        out_u8(w->out, 1);
+        state_write(w, node->data, node->len);
+    }
+}
+
+void ranking_load(struct ranking *r, const struct ranking_order *o, size_t rows_max,
+                  struct cursor *c)
+{
+    uint64_t n = state_read_count(c);
+    c->bad |= n == 0 || n > rows_max;
+    for (; n > 0 && !c->bad; n--) {
+        struct ranking_probe row = {.order = o};
+        bool is_row = cursor_u8(c) == 1;
+        c->bad |= !is_row;
+        row.stamp = cursor_take(c, o->stamp_size);
+        row.cells = state_read_cells(c, o->columns, o->n_columns, &row.len);
+        if (!c->bad) {
+            ranking_insert(r, ranking_search(r, &row), &row);
+        }
+    }
 }

@@ -1,4 +1,4 @@
-/* ranking.h: the sorted rows of one key, for OPERATOR_RANK and OPERATOR_REPLAY. */
+/* ranking.h: the sorted rows of one key, for OPERATOR_RANK, OPERATOR_REPLAY and OPERATOR_FRAMES. */
 #ifndef SLUICE_QUERY_RANKING_H
 #define SLUICE_QUERY_RANKING_H
 
@@ -33,6 +33,21 @@ struct ranking_probe {
     size_t len;
 };
 
+static inline struct ranking_probe ranking_get_row(const struct ranking_order *o,
+                                                   const struct row_node *node)
+{
+    return (struct ranking_probe){o, node->data, node->data + o->stamp_size,
+                                  node->len - o->stamp_size};
+}
+
+/* Returns a new node, which is in no ranking. */
+struct row_node *ranking_copy_row(const struct ranking_probe *row);
+/* Returns a column's cell in the cells at p. */
+const uint8_t *ranking_find_column(const struct ranking_order *o, const uint8_t *p,
+                                   unsigned column);
+/* Compares the cells of two rows without breaking ties. Returns -1, 0 or 1. */
+int ranking_compare_sort_columns(const struct ranking_order *o, const uint8_t *a, const uint8_t *b);
+
 void ranking_free(struct ranking *r, const struct ranking_order *o);
 /* Returns true if a node sorts strictly before the row. */
 bool ranking_is_before(const struct row_node *node, const struct ranking_probe *row);
@@ -43,5 +58,10 @@ void ranking_insert(struct ranking *r, size_t position, const struct ranking_pro
 /* Finds the oldest row with equal cells and removes it from the index. Returns its position, from
  * which the caller must remove it, or SIZE_MAX if there is none. */
 size_t ranking_find_retracted(struct ranking *r, const struct ranking_probe *row);
+
+void ranking_save(const struct ranking *r, struct saved_state *w);
+/* Loads 1 to rows_max rows into an empty ranking. */
+void ranking_load(struct ranking *r, const struct ranking_order *o, size_t rows_max,
+                  struct cursor *c);
 
 #endif

@@ -180,6 +180,10 @@ static inline void init_golden_operator(struct test_operator *t, enum operator_k
         add_call(t, OPERATOR_SUM, COLUMN_INTEGER)->frame_rows = 1;
         add_call(t, OPERATOR_MIN, COLUMN_DOUBLE);
         add_call(t, OPERATOR_COUNT_ROWS, 0);
+    } else if (kind == OPERATOR_FRAMES) {
+        t->spec.n_sorts = 1;
+        add_call(t, OPERATOR_SUM, COLUMN_INTEGER)->frame.start.offset = -1;
+        add_call(t, OPERATOR_MIN, COLUMN_DOUBLE)->frame.end = (struct operator_frame_edge){2, true};
     } else if (kind == OPERATOR_JOIN || kind == OPERATOR_FIRST) {
         t->spec.ordered = true;
         t->spec.lifetime_us = 100;

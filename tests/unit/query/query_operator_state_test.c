@@ -97,8 +97,8 @@ static int64_t get_last_bigint(const struct run *r)
 static void test_golden_states_and_damage(void **state)
 {
     (void)state;
-    static const char *const names[] = {"group", "rank", "first", "latest",
-                                        "over",  "join", "replay"};
+    static const char *const names[] = {"group", "rank", "first",  "latest",
+                                        "over",  "join", "replay", "frames"};
     for (unsigned kind = 0; kind < ARRAY_LEN(names); kind++) {
         struct run r = {0};
         init_golden_operator(&r.t, kind);
