@@ -37,7 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *text = malloc(size + 1), err[ERR_MAX] = "";
     memcpy(text, data, size);
     text[size] = '\0';
-    const struct dialect_options o = {.shell = size % 2 == 1, .exists = short_names_exist};
+    const struct dialect_options o = {
+        .shell = size % 2 == 1, .revision_0 = size % 8 == 0, .exists = short_names_exist};
     char *translated = dialect_translate_with(text, &o, err);
     sluice_assert((translated == NULL) == (err[0] != '\0'));
     if (translated != NULL && !may_copy_line_breaks(text)) {

@@ -7,6 +7,7 @@ SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAI
 export SLUICE_DUCKDB
 check "all stories end well" /usr/bin/python3 "$stores/query_stories.py" "$build/sluice-query"
 check "plans of version 2 run" /usr/bin/python3 -B "$stores/query_version_2.py" "$build/sluice-query"
+check "window functions and cumulate() run" /usr/bin/python3 -B "$stores/query_windows.py" "$build/sluice-query"
 check "records and reference tables are read exactly" /usr/bin/python3 "$stores/query_records.py" "$build/sluice-query"
 check "edits keep, rebuild and correct" /usr/bin/python3 -B "$stores/query_engine_edits.py" "$build/sluice-query"
 check "columns have the types that the SQL needs" /usr/bin/python3 -B "$stores/query_types.py" "$build/sluice-query"

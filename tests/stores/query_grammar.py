@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 SPAN_MS, DELAY_MS = 60_000, 5_000
 BEGIN_MS = 1_767_225_600_000  # 2026-01-01
 CLOSING_ID = 9_000_000  # of the row that closes all windows; its own event time window stays open
+revision = 0  # of the queries; a test sets it to 1 to get the windows that need it
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 
 COLUMNS = {
@@ -190,7 +191,7 @@ def aggregate(r: random.Random, a: str, unique: bool) -> tuple[str, str]:
 
 @dataclass
 class Window:
-    kind: str  # tumble, hop, session, stagger
+    kind: str  # tumble, hop, cumulate, session, stagger
     size_ms: int
     slide_ms: int = 0
     key: str = ""
@@ -201,7 +202,7 @@ class Window:
             f"INTERVAL {ms // 1000} SECOND" if ms % 1000 == 0 else f"INTERVAL {ms} MILLISECOND"
         )
         words = [of]
-        if self.kind == "hop":
+        if self.kind in ("hop", "cumulate"):
             words.append(interval(self.slide_ms))
         words.append(interval(self.size_ms))
         if self.key:
@@ -224,6 +225,11 @@ class Window:
             return (
                 f"{name} AS MATERIALIZED (SELECT q.*, ws AS window_start, ws + {size} AS window_end, NULL::text AS sk FROM {of} q, generate_series(0, {more}) i,"
                 f" LATERAL (SELECT date_bin({slide}, tm, timestamptz 'epoch') - i * {slide} AS ws) w WHERE ws + {size} > tm)"
+            )
+        if self.kind == "cumulate":
+            return (
+                f"{name} AS MATERIALIZED (SELECT q.*, ws AS window_start, ws + i * {slide} AS window_end, NULL::text AS sk FROM {of} q, generate_series(1, {self.size_ms // self.slide_ms}) i,"
+                f" LATERAL (SELECT date_bin({size}, tm, timestamptz 'epoch') AS ws) w WHERE ws + i * {slide} > tm)"
             )
         key = f"({self.key})::text"
         if self.kind == "session":
@@ -248,6 +254,8 @@ def window(
     kind = r.choice(kinds)
     size = r.choice((1500, 5000, 10_000, 20_000))
     key = r.choice(("k", "k", "g")) if kind in ("session", "stagger") else ""
+    if kind == "hop" and revision > 0 and r.random() < 0.5:
+        return Window("cumulate", size, size // r.choice((1, 2, 5, 10)), event_time=event_time)
     if kind == "hop":
         return Window(
             kind, r.choice((2, 3, 5)) * 2000, 2000 * r.choice((1, 1, 2)), event_time=event_time

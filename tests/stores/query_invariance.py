@@ -39,6 +39,10 @@ ORDER_DEPENDENT = (
     f"SELECT DISTINCT ON (k) k, id FROM {TUMBLE}",
     f"SELECT k, window_end, {PICKS}"
     f" FROM hop(orders, INTERVAL 2 SECOND, INTERVAL 6 SECOND, {TIME}) GROUP BY ALL",
+    f"SELECT k, window_end, {PICKS}"
+    f" FROM cumulate(orders, INTERVAL 2 SECOND, INTERVAL 10 SECOND, {TIME}) GROUP BY ALL",
+    f"SELECT k, window_end, sum(x) AS s, avg(x) AS v"
+    f" FROM cumulate(orders, INTERVAL 1 SECOND, INTERVAL 20 SECOND, {TIME}) GROUP BY ALL",
     f"SELECT k, window_start, {PICKS}"
     f" FROM session(orders, INTERVAL 2 SECOND, k, {TIME}) GROUP BY ALL",
     f"SELECT k, window_start, {PICKS}"
@@ -52,6 +56,9 @@ SUMS = f"CREATE STREAM sums AS SELECT k, sum(x) AS s FROM {TUMBLE} GROUP BY k; "
 UPDATING = (
     "SELECT k, sum(x) AS s, avg(x) AS v, var_pop(x) AS spread FROM orders GROUP BY k",
     "SELECT b, sum(s) AS s FROM (SELECT b, g, sum(x) AS s FROM orders GROUP BY b, g) GROUP BY b",
+    "SELECT id, sum(x) OVER w AS s, median(x) OVER w AS m, corr(x, g) OVER w AS c,"
+    " mode(g) OVER w AS g, lead(x) OVER w AS n FROM orders"
+    " WINDOW w AS (PARTITION BY k ORDER BY t, id ROWS BETWEEN 20 PRECEDING AND 1 FOLLOWING)",
     "SELECT k, sum(x) AS s FROM latest(accounts) GROUP BY k",
     "SELECT k, sum(s) AS s FROM sums GROUP BY k",
 )
@@ -141,6 +148,7 @@ def main() -> None:
     parser.add_argument("--statements", type=int, default=12, help="random ones per seed")
     parser.add_argument("--only", type=int, help="this statement alone")
     options = parser.parse_args()
+    grammar.revision = 1
     first, _, last = options.seeds.partition("-")
     seeds = range(int(first), int(last or first) + 1)
     differences = [text for seed in seeds for text in check_seed(options, seed)]

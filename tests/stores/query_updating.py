@@ -88,11 +88,40 @@ def rank(r: random.Random, source: Relation) -> Relation:
     )
 
 
+# Window functions of integers. Ties in the ORDER BY do not matter to the first kind.
+AGGREGATES = ("count(*)", "count(x)", "sum(g)", "max(g)", "min(g) FILTER (WHERE b)", "bit_or(g)")
+POSITIONAL = (
+    *("lag(g)", "lag(g, 3, id)", "lead(g)", "lead(g, 2, g)", "row_number()", "ntile(3)"),
+    *("first_value(g)", "last_value(g)", "nth_value(g, 2)"),
+)
+
+
+def frame(r: random.Random, unit: str, distances: tuple[str, str]) -> str:
+    near, far = distances
+    edges = ["UNBOUNDED PRECEDING", f"{far} PRECEDING", f"{near} PRECEDING", "CURRENT ROW"]
+    edges += [f"{near} FOLLOWING", f"{far} FOLLOWING"]
+    start = r.choice((0, 1, 1, 2, 3, 4))
+    end = r.choice((3, r.randrange(max(start, 1), 6))) if start < 4 else 5
+    excluded = r.choice(("",) * 7 + (" EXCLUDE CURRENT ROW",))
+    return f" {unit} BETWEEN {edges[start]} AND {edges[end]}{excluded}"
+
+
+def window_call(r: random.Random, keys: str) -> str:
+    if r.random() < 0.5:
+        rest = sort_order(r, "") + r.choice(("", frame(r, "ROWS", ("1", "4"))))
+        return f"{r.choice(AGGREGATES + POSITIONAL)} OVER (PARTITION BY {keys} ORDER BY {rest})"
+    column = r.choice("tttgxd")
+    order = f"{column}{r.choice(('', '', ' DESC'))} NULLS {r.choice(('FIRST', 'LAST'))}"
+    distances = ("INTERVAL '1' SECOND", "INTERVAL '9' SECOND") if column == "t" else ("1", "200")
+    rest = order + r.choice(("", frame(r, "RANGE", distances), frame(r, "RANGE", distances)))
+    call = r.choice((*AGGREGATES, "rank()", "dense_rank()"))
+    return f"{call} OVER (PARTITION BY {keys} ORDER BY {rest})"
+
+
 def over(r: random.Random, source: Relation) -> Relation:
-    call = r.choice(("count(*)", "max(g)", "lag(g)", "lead(g)", "rank()", "first_value(g)"))
-    frame = r.choice(("", " ROWS BETWEEN 2 PRECEDING AND CURRENT ROW"))
-    window = f"PARTITION BY {r.choice(KEYS).format('')} ORDER BY {sort_order(r, '')}{frame}"
-    columns = ALL.replace(" g,", f" {call} OVER ({window}) AS v,")
+    keys = r.choice(KEYS).format("")
+    calls = " + ".join(window_call(r, keys) for _ in range(r.choice((1, 1, 2))))
+    columns = ALL.replace(" g,", f" CAST({calls} AS BIGINT) AS v,")
     renamed = ALL.replace(" g,", " v AS g,")
     sql = f"(SELECT {renamed} FROM (SELECT {columns} FROM {source.sql} s) s)"
     return Relation(sql, True, source.paired)
@@ -132,7 +161,7 @@ def relation(r: random.Random, depth: int) -> Relation:
         name = r.choice(("orders", "orders", "payments", "accounts"))
         return Relation(f"{{{name}}}", name == "accounts")
     source = relation(r, depth - 1)
-    step = r.choice((group, group, rank, rank, over, join, join, join))
+    step = r.choice((group, group, rank, rank, over, over, over, join, join, join))
     if step is not join:
         return step(r, source)
     sides = [source, relation(r, r.randrange(depth))]

@@ -34,6 +34,7 @@ CHANGES = [
 TUMBLE = "tumble(events, INTERVAL 10 SECOND, time := t)"
 TUMBLE_OTHERS = "tumble(others, INTERVAL 10 SECOND, time := t)"
 SLIDE = "slide(events, INTERVAL 4 SECOND, time := t)"
+CUMULATE = "cumulate(events, INTERVAL 5 SECOND, INTERVAL 15 SECOND, time := t)"
 BOUNDS = "second(window_start) AS s, second(window_end) AS e"
 
 # (SELECT, rows in their order). Values are separated by commas, and NULL is empty.
@@ -182,6 +183,18 @@ LOOKUPS = [
         "30 10 10",
     ),
 ]
+WINDOWS += [
+    (
+        f"SELECT {BOUNDS}, sum(v) AS total FROM {CUMULATE} GROUP BY ALL",
+        "0,5,15 0,10,23 0,15,34 30,35,7 30,40,7 30,45,7",
+    ),
+    (
+        "SELECT second(window_end) AS e, list(v)[-1] AS v FROM TABLE(CUMULATE(TABLE events, "
+        "DESCRIPTOR(t), INTERVAL '10' SECONDS, INTERVAL '20' SECONDS)) WHERE k = 'b' "
+        "GROUP BY window_start, window_end",
+        "10,2 20,5",
+    ),
+]
 
 # (SELECT, rows in any order). These update their results, or are for the shell only.
 SHELL = [
@@ -227,6 +240,34 @@ SHELL = [
         "TIMESTAMPTOSTRING(0, 'HH:mm', 'Asia/Tokyo'), STRINGTOTIMESTAMP('1970 02', 'yyyy ss')",
         "b,,2,1,1970-1-02T01.500,09:00,2000",
     ),
+    # Paris changed its clocks at 01:00 UTC on these days, skipping and then repeating 02:30.
+    (
+        "SELECT t, strftime(PARSE_TIMESTAMP(t, 'MMddHHmmyy', 'Europe/Paris'), '%H:%M') FROM "
+        "unnest(['0328013021', '0328023021', '0328033021', '1031023021', '1031030021']) u(t)",
+        "0328013021,00:30 0328023021,01:30 0328033021,01:30 1031023021,00:30 1031030021,02:00",
+    ),
+    (
+        "SELECT t, STRINGTOTIMESTAMP(t, 'HH:mm[XXXXX][''@''z]', '+00:30') // 60000 FROM unnest(["
+        "'10:00', '10:00Z', '10:00-05:45', '10:00@PDT', '10:00@Asia/Tokyo', NULL]) u(t)",
+        "10:00,570 10:00Z,600 10:00-05:45,945 10:00@PDT,1020 10:00@Asia/Tokyo,60 ,",
+    ),
+    (
+        "SELECT TIMESTAMPTOSTRING(ms, 'HH:mmXXX/z', zone) FROM (VALUES (1635640200000, "
+        "'Europe/Paris'), (1635643800000, 'Europe/Paris'), (0, 'UTC+05:30'), (0, '-0100'), "
+        "(0, 'UTC')) v(ms, zone)",
+        "02:30+02:00/CEST 02:30+01:00/CET 05:30+05:30/UTC+05:30 23:00-01:00/-0100 00:00Z/UTC",
+    ),
+    (
+        "SELECT CONVERT_TZ('2021-07-01 23:00:00', 'America/New_York', '+05:30')[9:13] = '02 08', "
+        "hour(CONVERT_TZ(TIMESTAMP '2021-01-01 00:00:00', 'UTC', 'Asia/Tokyo')), "
+        "UNIX_TIMESTAMP('1970-01-01 08:00:01 +0800', 'yyyy-MM-dd HH:mm:ss X'), "
+        "epoch_ms(TO_TIMESTAMP_LTZ('1970-01-01 09', 'yyyy-MM-dd HH', 'Asia/Tokyo')), "
+        "PARSE_DATE('99-01-01T00+02', 'yy-MM-dd''T''HHX')::VARCHAR, "
+        "FORMAT_TIME(PARSE_TIME('1:02 PM', 'h:mm a'), 'HHmm'), "
+        "DATETOSTRING(STRINGTODATE('1970-032', 'yyyy-DDD'), 'dMMM'), "
+        "DATE_FORMAT(TIMESTAMP '2021-01-01 00:00:00.25', 'kk.S' || 'Z')",
+        "True,9,1,0,2099-01-01,1302,1Feb,24.2+0000",
+    ),
 ]
 
 # (SELECT, part of its error)
@@ -238,5 +279,8 @@ REFUSED = [
     ("SELECT 1 FROM orders o JOIN latest(customers, as_of := o.t) USING (id)", "0 timestamp"),
     ("SELECT 1 FROM watermark(events)", "needs a time"),
     (f"SELECT count(*) FROM (FROM {SLIDE})", "slide() must be in the FROM"),
-    ("SELECT 1 FROM TABLE(CUMULATE(TABLE events, DESCRIPTOR(t), 1, 2))", "CUMULATE"),
+    ("SELECT 1 FROM cumulate(events, INTERVAL 4 SECOND, INTERVAL 10 SECOND)", "a multiple of it"),
+    (f"SELECT 1 FROM {CUMULATE} JOIN {CUMULATE.replace('cumulate', 'hop')} o USING (k)", "same"),
+    ("SELECT PARSE_TIMESTAMP('2021-02-30Z', 'yyyy-MM-ddX')", "does not match the pattern"),
+    ("SELECT PARSE_TIMESTAMP('2021', 'yyyy', 'Europe/Nowhere')", "Europe/Nowhere"),
 ]

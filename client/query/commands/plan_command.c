@@ -56,12 +56,13 @@ static json_t *statement_to_json(const struct plan_statement *s)
                                                columns(&f->columns), "event_time", f->event_time,
                                                "delay_us", (json_int_t)f->delay_us));
     }
-    return json_pack(
-        "{s:i, s:s, s:I, s:I, s:i, s:o, s:s*, s:o, s:b, s:i, s:s*, s:s*}", "line", (int)s->line,
-        "window", windows[s->window], "size_us", (json_int_t)s->size_us, "slide_us",
-        (json_int_t)s->slide_us, "relation", (int)s->relation, "feeds", feeds, "sql", s->sql,
-        "columns", columns(&s->columns), "inner", s->inner, "into", (int)s->into, "operator",
-        s->spec != NULL ? operators[s->spec->kind] : NULL, "result_key", s->result_key);
+    return json_pack("{s:i, s:s, s:I, s:I, s:i, s:o, s:s*, s:o, s:b, s:i, s:s*, s:s*}", "line",
+                     (int)s->line, "window", s->cumulative ? "cumulate" : windows[s->window],
+                     "size_us", (json_int_t)s->size_us, "slide_us", (json_int_t)s->slide_us,
+                     "relation", (int)s->relation, "feeds", feeds, "sql", s->sql, "columns",
+                     columns(&s->columns), "inner", s->inner, "into", (int)s->into, "operator",
+                     s->spec != NULL ? operators[s->spec->kind] : NULL, "result_key",
+                     s->result_key);
 }
 
 static json_t *plan_to_json(const struct plan *p)

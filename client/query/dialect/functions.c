@@ -84,8 +84,7 @@ static bool argument_starts_with(const struct editor *e, struct token_range a, c
     return a.begin + 1 == a.end && t->n == strlen(pattern) && memcmp(t->p, pattern, t->n) == 0;
 }
 
-static const char *expand_mapping(struct editor *e, const char *sql,
-                                  const struct token_range *arguments)
+const char *dialect_expand(struct editor *e, const char *sql, const struct token_range *arguments)
 {
     struct strbuf out = {0};
     for (const char *p = sql; *p != '\0' && !e->failed; p++) {
@@ -142,14 +141,17 @@ static void rewrite_call(struct editor *e, size_t i)
     if (editor_is(e, i, "first_value|last_value") && editor_is(e, call.end, "over|filter")) {
         return; /* DuckDB has these as window functions only */
     }
+    if (dialect_rewrite_time_call(e, i)) {
+        return;
+    }
     const struct function_mapping *m = find_mapping(e, i, arguments);
-    if (m == NULL && editor_is(e, i - 2, "format_timestamp ( from_unixtime") &&
+    if (m == NULL && editor_is(e, i - 2, "format_timestamp|convert_tz ( from_unixtime") &&
         editor_split(e, editor_inside(e, i + 1), NULL, 0) == 1) { /* only ksqlDB has both */
-        editor_replace(e, call, expand_mapping(e, MILLISECONDS_TO_TIME, arguments));
+        editor_replace(e, call, dialect_expand(e, MILLISECONDS_TO_TIME, arguments));
         return;
     }
     if (m != NULL && !editor_name_exists(e, i, DIALECT_FUNCTION)) {
-        editor_replace(e, call, expand_mapping(e, m->sql, arguments));
+        editor_replace(e, call, dialect_expand(e, m->sql, arguments));
     }
     for (size_t k = 0; m == NULL && k < ARRAY_LEN(hints); k++) {
         if (editor_is(e, i, hints[k][0]) && !editor_name_exists(e, i, DIALECT_FUNCTION)) {

@@ -2,7 +2,7 @@
  *
  *   Flink:   FROM t GROUP BY k, TUMBLE(ts, size)
  *   ksqlDB:  FROM t WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY k
- *   Sluice:  FROM tumble(t, size) GROUP BY k, window_start, window_end */
+ *   Sluice:  FROM tumble(t, size, time := ...) GROUP BY k, window_start, window_end */
 #include "client/query/dialect/passes.h"
 #include "proto/base.h"
 
@@ -101,15 +101,16 @@ static void rewrite_flink_window(struct editor *e, size_t group_by)
 
 /* ---- ksqlDB ---- */
 
-/* Reads the durations of the window whose type is at token i. Returns them, or NULL on error. */
-static const char *read_ksql_intervals(struct editor *e, size_t i)
+/* Reads the durations of the window whose type is at token i. Returns them, or NULL on error. Sets
+ * *grace if the window has a grace period. */
+static const char *read_ksql_intervals(struct editor *e, size_t i, const char **grace)
 {
     struct token_range options = editor_inside(e, i + 1);
     size_t at = options.begin + editor_is(e, options.begin, "size");
     const char *size = dialect_read_duration(e, &at), *advance = NULL;
     bool ok = size != NULL;
     while (ok && at < options.end) {
-        /* RETENTION and GRACE PERIOD do not matter: no row is late in arrival time */
+        /* RETENTION does not matter, because results are records of a stream */
         bool is_advance = editor_is(e, at, ", advance by"),
              one_word = editor_is(e, at, ", retention");
         ok = is_advance || one_word || editor_is(e, at, ", grace period");
@@ -117,6 +118,7 @@ static const char *read_ksql_intervals(struct editor *e, size_t i)
         const char *duration = dialect_read_duration(e, &at);
         ok = ok && duration != NULL;
         advance = is_advance ? duration : advance;
+        *grace = is_advance || one_word ? *grace : duration;
     }
     if (!ok || (advance != NULL) != editor_is(e, i, "hopping")) {
         editor_fail(e, i,
@@ -130,19 +132,21 @@ static const char *read_ksql_intervals(struct editor *e, size_t i)
 static void rewrite_ksql_window(struct editor *e, size_t i)
 {
     bool session = editor_is(e, i + 1, "session"), hop = editor_is(e, i + 1, "hopping");
-    const struct group_window w = {.at = i,
-                                   .select = editor_find_select(e, i),
-                                   .function = session ? "session"
-                                               : hop   ? "hop"
-                                                       : "tumble",
-                                   .intervals = read_ksql_intervals(e, i + 1),
-                                   .options = "",
-                                   .session = session};
+    const char *grace = NULL;
+    struct group_window w = {.at = i,
+                             .select = editor_find_select(e, i),
+                             .function = session ? "session"
+                                         : hop   ? "hop"
+                                                 : "tumble",
+                             .intervals = read_ksql_intervals(e, i + 1, &grace),
+                             .session = session};
     struct token_range groups = editor_find_clause(e, w.select, "group by");
     if (w.intervals == NULL || groups.begin == groups.end) {
         editor_fail(e, i, "this WINDOW needs a GROUP BY");
         return;
     }
+    w.options =
+        dialect_record_time_options(e, editor_find_clause(e, w.select, "from").begin, grace);
     wrap_stream(e, &w);
     editor_replace(e, tokens_between(i, editor_skip(e, i + 2)), "");
     /* These are milliseconds in ksqlDB, where a session ends with its last row. */

@@ -5,6 +5,7 @@
 #include "client/query/dialect/editor.h"
 
 #define DIALECT_ARRIVAL_TIME "approximate_arrival_time"
+#define DIALECT_RECORD_TIME "record_timestamp"
 
 /* CREATE VIEW, statement sets and EMIT, and the hints for unsupported statements and clauses. */
 void dialect_rewrite_statements(struct editor *e);
@@ -18,6 +19,8 @@ void dialect_rewrite_group_windows(struct editor *e);
 void dialect_rewrite_time_columns(struct editor *e);
 /* Functions that DuckDB has under another name. */
 void dialect_rewrite_functions(struct editor *e);
+/* Returns `sql` with $1 replaced by the first argument, and @1 by the same as a date pattern. */
+const char *dialect_expand(struct editor *e, const char *sql, const struct token_range *arguments);
 
 /* ---- times.c ---- */
 
@@ -35,5 +38,21 @@ void dialect_replace_column(struct editor *e, struct token_range select, const c
 /* Converts the literal at `pattern` from Java's DateTimeFormatter to strftime(). Returns the new
  * literal, or records an error and returns NULL. */
 const char *dialect_convert_pattern(struct editor *e, struct token_range pattern);
+/* Returns true if that conversion exists, and has Java's meaning for parsing or for formatting. */
+bool dialect_pattern_converts(struct editor *e, struct token_range pattern, bool parses);
+/* Returns the options with which a window over the FROM item at token i has ksqlDB's time, or "".
+ * `grace` is an INTERVAL, or NULL for the default. */
+const char *dialect_record_time_options(struct editor *e, size_t i, const char *grace);
+
+/* ---- time_calls.c ---- */
+
+/* Rewrites the call at token i if it needs time_functions.h. Returns false for other calls. */
+bool dialect_rewrite_time_call(struct editor *e, size_t i);
+
+/* ---- record_time.c ---- */
+
+/* Gives the FROM item at token i the column DIALECT_RECORD_TIME. Returns false if its rows do not
+ * come from single records, and in revision 0. */
+bool dialect_carry_record_time(struct editor *e, size_t i);
 
 #endif

@@ -56,9 +56,9 @@ static void read_argument(struct editor *e, struct flink_window *w, struct token
                     "windows have no offset. Shift their time instead, with time := ts - INTERVAL "
                     "1 HOUR, and add the interval to window_start and window_end");
     } else {
-        size_t slot = editor_is(e, name, "size")    ? w->n_wanted - 1
-                      : editor_is(e, name, "slide") ? 0
-                                                    : w->n_intervals;
+        size_t slot = editor_is(e, name, "size")         ? w->n_wanted - 1
+                      : editor_is(e, name, "slide|step") ? 0
+                                                         : w->n_intervals;
         w->intervals[slot] = editor_format(e, ", %s", editor_text(e, value));
         w->n_intervals++;
     }
@@ -68,7 +68,7 @@ static void rewrite_window(struct editor *e, size_t function)
 {
     struct token_range arguments[ARGUMENTS_MAX];
     size_t n = editor_split(e, editor_inside(e, function + 1), arguments, ARGUMENTS_MAX);
-    bool hop = editor_is(e, function, "hop");
+    bool hop = editor_is(e, function, "hop|cumulate");
     struct flink_window w = {.stream = EDITOR_NONE,
                              .keys = "",
                              .options = "",
@@ -104,10 +104,10 @@ static bool has_flink_arguments(const struct editor *e, size_t function)
            editor_find(e, arguments, "descriptor (") != EDITOR_NONE;
 }
 
-/* Returns true if token i is a window's column, or an alias that the SELECT gives to one. */
-static bool is_window_column(const struct editor *e, struct token_range select, size_t i)
+/* Returns true if token i is one of `columns`, or an alias that the SELECT gives to one. */
+static bool is_window_column(const struct editor *e, struct token_range select, size_t i,
+                             const char *columns)
 {
-    static const char columns[] = "window_start|window_end|window_time";
     bool found = editor_is(e, i, columns);
     const char *name = editor_is_identifier(e, i) ? e->tokens[i].token.p : NULL;
     for (size_t k = select.begin; k < select.end && name != NULL && !found; k++) {
@@ -119,19 +119,22 @@ static bool is_window_column(const struct editor *e, struct token_range select, 
     return found;
 }
 
-static bool combines_windows(const struct editor *e, struct token_range select)
+static bool combines_windows(const struct editor *e, struct token_range select, bool cumulative)
 {
+    static const char columns[] = "window_start|window_end|window_time";
     struct token_range groups = editor_find_clause(e, select, "group by");
+    /* Cumulative windows share their start. */
+    const char *ends = cumulative ? "window_end|window_time" : columns;
     bool per_window = groups.begin == groups.end;
     for (size_t i = groups.begin; i < groups.end && !per_window; i++) {
         per_window = editor_is(e, i, "all") || editor_kind(e, i) == SCRIPT_NUMBER ||
-                     is_window_column(e, select, i);
+                     is_window_column(e, select, i, ends);
     }
     for (size_t i = select.begin; i < select.end && per_window; i = editor_skip(e, i)) {
         size_t order = editor_is(e, i, "over (")
                            ? editor_find(e, editor_inside(e, i + 1), "order by")
                            : EDITOR_NONE;
-        per_window = order == EDITOR_NONE || !is_window_column(e, select, order + 2);
+        per_window = order == EDITOR_NONE || !is_window_column(e, select, order + 2, columns);
     }
     return !per_window;
 }
@@ -143,7 +146,8 @@ static void check_selects_around(struct editor *e, size_t function)
     for (size_t i = function; i-- > 0 && !editor_is(e, i, ";") && !e->failed;) {
         struct token_range select =
             editor_is(e, i, "select") ? editor_find_select(e, i + 1) : tokens_between(0, 0);
-        if (select.end > function && combines_windows(e, select)) {
+        if (select.end > function &&
+            combines_windows(e, select, editor_is(e, function, "cumulate"))) {
             editor_fail(e, i,
                         "this SELECT combines several windows, but it would run once per window. "
                         "Group by window_end, or select from the window in a separate statement: "
@@ -159,13 +163,7 @@ void dialect_rewrite_table_windows(struct editor *e)
             !has_flink_arguments(e, i)) {
             continue;
         }
-        if (editor_is(e, i, "cumulate")) {
-            editor_fail(e, i,
-                        "CUMULATE is not supported. For a total that grows during a period, group "
-                        "without a window: GROUP BY time_bucket(INTERVAL 1 DAY, ts)");
-        } else {
-            check_selects_around(e, i);
-            rewrite_window(e, i);
-        }
+        check_selects_around(e, i);
+        rewrite_window(e, i);
     }
 }

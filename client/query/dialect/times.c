@@ -70,9 +70,52 @@ void dialect_replace_column(struct editor *e, struct token_range select, const c
     }
 }
 
-/* Replaces a column that stands for the arrival time. With `milliseconds`, its value is a number,
- * except where it orders rows. */
-static void replace_arrival_column(struct editor *e, const char *name, bool milliseconds)
+/* Returns the first token of the FROM item that a column reference belongs to, or EDITOR_NONE. */
+static size_t find_from_item(struct editor *e, struct token_range column)
+{
+    struct token_range select = editor_find_select(e, column.begin);
+    for (size_t i = column.begin; select.begin == select.end && i-- > 0 && !editor_is(e, i, ";");) {
+        select = e->tokens[i].partner > column.begin ? editor_find_select(e, i - 1) : select;
+    }
+    struct token_range from = editor_find_clause(e, select, "from");
+    char table[SCRIPT_NAME_MAX];
+    size_t item = from.begin;
+    if (column.end - column.begin == 1 || !script_name(&e->tokens[column.begin].token, table)) {
+        return from.begin < from.end ? item : EDITOR_NONE;
+    }
+    for (size_t i = from.begin; i < from.end; i = editor_skip(e, i)) {
+        item = editor_is(e, i - 1, "join|,") ? i : item;
+        if (!editor_is(e, i + 1, ".") &&
+            (editor_is_named(e, i, table) ||
+             (i == item && editor_is(e, i + 1, "(") && editor_is_named(e, i + 2, table)))) {
+            return item;
+        }
+    }
+    return EDITOR_NONE;
+}
+
+/* Returns true if token i is directly within the parentheses of OVER or of a named window. */
+static bool is_in_window_definition(const struct editor *e, size_t i)
+{
+    while (i < e->n && !editor_is(e, i, "(|select|;")) {
+        i = e->tokens[i].partner - 1;
+    }
+    return editor_is(e, i - 1, "over|as (");
+}
+
+/* ROWTIME is the record's timestamp. OVER (ORDER BY rowtime) is not ksqlDB's but Flink's spelling
+ * of the order in which rows are processed. */
+static const char *choose_row_time(struct editor *e, struct token_range r)
+{
+    bool orders = editor_is(e, r.begin - 2, "order by") && is_in_window_definition(e, r.begin);
+    size_t item = orders ? EDITOR_NONE : find_from_item(e, r);
+    return item != EDITOR_NONE && dialect_carry_record_time(e, item) ? DIALECT_RECORD_TIME
+                                                                     : DIALECT_ARRIVAL_TIME;
+}
+
+/* Replaces ROWTIME or PROCTIME. The value of ROWTIME is in milliseconds, except where it orders
+ * rows. */
+static void replace_time_column(struct editor *e, const char *name, bool is_rowtime)
 {
     if (is_real_name(e, name)) {
         return;
@@ -80,9 +123,10 @@ static void replace_arrival_column(struct editor *e, const char *name, bool mill
     for (size_t i = 0; i < e->n; i++) {
         struct token_range r = editor_is_named(e, i, name) ? find_reference(e, i) : token_at(e->n);
         if (r.begin < r.end && r.begin < e->n) {
-            const char *column = editor_format(e, "%s" DIALECT_ARRIVAL_TIME,
-                                               editor_text(e, tokens_between(r.begin, i)));
-            bool number = milliseconds && !editor_is(e, r.begin - 2, "order by");
+            const char *column =
+                editor_format(e, "%s%s", editor_text(e, tokens_between(r.begin, i)),
+                              is_rowtime ? choose_row_time(e, r) : DIALECT_ARRIVAL_TIME);
+            bool number = is_rowtime && !editor_is(e, r.begin - 2, "order by");
             replace_reference(e, r, number ? editor_format(e, "epoch_ms(%s)", column) : column);
         }
     }
@@ -90,8 +134,8 @@ static void replace_arrival_column(struct editor *e, const char *name, bool mill
 
 void dialect_rewrite_time_columns(struct editor *e)
 {
-    replace_arrival_column(e, "rowtime", true);
-    replace_arrival_column(e, "proctime", false);
+    replace_time_column(e, "rowtime", true);
+    replace_time_column(e, "proctime", false);
 }
 
 bool dialect_is_arrival_time(struct editor *e, struct token_range time)
@@ -120,6 +164,19 @@ const char *dialect_time_option(struct editor *e, struct token_range time)
     return dialect_is_arrival_time(e, time)
                ? ""
                : editor_format(e, ", time := %s", editor_text(e, time));
+}
+
+/* Records without a timestamp have their arrival time, and their windows close by the clock. The
+ * default delay covers producers whose clocks or batches differ. */
+const char *dialect_record_time_options(struct editor *e, size_t i, const char *grace)
+{
+    if (!dialect_carry_record_time(e, i)) {
+        return "";
+    }
+    return editor_format(e,
+                         ", time := " DIALECT_RECORD_TIME ", delay := %s, close_when_idle := true",
+                         grace != NULL ? editor_format(e, "least(%s, INTERVAL 1 DAY)", grace)
+                                       : "INTERVAL 10 SECOND");
 }
 
 /* ---- durations ---- */
@@ -152,6 +209,26 @@ static const char *find_conversion(const char *letters, size_t n)
         }
     }
     return NULL;
+}
+
+bool dialect_pattern_converts(struct editor *e, struct token_range pattern, bool parses)
+{
+    const struct script_token *t = &e->tokens[pattern.begin].token;
+    bool quoted = false, has_year = false;
+    bool converts = pattern.begin + 1 == pattern.end && t->p[0] == '\'';
+    for (size_t i = 1, n; i + 1 < t->n && converts; i += n) {
+        const char *p = t->p + i;
+        n = *p == '\'' ? 2 : 1;
+        quoted ^= *p == '\'';
+        if (!quoted && (*p == '[' || ((*p | 32) >= 'a' && (*p | 32) <= 'z'))) {
+            n = strspn(p, (const char[]){*p, '\0'});
+            const char *conversion = find_conversion(p, n);
+            converts = conversion != NULL;
+            has_year |= converts && strcmp(conversion, "%Y") == 0;
+        }
+    }
+    /* strptime() takes a missing year as 1900, and two digits as a year from 1969. */
+    return converts && (has_year || !parses);
 }
 
 const char *dialect_convert_pattern(struct editor *e, struct token_range pattern)

@@ -174,11 +174,12 @@ static void find_clocks(struct engine *e)
         for (size_t k = 0; k < r->n_origins && !f->is_probe; k++) {
             e->statements[f->statement].is_further_step |= r->origins[k] == BLOCK_PARTITIONS;
         }
-        e->rules[i] = (struct watermark_rule){.mode = mode,
-                                              .event_time = f->plan->event_time,
-                                              .delay_us = f->plan->delay_us,
-                                              .origins = r->origins,
-                                              .n_origins = r->n_origins};
+        e->rules[i] = (struct watermark_rule){
+            .mode = f->plan->close_when_idle ? WATERMARK_CLOSE_WHEN_IDLE : mode,
+            .event_time = f->plan->event_time,
+            .delay_us = f->plan->delay_us,
+            .origins = r->origins,
+            .n_origins = r->n_origins};
     }
     for (size_t i = 0; i < e->n_feeds; i++) {
         link_probes(e, e->feeds[i]);

@@ -1,5 +1,6 @@
 /* engine_panes.c: PLAN_HOP and PLAN_SLIDE, whose rows are stored in panes of time. */
 #include "client/query/engine/engine_impl.h"
+#include "client/query/engine/hop_bounds.h"
 
 #define BEFORE_ALL_ROWS (-WINDOW_TIME_MAX)
 enum { MERGE_ROWS_MIN = 4096 };
@@ -64,6 +65,27 @@ bool hop_merge_panes(struct engine_task *t, unsigned s)
     return ok;
 }
 
+/* Moves the partial aggregates before `until` into the first pane, so that a step of a cumulative
+ * window does not read those of every earlier step. Later windows have all of them or none. */
+static bool fold_panes(struct engine_task *t, unsigned s, int64_t until)
+{
+    struct engine_feed *f = &t->engine->statements[s].feeds[0];
+    struct panes *panes = &t->states[s].feeds[0].panes;
+    struct pane *first = panes->v;
+    size_t n = 1;
+    for (; f->plan->merge != NULL && n < panes->n && first[n].start < until; n++) {
+        out_append(&first->rows, first[n].rows.data, first[n].rows.len);
+        first->n += first[n].n;
+        out_free(&first[n].rows);
+    }
+    if (n == 1) {
+        return true;
+    }
+    memmove(first + 1, first + n, (panes->n - n) * sizeof *first);
+    panes->n -= n - 1;
+    return first->n < first->merged * 2 || merge_pane(t, f, first);
+}
+
 /* ---- PLAN_HOP ---- */
 
 int64_t hop_get_next_end(const struct engine_task *t, unsigned s)
@@ -74,7 +96,7 @@ int64_t hop_get_next_end(const struct engine_task *t, unsigned s)
     for (size_t f = 0; f < plan->n_feeds; f++) {
         const struct panes *p = &w->feeds[f].panes;
         size_t k = 0;
-        while (k < p->n && time_floor(p->v[k].start, slide) + size <= w->done) {
+        while (k < p->n && hop_get_last_end(plan, p->v[k].start) <= w->done) {
             k++; /* the pane is only in closed windows */
         }
         first = k < p->n && p->v[k].start < first ? p->v[k].start : first;
@@ -90,7 +112,7 @@ int64_t hop_get_next_end(const struct engine_task *t, unsigned s)
 static bool run_window(struct engine_task *t, unsigned s, int64_t end)
 {
     const struct plan_statement *plan = &t->engine->plan->statements[s];
-    int64_t start = end - plan->size_us;
+    int64_t start = hop_get_start(plan, end);
     struct span_list spans[PLAN_FEEDS_MAX] = {{0}};
     const struct row_span window = {
         .from = start, .until = end, .window_start = start, .window_end = end};
@@ -106,8 +128,8 @@ static bool run_window(struct engine_task *t, unsigned s, int64_t end)
     bool ok = windows_run(t, s, spans);
     t->engine->run.result_time = BLOCK_NEVER;
     t->states[s].done = end;
-    drop_panes(t, s, start + plan->slide_us);
-    return ok;
+    drop_panes(t, s, hop_get_start(plan, end + plan->slide_us));
+    return ok && (!plan->cumulative || fold_panes(t, s, end));
 }
 
 bool hop_run(struct engine_task *t, unsigned s, int64_t watermark)

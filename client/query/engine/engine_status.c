@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "client/query/engine/engine_impl.h"
+#include "client/query/engine/hop_bounds.h"
 #include "proto/util/calendar.h"
 
 enum { TIME_TEXT_MAX = CALENDAR_TEXT_MAX + 8, SUBJECT_MAX = 2 * TIME_TEXT_MAX + 64 };
@@ -85,7 +86,7 @@ static void describe_waiter(const struct engine *e, const struct waiter *w, char
     char start[TIME_TEXT_MAX], end[TIME_TEXT_MAX];
     if (s->window == PLAN_HOP) {
         snprintf(out, SUBJECT_MAX, "line %u: window [%s, %s)", s->line,
-                 format_time(start, w->time - s->size_us), format_time(end, w->time));
+                 format_time(start, hop_get_start(s, w->time)), format_time(end, w->time));
     } else {
         snprintf(out, SUBJECT_MAX, "line %u: the oldest %s", s->line,
                  s->window == PLAN_SESSION   ? "session"

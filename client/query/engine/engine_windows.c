@@ -2,6 +2,7 @@
  * runs the statement when their windows have ended. */
 #include "client/query/engine/engine_impl.h"
 #include "client/query/engine/unavailable.h"
+#include "client/query/engine/hop_bounds.h"
 #include "proto/util/array.h"
 
 static bool has_panes(const struct plan_statement *s)
@@ -95,7 +96,7 @@ static bool is_late(const struct plan_statement *s, int64_t done, int64_t time)
 {
     switch (s->window) {
     case PLAN_HOP:
-        return time_floor(time, s->slide_us) + s->size_us <= done;
+        return hop_get_last_end(s, time) <= done;
     case PLAN_SESSION:
     case PLAN_STAGGER:
         return time + s->size_us <= done;

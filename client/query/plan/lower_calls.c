@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/query/plan/lower.h"
+#include "client/query/plan/lower_over.h"
 #include "proto/base.h"
 
 /* A function call of the user's, whose expressions are resolved. */
@@ -19,6 +19,17 @@ struct user_call {
     bool distinct;
     bool by_first_member; /* see struct operator_call */
 };
+
+static bool is_same_edge(struct operator_frame_edge a, struct operator_frame_edge b)
+{
+    return a.offset == b.offset && a.by_value == b.by_value;
+}
+
+/* Returns true if the operator sees its rows in a defined order. */
+static bool has_ordered_rows(const struct user_call *u)
+{
+    return !u->calls->view->updating || u->calls->spec->kind == OPERATOR_FRAMES;
+}
 
 /* Adds a call of an operator's function for the rows that pass the filter. Returns the id of its
  * result, or NULL on failure. A NULL `type` means that of the argument. */
@@ -43,7 +54,9 @@ static const char *add_call(struct user_call *u, enum operator_function function
         if (known->function == function && known->column == call.column &&
             known->distinct == call.distinct && known->frame_rows == call.frame_rows &&
             known->frame_us == call.frame_us && known->peers == call.peers &&
-            known->by_first_member == call.by_first_member) {
+            known->by_first_member == call.by_first_member &&
+            is_same_edge(known->frame.start, call.frame.start) &&
+            is_same_edge(known->frame.end, call.frame.end)) {
             return c->results.v[i];
         }
     }
@@ -155,7 +168,7 @@ static const char *value_by(struct user_call *u, const char *by, bool greatest, 
     if (skip_nulls) {
         pair = planner_text(p, "CASE WHEN %s IS NOT NULL THEN %s END", x, pair);
     }
-    u->by_first_member = !u->calls->view->updating;
+    u->by_first_member = has_ordered_rows(u);
     const char *result = add_call(u, greatest ? OPERATOR_MAX : OPERATOR_MIN, pair, NULL);
     return combine(u, "%s.%s", result, "v");
 }
@@ -192,7 +205,7 @@ static const char *first_or_last(struct user_call *u)
                                      descending ? "NOT " : "", key),
                         last != descending, skip_nulls);
     }
-    if (u->calls->view->updating) { /* its rows have no order, so take one by value */
+    if (!has_ordered_rows(u)) { /* its rows have no order, so take one by value */
         return value_by(u, "true", last, skip_nulls);
     }
     enum operator_function function =
@@ -204,31 +217,100 @@ static const char *first_or_last(struct user_call *u)
     return combine(u, "%s.%s", result, "v");
 }
 
-static const char *lag(struct user_call *u)
+/* Adds a call that takes its value from another row, and returns it or else the call's default. */
+static const char *value_or_default(struct user_call *u, enum operator_function function)
 {
-    struct operator_call *frame = &u->calls->frame;
-    json_t *offset = json_object_get(u->node, "offset_expr");
     json_t *fallback = json_object_get(u->node, "default_expr");
-    frame->frame_rows = 1;
-    if (json_is_true(json_object_get(u->node, "ignore_nulls")) ||
-        (json_is_object(offset) &&
-         (!tree_integer(offset, &frame->frame_rows) || frame->frame_rows < 1))) {
-        return NULL;
-    }
     if (!json_is_object(fallback)) {
-        return add_call(u, OPERATOR_LAG, u->arguments[0], NULL);
+        return add_call(u, function, u->arguments[0], NULL);
     }
-    const char *result = add_nullable_call(u, OPERATOR_LAG);
+    if (json_is_true(json_object_get(u->node, "ignore_nulls"))) {
+        return combine(u, "coalesce(%s, %s)", add_call(u, function, u->arguments[0], NULL),
+                       lower_sql(u->lowering, fallback));
+    }
+    const char *result = add_nullable_call(u, function);
     return result != NULL
                ? planner_text(u->lowering->planner, "CASE WHEN %s IS NULL THEN %s ELSE %s.v END",
                               result, lower_sql(u->lowering, fallback), result)
                : NULL;
 }
 
+/* In OPERATOR_FRAMES, the caller has set a frame that ends with the wanted row. */
+static const char *lead(struct user_call *u)
+{
+    const struct operator_frame *frame = &u->calls->frame.frame;
+    bool ignores_nulls = json_is_true(json_object_get(u->node, "ignore_nulls"));
+    return u->calls->spec->kind == OPERATOR_FRAMES && (!ignores_nulls || frame->end.offset == -1)
+               ? value_or_default(u, OPERATOR_LAST_VALUE)
+               : NULL;
+}
+
+static const char *lag(struct user_call *u)
+{
+    if (u->calls->spec->kind == OPERATOR_FRAMES) {
+        return lead(u);
+    }
+    struct operator_call *frame = &u->calls->frame;
+    json_t *offset = json_object_get(u->node, "offset_expr");
+    frame->frame_rows = 1;
+    if (json_is_true(json_object_get(u->node, "ignore_nulls")) ||
+        (json_is_object(offset) &&
+         (!tree_integer(offset, &frame->frame_rows) || frame->frame_rows < 1))) {
+        return NULL;
+    }
+    return value_or_default(u, OPERATOR_LAG);
+}
+
+/* A rank is the row's number minus the earlier peers. Over arrival time, earlier releases gave it
+ * an updating result, which its readers may rely on. */
+static const char *rank(struct user_call *u)
+{
+    struct call_list *c = u->calls;
+    if (c->spec->kind != OPERATOR_FRAMES &&
+        (!view_has_declared_time(c->view) || json_array_size(u->orders) > 0 ||
+         json_array_size(json_object_get(u->node, "orders")) == 0)) {
+        return NULL;
+    }
+    if (c->spec->kind != OPERATOR_FRAMES) {
+        c->frame = (struct operator_call){.frame_rows = OPERATOR_UNBOUNDED,
+                                          .frame_us = OPERATOR_UNBOUNDED};
+    }
+    const char *number = count_values(u);
+    if (c->spec->kind == OPERATOR_FRAMES) {
+        c->frame.frame.start = (struct operator_frame_edge){.by_value = true};
+    } else {
+        c->frame.frame_us = 0;
+    }
+    return combine(u, "%s - %s + 1", number, count_values(u));
+}
+
 static const char *count_distinct(struct user_call *u)
 {
     u->distinct = true;
     return count_values(u);
+}
+
+static const char *dense_rank(struct user_call *u)
+{
+    struct lowering *l = u->lowering;
+    json_t *orders = json_object_get(u->node, "orders");
+    struct sql_list terms = {0};
+    if (u->calls->spec->kind != OPERATOR_FRAMES) {
+        return NULL;
+    }
+    for (size_t i = 0; i < json_array_size(orders); i++) {
+        list_add(l, &terms, lower_sql(l, json_object_get(json_array_get(orders, i), "expression")));
+    }
+    if (!view_compute_keys(l, u->calls->view, &terms)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < terms.n; i++) {
+        terms.v[i] = planner_text(l->planner, "k%zu := %s", i, terms.v[i]);
+    }
+    u->distinct = true;
+    return add_call(u, OPERATOR_COUNT,
+                    planner_text(l->planner, "struct_pack(%s)", list_join(l, &terms, ", ")),
+                    "BIGINT");
 }
 
 static const struct incremental_function {
@@ -247,6 +329,9 @@ static const struct incremental_function {
     {"arg_min arg_max argmin argmax min_by max_by ", 2, argument_of_extreme},
     {"first last first_value last_value any_value arbitrary ", 1, first_or_last},
     {"lag ", 1, lag},
+    {"lead ", 1, lead},
+    {"rank ", 0, rank},
+    {"dense_rank rank_dense ", 0, dense_rank},
 };
 
 static const struct incremental_function *find_function(const char *name, size_t arguments)

@@ -187,6 +187,7 @@ static bool apply_slide(struct lowering *l, const struct table_ref *ref, struct 
     struct view_column *own_time = &v->columns[v->n_columns - 1];
     v->slide.size_us = ref->size_us;
     v->slide.delay_us = ref->delay_us;
+    v->slide.close_when_idle = ref->close_when_idle;
     if (ref->time == NULL) {
         return true;
     }

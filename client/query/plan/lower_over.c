@@ -4,10 +4,11 @@
  * - ROW_NUMBER() with an upper bound is a ranking.
  * - Frames that end at the current row of an append-only input, in its time order, are maintained
  *   by OPERATOR_OVER. The result is append-only.
+ * - Other frames that do not reach the partition's end use OPERATOR_FRAMES (lower_frames.c).
  * - For anything else, DuckDB evaluates the partition's rows again when one of them changes. */
 #include <string.h>
 
-#include "client/query/plan/lower.h"
+#include "client/query/plan/lower_over.h"
 #include "proto/base.h"
 
 struct window_search {
@@ -37,11 +38,9 @@ static json_t *find_windows(struct lowering *l, json_t *trees, json_t *like)
     return w.found;
 }
 
-/* Replaces each function with its SQL, and lists the ids that the SELECT then needs, except for
- * the `computed` ones. */
-static bool replace_functions(struct lowering *l, struct lowered_select *s, json_t *functions,
-                              const struct sql_list *sql, const struct sql_list *computed,
-                              struct sql_list *needed)
+bool over_replace_functions(struct lowering *l, struct lowered_select *s, json_t *functions,
+                            const struct sql_list *sql, const struct sql_list *computed,
+                            struct sql_list *needed)
 {
     struct sql_list all = {0};
     for (size_t i = 0; i < json_array_size(functions); i++) {
@@ -100,7 +99,7 @@ bool lower_over(struct lowering *l, struct lowered_select *s, struct call_list *
     struct operator_input in = {.view = v, .keys = *keys, .columns = c->arguments};
     struct sql_list needed = {0}, output = {0};
     if (!view_compute(l, v, &in.columns) ||
-        !replace_functions(l, s, functions, results, &c->results, &needed)) {
+        !over_replace_functions(l, s, functions, results, &c->results, &needed)) {
         return false;
     }
     for (size_t i = 0; i < needed.n; i++) {
@@ -141,12 +140,27 @@ static bool try_over(struct lowering *l, struct lowered_select *s, const struct 
     return *handled && lower_over(l, s, &c, keys, functions, &results);
 }
 
+/* Returns the functions that OPERATOR_OVER can maintain, or all if there are none. That operator
+ * stores no rows for an unbounded frame. */
+static json_t *select_cheapest(struct lowering *l, struct lowered_select *s, json_t *functions)
+{
+    json_t *selected = planner_own_tree(l->planner, json_array());
+    json_t *orders = json_object_get(json_array_get(functions, 0), "orders");
+    bool in_order = !s->view.updating && orders_by_time(l, &s->view, orders);
+    for (size_t i = 0; i < json_array_size(functions) && in_order; i++) {
+        struct call_list c = {.view = &s->view, .spec = step_spec(l, OPERATOR_OVER)};
+        json_t *e = json_array_get(functions, i);
+        if (read_frame(l, &s->view, e, &c.frame) && calls_add(l, &c, e) != NULL) {
+            json_array_append(selected, e);
+        }
+    }
+    return json_array_size(selected) > 0 ? selected : functions;
+}
+
 /* ---- evaluating a partition again ---- */
 
-/* Returns SQL for the function that gives the same result whenever it sees the same set of rows, so
- * that a retraction equals the row that it retracts. */
-static const char *repeatable_window_sql(struct lowering *l, const struct row_view *v, json_t *e,
-                                         const char *set)
+const char *over_repeatable_sql(struct lowering *l, const struct row_view *v, json_t *e,
+                                const char *set)
 {
     struct planner *p = l->planner;
     json_t *copy = planner_own_tree(p, json_deep_copy(e)), *position = id_expression(l, "__at");
@@ -193,13 +207,12 @@ static bool over_by_replay(struct lowering *l, struct lowered_select *s,
         return false;
     }
     for (size_t i = 0; i < json_array_size(functions); i++) {
-        list_add(l, &results,
-                 repeatable_window_sql(l, &s->view, json_array_get(functions, i), set));
+        list_add(l, &results, over_repeatable_sql(l, &s->view, json_array_get(functions, i), set));
     }
     s->view.reorders = true;
     s->view.n_columns = 0;
     return view_compute(l, &s->view, &results) &&
-           replace_functions(l, s, functions, &results, &results, &unused);
+           over_replace_functions(l, s, functions, &results, &results, &unused);
 }
 
 /* ---- rankings ---- */
@@ -237,7 +250,7 @@ static bool rank_rows(struct lowering *l, struct lowered_select *s, json_t *func
     }
     bool ok =
         lower_keys(l, &s->view, json_object_get(first, "partitions"), &keys) &&
-        replace_functions(l, s, functions, &nulls, &nulls, &needed) &&
+        over_replace_functions(l, s, functions, &nulls, &nulls, &needed) &&
         lower_rank(l, &s->view, &keys, json_object_get(first, "orders"), limit, &needed, &rank);
     for (size_t i = 0; i < json_array_size(functions) && ok; i++) {
         ok = lower_replace(l, json_array_get(functions, i), rank);
@@ -255,9 +268,16 @@ static bool lower_one_window(struct lowering *l, struct lowered_select *s, json_
     if (!lower_keys(l, &s->view, partitions, &keys)) {
         return false;
     }
+    if (view_has_declared_time(&s->view)) { /* lower_windows() then continues with the others */
+        functions = select_cheapest(l, s, functions);
+    }
     bool ok = try_over(l, s, &keys, functions, &handled);
     if (handled || l->planner->failed) {
         return ok;
+    }
+    if (l->planner->plan->revision >= 1 && s->view.slide.size_us == 0 &&
+        frames_are_supported(l, &s->view, functions)) {
+        return lower_frames(l, s, &keys, functions);
     }
     return s->view.slide.size_us == 0
                ? over_by_replay(l, s, &keys, functions)

@@ -2,7 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/query/plan/lower.h"
+#include "client/query/operators/frames.h"
+#include "client/query/plan/lower_over.h"
 #include "proto/base.h"
 
 static bool fail_too_many_steps(struct lowering *l)
@@ -182,7 +183,8 @@ static struct plan_feed make_feed(struct lowering *l, const struct operator_spec
                           .spread = in->keys.n > 0 ? PLAN_BY_KEY : PLAN_ONE,
                           .n_keys = in->keys.n,
                           .event_time = event_time,
-                          .delay_us = event_time ? v->slide.delay_us : 0};
+                          .delay_us = event_time ? v->slide.delay_us : 0,
+                          .close_when_idle = event_time && v->slide.close_when_idle};
     struct sql q;
     sql_begin(&q);
     fprintf(q.out, "SELECT %s AS __time, '' AS __key, __at",
@@ -211,6 +213,8 @@ static bool emits_retractions(const struct operator_spec *spec)
     case OPERATOR_FIRST:
     case OPERATOR_OVER:
         return false;
+    case OPERATOR_FRAMES:
+        return !frames_are_append_only(spec);
     case OPERATOR_JOIN:
         return !spec->lookup && spec->interval.mode != OPERATOR_INTERVAL_DECLARED &&
                (spec->updating[0] || spec->updating[1] ||
@@ -262,6 +266,7 @@ bool step_add_operator(struct lowering *l, const struct operator_spec *spec,
         s->sql = xstrdup(planner_text(p, "SELECT __at FROM part_%u WHERE %s", relation, condition));
     }
     planner_add_writer(p, relation, &facts, emits_retractions(s->spec));
+    v->was_watermarked = s->n_feeds == 1 && view_has_declared_time(inputs[0].view);
     view_restart(l, v, relation);
     v->origin = has_stream ? VIEW_STREAM : VIEW_LATEST_STATE;
     v->event_timed = facts.event_timed;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "client/query/dialect/dialect.h"
+#include "client/query/dialect/time_functions.h"
 #include "client/query/kinesis/kinesis.h"
 #include "client/query/plan/plan_typed.h"
 #include "client/query/plan/planner.h"
@@ -335,6 +336,7 @@ struct plan *plan_make_exact(struct duckdb *d, const Sluice__Query *q, const cha
     w->planner.kafka_keys = kafka_keys;
     duckdb_run(d, "SET errors_as_json = true", ignored); /* otherwise errors have no position */
     bool ok = plan->version < 2 || exact_sum_register(d, err);
+    ok = ok && (plan->revision == 0 || time_functions_register(d, err));
     duckdb_run(d, "BEGIN", ignored);
     ok = ok && build_plan(w, typed_text);
     duckdb_run(d, "ROLLBACK", ignored);

@@ -12,7 +12,8 @@
 
 bool table_ref_same_window(const struct table_ref *a, const struct table_ref *b)
 {
-    return a->window == b->window && a->size_us == b->size_us && a->slide_us == b->slide_us;
+    return a->window == b->window && a->size_us == b->size_us && a->slide_us == b->slide_us &&
+           a->cumulative == b->cumulative;
 }
 
 /* Returns the name of the referenced relation, quoted if SQL requires it. */
@@ -89,6 +90,7 @@ static bool classify_statement(struct planner_stmt *s)
         s->window = window->window;
         s->size_us = window->size_us;
         s->slide_us = window->slide_us;
+        s->cumulative = window->cumulative;
     }
     return s->streams != 0 ||
            planner_fail(s->planner, s->script->query.p,

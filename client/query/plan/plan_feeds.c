@@ -128,7 +128,8 @@ void stmt_add_feed(struct planner_stmt *s, struct table_ref *p, enum plan_partit
                                                     .scan = xstrdup(scan),
                                                     .columns = *columns,
                                                     .event_time = p->time != NULL,
-                                                    .delay_us = p->delay_us};
+                                                    .delay_us = p->delay_us,
+                                                    .close_when_idle = p->close_when_idle};
     *columns = (struct plan_columns){.v = NULL};
 }
 

@@ -6,10 +6,11 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/rows.h"
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
 #define SECOND_US INT64_C(1000000)
-enum { SIZE_MIN_US = 1000, SIZE_MAX_DAYS = 35, HOPS_MAX = 10000 };
+enum { SIZE_MIN_US = 1000, SIZE_MAX_DAYS = 35, HOPS_MAX = 10000, STEPS_MAX = 86400 };
 
 /* ---- windows ---- */
 
@@ -22,6 +23,7 @@ static const struct window_function {
 } functions[] = {
     {"tumble", PLAN_HOP, 1, false, "tumble(stream, INTERVAL 1 MINUTE)"},
     {"hop", PLAN_HOP, 2, false, "hop(stream, INTERVAL 10 SECOND, INTERVAL 1 MINUTE)"},
+    {"cumulate", PLAN_HOP, 2, false, "cumulate(stream, INTERVAL 1 MINUTE, INTERVAL 1 DAY)"},
     {"session", PLAN_SESSION, 1, true, "session(stream, INTERVAL 30 SECOND, customer)"},
     {"stagger", PLAN_STAGGER, 1, true, "stagger(stream, INTERVAL 1 MINUTE, customer)"},
     {"slide", PLAN_SLIDE, 1, false, "slide(stream, INTERVAL 1 MINUTE)"},
@@ -72,7 +74,24 @@ static bool parse_window_size(struct planner_stmt *s, json_t *e, int64_t *us)
                          SIZE_MAX_DAYS));
 }
 
-/* Parses the named window argument time := or delay := into p. Returns false on error. */
+/* Workers of earlier releases may run a plan of revision 0, and could not plan what they lack. */
+static bool require_revision(struct planner_stmt *s, const char *at, const char *feature)
+{
+    return s->planner->plan->revision >= 1 ||
+           planner_fail(s->planner, at, "%s needs engine 2 and feature level %d", feature,
+                        JOB_LEVEL_QUERY_REVISION);
+}
+
+static bool parse_close_when_idle(struct planner_stmt *s, struct table_ref *p, json_t *e)
+{
+    const char *text = planner_expression_text(s->planner, e);
+    const char *at = stmt_position(s, tree_offset(e));
+    p->close_when_idle = text != NULL && strcmp(text, "CAST('t' AS BOOLEAN)") == 0;
+    return require_revision(s, at, "close_when_idle :=") &&
+           (p->close_when_idle || planner_fail(s->planner, at, "close_when_idle := must be true"));
+}
+
+/* Parses a named window argument into p. Returns false on error. */
 static bool parse_window_option(struct planner_stmt *s, struct table_ref *p, json_t *e)
 {
     const char *name = tree_text(e, "alias"), *at = stmt_position(s, tree_offset(e));
@@ -84,6 +103,9 @@ static bool parse_window_option(struct planner_stmt *s, struct table_ref *p, jso
         return stmt_eval_interval(s, e, &p->delay_us) &&
                ((p->delay_us >= 0 && p->delay_us <= 86400 * SECOND_US) ||
                 planner_fail(s->planner, at, "delay := must be between 0 and 1 day"));
+    }
+    if (strcasecmp(name, "close_when_idle") == 0) {
+        return parse_close_when_idle(s, p, e);
     }
     if (strcmp(name, "__at") != 0 && strcasecmp(name, "time") != 0) {
         return planner_fail(s->planner, at,
@@ -135,14 +157,20 @@ static bool parse_window_arguments(struct planner_stmt *s, struct table_ref *p,
     }
     p->slide_us = sizes[0];
     p->size_us = sizes[f->intervals > 1];
+    if (p->cumulative && p->size_us % p->slide_us != 0) {
+        return planner_fail(s->planner, at,
+                            "give the step first, then a size that is a multiple of it, as in %s",
+                            f->usage);
+    }
     if (p->slide_us > p->size_us) {
         return planner_fail(
             s->planner, at,
             "rows would fall between the windows: give the slide first, then the size, as in %s",
             f->usage);
     }
-    return p->slide_us == 0 || p->size_us / p->slide_us <= HOPS_MAX ||
-           planner_fail(s->planner, at, "each row would be in more than %d windows", HOPS_MAX);
+    int most = p->cumulative ? STEPS_MAX : HOPS_MAX;
+    return p->slide_us == 0 || p->size_us / p->slide_us <= most ||
+           planner_fail(s->planner, at, "each row would be in more than %d windows", most);
 }
 
 /* Resolves the stream that is the table function's first argument, and records the call's position
@@ -181,7 +209,9 @@ static bool read_window(struct planner_stmt *s, struct table_ref *p,
               : strcmp(f->name, "latest") == 0 ? TABLE_REF_TABLE
                                                : TABLE_REF_STREAM;
     p->window = f->window;
-    if (!read_stream(s, p, f->name, f->usage) || !parse_window_arguments(s, p, f, list)) {
+    p->cumulative = strcmp(f->name, "cumulate") == 0;
+    if ((p->cumulative && !require_revision(s, at, "cumulate()")) ||
+        !read_stream(s, p, f->name, f->usage) || !parse_window_arguments(s, p, f, list)) {
         return false;
     }
     if ((p->kind == TABLE_REF_STREAM || p->as_of != NULL) && s->planner->plan->revision < 1) {
@@ -250,6 +280,6 @@ bool table_ref_parse_function(struct planner_stmt *s, struct table_ref *p, const
     }
     return planner_fail(s->planner, stmt_position(s, tree_offset(p->from)),
                         "unknown table function %s(): the supported ones include tumble, hop, "
-                        "session, stagger, slide and latest",
+                        "cumulate, session, stagger, slide and latest",
                         name);
 }

@@ -78,7 +78,11 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
 /* Declares the metadata columns that the statements name. Returns true if any was new. */
 static bool add_metadata_columns(Sluice__Query *q)
 {
-    unsigned named = metadata_find_names(q->text);
+    char ignored[ERR_MAX];
+    bool translates = q->revision != 0 && q->dialect == SLUICE__QUERY__DIALECT__SLUICE;
+    char *translated = translates ? dialect_translate_query(q, ignored) : NULL;
+    unsigned named = metadata_find_names(translated != NULL ? translated : q->text);
+    free(translated);
     bool added = false;
     for (size_t i = 0; i < q->n_inputs; i++) {
         Sluice__QueryInput *in = q->inputs[i];

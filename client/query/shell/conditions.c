@@ -51,9 +51,10 @@ static const char *read_call(const json_t *from, enum pushdown *pushdown)
     static const struct {
         const char *name;
         enum pushdown pushdown;
-    } functions[] = {{"tumble", PUSH_IF_GROUPED}, {"hop", PUSH_IF_GROUPED}, {"slide", PUSH_ALL},
-                     {"session", PUSH_NONE},      {"stagger", PUSH_NONE},   {"latest", PUSH_KEY},
-                     {"watermark", PUSH_ALL}};
+    } functions[] = {{"tumble", PUSH_IF_GROUPED}, {"hop", PUSH_IF_GROUPED},
+                     {"slide", PUSH_ALL},         {"session", PUSH_NONE},
+                     {"stagger", PUSH_NONE},      {"latest", PUSH_KEY},
+                     {"watermark", PUSH_ALL},     {"cumulate", PUSH_IF_GROUPED}};
     const json_t *call = json_object_get(from, "function");
     const json_t *first = json_array_get(json_object_get(call, "children"), 0);
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {

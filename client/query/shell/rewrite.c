@@ -8,9 +8,9 @@
 #include "proto/jobs/defaults.h"
 
 /* The functions that assign rows to windows come first. */
-static const char *const stream_functions[] = {"tumble", "hop",    "session",  "stagger",
-                                               "slide",  "latest", "watermark"};
-enum { WINDOW_FUNCTIONS = 4 };
+static const char *const stream_functions[] = {"tumble",  "hop",   "cumulate", "session",
+                                               "stagger", "slide", "latest",   "watermark"};
+enum { WINDOW_FUNCTIONS = 5 };
 
 /* ---- the text ---- */
 

@@ -10,7 +10,7 @@
 
 /* Returns true if the text may call a window function or latest(). */
 bool rewrite_has_calls(const char *text);
-/* Returns true if the text may call tumble(), hop(), session() or stagger(). Such a statement must
+/* Returns true if the text may call a window other than slide(). Such a statement must
  * run on one thread, because its aggregates read their rows in order. */
 bool rewrite_needs_one_thread(const char *text);
 

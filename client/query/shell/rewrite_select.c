@@ -311,8 +311,8 @@ static bool is_outside_window(json_t *e, void *user)
     }
     w->v[w->n++] = call;
     const struct table_ref *a = &w->v[0]->ref, *b = &call->ref;
-    return b->kind != TABLE_REF_WINDOW || b->window == PLAN_SLIDE || a->window != b->window ||
-           a->size_us != b->size_us || a->slide_us != b->slide_us || a->n_keys != b->n_keys;
+    return b->kind != TABLE_REF_WINDOW || b->window == PLAN_SLIDE || !table_ref_same_window(a, b) ||
+           a->n_keys != b->n_keys;
 }
 
 static bool is_query(const json_t *part)

@@ -1,4 +1,4 @@
-/* rewrite_windows.c: tumble(), hop(), session() and stagger().
+/* rewrite_windows.c: tumble(), hop(), cumulate(), session() and stagger().
  *
  *   WITH <each call's rows, with the __id of their window>, __windows AS (<each __id>)
  *   SELECT __s.* FROM __windows AS __w, LATERAL (<the user's query>) AS __s
@@ -73,23 +73,35 @@ static void write_timed_rows(struct rewriter *r, FILE *out, json_t *node,
 
 /* ---- windows ---- */
 
-/* The id of a tumbling or hopping window is its start. */
+/* Returns SQL that rounds a column down to a multiple of `width`. */
+static const char *floor_sql(struct rewriter *r, const char *column, int64_t width)
+{
+    return planner_text(&r->planner, "%s - (%s %% %" PRId64 " + %" PRId64 ") %% %" PRId64, column,
+                        column, width, width, width);
+}
+
+/* The id of a tumbling or hopping window is its start, and that of a cumulative one its end. */
 static void write_hops(struct rewriter *r, FILE *out, json_t *node, struct stream_call **calls,
                        size_t n)
 {
     int64_t size = calls[0]->ref.size_us, slide = calls[0]->ref.slide_us;
-    const char *id = planner_text(
-        &r->planner, "__t - (__t %% %" PRId64 " + %" PRId64 ") %% %" PRId64, slide, slide, slide);
-    if (slide != size) {
+    const char *id = floor_sql(r, "__t", slide);
+    const char *start = "__id", *end = planner_text(&r->planner, "__id + %" PRId64, size);
+    if (calls[0]->ref.cumulative) {
+        start = floor_sql(r, "__t", size);
+        end = "__id";
+        id = planner_text(&r->planner, "unnest(range(%s + %" PRId64 ", %s, -%" PRId64 "))", start,
+                          size, id, slide);
+    } else if (slide != size) {
         id = planner_text(&r->planner, "unnest(range(%s, __t - %" PRId64 ", -%" PRId64 "))", id,
                           size, slide);
     }
     for (size_t i = 0; i < n; i++) {
         fprintf(out,
-                "%s AS MATERIALIZED (SELECT *, make_timestamptz(__id) AS window_start, "
-                "make_timestamptz(__id + %" PRId64 ") AS window_end FROM (SELECT * EXCLUDE (__k), "
+                "%s AS MATERIALIZED (SELECT *, make_timestamptz(%s) AS window_start, "
+                "make_timestamptz(%s) AS window_end FROM (SELECT * EXCLUDE (__k), "
                 "%s AS __id FROM (",
-                calls[i]->rows, size, id);
+                calls[i]->rows, start, end, id);
         write_timed_rows(r, out, node, calls[i]);
         fputs("))), ", out);
     }

@@ -11,6 +11,7 @@
 #include "client/query/shell/conditions.h"
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/sql.h"
+#include "client/query/dialect/time_functions.h"
 #include "client/query/engine/record_metadata.h"
 #include "client/query/plan/script.h"
 #include "client/query/shell/rewrite.h"
@@ -30,7 +31,7 @@ bool session_open(struct sql_session *s, const struct session_options *o, char e
     }
     struct duckdb *d = s->duckdb;
     bool ok = d->connect(d->database, &s->parse_connection) == 0;
-    ok = ok && streams_open(&s->streams, d, o->client, err);
+    ok = ok && time_functions_register(d, err) && streams_open(&s->streams, d, o->client, err);
     if (!ok) {
         d->disconnect(&s->parse_connection);
         duckdb_end(d);
@@ -254,7 +255,9 @@ static bool prepared_is_valid(struct sql_session *s)
  * change the meaning of another. A repeated statement keeps its views, as follow.c requires. */
 bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
-    unsigned named = metadata_find_names(statement);
+    char *draft = translate_draft(statement);
+    unsigned named = metadata_find_names(draft);
+    free(draft);
     if (s->with_metadata == NULL || strcmp(s->with_metadata, statement) != 0) {
         free(s->with_metadata);
         s->with_metadata = NULL;

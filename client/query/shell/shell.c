@@ -291,9 +291,9 @@ static struct streams *completion_streams;
 static char *next_completion(const char *begin, int again)
 {
     static const char *const words[] = {
-        "SELECT", "FROM",     "WHERE",    "GROUP BY",     "ORDER BY",   "LIMIT",       "COUNT",
-        "HAVING", "BETWEEN",  "INTERVAL", "CREATE QUERY", "DROP QUERY", "INSERT INTO", "tumble(",
-        "hop(",   "session(", "stagger(", "slide(",       "latest("};
+        "SELECT", "FROM",      "WHERE",    "GROUP BY",     "ORDER BY",   "LIMIT",       "COUNT",
+        "HAVING", "BETWEEN",   "INTERVAL", "CREATE QUERY", "DROP QUERY", "INSERT INTO", "tumble(",
+        "hop(",   "cumulate(", "session(", "stagger(",     "slide(",     "latest("};
     static size_t at;
     size_t n = strlen(begin), i = 0;
     at = again ? at : 0;

@@ -22,6 +22,7 @@ static bool name_exists(const void *user, enum dialect_name kind, const char *na
 }
 
 static const struct dialect_options continuous = {.exists = name_exists};
+static const struct dialect_options released = {.revision_0 = true, .exists = name_exists};
 static const struct dialect_options shell = {.shell = true, .exists = name_exists};
 
 /* Removes padding: repeated and trailing spaces, and those before a comma or a parenthesis. */
@@ -36,10 +37,11 @@ static void remove_padding(char *text)
     *to = '\0';
 }
 
-static void expect_translations(const char *const cases[][2], size_t n)
+static void expect_translations_with(const struct dialect_options *o, const char *const cases[][2],
+                                     size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        char err[ERR_MAX], *text = dialect_translate_with(cases[i][0], &continuous, err);
+        char err[ERR_MAX], *text = dialect_translate_with(cases[i][0], o, err);
         if (text == NULL) {
             fail_msg("%s: %s", cases[i][0], err);
             return;
@@ -48,6 +50,12 @@ static void expect_translations(const char *const cases[][2], size_t n)
         assert_string_equal(text, cases[i][1]);
         free(text);
     }
+}
+
+static void expect_translations(const char *const cases[][2], size_t n)
+{
+    expect_translations_with(&continuous, cases, n);
+    expect_translations_with(&released, cases, n);
 }
 
 static void expect_unchanged(const struct dialect_options *o, const char *sql)
@@ -78,6 +86,10 @@ static void flink_windows(void **state)
          "ts, delay := c)"},
         {"FROM hop(SIZE => b, DATA => TABLE t, SLIDE => a, TIMECOL => DESCRIPTOR(rowtime))",
          "FROM hop(t, a, b)"},
+        {"FROM TABLE(CUMULATE(TABLE t, DESCRIPTOR(ts), a, b))",
+         "FROM CUMULATE(t, a, b, time := ts)"},
+        {"FROM cumulate(DATA => TABLE t, TIMECOL => DESCRIPTOR(ts), SIZE => b, STEP => a)",
+         "FROM cumulate(t, a, b, time := ts)"},
         {"FROM session(TABLE t PARTITION BY (k, l), DESCRIPTOR(ts), g)",
          "FROM session(t, g, k, l, time := ts)"},
         {"FROM session(TABLE t PARTITION BY k, l, DESCRIPTOR(ts), g)",
@@ -95,7 +107,7 @@ static void flink_windows(void **state)
     expect_translations(cases, ARRAY_LEN(cases));
 }
 
-static void ksql_windows(void **state)
+static void stored_queries_keep_their_translation(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
@@ -110,17 +122,52 @@ static void ksql_windows(void **state)
         {"SELECT WINDOWEND AS e FROM t WINDOW SESSION (5 MINUTES) GROUP BY k",
          "SELECT epoch_ms(window_end - INTERVAL 5 MINUTES) AS e FROM session(t, INTERVAL 5 "
          "MINUTES, k) GROUP BY k, window_start, window_end"},
+        {"SELECT x.ROWTIME FROM a x INNER JOIN b WITHIN 1 HOUR GRACE PERIOD 1 DAY ON c",
+         "SELECT epoch_ms(x.approximate_arrival_time) AS ROWTIME FROM slide(a, INTERVAL 1 HOUR) x "
+         "INNER JOIN slide(b, INTERVAL 1 HOUR) ON c"},
+        {"SELECT FORMAT_TIMESTAMP(t, 'HH', z), PARSE_TIMESTAMP(s, '[yy]')",
+         "SELECT strftime(timezone(z, CAST(t AS TIMESTAMPTZ)), '%H'), strptime(s, '[%y]')"},
     };
-    expect_translations(cases, ARRAY_LEN(cases));
+    expect_translations_with(&released, cases, ARRAY_LEN(cases));
+}
+
+#define KSQL_WINDOW " WINDOW TUMBLING (SIZE 1 DAY) GROUP BY ALL"
+#define RECORD_TIME \
+    "INTERVAL 1 DAY, time := record_timestamp, delay := INTERVAL 10 SECOND, close_when_idle := " \
+    "true) GROUP BY ALL"
+
+static void ksql_uses_the_record_time(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"SELECT max(ROWTIME) FROM t" KSQL_WINDOW,
+         "SELECT max(epoch_ms(record_timestamp)) FROM tumble(t, " RECORD_TIME},
+        {"SELECT 1 FROM t WINDOW SESSION (1 DAY, RETENTION 9 DAYS, GRACE PERIOD 2 HOURS) GROUP BY "
+         "k",
+         "SELECT 1 FROM session(t, INTERVAL 1 DAY, k, time := record_timestamp, delay := "
+         "least(INTERVAL 2 HOURS, INTERVAL 1 DAY), close_when_idle := true) GROUP BY k, "
+         "window_start, window_end"},
+        {"CREATE STREAM a AS SELECT k FROM t; CREATE VIEW b AS SELECT * FROM a; SELECT ROWTIME "
+         "FROM b" KSQL_WINDOW,
+         "CREATE STREAM a AS SELECT k, record_timestamp FROM t; CREATE STREAM b AS SELECT * FROM "
+         "a; "
+         "SELECT epoch_ms(record_timestamp) AS ROWTIME FROM tumble(b, " RECORD_TIME},
+        {"CREATE STREAM a AS SELECT k FROM tumble(t, i); SELECT 1 FROM a" KSQL_WINDOW,
+         "CREATE STREAM a AS SELECT k FROM tumble(t, i); SELECT 1 FROM tumble(a, INTERVAL 1 DAY) "
+         "GROUP BY ALL"},
+        {"CREATE STREAM a (k INT); SELECT 1 FROM a" KSQL_WINDOW,
+         "CREATE STREAM a (k INT); SELECT 1 FROM tumble(a, INTERVAL 1 DAY) GROUP BY ALL"},
+        {"SELECT last(k ORDER BY x.ROWTIME) FROM rates JOIN (SELECT k FROM t) x ON c",
+         "SELECT last(k ORDER BY x.record_timestamp) FROM rates JOIN (SELECT k, record_timestamp "
+         "FROM t) x ON c"},
+    };
+    expect_translations_with(&continuous, cases, ARRAY_LEN(cases));
 }
 
 static void joins_and_statements(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"SELECT x.ROWTIME FROM a x INNER JOIN b WITHIN 1 HOUR GRACE PERIOD 1 DAY ON c",
-         "SELECT epoch_ms(x.approximate_arrival_time) AS ROWTIME FROM slide(a, INTERVAL 1 HOUR) x "
-         "INNER JOIN slide(b, INTERVAL 1 HOUR) ON c"},
         {"FROM a LEFT JOIN b FOR SYSTEM_TIME AS OF a.proc_time AS c ON d",
          "FROM a LEFT JOIN latest(b) AS c ON d"},
         {"FROM a JOIN b FOR SYSTEM_TIME AS OF a.ts ON c",
@@ -186,7 +233,8 @@ static void the_rest_gets_hints(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"SELECT 1\n FROM TABLE(CUMULATE(TABLE t, DESCRIPTOR(ts), a, b))", "2:13: CUMULATE is"},
+        {"SELECT 1\n FROM TABLE(CUMULATE(TABLE t, DESCRIPTOR(ts), a))", "2:13: expected CUMULATE("},
+        {"SELECT 1 FROM CUMULATE(TABLE t, DESCRIPTOR(ts), a, b) GROUP BY window_start", "once per"},
         {"SELECT k, count(*) FROM TUMBLE(TABLE t, DESCRIPTOR(ts), a) GROUP BY k", "once per"},
         {"SELECT lag(n) OVER (ORDER BY e) FROM (SELECT window_end AS e, count(*) AS n\n"
          "FROM TUMBLE(TABLE t, DESCRIPTOR(ts), a) GROUP BY window_end)",
@@ -209,13 +257,14 @@ static void the_rest_gets_hints(void **state)
         {"SELECT 1 FROM a LEFT JOIN b WITHIN 1 HOUR ON c", "--state-lifetime"},
         {"SELECT 1 FROM a JOIN b WITHIN (1 HOUR, 2 HOURS) ON c", "BETWEEN"},
         {"SELECT DATE_FORMAT(ts, 'ww')", "'ww'"},
-        {"SELECT DATE_FORMAT(ts, pattern)", "literal"},
+        {"SELECT PARSE_TIMESTAMP(s, 'YYYY', z)", "The year is yyyy"},
         {"SELECT FROM_UNIXTIME(n)", "to_timestamp(seconds)"},
         {"SELECT `a", "1:8: this backtick"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         expect_hint(&continuous, cases[i][0], cases[i][1]);
     }
+    expect_hint(&released, "SELECT DATE_FORMAT(ts, pattern)", "literal");
     expect_hint(&shell, "CREATE TABLE t AS SELECT 1 FROM s EMIT CHANGES", "INSERT INTO NAME");
     expect_hint(&shell, "CREATE STREAM t AS SELECT 1 FROM s", "CREATE QUERY");
 }
@@ -247,10 +296,15 @@ static void repeated_arguments_have_a_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(flink_windows),          cmocka_unit_test(ksql_windows),
-        cmocka_unit_test(joins_and_statements),   cmocka_unit_test(functions),
-        cmocka_unit_test(valid_sql_is_unchanged), cmocka_unit_test(the_rest_gets_hints),
-        cmocka_unit_test(lines_and_columns_stay), cmocka_unit_test(repeated_arguments_have_a_limit),
+        cmocka_unit_test(flink_windows),
+        cmocka_unit_test(stored_queries_keep_their_translation),
+        cmocka_unit_test(ksql_uses_the_record_time),
+        cmocka_unit_test(joins_and_statements),
+        cmocka_unit_test(functions),
+        cmocka_unit_test(valid_sql_is_unchanged),
+        cmocka_unit_test(the_rest_gets_hints),
+        cmocka_unit_test(lines_and_columns_stay),
+        cmocka_unit_test(repeated_arguments_have_a_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
