@@ -172,6 +172,13 @@ def ksql_windows_use_the_record_time_and_close_by_the_clock():
     same(stored.put(0, *rows) + stored.wait(60), [{"n": 5}])
 
 
+def ksql_joins_use_the_record_time():
+    q = Query("INSERT INTO out SELECT b.id FROM a JOIN b WITHIN 1 HOUR ON a.k = b.k", streams="ab")
+    rows = [{"id": h, "k": "k", "record_timestamp": f"2020-01-01T0{h}:00:00Z"} for h in (1, 2, 5)]
+    q.put(0, rows[0])
+    same(q.put(7200, *rows[1:], stream="b"), [{"id": 2}])
+
+
 def a_time_that_cannot_be_parsed_fails_its_record():
     q = Query("INSERT INTO out SELECT STRINGTOTIMESTAMP(s, 'HH[X]', k) // 60000 AS m FROM a")
     pairs = [("05", "Asia/Tokyo"), ("x", "UTC"), ("05", "Nowhere"), ("05-01", "UTC"), (None, "Z")]
@@ -189,6 +196,7 @@ base.CASES[:] = [
     cumulate_reports_rows_that_miss_a_step,
     cumulate_keeps_one_sum_per_group,
     ksql_windows_use_the_record_time_and_close_by_the_clock,
+    ksql_joins_use_the_record_time,
     a_time_that_cannot_be_parsed_fails_its_record,
 ]
 

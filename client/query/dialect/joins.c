@@ -1,11 +1,42 @@
-/* joins.c: ksqlDB's JOIN ... WITHIN becomes a join of slide(). Flink's FOR SYSTEM_TIME AS OF
+/* joins.c: ksqlDB's JOIN ... WITHIN becomes an interval join. Flink's FOR SYSTEM_TIME AS OF
  * becomes a join with latest() or with a reference table. */
 #include "client/query/dialect/passes.h"
+#include "proto/base.h"
 
 static void wrap_in_slide(struct editor *e, size_t name, const char *size)
 {
     editor_replace(e, token_at(name),
                    editor_format(e, "slide(%s, %s)", editor_text(e, token_at(name)), size));
+}
+
+/* Returns the column with the records' timestamp of the FROM item that starts with a name at i. */
+static const char *get_record_time(struct editor *e, size_t i)
+{
+    bool has_alias = editor_is_identifier(e, i + 1) && !editor_is(e, i + 1, "inner|join|within");
+    size_t alias = has_alias ? i + 1 + editor_is(e, i + 1, "as") : i;
+    return editor_format(e, "%s." DIALECT_RECORD_TIME, editor_text(e, token_at(alias)));
+}
+
+/* Adds the limit to the condition at `on`. Returns false if the rows lack their records' time. */
+static bool limit_by_record_time(struct editor *e, struct token_range from, size_t join, size_t on,
+                                 const char *size)
+{
+    size_t end = min_u64(editor_find(e, tokens_between(on, from.end), "join|,|emit"), from.end);
+    while (editor_is(e, end - 1, "left|right|full|outer|inner|cross|semi|anti")) {
+        end--;
+    }
+    if (!editor_is(e, on, "on") || end <= on + 1 || editor_is(e, from.begin + 1, "(") ||
+        editor_is(e, join + 2, "(") || !dialect_carry_record_time(e, from.begin) ||
+        !dialect_carry_record_time(e, join + 1)) {
+        return false;
+    }
+    const char *a = get_record_time(e, from.begin), *b = get_record_time(e, join + 1);
+    editor_replace(
+        e, token_at(on),
+        editor_format(e, "ON %s BETWEEN %s - %s AND %s + %s AND (", b, a, size, a, size));
+    editor_replace(e, token_at(end - 1),
+                   editor_format(e, "%s)", editor_text(e, token_at(end - 1))));
+    return true;
 }
 
 static void rewrite_within(struct editor *e, size_t within)
@@ -16,7 +47,7 @@ static void rewrite_within(struct editor *e, size_t within)
         return;
     }
     const char *size = dialect_read_duration(e, &end);
-    if (editor_is(e, end, "grace period")) { /* no row is late in arrival time */
+    if (editor_is(e, end, "grace period")) { /* the join measures the disorder itself */
         end += 2;
         dialect_read_duration(e, &end);
     }
@@ -29,8 +60,10 @@ static void rewrite_within(struct editor *e, size_t within)
                     "+ INTERVAL 1 HOUR, and create the query with --state-lifetime");
         return;
     }
-    wrap_in_slide(e, from.begin, size);
-    wrap_in_slide(e, join + 1, size);
+    if (!limit_by_record_time(e, from, join, end, size)) {
+        wrap_in_slide(e, from.begin, size);
+        wrap_in_slide(e, join + 1, size);
+    }
     editor_replace(e, tokens_between(within, end), "");
 }
 

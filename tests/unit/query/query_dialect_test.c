@@ -157,6 +157,10 @@ static void ksql_uses_the_record_time(void **state)
          "GROUP BY ALL"},
         {"CREATE STREAM a (k INT); SELECT 1 FROM a" KSQL_WINDOW,
          "CREATE STREAM a (k INT); SELECT 1 FROM tumble(a, INTERVAL 1 DAY) GROUP BY ALL"},
+        {"SELECT 1 FROM a AS x JOIN b WITHIN 1 DAY ON c OR d LEFT JOIN rates ON e",
+         "SELECT 1 FROM a AS x JOIN b ON b.record_timestamp BETWEEN x.record_timestamp - INTERVAL "
+         "1 "
+         "DAY AND x.record_timestamp + INTERVAL 1 DAY AND ( c OR d) LEFT JOIN rates ON e"},
         {"SELECT last(k ORDER BY x.ROWTIME) FROM rates JOIN (SELECT k FROM t) x ON c",
          "SELECT last(k ORDER BY x.record_timestamp) FROM rates JOIN (SELECT k, record_timestamp "
          "FROM t) x ON c"},
