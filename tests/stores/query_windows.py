@@ -31,7 +31,8 @@ class Query(base.Query):
         return blocks
 
     def table(self):
-        """Returns the current rows of an updating result."""
+        """Returns the current rows of an updating result, once its deletes are written."""
+        self.wait(5000)
         return sorted((row for row in dict(self.records).values() if row), key=lambda r: r["id"])
 
     def state_bytes(self):

@@ -184,7 +184,7 @@ static void joins_and_statements(void **state)
         {"EXECUTE STATEMENT SET BEGIN INSERT INTO a FROM `b'``\"`; END;",
          "INSERT INTO a FROM \"b'`\"\"\";;"},
     };
-    expect_translations(cases, ARRAY_LEN(cases));
+    expect_translations_with(&continuous, cases, ARRAY_LEN(cases));
 }
 
 static void functions(void **state)
