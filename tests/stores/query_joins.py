@@ -380,6 +380,21 @@ def check_idle_versions(program: str, rng: random.Random) -> None:
     compare(sql, (data for _, data in get_records(play, 0)), [(t, 7) for t in range(1, 20)])
 
 
+def check_inferred_version_time(program: str, rng: random.Random) -> None:
+    """The time of a version keeps its type although the SQL does not name it."""
+    streams = [Stream("a", 1), Stream("b", 1)]
+    for stream in streams:
+        for t in (1, 2):
+            stream.put(Record(*Row(t, 1, t).record(), BEGIN_MS + DAY_MS))
+    declared = [message((1, name), (2, "BIGINT")) for name in ("id", "k")]
+    time = message((1, "t"), (2, "TIMESTAMPTZ"), (4, 1), (5, '"2026-01-01T00:00:00Z"'))
+    inputs = [(3, message((2, s.name), *((5, c) for c in (*declared, time)))) for s in streams]
+    sql = "INSERT INTO out0 SELECT b.id FROM a JOIN b FOR SYSTEM_TIME AS OF a.t ON a.k = b.k"
+    play = Play(program, message((1, sql), *inputs, (41, 2), (44, 1)), 1, streams, [], rng, 0)
+    play.run()
+    compare(sql, (data for _, data in get_records(play, 0)), [(1,)])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program")
@@ -389,7 +404,7 @@ def main() -> None:
     failures = []
     for seed in range(int(first), int(last or first) + 1):
         checks = [check_watermarks, check_deleted_versions, check_moving_rows, check_idle_versions]
-        for check in checks + [check_state_and_late_rows] * (seed == 1):
+        for check in checks + [check_state_and_late_rows, check_inferred_version_time] * (seed == 1):
             try:
                 check(options.program, random.Random(seed))
             except (EngineFailed, WrongResult) as error:

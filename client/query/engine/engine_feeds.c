@@ -194,7 +194,12 @@ static bool is_deleted_version(const struct engine *e, const struct cells *c, ui
         return false;
     }
     const struct cells *deleted = &c[FEED_HEADS + e->run.feed->plan->n_keys];
-    return !cells_null(deleted, row) && deleted->data[row] != 0;
+    if (cells_null(deleted, row) || deleted->type->form != CELL_TEXT) {
+        return !cells_null(deleted, row) && deleted->data[row] != 0;
+    }
+    size_t len; /* see operators/change_column.h */
+    const char *change = cells_text(deleted, row, &len);
+    return len > 0 && change[0] == 'd';
 }
 
 static void add_single_row(void *user, const struct cells *c, uint64_t row)

@@ -88,12 +88,21 @@ static void visit_stream_arguments(const struct typing_scope *s, json_t *from, c
     const char *name = tree_text(call, "function_name");
     size_t i;
     json_t *e;
+    bool has_as_of = false, has_time = false;
     json_array_foreach(json_object_get(call, "children"), i, e)
     {
-        bool is_option = tree_text(e, "alias")[0] != '\0';
+        const char *option = tree_text(e, "alias");
+        bool is_option = option[0] != '\0', is_as_of = strcasecmp(option, "as_of") == 0;
+        has_as_of |= is_as_of;
+        has_time |= is_option && !is_as_of && strcasecmp(option, "delay") != 0;
         if (i > 0) {
-            typing_use(strcasecmp(tree_text(e, "alias"), "as_of") == 0 ? s : &inner, e,
-                       USE_VALUE | (is_option ? USE_TIME : 0));
+            typing_use(is_as_of ? s : &inner, e, USE_VALUE | (is_option ? USE_TIME : 0));
+        }
+    }
+    for (i = 0; i < row->n && has_as_of && !has_time; i++) { /* see versioned_time_sql() */
+        struct field *f = row->v[i].value.field;
+        if (f != NULL && f->type == FIELD_TIME) {
+            f->uses |= USE_VALUE | USE_TIME;
         }
     }
     if (strncasecmp(name, "random_cut_forest", strlen("random_cut_forest")) == 0 ||
