@@ -10,9 +10,10 @@ class Handler(mock_http.Handler):
     protocol_version = "HTTP/1.0"
 
     def do_GET(self):
-        """Serves a registry whose schemas are named by the connection's entry in `results`."""
-        doc = self.server.results.get(self.path.partition("/schemas/")[0], "")
-        self.respond(200, {"schema": json.dumps({"type": "record", "name": doc, "fields": []})})
+        """Serves a registry. The connection's entry in `results` names each schema's one field."""
+        name = self.server.results.get(self.path.partition("/schemas/")[0], "")
+        schema = {"type": "record", "name": "R", "fields": [{"name": name, "type": "null"}]}
+        self.respond(200, {"schema": json.dumps(schema)})
 
     def do_POST(self):
         self.server.calls[self.path] += 1

@@ -75,6 +75,12 @@ def session(method, **options):
 
 ROUTES = [
     console("/api/records", "kinesis:GetRecords stream", records, "record"),
+    console(  # without the permission for the registry, no decoded record may reveal the schema
+        "/api/records undecoded",
+        "kinesis:GetRecords avro_stream",
+        lambda t: records(t) | {"stream": t.avro_stream},
+        prepare=lambda t: t.native("schema_get", stream=t.avro_stream, id=1),
+    ),
     console(
         "/api/records basic",
         "kinesis:GetRecords stream",

@@ -508,6 +508,8 @@ class Tenant:
         name = self.create_stream(f"{self.name}-avro")
         formats = {"values": "REGISTRY", "connection": self.registry_connection}
         self.native("stream_update", name=name, formats=formats)
+        batch = wire.batch(self.ids[name], [b"\0\0\0\0\1"])
+        self.call("native", "put", **self.shard(name), payload=batch)
         return name
 
     # ---- jobs: all but `http_function` are paused, so that their state is constant ----
