@@ -74,6 +74,7 @@ void firehose_settings_merge(const Sluice__Delivery *stored, const struct fireho
         d->start = stored->start;
         d->dead_letter = stored->dead_letter;
         d->keep_aggregates = stored->keep_aggregates;
+        d->source_format = stored->source_format;
         return;
     }
     char *unnamed = d->connection;
