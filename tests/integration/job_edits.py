@@ -3,13 +3,14 @@
 import collections
 import json
 import time
+from pathlib import Path
 
 import mock_http
 from checks import check, equal, until
 from job_permissions_world import aws
-from query_world import create_stream, put, records, run_cases, sluice, worker
+from query_world import create_stream, directory, put, records, run_cases, sluice, worker
 
-ROUND = 200
+ROUND = 50
 
 
 class Function(mock_http.Handler):
@@ -43,22 +44,29 @@ def edits_of_a_mapping_and_its_function_lose_no_record():
         ("mapping", "update", "m", "--window", "0s", "--batch", "20"),
         ("mapping", "update", "m", "--function", "g"),
     ]
-    total = ROUND * (len(changes) + 1)
+    total = 0
 
     def received():
         return [record for _, batch in list(server.calls) for record in batch]
 
-    def put_round(n):
-        ids = range(n * ROUND, (n + 1) * ROUND)
-        put("m", ({"key": i % 7, "id": i} for i in ids))
+    def put_round():
+        nonlocal total
+        put("m", ({"key": i % 7, "id": i} for i in range(total, total + ROUND)))
+        total += ROUND
+
+    def has_started(noun, name):
+        put_round()
+        version = json.loads(sluice("-o", "json", noun, "describe", name))["version"]
+        line = f"{noun}:{name}: started with configuration version {version}"
+        return line in Path(directory, "workers.log").read_text(encoding="utf-8")
 
     with worker():
-        put_round(0)
+        put_round()
         assert until(18, received)
-        for n, change in enumerate(changes, 1):
-            sluice(*change)
-            put_round(n)
-            time.sleep(0.7)
+        for noun, verb, name, *options in changes:
+            sluice(noun, verb, name, *options)
+            assert until(18, lambda noun=noun, name=name: has_started(noun, name), 0.4)
+        put_round()
         until(18, lambda: len({r["data"] for r in received()}) == total)
     equal("every record reaches a function", len({r["data"] for r in received()}), total)
     equal("exactly once", len(received()), total)
