@@ -29,7 +29,7 @@ class Grouped:
 
     @staticmethod
     def draw(r: random.Random) -> Grouped:
-        source = updating.relation(r, r.choice((0, 0, 1, 1, 2)))
+        source = draw_relation(r)
         return Grouped(source, updating.where(r, "o."), draw_keys(r), draw_aggregates(r))
 
     def statement(self) -> Statement:
@@ -50,9 +50,14 @@ class Grouped:
             replace(self, aggregates=[aggregate(r, "o.", True), *self.aggregates[:2]]),
             replace(self, where=f" WHERE {condition(r, 'o.')}"),
             replace(self, keys=draw_keys(r)),
-            replace(self, source=updating.relation(r, r.randrange(3))),
+            replace(self, source=draw_relation(r)),
         ]
         return r.choice(edits[:2] if self.only_grows else edits)
+
+
+def draw_relation(r: random.Random) -> updating.Relation:
+    """Deep relations are rare, because each step of an update plans them again."""
+    return updating.relation(r, r.choice((0, 0, 0, 0, 1, 1, 1, 2)))
 
 
 def draw_keys(r: random.Random) -> list[tuple[str, str]]:
@@ -76,7 +81,7 @@ class Rows:
 
     @staticmethod
     def draw(r: random.Random) -> Rows:
-        while not (source := updating.relation(r, r.randrange(3))).updating:
+        while not (source := draw_relation(r)).updating:
             pass
         return Rows(source, [scalar(r, "o."), scalar(r, "o.")], keyed=r.random() < 0.4)
 

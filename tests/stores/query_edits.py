@@ -22,6 +22,7 @@ import collections
 import json
 import os
 import random
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -37,6 +38,7 @@ SOURCES = ("orders", "payments", "accounts")
 COLUMNS = ", ".join(f"{name} {grammar.TYPES[kind]}" for name, kind in grammar.COLUMNS.items())
 NAMES = "names(k VARCHAR, label VARCHAR, f BIGINT)"
 POLL_S = 0.5
+OUTCOMES = {"keeps its state": "kept", "is rebuilt": "rebuilt", "starts empty": "starts_empty"}
 PREVIEW = ("state", "discarded", "corrected", "sources", "loses_state", "unchanged")
 
 
@@ -152,15 +154,14 @@ class Run:
         wrong = []
         for i, (target, part) in enumerate(self.parts.items()):
             records = self.saved[target] + self.read(target)
-            try:
-                case.answers[i] = differential.rows_in(case.statements[i], records)
-            except WrongResult as error:
-                wrong.append(f"{target}: {error}")
-                continue
             if part.only_grows and not all(data for _, data in records):
                 wrong.append(f"{target} has a delete, although its rows never disappear")
-            if not differential.same(case.statements[i].kinds, case.answers[i], expected[i]):
-                wrong.append(f"{target}: {differential.tell(case, i, expected[i])}")
+            try:
+                case.answers[i] = differential.rows_in(case.statements[i], records)
+                if not differential.same(case.statements[i].kinds, case.answers[i], expected[i]):
+                    wrong.append(f"{target}: {differential.tell(case, i, expected[i])}")
+            except (WrongResult, ValueError, ArithmeticError) as error:  # earlier types
+                wrong.append(f"{target}: {error!r}")
         return wrong
 
     def is_updating(self):
@@ -183,11 +184,20 @@ class Run:
         assert until(self.sluice.options.timeout, is_right, POLL_S), "\n".join(wrong)
         checks.passed.append("the targets equal the batch results")
 
+    def compare_with_log(self, announced, earlier_lines):
+        lines = "\n".join(line for line in self.log().splitlines() if line not in earlier_lines)
+        found = re.findall(rf"line (\d+): (.+?) ({'|'.join(OUTCOMES)})", lines)
+        equal(
+            "the worker does what was announced",
+            {(int(line), operation, OUTCOMES[words]) for line, operation, words in found},
+            {(s["line"], s["operation"], s["outcome"]) for s in announced["state"]},
+        )
+
     def update_quietly(self, parts):
         """Updates the idle query, and checks the announcement against what is written."""
         self.settle()
         before = {target: self.read(target) for target in parts}
-        version = self.status()["version"]
+        version, logged = self.status()["version"], set(self.log().splitlines())
         announced = self.preview(parts)
         equal("a dry run changes nothing", self.status()["version"], version)
         done = self.update(parts)
@@ -197,6 +207,7 @@ class Run:
         if not done["unchanged"]:
             line = f"version {done['version']} is in effect"
             assert until(self.sluice.options.timeout, lambda: line in self.log(), POLL_S), line
+            self.compare_with_log(done, logged)
         self.settle()
         for target, earlier in before.items():
             records = self.read(target)
@@ -338,6 +349,8 @@ class Run:
         if self.sluice.options.cluster:
             steps += [self.kill_a_worker, self.kill_a_node]
         chosen = self.r.sample(steps * (n_steps // len(steps) + 1), n_steps)
+        if only := self.sluice.options.only:
+            chosen = [getattr(self, name) for name in only.split(",")]
         self.settle()
         for step in [*chosen, self.trim, self.edit_without_records]:
             print(f"seed {self.seed}: {step.__name__}", flush=True)
@@ -370,6 +383,7 @@ def main():
     p.add_argument("directory")
     p.add_argument("--seeds", default="1-4")
     p.add_argument("--steps", type=int, default=11, help="of each seed")
+    p.add_argument("--only", help="these steps instead, separated by commas")
     p.add_argument("--timeout", type=float, default=18, help="seconds, on an idle machine")
     p.add_argument("--cluster", help="kills nodes with this program, and workers")
     options = p.parse_args()
