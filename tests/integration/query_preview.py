@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from checks import check, equal
+from query_engine import message
 from query_world import create_stream, describe, directory, put, run_cases, sluice
 
 
@@ -119,6 +120,30 @@ def the_shell_replaces_a_query():
     check("a deletion names the writer", "is written by query 'e'" in shown, shown)
 
 
+def plan_update(old, new, level):
+    """Returns what the planner gives the console for a query that an earlier release has stored."""
+    columns = [(5, message((1, n), (2, t))) for n, t in (("v", "BIGINT"), ("t", "TIMESTAMPTZ"))]
+    settings = [(3, message((2, "s"), *columns)), (6, 1), (41, 2)]
+    stored = message((1, 3), (2, "q"), (18, message((1, old), *settings)))
+    edit = message((1, stored), (3, level))
+    query = message((1, new), *settings, (44, int(level >= 15)), (70, edit))
+    done = subprocess.run(
+        [sluice.program + "-query", "plan"], input=query, capture_output=True, check=True
+    )
+    return json.loads(done.stdout)["edit"]
+
+
+def a_released_query_is_previewed():
+    text = "INSERT INTO o SELECT v, sum(v) OVER (ORDER BY t) AS total FROM s"
+    edit = plan_update(text, text + " -- x", 15)
+    equal("a comment keeps its rules", (edit["revision"], outcomes(edit["preview"])), (0, {"kept"}))
+    edit = plan_update(text, text + " WHERE v > 0", 15)
+    equal("a rebuild has the new ones", edit["revision"], 1)
+    found = plan_update(text, text + " -- x", 14)["preview"]
+    equal("level 14 cannot rebuild", (outcomes(found), found["sources"]), ({"starts_empty"}, []))
+    check("which is a loss", found["loses_state"])
+
+
 def other_jobs_have_dry_runs():
     create_stream("f")
     sluice("connection", "create", "f", "--kind", "http", "--address", "http://127.0.0.1:9")
@@ -145,6 +170,7 @@ run_cases(
         a_loss_is_announced,
         only_records_since_the_start_are_needed,
         the_shell_replaces_a_query,
+        a_released_query_is_previewed,
         other_jobs_have_dry_runs,
     ]
 )

@@ -167,7 +167,7 @@ void edit_keep_table_types(struct duckdb *d, const Sluice__Query *stored, const 
         Sluice__QueryColumn *column = t->columns[i];
         const Sluice__QueryColumn *old =
             find_column(table->columns, table->n_columns, column->name);
-        if (old != NULL && strcmp(old->type, column->type) != 0 &&
+        if (old != NULL && strcmp(old->type, column->type) != 0 && column->sample[0] == '\0' &&
             !is_newly_named(stored, q, column->name)) {
             try_stored_type(d, q, t, column, old);
         }

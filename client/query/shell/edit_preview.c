@@ -101,24 +101,41 @@ static size_t count_discarded(const struct plan_edit *e)
     return n;
 }
 
+static void use_revision_0(Sluice__Query *q)
+{
+    q->revision = 0;
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        columns_clear_samples(q->inputs[i]->columns, q->inputs[i]->n_columns);
+    }
+    for (size_t i = 0; i < q->n_tables; i++) {
+        columns_clear_samples(q->tables[i]->columns, q->tables[i]->n_columns);
+    }
+}
+
 /* New text gets the newest revision, unless the stored one keeps more state. Takes `newest`. */
 static struct edit_candidate choose_revision(const struct preview_context *x,
-                                             struct edit_candidate newest)
+                                             struct edit_candidate newest, char err[ERR_MAX])
 {
     const Sluice__Query *stored = x->request->stored->query;
-    const uint32_t revision = x->q->revision;
-    char ignored[ERR_MAX];
-    if (newest.edit == NULL || stored->engine == 0 || stored->revision == revision ||
-        count_discarded(newest.edit) == 0) {
+    if (newest.edit == NULL || stored->engine == 0 || stored->revision != 0 ||
+        x->q->revision == 0 || count_discarded(newest.edit) == 0) {
         return newest;
     }
-    x->q->revision = stored->revision;
-    struct edit_candidate older = plan_candidate(x, ignored);
+    char ignored[ERR_MAX];
+    struct preview_context trial = *x;
+    trial.q = message_clone(&x->q->base);
+    use_revision_0(trial.q);
+    struct edit_candidate older = plan_candidate(&trial, ignored);
     bool is_better =
         older.edit != NULL && count_discarded(older.edit) < count_discarded(newest.edit);
-    x->q->revision = is_better ? stored->revision : revision;
-    free_candidate(is_better ? newest : older);
-    return is_better ? older : newest;
+    free_candidate(older);
+    sluice__query__free_unpacked(trial.q, NULL);
+    if (!is_better) {
+        return newest;
+    }
+    free_candidate(newest);
+    use_revision_0(x->q);
+    return plan_candidate(x, err);
 }
 
 /* Changes the comparison to what workers do below LEVEL_REBUILDS. */
@@ -316,7 +333,7 @@ struct plan *edit_preview_plan(struct duckdb *d, Sluice__Query *q, struct edit_r
     struct plan *previous = plan_make(d, stored, r->stored->kafka_output, ignored);
     const struct preview_context x = {.duckdb = d, .request = r, .previous = previous, .q = q};
     edit_keep_input_order(stored, q);
-    struct edit_candidate c = choose_revision(&x, choose_columns(&x, err));
+    struct edit_candidate c = choose_revision(&x, choose_columns(&x, err), err);
     struct plan *plan = NULL;
     if (c.plan != NULL && c.plan->partitioned && stored->partitions == 0 &&
         r->feature_level < LEVEL_REBUILDS) {
