@@ -31,7 +31,7 @@ import checks
 import query_differential as differential
 import query_edit_grammar as edits
 import query_grammar as grammar
-from checks import check, equal, until
+from checks import check, equal, until, until_equal
 from query_results import WrongResult, apply_changes
 
 SOURCES = ("orders", "payments", "accounts")
@@ -185,13 +185,13 @@ class Run:
         checks.passed.append("the targets equal the batch results")
 
     def compare_with_log(self, announced, earlier_lines):
-        lines = "\n".join(line for line in self.log().splitlines() if line not in earlier_lines)
-        found = re.findall(rf"line (\d+): (.+?) ({'|'.join(OUTCOMES)})", lines)
-        equal(
-            "the worker does what was announced",
-            {(int(line), operation, OUTCOMES[words]) for line, operation, words in found},
-            {(s["line"], s["operation"], s["outcome"]) for s in announced["state"]},
-        )
+        def read_outcomes():
+            lines = "\n".join(x for x in self.log().splitlines() if x not in earlier_lines)
+            found = re.findall(rf"line (\d+): (.+?) ({'|'.join(OUTCOMES)})", lines)
+            return {(int(line), operation, OUTCOMES[words]) for line, operation, words in found}
+
+        expected = {(s["line"], s["operation"], s["outcome"]) for s in announced["state"]}
+        equal("the worker does as announced", until_equal(5, read_outcomes, expected), expected)
 
     def update_quietly(self, parts):
         """Updates the idle query, and checks the announcement against what is written."""
@@ -207,8 +207,9 @@ class Run:
         if not done["unchanged"]:
             line = f"version {done['version']} is in effect"
             assert until(self.sluice.options.timeout, lambda: line in self.log(), POLL_S), line
-            self.compare_with_log(done, logged)
         self.settle()
+        if not done["unchanged"]:
+            self.compare_with_log(done, logged)
         for target, earlier in before.items():
             records = self.read(target)
             written = collections.Counter(records) - collections.Counter(earlier)
