@@ -19,8 +19,7 @@ static const struct request_info infos[] = {
 };
 
 #define X(name, number, name_text, request, answer, by, ...) \
-    _Static_assert(REQUEST_##by == REQUEST_NODES || (number) <= FRAME_CLIENT_LAST || \
-                       (number) == FRAME_SCHEMA_GET, \
+    _Static_assert(REQUEST_##by == REQUEST_NODES || (number) <= FRAME_CLIENT_LAST, \
                    "FRAME_CLIENT_LAST is below " #name);
 SLUICE_REQUESTS(X)
 #undef X
