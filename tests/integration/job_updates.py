@@ -117,6 +117,30 @@ def all_kinds_of_waiting_rows_have_results():
             check(f"{name} has all results", ids == sorted([*range(100)] * len(selects)), len(ids))
 
 
+def a_comment_keeps_the_open_windows_of_both_engines():
+    create_streams("t")
+    create_stream("t_old")
+    put_ids("t", 0, 100)
+    sql = f"INSERT INTO {{}} SELECT count(*) AS n FROM session(t, {HOUR}, item) GROUP BY item"
+    engines = {"t_out": 2, "t_old": 1}
+    for name, engine in engines.items():
+        sluice("query", "create", name, sql.format(name), "--engine", str(engine))
+    with worker():
+        for name, engine in engines.items():
+            await_status(name, "records_in", 100)
+            sluice("query", "update", name, sql.format(name) + " -- edited")
+            check(f"{name} keeps its engine", describe(name)["engine"] == engine)
+        for name in engines:
+            await_version(name)
+        put_ids("t", 100, 110)
+        for name in engines:
+            await_status(name, "records_in", 110)
+            sluice("query", "update", name, f"INSERT INTO {name} SELECT id FROM t")
+        for name in engines:
+            await_version(name)
+            check(f"the window of {name} has all records", rows(name) == [{"n": 110}], rows(name))
+
+
 def a_deleted_target_is_replaced():
     create_streams("b")
     create_stream("b_old")
@@ -512,6 +536,7 @@ run_cases(
     [
         open_windows_of_all_steps_close,
         all_kinds_of_waiting_rows_have_results,
+        a_comment_keeps_the_open_windows_of_both_engines,
         a_deleted_target_is_replaced,
         rows_without_a_target_fail,
         a_table_is_repaired_or_removed,

@@ -67,7 +67,7 @@ class StoredQueries:
         check("whose status explains that", "earlier releases" in reason, reason)
 
     def check_new_worker(self):
-        self.new("query", "update", "stored", "--memory", "128")
+        self.new("query", "update", "stored", "--memory", "128", "/**/" + WINDOWS.format("stored"))
         self.new("query", "resume", "stored")
         check(
             "a stored query keeps its open window, and closes it while the input is idle",

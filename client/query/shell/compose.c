@@ -278,6 +278,7 @@ static bool choose_engine(const struct compose_context *x)
     }
     if (x->edit != NULL) {
         x->edit->feature_level = level;
+        x->edit->may_keep_engine = x->q->engine == QUERY_ENGINE_NEWEST;
     }
     /* A new cluster has a low level for a moment. If it stays low, nodes refuse any query. */
     bool supported = level >= LEVEL_ENGINE_2 || (level > 0 && level < LEVEL_QUERIES);

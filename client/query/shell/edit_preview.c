@@ -101,8 +101,9 @@ static size_t count_discarded(const struct plan_edit *e)
     return n;
 }
 
-static void use_revision_0(Sluice__Query *q)
+static void use_revision_0(Sluice__Query *q, uint32_t engine)
 {
+    q->engine = engine;
     q->revision = 0;
     for (size_t i = 0; i < q->n_inputs; i++) {
         columns_clear_samples(q->inputs[i]->columns, q->inputs[i]->n_columns);
@@ -112,19 +113,22 @@ static void use_revision_0(Sluice__Query *q)
     }
 }
 
-/* New text gets the newest revision, unless the stored one keeps more state. Takes `newest`. */
+/* New text gets the newest engine and revision, unless the stored ones keep more state. Takes
+ * `newest`. */
 static struct edit_candidate choose_revision(const struct preview_context *x,
                                              struct edit_candidate newest, char err[ERR_MAX])
 {
     const Sluice__Query *stored = x->request->stored->query;
-    if (newest.edit == NULL || stored->engine == 0 || stored->revision != 0 ||
+    bool needs_engine_2 =
+        !x->request->may_keep_engine || x->q->close_when_idle || x->q->state_lifetime_ms != 0;
+    if (newest.edit == NULL || (stored->engine == 0 && needs_engine_2) || stored->revision != 0 ||
         x->q->revision == 0 || count_discarded(newest.edit) == 0) {
         return newest;
     }
     char ignored[ERR_MAX];
     struct preview_context trial = *x;
     trial.q = message_clone(&x->q->base);
-    use_revision_0(trial.q);
+    use_revision_0(trial.q, stored->engine);
     struct edit_candidate older = plan_candidate(&trial, ignored);
     bool is_better =
         older.edit != NULL && count_discarded(older.edit) < count_discarded(newest.edit);
@@ -134,7 +138,7 @@ static struct edit_candidate choose_revision(const struct preview_context *x,
         return newest;
     }
     free_candidate(newest);
-    use_revision_0(x->q);
+    use_revision_0(x->q, stored->engine);
     return plan_candidate(x, err);
 }
 

@@ -17,6 +17,7 @@
 #include "client/query/plan/plan.h"
 
 struct edit_request {
+    bool may_keep_engine;    /* the user has not chosen one */
     Sluice__JobInfo *stored; /* has a query */
     uint32_t feature_level;
     json_t *preview; /* set by edit_preview_plan() */
