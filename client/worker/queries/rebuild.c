@@ -13,7 +13,8 @@ enum {
     TAKEOVER_MS = 8000, /* without a report */
     RETRY_MIN_MS = 500,
     RETRY_MAX_MS = 30000,
-    RESTART_ATTEMPTS_MAX = 3
+    RESTART_ENGINE_FAILURES_MAX = 3,
+    RESTART_WRITE_FAILURES_MAX = 10 /* these may also be caused by an outage */
 };
 
 static struct {
@@ -40,7 +41,9 @@ static void set_pending_records(struct query_rebuild *b, uint64_t records)
 void rebuild_count_records(struct query_rebuild *b, uint64_t records)
 {
     b->progress.done = min_u64(b->progress.done + records, b->progress.total);
-    b->progress.error[0] = '\0';
+    if (records > 0) {
+        b->progress.error[0] = '\0';
+    }
     atomic_fetch_add(&totals.records, records);
     set_pending_records(b, b->progress.total - b->progress.done);
 }
@@ -117,14 +120,16 @@ static bool claim_rebuild(struct query_rebuild *b, char err[ERR_MAX])
     return query_rebuild_progress_save(b->run->job, &b->progress, &version, err) == JOB_ITEM_SAVED;
 }
 
-/* A restart is also the way out of a state that cannot be read or does not fit into memory. */
+/* A restart is also the way out of a state that cannot be read or is too large. */
 static bool run_attempts(struct query_rebuild *b)
 {
-    unsigned engine_failures = 0;
+    unsigned engine_failures = 0, write_failures = 0;
     for (uint64_t delay_ms = 0;;) {
-        bool abandons = b->stored.revision.restarts && engine_failures >= RESTART_ATTEMPTS_MAX;
+        bool abandons =
+            b->stored.revision.restarts && (engine_failures >= RESTART_ENGINE_FAILURES_MAX ||
+                                            write_failures >= RESTART_WRITE_FAILURES_MAX);
         b->err[0] = '\0';
-        b->engine_failed = false;
+        b->engine_failed = b->write_failed = false;
         b->progress.done = b->progress.total = 0;
         bool committed = abandons ? rebuild_abandon(b) : rebuild_attempt(b);
         set_pending_records(b, 0);
@@ -133,6 +138,7 @@ static bool run_attempts(struct query_rebuild *b)
         }
         atomic_fetch_add(&totals.failed, 1);
         engine_failures += b->engine_failed;
+        write_failures += b->write_failed;
         delay_ms = backoff_next(RETRY_MIN_MS, RETRY_MAX_MS, delay_ms);
         if (!rebuild_wait(b, delay_ms)) {
             return false;

@@ -22,10 +22,10 @@ struct query_rebuild {
     struct stored_revision stored;
     struct query_rebuild_progress progress;
     uint64_t reported_ms;
-    uint64_t pending_records; /* as counted in the metrics */
-    bool is_obsolete;         /* the revision has changed */
-    bool engine_failed;       /* in the last attempt */
-    char err[ERR_MAX];        /* The functions below fill it if they return false. */
+    uint64_t pending_records;         /* as counted in the metrics */
+    bool is_obsolete;                 /* the revision has changed */
+    bool engine_failed, write_failed; /* in the last attempt */
+    char err[ERR_MAX];                /* The functions below fill it if they return false. */
 };
 
 /* ---- rebuild.c ---- */

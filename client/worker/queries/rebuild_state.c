@@ -145,6 +145,7 @@ static bool save_partition(struct rebuild_attempt *a, uint32_t i)
     bool ok = has_flag(a, WIRE_EDIT_ONLY_DELETES) ||
               query_state_write(&(struct query_partition){a->run, i, &a->next[i]}, &saved,
                                 a->rebuild->err);
+    a->rebuild->write_failed |= !ok;
     a->after.revision.states[i] = saved.note;
     query_task_close(a->run->engine, &a->next[i]);
     return ok && rebuild_report(a->rebuild);
@@ -206,6 +207,7 @@ static bool write_results(struct rebuild_attempt *a)
         ok = err_fail(err, "cannot write the corrections: %.400s", text);
     }
     query_link_release(a->run, a->link);
+    a->rebuild->write_failed |= !ok;
     return ok;
 }
 
