@@ -85,7 +85,7 @@ check "a mistake is told with its place" exits 1 sluice query create wrong 'INSE
 check "so is a stream that is not there" exits 1 sluice query create wrong 'INSERT INTO counts SELECT 1 FROM nowhere'
 check "results do not come back to their query" exits 1 sluice query create wrong 'INSERT INTO orders SELECT customer FROM orders'
 must "a query that looks at each record is made" exits 0 sluice query create plain 'INSERT INTO named SELECT customer FROM orders'
-check "it cannot begin to group, which needs partitions" exits 1 sluice query update plain 'INSERT INTO named SELECT count(*) AS n FROM tumble(orders, INTERVAL 1 SECOND)'
+check "it can begin to group" exits 0 sluice query update plain 'INSERT INTO named SELECT count(*) AS n FROM tumble(orders, INTERVAL 1 SECOND)'
 check "a stream that is read stays" exits 1 sluice stream delete orders
 must "unless that is forced" exits 0 sluice stream delete orders --force
 stuck() { sluice query describe counts | grep -q "^state  *stuck: stream 'orders'"; }

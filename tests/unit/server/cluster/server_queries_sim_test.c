@@ -186,6 +186,8 @@ STORY(a_query_has_its_streams)
     await_stream(w, "@query:counts", true);
     run_ms(w, 2000);
     CHECK(find_stream(w, ">query:counts") == NULL); /* a query without partitions needs none */
+    CHECK(change_query(c, CHANGE(UPDATE), "y", 2, NULL) == 0);
+    CHECK(await_stream(w, ">query:counts", true)->n_shards == 2);
 }
 
 STORY(long_texts_have_a_bound)
