@@ -37,7 +37,8 @@ def table(stream):
 
 
 def totals(source, target, modulus):
-    return f"INSERT INTO {target} SELECT id % {modulus} AS k, count(*) AS n FROM {source} GROUP BY k"
+    select = f"SELECT id % {modulus} AS k, count(*) AS n FROM {source} GROUP BY k"
+    return f"INSERT INTO {target} {select}"
 
 
 def expected_totals(n, modulus):
@@ -233,7 +234,8 @@ def rebuilds_amid_kills():
 
     def text(n):
         first = f"SELECT id FROM g WHERE v >= -{n} QUALIFY row_number() OVER (PARTITION BY id) = 1"
-        parts = [totals("g", "g_out", 20 - n), totals("g", "g_kept", 3), "INSERT INTO g_first " + first]
+        parts = [totals("g", "g_out", 20 - n), totals("g", "g_kept", 3)]
+        parts.append("INSERT INTO g_first " + first)
         return ";".join(parts[n % 3 :] + parts[: n % 3])
 
     sluice("query", "create", "g", text(0))

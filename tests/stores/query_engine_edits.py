@@ -319,6 +319,14 @@ def joins_by_event_time_continue():
     check_appending(pairs, pairs + " -- edited", "k")
 
 
+def a_column_of_the_stream_is_none_of_latest():
+    text = "SELECT o.id, name FROM o JOIN latest(p) x ON x.id = o.p"
+    columns = {"o": COLUMNS["o"] + ",n INTEGER"}
+    after = Query(text.replace("name", "name, o.n"), columns=columns)
+    written, _ = run_edited(Query(text, columns=columns), after, "kr", [])
+    assert len(written["t"]) == len(run_alone(after)[1]["t"])
+
+
 def windows_stay_open():
     after = f"SELECT sum(v) AS s, k FROM tumble(o, {HOUR}) x GROUP BY k HAVING count(*) > 1"
     check_appending(WINDOW, Query(after, "po"), "k")

@@ -133,6 +133,9 @@ json_t *names_needed(struct lowering *l, json_t *select, json_t *wanted);
 bool names_have(struct lowering *l, json_t *names, const char *table, const char *name);
 /* Removes the columns that are not in `names` from the view. */
 void view_keep_names(struct lowering *l, struct row_view *v, json_t *names);
+/* Like view_keep_names(), for latest(). Also removes the columns whose names only other streams
+ * use, so that an edit which selects such a column keeps the state. */
+void view_keep_latest_names(struct lowering *l, struct row_view *v, json_t *names);
 const struct view_column *view_find(const struct row_view *v, const char *table, const char *name);
 
 struct select_item {

@@ -144,7 +144,7 @@ static bool lower_latest(struct lowering *l, const struct table_ref *ref, json_t
         return false;
     }
     const char *key = ids.key, *record_key = ids.record_key;
-    view_keep_names(l, v, names);
+    view_keep_latest_names(l, v, names);
     struct operator_input in = {.view = v};
     struct sql_list output = {0};
     list_add(l, &in.keys, key);

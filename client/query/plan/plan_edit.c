@@ -266,16 +266,16 @@ static enum mismatch compare_statements(const struct edit_work *w, size_t previo
         p.before->window != p.after->window) {
         return MISMATCH_MEANING;
     }
-    if (is_finished(w, previous)) {
-        return MISMATCH_FINISHED;
-    }
     /* A target that both versions write must get the results of the waiting rows exactly once. */
     uint64_t shared = w->before.all.appending & w->after.all.appending;
     uint64_t moved = w->before.reach[previous].pending ^ w->after.reach[i].pending;
     if (edit_statement_waits(p.after) && (moved & shared) != 0) {
         return MISMATCH_TARGETS;
     }
-    return map_layout(&p, out) ? MISMATCH_NONE : MISMATCH_COLUMNS;
+    if (!map_layout(&p, out)) {
+        return MISMATCH_COLUMNS;
+    }
+    return is_finished(w, previous) ? MISMATCH_FINISHED : MISMATCH_NONE;
 }
 
 /* Among equal statements, prefers the one with the same targets, and then an unused one. */

@@ -15,9 +15,31 @@ json_t *names_all(struct lowering *l)
 struct name_collector {
     struct lowering *lowering;
     json_t *names;
+    json_t *from; /* of the SELECT */
 };
 
-static void add_names(struct name_collector *c, json_t *list)
+static const char *get_latest_key(struct planner *p, const char *name)
+{
+    return planner_lower(p, planner_text(p, "latest() %s", name));
+}
+
+/* Returns true if a FROM clause joins a stream with this alias, other than through latest(). */
+static bool has_stream_alias(const struct planner_stmt *s, json_t *from, const char *alias)
+{
+    if (tree_is(from, "JOIN")) {
+        return has_stream_alias(s, json_object_get(from, "left"), alias) ||
+               has_stream_alias(s, json_object_get(from, "right"), alias);
+    }
+    bool found = false;
+    for (size_t i = 0; i < s->n; i++) {
+        found |= s->refs[i].from == from && strcasecmp(s->refs[i].alias, alias) == 0 &&
+                 table_ref_relation(s, &s->refs[i])->kind != PLAN_LATEST;
+    }
+    return found;
+}
+
+/* Adds each name, and a second key if it may be that of a column of latest(). */
+static void add_names(struct name_collector *c, json_t *list, bool is_qualified_by_stream)
 {
     size_t i;
     json_t *name;
@@ -25,14 +47,23 @@ static void add_names(struct name_collector *c, json_t *list)
     {
         json_object_set_new(c->names, planner_lower(c->lowering->planner, json_string_value(name)),
                             json_true());
+        if (i == 0 || !is_qualified_by_stream) {
+            json_object_set_new(c->names,
+                                get_latest_key(c->lowering->planner, json_string_value(name)),
+                                json_true());
+        }
     }
 }
 
 static bool collect_names(json_t *e, void *user)
 {
     struct name_collector *c = user;
-    add_names(c, json_object_get(e, "column_names"));
-    add_names(c, json_object_get(e, "using_columns"));
+    json_t *names = json_object_get(e, "column_names");
+    add_names(c, names,
+              json_array_size(names) > 1 &&
+                  has_stream_alias(c->lowering->stmt, c->from,
+                                   json_string_value(json_array_get(names, 0))));
+    add_names(c, json_object_get(e, "using_columns"), false);
     if (strcmp(tree_text(e, "ref_type"), "NATURAL") == 0) {
         json_object_set_new(c->names, "*", json_true());
     }
@@ -58,7 +89,9 @@ static bool uses_all_items(json_t *select)
 json_t *names_needed(struct lowering *l, json_t *select, json_t *wanted)
 {
     struct planner *p = l->planner;
-    struct name_collector c = {.lowering = l, .names = planner_own_tree(p, json_object())};
+    struct name_collector c = {.lowering = l,
+                               .names = planner_own_tree(p, json_object()),
+                               .from = json_object_get(select, "from_table")};
     bool all = json_object_get(wanted, "*") != NULL || uses_all_items(select);
     size_t i;
     json_t *item;
@@ -99,6 +132,18 @@ void view_keep_names(struct lowering *l, struct row_view *v, json_t *names)
         }
     }
     v->n_columns = kept;
+}
+
+void view_keep_latest_names(struct lowering *l, struct row_view *v, json_t *names)
+{
+    struct planner *p = l->planner;
+    json_t *own = planner_own_tree(p, json_copy(names));
+    for (size_t i = 0; i < v->n_columns && p->plan->revision >= 1; i++) {
+        if (json_object_get(names, get_latest_key(p, v->columns[i].name)) == NULL) {
+            json_object_del(own, planner_lower(p, v->columns[i].name));
+        }
+    }
+    view_keep_names(l, v, own);
 }
 
 /* ---- expressions ---- */
