@@ -26,11 +26,13 @@ sys.exit(group.committed([TopicPartition(sys.argv[1], 0)], 30)[0].offset != int(
 END
 }
 
-# run_application FRAMEWORK RUN OFFSET: starts without local state, and stops at the events' end.
+# run_application FRAMEWORK RUN OFFSET EVENT...: starts without local state, sends the events, and
+# stops at their end. Faust clears its queues after a recovery, so it can miss an earlier event.
 run_application() {
     local log=$work/$1-$2.log
     in_background "$log" "$python" "$kafka_tests/stream_tables.py" "$1" "$work/$1-$2"
-    until_ok 60 has_shown_or_ended "$log"
+    until_ok 60 grep -q started "$log" && send "$1" "${@:4}" &&
+        until_ok 60 has_shown_or_ended "$log"
     if [ "$(grep -o 'table: {.*' "$log")" != "$table" ] || ! until_ok 60 has_committed "$1" "$3"; then
         tail -n 20 "$log"
         return 1
@@ -45,9 +47,8 @@ build_tables() {
     local name
     for name in faust quix; do
         must "$name: the events' stream is created" exits 0 "$sluice" stream create $name --shards 1
-        must "$name: events are written" send $name 'set a 1' 'set b 1' 'set c 1' 'set a 2' \
-            'delete b' 'set d 1' 'delete c' show
-        must "$name: the table is built" run_application $name first 8
+        must "$name: the table is built" run_application $name first 8 'set a 1' 'set b 1' \
+            'set c 1' 'set a 2' 'delete b' 'set d 1' 'delete c' show
         must "$name: the changelog has every change" has_offsets $name '0 1 2 3 4 5 6 '
         must "$name: compaction is sped up" exits 0 "$sluice" stream update "${changelog[$name]}" \
             --min-compaction-lag 0s --tombstone-retention 1s --retention 2d

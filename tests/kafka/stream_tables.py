@@ -46,6 +46,10 @@ def run_faust(directory):
             else:
                 show(table)
 
+    @app.task
+    async def announce():
+        print("started", flush=True)
+
     faust.Worker(app, loglevel="warning", quiet=True).execute_from_commandline()
 
 
@@ -70,6 +74,7 @@ def run_quix(directory):
         loglevel="WARNING",
     )
     app.dataframe(app.topic("quix", value_deserializer="str")).update(apply, stateful=True)
+    print("started", flush=True)
     app.run()
 
 

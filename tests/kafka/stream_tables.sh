@@ -8,7 +8,6 @@ must "the cluster starts" kafka_up
 build_tables
 for name in faust quix; do
     must "$name: only the last tombstone stays" until_ok 60 has_offsets $name '3 5 6 '
-    must "$name: another event is written" send $name show
-    must "$name: the table is recovered" run_application $name second 9
+    must "$name: the table is recovered" run_application $name second 9 show
 done
 kafka_check_nodes

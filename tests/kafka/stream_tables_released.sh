@@ -17,7 +17,6 @@ must "and serve Kafka clients" until_ok 30 lists_brokers 3
 must "a tombstone is appended for Faust" kcat -b "$KAFKA_BOOTSTRAP_SERVERS" -P -Z -K : \
     -t "${changelog[faust]}" <<<'"unused":'
 for name in faust quix; do
-    must "$name: another event is written" send $name show
-    must "$name: the table is recovered" run_application $name second 9
+    must "$name: the table is recovered" run_application $name second 9 show
 done
 kafka_check_nodes
