@@ -591,7 +591,9 @@ def as_terraform_does() -> None:
         FileSystemConfigs=[],
     )
     everywhere("function_updated_v2", "tf")
-    f().update_function_code(FunctionName="tf", ZipFile=archive("y = 2\n"))
+    code = f().update_function_code(FunctionName="tf", ZipFile=archive("y = 2\n"))["CodeSha256"]
+    for c in clients:  # a node that lacks the update also says "Successful"
+        until(10, lambda c=c: c.get_function_configuration(FunctionName="tf")["CodeSha256"] == code)
     everywhere("function_updated_v2", "tf")
     second = read()["Configuration"]
     equal(
