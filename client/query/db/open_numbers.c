@@ -87,17 +87,26 @@ static bool register_cast(struct duckdb *d, uint8_t scale)
 
 /* ---- products ---- */
 
-/* Sets *out to a * b / ONE, by long multiplication. Returns false on overflow. */
-static bool multiply_scaled(number_i128 a, number_i128 b, number_i128 *out)
+/* A rounded product must keep nine digits, as a record's value must (value_parse_open()). */
+enum { ROUNDED_PRODUCT_MIN = 100000000 };
+
+/* Sets *out to a * b / ONE, by long multiplication. Returns NULL, or an error message. */
+static const char *multiply_scaled(number_i128 a, number_i128 b, number_i128 *out)
 {
     const number_i128 limit = ONE * ONE * 100;
     number_i128 a_whole = a / ONE, a_fraction = a % ONE, first, second;
     number_i128 last = a_fraction * (b % ONE);
+    bool is_rounded = last % ONE != 0;
     last = (last + (last < 0 ? -ONE : ONE) / 2) / ONE;
-    return !__builtin_mul_overflow(a_whole, b, &first) &&
-           !__builtin_mul_overflow(a_fraction, b / ONE, &second) &&
-           !__builtin_add_overflow(first, second, out) &&
-           !__builtin_add_overflow(*out, last, out) && *out<limit && * out> - limit;
+    if (__builtin_mul_overflow(a_whole, b, &first) ||
+        __builtin_mul_overflow(a_fraction, b / ONE, &second) ||
+        __builtin_add_overflow(first, second, out) || __builtin_add_overflow(*out, last, out) ||
+        *out >= limit || *out <= -limit) {
+        return "a product has more than 20 digits: cast a factor to DOUBLE or HUGEINT";
+    }
+    return is_rounded && *out / ROUNDED_PRODUCT_MIN == 0
+               ? "a product is too small for 18 decimals: cast a factor to DOUBLE"
+               : NULL;
 }
 
 static void multiply_decimals(void *info, void *chunk, void *result)
@@ -106,16 +115,17 @@ static void multiply_decimals(void *info, void *chunk, void *result)
     const struct cells b = open_cells(api.data_chunk_get_vector(chunk, 1));
     uint8_t *out = api.vector_get_data(result);
     for (uint64_t row = 0, n = api.data_chunk_get_size(chunk); row < n; row++) {
-        number_i128 v;
         if (cells_null(&a, row) || cells_null(&b, row)) {
             vector_null(&api, result, row);
-        } else if (multiply_scaled(read_decimal(&a, row), read_decimal(&b, row), &v)) {
-            memcpy(out + row * sizeof v, &v, sizeof v);
-        } else {
-            api.scalar_function_set_error(info, "a product has more than 20 digits: cast a factor "
-                                                "to DOUBLE or HUGEINT");
+            continue;
+        }
+        number_i128 v = 0;
+        const char *err = multiply_scaled(read_decimal(&a, row), read_decimal(&b, row), &v);
+        if (err != NULL) {
+            api.scalar_function_set_error(info, err);
             return;
         }
+        memcpy(out + row * sizeof v, &v, sizeof v);
     }
 }
 

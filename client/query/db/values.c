@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "client/query/db/fields.h"
+#include "client/query/db/open_numbers.h"
 #include "proto/util/numbers.h"
 #include "proto/util/calendar.h"
 
@@ -227,12 +228,14 @@ bool value_parse_exact(const struct cell_type *t, struct text_span text, bool is
     }
 }
 
-/* Rounds a number to the decimals of a DECIMAL, unless fewer than nine digits would remain. */
+/* Rounds a number to the decimals of a DECIMAL, unless fewer than nine digits would remain. A type
+ * with few decimals is never rounded to, because it would lose cents of a large amount. */
 static bool round_to_scale(const struct cell_type *t, struct number x, uint8_t *out)
 {
     enum { KEPT_DIGITS_MIN = 9 };
     int dropped = -x.exponent - t->scale;
-    if (dropped <= 0 || x.n_digits > NUMBER_DIGITS_MAX || x.n_digits - dropped < KEPT_DIGITS_MIN) {
+    if (t->scale < OPEN_NUMBER_SCALE || dropped <= 0 || x.n_digits > NUMBER_DIGITS_MAX ||
+        x.n_digits - dropped < KEPT_DIGITS_MIN) {
         return false;
     }
     for (; dropped > 1; dropped--) {

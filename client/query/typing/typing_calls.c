@@ -127,6 +127,14 @@ static struct typed_value visit_rounding(const struct visited_call *c)
     struct typed_value result = {.hint = hint != 0 ? hint : typing_get_hint(&v)};
     use_arguments(c, 1, USE_UNKNOWN | USE_NUMBER);
     typing_add_numbers(&result, &v);
+    if (c->typing->rewrites && c->n == 2 && is_among(c->name, "round trunc") &&
+        typing_has_open_number(c->typing, &v)) { /* a DECIMAL(38,2) would be written as 10.00 */
+        json_t *rounded = json_deep_copy(c->e);
+        json_object_set_new(rounded, "alias", json_string(""));
+        json_array_remove(c->arguments, 1);
+        json_array_insert_new(c->arguments, 0, rounded);
+        rename_function(c, "cast_to_type");
+    }
     return result;
 }
 
