@@ -12,7 +12,7 @@
 #include "client/query/commands/command.h"
 #include "client/query/db/duckdb.h"
 #include "client/query/engine/lockdown.h"
-#include "client/query/plan/plan.h"
+#include "client/query/plan/plan_typed.h"
 #include "client/query/shell/edit_preview.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -156,6 +156,11 @@ int command_plan(bool locked)
     struct plan *p = d != NULL ? make_plan(d, q, &edit, err) : NULL;
     if (p != NULL) {
         json_t *plan = plan_to_json(p);
+        char warning[ERR_MAX] = "";
+        plan_append_warnings(d, p, warning);
+        if (warning[0] != '\0') {
+            json_object_set_new(plan, "warning", json_string(warning));
+        }
         if (edit.preview != NULL) {
             json_object_set_new(plan, "edit", edit_to_json(q, edit.preview));
         }

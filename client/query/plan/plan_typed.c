@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/query/plan/time_bounds.h"
 #include "client/query/typing/typed_query.h"
 
 /* Takes ownership of the typed query's members. */
@@ -45,4 +46,27 @@ struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, bool kafka_keys
         err_set(err, "%s", typed_err);
     }
     return plan;
+}
+
+void plan_append_warnings(struct duckdb *d, const struct plan *plan, char notice[ERR_MAX])
+{
+    struct typed_query typed;
+    if (plan->typed_query == NULL && typed_query_make(d, plan->query, true, &typed)) {
+        char err[ERR_MAX] = "";
+        plan_free(plan_typed(d, &typed, false, err));
+        const char *reason = skip_position(err);
+        reason += *reason == ' ';
+        err_append(notice,
+                   "%snested fields are compared as JSON text, so that 9 is greater than 10, "
+                   "because the query is invalid with their types. Add a cast: %.*s",
+                   notice[0] == '\0' ? "" : "; ", (int)strcspn(reason, "\n"), reason);
+    }
+    const struct plan_statement *unlimited = time_bounds_find_missing(plan);
+    if (unlimited != NULL) {
+        err_append(notice,
+                   "%sline %u: the join before this step can output any old event time, which is "
+                   "then late. Limit the times in its condition, as in b.ts BETWEEN a.ts AND a.ts "
+                   "+ INTERVAL 1 HOUR",
+                   notice[0] == '\0' ? "" : "; ", unlimited->line);
+    }
 }

@@ -8,8 +8,8 @@
 
 #include "client/common/column_text.h"
 #include "client/query/dialect/dialect.h"
+#include "client/query/plan/plan_typed.h"
 #include "client/query/plan/planner.h"
-#include "client/query/plan/time_bounds.h"
 #include "client/query/shell/columns.h"
 #include "client/query/shell/edit_columns.h"
 #include "client/query/shell/edit_preview.h"
@@ -308,15 +308,6 @@ static void describe_results(const struct plan *p, char notice[ERR_MAX])
                        t->stream[0] != '\0' ? t->stream : t->delivery, s->result_key);
         }
     }
-    const struct plan_statement *unlimited = time_bounds_find_missing(p);
-    if (unlimited != NULL) {
-        err_append(
-            notice,
-            "%sline %u: the join before this step can output any old event time, which is "
-            "then late. Limit the times in its condition, as in b.ts BETWEEN a.ts AND a.ts + "
-            "INTERVAL 1 HOUR",
-            notice[0] == '\0' ? "" : "; ", unlimited->line);
-    }
     if (p->n_targets == 0) {
         err_set(notice, "this query writes no results: add INSERT INTO stream SELECT ...");
     }
@@ -369,6 +360,7 @@ static bool plan_and_check(const struct compose_context *x, bool found)
     }
     if (ok) {
         describe_results(p, x->notice);
+        plan_append_warnings(d, p, x->notice);
     }
     plan_free(p);
     if (d != NULL) {

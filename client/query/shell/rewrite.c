@@ -245,6 +245,24 @@ static char *rewrite_and_validate(struct sql_session *s, const char *statement, 
     return sql;
 }
 
+/* Gives a warning to the streams whose nested fields the statement reads without types. */
+static void warn_of_untyped_fields(const struct streams *s, const char *reason)
+{
+    for (size_t i = 0; i < s->n_tables; i++) {
+        struct stream_table *t = s->tables[i];
+        bool has_nested = t->declared != NULL && t->json_columns.n > 0;
+        for (size_t k = 0; k < t->fields.n; k++) {
+            has_nested |= t->fields.v[k].type == FIELD_JSON;
+        }
+        if (t->used && has_nested) {
+            snprintf(t->misfit, sizeof t->misfit,
+                     "nested fields that are compared as JSON text, so that 9 is greater than 10, "
+                     "because the statement is invalid with their types. Add a cast: %.*s",
+                     (int)strcspn(reason, "\n"), reason);
+        }
+    }
+}
+
 char *rewrite_statement(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
     const struct script_piece query = locate_query(statement);
@@ -265,6 +283,9 @@ char *rewrite_statement(struct sql_session *s, const char *statement, char err[E
     char *own = rewrite_and_validate(s, statement, own_err);
     bool prefers_own =
         own_err[0] == '\0' || strncmp(own_err, typed_err, strcspn(typed_err, "\n")) == 0;
+    if (own_err[0] == '\0') {
+        warn_of_untyped_fields(&s->streams, typed_err);
+    }
     char *chosen = prefers_own ? own : sql;
     free(prefers_own ? sql : own);
     if (chosen == NULL) {
