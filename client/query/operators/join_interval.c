@@ -2,6 +2,9 @@
 #include "client/query/operators/join_interval.h"
 
 #define EVENT_TIME_MAX INT64_C(1000000000000000000)
+/* One row with a wrong time must not make the join keep all rows. A time that is further than this
+ * after its arrival therefore shows no disorder, and a late row shows at most this much. */
+#define OUTLIER_US INT64_C(86400000000)
 
 static int64_t clamp_time(int64_t time)
 {
@@ -51,12 +54,16 @@ bool join_interval_admit(struct join_interval *j, const struct operator_row *row
     row_order source = row->order >> ROW_ORDER_SHARD_SHIFT;
     int64_t time = join_interval_get_time(row->cells);
     if (run->source != source) {
-        *run = (struct join_run){.source = source, .greatest = time};
+        *run = (struct join_run){.source = source, .greatest = INT64_MIN};
     }
-    raise_to(&run->greatest, time);
-    raise_to(&j->disorder_us, run->greatest - time);
-    raise_to(&j->disorder_us, clamp_time(j->event_time) - time);
-    return join_interval_get_first_partner(j, row->input, time) > j->dropped[!row->input];
+    if (time - OUTLIER_US <= row->time) {
+        raise_to(&run->greatest, time);
+    }
+    int64_t disorder = clamp_time(j->event_time) - time;
+    raise_to(&disorder, clamp_time(run->greatest) - time);
+    bool on_time = join_interval_get_first_partner(j, row->input, time) > j->dropped[!row->input];
+    raise_to(&j->disorder_us, on_time || disorder < OUTLIER_US ? disorder : OUTLIER_US);
+    return on_time;
 }
 
 void join_interval_end_batch(struct join_interval *j)
