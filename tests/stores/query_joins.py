@@ -248,6 +248,21 @@ CASES: list[tuple[str, Callable[[Rows, Rows], Result]]] = [
         lambda a, b: [(x.id, y.id) for x, y in as_of(a, b) if y and y.id % 2 == 0],
     ),
     (
+        window(f"SELECT date_trunc('minute', a.t) AS t FROM a JOIN b ON {NEAR}"),
+        lambda a, b: count(x.t for x, _ in join(a, b, -20, 90)),
+    ),
+    (
+        window(f"SELECT a.t FROM {TIMED_A} JOIN b ON {NEAR}", "time_bucket(INTERVAL 2 MINUTE, t)"),
+        lambda a, b: count((x.t for x, _ in join(a, b, -20, 90)), 120),
+    ),
+    (
+        window(
+            "WITH c(t) AS (SELECT window_start FROM session(a, INTERVAL 30 SECOND, k, time := t)"
+            " GROUP BY window_start, k), d AS (SELECT c.t FROM c) SELECT * FROM d"
+        ),
+        lambda a, _: count(session_starts(a, 30)),
+    ),
+    (
         window("SELECT a.t FROM a ASOF JOIN b USING (k, t) JOIN latest(b, as_of := a.t) c USING (k)"),
         lambda a, b: count(x.t for x, y in as_of(a, b) if y),
     ),
@@ -368,6 +383,24 @@ def check_state_and_late_rows(program: str, rng: random.Random) -> None:
             raise WrongResult(f"{select}: the state grew from {sizes[0]} to {sizes[1]} bytes")
 
 
+def check_wrong_times(program: str, rng: random.Random) -> None:
+    """A row of 1970 and one of a distant future do not make a join keep all other rows."""
+    sizes = []
+    for n in (2000, 4000):
+        stream = Stream("a", 1)
+        for i in range(n):
+            t = {1200: -BEGIN_MS // 1000, 1300: 10**10}.get(i, i * 600)
+            stream.put(Record(*Row(i, i, t).record(), BEGIN_MS + 30 * DAY_MS + i))
+        query = make_query([insert(f"SELECT a.id FROM a JOIN a b ON {NEAR}")], [stream], 1)
+        play = MeasuredPlay(program, query, 1, [stream], [], rng, 0)
+        play.run()
+        sizes.append(play.state_bytes)
+        if len(get_records(play, 0)) != n - 1 or play.late == 0:
+            raise WrongResult(f"{len(get_records(play, 0))} results of {n}, {play.late} late rows")
+    if sizes[1] > sizes[0] * 1.2:
+        raise WrongResult(f"the state grew from {sizes[0]} to {sizes[1]} bytes")
+
+
 def check_idle_versions(program: str, rng: random.Random) -> None:
     """With close_when_idle, a table that has not changed for long holds up no row."""
     a, b = Stream("a", 2), Stream("b", 2)
@@ -404,7 +437,8 @@ def main() -> None:
     failures = []
     for seed in range(int(first), int(last or first) + 1):
         checks = [check_watermarks, check_deleted_versions, check_moving_rows, check_idle_versions]
-        for check in checks + [check_state_and_late_rows, check_inferred_version_time] * (seed == 1):
+        once = [check_state_and_late_rows, check_wrong_times, check_inferred_version_time]
+        for check in checks + once * (seed == 1):
             try:
                 check(options.program, random.Random(seed))
             except (EngineFailed, WrongResult) as error:

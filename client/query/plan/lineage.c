@@ -4,10 +4,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/base.h"
 #include "proto/util/array.h"
 #include "proto/util/str.h"
 
 enum { NODES_MAX = 20000 }; /* each step may repeat its input, so copies can grow exponentially */
+enum { INLINED_MAX = 16 };  /* references to WITH queries, whose columns can double as well */
 
 /* A column of a FROM item or a SELECT. Without a name, it represents all columns of an item. */
 struct visible_column {
@@ -24,8 +26,63 @@ struct visible_columns {
 struct lineage {
     struct planner *planner;
     const char *table;
-    unsigned nodes;
+    unsigned nodes, inlined;
 };
+
+/* ---- WITH ---- */
+
+struct with_scope {
+    const struct with_scope *outer;
+    json_t *entry; /* of a cte_map */
+};
+
+/* Turns a table reference into a subquery, if it names a WITH query. */
+static void inline_reference(struct lineage *t, json_t *from, const struct with_scope *scope)
+{
+    const char *name = tree_text(from, "table_name");
+    while (scope != NULL && strcasecmp(tree_text(scope->entry, "key"), name) != 0) {
+        scope = scope->outer;
+    }
+    json_t *with = scope != NULL ? json_object_get(scope->entry, "value") : NULL;
+    json_t *names = json_object_get(with, "aliases");
+    json_t *own_names = json_object_get(from, "column_name_alias");
+    if (with == NULL || ++t->inlined > INLINED_MAX) {
+        return;
+    }
+    for (size_t i = json_array_size(own_names); i < json_array_size(names); i++) {
+        json_array_append(own_names, json_array_get(names, i));
+    }
+    json_object_set_new(from, "type", json_string("SUBQUERY"));
+    json_object_set(from, "subquery", json_object_get(with, "query"));
+}
+
+static void inline_with_queries(struct lineage *t, json_t *e, const struct with_scope *scope)
+{
+    const char *key;
+    json_t *child;
+    size_t i;
+    if (tree_is(e, "BASE_TABLE")) {
+        inline_reference(t, e, scope);
+        return;
+    }
+    json_array_foreach(json_object_get(json_object_get(e, "cte_map"), "map"), i, child)
+    {
+        inline_with_queries(t, child, scope);
+        struct with_scope *inner = planner_own(t->planner, xmalloc(sizeof *inner));
+        *inner = (struct with_scope){.outer = scope, .entry = child};
+        scope = inner;
+    }
+    json_array_foreach(e, i, child)
+    {
+        inline_with_queries(t, child, scope);
+    }
+    json_object_foreach(e, key, child)
+    {
+        if (strcmp(key, "cte_map") != 0) {
+            inline_with_queries(t, child, scope);
+        }
+    }
+}
 
 /* ---- listing columns ---- */
 
@@ -232,13 +289,14 @@ json_t *lineage_trace(struct planner *p, const char *sql, json_t *e, const char 
     bool had_failed = p->failed;
     json_t *select = e != NULL ? planner_parse(p, sql, NULL) : NULL;
     p->failed = had_failed; /* generated SQL may be too deep for a parse tree */
+    struct lineage t = {.planner = p};
+    inline_with_queries(&t, select, NULL);
     while (tree_is(select, "SET_OPERATION_NODE")) {
         select = json_object_get(select, "left");
     }
     if (select == NULL) {
         return NULL;
     }
-    struct lineage t = {.planner = p};
     struct visible_columns results = {0};
     json_t *copy = planner_own_tree(p, json_deep_copy(e));
     list_select(select, &results);

@@ -365,6 +365,39 @@ static bool follow_operands(struct bound_search *b, unsigned relation, json_t *o
     return ok;
 }
 
+/* Returns true if a join of two streams writes the relation, directly or through PLAN_EACH. */
+static bool comes_from_join(const struct plan *plan, unsigned relation)
+{
+    bool found = false;
+    for (size_t i = 0; i < plan->n_statements && !found; i++) {
+        const struct plan_statement *s = &plan->statements[i];
+        if (s->inner && s->into == relation) {
+            found = s->spec != NULL ? s->spec->kind == OPERATOR_JOIN && !s->spec->lookup
+                                    : s->window == PLAN_EACH && comes_from_join(plan, s->relation);
+        }
+    }
+    return found;
+}
+
+/* Returns the length of the unit to which e rounds its second operand down, or 0. */
+static int64_t get_rounding_us(struct planner *p, json_t *e)
+{
+    static const char *const names[] = {"date_trunc", "datetrunc", "time_bucket"};
+    const char *name = tree_text(e, "function_name");
+    json_t *operands = json_object_get(e, "children"), *unit = json_array_get(operands, 0);
+    struct time_range length;
+    if (!str_in_list_ignoring_case(name, names, ARRAY_LEN(names)) ||
+        json_array_size(operands) != 2) {
+        return 0;
+    }
+    if (strcasecmp(name, "time_bucket") != 0) {
+        const char *sql = planner_expression_text(p, unit);
+        unit = planner_expression(
+            p, planner_text(p, "CAST('1 ' || (%s) AS INTERVAL)", sql != NULL ? sql : "NULL"));
+    }
+    return time_evaluate_interval(p, unit, &length) && length.greatest > 0 ? length.greatest : 0;
+}
+
 static bool follow_relation(struct bound_search *b, unsigned relation, struct followed_time t)
 {
     static const char *const choices[] = {"least", "greatest"};
@@ -383,6 +416,16 @@ static bool follow_relation(struct bound_search *b, unsigned relation, struct fo
     for (struct plan_statement *s = plan->statements; s < plan->statements + plan->n_statements;
          s++) {
         ok = ok && (!s->inner || s->into != relation || follow_statement(b, s, t));
+    }
+    /* This delays the watermark by one unit, which is worthwhile only for rows out of order. */
+    int64_t unit_us =
+        !ok && comes_from_join(plan, relation) ? get_rounding_us(b->planner, time.base) : 0;
+    if (unit_us > 0) {
+        b->n = n;
+        t.e =
+            convert_operand(b->planner, json_array_get(json_object_get(time.base, "children"), 1));
+        t.lag_us += unit_us - 1 - time.offset_us;
+        return follow_relation(b, relation, t);
     }
     if (ok || (!tree_is(time.base, "OPERATOR_COALESCE") &&
                !str_in_list_ignoring_case(function, choices, ARRAY_LEN(choices)))) {
@@ -449,20 +492,6 @@ void time_bounds_derive(struct planner *p)
             }
         }
     }
-}
-
-/* Returns true if a join of two streams writes the relation, directly or through PLAN_EACH. */
-static bool comes_from_join(const struct plan *plan, unsigned relation)
-{
-    bool found = false;
-    for (size_t i = 0; i < plan->n_statements && !found; i++) {
-        const struct plan_statement *s = &plan->statements[i];
-        if (s->inner && s->into == relation) {
-            found = s->spec != NULL ? s->spec->kind == OPERATOR_JOIN && !s->spec->lookup
-                                    : s->window == PLAN_EACH && comes_from_join(plan, s->relation);
-        }
-    }
-    return found;
 }
 
 const struct plan_statement *time_bounds_find_missing(const struct plan *plan)
