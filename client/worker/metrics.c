@@ -39,7 +39,7 @@ static const struct {
      offsetof(Sluice__JobState, records_dropped)},
     {"records_duplicate", "Records that the destination already had.",
      offsetof(Sluice__JobState, records_duplicate)},
-    {"records_skipped", "Records skipped at a user's request.",
+    {"records_skipped", "Records skipped at a user's request, or heartbeats that a query read.",
      offsetof(Sluice__JobState, records_skipped)},
     {"records_expired", "Records that expired before they were read.",
      offsetof(Sluice__JobState, records_expired)},

@@ -33,6 +33,7 @@ static bool add_record(struct query_decoding *d, const Sluice__QueryInput *in,
         return err_fail(err, "%s", result.reason);
     }
     decoded_record_pack(&d->packed, spec, (int)outcome, &result);
+    d->skipped += outcome == FORMAT_SKIPPED;
     return true;
 }
 

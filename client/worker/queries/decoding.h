@@ -14,7 +14,8 @@ struct query_decoding {
      * closes it with format_decoder_close(). */
     struct format_decoder **decoder;
     const struct query_input *all;
-    size_t done; /* records of `all` that the parts so far have had */
+    size_t done;    /* records of `all` that the parts so far have had */
+    size_t skipped; /* of those, the records without a row, such as heartbeats */
     struct out_buffer packed;
 };
 

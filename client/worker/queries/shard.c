@@ -159,7 +159,8 @@ static int restart_shard(struct query_shard *h, const char *err)
 static void commit_counts(struct query_shard *h)
 {
     const Sluice__JobState *c = &h->counts;
-    h->counts_unsaved |= c->records_out + c->records_dropped + c->records_failed > 0;
+    h->counts_unsaved |=
+        c->records_out + c->records_dropped + c->records_failed + c->records_skipped > 0;
     job_count_records(h->run->job, h->consumer, c);
     h->counts.records_expired = 0; /* report_expired() has added them */
     job_report_add(&h->state, c);
@@ -398,6 +399,7 @@ static bool run_decoded(struct query_shard *h, const struct query_input *in, boo
         *waits = !ok && d.done == 0;
         ok = ok && query_batch_run(h, &part, err);
     } while (ok && d.done < in->n);
+    h->counts.records_skipped += ok ? d.skipped : 0;
     query_decoding_end(&d);
     return ok;
 }
