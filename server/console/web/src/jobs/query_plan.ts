@@ -25,6 +25,7 @@ interface Plan {
     into: number;
     result_key?: string;
   }[];
+  warning?: string;
   /** For an update, unless the worker is of an earlier release. */
   edit?: { preview: Preview; revision: number; inputs: QueryInput[] };
 }
@@ -41,6 +42,9 @@ const textError = (message: string): FieldError => new FieldError("statements", 
 const noColumns = (stream: string): string =>
   `Stream ${stream} has no records from which to infer its columns. Put a record into it, or ` +
   "declare the columns on the stream's Settings tab.";
+
+const needsOwnFormats = (stream: string): string =>
+  `This query overrides the formats of its streams. Add ${stream} with sluice query update.`;
 
 function isRead(plan: Plan, input: number): boolean {
   return plan.statements
@@ -142,6 +146,13 @@ export async function planQuery(
     const old = storedInputs.find(({ stream }) => stream === input.stream);
     if (stored) input.formats = query.source_format ? old?.formats : source.formats;
     if (input.columns.length > 0) continue;
+    if (query.source_format) {
+      // A statement reads the stream in its own formats, so it would infer the wrong columns.
+      if (!old) throw textError(needsOwnFormats(input.stream));
+      input.columns = structuredClone(old.columns);
+      input.reader_schema_id = old.reader_schema_id ?? 0;
+      continue;
+    }
     input.columns = source.columns;
     input.reader_schema_id = source.reader_schema_id ?? 0;
     if (source.empty && !old) emptyStreams.push(input.stream);
@@ -169,5 +180,7 @@ export async function planQuery(
   if (empty) throw textError(noColumns(empty.stream));
   query.partitions ||= plan.partitions;
   const missingStreams = await findMissingStreams(who, plan, query);
-  return { query, missingStreams, notices: describeResults(plan), preview: plan.edit?.preview };
+  const notices = describeResults(plan);
+  if (plan.warning) notices.push(`Warning: ${plan.warning}`);
+  return { query, missingStreams, notices, preview: plan.edit?.preview };
 }
