@@ -4,8 +4,11 @@ Usage: query_types.py PROGRAM [TEST]...
 """
 
 import json
+import re
 import struct
+import subprocess
 import sys
+from datetime import datetime, timezone
 from decimal import Decimal
 
 import query_version_2
@@ -18,6 +21,12 @@ from sql_types_cases import sort
 DECODED = 256  # a flag of RUN
 ROW, DELETE, TOMBSTONE, TRUNCATE, SKIPPED, FAILED = range(6)  # client/formats/decoded_record.h
 SAMPLED = [message((1, n), (2, kind), (4, 1), (5, sample)) for n, kind, sample in cases.COLUMNS]
+VERSION_COLUMNS = [
+    ("id", "BIGINT", "0"),
+    ("n", "BIGINT", "0"),
+    ("t", "TIMESTAMPTZ", '"2000-01-01T00:00Z"'),
+    ("note", "VARCHAR", '""'),
+]
 RECORDS = [cases.FIRST, *cases.LATER]
 
 
@@ -92,6 +101,10 @@ def test_spellings():
         [(b"1", '{"id":1,"total":10}'), (b"%d" % cases.BIG, f'{{"id":{cases.BIG},"total":10.5}}')],
     )
     q.engine.kill()
+    select = "SELECT round(sum(price), 2) AS a, round(min(price), 2) FROM s"
+    q = Query(select).feed(RECORDS[:2])
+    equal("nor do rounded ones", q.results[-1][1], '{"a":20.5,"round(min(price), 2)":10}')
+    q.engine.kill()
     equal(
         "a value that is passed on looks as it does in its inferred type, and keeps its name",
         Query('SELECT "at", after.city, len(tags) FROM s').feed(RECORDS[:1]).texts(),
@@ -135,6 +148,56 @@ def test_values_that_cannot_be_computed_fail():
     equal("numbers", [row[0] for row in q.rows()], [Decimal("0.000012345678901235"), 7])
     equal("failures", q.failed, len(bad))
     check("the reason names the field", any(b"after.amount" in r for r in q.reasons), q.reasons)
+
+
+def test_limits_of_whole_numbers():
+    bad = ['{"price":1e-20,"qty":1}', '{"price":1e-10,"qty":1e-10}', '{"price":1e10,"qty":1e10}']
+    good = ['{"price":5,"qty":2}', '{"price":1e-9,"qty":-1e-9}', '{"price":0,"qty":1e-18}']
+    q = Query("SELECT price * qty AS p FROM s").feed(bad + good)
+    equal(
+        "a product is never rounded to nothing",
+        (q.texts(), q.failed),
+        (['{"p":10}', '{"p":-0.000000000000000001}', '{"p":0}'], len(bad)),
+    )
+    amount = [message((1, "n"), (2, "DECIMAL(38,1)"), (4, 1), (5, "7" * 21 + ".7"))]
+    q = Query("SELECT n + 0 FROM s", amount).feed(['{"n":123456789.25}', '{"n":0.5}'])
+    equal("few decimals are not rounded to", (q.rows(), q.failed), ([(Decimal("0.5"),)], 1))
+    for source in ("s", "tumble(s, INTERVAL 1 MINUTE)"):
+        try:
+            q = Query(f"SELECT sum(price) FROM {source}").feed(['{"price":9e19}'] * 5)
+            rows = q.rows()
+            check(f"a sum over {source} does not wrap around", q.failed > 0, rows)
+        except EngineFailed as error:
+            check("the error names the overflow", re.search("range|verflow", str(error)), error)
+
+
+def plan(query):
+    done = subprocess.run([sys.argv[1], "plan"], input=query, capture_output=True, check=True)
+    return json.loads(done.stdout)
+
+
+def test_an_update_merges_samples():
+    def query(select, *columns):
+        sampled = [message((1, n), (2, kind), (4, 1), (5, sample)) for n, kind, sample in columns]
+        return make_query(f"INSERT INTO out {select}", sampled)
+
+    old = [("n", "BIGINT", "0"), ("none", "VARCHAR", "null"), ("o", "JSON", '{"a":0,"b":null}')]
+    new = [("n", "DOUBLE", "0.5"), ("none", "BIGINT", "0"), ("o", "JSON", '{"c":0,"b":"","a":""}')]
+    merged = [old[0], new[1], ("o", "JSON", '{"a":0,"b":"","c":0}')]
+    select = "SELECT sum(n), max(none), max(o.a) FROM s"
+    edit = message((70, message((1, message((18, query(select, *old)))), (3, 15))))
+    for text, expected in ((select, old), (select + " WHERE o.c > 9", merged)):
+        (source,) = plan(query(text, *new) + edit)["edit"]["inputs"]
+        equal(text, [(c["name"], c["type"], c["sample"]) for c in source["columns"]], expected)
+
+
+def test_warning_without_types():
+    def get_warning(select):
+        return plan(make_query(f"INSERT INTO out {select}", SAMPLED)).get("warning", "")
+
+    warning = get_warning("SELECT max(after.amount) FROM s WHERE after.big LIKE '1%'")
+    check("a query that is valid only with JSON values", "JSON text" in warning, warning)
+    equal("a typed query", get_warning("SELECT max(after.amount) FROM s"), "")
 
 
 def test_errors_and_stored_queries():
@@ -226,6 +289,44 @@ def test_changes():
     ]
     select = "SELECT id, record_operation, record_unavailable FROM s"
     equal("the changes", run(select), (sort(operations), 1))
+
+
+def test_temporal_join_of_changes():
+    """Each change looks up the other row's version, which keeps the value that an update lacks."""
+    columns = [
+        *(message((1, n), (2, kind), (4, 1), (5, sample)) for n, kind, sample in VERSION_COLUMNS),
+        *declare(
+            ("record_operation", "VARCHAR", "[operation]"),
+            ("record_unavailable", "JSON", "[unavailable]"),
+        ),
+    ]
+
+    def row(key, n, **members):
+        """The row's time is n seconds after the arrival of the first batch."""
+        at = datetime.fromtimestamp(NOW + 1 + n, timezone.utc).isoformat()
+        return {"id": key, "n": n, "t": at, **members}
+
+    changes = [
+        change(ROW, b"r", 1, row(1, -9, note="large")),
+        change(ROW, b"c", 2, row(2, -8, note="x")),
+        change(ROW, b"u", 1, row(1, -7), b"note\0"),
+        change(ROW, b"u", 2, row(2, -6, note="y")),
+        change(SKIPPED, b"\0", 0, note=b"a heartbeat"),
+        change(DELETE, b"d", 1, row(1, -7)),
+        change(TOMBSTONE, b"\0", 1),
+    ]
+    later = [change(ROW, b"u", 2, row(2, n, note="z")) for n in (5, 7000)]
+    q = Query(
+        "SELECT a.n, b.n AS version, b.note FROM s a LEFT JOIN latest(s, as_of := a.t) b "
+        "ON b.id = a.id - 1 WHERE a.id = 2",
+        columns,
+    )
+    for batch in (changes, later):
+        q.feed([b"\0raw"] * len(batch), b"".join(batch))
+    expected = [(-8, -9, "large"), (-6, -7, "large"), (5, None, None)]
+    rows = [tuple(json.loads(text).values()) for _, text in q.results]
+    equal("versions of change events", (rows, q.reasons), (expected, []))
+    q.engine.kill()
 
 
 if __name__ == "__main__":

@@ -119,6 +119,9 @@ def test_inferred():
     equal("a window", sql(windowed), [{"n": 9}])
     shown = sluice("sql", "--format", "csv", "SELECT after.city FROM s WHERE id = 1")
     equal("a string has no quotes", shown.split(), ["city", "Rome"])
+    done = run("sql", "SELECT max(after.amount) FROM s WHERE after.big LIKE '1%'")
+    check("a statement without types runs", done.returncode == 0, done.stderr)
+    check("with a warning", "JSON text" in done.stderr, done.stderr)
 
 
 def test_outside_the_sample():
@@ -342,6 +345,12 @@ def test_debezium():
     start_query("override", "SELECT id, n FROM latest(plain)", "--source-format", "debezium")
     put("plain", ('{"id": 1}', json.dumps(after | {"op": "u", "after": {"id": 1, "n": 9.5}})))
     await_equal("events without a schema", lambda: read_table("override"), [(1, Decimal("9.5"))])
+    put("plain", '{"op":"m","source":{}}')
+
+    def counts_message():
+        return " 1 skipped" in sluice("query", "describe", "override")
+
+    check("an event without a row is counted", until(20, counts_message))
 
 
 if __name__ == "__main__":
