@@ -243,6 +243,28 @@ def test_declared_nested_and_binary():
     equal("a key alone stays text", q.feed([b"x"]).rows(), [("k",)])
 
 
+def test_distant_years():
+    columns = declare(("d", "DATE"), ("t", "TIMESTAMPTZ"))
+    dates = {
+        "12345-01-01": "12345-01-01",
+        "10000-02-29": "10000-02-29",
+        "0044-03-15 BC": "-043-03-15",
+        "0001-02-29 BC": "0000-02-29",
+        "4714-11-24 BC": "-4713-11-24",
+    }
+    select = "SELECT d, t FROM s"
+    results = [(date, f"{date}T12:00:00.500Z") for date in dates.values()]
+    decoded = [(d, d.replace(" BC", "") + "T13:00:00.5+01:00" + " BC" * ("BC" in d)) for d in dates]
+    for what, rows in [("a decoder's times", decoded), ("a query's own times", results)]:
+        q = Query(select, columns).feed([json.dumps({"d": d, "t": t}) for d, t in rows])
+        equal(what, (q.rows(), q.failed), (sort(results), 0))
+    bad = ["10100-02-29", "0000-01-01 BC", "-044-03-15 BC", "44-03-15 BC", "12345-01", "-", " BC"]
+    bad += ["9999999-01-01", "123456789-01-01", "12345-01-01T00:00:00"]
+    records = [{"d": d} for d in bad] + [{"t": "294248-01-01"}, {"t": "290310-01-01 BC"}]
+    q = Query(select, columns).feed([json.dumps(record) for record in records])
+    equal("invalid and out of range", (q.rows(), q.failed), ([], len(records)))
+
+
 def change(kind, operation, key, value=None, note=b""):
     parts = (json.dumps({"id": key}).encode(), json.dumps(value).encode() if value else b"", note)
     return bytes([kind]) + operation + b"".join(struct.pack("<I", len(p)) + p for p in parts)

@@ -1,7 +1,10 @@
 /* values.c: see values.h. */
 #include "client/query/db/values.h"
 
+#include <ctype.h>
 #include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "client/query/db/fields.h"
@@ -10,6 +13,9 @@
 #include "proto/util/calendar.h"
 
 enum { DAY_S = 86400, DATE_LENGTH = 10, TIME_TEXT_MAX = 64, SHORT_DIGITS = 18 };
+
+/* DuckDB's timestamps reach this far before 1970, and a few hours further after it. */
+static const int64_t timestamp_max_s = 9223372022400;
 
 /* ---- numbers ---- */
 
@@ -113,6 +119,45 @@ static bool parse_time_of_day(struct text_span text, struct calendar_instant *ou
     return parse_timestamp((struct text_span){copy, n}, out);
 }
 
+static bool strip_suffix(struct text_span *text, const char *suffix)
+{
+    size_t n = strlen(suffix);
+    bool found = text->n >= n && memcmp(text->p + text->n - n, suffix, n) == 0;
+    text->n -= found ? n : 0;
+    return found;
+}
+
+/* Parses a time outside the years 0 to 9999, as decoders and queries write it: "12345-01-01",
+ * "0044-03-15 BC" or "-043-03-15". Sets *len to its length with an ordinary year. */
+static bool parse_distant_timestamp(struct text_span text, struct calendar_instant *out,
+                                    size_t *len)
+{
+    enum { CYCLE_YEARS = 400, CYCLE_DAYS = 146097, BASE_YEAR = 2000, YEAR_DIGITS_MAX = 7 };
+    bool is_bc = strip_suffix(&text, " BC"), is_negative = text.n > 0 && *text.p == '-';
+    size_t end = is_negative;
+    int64_t year = 0;
+    for (; end < text.n && end - is_negative < YEAR_DIGITS_MAX && isdigit((uint8_t)text.p[end]);
+         end++) {
+        year = year * 10 + (text.p[end] - '0');
+    }
+    if (end < strlen("YYYY") || end == text.n || text.p[end] != '-' || text.n > TIME_TEXT_MAX ||
+        year == 0 || (is_bc && is_negative)) {
+        return false;
+    }
+    year = is_bc ? 1 - year : is_negative ? -year : year;
+    /* The calendar repeats every 400 years. */
+    int64_t cycles = (year - BASE_YEAR) / CYCLE_YEARS;
+    char copy[TIME_TEXT_MAX + 1];
+    *len = (size_t)snprintf(copy, sizeof copy, "%d", (int)(year - cycles * CYCLE_YEARS));
+    memcpy(copy + *len, text.p + end, text.n - end);
+    *len += text.n - end;
+    if (!parse_timestamp((struct text_span){copy, *len}, out)) {
+        return false;
+    }
+    out->seconds += cycles * CYCLE_DAYS * DAY_S;
+    return true;
+}
+
 static bool parse_time(const struct cell_type *t, struct text_span text, uint8_t *out)
 {
     struct calendar_instant at;
@@ -128,12 +173,19 @@ static bool parse_time(const struct cell_type *t, struct text_span text, uint8_t
         put_u64(out, DAY_S * UINT64_C(1000000));
         return true;
     }
-    if (t->id == DUCKDB_TIME ? !parse_time_of_day(text, &at) : !parse_timestamp(text, &at)) {
+    size_t len = text.n;
+    bool ok = t->id == DUCKDB_TIME
+                  ? parse_time_of_day(text, &at)
+                  : parse_timestamp(text, &at) || parse_distant_timestamp(text, &at, &len);
+    if (!ok) {
         return false;
     }
     if (t->id == DUCKDB_DATE) {
         put_u32(out, (uint32_t)(at.seconds / DAY_S));
-        return text.n == DATE_LENGTH;
+        return len == DATE_LENGTH && llabs(at.seconds / DAY_S) < INT32_MAX;
+    }
+    if (llabs(at.seconds) > timestamp_max_s) {
+        return false;
     }
     int64_t v = at.seconds * 1000000 + at.ns / 1000;
     if (t->id == DUCKDB_TIMESTAMP_NS) {
