@@ -88,6 +88,24 @@ kafka_up_secure() {
     until_ok 10 lists_brokers "$(node_count)" "${kcat_admin[@]}"
 }
 
+# connect_start URL [PROPERTY=VALUE...]: starts distributed Kafka Connect with its API at this URL.
+# Sets $background_pid.
+connect_start() {
+    local store
+    {
+        printf '%s\n' "bootstrap.servers=$KAFKA_BOOTSTRAP_SERVERS" group.id=connect "listeners=$1" \
+            {key,value}.converter=org.apache.kafka.connect.json.JsonConverter \
+            plugin.discovery=service_load "${@:2}"
+        for store in config offset status; do
+            echo "$store.storage.topic=connect-$store"
+            echo "$store.storage.replication.factor=$(node_count)"
+        done
+    } >"$work/connect.properties"
+    in_background "$work/connect.log" "${java[@]}" org.apache.kafka.connect.cli.ConnectDistributed \
+        "$work/connect.properties"
+    until_pause_s=1 until_ok 60 curl -sf -o /dev/null "$1/health"
+}
+
 # Checks, at the end of a test, that no node has crashed.
 kafka_check_nodes() { ! on_sluice || nodes_well "$dir"; }
 

@@ -11,20 +11,6 @@ postgres_wal_level=logical must "PostgreSQL starts" postgres_start
 must "the server starts" kafka_up --workers 1
 rest=http://127.0.0.1:$(free_port) database=${STORE_POSTGRES%/*} topic=shop.public.orders
 
-cat >"$work/connect.properties" <<END
-bootstrap.servers=$KAFKA_BOOTSTRAP_SERVERS
-group.id=connect
-listeners=$rest
-plugin.discovery=service_load
-key.converter=org.apache.kafka.connect.json.JsonConverter
-value.converter=org.apache.kafka.connect.json.JsonConverter
-key.converter.schemas.enable=false
-value.converter.schemas.enable=false
-END
-for store in config offset status; do
-    echo "$store.storage.topic=connect-$store"
-    echo "$store.storage.replication.factor=$(node_count)"
-done >>"$work/connect.properties"
 cat >"$work/connector.json" <<END
 {"connector.class": "io.debezium.connector.postgresql.PostgresConnector",
  "plugin.name": "pgoutput", "topic.prefix": "shop",
@@ -33,11 +19,7 @@ cat >"$work/connector.json" <<END
 END
 
 sql() { exits 0 psql "postgresql://postgres@$STORE_POSTGRES" -c "$1"; }
-start_connect() {
-    in_background "$work/connect.log" "${java[@]}" org.apache.kafka.connect.cli.ConnectDistributed \
-        "$work/connect.properties"
-    until_ok 60 curl -sf -o /dev/null "$rest/health"
-}
+start_connect() { connect_start "$rest" {key,value}.converter.schemas.enable=false; }
 changes() { jq -r '.op + ":" + (.after.item // "")' | paste -sd' '; }
 by_kafka() { read_topic "$topic" | changes; }
 by_query() { "$sluice" get items | jq -r .item | paste -sd' '; }
