@@ -18,8 +18,7 @@ static enum sink_outcome write_value(const char *bucket, const char *prefix, con
     void *sink = open_test_sink(&sink_s3, &d, &c);
     struct test_batch *m = test_batch_open();
     test_batch_add(m, "x");
-    m->v[0].keys = &(struct sink_key){"v", value};
-    m->v[0].n_keys = 1;
+    m->v[0].keys = (struct sink_key[2]){{"v", value}};
     m->b.verbatim_values = verbatim;
     test_batch_write(m, &sink_s3, sink, SINK_WRITTEN);
     enum sink_outcome outcome = m->v[0].outcome;

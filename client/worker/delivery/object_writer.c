@@ -161,8 +161,12 @@ static void evaluate_queries(struct object_writer *p, struct sink_batch *b,
 
 static const char *find_partition_key(const struct sink_record *r, const char *name)
 {
-    size_t i = ARRAY_INDEX_OF(r->keys, r->n_keys, .name, name);
-    return i < r->n_keys ? r->keys[i].value : NULL;
+    for (const struct sink_key *key = r->keys; key != NULL && key->name != NULL; key++) {
+        if (strcmp(key->name, name) == 0) {
+            return key->value;
+        }
+    }
+    return NULL;
 }
 
 /* Fills `out` with the batch's records and their partition values. Records whose values cannot be

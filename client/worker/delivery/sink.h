@@ -43,11 +43,10 @@ struct sink_record {
     /* the record's offset in its shard; `sub` is its index within an aggregated record */
     uint64_t offset;
     uint32_t sub;
-    uint32_t unsent;  /* the sink adds 1 in each write() that ends before this record's turn */
-    uint64_t time_ms; /* arrival time, in ms since the Unix epoch */
-    /* Output of the sink; initially SINK_WRITTEN. */
-    enum sink_outcome outcome;
-    uint32_t n_keys; /* of `keys`; it fills padding, since each record's memory is budgeted */
+    /* Outputs of the sink, which share a word because each record's memory is budgeted. */
+    uint32_t unsent : 24; /* the sink adds 1 in each write() that ends before this record's turn */
+    enum sink_outcome outcome : 8; /* initially SINK_WRITTEN */
+    uint64_t time_ms;              /* arrival time, in ms since the Unix epoch */
     /* the destination's or Firehose's error code, for SINK_RETRY and SINK_REFUSED; static or in the
      * batch's arena */
     const char *code;
@@ -55,7 +54,7 @@ struct sink_record {
     /* Extra JSON members for a refused record's error line, such as "\"esIndexName\":\"logs\"".
      * Allocated in the batch's arena; NULL: none. */
     const char *detail;
-    const struct sink_key *keys;
+    const struct sink_key *keys;            /* ends with a NULL name; NULL: none */
     const struct batch_extras *extras;      /* of the source record; NULL: none */
     const struct record_decoding *decoding; /* NULL if the delivery does not decode its records */
 };

@@ -159,7 +159,7 @@ static struct sink_record *record_find(const struct sink_batch *b, const char *i
 static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, json_t *keys)
 {
     size_t n = json_object_size(keys), i = 0;
-    struct sink_key *v = b->alloc_memory(b, n * sizeof *v);
+    struct sink_key *v = b->alloc_memory(b, (n + 1) * sizeof *v);
     const char *name;
     json_t *value;
     json_object_foreach(keys, name, value)
@@ -174,8 +174,8 @@ static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, js
                                        .value = sink_copy_string(b, text)};
         }
     }
+    v[i] = (struct sink_key){0};
     r->keys = v;
-    r->n_keys = (uint32_t)i;
 }
 
 static void apply_record_result(struct sink_batch *b, struct sink_record *r, json_t *o)

@@ -66,11 +66,10 @@ static void write_objects(void *sink, struct sink_batch *b)
 {
     (void)sink;
     /* Both pairs of values give the prefix "123". */
-    static const struct sink_key keys[3][2] = {
+    static const struct sink_key keys[3][3] = {
         {{"a", "1"}, {"b", "23"}}, {{"a", "12"}, {"b", "3"}}, {{"a", "other"}, {"b", "s"}}};
     for (size_t i = 0; i < b->n; i++) {
         b->v[i].keys = keys[b->v[i].offset % 3];
-        b->v[i].n_keys = 2;
     }
     object_writer_write(rig.writer, b);
 }

@@ -265,7 +265,7 @@ static void test_memory_is_bounded(void **state)
     (void)state;
     struct delivery_fixture *g = scene_open();
     g->n = 900;
-    g->memory.max = 110000;
+    g->memory.max = 100000;
     g->delivery.buffer_bytes = 1 << 20;
     worker_start(g);
     /* the memory limit forces a batch smaller than buffer_bytes */
@@ -277,13 +277,13 @@ static void test_memory_is_bounded(void **state)
     g->store_down = true;
     g->ms += 60000;
     assert_int_equal(feed_records(g, 0), SHARD_RETRY);
-    assert_false(memory_try_reserve(&g->memory, 109000)); /* another shard requests memory */
+    assert_false(memory_try_reserve(&g->memory, 99000)); /* another shard requests memory */
     memory_signal_pressure(&g->memory, g->ms);
     assert_int_equal(feed_records(g, 0), SHARD_RESTART);
     worker_dies(g);
-    assert_true(memory_try_reserve(&g->memory, 109000));
+    assert_true(memory_try_reserve(&g->memory, 99000));
     assert_int_equal(feed_records(g, 100), SHARD_RETRY);
-    memory_release(&g->memory, 109000);
+    memory_release(&g->memory, 99000);
     g->store_down = false;
     run_to_end(g);
     assert_stored_once(g);

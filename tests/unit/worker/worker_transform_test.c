@@ -106,7 +106,7 @@ static void test_answers(void **state)
     assert_int_equal(records[0].outcome, SINK_WRITTEN);
     assert_int_equal(records[0].len, 3);
     assert_memory_equal(records[0].data, "bye", 3);
-    assert_int_equal(records[0].n_keys, 2);
+    assert_null(records[0].keys[2].name);
     assert_string_equal(records[0].keys[0].name, "c");
     assert_string_equal(records[0].keys[0].value, "eu");
     assert_string_equal(records[0].keys[1].value, "7");
