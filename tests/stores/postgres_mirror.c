@@ -371,7 +371,8 @@ static void test_tombstones_and_bad_rows_hold_nothing_back(void **state)
         }
         expect_delivered();
         assert_string_equal(run_sql("SELECT count(*) FROM t"), has_bad_rows ? "500" : "1000");
-        assert_int_equal(scene->counted.records_dropped, 1000);
+        assert_int_equal(scene->counted.records_dropped, has_bad_rows ? 0 : 1000);
+        assert_int_equal(scene->counted.records_failed, has_bad_rows ? 1500 : 0);
     }
     delivery.formats = &formats;
 }

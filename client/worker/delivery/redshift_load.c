@@ -503,6 +503,17 @@ static enum redshift_step load_records(struct redshift_load *l)
     return REDSHIFT_DONE;
 }
 
+/* As an empty line, a tombstone would be one of the few rows that Redshift may reject. */
+static void exclude_tombstones(struct sink_batch *b)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        if (sink_is_tombstone(&b->v[i]) && !sink_drop_tombstone(b, i)) {
+            sink_set_outcome(b, i, 1, SINK_REFUSED, "NoDocument",
+                             "the record is empty, and Redshift cannot apply delete records");
+        }
+    }
+}
+
 static void refuse_invalid_records(struct sink_batch *b)
 {
     for (size_t i = 0; i < b->n; i++) {
@@ -566,9 +577,7 @@ static void load_batch(struct redshift_load *l)
     /* MAXERROR asks not to stop at a bad record, which a refusal without a failure target would. */
     l->accepts_skips = l->r->skips_errors && b->retries_refused;
     l->splits_documents = l->r->loads_documents && !l->accepts_skips;
-    for (size_t i = 0; i < b->n; i++) {
-        sink_drop_tombstone(b, i); /* its empty line would be one of the few that may be rejected */
-    }
+    exclude_tombstones(b);
     if (l->splits_documents) {
         refuse_invalid_records(b);
     }

@@ -150,7 +150,7 @@ const struct sink_record *shard_name_stuck_record(struct delivery_shard *s,
                                                   const struct sink_record *v, size_t n);
 /* Removes from the batch, and counts, the records that a user has asked to skip. */
 void shard_remove_skipped(struct delivery_shard *s);
-/* Drops the tombstones that a sink which does not delete by key has refused. They have no data. */
+/* Calls sink_drop_tombstone() for the records that a sink has refused. */
 void shard_drop_tombstones(struct sink_batch *b);
 /* Call this before the transformation replaces the records' data. */
 void shard_keep_originals(struct delivery_shard *s);

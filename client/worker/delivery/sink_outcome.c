@@ -116,7 +116,7 @@ bool sink_drop_tombstone(struct sink_batch *b, size_t i)
 {
     static const char reason[] = "tombstones count as dropped if the destination does not delete "
                                  "by key, or if they have no key that it can hold";
-    if (!sink_is_tombstone(&b->v[i])) {
+    if (!b->retries_refused || !sink_is_tombstone(&b->v[i])) {
         return false;
     }
     sink_set_outcome(b, i, 1, SINK_DROPPED, "Tombstone", reason);

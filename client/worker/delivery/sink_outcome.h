@@ -26,8 +26,8 @@ void sink_set_outcome(struct sink_batch *b, size_t from, size_t n, enum sink_out
 bool sink_is_tombstone(const struct sink_record *r);
 /* Returns true for the change event of a truncated table. */
 bool sink_is_truncate(const struct sink_record *r);
-/* If record i is a tombstone, drops it with a warning and returns true. Call this for a record that
- * can have no effect, before it holds back later ones. */
+/* If record i is a tombstone and the delivery has no place for failed records, drops it with a
+ * warning and returns true. Call this instead of refusing a record, before it holds back others. */
 bool sink_drop_tombstone(struct sink_batch *b, size_t i);
 
 enum sink_send_result {

@@ -244,7 +244,7 @@ static void test_truncate_needs_a_single_shard(void **state)
     assert_contains(g->dead_letters.data, "Decoding.UnorderedTruncate");
 }
 
-static void test_refused_tombstones_are_dropped(void **state)
+static void test_refused_tombstones_are_dropped_or_dead_letters(void **state)
 {
     (void)state;
     g->delivery.formats = NULL;
@@ -254,7 +254,7 @@ static void test_refused_tombstones_are_dropped(void **state)
         EVENTS(&events, g, "k", TOMBSTONE, "k", "a");
         assert_int_equal(events_deliver(&events, g), SHARD_DONE);
     }
-    expect_counts(2, 2, 0);
+    expect_counts(2, 1, 1);
 }
 
 int main(void)
@@ -269,7 +269,7 @@ int main(void)
         TEST(test_corrected_formats_take_over),
         TEST(test_deletes_are_counted_or_marked),
         TEST(test_truncate_needs_a_single_shard),
-        TEST(test_refused_tombstones_are_dropped),
+        TEST(test_refused_tombstones_are_dropped_or_dead_letters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
