@@ -104,17 +104,18 @@ static void test_encoded_values_are_not_stored_silently(void **state)
 {
     (void)state;
     static const char *const cases[][4] = {
-        {"interval", "{'v':86400000000}", "R", ""},
-        {"interval", "{'v':90}", "W", "stored as seconds"},
-        {"bytea", "{'v':'AAEC/w=='}", "R", ""},
-        {"bytea", "{'v':'abcd'}", "W", "may be base64"},
-        {"jsonb", "{'v':'[1]'}", "W", "may contain JSON"},
+        {"interval", "{'v':3600000000}", "1000000:00:00", "stored as seconds"},
+        {"interval", "{'v':90}", "00:01:30", "stored as seconds"},
+        {"bytea", "{'v':'AA=='}", "\\x41413d3d", "may be base64"},
+        {"bytea", "{'v':'abcd'}", "\\x61626364", "may be base64"},
+        {"jsonb", "{'v':'[1]'}", "\"[1]\"", "may contain JSON"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         char columns[32];
         snprintf(columns, sizeof columns, "v %s", cases[i][0]);
         create_table(columns);
-        assert_string_equal(WRITE(cases[i][1]), cases[i][2]);
+        assert_string_equal(WRITE(cases[i][1]), "W");
+        assert_string_equal(select_all("v", "v"), cases[i][2]);
         assert_non_null(strstr(batch->b.warning, cases[i][3]));
         table.inexact = SLUICE__DELIVERY_TABLE__INEXACT__ROUND_VALUE;
         assert_string_equal(WRITE(cases[i][1]), "W");

@@ -412,43 +412,29 @@ static bool write_time_value(struct pg_value_writer *w, const struct pg_column *
 
 #define FORMAT_ADVICE "; for change events, use --source-format debezium"
 
-/* PostgreSQL reads a number as seconds. More than 31 years of them must be another unit. */
+/* PostgreSQL reads a number as seconds. */
 static bool write_interval(struct pg_value_writer *w, struct json_slice value)
 {
-    enum { SECONDS_DIGITS_MAX = 9 };
     struct decimal_number d;
     if (is_strict(w) && parse_decimal(value, &d) && d.n > 0) {
-        if (d.point > SECONDS_DIGITS_MAX) {
-            return refuse_value(w, "AmbiguousUnit",
-                                "gets a number that is too large for seconds; add its unit, as in "
-                                "\"5 ms\"" FORMAT_ADVICE);
-        }
         w->doubt = "gets numbers without a unit, which are stored as seconds" FORMAT_ADVICE;
     }
     return copy_value(w, value);
 }
 
-/* PostgreSQL stores the characters of a string that does not start with \x. Base64 with padding is
- * certainly not meant that way, whereas other base64 may be a word. */
+/* PostgreSQL stores the characters of a string that does not start with \x. */
 static bool write_bytea(struct pg_value_writer *w, struct json_slice value)
 {
     if (!is_strict(w) || value.text[0] != '"' || value.len == 2 || value.text[1] == '\\') {
         return copy_value(w, value);
     }
     struct strbuf text = {0};
-    size_t len = 0, bad_at;
+    size_t len, bad_at;
     document_decode_string(value, &text);
-    bool is_base64 =
-        base64_decode((uint8_t *)text.data, text.data, text.len, &len, &bad_at) == BASE64_OK;
-    strbuf_free(&text);
-    if (is_base64 && len % 3 != 0) {
-        return refuse_value(w, "AmbiguousEncoding",
-                            "gets base64, which would be stored undecoded; use \\x and hexadecimal "
-                            "digits" FORMAT_ADVICE);
-    }
-    if (is_base64) {
+    if (base64_decode((uint8_t *)text.data, text.data, text.len, &len, &bad_at) == BASE64_OK) {
         w->doubt = "gets strings that may be base64, which are stored undecoded" FORMAT_ADVICE;
     }
+    strbuf_free(&text);
     return copy_value(w, value);
 }
 
