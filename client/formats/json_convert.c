@@ -84,12 +84,17 @@ static bool convert_expected_decimal(struct value_writer *w, const struct schema
     if (node->precision == 0) {
         return value_fail(w, "the scale of a decimal in base64 is unknown" SCHEMA_ADVICE);
     }
-    /* The digits of a column with a scale have a decimal point, which base64 lacks. */
-    if (is_number && node->scale <= 0) {
+    if (is_number) {
         return value_fail(w, "%.*s may be a decimal's digits or its base64" SCHEMA_ADVICE,
                           (int)min_u64(value.n, 40), value.p);
     }
     return value_convert_bytes(w, node, value_span_of(&w->bytes));
+}
+
+/* Returns true for a string that binary.handling.mode=hex may have written. */
+static bool is_hexadecimal(struct text_span string)
+{
+    return string.n > 2 && strspn(string.p + 1, "0123456789abcdef") == string.n - 2;
 }
 
 static bool convert_string(struct value_writer *w, const struct schema_node *node,
@@ -97,6 +102,9 @@ static bool convert_string(struct value_writer *w, const struct schema_node *nod
 {
     if (node->type == FORMAT_TYPE_DECIMAL && node->kind == SCHEMA_ANY) {
         return convert_expected_decimal(w, node, value);
+    }
+    if (node->type == FORMAT_TYPE_BYTES && node->kind == SCHEMA_ANY && is_hexadecimal(value)) {
+        return value_fail(w, "a binary value may be hexadecimal instead of base64" SCHEMA_ADVICE);
     }
     if (node->type == FORMAT_TYPE_BYTES || node->type == FORMAT_TYPE_BITS ||
         node->kind == SCHEMA_BYTES) {

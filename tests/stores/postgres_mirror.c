@@ -194,7 +194,6 @@ static const struct value_case {
     {"float8", "'type':'double'", "'-Infinity'", "-Infinity"},
     {"float8", "'type':'double'", "4.9E-324", "5e-324"},
     {"numeric(10,2)", DECIMAL(2), "'+y4='", "-12.34"},
-    {"numeric(10,2)", DECIMAL(2), "'1234'", "-26588.24"},
     {"numeric(10,2)", STRING, "'12.30'", "12.30"},
     {"numeric(10,2)[]", ARRAY(DECIMAL(2)), "['BNI=',null]", "{12.34,NULL}"},
     {"numeric",
@@ -204,7 +203,7 @@ static const struct value_case {
     {"numeric", STRING, "'NAN'", "NaN"},
     {"money", DECIMAL(2), "'BNI='", "12.34"},
     {"bytea", "'type':'bytes'", "'AAEC/w=='", "\\x000102ff"},
-    {"bytea", "'type':'bytes'", "'abcd'", "\\x69b71d"},
+    {"bytea", "'type':'bytes'", "'word'", "\\xc28add"},
     {"bytea[]", ARRAY("'type':'bytes'"), "['AA==','']", "{\"\\\\x00\",\"\"}"},
     {"char(3)", STRING, "'a  '", "a"},
     {"text[]", ARRAY(STRING), "['a,b',null,'NULL']", "{\"a,b\",NULL,\"NULL\"}"},
@@ -293,6 +292,8 @@ static void test_values_that_cannot_be_known(void **state)
         {"varbit", CHANGE("c", "{'id':1,'v':'BQ=='}")},
         {"numeric", CHANGE("c", "{'id':1,'v':'BNI='}")},
         {"numeric(10,0)", CHANGE("c", "{'id':1,'v':'1234'}")},
+        {"numeric(10,2)", CHANGE("c", "{'id':1,'v':'1234'}")},
+        {"bytea", CHANGE("c", "{'id':1,'v':'00ff'}")},
         {"timestamp", CHANGE("c", "{'id':1,'v':1728047100000}")},
         {"timestamp(3)", CHANGE("c", "{'id':1,'v':1728047100000000}")},
         {"bytea", TYPED("c", ID "," FIELD("v", STRING), "{'id':1,'v':'00ff'}")},
@@ -305,6 +306,16 @@ static void test_values_that_cannot_be_known(void **state)
         start_mirror();
         STUCK("column 'v'", "{'id':1}", cases[i][1]);
     }
+}
+
+static void test_schema_resolves_ambiguous_values(void **state)
+{
+    (void)state;
+    create_table("id int PRIMARY KEY, a numeric(10,2), b numeric(10,2), c bytea");
+    start_mirror();
+#define AMBIGUOUS ID "," FIELD("a", DECIMAL(2)) "," FIELD("b", STRING) "," FIELD("c", "'type':'bytes'")
+    MIRROR(KEY(1), TYPED("c", AMBIGUOUS, "{'id':1,'a':'1234','b':'1234','c':'abcd'}"));
+    assert_string_equal(select_all("concat_ws(' ', a, b, c)", "id"), "-26588.24 1234.00 \\x69b71d");
 }
 
 static void test_table_follows_the_schema(void **state)
@@ -391,6 +402,7 @@ int main(void)
         cmocka_unit_test(test_unavailable_values),
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_values_that_cannot_be_known),
+        cmocka_unit_test(test_schema_resolves_ambiguous_values),
         cmocka_unit_test(test_table_follows_the_schema),
         cmocka_unit_test(test_no_column_is_lost),
         cmocka_unit_test(test_tombstones_and_bad_rows_hold_nothing_back),
