@@ -341,6 +341,21 @@ static void test_table_follows_the_schema(void **state)
     expect_test(SINK_TEST_PASSED, "may write");
 }
 
+static void test_names_that_no_column_can_have(void **state)
+{
+    (void)state;
+#define NAMED_FIELD(name) TYPED("c", ID "," FIELD(name, STRING), "{'id':2,'" name "':'x'}")
+#define LONG_NAME "a_name_of_64_bytes_which_is_one_more_than_a_column_s_name_can_be"
+    create_table("id int PRIMARY KEY");
+    start_mirror();
+    scene->delivery.dead_letter = "dead";
+    MIRROR(KEY(2), NAMED_FIELD(""), KEY(2), NAMED_FIELD("xmin"), KEY(2), NAMED_FIELD(LONG_NAME),
+           KEY(2), NAMED_FIELD("v"));
+    assert_string_equal(column_types(), "id integer, v text");
+    assert_int_equal(scene->counted.records_failed, 3);
+    assert_string_equal(select_all("t", "id"), "(2,x)");
+}
+
 static void test_no_column_is_lost(void **state)
 {
     (void)state;
@@ -404,6 +419,7 @@ int main(void)
         cmocka_unit_test(test_values_that_cannot_be_known),
         cmocka_unit_test(test_schema_resolves_ambiguous_values),
         cmocka_unit_test(test_table_follows_the_schema),
+        cmocka_unit_test(test_names_that_no_column_can_have),
         cmocka_unit_test(test_no_column_is_lost),
         cmocka_unit_test(test_tombstones_and_bad_rows_hold_nothing_back),
     };

@@ -130,6 +130,16 @@ static bool has_column(const PGresult *columns, const struct format_column *row_
     return false;
 }
 
+/* Returns false for a name that PostgreSQL would refuse or truncate. Such a field fails its own
+ * record, and must not fail the statement that the other records need. */
+static bool is_valid_column_name(const char *name)
+{
+    enum { NAME_BYTES_MAX = 63 };
+    static const char *const system[] = {"tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"};
+    return name[0] != '\0' && strlen(name) <= NAME_BYTES_MAX &&
+           !str_in_list(name, system, ARRAY_LEN(system));
+}
+
 /* Adds the definition of each field without a column to `missing`, by name. */
 static void collect_fields(json_t *missing, const PGresult *columns,
                            const struct format_column *row_type)
@@ -137,7 +147,8 @@ static void collect_fields(json_t *missing, const PGresult *columns,
     bool is_struct = row_type != NULL && row_type->type == FORMAT_TYPE_STRUCT;
     for (size_t i = 0; is_struct && i < row_type->n_children; i++) {
         const struct format_column *c = &row_type->children[i];
-        if (json_object_get(missing, c->name) == NULL && !has_column(columns, row_type, c->name)) {
+        if (is_valid_column_name(c->name) && json_object_get(missing, c->name) == NULL &&
+            !has_column(columns, row_type, c->name)) {
             struct strbuf sql = {0};
             add_identifier(&sql, c->name);
             strbuf_putc(&sql, ' ');
