@@ -281,6 +281,7 @@ bool shard_decode_records(struct delivery_shard *s, bool may_fail, char err[ERR_
     struct decode_pass pass = {.shard = s, .start_bytes = b->more};
     struct sink_record *out = xmalloc((b->n + 1) * sizeof *out);
     size_t n = decode_each(&pass, may_fail, out), failed = b->n_failed - failed_before;
+    batch_types_deinit(&pass.types);
     strbuf_free(&pass.key);
     strbuf_free(&pass.row);
     if (n == SIZE_MAX) {

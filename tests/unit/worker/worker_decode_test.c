@@ -1,6 +1,7 @@
 /* Tests how a delivery's shard decodes records: failures, outages, memory, crashes and edits. */
 #include "worker_shard_events.h"
 
+#include "client/worker/delivery/batch_types.h"
 #include "proto/message.h"
 
 /* Avro records of schema 1, whose one field is a string. */
@@ -159,6 +160,27 @@ static void test_decoded_size_ends_the_batch(void **state)
     }
 }
 
+static void test_alternating_schemas_are_copied_once(void **state)
+{
+    (void)state;
+    enum { SCHEMAS = 200 };
+    struct batch b = {0};
+    struct batch_types types = {0};
+    const struct format_column *first[SCHEMAS];
+    for (int i = 0; i < 2 * SCHEMAS; i++) {
+        const struct format_column type = {.type = FORMAT_TYPE_BITS, .precision = i % SCHEMAS};
+        const struct format_result result = {.value_type = &type, .types_version = i % SCHEMAS};
+        struct record_decoding copy;
+        batch_types_copy(&types, &b, &result, &copy);
+        first[i % SCHEMAS] = i < SCHEMAS ? copy.value_type : first[i % SCHEMAS];
+        assert_ptr_equal(copy.value_type, first[i % SCHEMAS]);
+        assert_int_equal(copy.value_type->precision, i % SCHEMAS);
+        assert_null(copy.key_type);
+    }
+    batch_types_deinit(&types);
+    batch_clear(&b);
+}
+
 /* The fixture asserts that a rewritten object has the same bytes. */
 static void test_write_intent_keeps_its_formats(void **state)
 {
@@ -265,6 +287,7 @@ int main(void)
         TEST(test_undecodable_record_blocks_without_a_failure_target),
         TEST(test_outage_only_delays),
         TEST(test_decoded_size_ends_the_batch),
+        TEST(test_alternating_schemas_are_copied_once),
         TEST(test_write_intent_keeps_its_formats),
         TEST(test_corrected_formats_take_over),
         TEST(test_deletes_are_counted_or_marked),
