@@ -3,6 +3,7 @@
 #include "tests/unit/worker/worker_shard_events.h"
 
 #include "postgres_table.h"
+#include "proto/message.h"
 
 #define CHANGE(op, row) "{'op':'" op "','source':{},'before':null,'after':" row "}"
 #define DELETE CHANGE("d", "null")
@@ -378,6 +379,53 @@ static void test_no_column_is_lost(void **state)
     assert_string_equal(select_all("v", "id"), "x");
 }
 
+/* Schema 1 is a key and schema 2 an envelope, as Connect's JsonSchemaConverter writes them. */
+static enum schema_result get_json_schema(void *user, const Sluice__RecordFormats *f, uint32_t id,
+                                          Sluice__Schema **out, char err[ERR_MAX])
+{
+    (void)user, (void)f;
+    static const char key[] = "{'properties':{'id':{'type':'integer','connect.type':'int32'}}}";
+    static const char envelope[] =
+        "{'type':'object','properties':{'op':{'type':'string'},'after':{'oneOf':[{'type':'null'},"
+        "{'type':'object','properties':{'id':{'type':'integer','connect.type':'int32'},"
+        "'day':{'type':'integer','connect.type':'int32','title':'io.debezium.time.Date'},"
+        "'raw':{'type':'string','connect.type':'bytes'},"
+        "'price':{'type':'number','connect.type':'bytes','connect.parameters':{'scale':'2'},"
+        "'title':'org.apache.kafka.connect.data.Decimal'}}}]}}}";
+    if (id > 2) {
+        return err_code(SCHEMA_UNKNOWN, err, "no such schema");
+    }
+    Sluice__Schema schema = SLUICE__SCHEMA__INIT;
+    schema.type = "JSON";
+    schema.text = unescape_event(id == 1 ? key : envelope);
+    *out = message_clone(&schema.base);
+    free(schema.text);
+    return SCHEMA_FOUND;
+}
+
+static void test_json_schema(void **state)
+{
+    (void)state;
+    Sluice__RecordFormats registered = formats;
+    registered.keys = registered.values = SLUICE__RECORD_FORMATS__ENCODING__REGISTRY;
+    delivery.formats = &registered;
+    create_table("");
+    run_sql("DROP TABLE t");
+    start_mirror();
+    delivery.formats = &formats;
+    scene->delivery.dead_letter = "dead";
+    scene->world.get_schema = get_json_schema;
+    worker_dies(scene);
+#define ROW_OF(id) "~~~~\2" CHANGE("c", "{'id':" #id ",'day':1,'raw':'abcd','price':0.10}")
+    MIRROR("~~~~\1{'id':1}", ROW_OF(1), "~~~~\1{ 'id': 2 }", ROW_OF(2), "~~~~\1{'id':1}",
+           "~~~~\2" DELETE, "~~~~\1{'id':1}", TOMBSTONE, "~~~~\1{'id':2}", "~~~~\2{'op':");
+    assert_string_equal(column_types(), "id integer, day date, raw bytea, price numeric(38,2)");
+    assert_string_equal(select_all("concat_ws(' ', id, day, raw, price)", "id"),
+                        "2 1970-01-02 \\x69b71d 0.10");
+    assert_int_equal(scene->counted.records_failed, 1);
+    stop_mirror(NULL);
+}
+
 /* Each write would cost a pause, so a batch must need just one, whatever is in it. */
 static void test_tombstones_and_bad_rows_hold_nothing_back(void **state)
 {
@@ -421,6 +469,7 @@ int main(void)
         cmocka_unit_test(test_table_follows_the_schema),
         cmocka_unit_test(test_names_that_no_column_can_have),
         cmocka_unit_test(test_no_column_is_lost),
+        cmocka_unit_test(test_json_schema),
         cmocka_unit_test(test_tombstones_and_bad_rows_hold_nothing_back),
     };
     return cmocka_run_group_tests(tests, NULL, stop_mirror);

@@ -19,6 +19,13 @@ static enum schema_result get_test_schema(void *user, const Sluice__RecordFormat
                                           Sluice__Schema **out, char err[ERR_MAX])
 {
     (void)user, (void)f;
+    Sluice__Schema schema = SLUICE__SCHEMA__INIT;
+    if (id == 3) {
+        schema.type = (char *)"JSON";
+        schema.text = (char *)"{\"properties\":{\"n\":{\"type\":\"integer\"}}}";
+        *out = message_clone(&schema.base);
+        return SCHEMA_FOUND;
+    }
     if (registry_down || id != 1) {
         err_set(err, registry_down ? "the registry is down" : "no such schema");
         return registry_down ? SCHEMA_UNAVAILABLE : SCHEMA_UNKNOWN;
@@ -28,7 +35,6 @@ static enum schema_result get_test_schema(void *user, const Sluice__RecordFormat
                   "{\"type\":\"record\",\"name\":\"R\","
                   "\"fields\":[{\"name\":\"%s\",\"type\":\"string\"}]}",
                   field_name);
-    Sluice__Schema schema = SLUICE__SCHEMA__INIT;
     schema.type = (char *)"AVRO";
     schema.text = text.data;
     *out = message_clone(&schema.base);
@@ -126,6 +132,17 @@ static void test_undecodable_record_blocks_without_a_failure_target(void **state
     assert_int_equal(events_deliver(&events, g), SHARD_RETRY);
     assert_contains(shard_reason(g), "cannot decode a record: no such schema; refused record");
     expect_objects("");
+}
+
+static void test_json_schema_records_lose_only_their_prefix(void **state)
+{
+    (void)state;
+    g->delivery.dead_letter = "dead";
+    EVENTS(&events, g, "k", "~~~~\3{'n':9007199254740993,'more':1.50}", "k", "~~~~\3{'n':", "k",
+           AVRO("\2a"));
+    assert_int_equal(events_deliver(&events, g), SHARD_DONE);
+    expect_objects("{'n':9007199254740993,'more':1.50}{'s':'a'}");
+    expect_counts(2, 0, 1);
 }
 
 static void test_outage_only_delays(void **state)
@@ -285,6 +302,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_failed_records_keep_their_bytes),
         TEST(test_undecodable_record_blocks_without_a_failure_target),
+        TEST(test_json_schema_records_lose_only_their_prefix),
         TEST(test_outage_only_delays),
         TEST(test_decoded_size_ends_the_batch),
         TEST(test_alternating_schemas_are_copied_once),
