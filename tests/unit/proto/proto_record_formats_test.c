@@ -128,6 +128,18 @@ static void a_job_that_decodes_needs_its_registry_and_a_new_worker(void **state)
     sluice__job_info__free_unpacked(job, NULL);
 }
 
+static void a_delete_field_needs_a_new_worker(void **state)
+{
+    (void)state;
+    uint8_t golden[64];
+    size_t len = golden_read("job_delete_field", golden, sizeof golden);
+    Sluice__JobInfo *job = sluice__job_info__unpack(NULL, len, golden);
+    assert_string_equal(job->delivery->delete_field, "gone");
+    assert_packs_as(&job->base, golden, len);
+    assert_true(job_can_run_on_worker(job, 15) && !job_can_run_on_worker(job, 14));
+    sluice__job_info__free_unpacked(job, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +148,7 @@ int main(void)
         cmocka_unit_test(fixed_schemas_are_json_of_limited_size),
         cmocka_unit_test(a_stored_declaration_is_read),
         cmocka_unit_test(a_job_that_decodes_needs_its_registry_and_a_new_worker),
+        cmocka_unit_test(a_delete_field_needs_a_new_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

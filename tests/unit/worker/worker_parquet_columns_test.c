@@ -11,6 +11,8 @@
 #include "client/worker/delivery/parquet_columns.h"
 #include "proto/base.h"
 
+#include "tests/unit/golden.h"
+
 #define TYPE(name) .type = FORMAT_TYPE_##name
 
 /* Merges a row with one field into a stored schema, and checks what is stored then. */
@@ -75,11 +77,23 @@ static void test_new_fields(void **state)
     expect_merged("struct<a:int>", (struct format_column){"", TYPE(TEXT)}, "struct<a:int>");
 }
 
+static void test_stored_binary_columns(void **state)
+{
+    (void)state;
+    static const struct format_column bytes = {TYPE(BYTES)};
+    char golden[64];
+    golden_read("parquet_schema_binary", (uint8_t *)golden, sizeof golden);
+    expect_merged("struct<a:binary>",
+                  (struct format_column){"b", TYPE(ARRAY), .children = &bytes, .n_children = 1},
+                  golden);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_types_only_widen),
         cmocka_unit_test(test_new_fields),
+        cmocka_unit_test(test_stored_binary_columns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
