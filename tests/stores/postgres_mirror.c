@@ -314,7 +314,8 @@ static void test_schema_resolves_ambiguous_values(void **state)
     (void)state;
     create_table("id int PRIMARY KEY, a numeric(10,2), b numeric(10,2), c bytea");
     start_mirror();
-#define AMBIGUOUS ID "," FIELD("a", DECIMAL(2)) "," FIELD("b", STRING) "," FIELD("c", "'type':'bytes'")
+#define AMBIGUOUS \
+    ID "," FIELD("a", DECIMAL(2)) "," FIELD("b", STRING) "," FIELD("c", "'type':'bytes'")
     MIRROR(KEY(1), TYPED("c", AMBIGUOUS, "{'id':1,'a':'1234','b':'1234','c':'abcd'}"));
     assert_string_equal(select_all("concat_ws(' ', a, b, c)", "id"), "-26588.24 1234.00 \\x69b71d");
 }
