@@ -343,6 +343,26 @@ static void test_table_follows_the_schema(void **state)
     expect_test(SINK_TEST_PASSED, "may write");
 }
 
+static void test_new_table_for_several_schemas(void **state)
+{
+    (void)state;
+#define WITH_DEFAULT ID "," FIELD("n", "'type':'int64','default':7")
+    for (int is_overtaken = 0; is_overtaken < 2; is_overtaken++) {
+        create_table("id int PRIMARY KEY");
+        run_sql(is_overtaken ? "ALTER TABLE t RENAME TO early" : "DROP TABLE t");
+        /* Stands for another shard, which creates the table just before this one. */
+        run_sql("CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS"
+                " 'BEGIN ALTER TABLE IF EXISTS early RENAME TO t; END';"
+                "CREATE EVENT TRIGGER overtake ON ddl_command_start WHEN TAG IN ('CREATE TABLE')"
+                " EXECUTE FUNCTION overtake()");
+        start_mirror();
+        MIRROR(KEY(1), TYPED("c", ID, "{'id':1}"), KEY(2),
+               TYPED("c", WITH_DEFAULT, "{'id':2,'n':8}"));
+        run_sql("DROP FUNCTION overtake CASCADE");
+        assert_string_equal(select_all("t", "id"), "(1,7) (2,8)");
+    }
+}
+
 static void test_names_that_no_column_can_have(void **state)
 {
     (void)state;
@@ -468,6 +488,7 @@ int main(void)
         cmocka_unit_test(test_values_that_cannot_be_known),
         cmocka_unit_test(test_schema_resolves_ambiguous_values),
         cmocka_unit_test(test_table_follows_the_schema),
+        cmocka_unit_test(test_new_table_for_several_schemas),
         cmocka_unit_test(test_names_that_no_column_can_have),
         cmocka_unit_test(test_no_column_is_lost),
         cmocka_unit_test(test_json_schema),

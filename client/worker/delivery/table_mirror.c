@@ -140,9 +140,11 @@ static bool is_valid_column_name(const char *name)
            !str_in_list(name, system, ARRAY_LEN(system));
 }
 
-/* Adds the definition of each field without a column to `missing`, by name. */
+/* Adds the definition of each field without a column to `missing`, by name. A new table needs the
+ * defaults too, because events from before a column was added may still arrive. */
 static void collect_fields(json_t *missing, const PGresult *columns,
-                           const struct format_column *row_type)
+                           const struct format_column *row_type,
+                           const struct format_column *key_type)
 {
     bool is_struct = row_type != NULL && row_type->type == FORMAT_TYPE_STRUCT;
     for (size_t i = 0; is_struct && i < row_type->n_children; i++) {
@@ -153,7 +155,7 @@ static void collect_fields(json_t *missing, const PGresult *columns,
             add_identifier(&sql, c->name);
             strbuf_putc(&sql, ' ');
             add_column_type(&sql, c);
-            if (PQntuples(columns) > 0) {
+            if (format_column_find(key_type, c->name, strlen(c->name)) == NULL) {
                 add_column_default(&sql, c);
             }
             json_object_set_new_nocheck(missing, c->name, json_string_nocheck(sql.data));
@@ -171,8 +173,8 @@ static json_t *find_missing_columns(const PGresult *columns, const struct sink_b
         const struct record_decoding *d = b->v[i].decoding;
         if (b->v[i].len > 0 && d != NULL && d->value_type != NULL && d->value_type != seen) {
             seen = d->value_type;
-            collect_fields(missing, columns, d->value_type);
-            collect_fields(missing, columns, d->key_type);
+            collect_fields(missing, columns, d->value_type, d->key_type);
+            collect_fields(missing, columns, d->key_type, d->key_type);
         }
     }
     return missing;
@@ -270,7 +272,10 @@ bool pg_mirror_describe(struct database_session *u, const Sluice__DeliveryTable 
 {
     const char *name = settings->name;
     PGresult *columns = database_query(u, columns_query, 1, &name);
-    if (columns == NULL || (alters && !alter_table(u, settings, b, &columns))) {
+    bool is_new = PQntuples(columns) == 0;
+    /* Another shard may create the table first, from an earlier schema. */
+    if (columns == NULL || (alters && !alter_table(u, settings, b, &columns)) ||
+        (alters && is_new && !alter_table(u, settings, b, &columns))) {
         PQclear(columns);
         return false;
     }
