@@ -75,6 +75,7 @@ void firehose_settings_merge(const Sluice__Delivery *stored, const struct fireho
         d->dead_letter = stored->dead_letter;
         d->keep_aggregates = stored->keep_aggregates;
         d->source_format = stored->source_format;
+        d->delete_field = stored->delete_field;
         return;
     }
     char *unnamed = d->connection;
