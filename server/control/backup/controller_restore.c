@@ -13,6 +13,7 @@
 
 #include "proto/jobs/archives.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/destination.h"
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
 #include "proto/message.h"
@@ -269,15 +270,22 @@ static int reseal_user(struct restore *x, const struct keyring *old, Sluice__Use
     return code;
 }
 
+/* Returns true if some node may not know an object of this feature level. */
+static bool lacks_level(const struct restore *x, unsigned level)
+{
+    return level >= FEATURE_LEVEL_AWS_RESOURCES &&
+           controller_machine_level(x->call->c->machine) < level;
+}
+
 /* Re-encrypts a query's tables or a function's environment, and drops the code reference. A backup
  * has no archives, so the restoring client uploads the code separately. */
 static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobInfo *job)
 {
     const Sluice__BackupObject *o = x->m->item->object;
     char name[ENVIRONMENT_CONTEXT_MAX];
-    if ((job->layer != NULL || job->releases != NULL ||
-         job_get_feature_level(job) >= FEATURE_LEVEL_AWS_RESOURCES) &&
-        controller_machine_level(x->call->c->machine) < FEATURE_LEVEL_AWS_RESOURCES) {
+    bool has_releases = job->layer != NULL || job->releases != NULL;
+    if (lacks_level(x, job_get_feature_level(job)) ||
+        (has_releases && lacks_level(x, FEATURE_LEVEL_AWS_RESOURCES))) {
         return invalid(x, "this job needs a newer version on all nodes: finish the upgrade");
     }
     struct archive_list published;
@@ -421,7 +429,10 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
     } else if (type == ACCESS_CONNECTION) {
         Sluice__Connection *connection = (Sluice__Connection *)m;
         struct crypt_bytes context = connection_context(o->account, o->name, name);
-        code = check_default_connection(x, connection);
+        code = lacks_level(x, connection_get_feature_level(connection))
+                   ? invalid(x, "this connection needs a newer version on all nodes: finish the "
+                                "upgrade")
+                   : check_default_connection(x, connection);
         code = code == SLUICE_E_OK ? reseal(x, old, context, &connection->sealed) : code;
     } else if (type == ACCESS_JOB) {
         code = reseal_job(x, old, (Sluice__JobInfo *)m);

@@ -13,6 +13,7 @@
 
 #include "proto/log_group.h"
 #include "proto/internal_stream.h"
+#include "proto/jobs/query_columns.h"
 #include "proto/record_formats.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/placement/stream_replicas.h"
@@ -70,6 +71,12 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
     if (s->formats != NULL && x->call->c->map->level < RECORD_FORMATS_LEVEL) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
                              "the stream declares formats: upgrade all nodes first");
+    }
+    if (s->columns != NULL &&
+        x->call->c->map->level <
+            query_columns_get_feature_level(s->columns->columns, s->columns->n_columns)) {
+        return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,
+                             "the stream's columns have newer types: upgrade all nodes first");
     }
     if (s->topic != NULL && x->call->c->map->level < FEATURE_LEVEL_KAFKA) {
         return refuse_stream(x, SLUICE_E_NOT_SUPPORTED,

@@ -2,7 +2,9 @@
  * and the registries that they name. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
+#include "proto/crypt.h"
 #include "proto/jobs/job_formats.h"
+#include "proto/message.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define CONNECTION(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
@@ -194,6 +196,88 @@ static void one_old_node(struct settings *s, unsigned node)
     s->test_features = node == 2 ? RECORD_FORMATS_LEVEL - 1 : s->test_features;
 }
 
+/* Restores an item as if it were in a backup of this cluster. */
+static int restore_item(struct client *c, Sluice__BackupItem *item)
+{
+    static const uint8_t secret[CRYPT_KEY] = {7};
+    uint8_t public_key[CRYPT_PUBLIC], root[CRYPT_KEY], box[CRYPT_KEY + CRYPT_BOX];
+    crypt_box_public(secret, public_key);
+    Sluice__Backup page = SLUICE__BACKUP__INIT;
+    page.to = (ProtobufCBinaryData){sizeof public_key, public_key};
+    const struct got *g = client_await(c, client_send(c, FRAME_BACKUP, &page, NULL, 0), 15000);
+    CHECK(decode(g).code == 0);
+    Sluice__BackupReply *backup = sluice__backup_reply__unpack(NULL, g->len, g->message);
+    Sluice__BackupItem *own =
+        sluice__backup_item__unpack(NULL, backup->items[0].len, backup->items[0].data);
+    CHECK(own->key != NULL && own->key->own);
+    CHECK(crypt_box_open(&(struct crypt_pair){secret, NULL}, "backup",
+                         (struct crypt_bytes){backup->root.data, backup->root.len}, root));
+    const Sluice__KeyList list = SLUICE__KEY_LIST__INIT;
+    g = client_await(c, client_send(c, FRAME_KEY_LIST, &list, NULL, 0), 5000);
+    Sluice__KeyListReply *keys = sluice__key_list_reply__unpack(NULL, g->len, g->message);
+    CHECK(crypt_box_close(secret, keys->import_key.data, "restore",
+                          (struct crypt_bytes){root, sizeof root}, box));
+    Sluice__Restore m = SLUICE__RESTORE__INIT;
+    m.item = item;
+    m.root = (ProtobufCBinaryData){sizeof box, box};
+    m.own = own->key->state;
+    int code = request_code(c, FRAME_RESTORE, &m);
+    sluice__key_list_reply__free_unpacked(keys, NULL);
+    sluice__backup_item__free_unpacked(own, NULL);
+    sluice__backup_reply__free_unpacked(backup, NULL);
+    return code;
+}
+
+static int restore_object(struct client *c, Sluice__BackupObject__Type type, const char *name,
+                          const ProtobufCMessage *body)
+{
+    Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
+    Sluice__BackupObject object = SLUICE__BACKUP_OBJECT__INIT;
+    object.type = type;
+    object.account = TEXT("000000000000");
+    object.name = TEXT(name);
+    object.body.data = message_pack(body, &object.body.len);
+    item.object = &object;
+    int code = restore_item(c, &item);
+    free(object.body.data);
+    return code;
+}
+
+/* Returns how many of a registry, a job that decodes, and a stream with a struct were restored. */
+static int restore_new_items(struct client *c)
+{
+    Sluice__Connection registry = SLUICE__CONNECTION__INIT;
+    registry.kind = KIND(REGISTRY);
+    Sluice__Caller owner = SLUICE__CALLER__INIT;
+    Sluice__Delivery delivery = SLUICE__DELIVERY__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    delivery.to = KIND(FILES);
+    delivery.source_format = TEXT("debezium");
+    job.kind = SLUICE__JOB_KIND__DELIVERY;
+    job.delivery = &delivery;
+    job.owner = &owner;
+    Sluice__QueryColumn column = SLUICE__QUERY_COLUMN__INIT, *list[] = {&column};
+    Sluice__StreamColumns columns = SLUICE__STREAM_COLUMNS__INIT;
+    Sluice__StreamInfo info = SLUICE__STREAM_INFO__INIT;
+    Sluice__BackupStream stream = SLUICE__BACKUP_STREAM__INIT;
+    Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
+    column.name = TEXT("point");
+    column.type = TEXT("STRUCT(\"x\" BIGINT)");
+    columns.columns = list;
+    columns.n_columns = 1;
+    info.name = TEXT("points");
+    info.account = TEXT("000000000000");
+    info.id = (ProtobufCBinaryData){16, (uint8_t[16]){1}};
+    info.shard_count = info.replicas = 1;
+    info.retention_hours = 24;
+    info.columns = &columns;
+    stream.stream = &info;
+    item.stream = &stream;
+    return (restore_object(c, SLUICE__BACKUP_OBJECT__TYPE__CONNECTION, "r", &registry.base) == 0) +
+           (restore_object(c, SLUICE__BACKUP_OBJECT__TYPE__JOB, "delivery:d", &job.base) == 0) +
+           (restore_item(c, &item) == 0);
+}
+
 STORY(formats_wait_for_the_last_node)
 {
     w->tune = one_old_node;
@@ -204,11 +288,13 @@ STORY(formats_wait_for_the_last_node)
     CHECK(change_connection(c, CONNECTION(CREATE), "r", KIND(REGISTRY)) == SLUICE_E_NOT_SUPPORTED);
     CHECK(change_query(c, CHANGE(CREATE), "debezium") == SLUICE_E_NOT_SUPPORTED);
     CHECK(await_code(c, send_columns(c)) == 0);
+    CHECK(restore_new_items(c) == 0);
     w->tune = NULL;
     node_down(w, 2, SIM_CRASH_KILL);
     node_up(w, 2);
     run_ms(w, 5000);
     CHECK(declare(c, "debezium") == 0 && stream_has(c, "debezium", 1));
+    CHECK(restore_new_items(c) == 3);
 }
 
 int main(int argc, char **argv)
