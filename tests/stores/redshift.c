@@ -223,6 +223,25 @@ static void test_connection_test(void **state)
     assert_int_equal(sink_redshift.test(&o, NULL, message), SINK_TEST_PASSED);
 }
 
+static void test_tombstones_are_not_staged(void **state)
+{
+    (void)state;
+    static const struct batch_extras null_value = {.null_value = true};
+    char err[ERR_MAX] = "";
+    run_sql("CREATE TABLE compacted (n int, t text)");
+    for (int has_failure_target = 0; has_failure_target < 2; has_failure_target++) {
+        void *sink = open_redshift("compacted", "staging", err);
+        struct test_batch *m = TEST_BATCH("", "{'n':1}");
+        m->v[0].extras = &null_value;
+        m->b.retries_refused = !has_failure_target;
+        assert_string_equal(test_batch_outcomes(m, &sink_redshift, sink),
+                            has_failure_target ? "RW" : "FW");
+        test_batch_close(m);
+        sink_redshift.close(sink);
+    }
+    assert_string_equal(run_sql("SELECT count(*) FROM compacted"), "2");
+}
+
 static void test_batches_after_a_restore(void **state)
 {
     (void)state;
@@ -241,6 +260,7 @@ int main(void)
                                        cmocka_unit_test(test_bad_records),
                                        cmocka_unit_test(test_skipped_rows),
                                        cmocka_unit_test(test_decimals),
+                                       cmocka_unit_test(test_tombstones_are_not_staged),
                                        cmocka_unit_test(test_connection_test)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
