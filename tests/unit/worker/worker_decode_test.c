@@ -5,7 +5,7 @@
 #include "proto/message.h"
 
 /* Avro records of schema 1, whose one field is a string. */
-#define AVRO(len_and_text) "~~~~\1" len_and_text
+#define AVRO(len_and_text) ("~~~~\1" len_and_text)
 #define CHANGE(op, row) "{'op':'" op "','source':{},'before':null,'after':" row "}"
 
 static struct delivery_fixture *g;
