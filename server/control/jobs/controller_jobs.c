@@ -430,6 +430,8 @@ static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
             start.kind = SLUICE__POSITION__KIND__AT_TIME;
             start.time_ms = latest_start_ms(x->call->c);
         }
+        /* Workers recognize a restart by another start, so the unused offset counts restarts. */
+        start.offset = query.start != NULL ? query.start->offset + 1 : 1;
         query.start = &start;
         next.kafka_output = job->kafka_output || enables_kafka_output(x);
         next.query = &query;
