@@ -2,7 +2,9 @@
 #include "client/worker/queries/decoding.h"
 
 #include "client/formats/decoded_record.h"
+#include "client/worker/queries/update.h"
 #include "client/worker/schemas/job_schemas.h"
+#include "proto/connection.h"
 #include "proto/util/array.h"
 
 enum {
@@ -16,13 +18,26 @@ static void add_failure(struct query_decoding *d, const struct format_spec *spec
     decoded_record_pack(&d->packed, spec, FORMAT_FAILED, &(struct format_result){.reason = reason});
 }
 
+/* If an update replaces a stream's registry, the previous version has to use the new one too. */
+static const Sluice__RecordFormats *choose_registry(const struct query_run *q,
+                                                    const Sluice__QueryInput *in)
+{
+    if (q->update == NULL || connection_of_task(q->update->task, in->formats->connection) != NULL) {
+        return in->formats;
+    }
+    const Sluice__Query *next = q->update->next->query;
+    size_t i = ARRAY_INDEX_OF(next->inputs, next->n_inputs, ->stream, in->stream);
+    const Sluice__RecordFormats *formats = i < next->n_inputs ? next->inputs[i]->formats : NULL;
+    return formats != NULL && formats->connection[0] != '\0' ? formats : in->formats;
+}
+
 /* Appends a record to d->packed. Returns false and fills `err` if its schema is unavailable. */
-static bool add_record(struct query_decoding *d, const Sluice__QueryInput *in,
+static bool add_record(struct query_decoding *d, const Sluice__RecordFormats *formats,
                        const struct format_spec *spec, const struct sluice_consumer_record *r,
                        char err[ERR_MAX])
 {
     const struct job_schemas schemas = {
-        .job = d->run->job, .formats = in->formats, .waits = true, .cancel = &d->run->stopping};
+        .job = d->run->job, .formats = formats, .waits = true, .cancel = &d->run->stopping};
     struct format_record record;
     struct format_result result;
     char reason[ERR_MAX];
@@ -46,6 +61,7 @@ static bool decode_part(struct query_decoding *d, const Sluice__QueryInput *in,
     if (*d->decoder == NULL && (*d->decoder = format_decoder_open(&spec, err)) == NULL) {
         return false;
     }
+    const Sluice__RecordFormats *formats = choose_registry(d->run, in);
     size_t offset_start = 0;
     d->packed.len = 0;
     for (size_t i = 0; i < part->n; i++) {
@@ -55,7 +71,7 @@ static bool decode_part(struct query_decoding *d, const Sluice__QueryInput *in,
             part->n = i;
         } else if (d->packed.len - offset_start > AGGREGATE_BYTES_MAX) {
             add_failure(d, &spec, "the aggregated record has more than 128 MiB when it is decoded");
-        } else if (!add_record(d, in, &spec, &part->v[i], err)) {
+        } else if (!add_record(d, formats, &spec, &part->v[i], err)) {
             return false;
         }
     }

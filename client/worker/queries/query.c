@@ -572,6 +572,9 @@ static void query_stop(void *running)
 {
     struct query_run *q = running;
     atomic_store(&q->stopping, true);
+    if (q->update != NULL) { /* a rebuild may be waiting for a schema */
+        atomic_store(&q->update->next->stopping, true);
+    }
     if (q->tables != NULL) {
         query_tables_cancel(q->tables);
     }
