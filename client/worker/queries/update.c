@@ -355,20 +355,25 @@ static void complete_changelogs(struct query_run *q, struct stored_revision *s, 
 
 /* Takes the next step of a drain whose partitions are idle. Returns true if none is left. The
  * statements are stored before they end, so that a second edit does not keep their state. */
-static bool finish_statements(struct query_update *u, struct stored_revision *s, char err[ERR_MAX])
+static bool finish_statements(struct query_update *u, struct stored_revision *s, bool saved,
+                              char err[ERR_MAX])
 {
     static const struct statement_set none;
     struct query_run *q = u->run;
     struct query_revision *r = &s->revision;
-    if ((u->edit.flags & WIRE_EDIT_ENDS_LOOKUP) != 0 && r->lookup_ms == 0) {
+    bool has_begun = memcmp(&r->finished, &none, sizeof none) != 0;
+    bool needs_changelogs = (u->edit.flags & WIRE_EDIT_ENDS_LOOKUP) != 0 && r->lookup_ms == 0;
+    /* That begins a generation, which skips the BLOCK_FINISH of an earlier edit. Its effect must be
+     * saved first, or a replay would write the results again at another position. */
+    if (needs_changelogs && (!has_begun || (r->step >= q->shape.steps && saved))) {
         complete_changelogs(q, s, err);
         return false;
     }
-    if (statement_set_add_all(&r->finished, &u->edit.finishing)) {
+    if (!needs_changelogs && statement_set_add_all(&r->finished, &u->edit.finishing)) {
         r->step = 0;
     } else if (r->step >= q->shape.steps) {
-        return true;
-    } else if (memcmp(&r->finished, &none, sizeof none) == 0) {
+        return !needs_changelogs;
+    } else if (!has_begun) {
         r->step = q->shape.steps;
     } else {
         r->step++;
@@ -450,7 +455,7 @@ static bool advance_update(struct query_update *u, char err[ERR_MAX])
     if (s.revision.phase == QUERY_CORRECTING) {
         return saved && complete_corrections(q, &s, err);
     }
-    if (!finish_statements(u, &s, err) || !saved) {
+    if (!finish_statements(u, &s, saved, err) || !saved) {
         return false;
     }
     s.revision.phase = QUERY_REBUILDING;
