@@ -109,7 +109,7 @@ static void advance_shard(struct query_history *h, struct history_shard *s, uint
 /* Moves a shard to its next record, and describes that. */
 static bool peek_shard(struct query_history *h, struct history_shard *s)
 {
-    for (bool found = false; !found;) {
+    for (bool found = false, has_expired = false; !found;) {
         struct sluice_fetched f;
         struct original_range r = {0};
         if (!fetch_records(h, s, true, &f, &r) || !rebuild_report(h->rebuild)) {
@@ -122,9 +122,10 @@ static bool peek_shard(struct query_history *h, struct history_shard *s)
         s->is_exhausted = r.n == 0 && f.closed;
         s->next_ms = r.n > 0 ? r.v[0].time_ms : s->is_exhausted ? s->info->ended_ms : f.tip_ms;
         found = r.n > 0 || f.closed || (f.next_offset >= f.end_offset && f.tip_ms != 0);
-        if (expired > 0) {
+        has_expired |= expired > 0;
+        if (found && has_expired) {
             uint64_t *horizon = &h->horizons_ms[s->stream->input];
-            *horizon = max_u64(*horizon, found ? s->next_ms : 0);
+            *horizon = max_u64(*horizon, s->next_ms);
         }
         original_range_clear(&r);
     }
@@ -455,7 +456,9 @@ void history_update_revision(const struct query_history *h, struct query_revisio
     r->n_skips = 0;
     for (const struct history_stream *stream = h->streams; stream < h->streams + h->n; stream++) {
         query_revision_add_skip(r, stream->name, stream->until_ms);
-        if (stream->missing > 0 || stream->lacks_more) {
+        /* An added stream is wanted from its oldest record, unless the query has a start time. */
+        bool wants_existing = stream->skips_ahead && (stream->from_oldest || h->start_ms == 0);
+        if (!wants_existing && (stream->missing > 0 || stream->lacks_more)) {
             worst = worst == NULL || stream->missing > worst->missing ? stream : worst;
             n_lacking++;
         }
