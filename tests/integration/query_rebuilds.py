@@ -1,5 +1,6 @@
 """The test cases of query_rebuilds.sh. Usage: query_rebuilds.py SLUICE DIRECTORY [CASE...]"""
 
+import base64
 import json
 import os
 import random
@@ -11,6 +12,7 @@ from collections import Counter
 from contextlib import contextmanager
 
 from checks import check, equal, until
+from mock_registry import Registry, prefix
 from query_world import (
     create_stream,
     describe,
@@ -50,10 +52,14 @@ def check_table(what, stream, expected):
     equal(what, table(stream), expected)
 
 
-def update(name, *words):
-    sluice("query", "update", name, *words)
+def await_version(name):
     line = f"version {describe(name)['version']} is in effect"
     assert until(30, lambda: line in sluice("query", "logs", name), 1), describe(name)
+
+
+def update(name, *words):
+    sluice("query", "update", name, *words)
+    await_version(name)
 
 
 def check_reason(name, text):
@@ -137,6 +143,14 @@ def expired_records_matter_only_to_a_rebuild():
         with urllib.request.urlopen(f"http://{METRICS}/metrics", timeout=60) as response:
             metrics = response.read().decode()
         check("it is counted", "sluice_worker_query_rebuilds_incomplete_total 1\n" in metrics)
+        create_stream("b_added", COLUMNS)
+        put_ids("b_added", 0, 4)
+        sluice("stream", "trim", "b_added", "--all", "--yes")
+        put_ids("b_added", 0, 6)
+        update("b", totals("b_added", "b_out", 2))
+        equal("an added stream has the records that exist", table("b_out"), expected_totals(6, 2))
+        until(30, lambda: describe("b")["reason"] == "", 1)
+        equal("its expired ones are no loss", describe("b")["reason"], "")
 
 
 def an_added_changelog_is_compacted():
@@ -186,6 +200,43 @@ def a_resume_deletes_stale_rows():
         check_table("no record counts twice", "d_out", living | {"59": {"k": 59, "n": 2}})
         restart("d", "latest")
         check_table("a start at the end leaves no row", "d_out", {})
+
+
+def a_resume_may_repeat_its_start():
+    create_stream("r", COLUMNS)
+    create_stream("r_out")
+    put_ids("r", 0, 10)
+    sluice("query", "create", "r", totals("r", "r_out", 2))
+    with worker():
+        check_table("the query runs", "r_out", expected_totals(10, 2))
+        for n in (10, 20):
+            restart("r", "2020-01-01T00:00:00Z")
+            await_version("r")
+            put_ids("r", n, n + 10)
+            check_table("no record counts twice", "r_out", expected_totals(n + 10, 2))
+        update("r", totals("r", "r_out", 2) + " -- edited")
+        check("an edit keeps that state", "keeps its state" in sluice("query", "logs", "r"))
+
+
+def an_edit_replaces_a_registry_that_is_down():
+    registries = {"old": Registry(), "new": Registry()}
+    for name, registry in registries.items():
+        sluice("connection", "create", name, "--kind", "registry", "--address", registry.url)
+        schema_id = registry.register("s_names-value", {"type": "object"}, "JSON")
+    for name in ("s", "s_names", "s_out"):
+        create_stream(name, COLUMNS)
+    sluice("stream", "formats", "s_names", "values=registry,registry=old")
+    data = base64.b64encode(prefix(schema_id) + b'{"id": 1, "v": 7}').decode()
+    put("s_names", [{"key": "1", "data_base64": data}], ("--format", "json"))
+    sql = "INSERT INTO s_out SELECT s.id, x.v FROM s JOIN latest(s_names) x USING (id)"
+    sluice("query", "create", "s", sql)
+    registries["old"].fault = "down"
+    put_ids("s", 1, 2)
+    with worker():
+        assert until(30, lambda: describe("s")["records_in"] == 1, 1), describe("s")
+        sluice("stream", "formats", "s_names", "values=registry,registry=new")
+        update("s", sql + " -- moved")
+        equal("the waiting row has its result", rows("s_out"), [{"id": 1, "v": 7}])
 
 
 def a_second_edit_replaces_a_stuck_rebuild():
@@ -267,6 +318,8 @@ run_cases(
         expired_records_matter_only_to_a_rebuild,
         an_added_changelog_is_compacted,
         a_resume_deletes_stale_rows,
+        a_resume_may_repeat_its_start,
+        an_edit_replaces_a_registry_that_is_down,
         a_second_edit_replaces_a_stuck_rebuild,
         lookups_lose_nothing_under_load,
         rebuilds_amid_kills,
