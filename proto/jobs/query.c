@@ -52,7 +52,7 @@ static const struct job_option options[] = {
      .unit = "MiB", .default_number = QUERY_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
     {"state-lifetime", "DURATION",
      "how long non-windowed aggregations, joins and rankings keep their state (none means "
-     "indefinitely; switching to or from none discards the state)",
+     "indefinitely; switching to or from none rebuilds the state)",
      "query.state_lifetime_ms", .type = &query_type_lifetime, .min = 1000, .max = LIFETIME_MAX_MS,
      .title = "the state lifetime", .unit = "ms", .default_text = "none",
      .json_key = "state_lifetime_ms"},
@@ -62,7 +62,7 @@ static const struct job_option options[] = {
      "query.close_when_idle", .type = &job_type_flag, .json_key = "close_when_idle"},
     {"no-close-when-idle", NULL, "keep windows open until newer rows arrive",
      "query.close_when_idle", .type = &job_type_negated_flag, .flags = JOB_OPTION_UPDATE_ONLY},
-    {"engine", "N", "version of the SQL engine (moving a query to engine 2 discards its state)",
+    {"engine", "N", "version of the SQL engine (moving a query to engine 2 keeps no state)",
      "query.engine", .type = &query_type_engine, .min = 1, .max = QUERY_ENGINE_2,
      .title = "the engine", .default_number = 1,
      .default_text = "2 for new or changed SQL, once all nodes support it", .json_key = "engine"},

@@ -138,7 +138,7 @@ static Sluice__Query *build_query(struct call *c, const struct analytics_applica
         q->dialect = SLUICE__QUERY__DIALECT__KINESIS;
         q->partitions = PARTITIONS;
     }
-    /* New code discards the state anyway. Any other change keeps the engine, and so the state. */
+    /* Engine 2 keeps none of the state of engine 1, so only new code changes the engine. */
     if ((a->job == NULL || strcmp(q->text, a->code) != 0) && analytics_has_engine_2(c)) {
         q->engine = 2;
     }
