@@ -215,7 +215,7 @@ static void error_stream_has_the_columns_of_aws(void **state)
 
 static void assert_golden(const char *name, const struct out_buffer *written)
 {
-    uint8_t bytes[128];
+    uint8_t bytes[512];
     assert_int_equal(golden_read(name, bytes, sizeof bytes), written->len);
     assert_memory_equal(bytes, written->data, written->len);
 }
