@@ -13,7 +13,7 @@ static struct test_batch *batch;
 /* Creates the table "t" again, and resets the settings. */
 static inline void create_table(const char *columns)
 {
-    char sql[1024];
+    char sql[4096];
     snprintf(sql, sizeof sql, "DROP TABLE IF EXISTS t CASCADE; CREATE TABLE t (%s)", columns);
     run_sql(sql);
     sluice__delivery_table__init(&table);

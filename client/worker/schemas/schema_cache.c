@@ -223,7 +223,7 @@ enum schema_result schema_cache_get(struct schema_cache *c, struct schema_lookup
     if (result == SCHEMA_FOUND) {
         *out = message_clone(&e->schema->base);
     } else if (current || lookup->failed) {
-        err_set(err, "%s", e->reason);
+        err_set(err, "%s", e->reason != NULL ? e->reason : "the registry gave no schema");
     } else {
         err_set(err, "schema %u is being fetched from registry '%s'", e->id, e->connection_name);
     }
