@@ -98,7 +98,9 @@ static bool type_ok(const char *type)
     for (size_t i = 0; i < n; i++) {
         quotes += type[i] == '"';
     }
-    return n > 0 && n <= TYPE_BYTES && strspn(type, letters) == n && quotes % 2 == 0;
+    /* Only the fields of a STRUCT have quoted names. */
+    return n > 0 && n <= TYPE_BYTES && strspn(type, letters) == n && quotes % 2 == 0 &&
+           type[strcspn(type, "(\"")] != '"';
 }
 
 unsigned query_columns_get_feature_level(Sluice__QueryColumn *const *columns, size_t n)
