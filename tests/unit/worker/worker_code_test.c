@@ -245,7 +245,11 @@ static void test_layers_replace_but_never_follow_links(void **state)
 int main(void)
 {
     umask(077);
-    snprintf(test_dir, sizeof test_dir, "/tmp/worker-code-%d", getpid());
+    char parent[] = "/tmp/worker-code-XXXXXX"; /* a test checks that nothing appears in it */
+    if (mkdtemp(parent) == NULL) {
+        return 1;
+    }
+    snprintf(test_dir, sizeof test_dir, "%s/code", parent);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unpacks),
         cmocka_unit_test(test_stays_inside),
@@ -254,6 +258,6 @@ int main(void)
         cmocka_unit_test(test_layers_replace_but_never_follow_links),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    code_remove(test_dir);
+    code_remove(parent);
     return failed;
 }
