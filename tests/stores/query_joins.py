@@ -167,6 +167,18 @@ CASES: list[tuple[str, Callable[[Rows, Rows], Result]]] = [
         lambda a, b: [(x.id,) for x in lone(a, b[:20], -20, 90)],
     ),
     (
+        insert(f"SELECT b.id FROM {TIMED_A} RIGHT JOIN b ON {NEAR} AND a.k < 0 WHERE b.id < 20"),
+        lambda _, b: [(y.id,) for y in b[:20]],
+    ),
+    (
+        insert(f"SELECT a.id FROM {TIMED_A} ANTI JOIN (FROM b WHERE id < 5) b ON {NEAR}"),
+        lambda a, b: [(x.id,) for x in lone(a, b[:5], -20, 90)],
+    ),
+    (
+        insert("SELECT a.id FROM (FROM a WHERE id < 9) a ASOF LEFT JOIN b USING (k, t)"),
+        lambda a, _: [(x.id,) for x in a[:9]],
+    ),
+    (
         window("SELECT a.t FROM a LEFT JOIN latest(b) b ON a.k + 100 = b.k WHERE a.k < 9"),
         lambda a, _: count(x.t for x in a),
     ),

@@ -74,6 +74,7 @@ struct row_view {
         const char *first_id; /* time of the earliest joined row */
         const char *progress; /* see feed_progress_sql(); NULL if there is none */
         json_t *time;         /* the user's event time expression, resolved */
+        const char *all_rows; /* the view's SQL before its first filter; NULL if it has none */
         bool filtered;
         bool close_when_idle;
     } slide;

@@ -419,6 +419,7 @@ bool lower_static_join(struct lowering *l, struct row_view *v, json_t *item, con
         return false;
     }
     if (ref == NULL) {
+        v->slide.all_rows = v->slide.all_rows != NULL ? v->slide.all_rows : v->sql;
         v->sql = planner_text(p, "SELECT * FROM (%s) %s", v->sql, sql);
         v->reorders = v->slide.filtered = true;
     }

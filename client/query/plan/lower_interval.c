@@ -24,6 +24,24 @@ static bool is_declared_time(const struct row_view *v, json_t *e)
     return view_has_watermark(v) && v->slide.time != NULL && tree_same(e, v->slide.time);
 }
 
+/* Lets the rows that the view has filtered out advance its watermark, if they have the time e. The
+ * results of a step by event time need not, because they follow that step's watermark. */
+static void set_progress(struct lowering *l, struct row_view *v, json_t *e)
+{
+    struct planner *p = l->planner;
+    const char *rows = v->slide.all_rows, *time = lower_sql(l, e);
+    struct plan_columns c = {.v = NULL};
+    const char *scan = NULL;
+    if (rows != NULL && !v->event_timed &&
+        view_describe(l, v, planner_text(p, "SELECT try(%s) FROM (%s)", time, rows), &c) &&
+        c.n == 1) {
+        scan = probe_scan_sql(p, rows, time_to_us_sql(p, time, c.v[0].type));
+    }
+    v->slide.filtered = scan != NULL;
+    v->slide.progress = scan != NULL ? scan : probe_scan_sql(p, v->sql, v->slide.time_id);
+    plan_columns_free(&c);
+}
+
 bool view_set_event_time(struct lowering *l, struct row_view *v, json_t *e, int64_t delay_us)
 {
     const char *column = tree_id(l, e);
@@ -36,8 +54,7 @@ bool view_set_event_time(struct lowering *l, struct row_view *v, json_t *e, int6
     if (v->slide.time_id == NULL) {
         return false;
     }
-    v->slide.progress = probe_scan_sql(l->planner, v->sql, v->slide.time_id);
-    v->slide.filtered = false;
+    set_progress(l, v, e);
     for (size_t i = 0; i < v->n_columns; i++) {
         v->columns[i].is_time = column != NULL && strcmp(v->columns[i].id, column) == 0;
     }

@@ -71,7 +71,7 @@ void view_restart(struct lowering *l, struct row_view *v, unsigned relation)
     v->updating = l->planner->plan->relations[relation].updating;
     v->reorders = false;
     v->key = NULL;
-    v->slide.progress = NULL;
+    v->slide.progress = v->slide.all_rows = NULL;
 }
 
 bool view_check(struct lowering *l, const struct row_view *v)

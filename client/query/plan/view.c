@@ -229,6 +229,7 @@ bool view_compute_keys(struct lowering *l, struct row_view *v, struct sql_list *
 
 void view_filter(struct lowering *l, struct row_view *v, const char *condition)
 {
+    v->slide.all_rows = v->slide.all_rows != NULL ? v->slide.all_rows : v->sql;
     v->sql = planner_text(l->planner, "SELECT * FROM (%s) WHERE %s", v->sql, condition);
     v->slide.filtered = true;
 }
