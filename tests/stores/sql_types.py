@@ -2,6 +2,7 @@
 
 import base64
 import json
+import struct
 import subprocess
 import sys
 import time
@@ -258,6 +259,39 @@ def test_json_schema():
     create("js", first + b'{"price":10,"tags":["a","b"],"more":1}', formats=formats)
     select = "SELECT typeof(price), len(tags), more FROM js"
     equal("JSON Schema", values(sql(select)), [("DOUBLE", 2, 1)])
+
+
+def test_unions():
+    registry, formats = connect_registry()
+    schema = record_schema("reading", n=["null", "long", "double"])
+    first = prefix(registry.register("unions-value", schema))
+    fraction = first + avro(2) + struct.pack("<d", 10.5)
+    create("unions", first + avro(1, 9), fraction, first + avro(0), formats=formats)
+    select = "SELECT max(n) AS most, sum(n) AS total FROM unions"
+    expected = [(Decimal("10.5"), Decimal("19.5"))]
+    equal("a union of numbers is a number", values(sql(select)), expected)
+    start_query("extremes", select)
+    await_equal("also in a query", lambda: read_table("extremes"), expected)
+
+
+def test_growing_types():
+    registry, formats = connect_registry()
+
+    def register(precision, **members):
+        price = {"type": "bytes", "logicalType": "decimal", "precision": precision, "scale": 2}
+        schema = record_schema("sale", price=price, home=record_schema("home", **members))
+        return prefix(registry.register("grows-value", schema))
+
+    create("grows", register(3, zip="int") + avro(b"\x7f", 1), formats=formats)
+    start_query("grown", "SELECT price, home FROM grows")
+    start_query("doubled", "SELECT price * 2 AS p, home.zip + 1 AS z FROM grows")
+    await_equal("computed with", lambda: values(read("doubled")), [(Decimal("2.54"), 2)])
+    put("grows", register(9, zip="int", city="string") + avro(b"\x04\xe2", 2, "Rome"))
+    expected = [
+        {"price": Decimal("1.27"), "home": {"zip": 1}},
+        {"price": Decimal("12.50"), "home": {"zip": 2, "city": "Rome"}},
+    ]
+    await_equal("new digits and nested fields are passed on", lambda: read("grown"), expected)
 
 
 def test_outage():

@@ -222,7 +222,7 @@ static void resolve_type(struct duckdb *d, const struct format_column *c, struct
     strbuf_free(&name);
 }
 
-/* JSON, and decimals of any scale, keep inferred types, which adapt to their values. */
+/* JSON, unions, and decimals of any scale keep inferred types, which adapt to their values. */
 static void add_column(struct duckdb *d, const struct format_column *c, struct field *f,
                        struct schema_type *type)
 {
@@ -232,7 +232,11 @@ static void add_column(struct duckdb *d, const struct format_column *c, struct f
         field_add_json(f, (struct text_span){"0.5", strlen("0.5")});
         return;
     }
-    if (c->type == FORMAT_TYPE_ANY || c->type == FORMAT_TYPE_JSON_TEXT) {
+    if (c->type == FORMAT_TYPE_ANY) { /* as JSON, a union of numbers would compare as text */
+        clear_type(d, type);
+        return;
+    }
+    if (c->type == FORMAT_TYPE_JSON_TEXT) {
         clear_type(d, type);
     } else {
         resolve_type(d, c, type);

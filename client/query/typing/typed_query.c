@@ -11,6 +11,7 @@
 #include "client/query/typing/typing.h"
 #include "proto/jobs/field.h"
 #include "proto/message.h"
+#include "proto/util/str.h"
 
 /* An input or a reference table. */
 struct typed_source {
@@ -49,6 +50,17 @@ static bool is_json(const Sluice__QueryColumn *c)
     return strcasecmp(c->type, "JSON") == 0;
 }
 
+static bool is_decimal(const Sluice__QueryColumn *c)
+{
+    return str_has_prefix(c->type, "DECIMAL(") && strchr(c->type, '[') == NULL;
+}
+
+/* Returns true if valid records may have members or digits that the schema's type lacks. */
+static bool may_outgrow_type(const Sluice__QueryColumn *c)
+{
+    return c->from_schema && (is_decimal(c) || strstr(c->type, "STRUCT(") != NULL);
+}
+
 static void add_source(struct query_typing *x, struct typed_source source)
 {
     source.fields = xcalloc(source.n_columns + 1, sizeof *source.fields);
@@ -57,6 +69,9 @@ static void add_source(struct query_typing *x, struct typed_source source)
         f->name = xstrdup(source.columns[i]->name);
         field_read_sample(f, source.columns[i]->sample);
         f->type = is_json(source.columns[i]) ? FIELD_JSON : f->type;
+        if (may_outgrow_type(source.columns[i])) { /* types whose uses are marked, not rewritten */
+            f->type = is_decimal(source.columns[i]) ? FIELD_DOUBLE : FIELD_TEXT;
+        }
     }
     x->sources[x->n_sources++] = source;
 }
@@ -93,7 +108,7 @@ static void list_source(struct typing *t, const struct typed_source *s, struct t
     for (size_t i = 0; i < s->n_columns; i++) {
         const Sluice__QueryColumn *c = s->columns[i];
         const struct typed_column column = {.name = c->name,
-                                            .value = is_open(c) || is_json(c)
+                                            .value = is_open(c) || is_json(c) || may_outgrow_type(c)
                                                          ? typing_column_value(&s->fields[i])
                                                          : typing_declared_value(c->type)};
         typing_add_column(t, out, &column);
@@ -285,6 +300,8 @@ static bool set_column_types(struct query_typing *x, struct typed_source *s)
             const struct field chosen = typing_choose(&x->typing, &s->fields[i], true);
             x->typing.has_open_numbers |= typing_is_open_number(&x->typing, &chosen);
             type = field_type_name(&chosen, buffer);
+        } else if (may_outgrow_type(c) && s->fields[i].uses == USE_WRITTEN) {
+            type = "JSON";
         }
         if (strcmp(type, c->type) != 0) {
             job_string_set(&c->type, type, strlen(type));
