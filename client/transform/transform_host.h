@@ -33,8 +33,9 @@ void transform_free(struct sluice_transform *t);
 /* The rest is for process_all and initialize on their threads. */
 
 /* What is put from now on comes of no record: time has passed. It lies behind all outputs of the
- * last record. */
-void transform_of_time(struct sluice_consumer_shard *s);
+ * last record, or before `unprocessed` unless that is NULL. */
+void transform_of_time(struct sluice_consumer_shard *s,
+                       const struct sluice_consumer_record *unprocessed);
 /* Like sluice_transform_put_extras(), but in a target with distribution KAFKA the record has
  * `kafka_key` instead of its own key. */
 int transform_put_with_kafka_key(struct sluice_consumer_shard *s, const struct sluice_record *r,

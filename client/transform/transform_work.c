@@ -179,12 +179,14 @@ int sluice_transform_of(struct sluice_consumer_shard *s, const struct sluice_con
 
 /* Numbers time-triggered outputs after those of the last record, including any that another worker
  * has already written for it. */
-void transform_of_time(struct sluice_consumer_shard *s)
+void transform_of_time(struct sluice_consumer_shard *s,
+                       const struct sluice_consumer_record *unprocessed)
 {
     struct transform_work *w = work_of(s);
     const struct lease *l = w->lease;
     bool within = l->step == STEP_PROCESS && l->records.n > 0;
-    uint64_t offset = (within ? l->given : l->next).offset - 1;
+    uint64_t end = (within ? l->given : l->next).offset;
+    uint64_t offset = (unprocessed != NULL ? unprocessed->offset : end) - 1;
     uint64_t at = transform_position(w->transform, offset),
              mask = (1ull << transform_bits(w->transform)) - 1;
     if (w->time) {

@@ -278,6 +278,29 @@ def lookups_lose_nothing_under_load():
         equal("each has one result", sorted(r["id"] for r in rows("f_out")), [*range(count[0])])
 
 
+def pending_changes_outlast_the_end_of_a_lookup():
+    for name in ("p", "p_people"):
+        create_stream(name, COLUMNS)
+        put_ids(name, 0, 5)
+    create_stream("p_out")
+    sql = "INSERT INTO p_out SELECT p.id {} FROM p LEFT JOIN latest(p_people) x USING (id)"
+    sluice("query", "create", "p", sql.format(", x.v"))
+    with worker() as process:
+        assert until(30, lambda: len(rows("p_out")) == 5, 1)
+        process.terminate()
+        process.wait()
+    put_ids("p_people", 5, 10)
+    put_ids("p_people", 10, 15)
+    sluice("query", "update", "p", sql.format(", x.v, p.shard_id AS shard"))
+    with worker():
+        await_version("p")
+        put_ids("p", 5, 15)
+        until(30, lambda: len(rows("p_out")) == 15, 1)
+        check("the lookup is replaced", "join is rebuilt" in sluice("query", "logs", "p"))
+        found = {r["id"]: r["v"] for r in rows("p_out") if r["id"] >= 5}
+        equal("later rows see every change", found, {i: i % 10 for i in range(5, 15)})
+
+
 def rebuilds_amid_kills():
     create_stream("g", COLUMNS, ("--shards", "2"))
     for name in ("g_out", "g_kept", "g_first"):
@@ -322,6 +345,7 @@ run_cases(
         an_edit_replaces_a_registry_that_is_down,
         a_second_edit_replaces_a_stuck_rebuild,
         lookups_lose_nothing_under_load,
+        pending_changes_outlast_the_end_of_a_lookup,
         rebuilds_amid_kills,
     ]
 )

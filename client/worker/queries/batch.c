@@ -61,7 +61,7 @@ static int put_record(struct query_batch *b, unsigned target, struct sluice_reco
     char derived_key[DERIVED_KEY_LEN + 1];
     int code = 0;
     if (o->record != b->put_record && o->record == SIZE_MAX) {
-        transform_of_time(consumer);
+        transform_of_time(consumer, b->shard->update.withheld);
     } else if (o->record != b->put_record) {
         code = sluice_transform_of(consumer, &b->records[o->record]);
     }

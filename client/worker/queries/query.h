@@ -159,6 +159,9 @@ struct query_shard_update {
     uint64_t failed_offset, failed_end;
     struct query_progress reported;
     uint64_t report_due_ms;
+    /* During a batch, its first record that is left for the new settings, or NULL. An output at or
+     * after its position would make the targets drop its own outputs as duplicates. */
+    const struct sluice_consumer_record *withheld;
 };
 
 struct query_shard {

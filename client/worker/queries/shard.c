@@ -498,8 +498,10 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     bool advances = due.n > 0 || due.gap_end != 0;
     due.expired = advances ? r->expired : 0;
     due.absent = advances ? r->absent : 0;
+    h->update.withheld = due.n < r->n ? &r->v[due.n] : NULL;
     int code =
         advances || due.tip_ms != 0 || h->partition || !h->reported ? process_batch(s, &due) : 0;
+    h->update.withheld = NULL;
     return code != 0 || query_update_report(h, r, err) ? code : restart_shard(h, err);
 }
 
