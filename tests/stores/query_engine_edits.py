@@ -319,6 +319,18 @@ def joins_by_event_time_continue():
     check_appending(pairs, pairs + " -- edited", "k")
 
 
+def a_temporal_join_ends_with_the_versions_that_wait():
+    """Some of these versions are valid only after the edit."""
+    at = "approximate_arrival_time"
+    times = f"time := {at} + INTERVAL 5 SECOND, delay := INTERVAL 20 SECOND, as_of := a.{at}"
+    text = f"SELECT a.id, b.n FROM o a LEFT JOIN latest(p, {times}) b ON b.id = a.p"
+
+    def view(outputs):
+        return sorted((row["id"], row["n"]) for row in get_rows(outputs))
+
+    check_appending(text, text.replace("b.n ", "b.n, a.v "), "kr", view)
+
+
 def a_column_of_the_stream_is_none_of_latest():
     text = "SELECT o.id, name FROM o JOIN latest(p) x ON x.id = o.p"
     columns = {"o": COLUMNS["o"] + ",n INTEGER"}

@@ -167,11 +167,35 @@ static void report_join_rows(struct engine_task *t, unsigned s)
     }
 }
 
+/* Passes the waiting versions to their join, which ends next and then has no more rows to look up.
+ * They stay in the state, because the next plan may keep it and get rows with earlier times. */
+static bool flush_versions_copy(struct engine_task *t, unsigned s)
+{
+    struct statement_state *w = &t->states[s];
+    struct operator_state *original = w->operator_state;
+    struct out_buffer saved = {0};
+    operator_save(original, &saved, NULL, NULL);
+    operators_open(t, s);
+    operator_load(w->operator_state, &(struct cursor){.p = saved.data, .left = saved.len});
+    out_free(&saved);
+    const struct operator_sink sink = operators_get_sink(t->engine, s);
+    char message[ERR_MAX] = "";
+    bool ok = operator_flush(w->operator_state, &sink, message);
+    operator_close(w->operator_state);
+    w->operator_state = original;
+    return ok ||
+           engine_fail(t->engine, "line %u: %.900s", t->engine->plan->statements[s].line, message);
+}
+
 /* Writes the results of the rows that wait. The statement's clock stays, because later statements
  * may continue. A second call has no effect. */
 static bool end_input(struct engine_task *t, unsigned s, bool continues_joins)
 {
     const struct engine_run *run = &t->engine->run;
+    const struct operator_spec *spec = t->engine->plan->statements[s].spec;
+    if (spec != NULL && spec->kind == OPERATOR_VERSIONS) {
+        return run->gives_up || flush_versions_copy(t, s);
+    }
     if (t->states[s].operator_state != NULL && !continues_joins) {
         report_join_rows(t, s);
     }

@@ -241,14 +241,17 @@ static bool map_layout(const struct statement_pair *p, struct edit_statement *ou
 
 /* ---- pairing ---- */
 
+/* OPERATOR_VERSIONS keeps its state when it finishes, because only a copy of it is flushed. */
 static bool is_finished(const struct edit_work *w, size_t previous)
 {
     const struct plan *p = w->before.plan;
     const struct statement_set *upstream = &w->before.meaning.statements[previous].upstream;
     bool found = false;
     for (size_t i = 0; i < p->n_statements; i++) {
+        const struct operator_spec *spec = p->statements[i].spec;
         found |= (i == previous || statement_set_has(upstream, i)) &&
                  statement_set_has(&w->options->finished, i) &&
+                 (spec == NULL || spec->kind != OPERATOR_VERSIONS) &&
                  statement_has_state(p, &p->statements[i]);
     }
     return found;

@@ -272,6 +272,11 @@ static void choose_finishing(struct edit_work *w)
                 (s->spec != NULL && s->spec->lookup) ||
                 (w->before.plan->version >= 2 && statement_reads_latest(w->before.plan, s));
         }
+        /* A temporal join that ends early needs the versions that still wait before it. */
+        if (s->spec != NULL && s->spec->kind == OPERATOR_VERSIONS && !is_continued &&
+            !precedes_kept_statement(w, i)) {
+            statement_set_add(&w->edit->finishing, i);
+        }
         if (out->is_kept || precedes_kept_statement(w, i)) {
             statement_set_add(&w->edit->spared, i);
         }
