@@ -65,6 +65,22 @@ def a_table_keeps_its_types_while_they_fit():
     check("a fraction is not rounded", "rebuilt" in outcomes(preview("b", *table)))
 
 
+def changed_formats_are_a_change():
+    create_query("formats", totals("formats"))
+    check("nothing has changed yet", preview("formats")["unchanged"])
+    sluice("stream", "formats", "formats", "debezium")
+    check("the preview shows a change", not preview("formats")["unchanged"])
+    done = run_json("query", "update", "formats")
+    equal("so does the update", (done["unchanged"], outcomes(done)), (False, {"rebuilt"}))
+    check("a second update changes nothing", preview("formats")["unchanged"])
+    create_stream("garbled")
+    sluice("put", "garbled", text="no event\n")
+    sluice("stream", "formats", "garbled", "debezium")
+    command = [sluice.program, "query", "create", "garbled", totals("garbled")]
+    error = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    check("undecodable records are not called missing", "its formats can decode" in error, error)
+
+
 def a_loss_is_announced():
     create_query("c", totals("c"))
     edited = totals("c", rest="WHERE v > 1")
@@ -167,6 +183,7 @@ run_cases(
     [
         a_new_sample_does_not_change_the_plan,
         a_table_keeps_its_types_while_they_fit,
+        changed_formats_are_a_change,
         a_loss_is_announced,
         only_records_since_the_start_are_needed,
         the_shell_replaces_a_query,

@@ -32,6 +32,16 @@ static bool choose_engine(struct cli *c, Sluice__Query *q, const Sluice__Query *
 
 /* ---- the preview ---- */
 
+/* Moves the streams' current formats to `q`, which has the same inputs. */
+static void take_formats(Sluice__Query *q, Sluice__Query *planned)
+{
+    for (size_t i = 0; i < q->n_inputs && i < planned->n_inputs; i++) {
+        cli_free(q->inputs[i]->formats);
+        q->inputs[i]->formats = planned->inputs[i]->formats;
+        planned->inputs[i]->formats = NULL;
+    }
+}
+
 /* Completes next->query, and replaces it if `replaces`. Sets *preview, unless sluice-query is of an
  * earlier release. Returns the exit status. */
 static int plan_update(struct cli *c, const Sluice__JobInfo *stored, Sluice__JobInfo *next,
@@ -49,6 +59,9 @@ static int plan_update(struct cli *c, const Sluice__JobInfo *stored, Sluice__Job
     *preview = planned->edit != NULL ? json_loads(planned->edit->preview, 0, NULL) : NULL;
     cli_free(planned->edit);
     planned->edit = NULL;
+    if (!replaces) {
+        take_formats(next->query, planned);
+    }
     cli_free(replaces ? next->query : planned);
     next->query = replaces ? planned : next->query;
     return CLI_DONE;

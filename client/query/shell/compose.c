@@ -50,7 +50,7 @@ static void move_columns(Sluice__StreamColumns *from, Sluice__QueryColumn ***to,
 
 static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in)
 {
-    bool empty;
+    bool empty, decodes = false;
     char err[ERR_MAX];
     if (in->n_columns > 0) {
         return true;
@@ -64,15 +64,17 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
         const struct stream_table *t = x->streams->tables[i];
         if (strcmp(t->name, in->stream) == 0 && t->decoding != NULL) {
             in->reader_schema_id = t->decoding->reader_schema_id;
+            decodes = true;
         }
     }
     if (x->edit != NULL && edit_find_input(x->edit->stored->query, in) != NULL) {
         return true; /* it has stored columns */
     }
-    return !empty || err_fail(x->err,
-                              "stream %s has no records yet from which to infer its columns. "
-                              "Declare them: sluice stream columns %s 'id BIGINT, ...'",
-                              in->stream, in->stream);
+    return !empty ||
+           err_fail(x->err,
+                    "stream %s has no records yet from which to infer its columns%s. "
+                    "Declare them: sluice stream columns %s 'id BIGINT, ...'",
+                    in->stream, decodes ? ", or none that its formats can decode" : "", in->stream);
 }
 
 /* Declares the metadata columns that the statements name. Returns true if any was new. */
