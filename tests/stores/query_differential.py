@@ -325,7 +325,9 @@ def tell(case: Case, i: int, wanted: list[list[object]]) -> str:
     )
     show = lambda rows: [
         json.dumps(
-            [plain(x, kind) for x, kind in zip(r, case.statements[i].kinds)], ensure_ascii=False
+            [plain(x, kind) for x, kind in zip(r, case.statements[i].kinds)],
+            ensure_ascii=False,
+            default=str,
         )
         for r in rows
     ]
