@@ -115,6 +115,7 @@ BENCHMARK = "- a benchmark or demonstration, with its own records"
 HIDDEN = "- uses hidden streams only"
 LETTERS = "- dead letters have their own format: kafka/interop.py"
 PROBE = "- checks a position or a header, and returns no record"
+REBUILD = "- yields a query's state, not records: integration/query_rebuilds.py"
 BOOKKEEPING = "- does not change which records a reader gets"
 COVERED_BY = {
     "writer": {
@@ -173,6 +174,7 @@ COVERED_BY = {
         "client/worker/queries/originals.c": LETTERS,
         "client/worker/queries/partition_key.c": HIDDEN,
         "client/worker/queries/query.c": "query",
+        "client/worker/queries/rebuild_history.c": REBUILD,
         "client/worker/queries/update.c": HIDDEN,
         "server/aws/analytics/analytics_discover.c": "- returns a schema, from a sample",
         "server/aws/kinesis/kinesis_get.c": "kinesis",

@@ -134,9 +134,9 @@ static void columns_of_streams(void **state)
     (void)state;
     static char name[129], type[256];
     input.n_columns = 1;
-    static const char *const good[] = {"BIGINT", "TIMESTAMP WITH TIME ZONE", "DECIMAL(18,2)",
-                                       "VARCHAR[]", "STRUCT(a INTEGER, b VARCHAR)",
-                                       "STRUCT(\"order\" INTEGER)"};
+    static const char *const good[] = {
+        "BIGINT",    "TIMESTAMP WITH TIME ZONE",     "DECIMAL(18,2)",
+        "VARCHAR[]", "STRUCT(a INTEGER, b VARCHAR)", "STRUCT(\"order\" INTEGER)"};
     for (size_t i = 0; i < ARRAY_LEN(good); i++) {
         column.type = TEXT(good[i]);
         expect("");
