@@ -6,6 +6,7 @@
 #include "server/access/iam_rights.h"
 #include "server/access/managed_policy.h"
 #include "server/access/role.h"
+#include "server/access/tenant.h"
 #include "server/control/iam/iam.h"
 #include "server/keys/environment.h"
 #include "server/policy/policy.h"
@@ -176,12 +177,7 @@ static enum reserve_tier classify_call(const struct call *call)
 static bool is_administrator(const struct call *call)
 {
     const struct rights r = call_rights(call);
-    const struct access_question q = {.caller = &call->caller,
-                                      .action = "iam:AttachUserPolicy",
-                                      .resource = "*",
-                                      .account = r.account,
-                                      .now_ms = r.now_ms};
-    return access_allows(r.access, &q, NULL, NULL) == 0;
+    return caller_is_administrator(&r, &call->caller);
 }
 
 enum reserve_tier call_choose_reserve(const struct call *call)

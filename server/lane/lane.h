@@ -6,6 +6,7 @@
 
 #include "proto/list.h"
 #include "proto/util/err.h"
+#include "proto/util/fair_pool.h"
 #include "proto/util/id_table.h"
 #include "raft/group.h"
 #include "server/access/rights.h"
@@ -127,6 +128,7 @@ struct lane {
     struct log_limit limit_clock, limit_protocol, limit_refused, limit_tls, limit_rewound, limit_audit, limit_strangers;
     struct audit_count not_audited; /* events that are only counted (lane_audit.c) */
     struct settings settings;      /* the node's, with the cluster's values (node_config.h) */
+    struct fair_pools pools;       /* the resources that users share (lane_pools.h) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

@@ -1,0 +1,21 @@
+/* tenant.h: the callers of shared pools (proto/util/fair_pool.h). All keys of a user count as that
+ * user, all sessions of a role as that role, and a job as its role or owner. */
+#ifndef SLUICE_ACCESS_TENANT_H
+#define SLUICE_ACCESS_TENANT_H
+
+#include "proto/util/fair_pool.h"
+#include "server/access/rights.h"
+
+/* Returns a tenant that points into the caller. Leaves `administrator` false, because finding out
+ * evaluates policies. */
+static inline struct tenant tenant_of_caller(const struct caller *caller)
+{
+    return caller->kind == CALLER_USER
+               ? (struct tenant){.account = caller->account, .user = caller->user}
+               : (struct tenant){0};
+}
+
+/* Returns true if the caller may grant permissions in the cluster's own account. */
+bool caller_is_administrator(const struct rights *r, const struct caller *caller);
+
+#endif
