@@ -1,5 +1,5 @@
 /* lane_audit.c: events of any lane on their way to the node's audit log. A flood of refusals is counted here, so that it is no flood of messages to lane 0. */
-#include "server/lane/lane.h"
+#include "server/lane/lane_audit.h"
 
 #include <stdlib.h>
 
@@ -45,4 +45,23 @@ void lane_audit_tick(struct lane *l)
         l->not_audited = (struct audit_count){0};
         lane_run(l->node->lanes[0], count, sent);
     }
+}
+
+static void record_sign_in(struct lane *l, const char *action, const struct caller *caller,
+                           const char *method)
+{
+    if (caller->kind == CALLER_USER) {
+        lane_audit(l, &(struct audit_event){
+                          .action = action, .resource = "*", .detail = method, .caller = caller});
+    }
+}
+
+void lane_audit_sign_in(struct lane *l, const struct caller *caller, const char *method)
+{
+    record_sign_in(l, "sluice:SignIn", caller, method);
+}
+
+void lane_audit_connect(struct lane *l, const struct caller *caller, const char *method)
+{
+    record_sign_in(l, "sluice:Connect", caller, method);
 }
