@@ -623,6 +623,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
         say_kinesis(&t, &m->kinesis);
         say_cloudwatch(&t, m->cloudwatch, m->n_cloudwatch);
     }
+    pool_totals_print(&m->pools, &t);
     say_applications(&t, m);
     print_jobs(&t, m);
     if (m->controller_leader) {

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/pool_totals.h"
 #include "raft/group.h"
 #include "raft/links.h"
 #include "server/application/application.h"
@@ -61,6 +62,7 @@ struct node_metrics {
     size_t n_cloudwatch;
     struct stream_stats *by_stream; /* controller_stream_stats() */
     size_t n_by_stream;
+    struct pool_totals pools;
 };
 /* Adds one lane's figures to the sum. Any of the three stats may be NULL. */
 void metrics_add(struct node_metrics *sum, const struct lane_metrics *m, const struct journal_stats *j, const struct groups_stats *g, const struct links_stats *l);

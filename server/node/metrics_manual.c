@@ -76,6 +76,10 @@ static const struct metric_advice {
      "Producers are exceeding the shards' write limits.",
      "Add shards, or disable the stream's limits.", "SluicePutsThrottled",
      "rate(sluice_put_throttled_total[5m]) > 0", "30m", "warning"},
+    {"pool_refusals_total", "increasing for 30 minutes",
+     "A shared pool keeps refusing or delaying its heaviest user.",
+     "Run 'sluice quota usage' to find that user. Set a quota, or add capacity.",
+     "SluicePoolRefusing", "rate(sluice_pool_refusals_total[5m]) > 0", "30m", "warning"},
     {"stream_hot_keys", "above 0 for 30 minutes",
      "A single partition key accounts for most of a shard's load, so splitting the shard would not "
      "help.",
@@ -270,6 +274,7 @@ static char *all_metrics_text(void)
     m->n_cloudwatch = 1;
     m->by_stream = &stream;
     m->n_by_stream = 1;
+    m->pools = (struct pool_totals){.pools = &(struct fair_pool){.name = "p"}, .n = 1};
     size_t len;
     char *text = metrics_text(m, &len);
     free(m);

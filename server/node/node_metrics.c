@@ -40,12 +40,18 @@ struct part {
     size_t n_cloudwatch;
     struct kafka_metrics kafka;
     struct memory_stats memory;
+    struct pool_totals pools;
     uint64_t store_unreadable;
     bool full, has_kinesis, has_kafka;
 };
 
 /* A blocked lane is represented by its last counters, so that the sums do not fall. */
-struct lane_counters { struct part part; };
+enum { KEPT_POOLS_MAX = 128 };
+struct lane_counters {
+    struct part part;
+    struct { const char *name; uint64_t limit, refusals; } pools[KEPT_POOLS_MAX];
+    size_t n_pools;
+};
 
 static void add_node(struct gather *g)
 {
@@ -132,6 +138,7 @@ static void finish(struct gather *g)
     }
     g->done(g->arg, &g->sum);
     free(g->sum.by_stream);
+    pool_totals_free(&g->sum.pools);
     free(g->sum.applications);
     free(g->sum.kafka_groups.samples);
     metric_sums_free(g->sum.cloudwatch, g->sum.n_cloudwatch);
@@ -167,6 +174,23 @@ static void keep_counters(struct node *n, const struct part *p)
         .metrics = p->metrics, .journal = p->journal, .groups = p->groups, .links = p->links,
         .kinesis = p->kinesis, .kafka = p->kafka, .full = p->full, .has_kinesis = p->has_kinesis,
         .has_kafka = p->has_kafka};
+    struct lane_counters *kept = n->last_counters[p->lane];
+    kept->n_pools = min_u64(p->pools.n, KEPT_POOLS_MAX);
+    for (size_t i = 0; i < kept->n_pools; i++) {
+        kept->pools[i].name = p->pools.pools[i].name;
+        kept->pools[i].limit = p->pools.pools[i].limit;
+        kept->pools[i].refusals = p->pools.pools[i].refusals;
+    }
+}
+
+static void restore_counters(struct part *p, const struct lane_counters *kept)
+{
+    *p = kept->part;
+    for (size_t i = 0; i < kept->n_pools; i++) {
+        pool_totals_add(&p->pools, &(struct fair_pool){.name = kept->pools[i].name,
+                                                       .limit = kept->pools[i].limit,
+                                                       .refusals = kept->pools[i].refusals});
+    }
 }
 
 static void part_back(struct lane *zero, void *arg)
@@ -192,6 +216,7 @@ static void part_back(struct lane *zero, void *arg)
     add_applications(&g->sum, p);
     kafka_group_stats_merge(&g->sum.kafka_groups, &p->kafka_groups);
     add_cloudwatch(&g->sum, p);
+    pool_totals_merge(&g->sum.pools, &p->pools);
     free(p);
     if (--g->left == 0) {
         finish(g);
@@ -203,6 +228,7 @@ static void part_here(struct lane *l, void *arg)
     struct part *p = arg;
     p->metrics = l->metrics;
     p->memory = memory_stats_of_lane(l);
+    pool_totals_add_list(&p->pools, &l->pools);
     p->full = l->serving;
     if (p->full) {
         journal_stats(l->journal, &p->journal);
@@ -238,7 +264,7 @@ void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct no
         struct lane *zero = n->shared.lanes[0];
         bool blocked = (zero->blocked_lanes >> i & 1) != 0;
         if (blocked && n->last_counters[i] != NULL) {
-            *p = n->last_counters[i]->part;
+            restore_counters(p, n->last_counters[i]);
         }
         p->gather = g;
         p->lane = i;
