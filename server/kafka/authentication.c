@@ -38,9 +38,13 @@ void kafka_sasl_free(struct kafka_connection *c)
 
 /* ---- outcomes ---- */
 
+/* Closes the connection if the caller has too many. No response is written after that. */
 static void accept_caller(struct kafka_connection *c, const struct caller *caller)
 {
     struct lane *l = c->front->lane;
+    if (!kafka_front_admit(c, caller)) {
+        return;
+    }
     bool secure = c->caller.secure;
     c->caller = *caller;
     c->caller.secure = secure;
@@ -48,7 +52,6 @@ static void accept_caller(struct kafka_connection *c, const struct caller *calle
     memcpy(c->account, caller->kind == CALLER_USER ? caller->account : l->settings.account,
            sizeof c->account);
     c->shards = front_client_open_for_lane(l, &c->caller, c->account);
-    l->n_kafka_clients++;
     kafka_sasl_free(c);
 }
 
@@ -108,7 +111,7 @@ bool kafka_authenticate(struct kafka_connection *c)
                                  : "a user's certificate");
     if (identify_without_sasl(c, &caller, reason)) {
         accept_caller(c, &caller);
-        return true;
+        return c->slot.taken;
     }
     refuse_caller(c, "", reason);
     return false;

@@ -108,6 +108,7 @@ void kafka_connection_close(struct kafka_connection *c)
 {
     if (c->state < KAFKA_CONNECTION_CLOSING) {
         c->state = KAFKA_CONNECTION_CLOSING;
+        handshake_end(c->front->lane, &c->handshake);
         env_conn_close(&c->conn);
         kafka_connection_wake(c);
     }
@@ -118,7 +119,7 @@ static void free_connection(struct kafka_connection *c)
     struct kafka_front *f = c->front;
     kafka_slots_release(c->slots);
     kafka_sasl_free(c);
-    f->lane->n_kafka_clients -= c->shards != NULL;
+    admission_release(f->lane, &c->slot);
     front_client_close(c->shards);
     TAILQ_REMOVE(&f->connections, c, link);
     f->metrics.connections--;
@@ -158,6 +159,9 @@ static void continue_closing(struct kafka_connection *c)
 static void process_input(struct kafka_connection *c)
 {
     bool blocked = kafka_input_process(c);
+    if (c->state >= KAFKA_CONNECTION_CLOSING) {
+        return;
+    }
     /* A producer with acks=0 may disconnect as soon as it has sent its requests. */
     if (c->input_ended && !blocked) {
         kafka_connection_drain(c);
@@ -179,7 +183,7 @@ static void advance(struct env_task *task)
         return;
     }
     process_input(c);
-    if (c->n_writing == 0) {
+    if (c->n_writing == 0 && c->state < KAFKA_CONNECTION_CLOSING) {
         write_responses(c);
     }
     bool abandoned = c->input_ended && c->n_running > 0 && !c->pipelined;

@@ -8,6 +8,7 @@
 
 #include "server/kafka/call.h"
 #include "server/kafka_listeners.h"
+#include "server/lane/admission.h"
 
 enum {
     /* The largest request. */
@@ -113,10 +114,16 @@ struct kafka_connection {
     size_t input_start, input_end;
     struct kafka_large_frame large;
     bool reading, parked, input_ended;
+
+    struct handshake handshake; /* with auth = on, pending until it is authenticated */
+    struct client_slot slot;
 };
 
 /* ---- front.c ---- */
 
+/* Counts the connection for its caller. Returns false if it was refused and closed instead, which
+ * clients retry. */
+bool kafka_front_admit(struct kafka_connection *c, const struct caller *caller);
 /* Wakes the parked connections if the lane has memory for them. */
 void kafka_front_unpark(struct kafka_front *f);
 /* Continues to close the front, if it is closing. */

@@ -33,26 +33,26 @@ static void refuse_connection(struct kafka_connection *c, const char *reason)
     kafka_connection_close(c);
 }
 
-/* Returns the connection to close at the limit. Clients without credentials cannot keep users out,
- * because the oldest of them goes first. */
-static struct kafka_connection *choose_victim(struct kafka_connection *newest)
+static void evict_handshake(struct handshake *h)
 {
-    struct kafka_connection *c;
-    TAILQ_FOREACH(c, &newest->front->connections, link)
-    {
-        if (c->state < KAFKA_CONNECTION_CLOSING && c->n_running == 0 &&
-            kafka_needs_credentials(c)) {
-            return c;
-        }
+    refuse_connection(container_of(h, struct kafka_connection, handshake),
+                      "too many connections from this address have not authenticated");
+}
+
+bool kafka_front_admit(struct kafka_connection *c, const struct caller *caller)
+{
+    char err[ERR_MAX];
+    handshake_end(c->front->lane, &c->handshake);
+    if (!c->slot.taken && !admission_take(c->front->lane, caller, &c->slot, err)) {
+        refuse_connection(c, err);
     }
-    return newest;
+    return c->slot.taken;
 }
 
 static void on_accept(struct env_listener *socket)
 {
     struct kafka_port *port = container_of(socket, struct kafka_port, socket);
-    struct kafka_front *f = port->front;
-    const struct lane *l = f->lane;
+    struct lane *l = port->front->lane;
     struct kafka_connection *c = kafka_connection_accept(port);
     if (c == NULL) {
         return;
@@ -60,8 +60,10 @@ static void on_accept(struct env_listener *socket)
     const char *reason = unavailable_reason(l);
     if (reason != NULL) {
         refuse_connection(c, reason);
-    } else if (f->metrics.connections + l->metrics.connections > l->n_connections_max) {
-        refuse_connection(choose_victim(c), "too many connections; see connections-max");
+    } else if (settings_auth(&l->node->settings)) {
+        handshake_begin(l, &c->handshake, &c->conn, evict_handshake);
+    } else {
+        kafka_front_admit(c, &c->caller);
     }
 }
 

@@ -129,6 +129,7 @@ struct lane {
     struct audit_count not_audited; /* events that are only counted (lane_audit.c) */
     struct settings settings;      /* the node's, with the cluster's values (node_config.h) */
     struct fair_pools pools;       /* the resources that users share (lane_pools.h) */
+    struct admission *admission;   /* limits on connections (admission.h) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

@@ -56,34 +56,6 @@ void connection_send_frame(struct connection *c, void *frame, size_t len, bool t
     env_conn_write(&c->conn, &o->write, out_written);
 }
 
-/* ---- those that have not said HELLO ---- */
-
-static void silent_add(struct connection *c)
-{
-    c->silent = true;
-    TAILQ_INSERT_TAIL(&c->lane->silent, c, others_silent);
-}
-
-/* It said something, or ends. */
-static void silent_remove(struct connection *c)
-{
-    if (c->silent) {
-        c->silent = false;
-        TAILQ_REMOVE(&c->lane->silent, c, others_silent);
-    }
-}
-
-/* The oldest of them makes room for who comes now, so that a crowd of silent ones keeps out neither nodes nor users. */
-static bool make_room(struct lane *l)
-{
-    if (TAILQ_EMPTY(&l->silent)) {
-        return false;
-    }
-    l->metrics.connections_refused_total++;
-    connection_close(TAILQ_FIRST(&l->silent));
-    return true;
-}
-
 /* ---- refusing ---- */
 
 void connection_refuse(struct connection *c, int code, uint64_t correlation, const char *why)
@@ -93,7 +65,7 @@ void connection_refuse(struct connection *c, int code, uint64_t correlation, con
         return;
     }
     c->close_when_sent = true;
-    silent_remove(c);
+    handshake_end(l, &c->handshake);
     l->metrics.connections_refused_total++;
     if (log_limit_ok(&l->limit_protocol, env_now_ms(l->env), 10, 10000)) {
         char peer[96], reason[256];
@@ -341,6 +313,7 @@ void connection_maybe_free(struct connection *c)
     }
     struct lane *l = c->lane;
     LIST_REMOVE(c, others);
+    admission_release(l, &c->slot);
     l->n_connections--;
     l->n_accept_max -= c->local;
     frame_reader_deinit(&c->reader);
@@ -361,6 +334,9 @@ void connection_close(struct connection *c)
     struct lane *l = c->lane;
     if (c->state == CONNECTION_CLIENT) {
         l->metrics.connections -= !c->local;
+        if (c->slot.share == NULL) { /* a user's connection counts until its requests have ended */
+            admission_release(l, &c->slot);
+        }
         forget_reads(c);
     } else if (c->state == CONNECTION_PEER_LINK || c->state == CONNECTION_PEER_CONTROL) {
         l->metrics.peer_connections--;
@@ -371,7 +347,7 @@ void connection_close(struct connection *c)
         work_connection_closed(l, c->id);
     }
     c->state = CONNECTION_CLOSING;
-    silent_remove(c);
+    handshake_end(l, &c->handshake);
     receive_done(c);
     connection_link_ended(c);
     env_conn_close(&c->conn);
@@ -409,7 +385,7 @@ static void take_frame(struct connection *c, struct frame *f)
             connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "the first frame must be HELLO");
             return;
         }
-        silent_remove(c);
+        handshake_end(c->lane, &c->handshake);
         connection_hello(c, f);
         return;
     }
@@ -533,6 +509,13 @@ struct env_conn *connection_open_local(struct lane *l, const struct env_layer *l
     return &c->conn;
 }
 
+static void evict_handshake(struct handshake *h)
+{
+    struct connection *c = container_of(h, struct connection, handshake);
+    c->lane->metrics.connections_refused_total++;
+    connection_close(c);
+}
+
 void connection_accept(struct lane *l)
 {
     struct connection *c = connection_new(l);
@@ -546,7 +529,8 @@ void connection_accept(struct lane *l)
     LIST_INSERT_HEAD(&l->connections, c, others);
     l->n_connections++;
     l->metrics.connections_total++;
-    bool refused = l->closing || (l->n_connections > l->n_accept_max && !make_room(l));
+    bool refused =
+        l->closing || (l->n_connections > l->n_accept_max && l->admission->handshakes.used == 0);
     if (refused && tls_conn_secure(&c->conn)) { /* it would take a handshake to say why, and memory and time meanwhile */
         l->metrics.connections_refused_total++;
         connection_close(c);
@@ -556,7 +540,7 @@ void connection_accept(struct lane *l)
         connection_refuse(c, l->closing ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_BUSY, 0, l->closing ? NULL : "too many connections");
         return;
     }
-    silent_add(c);
+    handshake_begin(l, &c->handshake, &c->conn, evict_handshake);
     connection_progress(c);
 }
 

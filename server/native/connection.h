@@ -13,6 +13,7 @@
 #include "proto/frame.h"
 #include "proto/util/id_table.h"
 #include "server/access/acting.h"
+#include "server/lane/admission.h"
 #include "server/lane/lane.h"
 #include "server/shard/request.h"
 
@@ -23,7 +24,6 @@ enum {
     CONNECTION_UNSENT_MAX = 8 << 20,     /* bytes of answers that wait for the client to read */
     CONNECTION_REQUEST_BYTES_MAX = 16 << 20, /* payload bytes of unanswered requests */
     CONNECTION_HELLO_MESSAGE_MAX = 4096,
-    CONNECTION_RESERVE = 256,            /* beyond connections-max, which counts clients: for nodes and for those that have not said HELLO; fewer if descriptors are few */
     /* A payload under way from a client: bounded by time, as others may wait for its place. */
     CONNECTION_RECEIVE_SMALL = 64 << 10, /* below this it is not counted */
     CONNECTION_RECEIVE_MS = 10000, CONNECTION_RECEIVE_BYTES_PER_MS = 64,
@@ -43,8 +43,8 @@ struct connection {
     struct frame_reader reader;
     enum connection_state state;
     LIST_ENTRY(connection) others;
-    TAILQ_ENTRY(connection) others_silent;
-    bool silent;                  /* in lane.silent */
+    struct handshake handshake;   /* pending until the HELLO */
+    struct client_slot slot;
     unsigned n_requests;          /* unanswered ones */
     unsigned n_subscriptions;     /* that were answered and go on */
     struct id_table subscriptions; /* by correlation id: those and the ones that wait for their answer */

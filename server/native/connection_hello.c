@@ -330,11 +330,6 @@ static int act(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
     char why[ERR_MAX];
-    if (!c->local &&
-        c->lane->metrics.connections + c->lane->n_kafka_clients >= c->lane->n_connections_max) {
-        connection_refuse(c, SLUICE_E_BUSY, correlation, "too many connections");
-        return;
-    }
     int code = lane_removed(c->lane, why) ? SLUICE_E_REFUSED : identify(c, m, why);
     if (code == 0 && (m->job[0] != '\0' || m->jobs) && c->caller.ticket_until_ms != 0) {
         snprintf(why, sizeof why,
@@ -353,6 +348,9 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     c->jobs = m->jobs;
     c->strip_extras = !m->extras;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
+    if (code == 0 && !c->local && !admission_take(c->lane, &c->caller, &c->slot, why)) {
+        code = SLUICE_E_BUSY;
+    }
     if (code != 0) {
         connection_refuse(c, code, correlation, why);
         return;

@@ -35,16 +35,7 @@ struct lane *lane_make(struct node *n, unsigned number)
     l->node = &n->shared;
     l->number = number;
     l->settings = *node_config_settings(n);
-    TAILQ_INIT(&l->silent);
-    l->n_connections_max = (unsigned)(n->shared.settings.connections_max / n->shared.n_serving + 1);
-    l->n_accept_max = l->n_connections_max + CONNECTION_RESERVE;
-    /* Half of the descriptors are the journal's: a segment that cannot be opened ends the node, and clients must not be able to bring that about. */
-    unsigned files = n->shared.settings.files_max != 0 ? (unsigned)min_u64(n->shared.settings.files_max / 2 / n->shared.n_serving, UINT_MAX) : UINT_MAX;
-    if (l->n_accept_max > files) {
-        unsigned reserve = (unsigned)min_u64(CONNECTION_RESERVE, files / 4);
-        l->n_accept_max = files;
-        l->n_connections_max = files - reserve;
-    }
+    admission_open(l);
     l->bytes_max = lane_request_limit(l);
     fetch_room_init(&l->fetch_room, lane_memory(l, MEMORY_FETCHES));
     return l;
@@ -52,6 +43,7 @@ struct lane *lane_make(struct node *n, unsigned number)
 
 void lane_free(struct lane *l)
 {
+    admission_close(l);
     routes_deinit(&l->routes);
     free(l->leaders);
     fetch_room_deinit(&l->fetch_room);

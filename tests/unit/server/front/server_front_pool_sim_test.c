@@ -66,7 +66,8 @@ STORY(kinesis_works_at_the_connection_limit)
 {
     w->tune = endpoint;
     open_stream(w, 1);
-    first_lane(w, 0)->n_connections_max = 0;
+    dial(w, 0);
+    first_lane(w, 0)->admission->clients.limit = 0;
     put_and_get(w, 0);
 }
 

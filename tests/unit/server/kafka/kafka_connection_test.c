@@ -145,11 +145,9 @@ STORY(the_oldest_unauthenticated_connection_is_evicted_at_the_limit)
     sign_in_admin(w, &administrator);
     struct kafka_client *user = kafka_sign_in(w, 0, &administrator);
     struct kafka_client *older = kafka_dial(w, 0), *newer = kafka_dial(w, 0);
-    const struct lane *l = w->nodes[0].node->shared.lanes[0];
+    struct lane *l = w->nodes[0].node->shared.lanes[0];
     CHECK(is_served(newer));
-    while (kafka_node_metrics(w, 0).connections + l->metrics.connections < l->n_connections_max) {
-        kafka_sign_in(w, 0, &administrator);
-    }
+    l->n_accept_max = l->n_connections;
     CHECK(is_served(older));
     kafka_sign_in(w, 0, &administrator);
     CHECK(kafka_await_end(older, 100) && is_served(newer));
@@ -164,7 +162,7 @@ STORY(connections_are_limited_and_idle_ones_close)
     w->tune = small_limits;
     kafka_world_open(w, 1);
     struct kafka_client *active = kafka_dial(w, 0), *idle = kafka_dial(w, 0);
-    for (unsigned i = 2; i < w->nodes[0].node->shared.lanes[0]->n_connections_max; i++) {
+    for (unsigned i = 2; i < w->nodes[0].node->shared.lanes[0]->admission->clients.limit; i++) {
         CHECK(is_served(kafka_dial(w, 0)));
     }
     CHECK(kafka_await_end(kafka_dial(w, 0), 100));
