@@ -10,6 +10,7 @@
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "server/access/access_identity.h"
+#include "server/access/action_scope.h"
 #include "server/access/request_context.h"
 #include "server/access/role.h"
 
@@ -302,21 +303,26 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
         return SLUICE_E_DENIED;
     }
     /* The cluster itself belongs to its own account, whoever asks; and users of that account are the operators of all. */
-    const char *owner = begins(q->action, "sluice:") ? a->account : q->account != NULL && q->account[0] != '\0' ? q->account : c->account;
-    bool same = strcmp(owner, c->account) == 0 || (strcmp(c->account, a->account) == 0 && begins(q->action, "iam:"));
-    if (!same && !begins(q->action, "sluice:") && !lent(q->action)) {
+    const char *owner = q->account != NULL && q->account[0] != '\0' ? q->account : c->account;
+    bool operates = strcmp(c->account, a->account) == 0, native = begins(q->action, "sluice:");
+    bool cluster_wide = native && !operates && !action_is_account_scoped(q->action);
+    bool same = (strcmp(owner, c->account) == 0 && !cluster_wide) ||
+                (operates && (native || begins(q->action, "iam:")));
+    if (!same && !lent(q->action)) {
         if (why != NULL) {
             char caller[IAM_ARN_SIZE];
             role_format_caller_arn(caller, a->partition, c);
             err_set(why,
                     "User: %s is not authorized to perform: %.64s on resource: "
-                    "%.200s because it belongs to another account",
-                    caller, q->action, named(q));
+                    "%.200s because %s",
+                    caller, q->action, named(q),
+                    cluster_wide ? "only the cluster's own account can be granted this action"
+                                 : "it belongs to another account");
         }
         return SLUICE_E_DENIED;
     }
     struct question x;
-    ask(&x, a, q, q->account != NULL && q->account[0] != '\0' ? q->account : owner);
+    ask(&x, a, q, owner);
     int code = decide(a, q, user, &x, same, lasting, why);
     if (code == SLUICE_E_OK && user->role != NULL) {
         code = check_role_limits(a, q, user, &x.r, true, lasting, why);

@@ -569,8 +569,8 @@ int rights_deny_connection(const struct rights *r, const struct caller *caller, 
 {
     struct thing t = {.arn = "*"};
     arn(r, &t, "sluice", account, "connection/", name);
-    const struct access_question q = {
-        .caller = caller, .action = action, .resource = t.arn, .now_ms = r->now_ms};
+    const struct access_question q = {.caller = caller, .action = action, .resource = t.arn,
+                                      .account = account, .now_ms = r->now_ms};
     return access_denies(r->access, &q, why);
 }
 

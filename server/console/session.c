@@ -195,23 +195,11 @@ bool session_authenticate(struct console_call *k)
 
 /* ---- authorization ---- */
 
-/* Returns true for actions on the cluster itself. Only users of the cluster's own account may
- * perform them, whatever other accounts' policies allow. */
-static bool is_cluster_action(const char *action)
-{
-    return strcmp(action, "sluice:GetClusterStatus") == 0 ||
-           strcmp(action, "sluice:ChangeNode") == 0 || strcmp(action, "sluice:GetAuditLog") == 0;
-}
-
 static int authorize_action(struct console *c, const struct caller *caller, const char *action,
                             char err[ERR_MAX])
 {
     const struct access_question q = {
-        .caller = caller,
-        .action = action,
-        .resource = "*",
-        .account = is_cluster_action(action) ? c->lane->settings.account : NULL,
-        .now_ms = env_wall_ms(c->lane->env)};
+        .caller = caller, .action = action, .resource = "*", .now_ms = env_wall_ms(c->lane->env)};
     return caller_may_all(caller) ? 0 : access_allows(c->lane->access, &q, NULL, err);
 }
 

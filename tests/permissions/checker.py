@@ -3,6 +3,7 @@
 import collections
 import json
 
+import accounts
 import snapshot
 from common import DENIED, INVALID, NOT_FOUND, OK, UNAUTHENTICATED, SetupError
 from entry import deny_policy, exact_policy, lesser_policy, neighbor_policy, parse_needs
@@ -185,6 +186,8 @@ class Checker:
             expected = {DENIED, INVALID} if role == "forger" else {DENIED}
             self.cell(entry, column, users[role], entry.build(world.victim), expected)
         self.run_outsider(entry)
+        if not self.phase:  # the account's resources are created on demand, which needs all nodes
+            accounts.run_entry(self, entry, needs)
         if entry.mixed:
             self.run_mixed(entry)
         for need in needs:

@@ -5,6 +5,7 @@ import re
 import sys
 import time
 
+import accounts
 import delegation
 import internal
 import job_changes
@@ -100,6 +101,8 @@ def run_matrix(checker, entries, is_selected, options):
         internal.run(checker)
     if is_selected("native", "job changes"):
         job_changes.run(checker)
+    if is_selected("native", "connection reach"):
+        accounts.run_connections(checker)
     checker.check_outputs()
     if not (options.front or options.only):
         for kind in sorted({k for entry in entries for k in split(entry.shows)} - checker.seen):

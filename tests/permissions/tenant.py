@@ -493,7 +493,7 @@ class Tenant:
         self.world.endpoint.results[self.function_path(self.name)] = self.marker("result")
         secret = self.marker("connection secret")
         return self.world.create_connection(
-            self.name, "HTTP", self.function_path(self.name), secret
+            self.name, "HTTP", self.function_path(self.name), secret, self.account
         )
 
     @resource
@@ -501,7 +501,9 @@ class Tenant:
         name = f"{self.name}-registry"
         self.world.endpoint.results[f"/{name}"] = self.marker("schema")
         secret = self.marker("connection secret")
-        return self.world.create_connection(name, "REGISTRY", f"/{name}", secret, user="u")
+        return self.world.create_connection(
+            name, "REGISTRY", f"/{name}", secret, self.account, user="u"
+        )
 
     @resource
     def avro_stream(self):

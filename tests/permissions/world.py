@@ -126,10 +126,10 @@ class World:
 
     # ---- resources ----
 
-    def create_connection(self, name, kind, path, secret, **more):
+    def create_connection(self, name, kind, path, secret, account=ACCOUNT, **more):
         address = f"{self.endpoint.url}{path}"
         fields = {"name": name, "kind": kind, "address": address, "secret": secret, **more}
-        self.native("connection_change", change="CREATE", account=ACCOUNT, connection=fields)
+        self.native("connection_change", change="CREATE", account=account, connection=fields)
         return name
 
     def create_job_user(self):
@@ -151,30 +151,35 @@ class World:
 
     def remove_used_resources(self):
         """Deletes the jobs and streams that controls have used up, to keep the cluster small."""
-        used = re.compile(r"scratch\d")
-        for job in self.native("job_list", account=ACCOUNT).get("jobs", []):
+        for user in self.admin, self.users["outsider"]:
+            self.remove_resources_of(user, user.account)
+
+    def remove_resources_of(self, user, account):
+        used = re.compile(r"(scratch|foreign)\d")
+        for job in self.must("native", "job_list", {"account": account}, user).get("jobs", []):
             name = job.get("mapping", {}).get("function") or job["name"]
             if used.match(name) and not job.get("deleting"):
                 which = {"kind": job["kind"], "name": job["name"]}
-                request = {"account": ACCOUNT, "change": "DELETE", "job": which, "force": True}
-                self.send("native", self.admin, "job_change", request)
+                request = {"account": account, "change": "DELETE", "job": which, "force": True}
+                self.send("native", user, "job_change", request)
         for hidden in False, True:
-            reply = self.native("stream_list", account=ACCOUNT, applications=hidden)
+            request = {"account": account, "applications": hidden}
+            reply = self.must("native", "stream_list", request, user)
             for name in (stream["name"] for stream in reply.get("streams", [])):
                 if used.match(name.lstrip("@")):
-                    self.send(
-                        "native", self.admin, "stream_delete", {"account": ACCOUNT, "name": name}
-                    )
+                    self.send("native", user, "stream_delete", {"account": account, "name": name})
 
     def populate(self):
         self.create_users()
         self.delete_key_in_use()
         secret = self.markers.get("cluster", "connection secret")
-        self.create_connection("default-s3", "S3", "", secret, user="u", by_default=True)
-        self.create_connection("only-search", "OPENSEARCH", "", secret, user="u")
+        for account in ACCOUNT, OTHER_ACCOUNT:
+            fields = {"secret": secret, "account": account, "user": "u"}
+            self.create_connection("default-s3", "S3", "", by_default=True, **fields)
+            self.create_connection("only-search", "OPENSEARCH", "", **fields)
         self.native("store_change", change="SET", url=self.store_url)
         self.victim.create_all()
-        self.foreign.create_stream(self.foreign.name)
+        self.foreign.arn("stream")
         self.create_job_user()
         self.grant([])
 

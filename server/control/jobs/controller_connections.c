@@ -4,6 +4,7 @@
  * A secret is sealed with the cluster's own key, bound to the connection's name, before it enters
  * the log. It is decrypted only for a worker that acts for a job which uses the connection
  * (controller_jobs.c). */
+#include "server/control/jobs/connection_reach.h"
 #include "server/control/jobs/job_recipients.h"
 #include "server/control/jobs/jobs_impl.h"
 #include "server/control/jobs/own_connection.h"
@@ -340,6 +341,7 @@ static int encode_connection(struct connection_change *x, const Sluice__Connecti
     next.sealed = has_secret ? old->sealed : (ProtobufCBinaryData){0};
     next.tls = connection_choose_tls(old, &next);
     if (authorize_default(x, old, &next) != SLUICE_E_OK ||
+        connection_authorize_reach(x->call, x->m->account, old, &next, x->err) != SLUICE_E_OK ||
         authorize_redirection(x, old, &next) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
     }

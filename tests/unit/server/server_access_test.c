@@ -185,9 +185,13 @@ static void the_rule(void **state)
         {OTHER, "root", "", "iam:CreateUser", OTHER, NULL, true, true, NULL},
         {OTHER, "root", "", "iam:CreateUser", OWN, NULL, false, true, "because it belongs to another account"},
         {OWN, "root", "", "sluice:ChangeNode", "", NULL, true, true, NULL},
-        {OTHER, "root", "", "sluice:ChangeNode", "", NULL, false, true, "no resource-based policy"},
-        {OTHER, "root", "", "sluice:ChangeNode", OTHER, NULL, false, true, "no resource-based policy"},
-        {OTHER, "root", "", limits, OTHER, &generous, false, true, "no resource-based policy"}, /* although the stream is his own, and says that he may */
+        {OTHER, "root", "", "sluice:ChangeNode", "", NULL, false, true, "cluster's own account"},
+        {OTHER, "root", "", "sluice:ChangeNode", OTHER, NULL, false, true, "cluster's own account"},
+        {OTHER, "root", "", "sluice:Unlisted", OTHER, NULL, false, true, "cluster's own account"},
+        {OTHER, "root", "", "sluice:TrimStream", OTHER, NULL, true, true, NULL},
+        {OTHER, "root", "", "sluice:TrimStream", OWN, NULL, false, true, "another account"},
+        {OWN, "root", "", "sluice:TrimStream", OTHER, NULL, true, true, NULL},
+        {OTHER, "root", "", limits, OTHER, &generous, false, true, "cluster's own account"}, /* although the stream is his own, and says that he may */
         {OWN, "nobody", "", limits, OTHER, &generous, false, true, "no identity-based policy"},
         {OWN, "root", "", limits, OTHER, &shut, true, true, NULL},
         /* A private endpoint lets through what its policies allow; without any it forbids nothing. */

@@ -1,0 +1,11 @@
+/* action_scope.h: which accounts can be granted each sluice: action. */
+#ifndef SLUICE_ACCESS_ACTION_SCOPE_H
+#define SLUICE_ACCESS_ACTION_SCOPE_H
+
+#include <stdbool.h>
+
+/* Returns true if every account can grant this sluice: action on its own resources. Any other one
+ * is cluster-wide: only the cluster's own account can grant it. */
+bool action_is_account_scoped(const char *action);
+
+#endif
