@@ -90,6 +90,7 @@ enum env_queue {
     ENV_QUEUE_SYNC, ENV_QUEUE_READ, ENV_QUEUE_BULK,
     ENV_QUEUE_ASK, /* jobs of seconds: they wait for somebody outside, a key service, or make an RSA key; its thread is there only if there are such */
     ENV_QUEUE_OPEN, /* the second half of what is decrypted: the thread that reads does the first */
+    ENV_QUEUE_CONVERT, /* large batches of producers, which must not delay authentication or keys */
     ENV_QUEUES
 };
 

@@ -66,6 +66,15 @@ bool fair_pool_admits(const struct fair_pool *pool, const struct tenant *tenant,
 /* Counts `n` for the tenant, whether or not it is admitted. Returns the share to release it from,
  * which is valid while it holds anything. Returns NULL if the tenant has no user or n is 0. */
 struct fair_share *fair_pool_take(struct fair_pool *pool, const struct tenant *tenant, uint64_t n);
+/* Adds `n` to what fair_pool_take() counted. `share` is its result, and still holds something. */
+static inline void fair_pool_grow(struct fair_pool *pool, struct fair_share *share, uint64_t n)
+{
+    pool->used += n;
+    if (share != NULL) {
+        share->held += n;
+        share->of_account->held += n;
+    }
+}
 /* Releases all or part of what fair_pool_take() counted. `share` is its result. */
 void fair_pool_release(struct fair_pool *pool, struct fair_share *share, uint64_t n);
 /* Returns the share of the user who holds most, or NULL if no user holds anything. */

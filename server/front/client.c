@@ -25,7 +25,11 @@ int front_client_connect(struct front_client *c)
     enum caller_kind kind = c->delegation.caller.kind;
     bool for_node = kind == CALLER_NODE, auth = settings_auth(&c->scope->lane->node->settings);
     sluice_assert(for_node || kind == (auth ? CALLER_USER : CALLER_ANYONE));
-    int code = front_scope_find_transport(c->scope, c->account, for_node, &c->transport);
+    if (c->prefix == NULL && c->channel == NULL) { /* a later change could reorder its puts (K11) */
+        c->channel = front_channel_take(c->scope->lane, &c->delegation.caller);
+    }
+    int code =
+        front_scope_find_transport(c->scope, c->account, for_node, c->channel, &c->transport);
     if (code == 0 && !for_node && c->prefix == NULL) {
         c->prefix = blob_new(NULL, 0);
     }
@@ -60,6 +64,7 @@ struct front_client *front_client_open_for_lane(struct lane *l, const struct cal
 void front_client_close(struct front_client *c)
 {
     if (c != NULL && --c->refs == 0) {
+        front_channel_release(c->scope->lane, c->channel);
         blob_release(c->prefix);
         local_sender_deinit(&c->sender);
         front_scope_unref(c->scope);

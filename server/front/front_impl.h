@@ -9,12 +9,23 @@
 #include "server/lane/lane.h"
 #include "server/native/local_request.h"
 
-/* A list of the library's clients, one for each account and kind of caller. */
+enum { FRONT_CHANNELS_MAX = 64 };
+
+/* A set of connections that one user has at a time (channel.c). */
+struct front_channel {
+    struct fair_share *user; /* NULL: it is free */
+    unsigned clients;
+    uint64_t used_ms; /* when its last client closed */
+};
+
+/* A list of the library's clients, one for each account, kind of caller and channel. In the pool's
+ * list, a channel has one entry for all accounts. */
 struct front_account {
     struct front_account *next;
     char name[16];
-    bool for_node;                /* its connections keep the node's permissions */
-    struct sluice_client *client; /* a scope's client uses the connections of the pool's */
+    bool for_node;                       /* its connections keep the node's permissions */
+    struct sluice_client *client;        /* a scope's client uses the connections of the pool's */
+    const struct front_channel *channel; /* NULL: the account's common connections */
 };
 
 /* A lane's connections. It exists while the lane has a scope. */
@@ -22,6 +33,8 @@ struct front_pool {
     struct front_account *accounts;
     unsigned n_scopes;
     struct front_router router;
+    struct fair_pool channel_pool;
+    struct front_channel channels[FRONT_CHANNELS_MAX];
 };
 
 struct front_scope {
@@ -40,16 +53,21 @@ struct front_client {
     struct delegation delegation;
     char account[16];
     struct local_sender sender;
-    /* Both are set by front_client_connect(). */
+    /* These are set by front_client_connect(). */
+    struct front_channel *channel;   /* or NULL */
     struct sluice_client *transport; /* the scope's */
     struct blob *prefix;             /* the encoded delegation; NULL for the node itself */
 };
 
 /* pool.c: finds or opens the scope's client for an account. Fails like front_client_open(). */
 int front_scope_find_transport(struct front_scope *s, const char *account, bool for_node,
-                               struct sluice_client **out);
+                               const struct front_channel *channel, struct sluice_client **out);
 struct front_scope *front_scope_of_lane(struct lane *l);
 void front_scope_unref(struct front_scope *s);
+
+/* channel.c: returns the user's channel, or NULL if the caller is no user or none is available. */
+struct front_channel *front_channel_take(struct lane *l, const struct caller *caller);
+void front_channel_release(struct lane *l, struct front_channel *channel);
 
 /* client.c: prepares `transport` and `prefix` for a request. Fails like front_client_open(). */
 int front_client_connect(struct front_client *c);

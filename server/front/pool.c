@@ -111,49 +111,53 @@ static int open_connections(struct lane *l, bool for_node, struct sluice_client 
 
 /* Returns NULL if the list has no such entry, and then counts the entries of that kind. */
 static struct sluice_client *find_account(const struct front_account *list, const char *name,
-                                          bool for_node, unsigned *count)
+                                          bool for_node, const struct front_channel *channel,
+                                          unsigned *count)
 {
     *count = 0;
     for (const struct front_account *a = list; a != NULL; a = a->next) {
-        if (a->for_node == for_node && strcmp(a->name, name) == 0) {
+        bool same_kind = a->for_node == for_node && a->channel == channel;
+        if (same_kind && strcmp(a->name, name) == 0) {
             return a->client;
         }
-        *count += a->for_node == for_node;
+        *count += same_kind;
     }
     return NULL;
 }
 
 static void add_account(struct front_account **list, const char *name, bool for_node,
-                        struct sluice_client *client)
+                        const struct front_channel *channel, struct sluice_client *client)
 {
     struct front_account *a = xmalloc(sizeof *a);
-    *a = (struct front_account){.next = *list, .for_node = for_node, .client = client};
+    *a = (struct front_account){
+        .next = *list, .for_node = for_node, .client = client, .channel = channel};
     snprintf(a->name, sizeof a->name, "%s", name);
     *list = a;
 }
 
 int front_scope_find_transport(struct front_scope *s, const char *account, bool for_node,
-                               struct sluice_client **out)
+                               const struct front_channel *channel, struct sluice_client **out)
 {
     if (s->done != NULL) {
         return SLUICE_E_SHUTTING_DOWN;
     }
     unsigned count;
-    *out = find_account(s->accounts, account, for_node, &count);
+    *out = find_account(s->accounts, account, for_node, channel, &count);
     if (*out != NULL || count >= FRONT_ACCOUNTS_MAX) {
         return *out != NULL ? 0 : SLUICE_E_BUSY;
     }
     struct front_pool *pool = s->lane->front_pool;
-    struct sluice_client *shared = find_account(pool->accounts, account, for_node, &count);
+    const char *owner = channel != NULL ? "" : account;
+    struct sluice_client *shared = find_account(pool->accounts, owner, for_node, channel, &count);
     if (shared == NULL) {
         int code = open_connections(s->lane, for_node, &shared);
         if (code != 0) {
             return code;
         }
-        add_account(&pool->accounts, account, for_node, shared);
+        add_account(&pool->accounts, owner, for_node, channel, shared);
     }
     *out = client_open_sharing(shared, account);
-    add_account(&s->accounts, account, for_node, *out);
+    add_account(&s->accounts, account, for_node, channel, *out);
     return 0;
 }
 
@@ -164,6 +168,7 @@ struct front_scope *front_scope_open(struct lane *l)
     if (l->front_pool == NULL) {
         l->front_pool = xcalloc(1, sizeof *l->front_pool);
         l->front_pool->router.lane = l;
+        fair_pool_init(&l->front_pool->channel_pool, &l->pools, "front_channels", 0);
     }
     l->front_pool->n_scopes++;
     struct front_scope *s = xmalloc(sizeof *s);
@@ -200,6 +205,7 @@ static void finish_scope(struct env_task *t)
     }
     if (--pool->n_scopes == 0) {
         s->lane->front_pool = NULL;
+        fair_pool_deinit(&pool->channel_pool);
         free(pool);
     }
     void (*done)(void *) = s->done;

@@ -46,7 +46,7 @@ static void kafka_call_charge(struct kafka_call *call, size_t bytes)
 {
     kafka_exchange_of(call)->held += bytes;
     call->connection->held += bytes;
-    call->connection->front->held += bytes;
+    fair_pool_grow(&call->connection->front->memory->pool, kafka_exchange_of(call)->share, bytes);
 }
 
 static void charge_arena(struct kafka_exchange *x)
@@ -150,7 +150,7 @@ void kafka_exchange_free(struct kafka_exchange *x)
     c->n_calls--;
     c->unsent -= x->response_len;
     c->held -= x->held;
-    c->front->held -= x->held;
+    gate_release(c->front->memory, x->share, x->held);
     if (x->header.api_key == KAFKA_API_SASL_AUTHENTICATE) {
         explicit_bzero(x->frame, x->frame_len);
     }
@@ -159,7 +159,6 @@ void kafka_exchange_free(struct kafka_exchange *x)
     out_free(&x->splices);
     free(x->frame);
     free(x);
-    kafka_front_unpark(c->front);
 }
 
 /* ---- starting ---- */
@@ -275,6 +274,10 @@ static bool prepare_call(struct kafka_exchange *x)
     if (!precedes_authentication(h->api_key) && !kafka_authenticate(c)) {
         return false;
     }
+    if (x->share == NULL && c->caller.kind == CALLER_USER) { /* just identified by a certificate */
+        gate_release(c->front->memory, NULL, x->held);
+        x->share = gate_take(c->front->memory, &c->caller, x->held);
+    }
     if (x->call.lane->withdrawn && needs_healthy_node(h->api_key)) {
         kafka_connection_log(c, "the node is stalled; another broker must serve the request");
         kafka_connection_drain(c);
@@ -301,7 +304,9 @@ void kafka_exchange_start(struct kafka_connection *c, uint8_t *frame, size_t len
     c->n_calls++;
     c->n_running++;
     c->active_ms = env_now_ms(c->conn.env);
-    kafka_call_charge(&x->call, len);
+    x->share = gate_take(c->front->memory, &c->caller, len);
+    x->held = len;
+    c->held += len;
     if (prepare_call(x)) {
         kafka_handler_find(x->call.api)(&x->call);
         charge_arena(x);

@@ -197,6 +197,16 @@ void kafka_connection_wake(struct kafka_connection *c)
     env_defer(c->conn.env, &c->task, advance);
 }
 
+static void on_memory(struct gate_waiter *w)
+{
+    process_input(container_of(w, struct kafka_connection, memory_waiter));
+}
+
+static void on_time(struct gate_waiter *w)
+{
+    process_input(container_of(w, struct kafka_connection, time_waiter));
+}
+
 static size_t on_buffer(struct env_conn *conn, void **base)
 {
     return kafka_input_buffer(conn->user, base);
@@ -246,6 +256,8 @@ struct kafka_connection *kafka_connection_accept(struct kafka_port *port)
     }
     c->front = f;
     c->port = port;
+    c->memory_waiter.resume = on_memory;
+    c->time_waiter.resume = on_time;
     c->id = ++l->connections_made * LANES_MAX + l->number;
     c->accepted_ms = c->active_ms = c->progress_ms = env_now_ms(l->env);
     c->input = xmalloc(KAFKA_INPUT_SIZE);

@@ -9,6 +9,7 @@
 #include "server/kafka/call.h"
 #include "server/kafka_listeners.h"
 #include "server/lane/admission.h"
+#include "server/lane/intake.h"
 
 enum {
     /* The largest request. */
@@ -41,8 +42,7 @@ struct kafka_front {
     unsigned n_ports;
     struct kafka_scram_cache *scram_cache;      /* NULL until it is needed */
     TAILQ_HEAD(, kafka_connection) connections; /* the oldest first */
-    TAILQ_HEAD(, kafka_connection) parked;      /* connections that wait for the lane's memory */
-    uint64_t held;                              /* bytes of all calls */
+    struct gate *memory;                        /* the lane's, for all calls and for `receiving` */
     uint64_t receiving;                         /* bytes reserved for incomplete large requests */
     uint64_t quiet_at_ms;                       /* the end of the grace period of a stop */
     void (*closed)(struct lane *l);             /* not NULL once the front is closing */
@@ -62,6 +62,7 @@ struct kafka_exchange {
     size_t frame_len;
     struct out_buffer encoded, splices; /* the response */
     size_t response_len, held, arena_charged;
+    struct fair_share *share; /* whom `held` is counted for */
     bool finished;
     bool closes;     /* the connection closes in place of this response */
     bool bare_token; /* SASL after SaslHandshake v0, which has no headers */
@@ -79,6 +80,7 @@ struct kafka_large_frame {
     uint8_t *data; /* has KAFKA_INPUT_SIZE spare bytes, so one read can include the next request */
     size_t len, received;
     uint64_t started_ms;
+    struct fair_share *share;
 };
 
 struct kafka_connection {
@@ -86,7 +88,7 @@ struct kafka_connection {
     struct env_task task;
     struct kafka_front *front;
     const struct kafka_port *port;
-    TAILQ_ENTRY(kafka_connection) link, parked_link;
+    TAILQ_ENTRY(kafka_connection) link;
     enum kafka_connection_state state;
     uint64_t id, accepted_ms, active_ms;
     uint64_t dismissed_ms; /* of kafka_dismiss_if_withdrawn(), or 0 */
@@ -113,7 +115,8 @@ struct kafka_connection {
     uint8_t *input; /* KAFKA_INPUT_SIZE bytes */
     size_t input_start, input_end;
     struct kafka_large_frame large;
-    bool reading, parked, input_ended;
+    bool reading, input_ended;
+    struct gate_waiter memory_waiter, time_waiter;
 
     struct handshake handshake; /* with auth = on, pending until it is authenticated */
     struct client_slot slot;
@@ -124,8 +127,6 @@ struct kafka_connection {
 /* Counts the connection for its caller. Returns false if it was refused and closed instead, which
  * clients retry. */
 bool kafka_front_admit(struct kafka_connection *c, const struct caller *caller);
-/* Wakes the parked connections if the lane has memory for them. */
-void kafka_front_unpark(struct kafka_front *f);
 /* Continues to close the front, if it is closing. */
 void kafka_front_close_step(struct kafka_front *f);
 void kafka_slots_release(struct kafka_slot slots[KAFKA_SLOTS]);

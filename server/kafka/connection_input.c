@@ -36,29 +36,20 @@ void kafka_input_received(struct kafka_connection *c, size_t n)
     }
 }
 
-static void set_parked(struct kafka_connection *c, bool parked)
-{
-    if (parked && !c->parked) {
-        TAILQ_INSERT_TAIL(&c->front->parked, c, parked_link);
-    } else if (!parked && c->parked) {
-        TAILQ_REMOVE(&c->front->parked, c, parked_link);
-    }
-    c->parked = parked;
-}
-
 /* Ends the reservation of the large frame, and returns it. */
 static struct kafka_large_frame take_large_frame(struct kafka_connection *c)
 {
     struct kafka_large_frame frame = c->large;
     c->large = (struct kafka_large_frame){0};
     c->front->receiving -= frame.len;
-    kafka_front_unpark(c->front);
+    gate_release(c->front->memory, frame.share, frame.len);
     return frame;
 }
 
 void kafka_input_discard(struct kafka_connection *c)
 {
-    set_parked(c, false);
+    gate_cancel(c->front->memory, &c->memory_waiter);
+    gate_cancel(&c->front->lane->intake->round, &c->time_waiter);
     free(take_large_frame(c).data);
 }
 
@@ -86,16 +77,22 @@ static bool connection_admits(const struct kafka_connection *c, bool is_produce)
            c->held < KAFKA_CONNECTION_HELD_MAX && c->unsent < KAFKA_CONNECTION_UNSENT_MAX;
 }
 
-static bool lane_admits(const struct kafka_connection *c, bool is_produce, bool is_large)
+static bool lane_admits(struct kafka_connection *c, bool is_produce, bool is_large)
 {
-    const struct kafka_front *f = c->front;
-    uint64_t max = f->lane->bytes_max;
-    if (is_large) {
-        return f->held + f->receiving < max;
+    struct gate *memory = c->front->memory;
+    if (!intake_has_time(c->front->lane->intake, &c->time_waiter, &c->caller)) {
+        return false;
     }
-    /* Heartbeats and fetches continue while producers fill the memory. */
-    bool has_priority = !is_produce && c->n_calls == 0;
-    return f->held < (has_priority ? SMALL_REQUEST_HEADROOM * max + KAFKA_PRODUCE_BYTES_MAX : max);
+    /* Heartbeats, fetches and light producers continue while backlogs fill the memory. */
+    uint64_t max = memory->pool.limit;
+    uint64_t headroom =
+        is_produce ? max + max / 4 : SMALL_REQUEST_HEADROOM * max + KAFKA_PRODUCE_BYTES_MAX;
+    if (!is_large && c->n_calls == 0 &&
+        gate_has_room(memory, &c->caller, 1, headroom + c->front->receiving)) {
+        gate_cancel(memory, &c->memory_waiter);
+        return true;
+    }
+    return gate_admit(memory, &c->memory_waiter, &c->caller, 1, c->held);
 }
 
 static void begin_large_frame(struct kafka_connection *c, size_t len)
@@ -110,7 +107,8 @@ static void begin_large_frame(struct kafka_connection *c, size_t len)
     memcpy(data, c->input + c->input_start + KAFKA_LENGTH_SIZE, received);
     c->input_start = c->input_end = 0;
     c->active_ms = env_now_ms(c->conn.env);
-    c->large = (struct kafka_large_frame){data, len, received, c->active_ms};
+    c->large = (struct kafka_large_frame){data, len, received, c->active_ms,
+                                          gate_take(c->front->memory, &c->caller, len)};
     c->front->receiving += len;
 }
 
@@ -161,10 +159,10 @@ bool kafka_input_process(struct kafka_connection *c)
         if (!is_complete && !is_large) {
             return false;
         }
-        set_parked(c, !lane_admits(c, is_produce, is_large));
-        if (c->parked) {
+        if (!lane_admits(c, is_produce, is_large)) {
             return is_complete;
         }
+        intake_count_request(c->front->lane->intake, &c->caller, len);
         if (is_large) {
             begin_large_frame(c, len);
         } else {

@@ -93,7 +93,7 @@ int kafka_front_open(struct kafka_front **out, struct lane *l, const struct kafk
     }
     f->lane = l;
     TAILQ_INIT(&f->connections);
-    TAILQ_INIT(&f->parked);
+    f->memory = &l->intake->kafka_requests;
     *out = f;
     return 0;
 }
@@ -123,20 +123,10 @@ void kafka_front_disconnect(struct kafka_front *f, const char *reason)
     }
 }
 
-void kafka_front_unpark(struct kafka_front *f)
-{
-    while (!TAILQ_EMPTY(&f->parked) && f->held < f->lane->bytes_max) {
-        struct kafka_connection *c = TAILQ_FIRST(&f->parked);
-        TAILQ_REMOVE(&f->parked, c, parked_link);
-        c->parked = false;
-        kafka_connection_wake(c);
-    }
-}
-
 void kafka_front_metrics(const struct kafka_front *f, struct kafka_metrics *out)
 {
     *out = f->metrics;
-    out->memory_bytes = f->held + f->receiving;
+    out->memory_bytes = f->memory->pool.used;
 }
 
 /* ---- time limits, which are those of native connections ---- */
@@ -177,7 +167,7 @@ static const char *find_timeout(struct kafka_connection *c, uint64_t now, bool c
         return "the client is not reading its responses";
     }
     bool waits = c->n_running > 0 && !c->pipelined && now - c->active_ms > CONNECTION_STALL_MS;
-    if (waits && crowded && c->front->held >= l->bytes_max && c->held > CONNECTION_RECEIVE_SMALL) {
+    if (waits && crowded && c->front->receiving == 0 && c->held > CONNECTION_RECEIVE_SMALL) {
         return "a large request is waiting while memory is low";
     }
     return c->n_calls == 0 && now - c->active_ms > KAFKA_IDLE_MS ? "the client is idle" : NULL;
@@ -190,14 +180,13 @@ void kafka_front_tick(struct kafka_front *f)
     for (unsigned i = 0; f->lane->number == 0 && unavailable == NULL && i < f->n_ports; i++) {
         kafka_port_check_nodes(&f->ports[i]);
     }
-    bool crowded = !TAILQ_EMPTY(&f->parked);
     struct kafka_connection *c;
     TAILQ_FOREACH(c, &f->connections, link)
     {
         if (c->state >= KAFKA_CONNECTION_CLOSING) {
             continue;
         }
-        const char *timeout = find_timeout(c, now, crowded);
+        const char *timeout = find_timeout(c, now, gate_is_crowded_by(f->memory, &c->caller));
         if (unavailable != NULL) {
             refuse_connection(c, unavailable);
         } else if (timeout != NULL) {
@@ -208,8 +197,8 @@ void kafka_front_tick(struct kafka_front *f)
             c->dismissed_ms = 0;
             kafka_connection_log(c, "the node is stalled, and has named other brokers");
             kafka_connection_drain(c);
-        } else if (c->parked) {
-            kafka_connection_wake(c); /* a small request may fit before all are unparked */
+        } else if (c->memory_waiter.delayed) {
+            kafka_connection_wake(c); /* a small request may fit before its turn */
         }
     }
 }
@@ -263,7 +252,7 @@ static void free_when_unused(struct env_task *task)
     struct lane *l = f->lane;
     void (*closed)(struct lane *) = f->closed;
     kafka_slots_release(f->slots);
-    sluice_assert(f->held == 0 && f->receiving == 0);
+    sluice_assert(f->memory->pool.used == 0 && f->receiving == 0);
     kafka_scram_cache_free(f->scram_cache);
     free(f);
     closed(l);

@@ -130,6 +130,7 @@ struct lane {
     struct settings settings;      /* the node's, with the cluster's values (node_config.h) */
     struct fair_pools pools;       /* the resources that users share (lane_pools.h) */
     struct admission *admission;   /* limits on connections (admission.h) */
+    struct intake *intake;         /* limits on their requests (intake.h) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

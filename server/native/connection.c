@@ -166,7 +166,7 @@ void connection_send(struct request *r)
     env_conn_write(&c->conn, &r->write, answer_written);
 }
 
-void connection_request_done(struct connection *c, uint64_t held, bool subscribed)
+void connection_request_done(struct connection *c, bool subscribed)
 {
     struct lane *l = c->lane;
     if (subscribed) {
@@ -177,8 +177,6 @@ void connection_request_done(struct connection *c, uint64_t held, bool subscribe
         c->n_requests--;
         l->metrics.requests_in_flight--;
     }
-    c->bytes_open -= held;
-    connections_release(l, held);
     if (c->state == CONNECTION_CLOSING) {
         connection_maybe_free(c);
     } else {
@@ -188,39 +186,11 @@ void connection_request_done(struct connection *c, uint64_t held, bool subscribe
 
 /* ---- payloads under way ---- */
 
-/* Lets those go on that waited for room. They have nothing to be looked at, so this does not lead back here. */
-static void wake_parked(struct lane *l)
-{
-    struct connection *c, *next;
-    LIST_FOREACH_SAFE (c, &l->connections, others, next) {
-        if (l->n_parked == 0 || l->closing) {
-            break;
-        }
-        if (c->parked) {
-            connection_progress(c);
-        }
-    }
-}
-
-static void set_parked(struct connection *c, bool parked)
-{
-    if (c->parked != parked) {
-        c->parked = parked;
-        if (parked) {
-            c->lane->n_parked++;
-        } else {
-            c->lane->n_parked--;
-        }
-    }
-}
-
 static void receive_done(struct connection *c)
 {
-    set_parked(c, false);
     if (c->receiving > 0) {
-        c->lane->bytes_receiving -= c->receiving;
+        gate_release(&c->lane->intake->native_receiving, c->receiving_share, c->receiving);
         c->receiving = 0;
-        wake_parked(c->lane);
     }
 }
 
@@ -233,12 +203,11 @@ static bool may_receive(struct connection *c)
     if (c->receiving > 0 || c->state != CONNECTION_CLIENT || c->reader.payload == NULL || len < CONNECTION_RECEIVE_SMALL) {
         return true;
     }
-    bool room = l->bytes_receiving == 0 || l->bytes_receiving + len <= l->bytes_max;
-    set_parked(c, !room);
+    bool room = gate_admit(&l->intake->native_receiving, &c->receive_waiter, c->sender, len, 0);
     if (room) {
         c->receiving = len;
         c->receiving_from_ms = env_now_ms(l->env);
-        l->bytes_receiving += len;
+        c->receiving_share = gate_take(&l->intake->native_receiving, c->sender, len);
     }
     return room;
 }
@@ -249,8 +218,9 @@ static bool receives_too_slowly(struct connection *c, uint64_t now)
         c->receiving_from_ms = now; /* it is we who do not read */
         return false;
     }
-    uint64_t limit = c->lane->n_parked > 0 ? CONNECTION_RECEIVE_CROWDED_MS + c->receiving / CONNECTION_RECEIVE_CROWDED_BYTES_PER_MS
-                                           : CONNECTION_RECEIVE_MS + c->receiving / CONNECTION_RECEIVE_BYTES_PER_MS;
+    bool crowded = gate_is_crowded_by(&c->lane->intake->native_receiving, c->sender);
+    uint64_t limit = crowded ? CONNECTION_RECEIVE_CROWDED_MS + c->receiving / CONNECTION_RECEIVE_CROWDED_BYTES_PER_MS
+                             : CONNECTION_RECEIVE_MS + c->receiving / CONNECTION_RECEIVE_BYTES_PER_MS;
     return now - c->receiving_from_ms > limit;
 }
 
@@ -318,6 +288,9 @@ void connection_maybe_free(struct connection *c)
     l->n_accept_max -= c->local;
     frame_reader_deinit(&c->reader);
     id_table_deinit(&c->subscriptions);
+    if (c->sender != &c->caller) {
+        free(c->sender);
+    }
     free(c->rights);
     free(c->relay);
     free(c);
@@ -348,6 +321,9 @@ void connection_close(struct connection *c)
     }
     c->state = CONNECTION_CLOSING;
     handshake_end(l, &c->handshake);
+    gate_cancel(&l->intake->native_requests, &c->memory_waiter);
+    gate_cancel(&l->intake->native_receiving, &c->receive_waiter);
+    gate_cancel(&l->intake->round, &c->time_waiter);
     receive_done(c);
     connection_link_ended(c);
     env_conn_close(&c->conn);
@@ -362,7 +338,7 @@ static void on_closed(struct env_conn *conn)
 
 /* ---- in ---- */
 
-static bool may_take(const struct connection *c)
+static bool may_take(struct connection *c)
 {
     const struct lane *l = c->lane;
     switch (c->state) {
@@ -374,8 +350,9 @@ static bool may_take(const struct connection *c)
     case CONNECTION_PEER_CONTROL:
     case CONNECTION_CLIENT: break;
     }
-    return !c->close_when_sent && !l->reads_paused && c->n_requests < l->node->settings.requests_max && c->bytes_open < CONNECTION_REQUEST_BYTES_MAX &&
-           env_conn_unsent(&c->conn) < CONNECTION_UNSENT_MAX;
+    return !c->close_when_sent && c->n_requests < l->node->settings.requests_max && c->bytes_open < CONNECTION_REQUEST_BYTES_MAX &&
+           env_conn_unsent(&c->conn) < CONNECTION_UNSENT_MAX &&
+           gate_admit(&l->intake->native_requests, &c->memory_waiter, c->sender, 1, c->bytes_open);
 }
 
 static void take_frame(struct connection *c, struct frame *f)
@@ -422,7 +399,8 @@ void connection_progress(struct connection *c)
         return;
     }
     c->in_frames = true;
-    while (!c->drained && may_take(c)) {
+    while (!c->drained && may_take(c) &&
+           intake_has_time(c->lane->intake, &c->time_waiter, c->sender)) {
         struct frame f;
         int rc = frame_reader_next(&c->reader, &f);
         if (rc == 0) {
@@ -433,6 +411,7 @@ void connection_progress(struct connection *c)
             connection_refuse(c, -rc, 0, NULL);
         } else {
             receive_done(c);
+            intake_count_request(c->lane->intake, c->sender, f.message_len + f.payload_len);
             take_frame(c, &f);
         }
     }
@@ -479,6 +458,23 @@ static void on_drained(struct env_conn *conn)
     connection_progress(conn->user);
 }
 
+static void on_memory(struct gate_waiter *w)
+{
+    struct connection *c = container_of(w, struct connection, memory_waiter);
+    c->receiving_from_ms = env_now_ms(c->lane->env); /* the delay was not the client's */
+    connection_progress(c);
+}
+
+static void on_receive_memory(struct gate_waiter *w)
+{
+    connection_progress(container_of(w, struct connection, receive_waiter));
+}
+
+static void on_time(struct gate_waiter *w)
+{
+    connection_progress(container_of(w, struct connection, time_waiter));
+}
+
 static const struct env_conn_ops connection_ops = { .buffer = on_buffer, .read = on_read, .drained = on_drained, .closed = on_closed };
 
 static struct connection *connection_new(struct lane *l)
@@ -488,6 +484,10 @@ static struct connection *connection_new(struct lane *l)
     c->id = ++l->connections_made * LANES_MAX + l->number;
     c->conn.ops = &connection_ops;
     c->conn.user = c;
+    c->sender = &c->caller;
+    c->memory_waiter.resume = on_memory;
+    c->receive_waiter.resume = on_receive_memory;
+    c->time_waiter.resume = on_time;
     frame_reader_init(&c->reader, CONNECTION_HELLO_MESSAGE_MAX, 0);
     c->state = CONNECTION_HELLO;
     c->drained = true;
@@ -632,35 +632,31 @@ void connections_tick(struct lane *l)
         }
         if (over || ticket_over(c) || of_removed(c) || (c->close_when_sent && idle > CONNECTION_HELLO_MS)) {
             connection_close(c);
+        } else if (c->memory_waiter.delayed) {
+            connection_progress(c); /* one that holds much is not queued */
         }
     }
 }
 
-static void connections_resume(struct lane *l)
+/* A job's puts must not pause the connection that it shares. request.c limits them instead. */
+static uint64_t bytes_of_connection(const struct request *r)
 {
-    struct connection *c, *next;
-    LIST_FOREACH_SAFE (c, &l->connections, others, next) {
-        connection_progress(c);
-    }
+    return r->conn->jobs && r->kind == FRAME_PUT && r->held_share != NULL ? 0 : r->held;
 }
 
-void connections_hold(struct lane *l, uint64_t bytes)
+void connection_hold(struct request *r, uint64_t bytes)
 {
-    l->bytes_held += bytes;
-    l->metrics.memory_bytes = l->bytes_held;
-    if (l->bytes_held >= l->bytes_max) {
-        l->reads_paused = true;
-    }
+    r->held = bytes;
+    r->held_share = gate_take(&r->home->intake->native_requests, r->caller, bytes);
+    r->conn->bytes_open += bytes_of_connection(r);
+    r->home->metrics.memory_bytes += bytes;
 }
 
-void connections_release(struct lane *l, uint64_t bytes)
+void connection_release(const struct request *r)
 {
-    l->bytes_held -= bytes;
-    l->metrics.memory_bytes = l->bytes_held;
-    if (l->reads_paused && l->bytes_held < l->bytes_max / 4 * 3) {
-        l->reads_paused = false;
-        connections_resume(l);
-    }
+    gate_release(&r->home->intake->native_requests, r->held_share, r->held);
+    r->conn->bytes_open -= bytes_of_connection(r);
+    r->home->metrics.memory_bytes -= r->held;
 }
 
 void connections_close_all(struct lane *l)

@@ -3,7 +3,7 @@
  * States: HELLO (nothing but a FRAME_HELLO is taken, 5 s) -> CLIENT | PEER_LINK (its FRAME_LINK payloads go to the lane it named) | PEER_CONTROL | RELAY
  * -> CLOSING (waits for its requests and for env's closed).
  *
- * It is read only while all of this holds: unanswered requests below requests_max and REQUEST_BYTES_MAX, unsent answers below UNSENT_MAX, the lane's memory bound not
+ * It is read only while all of this holds: unanswered requests below requests_max and REQUEST_BYTES_MAX, unsent answers below UNSENT_MAX, its user's share of memory not
  * reached. So a client that does not read its answers, or sends faster than the shard commits, is slowed down by TCP. Payloads that are not whole yet have a bound of
  * their own per lane, of the same size: who finds no room is not read until others are done, and who sends too slowly then is closed. Answers to fetches are
  * bounded where they are made (fetch_room.h); while that room is short, a client that does not take its answers is closed. */
@@ -14,6 +14,7 @@
 #include "proto/util/id_table.h"
 #include "server/access/acting.h"
 #include "server/lane/admission.h"
+#include "server/lane/intake.h"
 #include "server/lane/lane.h"
 #include "server/shard/request.h"
 
@@ -56,11 +57,15 @@ struct connection {
     bool close_when_sent;         /* an ERROR is on its way, then it ends */
     uint64_t last_ms;             /* accepted; after the HELLO the last byte received, of a link the last whole frame */
     bool drained;                 /* every byte read was looked at */
-    uint64_t receiving;           /* bytes of a large payload under way, counted in lane.bytes_receiving; 0: none */
+    uint64_t receiving;           /* bytes of a large payload under way, counted in intake.native_receiving; 0: none */
     uint64_t receiving_from_ms;
     uint64_t bytes_out;           /* given to the socket so far */
     uint64_t stall_bytes, stall_from_ms; /* how much had left at the last moment when it took its answers as it should */
-    bool parked;                  /* its payload waits for room: not read; counted in lane.n_parked */
+    struct fair_share *receiving_share;
+    struct gate_waiter memory_waiter, receive_waiter, time_waiter; /* server/lane/intake.h */
+    /* Whose shares decide whether it is read: `caller`, or for a front an owned copy of the user
+     * of its last request. */
+    struct caller *sender;
     unsigned messages_out;        /* hellos being checked on another lane, ERROR frames being sent */
     bool formed;                  /* a peer that named our cluster */
     struct caller caller;         /* known from the HELLO on; does not change after it */
@@ -84,17 +89,17 @@ void connection_accept(struct lane *l);
 struct env_conn *connection_open_local(struct lane *l, const struct env_layer *layer, void *data);
 /* Once a second: hello and idle limits, and who was removed from the cluster. */
 void connections_tick(struct lane *l);
-/* Memory of requests of the lane's connections: counts, and pauses or resumes reading at the bound. */
-void connections_hold(struct lane *l, uint64_t bytes);
-void connections_release(struct lane *l, uint64_t bytes);
+/* Counts a request's memory for its caller and its connection, and releases it. */
+void connection_hold(struct request *r, uint64_t bytes);
+void connection_release(const struct request *r);
 void connections_close_all(struct lane *l);
 /* The lane has a new `access`, or the map changed: connections of users and access keys that may not be used any more end, and so do subscriptions that are no longer allowed. Called by whoever hands out
  * a new access; for changes of the map (policies and tags of streams) connections_tick() sees to it. */
 void connections_access(struct lane *l);
 /* The answer of a request is ready (on home). */
 void connection_send(struct request *r);
-/* A request of it came to its end: its memory and its place are free again (on home; r is not touched). subscribed: it was answered before, as a subscription. */
-void connection_request_done(struct connection *c, uint64_t held, bool subscribed);
+/* A request of it came to its end: its place is free again (on home; r is not touched). subscribed: it was answered before, as a subscription. */
+void connection_request_done(struct connection *c, bool subscribed);
 /* An ERROR frame, after which the connection ends. */
 void connection_refuse(struct connection *c, int code, uint64_t correlation, const char *why);
 void connection_close(struct connection *c);

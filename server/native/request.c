@@ -36,6 +36,29 @@ static inline void run_handler(struct lane *l, struct request *r, const struct f
     }
 }
 
+/* A front has connections for each of its users, so the next request is probably theirs too. */
+static void remember_sender(struct connection *c, const struct caller *caller)
+{
+    if (c->sender == &c->caller) {
+        c->sender = xmalloc(sizeof *c->sender);
+    }
+    *c->sender = *caller;
+}
+
+/* Returns false, with the put refused, if the job's owner has used up their share of memory. */
+static bool admit_put_of_job(struct request *r)
+{
+    struct gate *g = &r->home->intake->native_requests;
+    if (r->caller->kind != CALLER_USER || gate_has_room(g, r->caller, 1, g->pool.limit)) {
+        return true;
+    }
+    char err[ERR_MAX];
+    err_set(err, "%s has used up their share of the pool '%s'", r->caller->user, g->pool.name);
+    g->pool.refusals++;
+    request_error(r, SLUICE_E_BUSY, err, 0, 100);
+    return false;
+}
+
 void request_dispatch(struct connection *c, struct frame *f)
 {
     struct lane *l = c->lane;
@@ -62,21 +85,25 @@ void request_dispatch(struct connection *c, struct frame *f)
     c->n_requests++;
     l->metrics.requests_in_flight++;
     metrics_request(&l->metrics, f->kind);
-    if (f->payload != NULL && f->kind == FRAME_PUT) {
-        r->payload_len = f->payload_len;
-        r->payload = frame_take_payload(&c->reader, f);
-        r->held = r->payload_len;
-        c->bytes_open += r->held;
-        connections_hold(l, r->held);
-    } else if (f->payload != NULL && (f->kind == FRAME_INVOKE || f->kind == FRAME_WORK_DONE)) {
-        r->payload_len = f->payload_len; /* not held: it may wait for minutes, and puts must not. work.h has the bounds */
-        r->payload = frame_take_payload(&c->reader, f);
-    }
     if (c->front && !request_take_delegation(r, f)) {
         return;
     }
     if (c->jobs && !request_take_job(r, f)) {
         return;
+    }
+    if (c->front && r->caller->kind == CALLER_USER) {
+        remember_sender(c, r->caller);
+    }
+    if (f->payload != NULL && f->kind == FRAME_PUT) {
+        if (c->jobs && !admit_put_of_job(r)) {
+            return;
+        }
+        r->payload_len = f->payload_len;
+        r->payload = frame_take_payload(&c->reader, f);
+        connection_hold(r, r->payload_len);
+    } else if (f->payload != NULL && (f->kind == FRAME_INVOKE || f->kind == FRAME_WORK_DONE)) {
+        r->payload_len = f->payload_len; /* not held: it may wait for minutes, and puts must not. work.h has the bounds */
+        r->payload = frame_take_payload(&c->reader, f);
     }
     bool peers_only = f->kind >= FRAME_LINK && !request_of_clients(f->kind);
     if (peers_only && !r->from_peer) {
@@ -112,9 +139,7 @@ bool request_keep_message(struct request *r, const struct frame *f)
     if (r->conn == NULL) {
         return true; /* a local sender limits its own memory */
     }
-    r->held = f->message_len;
-    r->conn->bytes_open += r->held;
-    connections_hold(r->home, r->held);
+    connection_hold(r, f->message_len);
     return true;
 }
 
@@ -343,7 +368,9 @@ void request_free(struct request *r)
     }
     struct connection *c = r->conn;
     struct lane *at = r->at;
-    uint64_t held = r->held;
+    if (r->held > 0) {
+        connection_release(r);
+    }
     bool subscribed = r->subscribed;
     r->conn = NULL;
     if (r->release != NULL && at != r->home) {
@@ -355,6 +382,6 @@ void request_free(struct request *r)
         free_memory(r);
     }
     if (c != NULL) {
-        connection_request_done(c, held, subscribed);
+        connection_request_done(c, subscribed);
     }
 }

@@ -7,6 +7,7 @@
 #include "server/front/front.h"
 #include "server/kafka/front.h"
 #include "server/compaction/compactor.h"
+#include "server/lane/intake.h"
 #include "server/native/connection.h"
 #include "server/node/lane_watch.h"
 #include "server/node/node_impl.h"
@@ -39,6 +40,7 @@ void lane_stop(struct lane *l)
 void lane_close_step(struct lane *l)
 {
     if (!l->closing || l->drained || l->n_shards > 0 || l->n_connections > 0 || l->kinesis != NULL ||
+        l->intake->round_ends ||
         l->kafka != NULL || l->front_scope != NULL || l->watch != NULL ||
         (l->number == 0 && lane_node(l)->peers_save != NULL)) {
         return;

@@ -36,7 +36,7 @@ struct lane *lane_make(struct node *n, unsigned number)
     l->number = number;
     l->settings = *node_config_settings(n);
     admission_open(l);
-    l->bytes_max = lane_request_limit(l);
+    intake_open(l);
     fetch_room_init(&l->fetch_room, lane_memory(l, MEMORY_FETCHES));
     return l;
 }
@@ -44,6 +44,7 @@ struct lane *lane_make(struct node *n, unsigned number)
 void lane_free(struct lane *l)
 {
     admission_close(l);
+    intake_close(l);
     routes_deinit(&l->routes);
     free(l->leaders);
     fetch_room_deinit(&l->fetch_room);

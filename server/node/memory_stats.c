@@ -3,14 +3,16 @@
 
 #include <inttypes.h>
 
-#include "server/kafka/produce/writer.h"
+#include "server/lane/intake.h"
 #include "server/lane/node_memory.h"
 #include "server/node/metrics.h"
 
 struct memory_stats memory_stats_of_lane(const struct lane *l)
 {
-    return (struct memory_stats){.used = {[MEMORY_NATIVE] = l->bytes_held + l->bytes_receiving,
-                                          [MEMORY_KAFKA] = kafka_writers_memory(l)}};
+    const struct intake *in = l->intake;
+    return (struct memory_stats){
+        .used = {[MEMORY_NATIVE] = in->native_requests.pool.used + in->native_receiving.pool.used,
+                 [MEMORY_KAFKA] = in->kafka_batches.pool.used + in->kafka_large.pool.used}};
 }
 
 void memory_stats_add(struct memory_stats *sum, const struct memory_stats *part)

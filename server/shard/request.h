@@ -141,6 +141,7 @@ struct request {
     bool silent;                  /* no answer: it only goes home to be freed */
     struct iovec *iov;
     struct env_write write;
+    struct fair_share *held_share; /* whom `held` is counted for */
 };
 
 /* A frame of a client or peer: makes a request and sends it on its way, or answers an error. The payload is taken from the reader if it is wanted. */

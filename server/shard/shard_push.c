@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/lane/intake.h"
 #include "server/shard/shard_compacted.h"
 #include "server/shard/shard_settings.h"
 #include "server/tiering/shard/tier_guard.h"
@@ -37,6 +38,7 @@ struct subscription {
     LIST_ENTRY(subscription) others;
     struct push_place *place;       /* NULL: it lost it, or it is ending */
     struct request *request;
+    struct fair_share *share;       /* of intake.subscriptions */
     uint64_t id, consumer, offset;
     uint64_t arrival_ms;            /* among compacted records: of the next one; 0: unknown */
     int64_t credit;                 /* below 0 by no more than a batch */
@@ -73,6 +75,7 @@ static void finish(struct subscription *u)
     LIST_REMOVE(u, others);
     id_table_take(&s->lane->subscriptions, u->id);
     s->lane->metrics.subscriptions--;
+    fair_pool_release(&s->lane->intake->subscriptions, u->share, 1);
     free(u);
     shard_unpin(s);
 }
@@ -365,6 +368,8 @@ static void begin(struct shard *s, struct request *r)
     LIST_INSERT_HEAD(&s->subscriptions, u, others);
     id_table_put(&l->subscriptions, u->id, u);
     l->metrics.subscriptions++;
+    const struct tenant subscriber = tenant_of_caller(r->caller);
+    u->share = fair_pool_take(&l->intake->subscriptions, &subscriber, 1);
     u->batches.accepts = r->accepts;
     u->batches.remote = r->sender == NULL;
     l->metrics.subscriptions_total++;
@@ -409,8 +414,14 @@ static void take(struct shard *s, struct request *r)
         request_error(r, code, why, 0, code == SLUICE_E_NOT_READY ? 100 : 0);
         return;
     }
-    if (l->subscriptions.n >= lane_part(l, l->node->settings.subscriptions_max) + 1) {
-        request_error(r, SLUICE_E_BUSY, "the node has reached its subscription limit", 0, 1000);
+    if (!lane_pool_admits(l, &l->intake->subscriptions, r->caller, 1)) {
+        char err[ERR_MAX] = "the node has reached its subscription limit";
+        if (r->caller->kind == CALLER_USER) {
+            err_set(err, "%s has used up their share of the pool 'subscriptions'; end some, or "
+                         "raise subscriptions-max", r->caller->user);
+        }
+        l->intake->subscriptions.refusals++;
+        request_error(r, SLUICE_E_BUSY, err, 0, 1000);
         return;
     }
     begin(s, r);

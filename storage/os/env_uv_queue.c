@@ -31,7 +31,8 @@ static void hand_back(struct env_uv *e, struct uv_item item)
 
 static void *helper_main(void *arg)
 {
-    static const char *const names[ENV_QUEUES] = {"sluice-sync", "sluice-read", "sluice-bulk", "sluice-ask", "sluice-open"};
+    static const char *const names[ENV_QUEUES] = {"sluice-sync", "sluice-read", "sluice-bulk", "sluice-ask", "sluice-open",
+                                                  "sluice-convert"};
     struct uv_helper *h = arg;
     pthread_setname_np(pthread_self(), names[h->queue]);
     struct uv_items batch = {0};

@@ -3,20 +3,33 @@
 
 #include "server/kafka/protocol/errors.h"
 
-void kafka_producers_init(struct kafka_producers *all)
+struct kafka_producer_user {
+    struct fair_share *share;
+    TAILQ_HEAD(, kafka_producer) by_use; /* least recently used first; never empty */
+};
+
+void kafka_producers_init(struct kafka_producers *all, struct fair_pools *pools)
 {
-    all->by_key = (struct id_table){0};
+    *all = (struct kafka_producers){0};
     TAILQ_INIT(&all->by_use);
+    fair_pool_init(&all->pool, pools, "kafka_producers", KAFKA_PRODUCERS_MAX);
 }
 
-void kafka_producers_deinit(struct kafka_producers *all)
+static uint64_t user_key(const struct fair_share *share)
 {
-    struct kafka_producer *p, *next;
-    TAILQ_FOREACH_SAFE(p, &all->by_use, by_use, next)
-    {
-        free(p);
+    return (uintptr_t)share + 1;
+}
+
+static void forget_producer(struct kafka_producers *all, struct kafka_producer *p)
+{
+    TAILQ_REMOVE(&all->by_use, p, by_use);
+    TAILQ_REMOVE(&p->user->by_use, p, of_user);
+    fair_pool_release(&all->pool, p->user->share, 1);
+    if (TAILQ_EMPTY(&p->user->by_use)) {
+        free(id_table_take(&all->users, user_key(p->user->share)));
     }
-    id_table_deinit(&all->by_key);
+    id_table_take(&all->by_key, p->key);
+    free(p);
 }
 
 static void forget_old_producers(struct kafka_producers *all, uint64_t now_ms)
@@ -24,29 +37,59 @@ static void forget_old_producers(struct kafka_producers *all, uint64_t now_ms)
     struct kafka_producer *p, *next;
     TAILQ_FOREACH_SAFE(p, &all->by_use, by_use, next)
     {
-        if (all->by_key.n < KAFKA_PRODUCERS_MAX && now_ms - p->used_ms < KAFKA_PRODUCER_MEMORY_MS) {
+        if (now_ms - p->used_ms < KAFKA_PRODUCER_MEMORY_MS) {
             break;
         }
-        TAILQ_REMOVE(&all->by_use, p, by_use);
-        id_table_take(&all->by_key, p->key);
-        free(p);
+        forget_producer(all, p);
     }
 }
 
-struct kafka_producer *kafka_producers_get(struct kafka_producers *all, uint64_t key,
-                                           uint64_t now_ms)
+void kafka_producers_deinit(struct kafka_producers *all)
+{
+    forget_old_producers(all, UINT64_MAX);
+    id_table_deinit(&all->by_key);
+    id_table_deinit(&all->users);
+    fair_pool_deinit(&all->pool);
+}
+
+static struct kafka_producer *add_producer(struct kafka_producers *all, const struct tenant *tenant,
+                                           uint64_t key)
+{
+    struct fair_share *share = fair_pool_take(&all->pool, tenant, 1);
+    struct kafka_producer_user *user = id_table_get(&all->users, user_key(share));
+    if (user == NULL) {
+        user = xmalloc(sizeof *user);
+        user->share = share;
+        TAILQ_INIT(&user->by_use);
+        id_table_put(&all->users, user_key(share), user);
+    }
+    struct kafka_producer *p = xcalloc(1, sizeof *p);
+    p->key = key;
+    p->user = user;
+    id_table_put(&all->by_key, key, p);
+    TAILQ_INSERT_TAIL(&all->by_use, p, by_use);
+    TAILQ_INSERT_TAIL(&user->by_use, p, of_user);
+    while (TAILQ_FIRST(&user->by_use) != p && !fair_pool_admits(&all->pool, tenant, 1)) {
+        all->pool.refusals++;
+        forget_producer(all, TAILQ_FIRST(&user->by_use));
+    }
+    return p;
+}
+
+struct kafka_producer *kafka_producers_get(struct kafka_producers *all, const struct tenant *tenant,
+                                           uint64_t key, uint64_t now_ms)
 {
     forget_old_producers(all, now_ms);
     struct kafka_producer *p = id_table_get(&all->by_key, key);
-    if (p != NULL) {
+    if (p == NULL) {
+        p = add_producer(all, tenant, key);
+    } else if (TAILQ_NEXT(p, by_use) != NULL) {
         TAILQ_REMOVE(&all->by_use, p, by_use);
-    } else {
-        p = xcalloc(1, sizeof *p);
-        p->key = key;
-        id_table_put(&all->by_key, key, p);
+        TAILQ_INSERT_TAIL(&all->by_use, p, by_use);
+        TAILQ_REMOVE(&p->user->by_use, p, of_user);
+        TAILQ_INSERT_TAIL(&p->user->by_use, p, of_user);
     }
     p->used_ms = now_ms;
-    TAILQ_INSERT_TAIL(&all->by_use, p, by_use);
     return p;
 }
 

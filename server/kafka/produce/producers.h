@@ -4,14 +4,15 @@
 #define SLUICE_KAFKA_PRODUCERS_H
 
 #include "proto/list.h"
-#include "proto/util/id_table.h"
+#include "proto/util/fair_pool.h"
 #include "server/kafka/produce/record_batch.h"
 
 enum { KAFKA_PRODUCER_MEMORY_MS = 30000, KAFKA_PRODUCERS_MAX = 1 << 17 };
 
 struct kafka_producer {
     uint64_t key, used_ms;
-    TAILQ_ENTRY(kafka_producer) by_use;
+    TAILQ_ENTRY(kafka_producer) by_use, of_user;
+    struct kafka_producer_user *user;
     uint64_t confirmed_group; /* the shard that stored the last batch; 0 after a failure */
     /* Until retry_until_ms, the client is expected to resend [retry_first, retry_end). */
     uint64_t retry_until_ms;
@@ -27,14 +28,16 @@ struct kafka_producer {
 struct kafka_producers {
     struct id_table by_key;
     TAILQ_HEAD(, kafka_producer) by_use; /* least recently used first */
+    struct id_table users; /* struct kafka_producer_user, by the address of its share */
+    struct fair_pool pool;
 };
 
-void kafka_producers_init(struct kafka_producers *all);
+void kafka_producers_init(struct kafka_producers *all, struct fair_pools *pools);
 void kafka_producers_deinit(struct kafka_producers *all);
 /* Finds or adds a producer, and forgets old ones. The key is not 0, and covers the epoch. The
- * result is valid until the next call. */
-struct kafka_producer *kafka_producers_get(struct kafka_producers *all, uint64_t key,
-                                           uint64_t now_ms);
+ * result is valid until the next call. A user who has used up their share loses their own least recently used producer. */
+struct kafka_producer *kafka_producers_get(struct kafka_producers *all, const struct tenant *tenant,
+                                           uint64_t key, uint64_t now_ms);
 
 /* Returns true if the batch directly follows one that failed. It must not be sent, because a shard
  * that has forgotten producers would accept it as the producer's first. */

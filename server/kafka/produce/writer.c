@@ -25,9 +25,7 @@ enum {
     RETRY_MIN_MS = 5,
     RETRY_DEFAULT_MS = 25,
     RETRY_MAX_MS = 1000,
-    FORWARDS_BEFORE_REDIRECT = 200,
-    /* A conversion on the helper thread counts as the largest batch, so at most two are pending. */
-    LARGE_BYTES_MAX = 2 * BATCH_BYTES_MAX
+    FORWARDS_BEFORE_REDIRECT = 200
 };
 
 #define AFTER_FAILURE "an earlier batch of this producer failed; retry in order"
@@ -38,8 +36,8 @@ struct kafka_writers {
     uint64_t salt; /* keeps clients from choosing keys that collide */
     struct id_table by_key;
     struct kafka_producers producers;
-    struct kafka_budget budget, large_budget; /* large batches do not delay the others */
-    uint8_t *buffer;                          /* KAFKA_LANE_BUFFER_SIZE bytes */
+    struct kafka_budget budget;
+    uint8_t *buffer; /* KAFKA_LANE_BUFFER_SIZE bytes */
 };
 
 struct kafka_writer {
@@ -53,7 +51,7 @@ struct kafka_writer {
     bool paused;              /* until retry_timer runs, or a large batch is converted */
     uint64_t single_until_ms; /* after throttling, only one write is in flight */
     struct env_timer retry_timer;
-    struct kafka_budget_waiter waiter;
+    struct gate_waiter waiter;
 };
 
 /* The conversion of a write for one shard. */
@@ -68,10 +66,11 @@ struct write_conversion {
 
 static void writer_step(struct kafka_writer *w);
 
-static struct kafka_budget *budget_of(const struct kafka_write *write)
+/* Large batches have their own gate, so that they do not delay the others. */
+static struct gate *gate_of(const struct kafka_write *write)
 {
-    struct kafka_writers *all = write->writer->all;
-    return write->large ? &all->large_budget : &all->budget;
+    struct intake *in = write->call->lane->intake;
+    return write->large ? &in->kafka_large : &in->kafka_batches;
 }
 
 static uint64_t now_ms(const struct kafka_write *write)
@@ -81,7 +80,9 @@ static uint64_t now_ms(const struct kafka_write *write)
 
 static struct kafka_producer *producer_of(const struct kafka_write *write)
 {
-    return kafka_producers_get(&write->writer->all->producers, write->producer_key, now_ms(write));
+    const struct tenant tenant = tenant_of_caller(write->call->caller);
+    return kafka_producers_get(&write->writer->all->producers, &tenant, write->producer_key,
+                               now_ms(write));
 }
 
 /* Returns the time from which the batch is no longer sent. */
@@ -135,7 +136,7 @@ static void name_future_records(struct kafka_write *write)
     prepare_conversion(&c, write, shard);
     c.target.latest_ms = (int64_t)env_wall_ms(l->env) + BATCH_TIMESTAMP_AHEAD_MS;
     c.refusal = kafka_record_batch_convert(&write->batch, &c.target, all->buffer, &c.stored);
-    kafka_budget_charge(&all->budget, 0, c.stored.work);
+    kafka_budget_charge(&all->budget, c.stored.work);
     if (c.refusal.error == KAFKA_E_INVALID_TIMESTAMP) {
         c.refusal.message = write->refusal.message;
         adopt_refusal(&c);
@@ -175,7 +176,7 @@ static void put_replied(const struct front_shard_result *r, void *user)
     a->maybe_stored = r->code == 0 || r->unknown;
     w->in_flight--;
     w->in_flight_bytes -= a->bytes;
-    kafka_budget_release(budget_of(write), a->bytes);
+    gate_release(gate_of(write), a->share, a->bytes);
     if (r->code == 0) {
         const Sluice__PutReply *reply = (const Sluice__PutReply *)r->reply;
         write->response->base_offset = (int64_t)(a->base + reply->first_offset);
@@ -200,7 +201,7 @@ static void send_put(const struct write_conversion *c)
     }
     a->bytes = c->stored.len;
     a->log_append_time = c->target.log_append_time;
-    kafka_budget_charge(budget_of(write), a->bytes, 0);
+    a->share = gate_take(gate_of(write), write->call->caller, a->bytes);
     Sluice__Put put = SLUICE__PUT__INIT;
     if (kafka_producer_resumes(producer_of(write), &write->batch)) {
         put.from = write->batch.sequence;
@@ -239,7 +240,7 @@ static void on_converted(struct env_job *job)
     struct write_conversion *c = container_of(job, struct write_conversion, job);
     struct kafka_write *write = c->write;
     struct kafka_writer *w = write->writer;
-    kafka_budget_release(budget_of(write), BATCH_BYTES_MAX);
+    gate_release(gate_of(write), write->attempt.share, BATCH_BYTES_MAX);
     write->attempt.in_flight = false;
     w->paused = false;
     if (c->refusal.error == 0 && now_ms(write) >= send_deadline_ms(write)) {
@@ -258,10 +259,11 @@ static void start_large_write(struct kafka_write *write, const struct map_shard 
 {
     struct write_conversion *c = xcalloc(1, sizeof *c);
     prepare_conversion(c, write, shard);
-    kafka_budget_charge(budget_of(write), BATCH_BYTES_MAX, 0);
+    write->attempt.share = gate_take(gate_of(write), write->call->caller, BATCH_BYTES_MAX);
     write->attempt.in_flight = true;
     write->writer->paused = true;
-    env_job_submit(write->call->lane->env, ENV_QUEUE_ASK, &c->job, convert_in_helper, on_converted);
+    env_job_submit(write->call->lane->env, ENV_QUEUE_CONVERT, &c->job, convert_in_helper,
+                   on_converted);
 }
 
 /* Converts the write on the lane, and sends or refuses it. Otherwise it sets write->large. */
@@ -271,7 +273,7 @@ static void start_small_write(struct kafka_write *write, const struct map_shard 
     struct write_conversion c;
     prepare_conversion(&c, write, shard);
     c.refusal = kafka_record_batch_convert(&write->batch, &c.target, all->buffer, &c.stored);
-    kafka_budget_charge(&all->budget, 0, c.stored.work);
+    kafka_budget_charge(&all->budget, c.stored.work);
     write->large = c.stored.deferred;
     if (!write->large) {
         send_put(&c);
@@ -340,7 +342,8 @@ static bool try_write(struct kafka_writer *w, struct kafka_write *write)
     } else if (shard == NULL) {
         refuse_for_now(write, "the partition has no open shard yet");
         write->attempt.code = SLUICE_E_NOT_READY;
-    } else if (!kafka_budget_admit(budget_of(write), &w->waiter)) {
+    } else if (!gate_admit(gate_of(write), &w->waiter, write->call->caller, 1,
+                           w->in_flight_bytes)) {
         return false;
     } else if (!write->large && should_redirect(write, producer)) {
         refuse_for_now(write, "another node leads the partition");
@@ -359,7 +362,7 @@ static bool start_next(struct kafka_writer *w)
     if (write == TAILQ_FIRST(&w->writes)) {
         w->draining = false;
     }
-    if (write == NULL || w->draining || w->paused || w->waiter.waiting ||
+    if (write == NULL || w->draining || w->paused || gate_is_waiting(&w->waiter) ||
         w->in_flight >= IN_FLIGHT_MAX || w->in_flight_bytes >= IN_FLIGHT_BYTES_MAX) {
         return false;
     }
@@ -477,7 +480,7 @@ static void writer_step(struct kafka_writer *w)
     }
 }
 
-static void budget_available(struct kafka_budget_waiter *waiter)
+static void budget_available(struct gate_waiter *waiter)
 {
     writer_step(container_of(waiter, struct kafka_writer, waiter));
 }
@@ -490,16 +493,8 @@ static void writers_free(void *state)
     id_table_deinit(&all->by_key);
     kafka_producers_deinit(&all->producers);
     kafka_budget_deinit(&all->budget);
-    kafka_budget_deinit(&all->large_budget);
     free(all->buffer);
     free(all);
-}
-
-uint64_t kafka_writers_memory(const struct lane *l)
-{
-    const struct kafka_writers *all =
-        l->kafka != NULL ? l->kafka->slots[KAFKA_SLOT_PRODUCE].state : NULL;
-    return all != NULL ? all->budget.held + all->large_budget.held : 0;
 }
 
 static struct kafka_writers *writers_of(struct kafka_call *call)
@@ -509,9 +504,8 @@ static struct kafka_writers *writers_of(struct kafka_call *call)
         struct kafka_writers *all = xcalloc(1, sizeof *all);
         all->lane = call->lane;
         all->salt = env_random_u64(call->lane->env);
-        kafka_producers_init(&all->producers);
-        kafka_budget_init(&all->budget, call->lane->env, call->lane->bytes_max);
-        kafka_budget_init(&all->large_budget, call->lane->env, LARGE_BYTES_MAX);
+        kafka_producers_init(&all->producers, &call->lane->pools);
+        kafka_budget_init(&all->budget, &call->lane->intake->kafka_batches);
         all->buffer = xmalloc(KAFKA_LANE_BUFFER_SIZE);
         *slot = (struct kafka_slot){all, writers_free};
     }

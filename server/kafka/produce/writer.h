@@ -34,6 +34,7 @@ struct kafka_write {
         uint32_t node, retry_after_ms;
         uint64_t group, base, start_offset;
         size_t bytes;
+        struct fair_share *share; /* whom the bytes are counted for */
     } attempt;
 };
 
@@ -41,7 +42,5 @@ struct kafka_write {
  * success the response has the offsets. A closed connection's unsent writes are refused, unless
  * they want no response. */
 void kafka_write_start(struct kafka_write *write);
-/* Returns the bytes of converted batches in flight. */
-uint64_t kafka_writers_memory(const struct lane *l);
 
 #endif

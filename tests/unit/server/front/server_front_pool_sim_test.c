@@ -86,12 +86,12 @@ STORY(a_local_put_waits_for_the_lanes_memory)
     w->tune = endpoint;
     open_stream(w, 1);
     call(w, 200, "PutRecord", RECORD);
-    struct lane *l = first_lane(w, 0);
-    connections_hold(l, l->bytes_max);
+    struct gate *memory = &first_lane(w, 0)->intake->native_requests;
+    gate_take(memory, &anyone, memory->pool.limit);
     struct call *c = call_begin(w, 0, "PutRecord", RECORD);
     run_ms(w, 1000);
     CHECK(!c->ended && shard_on(w, 0)->state.next == 1);
-    connections_release(l, l->bytes_max);
+    gate_release(memory, NULL, memory->pool.limit);
     run_ms(w, 100);
     CHECK(c->ended && strncmp(c->answer, "HTTP/1.1 200 ", 13) == 0);
     CHECK(shard_on(w, 0)->state.next == 2);

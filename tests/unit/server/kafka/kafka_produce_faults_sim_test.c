@@ -161,16 +161,18 @@ static void k4_a_full_table_keeps_the_failures_of_active_producers(void **state)
     enum { ACTIVE = 1, IDLE = 2 };
     const struct kafka_record_batch failed = {.count = 1}, next = {.sequence = 1, .count = 1};
     struct kafka_producers all;
-    kafka_producers_init(&all);
+    const struct tenant anyone = {0};
+    kafka_producers_init(&all, NULL);
     for (uint64_t key = ACTIVE; key <= IDLE; key++) {
-        kafka_producer_failed(kafka_producers_get(&all, key, 0), &failed, KAFKA_E_REQUEST_TIMED_OUT,
-                              0);
+        kafka_producer_failed(kafka_producers_get(&all, &anyone, key, 0), &failed,
+                              KAFKA_E_REQUEST_TIMED_OUT, 0);
     }
     for (uint64_t key = IDLE + 1; key <= IDLE + KAFKA_PRODUCERS_MAX; key++) {
-        kafka_producers_get(&all, key, 0);
-        assert_true(kafka_producer_is_blocked(kafka_producers_get(&all, ACTIVE, 0), &next));
+        kafka_producers_get(&all, &anyone, key, 0);
+        assert_true(
+            kafka_producer_is_blocked(kafka_producers_get(&all, &anyone, ACTIVE, 0), &next));
     }
-    assert_false(kafka_producer_is_blocked(kafka_producers_get(&all, IDLE, 0), &next));
+    assert_false(kafka_producer_is_blocked(kafka_producers_get(&all, &anyone, IDLE, 0), &next));
     kafka_producers_deinit(&all);
 }
 
