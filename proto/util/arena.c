@@ -16,6 +16,18 @@ struct arena_block {
 
 void arena_init(struct arena *a, size_t limit) { *a = (struct arena){.limit = limit}; }
 
+void arena_expect(struct arena *a, size_t n)
+{
+    sluice_assert(a->blocks == NULL);
+    n = ALIGN_UP(n, (size_t)8);
+    size_t with_header = n + sizeof *a->blocks;
+    if (n < ARENA_BLOCK && with_header <= a->limit) {
+        a->blocks = xcalloc(1, with_header);
+        a->blocks->size = n;
+        a->total = with_header;
+    }
+}
+
 void arena_deinit(struct arena *a)
 {
     while (a->blocks != NULL) {

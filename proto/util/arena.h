@@ -15,6 +15,8 @@ struct arena {
 
 /* limit: bytes, headers included. Nothing is allocated yet. */
 void arena_init(struct arena *a, size_t limit);
+/* Lets an empty arena begin with a block of n bytes, if that is smaller than the usual one. */
+void arena_expect(struct arena *a, size_t n);
 void arena_deinit(struct arena *a);
 /* Overwrites all that was allocated, which stays: before arena_deinit() if it held secrets. */
 void arena_wipe(struct arena *a);

@@ -203,6 +203,11 @@ void access_unref(struct access *a)
     free(a);
 }
 
+void access_use_session_policies(struct access *a, struct session_policies *all)
+{
+    a->session_policies = all;
+}
+
 bool access_strict_keys(const struct access *a) { return a->strict_keys; }
 uint64_t access_version(const struct access *a) { return a != NULL && a->state != NULL ? a->state->version : 0; }
 bool access_follows(const struct access *a, const struct keyring *keyring) { return a->n_keys > 0 && (a->n_closed > 0 || !usable(keyring)); }

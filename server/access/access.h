@@ -20,6 +20,7 @@ struct access;
 struct keyring;
 struct policy;
 struct request_context;
+struct session_policies;
 struct tls_peer;
 
 /* What decisions take from the node's settings. account: the cluster's own. strict_keys: rights to keys are decided as AWS documents it: a key's policy must allow, by naming the user, or his account if a
@@ -28,6 +29,8 @@ struct access_cluster { const char *account, *region; bool strict_keys; };
 /* state: the map's, or NULL (no users yet). keyring: the node's newest; its references are not kept, nor are those of `cluster`. What has not changed since `old` (may be NULL) is taken over: only new
  * objects are read, and only new secrets opened. */
 struct access *access_make(const struct access_state *state, const struct keyring *keyring, const struct access_cluster *cluster, const struct access *old);
+/* Sets the table of session_policy.h, which must outlive `a`. Call it before `a` is shared. */
+void access_use_session_policies(struct access *a, struct session_policies *all);
 bool access_strict_keys(const struct access *a);
 struct access *access_ref(struct access *a);
 void access_unref(struct access *a); /* any lane; NULL is fine */

@@ -32,6 +32,7 @@ struct access {
     unsigned n_keys, n_closed;        /* n_closed: keys whose secret is not open */
     struct id_table table;            /* the keys, by the hash of their ids */
     char *secrets;                    /* locked memory: texts, one after another */
+    struct session_policies *session_policies; /* borrowed; may be NULL */
 };
 
 /* NULL: there is none. */
@@ -41,7 +42,7 @@ const struct access_unit *access_unit_find(const struct access *a, enum access_t
 
 void role_unit_parse(struct access_unit *u, const struct access_object *o);
 void role_unit_parse_aws_policies(struct access_unit *u);
-/* Returns the caller's role. Returns NULL if it was deleted, or lacks the session's policy. */
+/* Returns the caller's role. Returns NULL if it was deleted, or lacks its stored policy. */
 const struct access_unit *role_unit_find(const struct access *a, const struct caller *c);
 /* These evaluate a role's own policies, its boundary, and the session policy with this id. An
  * absent boundary or session policy allows everything. */

@@ -1,6 +1,7 @@
 /* Encoding of callers and delegations; see delegation.h. */
 #include "server/access/delegation.h"
 
+#include "proto/error.h"
 #include "proto/message.h"
 #include "proto/unpack.h"
 
@@ -76,11 +77,12 @@ bool caller_from_message(const Sluice__Caller *m, struct caller *c)
            COPY(c->endpoint, m->endpoint);
 }
 
-uint8_t *delegation_encode(const struct delegation *d, size_t *len)
+uint8_t *delegation_encode(const struct delegation *d, const struct access *a, size_t *len)
 {
     struct caller_message caller;
     Sluice__Delegation m = SLUICE__DELEGATION__INIT;
     m.caller = caller_to_message(&d->caller, &caller);
+    session_policy_attach(a, m.caller, caller.policy);
     m.action = STRING(d->action);
     m.resource = STRING(d->resource);
     m.access_version = d->access_version;
@@ -103,7 +105,8 @@ size_t delegation_length(const uint8_t *message, size_t len)
     return total <= len && !(two_bytes && varint[1] >= 0x80) ? total : 0;
 }
 
-bool delegation_decode(struct delegation *d, const uint8_t *prefix, size_t len)
+int delegation_decode(struct delegation *d, const struct access *a, const uint8_t *prefix,
+                      size_t len)
 {
     Sluice__DelegationPrefix *all = sluice__delegation_prefix__unpack(unpack_memory(), len, prefix);
     const Sluice__Delegation *m = all != NULL ? all->delegation : NULL;
@@ -113,9 +116,11 @@ bool delegation_decode(struct delegation *d, const uint8_t *prefix, size_t len)
         d->access_version = m->access_version;
         d->map_version = m->map_version;
     }
+    ok = ok && (d->caller.kind == CALLER_USER || d->caller.kind == CALLER_ANYONE) &&
+         d->caller.job[0] == '\0';
+    int code = ok ? session_policy_receive(a, m->caller, 0) : SLUICE_E_DENIED;
     sluice__delegation_prefix__free_unpacked(all, NULL);
-    return ok && (d->caller.kind == CALLER_USER || d->caller.kind == CALLER_ANYONE) &&
-           d->caller.job[0] == '\0';
+    return code;
 }
 
 bool delegation_is_ahead(const struct delegation *d, const struct rights *r)

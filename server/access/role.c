@@ -8,6 +8,7 @@
 #include "proto/util/strbuf.h"
 #include "server/access/access_impl.h"
 #include "server/access/aws_policies.h"
+#include "server/access/session_policy.h"
 
 /* ---- parsing ---- */
 
@@ -71,7 +72,7 @@ const struct access_unit *role_unit_find(const struct access *a, const struct ca
     if (u == NULL || u->role == NULL || u->role->id != c->session.role_id) {
         return NULL;
     }
-    uint64_t policy = c->session.policy_id;
+    uint64_t policy = session_policy_is_carried(c->session.policy_id) ? 0 : c->session.policy_id;
     return policy == 0 || find_session_policy(u->role, policy) < u->role->n_session_policies ? u
                                                                                              : NULL;
 }
@@ -169,18 +170,34 @@ enum policy_effect role_evaluate_boundary(const struct access *a, const struct a
                                         : POLICY_ALLOWS;
 }
 
+static enum policy_effect evaluate_session(const struct access *a, const struct session_policy *p,
+                                           const struct policy_request *r, bool *lasting)
+{
+    const Sluice__SessionPolicy *s = p->message;
+    enum policy_effect sum = evaluate_managed(a, s->arns, s->n_arns, r, lasting);
+    return s->document[0] != '\0' ? add_effect(sum, p->document, r, lasting) : sum;
+}
+
 enum policy_effect role_evaluate_session(const struct access *a, const struct access_unit *u,
                                          uint64_t id, const struct policy_request *r, bool *lasting)
 {
     if (id == 0) {
         return POLICY_ALLOWS;
     }
-    size_t i = find_session_policy(u->role, id);
-    sluice_assert(i < u->role->n_session_policies);
-    const Sluice__SessionPolicy *s = u->role->session_policies[i];
-    enum policy_effect sum = evaluate_managed(a, s->arns, s->n_arns, r, lasting);
-    const struct policy *document = u->parts[u->role->n_inline_policies + i];
-    return s->document[0] != '\0' ? add_effect(sum, document, r, lasting) : sum;
+    if (!session_policy_is_carried(id)) {
+        size_t i = find_session_policy(u->role, id);
+        sluice_assert(i < u->role->n_session_policies);
+        const struct session_policy stored = {u->role->session_policies[i],
+                                              u->parts[u->role->n_inline_policies + i]};
+        return evaluate_session(a, &stored, r, lasting);
+    }
+    struct session_policy *carried = session_policy_acquire(a, id);
+    if (carried == NULL) {
+        return POLICY_DENIES;
+    }
+    enum policy_effect effect = evaluate_session(a, carried, r, lasting);
+    session_policy_release(carried);
+    return effect;
 }
 
 bool role_trusts_service(const struct access *a, const char *account, const char *name,

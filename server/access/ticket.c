@@ -10,7 +10,7 @@
 #include "sluice.pb-c.h"
 
 #define PREFIX "ticket-"
-enum { PLAIN_MAX = 600 };
+enum { PLAIN_MAX = 1200 + SESSION_POLICY_PACKED_MAX };
 _Static_assert(sizeof PREFIX + (PLAIN_MAX + KEYRING_BLOB + 2) / 3 * 4 <= TICKET_ID_MAX,
                "a ticket has room for its texts");
 
@@ -32,7 +32,7 @@ int ticket_seal(const struct keyring *k, struct env *env, const struct ticket_fo
     const struct crypt_bytes context = {format->context, strlen(format->context)};
     bool ok = own != NULL && keyring_encrypt(k, env, own->id, context,
                                              (struct crypt_bytes){plain, n}, sealed) == 0;
-    explicit_bzero(plain, sizeof plain);
+    explicit_bzero(plain, n);
     if (!ok) {
         return SLUICE_E_KEY_UNAVAILABLE;
     }
@@ -62,7 +62,7 @@ int ticket_unseal(const struct keyring *k, const struct ticket_format *format, c
         return code == SLUICE_E_KEY_UNAVAILABLE ? code : SLUICE_E_UNAUTHENTICATED;
     }
     Sluice__Ticket *m = sluice__ticket__unpack(unpack_memory(), n - KEYRING_BLOB, plain);
-    explicit_bzero(plain, sizeof plain);
+    explicit_bzero(plain, n);
     if (m == NULL || m->caller == NULL || !caller_from_message(m->caller, caller) ||
         caller->kind != CALLER_USER || m->secret[0] == '\0') {
         ticket_free(m);
@@ -80,8 +80,8 @@ void ticket_free(Sluice__Ticket *m)
     }
 }
 
-int ticket_issue(const struct keyring *k, struct env *env, const struct caller *who,
-                 uint64_t until_ms, struct ticket *out, const char **err)
+int ticket_issue(const struct keyring *k, const struct access *a, struct env *env,
+                 const struct caller *who, uint64_t until_ms, struct ticket *out, const char **err)
 {
     *out = (struct ticket){.id = ""};
     *err = "";
@@ -98,6 +98,7 @@ int ticket_issue(const struct keyring *k, struct env *env, const struct caller *
     struct caller_message caller;
     Sluice__Ticket m = SLUICE__TICKET__INIT;
     m.caller = caller_to_message(who, &caller);
+    session_policy_attach(a, m.caller, caller.policy);
     m.until_ms = until_ms;
     m.secret = out->secret;
     if (ticket_seal(k, env, &statement_format, &m, out->id) != 0) {
@@ -113,8 +114,8 @@ bool ticket_has_prefix(const char *access_key)
     return strncmp(access_key, PREFIX, sizeof PREFIX - 1) == 0;
 }
 
-int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct caller *caller,
-                char secret[TICKET_SECRET_MAX + 1])
+int ticket_open(const struct keyring *k, const struct access *a, const char *id, uint64_t now_ms,
+                struct caller *caller, char secret[TICKET_SECRET_MAX + 1])
 {
     Sluice__Ticket *m;
     struct caller who;
@@ -123,13 +124,14 @@ int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct
         return code;
     }
     bool valid = m->until_ms > now_ms;
-    if (valid) {
+    code = valid ? session_policy_receive(a, m->caller, m->until_ms) : SLUICE_E_UNAUTHENTICATED;
+    if (code == 0) {
         *caller = who;
         caller->ticket_until_ms = m->until_ms;
         snprintf(secret, TICKET_SECRET_MAX + 1, "%s", m->secret);
     }
     ticket_free(m);
-    return valid ? 0 : SLUICE_E_UNAUTHENTICATED;
+    return code;
 }
 
 bool ticket_allows(uint8_t kind)

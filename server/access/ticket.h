@@ -13,10 +13,11 @@
 #include "server/access/caller.h"
 #include "sluice.pb-c.h"
 
+struct access;
 struct env;
 struct keyring;
 
-enum { TICKET_ID_MAX = 1024, TICKET_SECRET_MAX = 64 };
+enum { TICKET_ID_MAX = 7168, TICKET_SECRET_MAX = 64 };
 struct ticket {
     char id[TICKET_ID_MAX + 1], secret[TICKET_SECRET_MAX + 1];
 };
@@ -24,14 +25,14 @@ struct ticket {
 /* Issues a ticket for `who` that expires at the wall-clock time `until_ms`. With authentication
  * off, id and secret are empty. Returns 0; REFUSED if `who` is a node, a job or itself a ticket
  * holder; or KEY_UNAVAILABLE if the node's vault is closed. On failure *err is a static string. */
-int ticket_issue(const struct keyring *k, struct env *env, const struct caller *who,
-                 uint64_t until_ms, struct ticket *out, const char **err);
+int ticket_issue(const struct keyring *k, const struct access *a, struct env *env,
+                 const struct caller *who, uint64_t until_ms, struct ticket *out, const char **err);
 bool ticket_has_prefix(const char *access_key);
 /* Decrypts a ticket id into *caller (including ticket_until_ms) and the secret that the holder must
- * prove. Returns 0, UNAUTHENTICATED if the ticket is invalid or expired, or KEY_UNAVAILABLE. It
+ * prove. Returns 0, UNAUTHENTICATED if the ticket is invalid or expired, KEY_UNAVAILABLE, or a code of session_policy_receive(). It
  * does not check whether the user is still enabled; use access_still() for that. */
-int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct caller *caller,
-                char secret[TICKET_SECRET_MAX + 1]);
+int ticket_open(const struct keyring *k, const struct access *a, const char *id, uint64_t now_ms,
+                struct caller *caller, char secret[TICKET_SECRET_MAX + 1]);
 /* Returns true if a ticket holder may send requests of this frame kind. */
 bool ticket_allows(uint8_t kind);
 

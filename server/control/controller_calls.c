@@ -560,11 +560,15 @@ static void take_forward(struct controller *c, uint64_t correlation, const void 
     if (ok && caller.kind == CALLER_ANYONE && settings_auth(&c->o.node->settings)) {
         caller.kind = CALLER_NOBODY; /* a node with auth = off opens nothing but itself */
     }
-    if (ok) {
+    int code = ok ? SLUICE_E_OK : SLUICE_E_PROTOCOL;
+    if (ok && m->caller != NULL) {
+        code = session_policy_receive(c->o.access(c->o.arg), m->caller, 0);
+    }
+    if (code == SLUICE_E_OK) {
         const struct control_as told = {.caller = &caller, .action = m->action, .resource = m->resource};
         start(c, (uint8_t)m->kind, correlation, m->message.data, m->message.len, as->caller->node, &told, reply, arg);
     } else {
-        answer_error(correlation, SLUICE_E_PROTOCOL, reply, arg);
+        answer_error(correlation, code, reply, arg);
     }
     sluice__forward__free_unpacked(m, NULL);
 }

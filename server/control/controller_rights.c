@@ -152,6 +152,7 @@ struct map_resource call_may_read_key(const struct call *call, const struct clus
 void call_tell_caller(const struct call *call, Sluice__Forward *m, struct caller_message *who)
 {
     m->caller = caller_to_message(&call->caller, who);
+    session_policy_attach(call->c->o.access(call->c->o.arg), m->caller, who->policy);
     if (call->told) { /* else the leader finds out by the message, too */
         m->action = (char *)(uintptr_t)call->asked.action;
         m->resource = (char *)(uintptr_t)call->asked.resource;

@@ -100,7 +100,7 @@ void front_client_refresh(struct front_client *c)
         d->access_version = access;
         d->map_version = map;
         free(c->prefix->data); /* frames that are being written have their own copy */
-        c->prefix->data = delegation_encode(d, &c->prefix->len);
+        c->prefix->data = delegation_encode(d, l->access, &c->prefix->len);
     }
 }
 

@@ -24,7 +24,7 @@ enum {
     CONNECTION_PEER_IDLE_MS = 5000,      /* a link without a whole frame: its liveness records come every 50 ms */
     CONNECTION_UNSENT_MAX = 8 << 20,     /* bytes of answers that wait for the client to read */
     CONNECTION_REQUEST_BYTES_MAX = 16 << 20, /* payload bytes of unanswered requests */
-    CONNECTION_HELLO_MESSAGE_MAX = 4096,
+    CONNECTION_HELLO_MESSAGE_MAX = 8192,
     /* A payload under way from a client: bounded by time, as others may wait for its place. */
     CONNECTION_RECEIVE_SMALL = 64 << 10, /* below this it is not counted */
     CONNECTION_RECEIVE_MS = 10000, CONNECTION_RECEIVE_BYTES_PER_MS = 64,

@@ -11,6 +11,7 @@
 #include "proto/util/err.h"
 #include "raft/links_move.h"
 #include "server/access/access.h"
+#include "server/access/session_policy.h"
 #include "server/access/ticket.h"
 #include "server/audit/audit.h"
 #include "server/control/formation/formation.h"
@@ -215,13 +216,15 @@ static int by_certificate(struct connection *c, const struct tls_peer *peer, cha
 static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller *caller,
                      char secret[TICKET_SECRET_MAX + 1], char why[ERR_MAX])
 {
-    int code = ticket_open(sealer_keys(c->lane->sealer), m->access_key, env_wall_ms(c->lane->env), caller, secret);
+    int code = ticket_open(sealer_keys(c->lane->sealer), c->lane->access, m->access_key,
+                           env_wall_ms(c->lane->env), caller, secret);
     if (code == 0 && !access_still(c->lane->access, caller)) {
         code = SLUICE_E_UNAUTHENTICATED;
     }
     if (code != 0) {
         err_set(why, code == SLUICE_E_UNAUTHENTICATED
                          ? "the statement has timed out, or its user was disabled"
+                     : code == SLUICE_E_BUSY ? SESSION_POLICIES_FULL
                          : "the cluster's own key is unavailable on this node");
     }
     return code;

@@ -54,7 +54,12 @@ bool request_take_delegation(struct request *r, struct frame *f)
         return true; /* the front's own work: it needs the shard maps to route requests */
     }
     struct delegation d;
-    if (len == 0 || !delegation_decode(&d, f->message, len)) {
+    int code = len > 0 ? delegation_decode(&d, r->home->access, f->message, len) : SLUICE_E_DENIED;
+    if (code == SLUICE_E_BUSY || code == SLUICE_E_NOT_READY) {
+        request_error(r, code, code == SLUICE_E_BUSY ? SESSION_POLICIES_FULL : NULL, 0, 100);
+        return false;
+    }
+    if (code != SLUICE_E_OK) {
         request_error(r, SLUICE_E_DENIED, "a request on behalf of a user must name that user", 0,
                       0);
         return false;

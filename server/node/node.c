@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "server/access/session_policy.h"
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
 #include "server/lane/node_memory.h"
@@ -63,6 +64,10 @@ static void renew_access(struct node *n, bool reuse)
     const struct settings *s = node_config_settings(n);
     const struct access_cluster cluster = {s->account, s->region, s->strict_keys};
     n->access = access_make(n->map->access, keys_keyring(n->keys), &cluster, reuse ? old : NULL);
+    if (n->session_policies == NULL) {
+        n->session_policies = session_policies_new(SESSION_POLICIES_MEMORY);
+    }
+    access_use_session_policies(n->access, n->session_policies);
     access_unref(old);
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         lane_access(n->shared.lanes[i], access_ref(n->access));
@@ -518,6 +523,7 @@ static void finish_stop(struct node *n)
     }
     node_tls_close(n);
     access_unref(n->access);
+    session_policies_free(n->session_policies);
     node_config_close(n);
     secret_free(n->administrator);
     identity_close(n->shared.env, &n->shared.identity); /* after the lanes: nothing writes any more */

@@ -84,6 +84,7 @@ struct node {
     void (*stop_done)(void *arg);
     void *stop_arg;
     bool stop_wanted;           /* node_stop() came before the node ran */
+    struct session_policies *session_policies; /* shared by all versions of `access` */
 };
 
 /* The node of a lane. */

@@ -46,6 +46,8 @@ struct policy *policy_recover_denials(const char *json);
 bool policy_has_deny(const struct policy *p);
 /* Returns true if a Deny names this action, other than by a wildcard for the service. */
 bool policy_denies_by_name(const struct policy *p, const char *action);
+/* Returns the bytes that a policy occupies; 0 for NULL. */
+size_t policy_memory(const struct policy *p);
 void policy_free(struct policy *p); /* NULL is fine */
 
 /* A key of the request's context, such as aws:SourceIp, with its values. Texts: numbers decimal, booleans true/false, times as ISO 8601 UTC or seconds since 1970. */

@@ -633,6 +633,7 @@ static struct policy *parse(const char *json, size_t n, enum policy_use use, con
 {
     struct policy *policy = xcalloc(1, sizeof *policy);
     arena_init(&policy->arena, MEMORY_MAX);
+    arena_expect(&policy->arena, 256 + 6 * n);
     struct reader r = {.arena = &policy->arena, .err = err, .partition = partition};
     json_error_t error;
     json_t *root = n <= POLICY_BYTES_MAX ? json_loadb(json, n, JSON_REJECT_DUPLICATES, &error) : NULL;
@@ -669,6 +670,11 @@ struct policy *policy_parse_new(const char *json, size_t n, enum policy_use use,
 }
 
 struct policy *policy_parse(const char *json, size_t n, enum policy_use use, char err[256]) { return parse(json, n, use, NULL, err); }
+
+size_t policy_memory(const struct policy *p)
+{
+    return p != NULL ? sizeof *p + p->arena.total : 0;
+}
 
 void policy_free(struct policy *p)
 {

@@ -198,8 +198,8 @@ int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MA
         return 0;
     }
     uint64_t until_ms = env_wall_ms(zero->env) + work_timeout_ms(k);
-    int code =
-        ticket_issue(sealer_keys(zero->sealer), zero->env, &k->caller, until_ms, &t, &reason);
+    int code = ticket_issue(sealer_keys(zero->sealer), zero->access, zero->env, &k->caller,
+                            until_ms, &t, &reason);
     if (code != 0) {
         return err_code(code, err, "%s", reason);
     }

@@ -239,9 +239,31 @@ def sessions() -> None:
     refused("a session of a recreated role", "UnrecognizedClient", put, session=session)
 
 
+def largest_session_policy() -> None:
+    """The policy reaches the shard's and the controller's leaders from every node."""
+    arns = []
+    for i in range(10):
+        reply = iam.create_policy(
+            PolicyName=str(i) * 128,
+            Path="/" + "p" * 250 + "/",
+            PolicyDocument=allow("kinesis:AddTagsToStream"),
+        )
+        arns.append({"arn": reply["Policy"]["Arn"]})
+    for node in range(len(ENDPOINTS)):
+        policy = allow("kinesis:PutRecord*", STREAM + "orders", Sid="#")
+        policy = policy.replace("#", str(node) * (2049 - len(policy)))
+        session = assume("wide", Policy=policy, PolicyArns=arns)
+        kinesis = session_client("kinesis", session, node)
+        kinesis.add_tags_to_stream(StreamName="orders", Tags={"node": str(node)})
+        put(session, node=node)
+        refused("a change", "no session policy", kinesis.delete_stream, StreamName="orders")
+    for arn in arns:
+        iam.delete_policy(PolicyArn=arn["arn"])
+
+
 def restrictions() -> None:
     create_role("wide", trust(), allow("kinesis:*"))
-    for node in range(len(ENDPOINTS)):  # only the first session stores the policy
+    for node in range(len(ENDPOINTS)):
         session = assume("wide", Policy=allow("*", STREAM + "orders"))
         put(session, node=node)
         refused(
@@ -252,6 +274,7 @@ def restrictions() -> None:
             stream="other",
             node=node,
         )
+    largest_session_policy()
     read_only = MANAGED + "AmazonKinesisReadOnlyAccess"
     session = assume("wide", PolicyArns=[{"arn": read_only}])
     refused("more than a managed session policy", "no session policy", put, session=session)

@@ -84,8 +84,8 @@ static int open_session(const struct signed_request *x, struct caller *caller,
     if (!session_token_has_prefix(token.p, token.n)) {
         return SLUICE_E_UNAUTHENTICATED;
     }
-    int code =
-        session_token_open(sealer_keys(l->sealer), l->access, token.p, token.n, caller, secret);
+    int code = session_token_open_once(sealer_keys(l->sealer), l->access, token.p, token.n, caller,
+                                       secret);
     return code == 0 && !aws_text_is(x->signature.access_key, caller->access_key)
                ? SLUICE_E_UNAUTHENTICATED
                : code;
@@ -104,6 +104,10 @@ static bool identify_caller(struct signed_request *x, char session_secret[SECRET
     if (code == SLUICE_E_KEY_UNAVAILABLE || code == SLUICE_E_NOT_READY) {
         call_fail_text(c, AWS_E_ServiceUnavailable,
                        "The cluster's access keys are currently unavailable on this node.");
+        return false;
+    }
+    if (code == SLUICE_E_BUSY) {
+        call_fail_text(c, AWS_E_ServiceUnavailable, SESSION_POLICIES_FULL);
         return false;
     }
     if (code != 0) {

@@ -1,7 +1,7 @@
 /* iam_sessions.c: AssumeRole; see iam_impl.h.
  *
- * A session itself is not stored. Its policy is stored with the role, because a caller travels
- * with every request and must stay small. Sessions with equal policies share one entry. */
+ * A session is not stored, and its policy travels in the token. Below
+ * FEATURE_LEVEL_CARRIED_POLICIES the policy is stored with the role, once for equal policies. */
 #include "server/access/session_token.h"
 #include "server/control/iam/iam_impl.h"
 #include "server/keys/keys.h"
@@ -68,6 +68,30 @@ static int store_session_policy(struct iam_context *x, Sluice__SessionPolicy *po
     return SLUICE_E_OK;
 }
 
+/* Sets *out to the request's session policy, or to NULL if it has none. */
+static int make_session_policy(struct iam_context *x, Sluice__SessionPolicy **out)
+{
+    const Sluice__IamRequest *m = x->m;
+    *out = NULL;
+    if (m->document[0] == '\0' && m->n_policy_arns == 0) {
+        return SLUICE_E_OK;
+    }
+    Sluice__SessionPolicy *policy = *out = iam_alloc(x, 1, sizeof *policy);
+    sluice__session_policy__init(policy);
+    policy->document = m->document;
+    policy->n_arns = m->n_policy_arns;
+    policy->arns = iam_alloc(x, policy->n_arns, sizeof *policy->arns);
+    for (size_t i = 0; i < policy->n_arns; i++) {
+        int code = iam_resolve_policy(x, m->policy_arns[i], &policy->arns[i]);
+        if (code != SLUICE_E_OK) {
+            return code;
+        }
+        const char *name = strrchr(policy->arns[i], '/'); /* a path would only enlarge the token */
+        memmove(strchr(policy->arns[i], '/'), name, strlen(name) + 1);
+    }
+    return SLUICE_E_OK;
+}
+
 int iam_prepare_session(struct iam_context *x)
 {
     const Sluice__IamRequest *m = x->m;
@@ -81,19 +105,13 @@ int iam_prepare_session(struct iam_context *x)
                         "the duration exceeds the limit of %u seconds for %s", limit_s,
                         caller_is_role(caller) ? "a role that assumes a role" : "this role");
     }
-    if (m->document[0] == '\0' && m->n_policy_arns == 0) {
+    if (x->call->c->map->level >= FEATURE_LEVEL_CARRIED_POLICIES) {
+        drop_expired_policies(x->role, env_wall_ms(x->call->c->o.env));
         return SLUICE_E_OK;
     }
-    Sluice__SessionPolicy *policy = iam_alloc(x, 1, sizeof *policy);
-    sluice__session_policy__init(policy);
-    policy->document = m->document;
-    policy->n_arns = m->n_policy_arns;
-    policy->arns = iam_alloc(x, policy->n_arns, sizeof *policy->arns);
-    int code = SLUICE_E_OK;
-    for (size_t i = 0; i < policy->n_arns && code == SLUICE_E_OK; i++) {
-        code = iam_resolve_policy(x, m->policy_arns[i], &policy->arns[i]);
-    }
-    return code == SLUICE_E_OK ? store_session_policy(x, policy) : code;
+    Sluice__SessionPolicy *policy;
+    int code = make_session_policy(x, &policy);
+    return code == SLUICE_E_OK && policy != NULL ? store_session_policy(x, policy) : code;
 }
 
 int iam_reply_with_session(struct iam_context *x)
@@ -104,9 +122,14 @@ int iam_reply_with_session(struct iam_context *x)
     caller.session.policy_id = x->created;
     caller.session.issued_ms = env_wall_ms(c->o.env);
     caller.session.expires_ms = (caller.session.issued_ms / 1000 + get_duration_s(x->m)) * 1000;
+    Sluice__SessionPolicy *carried = NULL;
+    int code = x->created == 0 ? make_session_policy(x, &carried) : SLUICE_E_OK;
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
     struct session_credentials credentials;
-    int code = session_token_issue(keys_keyring(c->o.keys), c->o.env, x->partition, &caller,
-                                   x->state->version, &credentials);
+    code = session_token_issue(keys_keyring(c->o.keys), c->o.env, x->partition, &caller, carried,
+                               x->state->version, &credentials);
     if (code == SLUICE_E_OK) {
         /* The audit log links the session's later requests to this caller. */
         snprintf(x->call->asked.detail, sizeof x->call->asked.detail, "session %s, access key %s",

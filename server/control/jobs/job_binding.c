@@ -315,7 +315,7 @@ int function_access_open(const struct call *call, const Sluice__JobInfo *job,
     caller.session.expires_ms = r.now_ms + FUNCTION_SESSION_MS;
     m->credentials = &out->credentials.message;
     return session_token_issue(keys_keyring(c->o.keys), c->o.env, aws_partition(r.region), &caller,
-                               access_version(r.access), &out->credentials);
+                               NULL, access_version(r.access), &out->credentials);
 }
 
 void function_access_close(struct function_access *a)

@@ -265,8 +265,8 @@ static struct caller pass_through_ticket(struct access_world *w, const struct ca
     struct ticket ticket;
     struct caller holder;
     const char *err;
-    assert_int_equal(ticket_issue(w->ring, w->env, caller, 2, &ticket, &err), 0);
-    assert_int_equal(ticket_open(w->ring, ticket.id, 1, &holder, ticket.secret), 0);
+    assert_int_equal(ticket_issue(w->ring, NULL, w->env, caller, 2, &ticket, &err), 0);
+    assert_int_equal(ticket_open(w->ring, NULL, ticket.id, 1, &holder, ticket.secret), 0);
     return holder;
 }
 

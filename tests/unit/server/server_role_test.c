@@ -15,7 +15,16 @@ struct role_world {
     struct access_world world;
     struct access *access;
     struct caller session;
+    struct session_policies *policies;
 };
+
+/* Continues on a node that has seen no session policy. */
+static void change_node(struct role_world *w)
+{
+    session_policies_free(w->policies);
+    w->policies = session_policies_new(32 << 10);
+    access_use_session_policies(w->access, w->policies);
+}
 
 static int load_golden_role(void **state)
 {
@@ -27,6 +36,7 @@ static int load_golden_role(void **state)
     put(&w->world, ACCESS_ROLE, OWN, "app", body,
         golden_read("server_iam_fuzz.role", body, sizeof body));
     w->access = access_make(w->world.state, w->world.ring, &own, NULL);
+    change_node(w);
     role_become(&w->session, OWN, role_find(w->access, OWN, "app"), "visit");
     w->session.session.issued_ms = ISSUED_MS;
     w->session.session.expires_ms = EXPIRES_MS;
@@ -37,6 +47,7 @@ static int free_world(void **state)
 {
     struct role_world *w = *state;
     access_unref(w->access);
+    session_policies_free(w->policies);
     end(&w->world);
     free(w);
     return 0;
@@ -83,8 +94,8 @@ static void test_delegation_keeps_the_session(void **state)
     struct delegation sent = {.caller = w->session}, received;
     sent.caller.session.policy_id = SESSION_POLICY_ID;
     size_t n;
-    uint8_t *prefix = delegation_encode(&sent, &n);
-    assert_true(delegation_decode(&received, prefix, n));
+    uint8_t *prefix = delegation_encode(&sent, w->access, &n);
+    assert_int_equal(delegation_decode(&received, w->access, prefix, n), 0);
     assert_memory_equal(&received.caller.session, &sent.caller.session,
                         offsetof(struct caller_session, name) + sizeof "visit");
     free(prefix);
@@ -97,7 +108,7 @@ static void test_tokens(void **state)
     struct session_credentials c;
     struct caller opened = {.source = "10.0.0.1"};
     char secret[TICKET_SECRET_MAX + 1];
-    assert_int_equal(session_token_issue(ring, w->world.env, "aws", &w->session, 2, &c), 0);
+    assert_int_equal(session_token_issue(ring, w->world.env, "aws", &w->session, NULL, 2, &c), 0);
     size_t n = strlen(c.token);
     assert_int_equal(session_token_open(ring, w->access, c.token, n, &opened, secret), 0);
     assert_string_equal(secret, c.secret);
@@ -116,6 +127,95 @@ static void test_tokens(void **state)
     assert_int_equal(session_token_open(ring, w->access, c.token, n, &opened, secret),
                      SLUICE_E_UNAUTHENTICATED);
     w->world.keys.own = &w->world.key;
+}
+
+static void assert_only_reads(const struct role_world *w)
+{
+    assert_true(allows_at(w, "kinesis:GetRecords", 0));
+    assert_false(allows_at(w, "kinesis:PutRecord", 0));
+}
+
+static void test_a_policy_travels_with_its_caller(void **state)
+{
+    struct role_world *w = *state;
+    assert_true(allows_at(w, "kinesis:PutRecord", 0));
+    uint8_t golden[BODY_MAX];
+    size_t len, n = golden_read("server_delegation_fuzz.session_policy", golden, sizeof golden);
+    struct delegation d;
+    assert_int_equal(delegation_decode(&d, w->access, golden, n), 0);
+    w->session = d.caller;
+    assert_only_reads(w);
+    uint8_t *encoded = delegation_encode(&d, w->access, &len);
+    assert_int_equal(len, n);
+    assert_memory_equal(encoded, golden, n);
+    free(encoded);
+    golden[n - 1] = ' '; /* another policy with the same id */
+    assert_int_equal(delegation_decode(&d, w->access, golden, n), SLUICE_E_DENIED);
+
+    struct ticket t;
+    const char *err;
+    assert_int_equal(ticket_issue(w->world.ring, w->access, w->world.env, &w->session, 2, &t, &err),
+                     0);
+    change_node(w);
+    assert_false(allows_at(w, "kinesis:GetRecords", 0));
+    assert_int_equal(ticket_open(w->world.ring, w->access, t.id, 1, &w->session, t.secret), 0);
+    assert_only_reads(w);
+
+    change_node(w); /* an unreadable policy denies */
+    assert_int_equal(delegation_decode(&d, w->access, golden, n), 0);
+    assert_false(allows_at(w, "kinesis:GetRecords", 0));
+}
+
+/* Starts a session with a policy of its own. Only session 0 has a connection. */
+static int start_session(struct role_world *w, unsigned number)
+{
+    char document[128];
+    snprintf(document, sizeof document,
+             "{\"Statement\":{\"Sid\":\"%u\",\"Effect\":\"Allow\","
+             "\"Action\":\"kinesis:Get*\",\"Resource\":\"*\"}}",
+             number);
+    Sluice__SessionPolicy policy = SLUICE__SESSION_POLICY__INIT;
+    policy.document = document;
+    struct session_credentials c;
+    assert_int_equal(
+        session_token_issue(w->world.ring, w->world.env, "aws", &w->session, &policy, 2, &c), 0);
+    return (number == 0 ? session_token_open : session_token_open_once)(
+        w->world.ring, w->access, c.token, strlen(c.token), &w->session, c.secret);
+}
+
+static void test_a_role_leaves_memory_for_the_policies_of_others(void **state)
+{
+    struct role_world *w = *state;
+    assert_int_equal(start_session(w, 0), 0);
+    const struct caller connected = w->session;
+    unsigned n = 1;
+    while (start_session(w, n) == 0) {
+        assert_only_reads(w);
+        assert_in_range(n++, 1, 100);
+    }
+    assert_in_range(n, 16, 100);
+    assert_int_equal(start_session(w, n), SLUICE_E_BUSY);
+    assert_int_equal(start_session(w, 1), 0);
+
+    struct caller_message other;
+    session_policy_attach(w->access, caller_to_message(&connected, &other), other.policy);
+    other.caller.user = (char *)"role/other";
+    other.session.policy_id ^= 1;
+    assert_int_equal(session_policy_receive(w->access, &other.caller, 0), 0);
+
+    struct fair_pool metric;
+    for (unsigned i = 0; i <= SESSION_POLICY_IDLE_SWEEPS; i++) {
+        session_policies_sweep(w->access, ISSUED_MS, &metric);
+        assert_only_reads(w);
+    }
+    assert_int_equal(start_session(w, n), 0);
+    w->session = connected;
+    assert_only_reads(w);
+    for (unsigned i = 0; i <= SESSION_POLICY_IDLE_SWEEPS; i++) {
+        session_policies_sweep(w->access, EXPIRES_MS, &metric);
+    }
+    assert_int_equal(metric.used, 0);
+    assert_int_equal(metric.refusals, 2);
 }
 
 static void test_service_trust(void **state)
@@ -185,6 +285,8 @@ int main(void)
         WITH_ROLE(test_sessions_end),
         WITH_ROLE(test_delegation_keeps_the_session),
         WITH_ROLE(test_tokens),
+        WITH_ROLE(test_a_policy_travels_with_its_caller),
+        WITH_ROLE(test_a_role_leaves_memory_for_the_policies_of_others),
         WITH_ROLE(test_service_trust),
         cmocka_unit_test(test_role_principals),
         cmocka_unit_test(test_aws_policies_are_valid_and_sorted),

@@ -52,7 +52,7 @@ static struct delegation for_user(const char *name, const struct user *u, const 
 static uint64_t send_for(struct client *c, const struct delegation *d, uint8_t kind, const void *m)
 {
     size_t prefix_len, len = protobuf_c_message_get_packed_size(m);
-    uint8_t *prefix = delegation_encode(d, &prefix_len);
+    uint8_t *prefix = delegation_encode(d, NULL, &prefix_len);
     uint8_t *frame = xmalloc(FRAME_HEADER_SIZE + prefix_len + len);
     uint8_t *message = frame + FRAME_HEADER_SIZE;
     memcpy(message, prefix, prefix_len);

@@ -11,6 +11,14 @@ enum { HOUR_S = 3600, ROLE_LIMIT_S = 4 * HOUR_S };
     "{\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"" action "\",\"Resource\":\"*\"}}"
 #define POLICY_ARN "arn:aws:iam::000000000000:policy/"
 
+static unsigned feature_level;
+
+static void tune(struct settings *s, unsigned node)
+{
+    auth_on(s, node);
+    s->test_features = feature_level;
+}
+
 static struct lane *first_lane(struct world *w)
 {
     return w->nodes[0].node->shared.lanes[0];
@@ -58,7 +66,7 @@ static const struct got *request_as(struct world *w, const struct caller *caller
  * assume it. */
 static struct caller open_role(struct world *w)
 {
-    w->tune = auth_on;
+    w->tune = tune;
     world_open(w, 1);
     struct user administrator;
     struct client *admin = sign_in_admin(w, &administrator);
@@ -148,7 +156,7 @@ STORY(the_permission_of_a_session_is_never_cached)
     CHECK(is_allowed(w, &session, "kinesis:GetRecords", &cacheable) && !cacheable);
 }
 
-STORY(each_session_has_its_own_policies)
+static void check_own_policies(struct world *w, size_t n_stored)
 {
     static const char *const policies[] = {POLICY_ARN "read", POLICY_ARN "write",
                                            ALLOW("kinesis:GetRecords"), ALLOW("kinesis:PutRecord")};
@@ -161,10 +169,23 @@ STORY(each_session_has_its_own_policies)
         CHECK(is_allowed(w, &sessions[i], "kinesis:GetRecords", NULL) == (i % 2 == 0));
         CHECK(is_allowed(w, &sessions[i], "kinesis:PutRecord", NULL) == (i % 2 == 1));
     }
+    CHECK(role_find(first_lane(w)->access, user.account, "app")->n_session_policies == n_stored);
+}
+
+STORY(each_session_has_its_own_policies)
+{
+    check_own_policies(w, 0);
+}
+
+STORY(an_older_feature_level_stores_session_policies)
+{
+    feature_level = FEATURE_LEVEL_CARRIED_POLICIES - 1;
+    check_own_policies(w, 4);
 }
 
 STORY(a_session_policy_lasts_as_long_as_its_longest_session)
 {
+    feature_level = FEATURE_LEVEL_CARRIED_POLICIES - 1;
     const struct caller user = open_role(w);
     assume_role(w, &user, HOUR_S, POLICY_ARN "read");
     const struct caller longest = assume_role(w, &user, ROLE_LIMIT_S, POLICY_ARN "read");
@@ -211,6 +232,7 @@ int main(void)
         cmocka_unit_test(a_session_can_renew_itself_for_only_an_hour),
         cmocka_unit_test(the_permission_of_a_session_is_never_cached),
         cmocka_unit_test(each_session_has_its_own_policies),
+        cmocka_unit_test(an_older_feature_level_stores_session_policies),
         cmocka_unit_test(a_session_policy_lasts_as_long_as_its_longest_session),
         cmocka_unit_test(a_session_with_a_policy_cannot_pass_its_role_to_a_job_implicitly),
     };
