@@ -3,6 +3,7 @@
 from common import DENIED, OK
 from entry import Entry, allow
 
+EVERYTHING_FOREIGN = "foreign *"  # as an owner: all kinds of markers of that tenant
 CLUSTER_WIDE = {
     f"sluice:{name}"
     for name in (
@@ -25,9 +26,8 @@ def run_entry(checker, entry, needs):
         entry.prepare(tenant)
     request = entry.build(tenant)
     world.grant([])  # waits until every node has the resources
-    response = checker.cell(
-        entry, "second account", outsider, request, {entry.control}, ["foreign"]
-    )
+    column = "control in the second account"
+    response = checker.cell(entry, column, outsider, request, {entry.control}, [EVERYTHING_FOREIGN])
     if entry.cleanup and response.outcome == OK:
         entry.cleanup(tenant, response.body)
 

@@ -47,6 +47,7 @@ class Checker:
         found = self.world.markers.find(data)
         allowed = {name for name in found if name[0] in owners and name[1] in split(shows)}
         self.seen |= {kind for _, kind in allowed}
+        allowed |= {name for name in found if f"{name[0]} *" in owners}
         if found - allowed:
             kinds = sorted({kind for _, kind in found - allowed})
             self.report(title, user, f"reveals {', '.join(kinds)}")

@@ -468,7 +468,8 @@ class Tenant:
 
     @resource
     def role(self) -> str:
-        self.iam("CreateRole", role=self.name, document=TRUST, tags=self.tags())
+        trust = TRUST.replace(ACCOUNT, self.account)
+        self.iam("CreateRole", role=self.name, document=trust, tags=self.tags())
         return self.name
 
     @resource
@@ -569,6 +570,8 @@ class Tenant:
             direct, now = self.shard(f">{name}"), int(time.time() * 1000)
             batch = wire.batch(direct["stream_id"], [self.record().encode()])
             self.call("native", "put", **direct, payload=batch)
+            if self.account != ACCOUNT:  # writing to a job's log needs sluice:RunJobs
+                return name
             line = wire.encode("JobLine", {"time_ms": now, "text": self.marker("log")})
             write = {"key": (b"j/l/" + now.to_bytes(8, "big")).hex(), "value": line.hex()}
             self.call("native", "items", **self.shard(f"@delivery:{name}"), writes=[write])
