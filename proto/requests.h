@@ -101,6 +101,8 @@
     X(KAFKA_GROUP_CHANGE, 154, kafka_group_change, kafka_group_change, kafka_group_change_reply, \
       CALL, kafka_group_change, MESSAGE, CHANGES) \
     X(JOB_METRICS, 156, job_metrics, job_metrics, empty, CALL, control, MESSAGE, READS) \
+    X(QUOTA_CHANGE, 190, quota_change, quota_change, quota_reply, CALL, control, MESSAGE, CHANGES) \
+    X(QUOTA_LIST, 192, quota_list, quota_list, quota_list_reply, CALL, control, MESSAGE, READS) \
     X(CONFIG_LIST, 160, config_list, empty, config_reply, CALL, control, MESSAGE, READS) \
     X(CONFIG_CHANGE, 162, config_change, config_change, config_reply, CALL, control, MESSAGE, \
       CHANGES) \

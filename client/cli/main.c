@@ -1,5 +1,6 @@
 /* sluice: the command line. Arguments are read here, each noun has a file of its own. */
 #include "client/cli/cli.h"
+#include "client/cli/access/quota.h"
 #include "client/cli/jobs/function.h"
 #include "client/cli/kafka_terms.h"
 
@@ -50,6 +51,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_cert_authority, &cli_cert_node, &cli_cert_user, &cli_cert_revoke, &cli_cert_show,
     &cli_user_create, &cli_user_list, &cli_user_describe, &cli_user_delete, &cli_user_enable, &cli_user_disable,
     &cli_user_key_create, &cli_user_key_list, &cli_user_key_delete, &cli_user_key_enable, &cli_user_key_disable,
+    &cli_quota_set, &cli_quota_delete, &cli_quota_list, &cli_quota_usage,
     &cli_role_create, &cli_role_update, &cli_role_list, &cli_role_describe, &cli_role_delete,
     &cli_role_attach, &cli_role_detach, &cli_role_policy, &cli_role_assume,
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,

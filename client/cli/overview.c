@@ -43,6 +43,7 @@ static const struct overview_row right_rows[] = {
     {"dead-letter", "Replay failed records"},
     {NULL, "Security"},
     {"user", "Manage users, access keys"},
+    {"quota", "Set quotas, and show who uses what"},
     {"role", "Manage and assume roles"},
     {"policy", "Manage access policies"},
     {"key", "Manage encryption keys"},

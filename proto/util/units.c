@@ -15,9 +15,9 @@ struct unit_suffix {
 /* Each list starts with the largest unit and ends with a NULL suffix. Units after the factor 1 are
  * accepted, but never displayed. */
 static const struct unit_suffix size_units[] = {
-    {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1},
-    {"g", 1 << 30},   {"G", 1 << 30},   {"m", 1 << 20},   {"M", 1 << 20},
-    {"k", 1 << 10},   {"K", 1 << 10},   {NULL, 0},
+    {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10},    {"B", 1},
+    {"g", 1 << 30},   {"G", 1 << 30},   {"m", 1 << 20},      {"M", 1 << 20},
+    {"k", 1 << 10},   {"K", 1 << 10},   {"TiB", 1ull << 40}, {NULL, 0},
 };
 static const struct unit_suffix duration_units[] = {
     {"d", UNITS_DAY_MS}, {"h", UNITS_HOUR_MS},       {"m", 60000}, {"s", UNITS_SECOND_MS},

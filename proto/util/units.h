@@ -14,8 +14,8 @@ enum {
     UNITS_MIB = 1 << 20
 };
 
-/* Parses a whole number followed by B, KiB, MiB or GiB, or by the former suffixes k, m and g in
- * either case. A number without a suffix is multiplied by `bare_bytes`. Returns false if the text
+/* Parses a whole number followed by B, KiB, MiB, GiB or TiB, or by the former suffixes k, m and g
+ * in either case. A number without a suffix is multiplied by `bare_bytes`. Returns false if the text
  * is invalid or the result overflows. */
 bool units_parse_size(const char *text, uint64_t bare_bytes, uint64_t *bytes);
 /* Like units_parse_size(), for the suffixes ms, s, m, h, d and w. */

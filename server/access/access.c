@@ -14,6 +14,7 @@
 #include "server/access/managed_policy.h"
 #include "server/keys/keyring.h"
 #include "server/keys/secret.h"
+#include "server/state/quota_state.h"
 #include "storage/env_tls.h"
 
 /* ---- objects ---- */
@@ -29,7 +30,7 @@ static struct access_unit *unit_make(const struct access_object *o)
         free(document);
     } else if (o->type == ACCESS_ROLE) {
         role_unit_parse(u, o);
-    } else if (o->type != ACCESS_FREED_NAMES) {
+    } else if (o->type == ACCESS_USER || o->type == ACCESS_ENDPOINT) {
         u->info = sluice__user_info__unpack(unpack_memory(), o->n, o->body);
     }
     return u;
@@ -167,6 +168,7 @@ struct access *access_make(const struct access_state *state, const struct keyrin
     snprintf(a->partition, sizeof a->partition, "%s", aws_partition(cluster->region));
     a->strict_keys = cluster->strict_keys;
     a->state = access_state_ref(state);
+    a->has_quotas = quota_state_any(state);
     if (state != NULL) {
         a->units = xcalloc(state->n + 1, sizeof *a->units);
         take_units(a, old);

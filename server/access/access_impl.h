@@ -33,6 +33,7 @@ struct access {
     struct id_table table;            /* the keys, by the hash of their ids */
     char *secrets;                    /* locked memory: texts, one after another */
     struct session_policies *session_policies; /* borrowed; may be NULL */
+    bool has_quotas;
 };
 
 /* NULL: there is none. */

@@ -24,6 +24,7 @@ static const struct {
     {"sluice:DeleteConnection", SCOPE_ACCOUNT},
     {"sluice:ShareConnectionSecret", SCOPE_ACCOUNT},
 
+    {"sluice:DescribeActivity", SCOPE_ACCOUNT},
     {"sluice:GetUsage", SCOPE_ACCOUNT},
     {"sluice:TrimDirectPuts", SCOPE_ACCOUNT},
     {"sluice:TrimStream", SCOPE_ACCOUNT},
@@ -34,6 +35,7 @@ static const struct {
 
     {"sluice:Backup", SCOPE_CLUSTER},
     {"sluice:ChangeNode", SCOPE_CLUSTER},
+    {"sluice:ChangeQuotas", SCOPE_CLUSTER},
     {"sluice:ChangeSettings", SCOPE_CLUSTER},
     {"sluice:GetAuditLog", SCOPE_CLUSTER},
     {"sluice:GetClusterStatus", SCOPE_CLUSTER},

@@ -11,6 +11,7 @@
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/actions_quotas.h"
 #include "server/access/log_rights.h"
 #include "sluice.pb-c.h"
 

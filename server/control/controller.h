@@ -111,6 +111,7 @@ struct replica_status {
     uint64_t next_offset, log_time_ms; /* if closed */
     uint8_t kafka_producers; /* if closed: enum dedupe_kafka_status */
     const struct replica_heat *heat; /* leader only, in the memory of the list that the status is in; NULL: nothing was written lately */
+    uint64_t released_bytes; /* of its records that only the object store has */
 };
 
 /* Gathering: the node calls controller_replicas_changed() when the role, term or leader of any of its replicas changed, so that

@@ -20,6 +20,7 @@
 #include "server/tiering/store/point_request.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/state/quota_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -148,7 +149,7 @@ static bool read_known(const struct call *call)
     if (call->kind == FRAME_STREAM_LIST || call->kind == FRAME_REBALANCE || call->kind == FRAME_USAGE || call->kind == FRAME_METRICS) {
         return true;
     }
-    if (call->kind == FRAME_STORE_DESCRIBE) {
+    if (call->kind == FRAME_STORE_DESCRIBE || call->kind == FRAME_QUOTA_LIST) {
         return true;
     }
     if (call->kind == FRAME_JOB_METRICS || call->kind == FRAME_LOG_GROUP_LIST) {
@@ -198,6 +199,9 @@ static bool wants_last_change(const struct call *call)
 /* This node can answer, but may lack what is wanted: who leads a shard of which it has no replica, or the columns that were declared a moment ago elsewhere. */
 static bool leader_knows_better(const struct call *call)
 {
+    if (call->kind == FRAME_QUOTA_LIST) { /* an older leader does not have the request */
+        return controller_machine_level(call->c->machine) >= FEATURE_LEVEL_QUOTAS;
+    }
     if (call->kind != FRAME_STREAM_DESCRIBE || call->c->map == NULL) {
         return read_freshness_of(call) == READ_FROM_LEADER;
     }

@@ -16,6 +16,7 @@
 
 #include "proto/iam.h"
 #include "proto/utf8.h"
+#include "server/control/quotas/quotas.h"
 #include "server/policy/policy.h"
 #include "server/policy/policy_retire.h"
 #include "server/state/tag_text.h"
@@ -440,6 +441,7 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
     case FRAME_LOG_GROUP_CHANGE: return check_log_group_change(call, message, why);
+    case FRAME_QUOTA_CHANGE: return quotas_check_change(call, message, why);
     case FRAME_CONFIG_CHANGE: return config_check_change(call, message, why);
     case FRAME_STORE_CHANGE: return check_store_change(call, message, why);
     case FRAME_STORE_RESTORE: return check_store_restore(call, message, why);

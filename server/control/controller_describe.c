@@ -10,6 +10,7 @@
 #include "server/control/streams/streams.h"
 #include "server/tiering/control/store_control.h"
 #include "proto/unpack.h"
+#include "server/control/quotas/quotas.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -301,6 +302,10 @@ void call_read(struct call *call)
     }
     if (call->kind == FRAME_JOB_METRICS) {
         record_job_metrics(call);
+        return;
+    }
+    if (call->kind == FRAME_QUOTA_LIST) {
+        quotas_serve_list(call);
         return;
     }
     if (call->kind == FRAME_LOG_GROUP_LIST) {

@@ -115,6 +115,7 @@ struct actual_group {
     /* work in progress */
     bool ordered;               /* an order is on its way */
     uint64_t order_after_ms;    /* none before this time: reports need to show what the last one did */
+    uint64_t released_bytes;    /* of the records that only the object store has */
 };
 
 struct reconciler {

@@ -25,6 +25,7 @@
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
 #include "server/lane/stall.h"
+#include "server/state/quota_state.h"
 
 enum { HEAT_TOLD_PERMILLE = 300, HEAT_TOLD_MS = 4000 };
 enum { SENT_DELETED_MAX = 1024 };
@@ -116,12 +117,22 @@ static uint64_t size_word(const struct replica_status *r)
     return r->role != GROUP_LEADER ? r->local_bytes : dropped > 0 ? grains >> dropped << dropped : grains;
 }
 
+/* Storage quotas need a shard's whole size to 1 %, however small it is. */
+static uint64_t quota_word(const struct controller *c, const struct replica_status *r)
+{
+    bool precise = c->map != NULL && quota_state_any(c->map->access);
+    uint64_t bytes = r->released_bytes + (precise ? r->local_bytes : 0);
+    int dropped = 56 - __builtin_clzll(bytes | 255);
+    return bytes >> dropped << dropped;
+}
+
 static uintptr_t status_hash(const struct controller *c, const struct replica_status *r)
 {
     bool progress = progress_matters(c, r);
-    uint64_t words[15 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
-                                                   r->expired, r->damage, heat_word(c, r), r->changing, r->oversize, size_word(r)};
-    unsigned n = 15;
+    uint64_t words[16 + 4 * (REPLICAS_MAX + 2)] = {r->raft_id, r->term, (uint64_t)r->role, r->ready, r->joined, r->lost, progress ? r->last_index : 0, r->opened, r->closed,
+                                                   r->expired, r->damage, heat_word(c, r), r->changing, r->oversize, size_word(r),
+                                                   quota_word(c, r)};
+    unsigned n = 16;
     for (unsigned i = 0; i < r->n_peers && i < REPLICAS_MAX + 2; i++) {
         words[n++] = r->peers[i].raft_id;
         words[n++] = (uint64_t)((r->peers[i].voter ? 1 : 0) | (r->peers[i].standby ? 2 : 0) | (r->peers[i].recent ? 4 : 0) | (r->peers[i].behind ? 8 : 0));
@@ -159,6 +170,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->state = r->lost ? REPORT_LOST : !r->joined ? REPORT_JOINING : REPORT_RUNNING;
     m->write_bytes_per_s = r->write_bytes_per_s;
     m->local_bytes = r->local_bytes;
+    m->released_bytes = r->released_bytes;
     m->opened = r->opened;
     m->closed = r->closed;
     m->next_offset = r->next_offset;

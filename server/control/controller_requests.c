@@ -20,6 +20,7 @@
 
 #include "proto/unpack.h"
 #include "proto/util/err.h"
+#include "server/control/quotas/quotas.h"
 
 /* What to do when the proposal's end is known: each kind has its own. */
 struct lead {
@@ -36,7 +37,7 @@ enum { DEFERRED_FROM_SHARDS = 1000 };
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
 bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
     || call->kind == FRAME_IAM_CHANGE
-    || call->kind == FRAME_CONFIG_CHANGE
+    || call->kind == FRAME_CONFIG_CHANGE || call->kind == FRAME_QUOTA_CHANGE
     || call->kind == FRAME_LOG_GROUP_CHANGE
     || call->kind == FRAME_STORE_CHANGE || call->kind == FRAME_STORE_RESTORE; }
 
@@ -62,6 +63,10 @@ static void lead_done(void *arg, int code, const struct controller_result *r)
     void (*applied)(struct call *, const struct controller_result *) = l->applied;
     free(l);
     call->pending--;
+    if (!call->answered && r != NULL && r->over_quota) {
+        call_wait(call);
+        return;
+    }
     if (call->answered || r == NULL || (code == SLUICE_E_CONFLICT && call_conflicts(call))) {
         call_retry(call, code); /* an answered call is only freed there */
         return;
@@ -72,6 +77,9 @@ static void lead_done(void *arg, int code, const struct controller_result *r)
 
 bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r))
 {
+    if (!quotas_admit_entry(call, e)) {
+        return false;
+    }
     struct lead *l = xmalloc(sizeof *l);
     *l = (struct lead){.call = call, .applied = applied};
     /* Changes of users and jobs come one at a time, and the next must not overtake `applied`. */
@@ -589,6 +597,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_REBALANCE:
         call_rebalance(call);
+        break;
+    case FRAME_QUOTA_CHANGE:
+        quotas_lead_change(call);
         break;
     case FRAME_CONFIG_CHANGE:
         config_lead_change(call);

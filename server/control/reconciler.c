@@ -25,6 +25,7 @@
 
 #include "proto/util/err.h"
 #include "raft/group_voters.h"
+#include "server/control/quotas/quotas.h"
 
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256,
        ORDER_TIMEOUT_MS = 60000 };
@@ -55,6 +56,12 @@ static void proposed(void *arg, int code, const struct controller_result *r)
 
 bool reconciler_propose(struct controller *c, struct controller_entry *e)
 {
+    char err[ERR_MAX], title[STREAM_TITLE_MAX];
+    if (!shard_quota_admits(c->machine, e, err)) {
+        reconciler_note(c, "%s waits: %.200s",
+                        e->name[0] != '\0' ? stream_title(e->name, title) : "a split", err);
+        return false;
+    }
     uint64_t limit =
         max_u64(PROPOSALS_MAX, controller_machine_shards(c->machine) / SHARDS_PER_PROPOSAL);
     if (c->rec.proposals >= limit || controller_propose(c, e, proposed, c) != 0) {
@@ -366,6 +373,7 @@ void reconciler_tick(struct controller *c)
     reconcile_replica_counts(c, map);
     reconcile_jobs(c, map);
     reconcile_internal_streams(c, map);
+    reconcile_storage_quotas(c, map);
     reconcile_balance(c, map);
     placement_end_pass(c);
     forget_deleted(c, map);

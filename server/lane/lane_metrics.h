@@ -29,6 +29,8 @@
     X(put_bytes_total, "put_bytes_total", "counter", "Bytes of acknowledged batches.") \
     X(put_duplicates_total, "put_duplicates_total", "counter", \
       "Duplicate batches received. Each batch is stored only once.") \
+    X(put_over_quota_total, "put_over_quota_total", "counter", \
+      "Batches refused because a storage quota was reached.") \
     X(put_throttled_total, "put_throttled_total", "counter", \
       "Batches rejected by a shard's write limit.") \
     X(table_items_expired_total, "lease_table_items_expired_total", "counter", \

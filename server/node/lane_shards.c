@@ -303,6 +303,8 @@ static void fill_status(struct shard *s, struct replica_status *st, struct repli
     st->write_bytes_per_s = s->write_bytes_per_s;
     st->local_bytes = batch_log_bytes(s->batches);
     st->opened = s->state.opened;
+    const struct shard_manifest *manifest = &s->state.manifest;
+    st->released_bytes = manifest_bytes(manifest, s->state.first, manifest->released);
     st->closed = s->state.closed;
     st->next_offset = s->state.next;
     st->log_time_ms = s->state.time_ms;

@@ -565,6 +565,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                 "leader.",
                 m->shards_pending);
         health_print_stats(&m->health, &t);
+        quotas_print_stats(&m->quotas, &t);
     }
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.field);
     LANE_METRICS(X)

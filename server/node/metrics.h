@@ -17,6 +17,7 @@
 #include "server/aws/query/metric_series.h"
 #include "server/control/controller.h"
 #include "server/control/health/health.h"
+#include "server/control/quotas/quotas.h"
 #include "server/kafka/groups/stats.h"
 #include "server/kafka/metrics.h"
 #include "server/lane/lane_metrics.h"
@@ -55,6 +56,7 @@ struct node_metrics {
     uint64_t store_unreadable, backup_damaged, backup_verified_age_s;
     uint64_t cluster_replaced, store_read_only;
     struct health_stats health; /* only on the controller's leader */
+    struct quota_table quotas;  /* only on the controller's leader */
     bool ready, controller_leader;
     struct application_stats *applications; /* of all lanes: those that this node leads */
     size_t n_applications, applications_max; /* max: so many have metrics of their own */

@@ -80,6 +80,10 @@ static const struct metric_advice {
      "A shared pool keeps refusing or delaying its heaviest user.",
      "Run 'sluice quota usage' to find that user. Set a quota, or add capacity.",
      "SluicePoolRefusing", "rate(sluice_pool_refusals_total[5m]) > 0", "30m", "warning"},
+    {"quota_used", "above 90 % of `sluice_quota_limit` for 15 minutes",
+     "A user or account is near its quota of shards or stored bytes.",
+     "Run 'sluice quota usage'. Delete or trim streams, or raise the quota.", "SluiceQuotaNearlyUsed",
+     "sluice_quota_used > 0.9 * sluice_quota_limit", "15m", "warning"},
     {"stream_hot_keys", "above 0 for 30 minutes",
      "A single partition key accounts for most of a shard's load, so splitting the shard would not "
      "help.",
@@ -272,6 +276,8 @@ static char *all_metrics_text(void)
     struct metric_sum series = {.labels = labels};
     m->cloudwatch = &series;
     m->n_cloudwatch = 1;
+    struct quota_usage quota = {.limits.of[QUOTA_SHARDS] = 1};
+    m->quotas = (struct quota_table){.rows = &quota, .n = 1};
     m->by_stream = &stream;
     m->n_by_stream = 1;
     m->pools = (struct pool_totals){.pools = &(struct fair_pool){.name = "p"}, .n = 1};

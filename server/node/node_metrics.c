@@ -122,6 +122,7 @@ static void add_node(struct gather *g)
         m->controller_leader = s.is_leader;
         if (s.is_leader) {
             health_get_stats(n->controller, &m->health);
+            m->quotas = quotas_get_stats(n->controller);
         }
         m->by_stream = controller_stream_stats(n->controller, &m->n_by_stream);
     }
@@ -137,6 +138,7 @@ static void finish(struct gather *g)
                                   g->sum.n_applications);
     }
     g->done(g->arg, &g->sum);
+    free(g->sum.quotas.rows);
     free(g->sum.by_stream);
     pool_totals_free(&g->sum.pools);
     free(g->sum.applications);

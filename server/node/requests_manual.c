@@ -36,6 +36,8 @@ static const struct {
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},
     {FRAME_REBALANCE, "Move replicas and leaders to less loaded nodes"},
     {FRAME_CONFIG_LIST, "List the cluster's settings, and the values in each node's files"},
+    {FRAME_QUOTA_CHANGE, "Set or unset quotas"},
+    {FRAME_QUOTA_LIST, "List quotas, with the shards and stored bytes in use"},
     {FRAME_CONFIG_CHANGE, "Set or unset one of the cluster's settings"},
     {FRAME_TRANSFER, "Transfer the leadership of a shard"},
     {FRAME_POSITION, "Resolve a read position to an offset"},

@@ -20,6 +20,7 @@
 #include "server/tiering/store/lane_store.h"
 #include "server/tiering/store/store_role.h"
 #include "server/state/map_timestamps.h"
+#include "server/state/stream_quota.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {
@@ -268,6 +269,23 @@ static void answer_full(const struct shard *s, struct request *r)
     request_error(r, SLUICE_E_NO_SPACE, why, 0, 1000);
 }
 
+static bool refused_by_storage_quota(struct shard *s, struct request *r)
+{
+    const struct map_stream *stream =
+        cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id);
+    if (stream == NULL || stream->excess == EXCESS_NONE) {
+        return false;
+    }
+    bool of_user = stream->excess == EXCESS_OF_USER;
+    char err[ERR_MAX];
+    err_set(err,
+            STORAGE_QUOTA_ERROR " of %s %s is reached: trim or delete streams, or have it raised",
+            of_user ? "user" : "account", of_user ? stream->creator : stream->account);
+    s->lane->metrics.put_over_quota_total++;
+    request_error(r, SLUICE_E_NO_SPACE, err, 0, 1000);
+    return true;
+}
+
 /* Made when the first batch comes: most shards of a large cluster are not written to. */
 static struct heat *heat_of(struct shard *s)
 {
@@ -312,6 +330,9 @@ static bool step_put(struct shard *s, struct request *r)
         return false;
     }
     if (settle_producer(s, r, time_ms)) {
+        return true;
+    }
+    if (s->lane->map != NULL && s->lane->map->has_excess && refused_by_storage_quota(s, r)) {
         return true;
     }
     if (put->state == PUT_NEW) {

@@ -27,7 +27,8 @@ enum access_type {
     ACCESS_STORE = 6,      /* the object store's configuration (server/tiering/store/store_config.h) */
     /* with users and policies: */
     ACCESS_ROLE = 7,       /* body: Sluice__RoleInfo */
-    ACCESS_FREED_NAMES = 8 /* one object; see freed_names.h */
+    ACCESS_FREED_NAMES = 8, /* one object; see freed_names.h */
+    ACCESS_QUOTA = 9       /* see quota_state.h */
 };
 static inline bool access_type_of_jobs(enum access_type t) { return t > ACCESS_ENDPOINT && t < ACCESS_ROLE; }
 enum { ACCESS_OBJECTS_MAX = 20000, ACCESS_BODY_MAX = 32768, ACCESS_QUERY_MAX = 256 << 10, ACCESS_BYTES_MAX = 6 << 20, ACCESS_NAME_MAX = 128 }; /* all of it goes to another node in one record, with the rest of the controller's state */

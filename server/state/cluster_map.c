@@ -53,6 +53,7 @@ void cluster_map_finish(struct cluster_map *m)
     for (unsigned i = 0; i < m->n_streams; i++) {
         struct map_stream *s = &m->streams[i];
         x->ids[i] = s;
+        m->has_excess |= s->excess != EXCESS_NONE;
         s->open = xcalloc(s->n_shards + 1, sizeof(void *));
         s->n_open = 0;
         for (unsigned k = 0; k < s->n_shards; k++) {

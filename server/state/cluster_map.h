@@ -152,6 +152,10 @@ struct map_consumer {
     struct map_resource resource;
 };
 
+enum { CREATOR_SIZE = 72 };
+/* Whose storage quota makes a stream refuse puts. */
+enum storage_excess { EXCESS_NONE, EXCESS_OF_USER, EXCESS_OF_ACCOUNT };
+
 struct map_stream {
     uint8_t id[16];          /* incarnation */
     char name[NAME_MAX_LEN + 1];
@@ -194,6 +198,8 @@ struct map_stream {
     const struct map_shard **chains; /* the memory of the partitions' `shards` */
     struct map_resource configs; /* its tags are the other Kafka topic settings */
     uint64_t scaling_paused_until_ms; /* because of Kafka writes */
+    char creator[CREATOR_SIZE]; /* a user or "role/NAME" of its account; "": unknown or deleted */
+    enum storage_excess excess;
 };
 
 struct cluster_keys;         /* server/state/key_state.h */
@@ -230,6 +236,7 @@ struct cluster_map {
     struct map_listeners *listeners; /* the nodes' named Kafka listeners; a reference */
     uint64_t next_group;     /* group ids below it were given out: such a group that is in no stream was deleted for ever */
     void *index;             /* own: lookups by id and group */
+    bool has_excess;         /* some stream refuses puts because of a storage quota */
 };
 
 /* An empty map with one reference; the maker fills it (malloc'ed streams, shards, reshards, consumers, accounts; streams in order of (account, name), shards by number), then calls

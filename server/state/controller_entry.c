@@ -3,6 +3,7 @@
 
 #include "proto/error.h"
 #include "server/state/replica_count.h"
+#include "server/state/stream_quota.h"
 
 void map_node_encode(const struct map_node *n, struct out_buffer *out)
 {
@@ -35,7 +36,7 @@ void controller_entry_create_encode(const struct controller_entry *e, struct out
     out_u16(out, (uint16_t)e->replicas);
     out_u16(out, (uint16_t)e->wanted_replicas);
     out_u32(out, e->retention_hours);
-    out_u8(out, e->on_demand);
+    stream_flags_encode(e->on_demand, EXCESS_NONE, e->creator, out);
     out_u8(out, e->limits_off);
     out_u32(out, e->record_max);
     for (uint32_t i = 0; i < e->shards * e->replicas; i++) {
@@ -167,7 +168,8 @@ void controller_entry_create_decode(struct controller_entry *e, struct cursor *c
     e->wanted_replicas = cursor_u16(c);
     c->bad |= !replica_count_is_valid(e->replicas, e->wanted_replicas);
     e->retention_hours = cursor_u32(c);
-    e->on_demand = cursor_bool(c);
+    e->excess = stream_flags_decode(&e->on_demand, e->creator, c);
+    c->bad |= e->excess != EXCESS_NONE;
     e->limits_off = cursor_bool(c);
     e->record_max = cursor_u32(c);
     if (c->bad || e->shards == 0 || e->shards > STREAM_SHARDS_MAX || e->replicas == 0 || e->replicas > STREAM_REPLICAS_MAX

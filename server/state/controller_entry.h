@@ -95,6 +95,8 @@
  *   STREAM_REPLICAS    16 B stream id | u8 replicas | u8 wanted (0: the reconciler's own change)
  *   CONFIG             u64 version that it replaces (0: none) | u32 n | n bytes (map_config.h)
  *   NODE_LISTENERS     u32 node | list (map_listeners.h)
+ *   STREAM_EXCESS      16 B stream id | u8 enum storage_excess
+ *   STREAM_CREATE      may name the creator (stream_quota.h)
  *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
@@ -136,7 +138,8 @@ enum controller_entry_kind {
     CONTROLLER_TOPIC_CREATE = 104, CONTROLLER_TOPIC_CHANGE = 105, CONTROLLER_PARTITION = 106,
     CONTROLLER_PARTITION_SPLIT = 107, CONTROLLER_NODE_KAFKA = 108,
     CONTROLLER_STREAM_REPLICAS = 109, CONTROLLER_CONFIG = 110, CONTROLLER_NODE_LISTENERS = 111,
-    CONTROLLER_ENTRY_LAST = CONTROLLER_NODE_LISTENERS
+    CONTROLLER_STREAM_EXCESS = 112,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_STREAM_EXCESS
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -254,6 +257,8 @@ struct controller_entry {
     uint32_t image_len, owner;
     struct topic_change topic;      /* TOPIC_CREATE; TOPIC_CHANGE, with `known` */
     enum partition_op partition_op; /* PARTITION, with `target` and `time_ms` */
+    char creator[CREATOR_SIZE];     /* of a new stream */
+    enum storage_excess excess;     /* STREAM_EXCESS */
 };
 
 /* Appends the encoding. */
@@ -276,6 +281,12 @@ static inline unsigned controller_entry_level(enum controller_entry_kind kind)
 
 _Static_assert((int)CONTROLLER_KEY_ALIAS - (int)CONTROLLER_KEY_ROOT == (int)KEY_ENTRY_ALIAS - (int)KEY_ENTRY_ROOT, "a kind for each entry of keys, in their order");
 static inline bool controller_entry_of_keys(enum controller_entry_kind kind) { return kind >= CONTROLLER_KEY_ROOT && kind <= CONTROLLER_KEY_ALIAS; }
+
+static inline bool controller_entry_creates_stream(enum controller_entry_kind kind)
+{
+    return kind == CONTROLLER_STREAM_CREATE || kind == CONTROLLER_STREAM_CREATE_WITH ||
+           kind == CONTROLLER_STREAM_CREATE_AUTO || kind == CONTROLLER_TOPIC_CREATE;
+}
 
 /* How many children a reshard of so many parents has. */
 static inline uint32_t reshard_children(uint32_t parents) { return parents == 1 ? 2 : 1; }

@@ -150,6 +150,10 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_u32(out, e->target);
         out_u64(out, e->time_ms);
         break;
+    case CONTROLLER_STREAM_EXCESS:
+        out_bytes(out, e->stream_id, 16);
+        out_u8(out, (uint8_t)e->excess);
+        break;
     case CONTROLLER_STREAM_REPLICAS:
         out_bytes(out, e->stream_id, 16);
         out_u8(out, (uint8_t)e->replicas);
@@ -386,6 +390,11 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         c->bad |= e->partition_op > PARTITION_OP_SUPERSEDE;
         e->target = cursor_u32(c);
         e->time_ms = cursor_u64(c);
+        break;
+    case CONTROLLER_STREAM_EXCESS:
+        cursor_bytes(c, e->stream_id, 16);
+        e->excess = cursor_u8(c);
+        c->bad |= e->excess > EXCESS_OF_ACCOUNT;
         break;
     case CONTROLLER_STREAM_REPLICAS:
         cursor_bytes(c, e->stream_id, 16);

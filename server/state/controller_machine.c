@@ -12,6 +12,7 @@
 #include "server/state/map_config.h"
 #include "server/state/map_listeners.h"
 #include "server/state/map_resource.h"
+#include "server/state/stream_quota.h"
 
 static const uint8_t no_id[16];
 
@@ -267,10 +268,18 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     if (e->reserve > reserve_at_level(m->level) ||
         ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) ||
         (e->wanted_replicas != 0 && m->level < FEATURE_LEVEL_REPLICA_COUNT) ||
+        ((e->access.type == ACCESS_QUOTA || e->creator[0] != '\0') &&
+         m->level < FEATURE_LEVEL_QUOTAS) ||
         (e->access.type == ACCESS_ROLE && m->level < FEATURE_LEVEL_AWS_RESOURCES) ||
         (e->access.type == ACCESS_FREED_NAMES && m->level < FEATURE_LEVEL_FREED_NAMES) ||
         (e->access.type == ACCESS_STORE && m->level < FEATURE_LEVEL_STORE)) {
         r->code = SLUICE_E_NOT_SUPPORTED;
+        return;
+    }
+    char err[ERR_MAX];
+    if (!shard_quota_admits(m, e, err)) {
+        r->code = SLUICE_E_CONFLICT; /* it lost a race; the leader explains that on the retry */
+        r->over_quota = true;
         return;
     }
     switch (e->kind) {
@@ -372,6 +381,9 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         break;
     case CONTROLLER_ADOPT:
         machine_adopt(m, e, r);
+        break;
+    case CONTROLLER_STREAM_EXCESS:
+        r->code = machine_stream_excess(m, e);
         break;
     case CONTROLLER_STREAM_REPLICAS:
         machine_stream_replicas(m, e, r);

@@ -24,6 +24,7 @@ struct controller_result {
     uint8_t stream_id[16];   /* STREAM_*; of KEY_* the key's id; of ACCESS what its maker gave */
     uint32_t generation;     /* NODE_LIFE: of the node's controller replica */
     uint64_t incarnation;    /* NODE_LIFE: highest known */
+    bool over_quota;         /* the code is CONFLICT because of a shard quota */
 };
 
 struct controller_machine *controller_machine_new(void);

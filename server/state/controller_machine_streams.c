@@ -189,6 +189,7 @@ void machine_stream_create(struct controller_machine *m, const struct controller
     memcpy(s->id, e->stream_id, 16);
     memcpy(s->name, e->name, sizeof s->name);
     memcpy(s->account, e->account, sizeof s->account);
+    memcpy(s->creator, e->creator, sizeof s->creator);
     memcpy(s->request_id, e->request_id, 16);
     if (e->restored) {
         memcpy(s->request_id, e->origin, sizeof s->request_id);

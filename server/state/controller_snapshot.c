@@ -29,6 +29,7 @@
  *   resource: map_resource.h
  *   From level 15, a stream's `u32 replicas` is u16 replicas | u16 wanted replicas, and a replica
  *   has the flag 8 (doubtful). A shard has the flag 16 (its leader is pinned).
+ *   stream_quota.h extends `u8 on_demand`.
  *
  * Versions 2, 3, 4, 5, 6, 7 and 8 are written at feature levels 1, 2, 3, 4 and 5, 6 and 7, 8, and from 9 on of the cluster: a program that does not know the next level may be the one to read it (rule F37), and what the next version
  * has more is empty then.
@@ -44,6 +45,7 @@
 #include "server/state/partition_chains.h"
 #include "server/state/replica_count.h"
 #include "server/state/shard_origin.h"
+#include "server/state/stream_quota.h"
 
 enum { SNAPSHOT_VERSION = 10, SNAPSHOT_BEFORE_KAFKA = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
 enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
@@ -121,7 +123,7 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
     out_u16(out, (uint16_t)s->replicas);
     out_u8(out, (uint8_t)s->wanted_replicas);
     out_u8(out, s->least_replicas);
-    out_u8(out, s->on_demand);
+    stream_flags_encode(s->on_demand, s->excess, s->creator, out);
     out_u64(out, s->settings.version);
     out_u32(out, s->settings.retention_hours);
     out_u8(out, s->settings.limits_off);
@@ -510,7 +512,7 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     s->least_replicas = cursor_u8(c);
     c->bad |= s->least_replicas > STREAM_REPLICAS_MAX;
     c->bad |= s->wanted_replicas != 0 && !replica_count_is_valid(s->replicas, s->wanted_replicas);
-    s->on_demand = cursor_bool(c);
+    s->excess = stream_flags_decode(&s->on_demand, s->creator, c);
     s->settings.version = cursor_u64(c);
     s->settings.retention_hours = cursor_u32(c);
     s->settings.retention_ms = retention_period_ms(0, s->settings.retention_hours);

@@ -9,6 +9,7 @@
 #include "server/state/controller_machine_impl.h"
 #include "server/state/freed_names.h"
 #include "server/state/key_draft.h"
+#include "server/state/stream_quota.h"
 #include "sluice.pb-c.h"
 
 struct principal_filter {
@@ -100,6 +101,11 @@ static bool retire_in_resource(const struct principal_filter *f, struct map_reso
 static void retire_in_stream(const struct principal_filter *f, struct map_stream *s)
 {
     retire_in_resource(f, &s->resource);
+    const char *role = strchr(s->creator, '/');
+    if (s->creator[0] != '\0' &&
+        f->is_deleted(f, role != NULL, s->account, role != NULL ? role + 1 : s->creator)) {
+        s->creator[0] = '\0';
+    }
     for (unsigned i = 0; i < s->n_consumers; i++) {
         retire_in_resource(f, &s->consumers[i].resource);
     }
@@ -217,6 +223,7 @@ void principals_retire_after_entry(struct controller_machine *m, const struct ac
         freed_names_add(&m->access, e, m->time_ms);
     }
     if (e->n == 0 && (e->type == ACCESS_USER || e->type == ACCESS_ROLE)) {
+        machine_quota_forget(m, e);
         retire_everywhere(
             m, (struct principal_filter){.is_deleted = is_deleted_by_entry, .deletion = e});
     } else if (e->n == 0 && is_restore_marker(e)) {

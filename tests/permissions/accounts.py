@@ -9,7 +9,7 @@ CLUSTER_WIDE = {
     for name in (
         *("Backup", "ChangeNode", "ChangeSettings", "GetAuditLog", "GetClusterStatus"),
         *("GetMetrics", "Rebalance", "RenewKeys", "Restore", "RunJobs", "TransferShard"),
-        "UpdateStreamLimits",
+        *("ChangeQuotas", "UpdateStreamLimits"),
     )
 }
 

@@ -148,12 +148,18 @@ NATIVE = [
     native("stream_describe kafka-groups", "", group_stream, closed=NOT_FOUND),
     native("stream_delete kafka-groups", "", group_stream, closed=NOT_FOUND),
 ]
+NO_DEFAULT_RATE = {
+    "entity": [{"entity_type": "user", "entity_name": None}],
+    "ops": [{"key": "producer_byte_rate", "remove": True}],
+}
 CLUSTER = [
     kafka("ApiVersions", "", lambda t: {}, public=True, own_account=True),
     kafka("SaslHandshake", "", lambda t: {"mechanism": "PLAIN"}, public=True, own_account=True),
     kafka("SaslAuthenticate", "", lambda t: {}, own_account=True),
     kafka("DescribeCluster", "", lambda t: {}, own_account=True),
     kafka("DescribeLogDirs", STATUS, lambda t: {"topics": None}),
+    kafka("DescribeClientQuotas", STATUS, lambda t: {}),
+    kafka("AlterClientQuotas", "sluice:ChangeQuotas *", lambda t: {"entries": [NO_DEFAULT_RATE]}),
     kafka("DescribeQuorum", STATUS, lambda t: {"topics": [METADATA_LOG]}),
     kafka("InitProducerId", "", lambda t: {"transactional_id": None}, own_account=True),
     kafka(
@@ -165,12 +171,10 @@ CLUSTER = [
 ]
 ABSENT_FEATURES = [
     kafka("DescribeAcls", STATUS, lambda t: {}, control="SECURITY_DISABLED"),
-    kafka("DescribeClientQuotas", STATUS, lambda t: {}),
     kafka("DescribeUserScramCredentials", STATUS, lambda t: {"users": None}),
     kafka("ListTransactions", "", lambda t: {}, own_account=True),
     kafka("CreateAcls", "", lambda t: {"creations": [{}]}, closed="SECURITY_DISABLED"),
     kafka("DeleteAcls", "", lambda t: {"filters": [{}]}, closed="SECURITY_DISABLED"),
-    kafka("AlterClientQuotas", "", lambda t: {"entries": [{}]}, closed="POLICY_VIOLATION"),
     kafka(
         "AlterUserScramCredentials", "", lambda t: {"upsertions": [{}]}, closed="POLICY_VIOLATION"
     ),

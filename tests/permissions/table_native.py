@@ -467,6 +467,16 @@ CLUSTER = [
     native("cluster_check", "sluice:GetClusterStatus *", lambda t: {}),
     native("rebalance", "sluice:Rebalance *", lambda t: {}),
     native("rebalance dry-run", "sluice:GetClusterStatus *", lambda t: {"dry_run": True}),
+    native("quota_list", "", lambda t: {}, own_account=True),
+    native(
+        "quota_change",
+        "sluice:ChangeQuotas *",
+        lambda t: {"scope": "ACCOUNT", "account": t.account, "set": {"shards": 60000}},
+        cleanup=lambda t, _: t.native(
+            "quota_change", scope="ACCOUNT", account=t.account, unset=["shards"]
+        ),
+        shared=True,
+    ),
     native("config_list", "sluice:GetClusterStatus *", lambda t: {}),
     native(
         "config_change",

@@ -28,6 +28,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
         [TYPE(JOB)] = "job",
         [TYPE(ROLE)] = "role",
         [TYPE(FREED_NAMES)] = "freed names",
+        [TYPE(QUOTA)] = "quota",
     };
     *name = *account = "";
     if (item->key != NULL) {

@@ -50,6 +50,9 @@ static bool read_object(struct restore_step *s, const Sluice__BackupObject *o)
         s->stage = o->type == TYPE(USER) ? RESTORE_USERS : RESTORE_ENDPOINTS;
         s->user = sluice__user_info__unpack(NULL, o->body.len, o->body.data);
         return s->user != NULL;
+    case TYPE(QUOTA):
+        s->stage = RESTORE_QUOTAS;
+        return true;
     case TYPE(ROLE):
         s->stage = RESTORE_ROLES;
         s->role = sluice__role_info__unpack(NULL, o->body.len, o->body.data);

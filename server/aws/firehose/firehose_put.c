@@ -23,6 +23,11 @@ static bool is_retryable(const struct put_slot *slot)
     return !slot->unknown && sluice_error_retry(slot->code) != SLUICE_RETRY_NEVER;
 }
 
+static const char *explain_retry(const struct put_call *p, const struct put_slot *slot)
+{
+    return put_is_over_quota(p, slot) ? p->quota_error : slow_down;
+}
+
 static void fail_call(struct put_call *p, int code)
 {
     firehose_error(p->call,
@@ -38,7 +43,7 @@ static void respond_put_record(struct put_call *p)
         aws_member_write_boolean(w, "Encrypted", p->kms);
         call_reply(p->call);
     } else if (is_retryable(slot)) {
-        call_fail_text(p->call, AWS_E_ServiceUnavailableException, slow_down);
+        call_fail_text(p->call, AWS_E_ServiceUnavailableException, explain_retry(p, slot));
     } else if (slot->unknown) {
         call_fail_text(p->call, AWS_E_InternalFailure, "Internal service failure.");
     } else {
@@ -72,7 +77,8 @@ static void respond_put_batch(struct put_call *p)
                                   is_retryable(slot) ? "ServiceUnavailableException"
                                                      : "InternalFailure");
             aws_member_write_text(w, "ErrorMessage",
-                                  is_retryable(slot) ? slow_down : "Internal service failure.");
+                                  is_retryable(slot) ? explain_retry(p, slot)
+                                                     : "Internal service failure.");
         }
         aws_write_object_end(w);
     }

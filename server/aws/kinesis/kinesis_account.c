@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/access/quotas.h"
 #include "server/aws/kinesis/kinesis_text.h"
 
 enum { ON_DEMAND_STREAM_LIMIT = 50 };
@@ -30,7 +31,9 @@ void kinesis_DescribeLimits(struct call *c)
         on_demand += counts(c, &m->streams[i]) && m->streams[i].on_demand;
     }
     struct aws_writer *w = call_writer(c);
-    aws_member_write_integer(w, "ShardLimit", (int64_t)max_u64(ACCOUNT_SHARD_LIMIT, open));
+    uint64_t quota = quotas_of_account(c->k->lane->access, c->account).of[QUOTA_SHARDS];
+    uint64_t limit = quota != 0 ? min_u64(quota, INT32_MAX) : max_u64(ACCOUNT_SHARD_LIMIT, open);
+    aws_member_write_integer(w, "ShardLimit", (int64_t)limit);
     aws_member_write_integer(w, "OpenShardCount", (int64_t)open);
     aws_member_write_integer(w, "OnDemandStreamCount", (int64_t)on_demand);
     aws_member_write_integer(w, "OnDemandStreamCountLimit", (int64_t)max_u64(ON_DEMAND_STREAM_LIMIT, on_demand));

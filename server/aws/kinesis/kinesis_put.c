@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_put.h"
+#include "server/state/stream_quota.h"
 #include "server/tiering/store/store_role.h"
 
 enum {
@@ -189,6 +190,11 @@ const char *put_explain_error(const struct put_call *p, int code)
     return code == SLUICE_E_REFUSED && replaced ? store_role_explain(STORE_ROLE_REPLACED) : NULL;
 }
 
+bool put_is_over_quota(const struct put_call *p, const struct put_slot *slot)
+{
+    return p->quota_error != NULL && slot->code == SLUICE_E_NO_SPACE && !slot->unknown;
+}
+
 static void answer_one(struct put_call *p)
 {
     struct call *c = p->call;
@@ -202,6 +208,8 @@ static void answer_one(struct put_call *p)
     } else if (slot->code == SLUICE_E_THROTTLED) {
         throttled_text(p, slot->shard, text);
         call_fail_text(c, AWS_E_ProvisionedThroughputExceededException, text);
+    } else if (put_is_over_quota(p, slot)) {
+        call_fail_text(c, AWS_E_ProvisionedThroughputExceededException, p->quota_error);
     } else if (slot->unknown) {
         call_fail_text(c, AWS_E_InternalFailure, internal_failure);
     } else {
@@ -244,6 +252,9 @@ static void answer_all(struct put_call *p)
             throttled_text(p, slot->shard, text);
             aws_member_write_text(w, "ErrorCode", "ProvisionedThroughputExceededException");
             aws_member_write_text(w, "ErrorMessage", text);
+        } else if (put_is_over_quota(p, slot)) {
+            aws_member_write_text(w, "ErrorCode", "ProvisionedThroughputExceededException");
+            aws_member_write_text(w, "ErrorMessage", p->quota_error);
         } else {
             aws_member_write_text(w, "ErrorCode", "InternalFailure");
             aws_member_write_text(w, "ErrorMessage", internal_failure);
@@ -308,6 +319,12 @@ static void put_done(const struct sluice_put_result *r, void *user)
     } else {
         slot->unknown |= r->outcome == SLUICE_UNKNOWN;
         count_error(k, r->code, 1);
+        if (r->code == SLUICE_E_NO_SPACE && p->quota_error == NULL &&
+            strstr(r->message, STORAGE_QUOTA_ERROR) != NULL) {
+            size_t size = strlen(r->message) + 1;
+            char *copy = arena_alloc(&p->call->arena, size);
+            p->quota_error = copy != NULL ? memcpy(copy, r->message, size) : NULL;
+        }
     }
     sluice_assert(p->pending > 0);
     if (--p->pending == 0 && p->next == p->n && !p->feeding) {

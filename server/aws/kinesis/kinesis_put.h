@@ -44,7 +44,11 @@ struct put_call {
     TAILQ_ENTRY(put_call) others_waiting;
     bool waiting;                            /* for room */
     uint64_t waits_since_ms;
+    const char *quota_error;                 /* in the call's arena; NULL: none */
 };
+
+/* Returns true if a storage quota has refused the record. p->quota_error then explains that. */
+bool put_is_over_quota(const struct put_call *p, const struct put_slot *slot);
 
 /* Puts n records (structures with Data and perhaps PartitionKey) after all checks. slots: in the call's arena, with explicit hash keys, else zero. Firehose uses it, too. */
 void put_begin(struct call *c, const struct map_stream *s, const struct aws_value *records, struct put_slot *slots, uint32_t n, uint64_t bytes, void (*answer)(struct put_call *p));

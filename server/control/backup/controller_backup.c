@@ -120,6 +120,7 @@ static void add_stream(struct backup_page *p, const struct cluster_map *map,
     info.topic = topic_settings_are_used(s) ? &topic : NULL;
     info.shard_count = s->by_partition ? s->n_partitions : info.shard_count;
     stream.stream = &info;
+    stream.creator = (char *)(uintptr_t)s->creator;
     stream.policy = s->resource.policy != NULL ? s->resource.policy : stream.policy;
     stream.consumers = list;
     stream.n_consumers = s->n_consumers;

@@ -24,6 +24,7 @@
 #include "server/control/config/config.h"
 #include "server/control/jobs/jobs.h"
 #include "server/control/keys/keys.h"
+#include "server/control/quotas/quotas.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/keys/query_tables.h"
@@ -480,11 +481,44 @@ static int restore_freed_names(struct restore *x, ProtobufCBinaryData names)
     return SLUICE_E_OK;
 }
 
+static bool jobs_lack_streams(const struct cluster_map *map)
+{
+    unsigned i = access_state_position(map->jobs, ACCESS_JOB, "", "");
+    for (; i < access_state_jobs_end(map->jobs); i++) {
+        const struct access_object *o = &map->jobs->objects[i];
+        const struct internal_name name = internal_stream_name(INTERNAL_APPLICATION, o->name);
+        if (cluster_map_stream(map, o->account, name.text) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int restore_quota(struct restore *x)
+{
+    if (jobs_lack_streams(x->call->c->map)) {
+        return SLUICE_E_NOT_READY; /* a quota that was lowered would refuse them */
+    }
+    struct controller_entry e = {.kind = CONTROLLER_ACCESS};
+    int code = quotas_prepare_restore(x->call->c->map, x->m->item->object, &e.access, &x->err);
+    if (code == SLUICE_E_EXISTS) {
+        restore_reply(x->call, true);
+        return SLUICE_E_OK;
+    }
+    if (code == SLUICE_E_OK) {
+        call_propose(x->call, &e, object_applied);
+    }
+    return code;
+}
+
 static int restore_object(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupObject *o = x->m->item->object;
     const enum access_type type = (enum access_type)o->type;
+    if (type == ACCESS_QUOTA) {
+        return restore_quota(x);
+    }
     if (type == ACCESS_FREED_NAMES) {
         return restore_freed_names(x, o->body);
     }

@@ -17,6 +17,7 @@
 #include "proto/record_formats.h"
 #include "server/control/backup/backup_impl.h"
 #include "server/control/placement/stream_replicas.h"
+#include "server/control/quotas/quotas.h"
 #include "server/control/streams/streams.h"
 #include "server/state/replica_count.h"
 
@@ -153,6 +154,7 @@ static int propose_stream(struct restore *x, const uint8_t origin[16],
     snprintf(e.name, sizeof e.name, "%s", s->name);
     replicas_record_wanted(c, &e,
                            replica_count_to_restore(s->name, s->replicas, s->wanted_replicas));
+    quotas_set_creator(c, &e, b->creator);
     set_stream_key(c->map->keys, s, old_own_key, &e);
     entry_take_tags(&e, s->tags, s->n_tags);
     if (s->topic != NULL) {

@@ -36,7 +36,7 @@ void iam_visit_policy_uses(const struct access_state *s, const char *account,
 {
     for (unsigned i = 0; s != NULL && i < s->n; i++) {
         const struct access_object *o = &s->objects[i];
-        if (o->type != ACCESS_POLICY && o->type != ACCESS_FREED_NAMES &&
+        if (o->type != ACCESS_POLICY && o->type < ACCESS_FREED_NAMES &&
             strcmp(o->account, account) == 0) {
             (o->type == ACCESS_ROLE ? visit_role : visit_user)(o, visit, arg);
         }

@@ -620,6 +620,10 @@ static void on_applied(struct call *call, const struct controller_result *r)
 static void propose_change(struct job_change *x)
 {
     struct controller *c = x->call->c;
+    if (!job_fits_shard_quota(c, &x->e.access, x->call->reason)) {
+        call_error(x->call, SLUICE_E_LIMIT, x->call->reason);
+        return;
+    }
     int code = x->own.changed ? own_connection_propose(c, &x->own, &x->e) : SLUICE_E_OK;
     if (code == SLUICE_E_LIMIT) {
         call_error(x->call, code, state_is_full);

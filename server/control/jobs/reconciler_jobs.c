@@ -16,12 +16,13 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "server/control/quotas/quotas.h"
 #include "server/state/access_state.h"
 
 enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };
 
-static void create_hidden_stream(struct controller *c, const char *account, const char *name,
-                                 const Sluice__JobInfo *job)
+static struct controller_entry make_stream_entry(const struct controller *c, const char *account,
+                                                 const char *name, const Sluice__JobInfo *job)
 {
     bool records = internal_stream_application(name) == NULL;
     bool direct = internal_stream_is(name, INTERNAL_DIRECT_PUTS);
@@ -37,7 +38,27 @@ static void create_hidden_stream(struct controller *c, const char *account, cons
         .limits_off = (records && !direct) || strcmp(c->settings->limits, "off") == 0,
         .record_max = (uint32_t)c->settings->record_max,
     };
-    reconciler_create_internal(c, account, name, &e);
+    const Sluice__Caller *owner = job->owner;
+    if (owner != NULL && owner->kind == CALLER_USER && strcmp(owner->account, account) == 0) {
+        quotas_set_creator(c, &e, owner->user);
+    }
+    return e;
+}
+
+bool job_fits_shard_quota(const struct controller *c, const struct access_entry *entry,
+                          char err[ERR_MAX])
+{
+    Sluice__JobInfo *job =
+        entry->known == 0 ? sluice__job_info__unpack(unpack_memory(), entry->n, entry->body) : NULL;
+    bool fits = true;
+    if (job != NULL && job_has_records(job)) {
+        const struct controller_entry e =
+            make_stream_entry(c, entry->account, job_records_name(entry->name).text, job);
+        fits =
+            shard_quota_available(c->machine, entry->account, e.creator, e.shards, err) >= e.shards;
+    }
+    sluice__job_info__free_unpacked(job, NULL);
+    return fits;
 }
 
 static void remove_job_object(struct controller *c, const struct access_object *o)
@@ -113,7 +134,8 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
         if (job->deleting && s != NULL) {
             reconciler_delete_internal(c, s);
         } else if (!job->deleting && s == NULL) {
-            create_hidden_stream(c, o->account, names[i].text, job);
+            struct controller_entry e = make_stream_entry(c, o->account, names[i].text, job);
+            reconciler_create_internal(c, o->account, names[i].text, &e);
         }
     }
     if (job->deleting && n_existing == 0) {

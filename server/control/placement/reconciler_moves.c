@@ -42,6 +42,7 @@ void placement_record_size(struct controller *c, struct actual_group *a,
     }
     if (r->raft_id == a->leader_raft_id) {
         a->bytes = r->local_bytes;
+        a->released_bytes = r->released_bytes;
         a->size_known = true;
     }
     const struct map_replica *joining =

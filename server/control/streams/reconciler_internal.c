@@ -55,6 +55,9 @@ void reconciler_create_internal(struct controller *c, const char *account, const
         e->key_name = source->key_name;
         memcpy(e->key, source->key, sizeof e->key);
     }
+    if (owner != NULL) {
+        memcpy(e->creator, owner->creator, sizeof e->creator);
+    }
     env_random(c->o.env, e->stream_id, sizeof e->stream_id);
     snprintf(e->account, sizeof e->account, "%s", account);
     snprintf(e->name, sizeof e->name, "%.*s", NAME_MAX_LEN, name);

@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "server/control/streams/stream_events.h"
 #include "server/control/streams/streams_impl.h"
+#include "server/state/stream_quota.h"
 
 enum {
     DAY_MS = 86400000,
@@ -91,6 +92,14 @@ static void measure_stream_load(struct controller *c, const struct map_stream *s
                                  .records_per_s = (uint32_t)min_u64(records, UINT32_MAX)};
 }
 
+static uint32_t get_shard_limit(const struct controller *c, const struct map_stream *s)
+{
+    char unused[ERR_MAX];
+    uint64_t more = shard_quota_available(c->machine, s->account, s->creator, 0, unused);
+    more = min_u64(more, STREAM_SHARDS_MAX);
+    return (uint32_t)min_u64(stream_quota_shards(s) + more, STREAM_SHARDS_MAX);
+}
+
 bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in,
                   struct scaling_plan *plan)
 {
@@ -119,6 +128,10 @@ bool scaling_look(struct controller *c, const struct map_stream *s, struct scali
                                  .closed_max = crowded ? 0 : CLOSED_MAX,
                                  .shards_max = STREAM_SHARDS_MAX};
     scaling_plan(in, plan);
+    if (plan->n_steps > 0 && quota_state_any(c->map->access)) { /* counting shards takes time */
+        in->shards_max = get_shard_limit(c, s);
+        scaling_plan(in, plan);
+    }
     if (now < s->scaling_paused_until_ms) {
         plan->n_steps = 0; /* a split would move Kafka's keys, and not relieve a hot partition */
     }

@@ -1,11 +1,10 @@
-/* Requests for ACLs, quotas, SCRAM users, delegation tokens and transactions, which Sluice lacks.
+/* Requests for ACLs, SCRAM users, delegation tokens and transactions, which Sluice lacks.
  * Tools list them at their start, so a listing gets the response of a Kafka cluster on which the
  * feature is off or unused. A change is refused with the name of Sluice's counterpart. */
 #include "proto/util/str.h"
 #include "server/kafka/handlers.h"
 
 #define NO_ACLS "No Authorizer is configured: Sluice uses policies instead; see 'sluice policy'"
-#define NO_QUOTAS "Sluice has no client quotas: limit the throughput of streams instead"
 #define NO_SCRAM_USERS "SCRAM credentials are derived from access keys; see 'sluice user'"
 
 /* Kafka, too, lists these only for those who may describe the cluster. */
@@ -50,35 +49,6 @@ void kafka_handle_delete_acls(struct kafka_call *call)
     for (int32_t i = 0; i < response->n_filter_results; i++) {
         response->filter_results[i].error_code = KAFKA_E_SECURITY_DISABLED;
         response->filter_results[i].error_message = NO_ACLS;
-    }
-    kafka_call_respond(call);
-}
-
-/* ---- quotas ---- */
-
-void kafka_handle_describe_client_quotas(struct kafka_call *call)
-{
-    struct kafka_describe_client_quotas_response *response = call->response;
-    response->error_code = authorize_listing(call);
-    response->error_message = NULL;
-    kafka_call_respond(call);
-}
-
-void kafka_handle_alter_client_quotas(struct kafka_call *call)
-{
-    const struct kafka_alter_client_quotas_request *request = call->request;
-    struct kafka_alter_client_quotas_response *response = call->response;
-    KAFKA_ARRAY(call, response, entries, request->n_entries);
-    for (int32_t i = 0; i < request->n_entries; i++) {
-        const struct kafka_alter_client_quotas_request_entry_data *in = &request->entries[i];
-        struct kafka_alter_client_quotas_response_entry_data *out = &response->entries[i];
-        out->error_code = KAFKA_E_POLICY_VIOLATION;
-        out->error_message = NO_QUOTAS;
-        KAFKA_ARRAY(call, out, entity, in->n_entity);
-        for (int32_t k = 0; k < in->n_entity; k++) {
-            out->entity[k].entity_type = in->entity[k].entity_type;
-            out->entity[k].entity_name = in->entity[k].entity_name;
-        }
     }
     kafka_call_respond(call);
 }

@@ -60,7 +60,7 @@ static void objects_take_each_others_place(void **state)
     assert_int_equal(w.s->bytes, 0);
     assert_int_equal(apply(&w, entry(ACCESS_USER, "1", "x", 0, "1")), SLUICE_E_INVALID);
     assert_int_equal(apply(&w, entry(ACCESS_USER, A, "", 0, "1")), SLUICE_E_INVALID);
-    assert_int_equal(apply(&w, entry((enum access_type)9, A, "x", 0, "1")), SLUICE_E_INVALID);
+    assert_int_equal(apply(&w, entry((enum access_type)99, A, "x", 0, "1")), SLUICE_E_INVALID);
     access_state_unref(before);
     access_state_unref(w.s);
 }

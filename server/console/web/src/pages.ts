@@ -7,6 +7,7 @@ import { audit } from "./pages/audit";
 import { jobPages } from "./pages/jobs";
 import { overview } from "./pages/overview";
 import { pipeline } from "./pages/pipeline";
+import { quotas } from "./pages/quotas";
 import { sql } from "./pages/sql";
 import { streams } from "./pages/streams";
 import { usage } from "./pages/usage";
@@ -32,6 +33,7 @@ export const pages: PageKind[] = [
   ...jobPages,
   { path: "sql", name: "SQL", action: "kinesis:ListStreams", open: sql },
   { path: "usage", name: "Usage", action: "sluice:GetUsage", open: usage },
+  { path: "quotas", name: "Quotas", action: null, open: quotas },
   { path: "access", name: "Access", action: "iam:ListUsers", open: access },
   { path: "audit", name: "Audit", action: "sluice:GetAuditLog", open: audit },
 ];

@@ -439,6 +439,42 @@ STORY(a_deleted_stream_is_restored_until_its_time_is_over)
     CHECK(decode(request_stream(w, NULL)).code == SLUICE_E_NOT_FOUND && list_extents() == 0);
 }
 
+static void set_quotas(struct world *w, int64_t shards, int64_t stored_bytes)
+{
+    Sluice__QuotaValues set = SLUICE__QUOTA_VALUES__INIT;
+    Sluice__QuotaChange m = SLUICE__QUOTA_CHANGE__INIT;
+    set.shards = shards;
+    set.stored_bytes = stored_bytes;
+    m.scope = SLUICE__QUOTA_CHANGE__SCOPE__ACCOUNT;
+    m.set = &set;
+    CHECK(decode(ask(w, 0, FRAME_QUOTA_CHANGE, &m)).code == 0);
+}
+
+STORY(quotas_limit_a_restored_stream_and_return_with_a_cluster)
+{
+    backup_open(w);
+    put_batches(w, 3, 200);
+    await_released(w, end_offset());
+    await_recovery_point(w);
+    CHECK(delete_stream(w) == 0);
+    run_ms(w, 3000);
+    Sluice__StreamCreate other = SLUICE__STREAM_CREATE__INIT;
+    other.name = (char *)"t";
+    other.shards = 1;
+    CHECK(decode(ask(w, 0, FRAME_STREAM_CREATE, &other)).code == 0);
+    set_quotas(w, 1, 0);
+    CHECK(decode(request_stream(w, NULL)).code == SLUICE_E_LIMIT);
+    set_quotas(w, 2, 0);
+    accept_restore(w, request_stream(w, NULL));
+    await_restored(w);
+    set_quotas(w, 1, 10);
+    await_recovery_point(w);
+    lose_cluster(w);
+    restore_cluster(w);
+    run_ms(w, 15000);
+    CHECK(current_stream(w)->excess == EXCESS_OF_ACCOUNT); /* for records in the object store */
+}
+
 STORY(a_reused_name_does_not_hide_a_deleted_stream)
 {
     backup_open(w);
@@ -614,6 +650,7 @@ int main(void)
         cmocka_unit_test(dropped_material_and_an_old_passphrase_leave_the_store),
         cmocka_unit_test(objects_are_deleted_only_after_the_backup_has_passed_them),
         cmocka_unit_test(a_deleted_stream_is_restored_until_its_time_is_over),
+        cmocka_unit_test(quotas_limit_a_restored_stream_and_return_with_a_cluster),
         cmocka_unit_test(a_reused_name_does_not_hide_a_deleted_stream),
         cmocka_unit_test(a_drill_writes_nothing_and_a_newer_state_fences),
         cmocka_unit_test(a_restore_finds_the_newest_of_many_states_and_claims),

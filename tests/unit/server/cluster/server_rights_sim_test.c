@@ -121,6 +121,12 @@ STORY(whatever_he_sends)
     role.operation = TEXT("DeleteRole");
     role.role = TEXT("another");
     Sluice__Empty empty = SLUICE__EMPTY__INIT;
+    Sluice__QuotaChange quota = SLUICE__QUOTA_CHANGE__INIT;
+    quota.user = TEXT("narrow");
+    quota.unset = (char *[]){TEXT("shards")};
+    quota.n_unset = 1;
+    Sluice__QuotaList quotas = SLUICE__QUOTA_LIST__INIT;
+    quotas.all = true;
     Sluice__ConfigChange config = SLUICE__CONFIG_CHANGE__INIT;
     config.name = TEXT("rebalance");
     config.unset = true;
@@ -196,6 +202,7 @@ STORY(whatever_he_sends)
         {FRAME_CONSUMER_REMOVE, &leave}, {FRAME_CONSUMER_LIST, &consumers}, {FRAME_RESOURCE_CHANGE, &tags}, {FRAME_RESOURCE_GET, &resource}, {FRAME_ACCOUNT, &account},
         {FRAME_KEY_CHANGE, &key}, {FRAME_KEY_LIST, &keys}, {FRAME_ACCESS_CHANGE, &access}, {FRAME_ACCESS_LIST, &users},
         {FRAME_CLUSTER_CHECK, &(Sluice__ClusterCheck)SLUICE__CLUSTER_CHECK__INIT},
+        {FRAME_QUOTA_CHANGE, &quota}, {FRAME_QUOTA_LIST, &quotas},
         {FRAME_CONFIG_LIST, &empty}, {FRAME_CONFIG_CHANGE, &config},
         {FRAME_IAM_READ, &roles}, {FRAME_IAM_CHANGE, &role},
         {FRAME_STREAM_LOAD, &load}, {FRAME_REBALANCE, &rebalance}, {FRAME_ITEMS, &items}, {FRAME_USAGE, &usage}, {FRAME_METRICS, &(Sluice__Metrics)SLUICE__METRICS__INIT},

@@ -94,7 +94,6 @@ static bool needs_permission(int key)
     /* These have the same result for every caller. */
     case KAFKA_API_CREATE_ACLS:
     case KAFKA_API_DELETE_ACLS:
-    case KAFKA_API_ALTER_CLIENT_QUOTAS:
     case KAFKA_API_ALTER_USER_SCRAM_CREDENTIALS:
     case KAFKA_API_DESCRIBE_DELEGATION_TOKEN:
     case KAFKA_API_LIST_TRANSACTIONS:

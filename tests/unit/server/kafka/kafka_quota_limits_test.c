@@ -1,0 +1,219 @@
+/* Quotas on shards and stored bytes, and Kafka's quota requests, on simulated clusters. */
+#include "tests/unit/server/kafka/kafka_admin_fixture.h"
+
+#include <math.h>
+
+#include "proto/quota_message.h"
+#include "server/state/stream_quota.h"
+
+enum { REFUSED = KAFKA_E_POLICY_VIOLATION, FULL = KAFKA_E_KAFKA_STORAGE_ERROR };
+#define RESHARD(name) SLUICE__STREAM_RESHARD__KIND__##name
+
+static int set_quota(struct client *c, enum quota_scope scope, const char *user,
+                     enum quota_kind kind, uint64_t value)
+{
+    struct quota_values values = {0};
+    values.of[kind] = value;
+    Sluice__QuotaValues set = quota_values_to_message(values);
+    Sluice__QuotaChange m = SLUICE__QUOTA_CHANGE__INIT;
+    m.scope = (Sluice__QuotaChange__Scope)scope;
+    m.user = TEXT(user);
+    m.set = &set;
+    return request_code(c, FRAME_QUOTA_CHANGE, &m);
+}
+
+static void limit_account(struct world *w, enum quota_kind kind, uint64_t value)
+{
+    CHECK(set_quota(dial(w, 0), QUOTA_OF_ACCOUNT, "", kind, value) == 0);
+    run_ms(w, 4000);
+}
+
+static const struct map_stream *find_stream(struct world *w, const char *name)
+{
+    return cluster_map_stream(w->nodes[0].node->map, "000000000000", name);
+}
+
+static uint64_t send_creation(struct client *c, const char *name, uint32_t shards)
+{
+    Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+    m.name = TEXT(name);
+    m.shards = shards;
+    return client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0);
+}
+
+static int try_creation(struct client *c, const char *name, uint32_t shards)
+{
+    return decode(client_await(c, send_creation(c, name, shards), 15000)).code;
+}
+
+static int try_reshard(struct world *w, Sluice__StreamReshard__Kind kind, uint32_t target)
+{
+    Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
+    m.name = TEXT("s");
+    m.kind = kind;
+    m.target = target;
+    m.shard = find_stream(w, "s")->open[0]->shard;
+    int code = request_code(dial(w, 1), FRAME_STREAM_RESHARD, &m);
+    run_ms(w, code == 0 ? 8000 : 0);
+    return code;
+}
+
+STORY(concurrent_creations_cannot_exceed_a_quota)
+{
+    kafka_world_open(w, 3);
+    limit_account(w, QUOTA_SHARDS, 7);
+    struct client *c[] = {dial(w, 0), dial(w, 1), dial(w, 2)};
+    uint64_t sent[12];
+    unsigned created = 0;
+    for (unsigned i = 0; i < ARRAY_LEN(sent); i++) {
+        sent[i] = send_creation(c[i % 3], (char[]){(char)('a' + i), '\0'}, 2);
+    }
+    for (unsigned i = 0; i < ARRAY_LEN(sent); i++) {
+        int code = decode(client_await(c[i % 3], sent[i], 15000)).code;
+        CHECK(code == 0 || code == SLUICE_E_LIMIT);
+        created += code == 0;
+    }
+    CHECK(created == 3 && w->nodes[0].node->map->n_streams == 3);
+}
+
+STORY(every_request_for_shards_is_limited)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    limit_account(w, QUOTA_SHARDS, 3);
+    CHECK(try_reshard(w, RESHARD(SPLIT), 0) == 0);
+    CHECK(try_reshard(w, RESHARD(COUNT), 4) == SLUICE_E_LIMIT);
+    CHECK(try_reshard(w, RESHARD(COUNT), 3) == 0 && find_stream(w, "s")->n_open == 3);
+    CHECK(try_reshard(w, RESHARD(SPLIT), 0) == SLUICE_E_LIMIT);
+    CHECK(create_topic(c, "t", 1) == REFUSED && grow_topic(c, 4) == REFUSED);
+    CHECK(topic_metadata(c, "t", NULL, true)->error_code != 0 && find_stream(w, "t") == NULL);
+
+    limit_account(w, QUOTA_SHARDS, 1);
+    CHECK(try_creation(dial(w, 0), "@application", 1) == 0);
+    CHECK(try_reshard(w, RESHARD(COUNT), 2) == 0 && find_stream(w, "s")->n_open == 2);
+    unsigned refused = 0; /* one partition is idle, and a write would give it a shard */
+    for (uint32_t partition = 0; partition < 3; partition++) {
+        refused += try_reshard(w, RESHARD(KAFKA_WRITE), partition) == SLUICE_E_LIMIT;
+    }
+    CHECK(refused == 1 && find_stream(w, "s")->n_open == 2);
+    CHECK(delete_topic(c, "s", NULL) == 0 && create_topic(c, "t", 1) == 0);
+}
+
+STORY(scaling_stops_at_the_quota)
+{
+    open_topic(w, 3);
+    limit_account(w, QUOTA_SHARDS, 5);
+    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
+    m.name = TEXT("s");
+    m.mode = SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
+    m.warm = true;
+    m.warm_mibps = 20;
+    CHECK(request_code(dial(w, 0), FRAME_STREAM_UPDATE, &m) == 0);
+    run_ms(w, 30000);
+    CHECK(find_stream(w, "s")->n_open == 5);
+    limit_account(w, QUOTA_SHARDS, 2);
+    run_ms(w, 20000);
+    CHECK(find_stream(w, "s")->n_open == 5);
+    limit_account(w, QUOTA_SHARDS, 6);
+    run_ms(w, 20000);
+    CHECK(find_stream(w, "s")->n_open == 6);
+}
+
+STORY(a_full_account_keeps_its_records_through_failovers)
+{
+    struct kafka_client *c = open_topic(w, 3);
+    limit_account(w, QUOTA_STORED_BYTES, 500);
+    const struct test_batch stored = sequenced(numbered(0, 200), 7, 0);
+    const struct test_batch next = sequenced(numbered(200, 1), 7, 200);
+    CHECK(produce(c, stored)->error_code == 0);
+    run_ms(w, 5000);
+    const struct kafka_produce_response_partition *p = produce(c, next);
+    CHECK(p->error_code == FULL && strstr(p->error_message, "storage quota of account") != NULL);
+    CHECK(produce(c, stored)->base_offset == 0);
+    for (unsigned node = 0; node < 3; node++) {
+        node_down(w, node, SIM_CRASH_KILL);
+        for (unsigned i = 0; i < 600; i++) {
+            run_ms(w, 20);
+            CHECK(w->nodes[(node + 1) % 3].node->map->has_excess);
+        }
+        CHECK(produce(kafka_dial(w, (node + 1) % 3), next)->error_code == FULL);
+        node_up(w, node);
+        run_ms(w, 5000);
+    }
+    c = kafka_dial(w, 0);
+    CHECK(log_counts_to(c, 200) && delete_records(c, 0, 200) == 200);
+    run_ms(w, 5000);
+    CHECK(produce(c, next)->base_offset == 200);
+}
+
+STORY(a_quota_belongs_to_its_user)
+{
+    w->tune = auth_on;
+    world_open(w, 1);
+    struct user first;
+    struct client *admin = sign_in_admin(w, &first);
+    const struct user key = make_user(admin, "ann");
+    set_policy(admin, "streams",
+               "{\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:*\",\"Resource\":\"*\"}}",
+               "ann");
+    struct client *ann = sign_in_user(w, &key);
+    CHECK(set_quota(admin, QUOTA_OF_USER, "bob", QUOTA_SHARDS, 1) == SLUICE_E_NOT_FOUND);
+    CHECK(set_quota(admin, QUOTA_OF_ACCOUNT, "ann", QUOTA_SHARDS, 1) == SLUICE_E_INVALID);
+    CHECK(set_quota(admin, QUOTA_OF_USER, "ann", QUOTA_SHARDS, 0) == SLUICE_E_INVALID);
+    CHECK(set_quota(admin, QUOTA_OF_USER, "ann", QUOTA_SHARDS, (uint64_t)-2) == SLUICE_E_INVALID);
+    CHECK(set_quota(admin, QUOTA_USER_DEFAULT, "", QUOTA_SHARDS, 2) == 0);
+    CHECK(try_creation(ann, "a", 2) == 0 && try_creation(ann, "b", 1) == SLUICE_E_LIMIT);
+    CHECK(try_creation(admin, "other", 2) == 0);
+    CHECK(set_quota(ann, QUOTA_OF_USER, "ann", QUOTA_SHARDS, 9) == SLUICE_E_DENIED);
+    CHECK(set_quota(admin, QUOTA_OF_USER, "ann", QUOTA_SHARDS, QUOTA_UNLIMITED) == 0);
+    CHECK(try_creation(ann, "b", 1) == 0 && strcmp(find_stream(w, "b")->creator, "ann") == 0);
+
+    user_change(admin, SLUICE__ACCESS_CHANGE__KIND__USER_DELETE, "ann");
+    const struct quota_subject who = {QUOTA_OF_USER, "000000000000", "ann"};
+    CHECK(quota_state_effective(w->nodes[0].node->map->access, who).of[QUOTA_SHARDS] == 2);
+    CHECK(find_stream(w, "b")->creator[0] == '\0');
+}
+
+static int alter_default(struct kafka_client *c, const char *type, const char *key, double rate,
+                         bool validate_only)
+{
+    struct kafka_alter_client_quotas_request_entity_data entity = {type, NULL};
+    struct kafka_alter_client_quotas_request_op_data op = {.key = key};
+    memcpy(&op.value, &rate, sizeof rate);
+    struct kafka_alter_client_quotas_request_entry_data entry = {&entity, 1, &op, 1};
+    const struct kafka_alter_client_quotas_request q = {&entry, 1, validate_only};
+    const struct kafka_alter_client_quotas_response *r = KAFKA_CALL(c, 1, &q);
+    return r->entries->error_code;
+}
+
+STORY(kafka_sets_only_valid_rates)
+{
+    enum { INVALID = KAFKA_E_INVALID_REQUEST };
+    struct kafka_client *c = open_topic(w, 1);
+    const double bad[] = {0, -1, 1.5, NAN};
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        CHECK(alter_default(c, "user", "producer_byte_rate", bad[i], false) == INVALID);
+    }
+    CHECK(alter_default(c, "client-id", "producer_byte_rate", 1, false) == INVALID);
+    CHECK(alter_default(c, "user", "request_percentage", 1, false) == INVALID);
+    CHECK(alter_default(c, "user", "producer_byte_rate", 1, true) == 0);
+    CHECK(!quota_state_any(w->nodes[0].node->map->access));
+    CHECK(alter_default(c, "user", "consumer_byte_rate", 1024, false) == 0);
+    const struct kafka_describe_client_quotas_response *r =
+        KAFKA_CALL(c, 1, KAFKA_NEW(c, describe_client_quotas_request));
+    CHECK(r->n_entries == 1 && r->entries->entity->entity_name == NULL);
+    CHECK(r->entries->n_values == 1 && r->entries->values->value == 0x4090000000000000);
+    CHECK(strcmp(r->entries->values->key, "consumer_byte_rate") == 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(concurrent_creations_cannot_exceed_a_quota),
+        cmocka_unit_test(every_request_for_shards_is_limited),
+        cmocka_unit_test(scaling_stops_at_the_quota),
+        cmocka_unit_test(a_full_account_keeps_its_records_through_failovers),
+        cmocka_unit_test(a_quota_belongs_to_its_user),
+        cmocka_unit_test(kafka_sets_only_valid_rates),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
