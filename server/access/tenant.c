@@ -12,3 +12,15 @@ bool caller_is_administrator(const struct rights *r, const struct caller *caller
                                       .now_ms = r->now_ms};
     return access_allows(r->access, &q, NULL, NULL) == 0;
 }
+
+Sluice__WorkTenant *tenant_describe(const struct rights *r, const struct caller *caller)
+{
+    Sluice__WorkTenant *m = xmalloc(sizeof *m);
+    sluice__work_tenant__init(m);
+    if (caller->kind == CALLER_USER) {
+        m->account = xstrdup(caller->account);
+        m->user = xstrdup(caller->user);
+        m->administrator = caller_is_administrator(r, caller);
+    }
+    return m;
+}

@@ -17,5 +17,7 @@ static inline struct tenant tenant_of_caller(const struct caller *caller)
 
 /* Returns true if the caller may grant permissions in the cluster's own account. */
 bool caller_is_administrator(const struct rights *r, const struct caller *caller);
+/* Returns the caller as workers receive it, to be freed like an unpacked message. */
+Sluice__WorkTenant *tenant_describe(const struct rights *r, const struct caller *caller);
 
 #endif

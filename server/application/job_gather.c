@@ -11,6 +11,7 @@
 #include "proto/unpack.h"
 #include "server/application/application.h"
 #include "server/control/controller.h"
+#include "server/lane/lane_pools.h"
 #include "server/shard/shard.h"
 #include "server/work/work.h"
 
@@ -29,6 +30,8 @@ struct job_gathering {
     struct lane *home, *zero;
     void (*done)(void *arg, const struct job_gather_result *r);
     void *arg;
+    struct caller caller;
+    struct fair_share *share;
     bool shards, local_only;
     unsigned attempts, pending;
     struct job_gather_result result;
@@ -110,7 +113,7 @@ static void end_attempt(struct job_gathering *g)
         query_lanes(g);
         return;
     }
-    g->zero->job_gathers -= !g->local_only;
+    fair_pool_release(&g->zero->job_gathers, g->share, !g->local_only);
     lane_run(g->home, deliver_result, g);
 }
 
@@ -274,12 +277,15 @@ static void start_gather(struct lane *zero, void *arg)
 {
     struct job_gathering *g = arg;
     g->result.function_workers = job_gather_function_workers(zero);
-    g->result.busy = !g->local_only && zero->job_gathers == JOB_GATHERS_MAX;
+    g->result.busy = !g->local_only && !lane_pool_admits(zero, &zero->job_gathers, &g->caller, 1);
     if (g->result.busy) {
+        zero->job_gathers.refusals++;
         lane_run(g->home, deliver_result, g);
         return;
     }
-    zero->job_gathers += !g->local_only; /* a peer's requests are limited by that peer */
+    const struct tenant tenant = tenant_of_caller(&g->caller);
+    /* a peer's requests are limited by that peer */
+    g->share = fair_pool_take(&zero->job_gathers, &tenant, !g->local_only);
     query_lanes(g);
 }
 
@@ -295,6 +301,9 @@ void job_gather(struct lane *l, const struct job_gather_options *o,
     g->shards = o->shards && o->n == 1;
     g->local_only = o->local_only;
     g->n = o->n;
+    if (o->caller != NULL) {
+        g->caller = *o->caller;
+    }
     for (size_t i = 0; i < o->n; i++) {
         g->slots[i].group = o->groups[i];
         g->slots[i].call = (struct job_progress_call){

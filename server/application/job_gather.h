@@ -21,10 +21,11 @@ struct job_gather_options {
     bool shards;     /* fill JobStatus.by_shard */
     bool local_only; /* do not send requests to other nodes */
     bool cached_lag; /* the lag may be APPLICATION_TICK_MS old, which costs no measurement */
+    const struct caller *caller; /* copied; NULL with local_only */
 };
 
 struct job_gather_result {
-    bool busy; /* nothing was collected: JOB_GATHERS_MAX was reached */
+    bool busy; /* nothing was collected: the caller's share of JOB_GATHERS_MAX is in use */
     /* One for each group, valid during the callback, which may change them. Where no leader has
      * replied, the state is UNKNOWN with the reason, and there are no counts. */
     Sluice__JobStatus **statuses;

@@ -138,7 +138,8 @@ void job_status_request(struct lane *l, const struct caller *caller,
         job->stored = job_find(r->map, query->account, query->kind, name);
         groups[i] = job->stored != NULL ? resolve_group(&rights, caller, job) : 0;
     }
-    const struct job_gather_options options = {.groups = groups,
+    const struct job_gather_options options = {.caller = caller,
+                                               .groups = groups,
                                                .n = n,
                                                .shards = one && query->shards,
                                                .cached_lag = n > FRESH_LAG_JOBS_MAX};

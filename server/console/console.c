@@ -13,6 +13,8 @@
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
+#include "server/lane/lane_pools.h"
+#include "server/lane/node_memory.h"
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
 
@@ -79,6 +81,8 @@ static void free_if_closed(struct console *c)
     }
     void (*done)(void *arg) = c->done;
     void *arg = c->done_arg;
+    fair_pool_deinit(&c->session_pool);
+    fair_pool_deinit(&c->call_pool);
     free(c);
     done(arg);
 }
@@ -98,10 +102,7 @@ void console_release(struct console_call *k)
         k->end(k->work);
     }
     front_client_close(k->client);
-    if (k->share != NULL) {
-        k->share->n_calls--;
-        user_share_free_if_unused(k->share);
-    }
+    fair_pool_release(&c->call_pool, k->share, k->admitted);
     json_decref(k->input);
     free(k);
     c->n_calls--;
@@ -338,6 +339,38 @@ static void dispatch_call(struct console_call *k, const char *name)
     api_request(k, name);
 }
 
+static bool refuse_share(struct console_call *k, const char *pool)
+{
+    char err[ERR_MAX];
+    err_set(err, "%s has used its share of the pool %s on this node",
+            k->caller.kind == CALLER_USER ? k->caller.user : "the caller", pool);
+    console_fail(k, SLUICE_E_BUSY, err, "retry when some of its requests have finished");
+    return false;
+}
+
+/* Counts the call, its connection and its memory. Returns false if the call has been refused. */
+static bool admit_call(struct console_call *k)
+{
+    struct console *c = k->console;
+    struct tenant tenant = tenant_of_caller(&k->caller);
+    if (tenant.user != NULL) {
+        const struct rights rights = lane_rights(c->lane);
+        tenant.administrator = caller_is_administrator(&rights, &k->caller);
+        http_connection_set_user(k->http, &tenant);
+        if (!http_request_set_tenant(k->http, tenant_key_make(&tenant))) {
+            c->lane->node->memory->admin_memory.refusals++;
+            return refuse_share(k, "admin_memory");
+        }
+    }
+    if (!fair_pool_admits(&c->call_pool, &tenant, 1)) {
+        c->call_pool.refusals++;
+        return refuse_share(k, c->call_pool.name);
+    }
+    k->share = fair_pool_take(&c->call_pool, &tenant, 1);
+    k->admitted = true;
+    return true;
+}
+
 static void handle_api_request(struct console *c, struct http_request *r, const char *name)
 {
     bool session = strcmp(name, "session") == 0;
@@ -360,8 +393,8 @@ static void handle_api_request(struct console *c, struct http_request *r, const 
     json_error_t wrong = {0};
     k->input =
         r->body_len > 0 ? json_loadb((const char *)r->body, r->body_len, 0, &wrong) : json_object();
-    if (c->closing > 0 || c->n_calls > CONSOLE_CALLS_MAX) {
-        console_fail(k, c->closing > 0 ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_BUSY, NULL, NULL);
+    if (c->closing > 0) {
+        console_fail(k, SLUICE_E_SHUTTING_DOWN, NULL, NULL);
     } else if (strcmp(method, "GET") != 0 && !passes_csrf_check(r)) {
         console_fail(k, SLUICE_E_DENIED, "the X-Sluice header is missing",
                      "send 'X-Sluice: 1'; the header protects against cross-site requests");
@@ -371,12 +404,7 @@ static void handle_api_request(struct console *c, struct http_request *r, const 
         console_fail(k, SLUICE_E_INVALID, err, "the body must be JSON");
     } else if (session) {
         session_request(k, method);
-    } else if (!session_authenticate(k)) {
-        return;
-    } else if (!user_share_admit_call(k)) {
-        console_fail(k, SLUICE_E_BUSY, "this user has too many requests in flight at this node",
-                     "retry when some of them have finished");
-    } else {
+    } else if (session_authenticate(k) && admit_call(k)) {
         dispatch_call(k, name);
     }
 }
@@ -407,7 +435,8 @@ struct console *console_open(struct lane *zero, bool read_only, struct sign_in_l
     c->clients = front_scope_open(zero);
     c->sign_in_limit = limit;
     LIST_INIT(&c->sessions);
-    LIST_INIT(&c->shares);
+    fair_pool_init(&c->session_pool, &zero->pools, "console_sessions", CONSOLE_SESSIONS_MAX);
+    fair_pool_init(&c->call_pool, &zero->pools, "console_calls", CONSOLE_CALLS_MAX);
     return c;
 }
 

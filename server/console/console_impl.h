@@ -3,7 +3,6 @@
  *   console.c         request routing; responses and their headers
  *   shards.c          the caller's access to shards
  *   session.c         authentication and sessions
- *   user_share.c      each user's share of the sessions and calls
  *   api.c             requests of the native protocol
  *   records.c         reading records and putting one
  *   readers.c         who reads a stream, before it is deleted
@@ -27,21 +26,15 @@
 #include "server/http/http.h"
 #include "server/lane/lane.h"
 
-enum { CONSOLE_CALLS_MAX = 256 };
-
-struct user_share {
-    LIST_ENTRY(user_share) others;
-    char account[13], user[CALLER_USER_MAX + 1];
-    unsigned n_sessions, n_calls;
-};
+enum { CONSOLE_CALLS_MAX = 256, CONSOLE_SESSIONS_MAX = 1000 };
 
 struct console_session;
 struct console {
     struct lane *lane;
     bool read_only;
     LIST_HEAD(, console_session) sessions;
-    unsigned n_sessions, n_calls, closing;
-    LIST_HEAD(, user_share) shares;
+    unsigned n_calls, closing;
+    struct fair_pool session_pool, call_pool;
     struct sign_in_limit *sign_in_limit;
     struct front_scope *clients; /* NULL once closed */
     void (*done)(void *arg);
@@ -55,7 +48,8 @@ struct console_call {
     struct console *console;
     struct http_request *http; /* NULL once the response is sent or the client has disconnected */
     struct caller caller;
-    struct user_share *share;    /* the user's share that counts this call; NULL if none does */
+    bool admitted; /* it counts in the call_pool, in `share` */
+    struct fair_share *share;
     struct front_client *client; /* see console_client(); NULL until it is needed */
     json_t *input;               /* the request body; NULL if it is not valid JSON */
     unsigned holds; /* reference count: one for the HTTP request and one per pending callback */
@@ -115,14 +109,6 @@ void sessions_close(struct console *c);
 /* Authorizes an action that has no native request. Fails the call and returns false if it is
  * denied. */
 bool console_authorize(struct console_call *k, const char *action);
-
-/* ---- user_share.c ---- */
-/* Returns the caller's share, a new one if there is none. The caller must count something in it. */
-struct user_share *user_share_get(struct console *c, const struct caller *caller);
-void user_share_free_if_unused(struct user_share *share);
-/* Counts the call for its user. Returns false if the user would hold more calls than remain free:
- * one user gets half of CONSOLE_CALLS_MAX, the next one half of the rest, and so on. */
-bool user_share_admit_call(struct console_call *k);
 
 /* ---- api.c, records.c, jobs.c, audit.c, readers.c ---- */
 void api_request(struct console_call *k, const char *name);

@@ -102,7 +102,7 @@ void query_plan_request(struct console_call *k)
     size_t size;
     uint8_t *packed = message_pack(&query->base, &size);
     k->end = cancel_check;
-    k->work = work_check_query(k->console->lane, packed, size, on_plan, k);
+    k->work = work_check_query(k->console->lane, &k->caller, packed, size, on_plan, k);
     free(packed);
     sluice__query__free_unpacked(query, NULL);
 }

@@ -13,13 +13,13 @@
 #include "server/console/console_impl.h"
 #include "server/console/credentials.h"
 #include "server/console/sign_in_limit.h"
+#include "server/lane/lane_pools.h"
 #include "server/native/connection.h"
 #include "server/settings.h"
 #include "server/work/work.h"
 #include "storage/env_tls.h"
 
 enum {
-    SESSIONS_MAX = 1000,       /* see evict_session() */
     IDLE_MS = 8 * 3600 * 1000, /* a session expires after this long without use */
     TOKEN_BYTES = 32
 };
@@ -32,7 +32,7 @@ struct console_session {
     LIST_ENTRY(console_session) others;
     char token[2 * TOKEN_BYTES + 1];
     struct caller caller;
-    struct user_share *share;
+    struct fair_share *share;
     uint64_t used_ms;
 };
 
@@ -46,25 +46,33 @@ static void cookie_name(const struct console *c, char out[40])
 static void end_session(struct console *c, struct console_session *s)
 {
     LIST_REMOVE(s, others);
-    c->n_sessions--;
-    s->share->n_sessions--;
-    user_share_free_if_unused(s->share);
+    fair_pool_release(&c->session_pool, s->share, 1);
     free(s);
 }
 
-/* Ends the least recently used session of the user who has the most. A user who signs in again and
- * again thus displaces only their own sessions. */
-static void evict_session(struct console *c)
+/* Counts a new session. Beyond the caller's share it replaces their least recently used one, since
+ * few clients sign out. If they have none, it replaces one of the user who has the most. */
+static struct fair_share *take_session_slot(struct console *c, const struct caller *caller)
 {
-    struct console_session *s, *victim = LIST_FIRST(&c->sessions);
+    const struct tenant tenant = tenant_of_caller(caller);
+    bool admitted = lane_pool_admits(c->lane, &c->session_pool, caller, 1);
+    struct fair_share *own = fair_pool_take(&c->session_pool, &tenant, 1);
+    if (admitted) {
+        return own;
+    }
+    struct console_session *s, *victim = NULL;
     LIST_FOREACH(s, &c->sessions, others)
     {
-        unsigned n = s->share->n_sessions, most = victim->share->n_sessions;
-        if (n > most || (n == most && s->used_ms <= victim->used_ms)) {
+        uint64_t n = s->share->held, most = victim != NULL ? victim->share->held : 0;
+        if ((s->share == own || own->held == 1) &&
+            (victim == NULL || n > most || (n == most && s->used_ms <= victim->used_ms))) {
             victim = s;
         }
     }
+    sluice_assert(victim != NULL);
+    c->session_pool.refusals++;
     end_session(c, victim);
+    return own;
 }
 
 void sessions_close(struct console *c)
@@ -290,20 +298,15 @@ static void sign_in(struct console_call *k)
                      NULL);
         return;
     }
-    if (c->n_sessions == SESSIONS_MAX) {
-        evict_session(c);
-    }
     struct console_session *s = xcalloc(1, sizeof *s);
     uint8_t random[TOKEN_BYTES];
     char cookie[200], name[40];
     env_random(c->lane->env, random, sizeof random);
     *hex_write(s->token, random, sizeof random) = '\0';
     s->caller = caller;
-    s->share = user_share_get(c, &caller);
-    s->share->n_sessions++;
+    s->share = take_session_slot(c, &caller);
     s->used_ms = env_now_ms(c->lane->env);
     LIST_INSERT_HEAD(&c->sessions, s, others);
-    c->n_sessions++;
     cookie_name(c, name);
     snprintf(cookie, sizeof cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict%s", name, s->token,
              k->http->tls ? "; Secure" : "");

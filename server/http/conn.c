@@ -23,14 +23,14 @@ bool conn_keep(struct conn *c, const uint8_t *p, size_t n)
 {
     if (c->in_cap - c->in_len < n) {
         size_t cap = max_u64(c->in_cap * 2, ALIGN_UP(c->in_len + n, 1024));
-        if (!request_admitted(c, cap - c->in_cap)) {
+        if (!request_admitted(c, c->source, cap - c->in_cap)) {
             return false;
         }
         uint8_t *in = realloc(c->in, cap);
         if (in == NULL) {
             return false;
         }
-        server_charge(c, cap - c->in_cap);
+        server_charge(c, c->source, cap - c->in_cap);
         c->in = in;
         c->in_cap = cap;
     }
@@ -41,7 +41,7 @@ bool conn_keep(struct conn *c, const uint8_t *p, size_t n)
 
 void conn_drop_kept(struct conn *c)
 {
-    server_uncharge(c->server, c, c->in_cap);
+    server_uncharge(c->server, c, c->source, c->in_cap);
     free(c->in);
     c->in = NULL;
     c->in_len = c->in_cap = 0;
@@ -72,6 +72,7 @@ void conn_close(struct conn *c)
         return;
     }
     c->state = CONN_CLOSING;
+    conn_release_share(c);
     while (!LIST_EMPTY(&c->requests)) {
         request_gone(LIST_FIRST(&c->requests));
     }
@@ -377,6 +378,7 @@ static void on_read(struct env_conn *io, void *data, ssize_t n)
         return;
     }
     s->counters.received_bytes_total += (uint64_t)n;
+    c->read_ms = env_now_ms(s->env);
     const uint8_t *p = data;
     if (c->state == CONN_FIRST_BYTE) {
         if (p[0] == TLS_HANDSHAKE_BYTE && s->tls != NULL) {
@@ -403,39 +405,6 @@ static const struct env_conn_ops conn_ops = {.buffer = on_buffer, .read = on_rea
 
 /* ---- life ---- */
 
-static bool conn_is_being_served(const struct conn *c)
-{
-    const struct request *r;
-    LIST_FOREACH (r, &c->requests, others) {
-        if (r->state == REQUEST_HANDED || r->state == REQUEST_STREAMING) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Makes space for `added` by closing the connection that has waited longest for its peer. Anyone
- * can hold such connections without credentials. Returns false if the owner is serving all. */
-static bool conn_evict_idle(struct http_server *s, const struct conn *added)
-{
-    struct conn *c, *oldest = NULL;
-    uint64_t open = 0;
-    LIST_FOREACH (c, &s->connections, others) {
-        open += c->state != CONN_CLOSING;
-        if (c != added && c->state != CONN_CLOSING && !conn_is_being_served(c) &&
-            (oldest == NULL || c->since_ms <= oldest->since_ms)) {
-            oldest = c;
-        }
-    }
-    if (open <= s->limits.connections_max) {
-        return true;
-    }
-    if (oldest != NULL) {
-        conn_close(oldest);
-    }
-    return oldest != NULL;
-}
-
 void conn_accept(struct http_server *s)
 {
     struct conn *c = xcalloc(1, sizeof *c);
@@ -449,14 +418,17 @@ void conn_accept(struct http_server *s)
     LIST_INSERT_HEAD(&s->connections, c, others);
     s->counters.connections++;
     s->counters.connections_total++;
-    c->since_ms = env_now_ms(s->env);
+    c->since_ms = c->read_ms = env_now_ms(s->env);
     bool full = s->counters.connections > s->limits.connections_max;
-    if (s->closing || (full && !(s->o.evict_idle && conn_evict_idle(s, c)))) {
+    if (s->closing || (full && !((s->o.evict_idle || s->o.fair) && conn_make_space(s, c)))) {
         s->counters.connections_refused_total++;
         conn_close(c);
         return;
     }
     env_conn_peer(&c->io, c->peer, sizeof c->peer);
+    if (s->o.fair) {
+        conn_set_source(c);
+    }
     conn_read(c, true);
 }
 

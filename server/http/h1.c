@@ -141,7 +141,7 @@ static void head_complete(struct conn *c, const char *p, size_t n, bool more_her
     r->headers = xmalloc(headers_bytes > 0 ? headers_bytes : 1);
     memcpy(r->block, p, n);
     r->charged = n + headers_bytes;
-    server_charge(c, r->charged);
+    server_charge(c, r->tenant, r->charged);
     struct h1_head head;
     int status = h1_head_parse(r->block, n, r->headers, lines, &head);
     if (status == 0) {
@@ -154,7 +154,7 @@ static void head_complete(struct conn *c, const char *p, size_t n, bool more_her
         r->body_expected = head.chunked ? UINT64_MAX : head.content_length;
         status = request_body_fits(r);
     }
-    if (status == 0 && !r->large && !request_admitted(c, head.content_length)) {
+    if (status == 0 && !r->large && !request_admitted(c, r->tenant, head.content_length)) {
         status = 503;
     }
     if (status != 0) {

@@ -99,7 +99,7 @@ static struct http_view keep(struct request *r, const uint8_t *p, size_t n)
             rebase(&r->pub.method, old, block);
             rebase(&r->pub.target, old, block);
         }
-        server_charge(r->conn, cap - r->block_cap);
+        server_charge(r->conn, r->tenant, cap - r->block_cap);
         r->charged += cap - r->block_cap;
         r->block = block;
         r->block_cap = cap;
@@ -122,7 +122,7 @@ static void add_header(struct request *r, const uint8_t *name, size_t name_len, 
     if (r->n_headers == r->cap_headers) {
         unsigned cap = r->cap_headers > 0 ? r->cap_headers * 2 : 16;
         r->headers = xrealloc(r->headers, cap * sizeof *r->headers);
-        server_charge(r->conn, (cap - r->cap_headers) * sizeof *r->headers);
+        server_charge(r->conn, r->tenant, (cap - r->cap_headers) * sizeof *r->headers);
         r->charged += (cap - r->cap_headers) * sizeof *r->headers;
         r->cap_headers = cap;
     }
@@ -216,7 +216,7 @@ static void head_complete(struct conn *c, struct request *r, bool ends)
     if (r->bad == 0) {
         r->bad = request_body_fits(r);
     }
-    if (r->bad == 0 && !r->large && !request_admitted(c, ends ? 0 : r->body_expected)) {
+    if (r->bad == 0 && !r->large && !request_admitted(c, r->tenant, ends ? 0 : r->body_expected)) {
         r->bad = 503;
     }
     r->body_open = !ends;

@@ -18,6 +18,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+#include "proto/util/atomic_pool.h"
 #include "storage/env.h"
 
 struct http_server;
@@ -46,6 +47,7 @@ struct http_request {
     enum http_version version;
     struct http_server *server;
     void *user;                 /* the owner's; NULL at first */
+    struct tenant_key large_user; /* the owner's, from callbacks.large to large_end */
 };
 
 struct http_callbacks {
@@ -55,8 +57,8 @@ struct http_callbacks {
      * The request has its whole head. The body counts
      * for the owner, not for memory_max: large_end() says that its memory is back, unless http_request_take() took it. Both may run inside http_* calls.
      * NULL: no such body may come. */
-    int (*large)(void *arg, const struct http_request *r, uint64_t n);
-    void (*large_end)(void *arg);
+    int (*large)(void *arg, struct http_request *r, uint64_t n);
+    void (*large_end)(void *arg, const struct http_request *r);
     void (*writable)(struct http_request *r); /* a streaming answer that had more than stream_high_bytes queued has at most half of that now; may be NULL */
 };
 
@@ -96,13 +98,16 @@ struct http_options {
     struct tls_context *tls;  /* NULL: plain only. Else a connection whose first byte is 0x16 is TLS. The server takes a reference */
     bool tls_only;            /* plain connections are closed */
     bool evict_idle;          /* at connections_max, close an idle connection, not the new one */
-    /* If not NULL, the server adds its memory to this counter, which servers on other threads may
-     * share, and memory_max limits the counter. */
-    _Atomic uint64_t *shared_memory;
+    /* If not NULL, the server adds its memory to this pool, which servers on other threads may
+     * share, and memory_max limits the pool. */
+    struct atomic_pool *shared_memory;
     struct http_limits limits;
     struct http_callbacks callbacks;
     void *arg;
     const char *server_name;  /* the Server header; NULL: none. Stays valid */
+    bool fair;                /* users share connections and memory; needs shared_memory */
+    struct fair_pools *pools; /* reports the pool of connections as `pool_name`; may be NULL */
+    const char *pool_name;
 };
 
 /* Returns 0 or -errno of env_listen(). */
@@ -153,6 +158,19 @@ static inline struct http_view http_view_of(const char *s) { return (struct http
 void http_request_drop(struct http_request *r);
 /* The body of a request that `large` let in: the caller's from now on, free() it. The request shows none afterwards. NULL: it is no such body, and stays. */
 uint8_t *http_request_take(struct http_request *r);
+
+/* ---- shares, with http_options.fair ---- */
+
+/* Returns the pool of the connections that have a user. The owner checks it before adding one. */
+struct fair_pool *http_server_connections(struct http_server *s);
+bool http_connection_is_of(const struct http_request *r, const struct tenant *tenant);
+/* Counts the request's connection for an authenticated user, instead of for its previous one. */
+void http_connection_set_user(struct http_request *r, const struct tenant *tenant);
+/* Counts the memory of the request and its response for an authenticated user. Returns false if the
+ * user has exceeded their share; the owner should then refuse the request. */
+bool http_request_set_tenant(struct http_request *r, struct tenant_key tenant);
+
+/* ---- responses ---- */
 
 /* Bytes to send: not copied, so they stay valid and unchanged until release(arg), which also tells that they were dropped because the peer is gone. The iovecs
  * themselves are copied. release may be NULL for bytes that live for ever. */

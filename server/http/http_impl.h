@@ -4,6 +4,7 @@
  * conn.c      a connection: plain or TLS bytes, which protocol they are, its end
  * out.c       what is to be sent: bodies by reference, batches, one write at a time
  * request.c   requests: memory, header look-up, and the calls of owners
+ * shares.c    users' shares of connections and memory
  * h1.c        HTTP/1: a request at a time, answers;  h1_parse.c  pure: heads and chunks
  * h2.c        HTTP/2 through libnghttp2: session and streams;  h2_out.c  answers
  *
@@ -106,6 +107,9 @@ struct request {
     size_t head_bytes;            /* of the header block, counted against head_max */
     uint64_t head_since_ms;
     bool expects;                 /* 100-continue */
+
+    struct tenant_key tenant;     /* for whom `charged` and `queued` count */
+    uint32_t claim;               /* hash of the credentials that it names */
 };
 
 struct request *request_new(struct conn *c);
@@ -113,8 +117,6 @@ void request_unref(struct request *r);
 void request_detach(struct request *r); /* from its connection: not in the list any more */
 /* Room for `n` body bytes in all, charged; false: memory budget (or the system's memory) is exhausted. */
 bool request_body_room(struct request *r, size_t n);
-/* May the connection take a request whose body has that many bytes (UINT64_MAX: unknown)? */
-bool request_admitted(struct conn *c, uint64_t body_bytes);
 bool request_split_target(struct request *r, struct http_view target);
 void request_hand_out(struct request *r);
 /* The peer is gone: tells the owner if there is one. Drops the caller's reference as well. */
@@ -205,6 +207,12 @@ struct conn {
     uint64_t taken_ms, taken; /* when and how much the peer had taken at the start of the present period */
 
     union { struct h1 h1; struct h2 h2; };
+
+    struct fair_share *share; /* in http_server.users; NULL until a request is authenticated */
+    struct tenant_key source; /* its address, for which `in` counts */
+    struct tenant_key tenant; /* of its last authenticated request, which had `claim` */
+    uint32_t claim;
+    uint64_t read_ms;         /* when it last received bytes */
 };
 
 void conn_accept(struct http_server *s);
@@ -248,6 +256,7 @@ struct http_server {
     struct nghttp2_option *h2_options;
     uint8_t scratch[64 * 1024]; /* what sockets are read into, and where TLS is decrypted to: never across turns */
     uint8_t clear[32 * 1024];
+    struct fair_pool users;     /* connections that have a user */
 };
 
 void server_defer(struct http_server *s);
@@ -255,8 +264,8 @@ void server_defer(struct http_server *s);
 int request_body_fits(struct request *r);
 /* The most that may come of it. */
 uint64_t request_body_max(const struct request *r);
-void server_charge(struct conn *c, size_t n);
-void server_uncharge(struct http_server *s, struct conn *c, size_t n);
+void server_charge(struct conn *c, struct tenant_key tenant, size_t n);
+void server_uncharge(struct http_server *s, struct conn *c, struct tenant_key tenant, size_t n);
 const char *server_date(struct http_server *s);
 const char *http_status_text(int status);
 bool h2_init(struct http_server *s);
@@ -267,19 +276,31 @@ bool h2_start(struct conn *c);
 bool h2_done(struct conn *c);      /* nothing more is to come from either side */
 void h2_end(struct conn *c);       /* frees what h2_start() made */
 
+/* ---- shares.c ---- */
+
+void conn_set_source(struct conn *c);
+void conn_release_share(struct conn *c);
+/* Makes space for `added` by closing the connection that has been silent longest. Anyone can hold
+ * such connections without credentials. Returns false if none may be closed. */
+bool conn_make_space(struct http_server *s, const struct conn *added);
+/* Chooses the tenant of a request whose head is complete. */
+void request_read_claim(struct request *r);
+/* Returns true if the connection may take so many more bytes (UINT64_MAX: unknown). */
+bool request_admitted(struct conn *c, struct tenant_key tenant, uint64_t body_bytes);
+
 /* Adds `bytes`, which may be negative, to the memory that the server holds. */
-static inline void server_add_memory(struct http_server *s, int64_t bytes)
+static inline void server_add_memory(struct http_server *s, struct tenant_key tenant, int64_t bytes)
 {
     s->counters.memory_bytes += (uint64_t)bytes;
     if (s->o.shared_memory != NULL) {
-        *s->o.shared_memory += (uint64_t)bytes;
+        atomic_pool_take(s->o.shared_memory, tenant, (uint64_t)bytes);
     }
 }
 
 /* Returns the memory that counts against memory_max. */
 static inline uint64_t server_memory(const struct http_server *s)
 {
-    return s->o.shared_memory != NULL ? *s->o.shared_memory : s->counters.memory_bytes;
+    return s->o.shared_memory != NULL ? s->o.shared_memory->used : s->counters.memory_bytes;
 }
 
 #endif

@@ -30,7 +30,7 @@ struct out_body *out_body_new(struct request *r, const struct http_bytes *bytes)
     }
     b->left = b->total;
     r->queued += b->total;
-    server_add_memory(b->server, (int64_t)b->total);
+    server_add_memory(b->server, r->tenant, (int64_t)b->total);
     if (r->conn != NULL) {
         r->conn->memory += b->total;
     }
@@ -54,7 +54,7 @@ void out_release_all(struct http_server *s)
         struct out_body *b = STAILQ_FIRST(&s->released);
         STAILQ_REMOVE_HEAD(&s->released, next);
         struct request *r = b->req;
-        server_add_memory(s, -(int64_t)b->total);
+        server_add_memory(s, r->tenant, -(int64_t)b->total);
         r->queued -= b->total;
         if (r->conn != NULL) {
             r->conn->memory -= b->total;

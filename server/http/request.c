@@ -13,16 +13,16 @@ enum { BODY_FIRST_KNOWN = 1 << 20, BODY_FIRST_UNKNOWN = 16 << 10 }; /* what is k
 
 /* ---- memory ---- */
 
-void server_charge(struct conn *c, size_t n)
+void server_charge(struct conn *c, struct tenant_key tenant, size_t n)
 {
-    server_add_memory(c->server, (int64_t)n);
+    server_add_memory(c->server, tenant, (int64_t)n);
     c->memory += n;
 }
 
-void server_uncharge(struct http_server *s, struct conn *c, size_t n)
+void server_uncharge(struct http_server *s, struct conn *c, struct tenant_key tenant, size_t n)
 {
     sluice_assert(s->counters.memory_bytes >= n);
-    server_add_memory(s, -(int64_t)n);
+    server_add_memory(s, tenant, -(int64_t)n);
     if (c != NULL) {
         sluice_assert(c->memory >= n);
         c->memory -= n;
@@ -46,6 +46,7 @@ struct request *request_new(struct conn *c)
     r->pub.tls = c->tls != NULL;
     r->pub.certificate = certificate(c);
     r->conn = c;
+    r->tenant = c->tenant;
     r->refs = 1;
     r->state = REQUEST_READING;
     r->body_expected = UINT64_MAX;
@@ -58,14 +59,14 @@ struct request *request_new(struct conn *c)
 /* What the request brought; its answer may still be going out. */
 static void drop_input(struct request *r)
 {
-    server_uncharge(r->pub.server, r->conn, r->charged);
+    server_uncharge(r->pub.server, r->conn, r->tenant, r->charged);
     r->charged = 0;
     free(r->block);
     free(r->headers);
     free(r->body);
     if (r->large) {
         r->large = false;
-        r->pub.server->o.callbacks.large_end(r->pub.server->o.arg);
+        r->pub.server->o.callbacks.large_end(r->pub.server->o.arg, &r->pub);
     }
     r->block = NULL;
     r->headers = NULL;
@@ -104,22 +105,17 @@ void request_detach(struct request *r)
     r->pub.peer = "?";
 }
 
-bool request_admitted(struct conn *c, uint64_t body_bytes)
-{
-    const struct http_server *s = c->server;
-    uint64_t need = body_bytes == UINT64_MAX ? 0 : body_bytes;
-    /* One connection has at most half, so that it cannot keep the others out. */
-    return server_memory(s) + need < s->limits.memory_max && c->memory + need <= s->limits.memory_max / 2;
-}
-
 int request_body_fits(struct request *r)
 {
     const struct http_server *s = r->pub.server;
+    r->pub.headers = r->headers;
+    r->pub.n_headers = r->n_headers;
+    if (s->o.fair) {
+        request_read_claim(r);
+    }
     if (r->body_expected == UINT64_MAX || r->body_expected <= s->limits.body_max) {
         return 0;
     }
-    r->pub.headers = r->headers;
-    r->pub.n_headers = r->n_headers;
     int status = s->o.callbacks.large != NULL ? s->o.callbacks.large(s->o.arg, &r->pub, r->body_expected) : 413;
     r->large = status == 0;
     return status;
@@ -154,7 +150,7 @@ bool request_body_room(struct request *r, size_t n)
     cap = max_u64(cap, n);
     cap = min_u64(cap, known ? max_u64(r->body_expected, n) : max_u64(s->limits.body_max, n));
     size_t more = cap - r->body_cap;
-    if (!request_admitted(r->conn, more)) {
+    if (!request_admitted(r->conn, r->tenant, more)) {
         return false;
     }
     uint8_t *body = realloc(r->body, cap);
@@ -164,7 +160,7 @@ bool request_body_room(struct request *r, size_t n)
     r->body = body;
     r->body_cap = cap;
     r->charged += more;
-    server_charge(r->conn, more);
+    server_charge(r->conn, r->tenant, more);
     return true;
 }
 

@@ -22,6 +22,7 @@ static void finish(struct http_server *s)
     }
     h2_deinit(s);
     tls_context_unref(s->tls);
+    fair_pool_deinit(&s->users);
     void (*done)(void *) = s->done;
     void *arg = s->done_arg;
     free(s);
@@ -163,6 +164,7 @@ int http_server_open(struct http_server **out, const struct http_options *o)
         goto no_listener;
     }
     s->tls = o->tls != NULL ? tls_context_ref(o->tls) : NULL;
+    fair_pool_init(&s->users, o->pools, o->pool_name, s->limits.connections_max);
     *out = s;
     return 0;
 no_listener:
@@ -181,6 +183,10 @@ void http_server_close(struct http_server *s, uint64_t grace_ms, void (*done)(vo
 {
     sluice_assert(!s->closing);
     env_listener_close(&s->listener);
+    if (s->o.pools != NULL) { /* the list may be freed before the server */
+        LIST_REMOVE(&s->users, others);
+        s->users.others.le_prev = NULL;
+    }
     s->closing = s->stop_asked = true;
     s->stop_at_ms = env_now_ms(s->env) + grace_ms;
     s->done = done;

@@ -96,7 +96,6 @@ struct lane {
     struct lane_tier *tier;         /* uploads and cached objects (server/tiering/shard/tier.h), or NULL */
     struct lane_compaction *compaction; /* server/compaction/; NULL until it leads a copy */
     struct live_queue *live_queue;  /* its shards' queries of compacted copies, or NULL if none */
-    unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;
     uint64_t looked_ns, rested_ns, rest_percent; /* when it last looked how busy it is, how long it had rested by then, and of late */
@@ -131,6 +130,7 @@ struct lane {
     struct fair_pools pools;       /* the resources that users share (lane_pools.h) */
     struct admission *admission;   /* limits on connections (admission.h) */
     struct intake *intake;         /* limits on their requests (intake.h) */
+    struct fair_pool job_gathers;  /* lane 0: status requests in flight (job_gather.h) */
 };
 
 /* A replica that was removed, or is lost (recovery could not vouch for its votes): its group is never created here again, only joined under a newer generation. */

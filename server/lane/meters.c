@@ -44,18 +44,21 @@ struct history_stat *meters_at(struct meters *m, const struct meter_key *key)
     return e->v;
 }
 
-void meters_put(struct meters *m, const char *key, const struct history_row *row)
+void meters_put(struct meters *m, const struct tenant *tenant, bool admitted, const char *key,
+                const struct history_row *row)
 {
     uint64_t hash = hash_bytes(key, strlen(key)) ^ hash_mix(row->at);
     struct meter_point *e = ID_TABLE_FIND(&m->custom, hash, struct meter_point, x,
                                           x->row.at == row->at && strcmp(x->key, key) == 0);
-    if (e == NULL && m->custom.n == METERS_MAX) {
+    if (e == NULL && !admitted) {
+        m->points.refusals++;
         m->dropped++;
         return;
     }
     if (e == NULL) {
         e = xcalloc(1, sizeof *e);
         *e = (struct meter_point){.key = xstrdup(key), .row.at = row->at};
+        e->share = fair_pool_take(&m->points, tenant, 1);
         id_table_add(&m->custom, hash, e);
     }
     history_stat_merge(&e->row.stat, &row->stat);
@@ -120,7 +123,7 @@ static size_t direct_puts_to_points(const struct meter_entry *e, const struct ma
         name.metric = renamed[i].name;
         name.unit = names[renamed[i].meter].unit;
         if (stat.samples > 0 && history_key_encode(&name, key)) {
-            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, stat}};
+            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, stat}, NULL};
         }
     }
     return n;
@@ -147,7 +150,7 @@ static size_t entry_to_points(const struct meter_entry *e, const struct cluster_
         name.unit = names[i].unit;
         if (e->v[i].samples > 0 && (i >= METERS_OF_SHARD || (on >> i & 1) != 0) &&
             history_key_encode(&name, key)) {
-            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, e->v[i]}};
+            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, e->v[i]}, NULL};
         }
     }
     return n;
@@ -160,6 +163,7 @@ struct meter_point *meters_drain(struct meters *m, const struct cluster_map *map
     for (size_t i = 0; i < m->custom.cap; i++) {
         struct meter_point *e = m->custom.slots[i].value;
         if (e != NULL) {
+            fair_pool_release(&m->points, e->share, 1);
             all[(*n)++] = *e;
             free(e);
         }
@@ -186,4 +190,5 @@ void meters_deinit(struct meters *m)
         free(all[i].key);
     }
     free(all);
+    fair_pool_deinit(&m->points);
 }

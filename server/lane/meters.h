@@ -4,6 +4,7 @@
 #ifndef SLUICE_METERS_H
 #define SLUICE_METERS_H
 
+#include "proto/util/fair_pool.h"
 #include "proto/util/id_table.h"
 #include "server/state/cluster_map.h"
 #include "server/state/metric_history.h"
@@ -71,6 +72,7 @@ struct meters {
     uint64_t generation;
     /* scratch array that meters_at() returns when the table is full */
     struct history_stat spill[METER_COUNT];
+    struct fair_pool points; /* the entries of `custom` */
 };
 
 /* Returns the statistics of `key` as an array indexed by enum meter. It is valid while m->taken is
@@ -81,13 +83,10 @@ static inline uint32_t meters_minute(uint64_t wall_ms)
 {
     return (uint32_t)(wall_ms / HISTORY_MINUTE_MS);
 }
-/* Returns true if n more custom data points fit. */
-static inline bool meters_have_capacity(const struct meters *m, size_t n)
-{
-    return m->custom.n + n <= METERS_MAX;
-}
-/* Adds a custom data point. `key` is a series key of the metric history. */
-void meters_put(struct meters *m, const char *key, const struct history_row *row);
+/* Adds a custom data point. `key` is a series key of the metric history. A point that needs a new
+ * entry is dropped unless it was `admitted` to m->points. */
+void meters_put(struct meters *m, const struct tenant *tenant, bool admitted, const char *key,
+                const struct history_row *row);
 
 /* A data point returned by meters_drain(), which empties the tables into a malloc'ed array of *n
  * points with malloc'ed keys. It drops the points of streams that are not in the map, and those of
@@ -95,6 +94,7 @@ void meters_put(struct meters *m, const char *key, const struct history_row *row
 struct meter_point {
     char *key;
     struct history_row row;
+    struct fair_share *share; /* in meters.points, until it is drained */
 };
 struct meter_point *meters_drain(struct meters *m, const struct cluster_map *map, size_t *n);
 void meters_deinit(struct meters *m);

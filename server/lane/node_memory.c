@@ -2,6 +2,23 @@
  * fields, which can change the order of service but not the limit. */
 #include "server/lane/node_memory.h"
 
+enum { AWS_UPLOADS_MAX = 2 };
+
+void node_memory_init_pools(struct node_memory *m)
+{
+    m->aws_memory.limit = m->budget.shares[MEMORY_AWS] / 3 * 2;
+    m->aws_puts.limit = m->budget.shares[MEMORY_AWS] / 3;
+    m->aws_uploads.limit = AWS_UPLOADS_MAX;
+}
+
+void node_memory_report_pools(const struct node_memory *m, struct pool_totals *to)
+{
+    atomic_pool_report(&m->aws_memory, "aws_memory", to);
+    atomic_pool_report(&m->aws_puts, "aws_put_memory", to);
+    atomic_pool_report(&m->aws_uploads, "aws_uploads", to);
+    atomic_pool_report(&m->admin_memory, "admin_memory", to);
+}
+
 /* Returns the bytes that other waiters need that have waited longer than `own` since since_ms. */
 static uint64_t sum_earlier_waiters(const struct node_memory *m, const struct transfer_waiter *own,
                                     uint64_t since_ms, uint64_t now_ms)

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "proto/util/atomic_pool.h"
 #include "server/lane/lane.h"
 #include "server/memory_budget.h"
 
@@ -25,14 +26,16 @@ struct transfer_waiter {
 
 struct node_memory {
     struct memory_budget budget;
-    /* The AWS endpoint: bodies and responses, records that GetRecords calls hold and await, and
-     * records that are being put. */
-    _Atomic uint64_t http_bytes, get_bytes, get_awaited, put_bytes;
+    _Atomic uint64_t get_awaited; /* bytes that GetRecords calls are fetching */
     _Atomic uint64_t transfer_bytes, compaction_bytes;
     struct transfer_waiter waiters[LANES_MAX][TRANSFER_KINDS];
     /* Used on lane 0 only, by server/node/heap_trim.c. */
     uint64_t heap_ticks, heap_cpu_ns;
     uint64_t heap_unused, heap_base; /* resident but not allocated: now, and at least */
+    struct atomic_pool aws_memory;   /* bodies, responses, and records that GetRecords holds */
+    struct atomic_pool aws_puts;     /* bytes of records that are being put */
+    struct atomic_pool aws_uploads;  /* number of large bodies (aws/endpoint/large_request.h) */
+    struct atomic_pool admin_memory; /* bodies and responses of the admin port */
 };
 
 /* Returns the lane's part of a share. */
@@ -54,17 +57,9 @@ static inline uint64_t lane_request_limit(const struct lane *l)
     return lane_memory(l, MEMORY_NATIVE) / 2;
 }
 
-/* Returns the node's limit for http_bytes and get_bytes together. */
-static inline uint64_t node_memory_http_limit(const struct node_memory *m)
-{
-    return m->budget.shares[MEMORY_AWS] / 3 * 2;
-}
-
-/* Returns the node's limit for put_bytes. */
-static inline uint64_t node_memory_put_limit(const struct node_memory *m)
-{
-    return m->budget.shares[MEMORY_AWS] / 3;
-}
+/* Sets the limits of the pools from the budget. */
+void node_memory_init_pools(struct node_memory *m);
+void node_memory_report_pools(const struct node_memory *m, struct pool_totals *to);
 
 /* Reserves memory for a transfer. Returns false if there is none; the caller then retries with each
  * tick, and callers are served in order. One transfer is admitted whatever its size. */

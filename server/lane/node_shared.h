@@ -41,8 +41,6 @@ struct node_shared {
     struct audit *audit;        /* the audit log; NULL if none is kept */
     struct node_memory *memory; /* server/lane/node_memory.h */
     struct stall_board *stalls; /* the lanes' progress, in atomic fields (stall.h) */
-    /* number of large request bodies that the AWS endpoint holds (aws/endpoint/large_request.h) */
-    atomic_uint large_bodies;
 };
 
 #endif

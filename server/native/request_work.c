@@ -119,9 +119,10 @@ static void take_on_lane_zero(struct env_msg *msg)
 {
     struct request *r = container_of(msg, struct request, msg);
     struct work_taker *t = &r->u.taker.it;
-    Sluice__WorkTake *m =
-        t->look ? sluice__work_take__unpack(unpack_memory(), r->message_len, r->message) : NULL;
+    Sluice__WorkTake *m = sluice__work_take__unpack(unpack_memory(), r->message_len, r->message);
     t->presence = m != NULL ? m->presence : NULL;
+    t->saturated = m != NULL ? m->saturated : NULL;
+    t->n_saturated = m != NULL ? m->n_saturated : 0;
     work_take(r->at, t);
     sluice__work_take__free_unpacked(m, NULL);
 }

@@ -193,10 +193,14 @@ int admin_open(struct admin **out, const struct admin_options *o)
     a->o = *o;
     struct http_options http = {
         .env = o->env, .host = o->host, .port = o->port, .tls = o->tls, .tls_only = o->tls_only, .arg = a,
-        .evict_idle = true,
+        .evict_idle = true, .fair = o->memory != NULL, .shared_memory = o->memory,
+        .pools = o->pools, .pool_name = "admin_connections",
         .callbacks = {.request = on_request, .gone = on_gone},
         .limits = {.connections_max = ADMIN_CONNECTIONS_MAX, .head_max = 16 << 10, .body_max = BODY_MAX, .memory_max = 64 << 20, .streams_max = 16, .idle_ms = 60000, .answer_ms = 10000, .linger_ms = 1000},
     };
+    if (o->memory != NULL) {
+        o->memory->limit = http.limits.memory_max;
+    }
     int rc = http_server_open(&a->http, &http);
     if (rc != 0) {
         free(a);

@@ -14,8 +14,8 @@
 #include "server/node/metrics.h"
 #include "storage/env.h"
 
-/* As many as the console has calls, so that one user's share of those cannot occupy them all. */
-enum { ADMIN_CONNECTIONS_MAX = 256 };
+/* More than the console has calls, so that health checks always find a connection. */
+enum { ADMIN_CONNECTIONS_MAX = 320 };
 
 struct admin;
 struct console;
@@ -41,6 +41,8 @@ struct admin_options {
     void (*gather)(void *arg, void (*done)(void *darg, const struct node_metrics *sum), void *darg);
     /* May whoever shows this access key and secret (NULL, 0: none) see the metrics? peer: his address. NULL: everybody may. */
     bool (*may_read)(void *arg, const struct admin_login *login, const char *peer, bool tls);
+    struct atomic_pool *memory; /* users share it, and admin_open() sets its limit; may be NULL */
+    struct fair_pools *pools;   /* reports the connections; may be NULL */
 };
 int admin_open(struct admin **out, const struct admin_options *o);
 /* Passes all other paths to the console, which admin_stop() closes. */

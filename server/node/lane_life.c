@@ -13,6 +13,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 #include "server/application/application.h"
+#include "server/application/job_gather.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "server/kafka/front.h"
 #include "server/compaction/compactor.h"
@@ -37,6 +38,10 @@ struct lane *lane_make(struct node *n, unsigned number)
     l->settings = *node_config_settings(n);
     admission_open(l);
     intake_open(l);
+    fair_pool_init(&l->meters.points, &l->pools, "metric_points", METERS_MAX);
+    if (number == 0) {
+        fair_pool_init(&l->job_gathers, &l->pools, "job_status_requests", JOB_GATHERS_MAX);
+    }
     fetch_room_init(&l->fetch_room, lane_memory(l, MEMORY_FETCHES));
     return l;
 }
@@ -61,7 +66,8 @@ void lane_free(struct lane *l)
     sealer_close(l->sealer);
     access_unref(l->access);
     free(l->scratch);
-    free(l->work);
+    fair_pool_deinit(&l->job_gathers);
+    work_free(l);
     free(l);
 }
 

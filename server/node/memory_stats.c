@@ -29,7 +29,7 @@ void memory_stats_complete(struct memory_stats *stats, const struct node_memory 
     uint64_t *used = stats->used;
     used[MEMORY_LOGS] += sum->groups.log_bytes;
     used[MEMORY_KAFKA] += sum->kafka.memory_bytes;
-    used[MEMORY_AWS] += m->http_bytes + m->get_bytes + m->put_bytes;
+    used[MEMORY_AWS] += m->aws_memory.used + m->aws_puts.used;
     used[MEMORY_FETCHES] += sum->lanes.fetch_memory_bytes;
     used[MEMORY_CACHE] += sum->journal.cache_bytes;
     used[MEMORY_INDEX] += sum->groups.index_bytes;

@@ -186,6 +186,7 @@ static void divide_memory(struct node *n)
 {
     n->shared.memory = xcalloc(1, sizeof *n->shared.memory);
     n->shared.memory->budget = memory_budget_divide(&n->shared.settings);
+    node_memory_init_pools(n->shared.memory);
     log_info(&n->shared.log, "memory budget", "mib=%llu lanes=%u",
              (unsigned long long)(n->shared.memory->budget.total >> 20), n->shared.n_lanes);
     char warning[ERR_MAX];

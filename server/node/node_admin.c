@@ -4,6 +4,7 @@
 
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "server/lane/node_memory.h"
 #include "server/node/node_impl.h"
 
 static bool admin_ready(void *arg, char err[ERR_MAX])
@@ -95,6 +96,8 @@ int node_admin_open(struct node *n, char err[256])
                                                  .own_host = n->shared.settings.admin},
                                       .log = &n->shared.log,
                                       .refused_total = &zero->metrics.origin_refused_total};
+    o.memory = &n->shared.memory->admin_memory;
+    o.pools = &zero->pools;
     int rc = admin_open(&n->admin, &o);
     if (rc != 0) {
         snprintf(err, 256, "cannot listen on the admin address %.100s: %s",

@@ -8,6 +8,7 @@
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
 #include "server/kafka/front.h"
+#include "server/lane/node_memory.h"
 #include "server/node/memory_stats.h"
 #include "server/node/node_config.h"
 #include "server/node/node_impl.h"
@@ -132,6 +133,7 @@ static void finish(struct gather *g)
 {
     add_node(g);
     memory_stats_complete(&g->memory, g->node->shared.memory, &g->sum);
+    node_memory_report_pools(g->node->shared.memory, &g->sum.pools);
     g->sum.memory = &g->memory;
     if (g->sum.n_applications > 0) {
         job_status_complete_stats(g->node->shared.lanes[0], g->sum.applications,

@@ -18,7 +18,9 @@
 #include "proto/message.h"
 #include "proto/record_formats.h"
 #include "proto/unpack.h"
+#include "proto/util/atomic_pool.h"
 #include "server/lane/lane.h"
+#include "server/lane/lane_pools.h"
 #include "server/lane/presence.h"
 #include "server/work/work_impl.h"
 
@@ -35,7 +37,7 @@ struct work_queue {
     struct work_calls waiting, running;
     TAILQ_HEAD(, work_taker) takers;
     uint64_t made; /* number of tasks submitted, from which ids are assigned */
-    unsigned n;
+    struct fair_pool tasks, bytes;
     struct {
         /* time of the last poll or result from a worker of this class; 0 if none */
         uint64_t last_poll_ms;
@@ -57,6 +59,8 @@ static struct work_queue *work_of(struct lane *zero)
         TAILQ_INIT(&w->waiting);
         TAILQ_INIT(&w->running);
         TAILQ_INIT(&w->takers);
+        fair_pool_init(&w->tasks, &zero->pools, "work_tasks", WORK_CALLS_MAX);
+        fair_pool_init(&w->bytes, &zero->pools, "work_memory", WORK_BYTES_MAX);
         zero->work = w;
         zero->presence = &w->presence;
     }
@@ -90,6 +94,12 @@ static void deliver_result(struct lane *l, void *arg)
     free(k);
 }
 
+static void remove_waiting(struct work_queue *w, struct work_call *k)
+{
+    TAILQ_REMOVE(&w->waiting, k, others);
+    fair_pool_release(&w->bytes, k->byte_share, k->waiting_bytes);
+}
+
 /* Removes a task from the queue and sends `code`, with the message already in k->err, to the
  * caller's lane. */
 static void finish_call(struct work_queue *w, struct work_call *k, int code)
@@ -99,9 +109,9 @@ static void finish_call(struct work_queue *w, struct work_call *k, int code)
         TAILQ_REMOVE(&w->running, k, others);
         w->groups[group_of(k)].running--;
     } else {
-        TAILQ_REMOVE(&w->waiting, k, others);
+        remove_waiting(w, k);
     }
-    w->n--;
+    fair_pool_release(&w->tasks, k->task_share, 1);
     if (code != 0) {
         free(k->payload);
         k->payload = NULL;
@@ -183,12 +193,24 @@ static bool taker_accepts(const struct work_taker *t, enum work_group group)
     return group == CALLS ? t->calls : group == TESTS ? t->tests : t->statements;
 }
 
-static struct work_taker *find_taker(struct work_queue *w, enum work_group group, uint32_t level)
+static bool taker_skips(const struct work_taker *t, uint32_t user)
+{
+    for (size_t i = 0; i < t->n_saturated && user != 0; i++) {
+        if (t->skipped[i] == user) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct work_taker *find_taker(struct work_queue *w, enum work_group group, uint32_t level,
+                                     uint32_t user)
 {
     struct work_taker *t;
     TAILQ_FOREACH(t, &w->takers, others)
     {
-        if (taker_accepts(t, group) && t->features >= level) {
+        if (taker_accepts(t, group) && t->features >= level &&
+            (group != CALLS || !taker_skips(t, user))) {
             return t;
         }
     }
@@ -225,7 +247,7 @@ static void dispatch_call(struct lane *zero, struct work_taker *t, struct work_c
         finish_call(w, k, code);
         return;
     }
-    TAILQ_REMOVE(&w->waiting, k, others);
+    remove_waiting(w, k);
     TAILQ_INSERT_TAIL(&w->running, k, others);
     w->groups[group_of(k)].running++;
     k->worker = t->owner;
@@ -255,11 +277,15 @@ static void dispatch_waiting(struct lane *zero)
         if (stuck[group_of(k)]) {
             continue;
         }
+        if (k->m->deadline_ms != 0 && find_taker(w, group_of(k), 0, k->user) == NULL &&
+            find_taker(w, group_of(k), 0, 0) != NULL) {
+            continue; /* its user is saturated, and checking the task again is expensive */
+        }
         int code = work_check_ready(zero, k, k->err);
         if (code == WORK_MAP_STALE && now - k->since_ms < MAP_WAIT_MS) {
             continue;
         }
-        struct work_taker *t = find_taker(w, group_of(k), k->worker_level);
+        struct work_taker *t = find_taker(w, group_of(k), k->worker_level, k->user);
         if (code != 0) {
             finish_call(w, k, code == WORK_MAP_STALE ? SLUICE_E_NOT_FOUND : code);
         } else if (k->kind == WORK_INVOKE && k->m->invoke->dry_run) {
@@ -273,7 +299,7 @@ static void dispatch_waiting(struct lane *zero)
         } else if (k->kind == WORK_TEST && k->m->test->no_wait && !has_worker(w, TESTS, now)) {
             finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
         } else {
-            stuck[group_of(k)] = find_taker(w, group_of(k), 0) == NULL;
+            stuck[group_of(k)] = find_taker(w, group_of(k), 0, 0) == NULL;
         }
         if (stuck[CALLS] && stuck[STATEMENTS] && stuck[TESTS]) {
             break;
@@ -283,20 +309,58 @@ static void dispatch_waiting(struct lane *zero)
 
 /* ---- callers ---- */
 
+/* Queues the task in the turn after its user's last one, or else in the current turn. */
+static void insert_in_turn(struct work_queue *w, struct work_call *k)
+{
+    struct work_call *at = TAILQ_LAST(&w->waiting, work_calls);
+    for (; at != NULL && at->user != k->user; at = TAILQ_PREV(at, work_calls, others)) {
+        k->turn = at->turn;
+    }
+    k->turn = at != NULL ? at->turn + 1 : k->turn;
+    at = at != NULL ? at : TAILQ_FIRST(&w->waiting);
+    while (at != NULL && at->turn <= k->turn) {
+        at = TAILQ_NEXT(at, others);
+    }
+    if (at != NULL) {
+        TAILQ_INSERT_BEFORE(at, k, others);
+    } else {
+        TAILQ_INSERT_TAIL(&w->waiting, k, others);
+    }
+}
+
+/* Queues and counts the task. Returns the pool that does not admit it, or NULL. */
+static struct fair_pool *add_waiting(struct lane *zero, struct work_call *k)
+{
+    struct work_queue *w = zero->work;
+    const struct tenant tenant = tenant_of_caller(&k->caller);
+    k->user = tenant_key_make(&tenant).user;
+    k->waiting_bytes = k->user != 0 ? k->len + sluice__work__get_packed_size(k->m) : 0;
+    struct fair_pool *full = !lane_pool_admits(zero, &w->tasks, &k->caller, 1) ? &w->tasks
+                             : !lane_pool_admits(zero, &w->bytes, &k->caller, k->waiting_bytes)
+                                 ? &w->bytes
+                                 : NULL;
+    k->task_share = fair_pool_take(&w->tasks, &tenant, 1);
+    k->byte_share = fair_pool_take(&w->bytes, &tenant, k->waiting_bytes);
+    insert_in_turn(w, k);
+    return full;
+}
+
 static void enqueue_call(struct lane *zero, void *arg)
 {
     struct work_call *k = arg;
     struct work_queue *w = work_of(zero);
     k->since_ms = env_now_ms(zero->env);
     k->m->id = ++w->made;
-    TAILQ_INSERT_TAIL(&w->waiting, k, others);
-    w->n++;
+    struct fair_pool *full = add_waiting(zero, k);
     int code = k->code != 0 ? k->code : work_validate(k, k->err);
     if (w->closed) {
         finish_with_message(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
-    } else if (w->n > WORK_CALLS_MAX) {
-        snprintf(k->err, sizeof k->err, "%d calls are already waiting for workers on this node",
-                 WORK_CALLS_MAX);
+    } else if (full != NULL) {
+        full->refusals++;
+        err_set(k->err,
+                "too many calls are already waiting for workers: %s has used its share of the pool "
+                "%s on this node",
+                k->user != 0 ? k->caller.user : "the caller", full->name);
         finish_call(w, k, SLUICE_E_BUSY);
     } else if (code != 0) {
         finish_call(w, k, code);
@@ -337,19 +401,23 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
                             .arg = arg};
     if (w->caller != NULL) {
         k->caller = *w->caller;
+        const struct rights rights = lane_rights(l);
+        k->m->tenant = tenant_describe(&rights, w->caller);
     }
     k->code = work_authorize(l, k, k->err);
     lane_run(l->node->lanes[0], enqueue_call, k);
     return k;
 }
 
-struct work_call *work_check_query(struct lane *l, const void *query, size_t n,
-                                   void (*done)(void *arg, struct work_result *r), void *arg)
+struct work_call *work_check_query(struct lane *l, const struct caller *caller, const void *query,
+                                   size_t n, void (*done)(void *arg, struct work_result *r),
+                                   void *arg)
 {
     void *copy = xmalloc(n + 1);
     memcpy(copy, query, n);
-    return work_submit(l, &(struct work_request){.check = true, .payload = copy, .len = n}, done,
-                       arg);
+    return work_submit(
+        l, &(struct work_request){.check = true, .caller = caller, .payload = copy, .len = n}, done,
+        arg);
 }
 
 void work_cancel(struct work_call *k)
@@ -368,6 +436,11 @@ void work_take(struct lane *zero, struct work_taker *t)
         return;
     }
     t->since_ms = env_now_ms(zero->env);
+    t->n_saturated = min_u64(t->n_saturated, WORK_SATURATED_MAX);
+    for (size_t i = 0; i < t->n_saturated; i++) {
+        const struct tenant tenant = {t->saturated[i]->account, t->saturated[i]->user, false};
+        t->skipped[i] = tenant_key_make(&tenant).user;
+    }
     for (enum work_group group = 0; group < GROUPS; group++) {
         if (taker_accepts(t, group)) {
             w->groups[group].last_poll_ms = t->since_ms;
@@ -395,10 +468,24 @@ static struct work_call *find_running_call(struct work_queue *w, uint64_t worker
     return NULL;
 }
 
+/* Ends one poll that lists saturated users, so that the worker sends its current list. */
+static void renew_saturated_poll(struct lane *zero, uint64_t worker)
+{
+    struct work_taker *t;
+    TAILQ_FOREACH(t, &zero->work->takers, others)
+    {
+        if (t->owner == worker && t->n_saturated > 0) {
+            complete_poll(zero, t, NULL, 0);
+            return;
+        }
+    }
+}
+
 void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, void *payload,
                  size_t len)
 {
     struct work_queue *w = work_of(zero);
+    renew_saturated_poll(zero, owner);
     struct work_call *k = find_running_call(w, owner, m->id);
     for (size_t i = 0; i < w->n_ended; i++) {
         if (w->ended[i].worker == owner && w->ended[i].id == m->id) {
@@ -519,7 +606,7 @@ void work_tick(struct lane *zero)
     dispatch_waiting(zero);
     TAILQ_FOREACH_SAFE(t, &w->takers, others, next_taker)
     {
-        if (now - t->since_ms >= WORK_TAKE_MS) {
+        if (now - t->since_ms >= WORK_TAKE_MS || t->n_saturated > 0) {
             complete_poll(zero, t, NULL, 0);
         }
     }
@@ -530,6 +617,15 @@ void work_tick(struct lane *zero)
         } else {
             expire_waiting_call(w, k, now);
         }
+    }
+}
+
+void work_free(struct lane *l)
+{
+    if (l->work != NULL) {
+        fair_pool_deinit(&l->work->tasks);
+        fair_pool_deinit(&l->work->bytes);
+        free(l->work);
     }
 }
 

@@ -23,7 +23,9 @@ struct lane;
 enum {
     WORK_PAYLOAD_MAX = 6 << 20, /* size limit of an event or a result, as in Lambda */
     WORK_CALLS_MAX = 10000,     /* limit on waiting and running tasks per node */
-    WORK_TAKE_MS = 5000,        /* a worker's poll returns empty after this long */
+    WORK_BYTES_MAX = 256 << 20, /* limit on the payloads of users' waiting tasks */
+    WORK_SATURATED_MAX = 16,
+    WORK_TAKE_MS = 5000, /* a worker's poll returns empty after this long */
     /* a task fails at the first tick after this long if no worker is connected */
     WORK_NO_WORKER_MS = 2000,
     WORK_BUSY_MS = 30000, /* a task fails after this long if all workers are busy */
@@ -55,7 +57,7 @@ struct work_request {
     const Sluice__ConnectionTest *test;  /* account must be set */
     const Sluice__SchemaGet *schema;     /* account must be set */
     const Sluice__RecordsDecode *decode; /* account must be set */
-    /* identity that must be authorized for the task, unless it is a check */
+    /* for whom the task counts. Unless it is a check, the caller must be authorized for it */
     const struct caller *caller;
     /* payload is a packed Query; the result's payload is the output of `sluice-query plan` */
     bool check;
@@ -80,8 +82,9 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
 /* Submits a task that validates a continuous query and reports what it needs. The packed `query` is
  * copied. `done` receives 0 with a JSON payload; INVALID with the query's error in `err`; REFUSED
  * if no worker connects in time; or BUSY. */
-struct work_call *work_check_query(struct lane *l, const void *query, size_t n,
-                                   void (*done)(void *arg, struct work_result *r), void *arg);
+struct work_call *work_check_query(struct lane *l, const struct caller *caller, const void *query,
+                                   size_t n, void (*done)(void *arg, struct work_result *r),
+                                   void *arg);
 /* Cancels the task's `done` callback; it must not have run yet. A function that has started
  * continues, but a statement is stopped. */
 void work_cancel(struct work_call *k);
@@ -102,6 +105,10 @@ struct work_taker {
     /* Completes the poll and passes ownership of the malloc'ed payload. m is NULL if the connection
      * closed or the node is stopping. */
     void (*give)(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len);
+    /* as in WorkTake; valid in work_take() */
+    Sluice__WorkTenant *const *saturated;
+    size_t n_saturated;
+    uint32_t skipped[WORK_SATURATED_MAX]; /* the queue's copy, as tenant_key.user */
 };
 void work_take(struct lane *zero, struct work_taker *t);
 /* Returns true if a worker that runs statements is connected to this node. */
@@ -120,5 +127,6 @@ void work_connection_closed(struct lane *l, uint64_t owner);
 void work_tick(struct lane *zero);
 /* Fails all tasks and polls now, and refuses new ones. */
 void work_close(struct lane *zero);
+void work_free(struct lane *l);
 
 #endif

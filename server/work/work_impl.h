@@ -36,6 +36,10 @@ struct work_call {
     int code;
     char err[ERR_MAX];
     Sluice__WorkDone *result;
+    uint32_t user; /* the caller's tenant_key.user */
+    uint64_t turn; /* waiting tasks are sorted by it; a user has one task in each turn */
+    struct fair_share *task_share, *byte_share;
+    uint64_t waiting_bytes; /* counted in byte_share */
 };
 
 /* Returns true if the worker receives connections with the task. */

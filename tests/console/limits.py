@@ -87,7 +87,7 @@ def connections():
     head = b"POST /api/session HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n"
     for start in (b"", head, head + b"\r\n{"):
         held = []
-        for _ in range(300):
+        for _ in range(400):
             held.append(socket.create_connection(("127.0.0.1", PORT)))
             held[-1].sendall(start)
         assert receive(send("/health/live")).status == 200

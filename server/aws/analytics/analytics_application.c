@@ -200,7 +200,7 @@ static void start_code_check(struct analytics_pending_change *s)
     uint8_t *query = message_pack(&s->job.query->base, &n);
     s->call->user = s;
     s->call->abandoned = on_call_abandoned;
-    s->check = work_check_query(s->call->k->lane, query, n, on_code_checked, s);
+    s->check = work_check_query(s->call->k->lane, &s->call->caller, query, n, on_code_checked, s);
     free(query);
 }
 

@@ -54,11 +54,13 @@ struct kinesis {
     LIST_HEAD(, call) calls;
     struct metric_series *series;        /* server/aws/query: what PutMetricData brought; NULL: nothing yet */
     struct kinesis_metrics metrics;
-    unsigned n_refreshing;               /* calls that bring the map up to date (call_refresh.c) */
-    unsigned n_importing;                /* calls whose RSA keys a helper thread works on (server/aws/kms/kms_import.c) */
     bool closing;
     void (*done)(void *arg);             /* of kinesis_close() */
     void *done_arg;
+    struct fair_pool lookups;            /* calls that bring the map up to date (call_refresh.c) */
+    struct fair_pool key_imports;        /* calls whose RSA keys a helper thread works on */
+    struct fair_pool service_calls;      /* users' calls to the services of service.h */
+    struct fair_pool busy_producers;     /* producers that calls are using */
 };
 
 /* What a caller needs to be allowed, and is. */
@@ -98,12 +100,15 @@ struct call {
     char request_id[AWS_REQUEST_ID_SIZE];
     struct front_client *client;      /* see call_client(); NULL until it is needed */
     struct native *native;            /* call_native.c: a control request under way; NULL: none */
-    bool refreshing;                  /* counted in n_refreshing */
+    bool refreshing;                  /* counted in kinesis.lookups */
     bool fresh;                       /* the map has been brought up to date for this call, or it has asked for a change */
     void *user;                       /* the operation's */
     const char *warning; /* the controller's warning about a job, for the response; NULL: none */
     void (*abandoned)(struct call *c); /* the operation's, may be NULL: the peer is gone, so stop what is under way (holds stay the operation's to release) */
     void (*writable)(struct call *c);  /* of streaming answers (http.h), may be NULL */
+    struct tenant_key tenant;         /* the caller, in the node's pools */
+    struct tenant_key body_user;      /* for whom `body` counts */
+    struct fair_share *lookup_share, *service_share; /* in kinesis.lookups and service_calls */
 };
 
 
@@ -190,6 +195,8 @@ const char *call_region(const struct call *c);
 void query_close(struct kinesis *k);
 /* Whoever calls c->op: sets c->caller and c->account. False: answered. */
 bool call_authenticate(struct call *c, const struct aws_request *r, const uint8_t body_sha256[AWS_SHA256]);
+/* Returns the user whose key an unverified request names. All unknown keys are one user. */
+struct tenant_key call_find_claimed_user(const struct lane *l, const struct aws_request *r);
 /* May the caller do this to a thing of c->account? False: answered. */
 bool call_may(struct call *c, const char *action, const char *resource);
 /* text: malloc'ed, taken over; NULL: an empty body. */

@@ -4,6 +4,7 @@
 #include "server/audit/audit.h"
 #include "server/aws/aws_signature.h"
 #include "server/aws/endpoint/call.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/keys/seal.h"
 
 struct signed_request {
@@ -76,19 +77,17 @@ static bool verify_signature(struct signed_request *x, const char *access_key, c
     return e == AWS_E_NONE || refuse_caller(c, s->access_key, e, message);
 }
 
-static int open_session(const struct signed_request *x, struct caller *caller,
+static int open_session(const struct lane *l, const struct aws_signature *s, struct caller *caller,
                         char secret[SECRET_MADE + 1])
 {
-    const struct lane *l = x->call->k->lane;
-    const struct aws_text token = x->signature.security_token;
+    const struct aws_text token = s->security_token;
     if (!session_token_has_prefix(token.p, token.n)) {
         return SLUICE_E_UNAUTHENTICATED;
     }
     int code = session_token_open_once(sealer_keys(l->sealer), l->access, token.p, token.n, caller,
                                        secret);
-    return code == 0 && !aws_text_is(x->signature.access_key, caller->access_key)
-               ? SLUICE_E_UNAUTHENTICATED
-               : code;
+    return code == 0 && !aws_text_is(s->access_key, caller->access_key) ? SLUICE_E_UNAUTHENTICATED
+                                                                        : code;
 }
 
 static bool identify_caller(struct signed_request *x, char session_secret[SECRET_MADE + 1])
@@ -100,7 +99,9 @@ static bool identify_caller(struct signed_request *x, char session_secret[SECRET
     const char *secret = session_secret;
     int code = access_has_users(users) ? access_by_key(users, key.p, key.n, &caller, &secret)
                                        : SLUICE_E_KEY_UNAVAILABLE;
-    code = code == SLUICE_E_UNAUTHENTICATED ? open_session(x, &caller, session_secret) : code;
+    code = code == SLUICE_E_UNAUTHENTICATED
+               ? open_session(x->call->k->lane, &x->signature, &caller, session_secret)
+               : code;
     if (code == SLUICE_E_KEY_UNAVAILABLE || code == SLUICE_E_NOT_READY) {
         call_fail_text(c, AWS_E_ServiceUnavailable,
                        "The cluster's access keys are currently unavailable on this node.");
@@ -133,10 +134,29 @@ static void name_session(struct signed_request *x, char secret[SECRET_MADE + 1])
 {
     struct caller *anyone = &x->call->caller, session = *anyone;
     if (strcmp(x->call->op->name, "GetCallerIdentity") == 0 &&
-        open_session(x, &session, secret) == 0) {
+        open_session(x->call->k->lane, &x->signature, &session, secret) == 0) {
         *anyone = session;
         anyone->kind = CALLER_ANYONE;
     }
+}
+
+struct tenant_key call_find_claimed_user(const struct lane *l, const struct aws_request *r)
+{
+    struct arena arena;
+    arena_init(&arena, AWS_SIGNATURE_MEMORY);
+    struct aws_signature s;
+    struct caller caller = {0};
+    char secret[SECRET_MADE + 1];
+    const char *unused;
+    bool known = access_has_users(l->access) &&
+                 aws_signature_parse(r, &arena, &s, &unused) == AWS_E_NONE &&
+                 (access_by_key(l->access, s.access_key.p, s.access_key.n, &caller, &unused) == 0 ||
+                  open_session(l, &s, &caller, secret) == 0);
+    explicit_bzero(secret, sizeof secret);
+    arena_deinit(&arena);
+    const struct tenant tenant =
+        known ? tenant_of_caller(&caller) : (struct tenant){.account = "", .user = ""};
+    return tenant_key_make(&tenant);
 }
 
 bool call_authenticate(struct call *c, const struct aws_request *r,
@@ -149,7 +169,7 @@ bool call_authenticate(struct call *c, const struct aws_request *r,
     enum aws_error e = aws_signature_parse(r, &x.arena, &x.signature, &message);
     bool ok = e == AWS_E_NONE || refuse_caller(c, x.signature.access_key, e, message);
     if (ok && c->k->signing != NULL) {
-        ok = identify_caller(&x, secret);
+        ok = identify_caller(&x, secret) && call_admit(c);
     } else if (ok && x.signature.security_token.n > 0) {
         name_session(&x, secret);
     }

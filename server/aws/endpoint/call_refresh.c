@@ -5,15 +5,14 @@
 #include "proto/base.h"
 #include "server/aws/endpoint/call.h"
 #include "server/aws/endpoint/call_dismiss.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "sluice.pb-c.h"
-
-enum { REFRESHING_MAX = 16 }; /* per lane: whoever asks for what is not there, again and again, is a burden to this lane alone */
 
 void call_refresh_end(struct call *c)
 {
     if (c->refreshing) {
         c->refreshing = false;
-        c->k->n_refreshing--;
+        fair_pool_release(&c->k->lookups, c->lookup_share, 1);
     }
 }
 
@@ -37,14 +36,14 @@ static void refreshed(struct call *c, const struct sluice_result *r)
 void call_refresh_begin(struct call *c, void (*done)(struct call *c, const struct sluice_result *r))
 {
     call_dismiss_if_withdrawn(c);
-    if (c->k->n_refreshing >= REFRESHING_MAX) {
+    if (!call_pool_admits(c, &c->k->lookups, 1)) {
         call_fail(c, AWS_E_ServiceUnavailable,
                   "The resource was not found on this node, and too many controller lookups are in "
-                  "progress.");
+                  "progress for the caller (pool aws_lookups).");
         return;
     }
     c->refreshing = true;
-    c->k->n_refreshing++;
+    c->lookup_share = call_pool_take(c, &c->k->lookups);
     call_node_fetch_status(c, done);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/endpoint/large_request.h"
 #include "server/lane/node_memory.h"
 
@@ -25,6 +26,7 @@ static void end_step(struct kinesis *k)
     rates_free(k->rates);
     signing_keys_free(k->signing);
     query_close(k);
+    endpoint_pools_close(k);
     aws_block_pool_deinit(&k->blocks);
     free(k);
     done(arg);
@@ -81,6 +83,7 @@ void call_release(struct call *c)
     kinesis_large_free(c);
     front_client_close(c->client);
     struct kinesis *k = c->k;
+    fair_pool_release(&k->service_calls, c->service_share, c->service_share != NULL);
     free(c);
     end_step(k);
 }
@@ -94,7 +97,7 @@ static void on_request(void *arg, struct http_request *r)
 }
 
 /* A foreign page must not occupy one of the node's few slots for large bodies. */
-static int on_large(void *arg, const struct http_request *r, uint64_t n)
+static int on_large(void *arg, struct http_request *r, uint64_t n)
 {
     struct kinesis_port *p = arg;
     return origin_guard_rejects(&p->origins, r) ? 403 : kinesis_large_admit(p, r, n);
@@ -144,8 +147,9 @@ static int port_open(struct kinesis *k, const char *name, const char *host, uint
     struct http_options http = {
         .env = k->env, .host = host, .port = *port, .share_port = n->n_serving > 1, .arg = p, .tls = n->kinesis_tls, .tls_only = n->kinesis_tls != NULL,
         .limits = {.body_max = CALL_BODY_MAX, .connections_max = at_least(s->connections_max / n->n_serving + 1, SERVER_CONNECTIONS_MIN),
-                   .memory_max = node_memory_http_limit(n->memory)},
-        .shared_memory = &n->memory->http_bytes,
+                   .memory_max = n->memory->aws_memory.limit},
+        .shared_memory = &n->memory->aws_memory, .fair = settings_auth(s),
+        .pools = &k->lane->pools, .pool_name = "aws_connections",
         .callbacks = {.request = on_request, .gone = on_gone, .large = on_large,
                       .large_end = kinesis_large_end, .writable = on_writable},
     };
@@ -197,6 +201,7 @@ int kinesis_open(struct kinesis **out, struct lane *l, const char *host, uint16_
     if (l->number == 0) {
         k->rates = rates_make();
     }
+    endpoint_pools_open(k);
     aws_block_pool_init(&k->blocks, BLOCKS_KEPT);
     *out = k;
     return 0;

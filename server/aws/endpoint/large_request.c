@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "server/aws/aws_rest.h"
+#include "server/lane/node_memory.h"
 
 /* The helper job that decodes a large body. It lives in the call's arena, which only the helper
  * thread uses while the job runs. */
@@ -16,12 +17,28 @@ struct large_body_job {
     struct aws_value *root;
 };
 
-static atomic_uint *large_body_count(const struct kinesis *k)
+static struct atomic_pool *get_uploads(const struct kinesis *k)
 {
-    return &k->lane->node->large_bodies;
+    return &k->lane->node->memory->aws_uploads;
 }
 
-int kinesis_large_admit(void *arg, const struct http_request *r, uint64_t n)
+/* The signature covers the body, so it cannot be verified before the slot is taken. */
+static struct tenant_key find_uploader(const struct kinesis *k, const struct http_request *r,
+                                       struct aws_request head)
+{
+    struct aws_header *headers = xcalloc(r->n_headers + 1, sizeof *headers);
+    for (unsigned i = 0; i < r->n_headers; i++) {
+        const struct http_header *h = &r->headers[i];
+        headers[i] = (struct aws_header){{h->name.p, h->name.n}, {h->value.p, h->value.n}};
+    }
+    head.headers = headers;
+    head.n_headers = r->n_headers;
+    struct tenant_key user = call_find_claimed_user(k->lane, &head);
+    free(headers);
+    return tenant_key_flatten(user);
+}
+
+int kinesis_large_admit(void *arg, struct http_request *r, uint64_t n)
 {
     const struct kinesis_port *p = arg;
     const struct aws_request head = {.method = {r->method.p, r->method.n},
@@ -31,17 +48,21 @@ int kinesis_large_admit(void *arg, const struct http_request *r, uint64_t n)
         op != AWS_LAMBDA_PublishLayerVersion) {
         return 413;
     }
-    if (atomic_fetch_add(large_body_count(p->k), 1) >= LARGE_BODIES_MAX) {
-        kinesis_large_end(arg);
+    struct atomic_pool *pool = get_uploads(p->k);
+    if (p->k->signing != NULL) {
+        r->large_user = find_uploader(p->k, r, head);
+    }
+    if (!atomic_pool_try_take(pool, r->large_user, 1, pool->limit)) {
+        pool->refusals++;
         return 503;
     }
     return 0;
 }
 
-void kinesis_large_end(void *arg)
+void kinesis_large_end(void *arg, const struct http_request *r)
 {
     const struct kinesis_port *p = arg;
-    atomic_fetch_sub(large_body_count(p->k), 1);
+    atomic_pool_release(get_uploads(p->k), r->large_user, 1);
 }
 
 void kinesis_large_free(struct call *c)
@@ -49,7 +70,7 @@ void kinesis_large_free(struct call *c)
     if (c->body != NULL) {
         free(c->body);
         c->body = NULL;
-        atomic_fetch_sub(large_body_count(c->k), 1);
+        atomic_pool_release(get_uploads(c->k), c->body_user, 1);
     }
 }
 
@@ -85,6 +106,7 @@ void kinesis_large_read(struct call *c, const struct incoming_request *in)
     if (r == NULL) {
         return;
     }
+    c->body_user = c->http->large_user;
     c->body = http_request_take(c->http);
     sluice_assert(c->body != NULL);
     r->call = c;

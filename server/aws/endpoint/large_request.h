@@ -1,7 +1,7 @@
 /* large_request.h: requests whose body exceeds the endpoint's normal limit, namely uploads of
  * function archives.
  *
- * A node accepts LARGE_BODIES_MAX of them at a time, outside its memory budget for other requests,
+ * A node accepts two at a time, one from each user, outside its memory budget for other requests,
  * and rejects more with 503. A helper thread hashes and decodes the body, so that the lane does not
  * block. */
 #ifndef SLUICE_KINESIS_LARGE_H
@@ -10,15 +10,14 @@
 #include "server/aws/endpoint/call.h"
 
 enum {
-    LARGE_BODIES_MAX = 2, /* maximum number of large bodies that a node holds at once */
     /* maximum size of a large body: 50 MiB in base64, plus the surrounding JSON */
     LARGE_BODY_MAX = 71u << 20
 };
 
 /* http_callbacks that reserve and release a slot for a large body. `arg` is the struct
  * kinesis_port. The first returns 0 or the HTTP status to reject with. */
-int kinesis_large_admit(void *arg, const struct http_request *r, uint64_t n);
-void kinesis_large_end(void *arg);
+int kinesis_large_admit(void *arg, struct http_request *r, uint64_t n);
+void kinesis_large_end(void *arg, const struct http_request *r);
 
 /* A request's state between parsing and running its operation. */
 struct incoming_request {

@@ -13,7 +13,7 @@ enum { BURST_S = 2, KEPT = 512 };
 
 struct rates_of {
     struct rates_of *next;
-    char whose[RATES_WHOSE_SIZE];
+    char whose[RATES_KEY_SIZE];
     struct quota buckets[AWS_OPERATION_COUNT]; /* of rate 0: not asked for yet */
 };
 
@@ -78,7 +78,7 @@ bool rates_take(struct kinesis_rates *r, const char *whose, unsigned operation, 
 struct question {
     struct call *call;
     struct lane *from;
-    char whose[RATES_WHOSE_SIZE];
+    char whose[RATES_WHOSE_SIZE], key[RATES_KEY_SIZE];
     unsigned operation;
     uint32_t per_s;
     bool allowed;
@@ -117,7 +117,7 @@ static void ask_here(struct lane *zero, void *arg)
 {
     struct question *q = arg;
     struct kinesis_rates *rates = zero->kinesis != NULL ? zero->kinesis->rates : NULL; /* none: it has closed already, the others are about to */
-    q->allowed = rates == NULL || rates_take(rates, q->whose, q->operation, q->per_s, env_now_ms(zero->env));
+    q->allowed = rates == NULL || rates_take(rates, q->key, q->operation, q->per_s, env_now_ms(zero->env));
     lane_run(q->from, answer_here, q);
 }
 
@@ -134,8 +134,9 @@ void kinesis_rates_ask(struct call *c, void (*then)(struct call *c))
     } else {
         return;
     }
+    snprintf(q.key, sizeof q.key, "%x %s", (unsigned)c->tenant.user, q.whose);
     if (l == zero) {
-        q.allowed = rates_take(c->k->rates, q.whose, q.operation, q.per_s, env_now_ms(l->env));
+        q.allowed = rates_take(c->k->rates, q.key, q.operation, q.per_s, env_now_ms(l->env));
         answered(c, &q);
         return;
     }

@@ -12,8 +12,9 @@ struct call;
 
 struct kinesis_rates *rates_make(void);
 void rates_free(struct kinesis_rates *r);
-/* Whose calls are counted together: an account, or "ACCOUNT/STREAM". */
-enum { RATES_WHOSE_SIZE = 272 };
+/* Whose calls are counted together: an account, or "ACCOUNT/STREAM". Each user has their own
+ * buckets for these, so that one who polls in a loop does not throttle the others. */
+enum { RATES_WHOSE_SIZE = 272, RATES_KEY_SIZE = RATES_WHOSE_SIZE + 16 };
 /* May the operation (a number below AWS_OPERATION_COUNT) be called now? Takes a token if so. now_ms never goes back. */
 bool rates_take(struct kinesis_rates *r, const char *whose, unsigned operation, uint32_t per_s, uint64_t now_ms);
 

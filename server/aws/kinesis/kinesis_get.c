@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "server/aws/endpoint/call_dismiss.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_get.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_text.h"
@@ -33,7 +34,7 @@ struct get {
     char stream[NAME_MAX_LEN + 1];
     uint32_t limit, records, rounds;
     uint64_t next, bytes, began_ms;
-    uint64_t gathered, awaited;     /* bytes that count in the node's get_bytes and get_awaited */
+    uint64_t gathered, awaited;     /* bytes that count in the node's aws_memory and get_awaited */
     bool full;                      /* Limit or the bytes are reached */
     uint64_t cut_ms;                /* full: arrival of the first record that was left over; 0: none was */
     void **kept;                    /* memory that the answer refers to */
@@ -58,13 +59,13 @@ void call_read_error(struct call *c, int code, const char *message, uint32_t sha
 static void gather(struct get *g, uint64_t bytes)
 {
     g->gathered += bytes;
-    g->k->lane->node->memory->get_bytes += bytes;
+    atomic_pool_take(&g->k->lane->node->memory->aws_memory, g->call->tenant, bytes);
 }
 
 static void give_back(struct get *g, uint64_t bytes)
 {
     g->gathered -= bytes;
-    g->k->lane->node->memory->get_bytes -= bytes;
+    atomic_pool_release(&g->k->lane->node->memory->aws_memory, g->call->tenant, bytes);
 }
 
 /* What the fetch under way may bring. */
@@ -79,14 +80,24 @@ static void await(struct get *g, uint64_t bytes)
 static bool crowded(const struct kinesis *k)
 {
     const struct node_memory *m = k->lane->node->memory;
-    return m->get_bytes + m->http_bytes + m->get_awaited > node_memory_http_limit(m) / 2;
+    return m->aws_memory.used + m->get_awaited > m->aws_memory.limit / 2;
 }
 
-/* Three quarters are in use: the rest is left to those that write or ask for little. */
-static bool full_up(const struct kinesis *k)
+/* Returns false if the call has been refused. Reads stop before the memory, or the user's share of
+ * it, is exhausted, so that writes still fit. */
+static bool admit_read(struct call *c, uint32_t shard, const char *stream)
 {
-    const struct node_memory *m = k->lane->node->memory;
-    return m->get_bytes + m->http_bytes > node_memory_http_limit(m) / 4 * 3;
+    struct atomic_pool *pool = &c->k->lane->node->memory->aws_memory;
+    if (c->tenant.user != 0) {
+        uint64_t margin = atomic_pool_usage(pool, c->tenant).user / 4;
+        return call_memory_admits(c, pool, margin + 1) || call_refuse_share(c, "aws_memory");
+    }
+    if (pool->used <= pool->limit / 4 * 3) {
+        return true;
+    }
+    pool->refusals++;
+    call_read_error(c, SLUICE_E_THROTTLED, NULL, shard, stream);
+    return false;
 }
 
 static void get_free(void *arg)
@@ -113,9 +124,9 @@ static void keep(struct get *g, void *memory)
 static void get_leave(struct get *g)
 {
     struct call *c = g->call;
+    give_back(g, g->gathered);
     g->call = NULL;
     await(g, 0);
-    g->k->lane->node->memory->get_bytes -= g->gathered;
     c->user = NULL;
     c->abandoned = NULL;
     call_release(c);
@@ -338,6 +349,13 @@ static void fetched(struct sluice_fetched *f, void *user)
         get_answer(g, f);
         return;
     }
+    /* Calls that began together were all admitted before any of them held memory. */
+    if (g->rounds == 1 && f->len > 0 && g->call->tenant.user != 0 &&
+        !admit_read(g->call, g->it.shard, g->stream)) {
+        get_leave(g);
+        get_free(g);
+        return;
+    }
     if (g->rounds == 1) {
         struct aws_writer *w = call_writer(g->call);
         aws_write_key(w, "Records");
@@ -423,8 +441,7 @@ void kinesis_GetRecords(struct call *c)
     if (s == NULL || call_dry_run_on(c, s)) {
         return;
     }
-    if (full_up(c->k)) {
-        call_read_error(c, SLUICE_E_THROTTLED, NULL, it.shard, s->name);
+    if (!admit_read(c, it.shard, s->name)) {
         return;
     }
     struct front_client *client = call_client(c);

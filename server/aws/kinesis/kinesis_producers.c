@@ -6,11 +6,11 @@
 #include "client/lib/partitions.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_put.h"
 #include "server/lane/node_memory.h"
 
 enum {
-    PRODUCERS_MAX = 512,            /* of a lane */
     PRODUCER_BYTES_MAX = 16 << 20,  /* records that one of them holds; calls wait above it */
     PUT_MS = 10000,                 /* a record is delivered in that time, or told as failed; so long a call waits for room, too */
     IDLE_MS = 60000,
@@ -25,6 +25,7 @@ struct stream_producer {
     uint8_t stream_id[16];
     bool spread;                    /* distribution AUTO. A change counts from the next call on: that has another producer */
     unsigned users;                 /* calls with records in it or waiting for it */
+    struct fair_share *share;       /* in kinesis.busy_producers, while it has users */
     uint64_t used_ms;
     TAILQ_HEAD(, put_call) waiting; /* for room, oldest first */
 };
@@ -82,7 +83,7 @@ static void drop(struct stream_producer *sp, int code)
 }
 
 /* The one that has rested longest makes room. */
-static bool make_room(struct kinesis_producers *all)
+static void make_room(struct kinesis_producers *all)
 {
     struct stream_producer *sp, *oldest = NULL;
     LIST_FOREACH (sp, &all->list, others) {
@@ -93,7 +94,6 @@ static bool make_room(struct kinesis_producers *all)
     if (oldest != NULL) {
         drop(oldest, SLUICE_E_SHUTTING_DOWN);
     }
-    return oldest != NULL;
 }
 
 static struct kinesis_producers *producers_of(struct kinesis *k)
@@ -216,15 +216,22 @@ static struct caller producer_caller(const struct call *c, const struct map_stre
 bool put_producer_choose(struct put_call *p, const struct map_stream *s)
 {
     struct kinesis_producers *all = producers_of(p->call->k);
-    const struct node_memory *memory = all->k->lane->node->memory;
-    if (memory->put_bytes + p->bytes > node_memory_put_limit(memory)) {
-        return true;
+    struct fair_pool *busy = &all->k->busy_producers;
+    if (!call_memory_admits(p->call, &all->k->lane->node->memory->aws_puts, p->bytes)) {
+        return p->call->tenant.user == 0 || call_refuse_share(p->call, "aws_put_memory");
     }
     const struct caller caller = producer_caller(p->call, s);
     p->producer = find(all, s, &caller);
+    if ((p->producer == NULL || p->producer->users == 0) && !call_pool_admits(p->call, busy, 1)) {
+        p->producer = NULL;
+        return p->call->tenant.user == 0 || call_refuse_share(p->call, busy->name);
+    }
     if (p->producer != NULL) {
         front_client_refresh(p->producer->client);
-    } else if (all->n < PRODUCERS_MAX || make_room(all)) {
+    } else {
+        if (all->n >= busy->limit) {
+            make_room(all);
+        }
         struct front_client *client = call_client_open(p->call, &caller, NULL, NULL);
         if (client == NULL) {
             return false;
@@ -246,9 +253,11 @@ void put_producer_use(struct put_call *p)
         put_give_up(p, SLUICE_E_MEMORY);
         return;
     }
-    sp->users++;
+    if (sp->users++ == 0) {
+        sp->share = call_pool_take(p->call, &all->k->busy_producers);
+    }
     sp->used_ms = env_now_ms(p->call->k->env);
-    all->k->lane->node->memory->put_bytes += p->bytes;
+    atomic_pool_take(&all->k->lane->node->memory->aws_puts, p->call->tenant, p->bytes);
     p->waits_since_ms = sp->used_ms;
     if (!TAILQ_EMPTY(&sp->waiting) || !put_feed(p, sp->producer)) {
         p->waiting = true;
@@ -262,8 +271,10 @@ void put_producer_leave(struct put_call *p)
     if (sp != NULL) {
         put_producer_unwait(p);
         p->producer = NULL;
-        sp->users--;
+        if (--sp->users == 0) {
+            fair_pool_release(&sp->k->busy_producers, sp->share, 1);
+        }
         sp->used_ms = env_now_ms(sp->k->env);
-        sp->k->lane->node->memory->put_bytes -= p->bytes;
+        atomic_pool_release(&sp->k->lane->node->memory->aws_puts, p->call->tenant, p->bytes);
     }
 }

@@ -18,8 +18,10 @@
 #include "proto/util/err.h"
 #include "server/aws/aws_event.h"
 #include "server/aws/endpoint/call_dismiss.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_subscribe.h"
+#include "server/lane/node_memory.h"
 #include "server/state/map_resource.h"
 
 enum {
@@ -27,6 +29,7 @@ enum {
     SUBSCRIBE_CREDIT = 1 << 20,
     SUBSCRIBE_HEARTBEAT_MS = 4000,  /* clients expect an event every 5 s */
     SUBSCRIBE_LEADERLESS_MS = 20000,
+    MEMORY_RETRY_MS = 100,
     CHILDREN_MS = 10000,            /* how long the end of a shard waits for a map that has its children */
     QUEUED_BYTES = 512 << 10        /* unsent: more is not written */
 };
@@ -73,6 +76,7 @@ static void subscriber_free(struct subscriber *s)
         p->s = NULL;
     }
     env_timer_close(&s->timer);
+    env_timer_close(&s->memory_timer);
     map_resource_unref(&s->carries);
     LIST_REMOVE(s, others);
     s->k->metrics.subscriptions--;
@@ -117,6 +121,11 @@ static void pump(struct subscriber *s)
         return;
     }
     while (!STAILQ_EMPTY(&s->queue) && http_stream_queued(c->http) < QUEUED_BYTES) {
+        if (c->tenant.user != 0 &&
+            !call_memory_admits(c, &s->k->lane->node->memory->aws_memory, 1)) {
+            env_timer_start_ms(&s->memory_timer, MEMORY_RETRY_MS);
+            return;
+        }
         if (!events_write_push(s)) {
             http_stream_reset(c->http);
             call_streamed(c);
@@ -130,6 +139,11 @@ static void pump(struct subscriber *s)
 }
 
 static void writable(struct call *c) { pump(c->user); }
+
+static void retry_memory(struct env_timer *t)
+{
+    pump(container_of(t, struct subscriber, memory_timer));
+}
 
 static void time_over(struct env_timer *t)
 {
@@ -324,6 +338,7 @@ void kinesis_SubscribeToShard(struct call *c)
     LIST_INSERT_HEAD(&k->subscribers, s, others);
     k->metrics.subscriptions++;
     env_timer_init(k->env, &s->timer, time_over);
+    env_timer_init(k->env, &s->memory_timer, retry_memory);
     env_timer_start_ms(&s->timer, SUBSCRIBE_LEADERLESS_MS);
     call_hold(c);
     c->user = s;

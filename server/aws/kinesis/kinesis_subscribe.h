@@ -37,6 +37,7 @@ struct subscriber {
     uint32_t children[CHILDREN_MAX];
     size_t n_children;
     struct env_timer timer;  /* 5 minutes; then the wait for the children */
+    struct env_timer memory_timer; /* runs while events wait for the user's share of memory */
 };
 
 /* One reference less. With the last one its memory goes, and what it took of the subscriber's credit is given back. */

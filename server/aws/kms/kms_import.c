@@ -8,17 +8,19 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/kms/kms_impl.h"
 #include "server/aws/kms/kms_wrap.h"
 #include "server/keys/keys.h"
 #include "server/keys/seal.h"
 #include "server/keys/secret.h"
 
-enum { TOKEN_DAY_MS = 86400000, TOKEN_HEAD = 9, IMPORTS_MAX = 4 /* of a lane, on the helper thread */ };
+enum { TOKEN_DAY_MS = 86400000, TOKEN_HEAD = 9 };
 
 struct import {
     struct env_job job;
     struct call *call;
+    struct fair_share *share;
     uint8_t key[16];
     enum kms_wrapping wrapping;
     unsigned bits;                       /* GetParametersForImport */
@@ -65,8 +67,8 @@ static void import_free(struct import *i) { secret_free(i); }
 /* NULL: answered. */
 static struct import *import_new(struct call *c, const struct cluster_key *key)
 {
-    if (c->k->n_importing == IMPORTS_MAX) {
-        call_fail_text(c, AWS_E_ThrottlingException, "Rate exceeded: other keys are being imported.");
+    if (!call_pool_admits(c, &c->k->key_imports, 1)) {
+        call_refuse_share(c, c->k->key_imports.name);
         return NULL;
     }
     struct import *i = secret_alloc(sizeof *i);
@@ -77,7 +79,7 @@ static struct import *import_new(struct call *c, const struct cluster_key *key)
 
 static void import_run(struct import *i, env_job_work work, env_job_cb done)
 {
-    i->call->k->n_importing++;
+    i->share = call_pool_take(i->call, &i->call->k->key_imports);
     call_hold(i->call);
     env_job_submit(i->call->k->env, ENV_QUEUE_ASK, &i->job, work, done);
 }
@@ -87,7 +89,7 @@ static bool import_back(struct import *i)
 {
     struct call *c = i->call;
     bool waited_for = !c->gone;
-    c->k->n_importing--;
+    fair_pool_release(&c->k->key_imports, i->share, 1);
     if (!waited_for) {
         import_free(i);
     }

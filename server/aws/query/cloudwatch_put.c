@@ -1,6 +1,7 @@
 /* cloudwatch_put.c: PutMetricData. The data is added to the totals on the metrics page
  * (metric_series.h) and to the metric history. */
 #include "proto/base.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/query/cloudwatch.h"
 #include "server/aws/query/metric_series.h"
 #include "server/aws/query/query_response.h"
@@ -53,10 +54,12 @@ static const char *validate_data(const struct call *c, const struct metric_data 
 static void record_data(struct call *c, const struct metric_data *m)
 {
     struct kinesis *k = c->k;
+    const struct tenant tenant = tenant_of_caller(&c->caller);
     char labels[METRIC_LABELS_SIZE];
     char key[HISTORY_KEY_MAX + 1];
     if (k->series == NULL) {
         k->series = xcalloc(1, sizeof *k->series);
+        fair_pool_init(&k->series->pool, &k->lane->pools, "metric_page_series", METRIC_SERIES_MAX);
     }
     for (unsigned i = 0; i < m->n; i++) {
         const struct metric_datum *d = m->v[i];
@@ -64,8 +67,8 @@ static void record_data(struct call *c, const struct metric_data *m)
         metric_labels(labels, c->account, m->name_space, d);
         history_key_of(c, m, d, key);
         k->metrics.cloudwatch_dropped_total +=
-            metric_series_add(k->series, labels, d, env_now_ms(k->env));
-        meters_put(&k->lane->meters, key,
+            metric_series_add(k->series, &tenant, labels, d, env_now_ms(k->env));
+        meters_put(&k->lane->meters, &tenant, true, key,
                    &(struct history_row){.at = meters_minute(time_ms),
                                          .stat = {d->samples, d->sum, d->minimum, d->maximum}});
     }
@@ -83,13 +86,15 @@ void cloudwatch_put(struct call *c, char *body, size_t n)
     const char *wrong =
         c->xml ? metric_data_form(&m, body, n) : metric_data_tree(&m, c->format, body, n);
     wrong = wrong != NULL ? wrong : validate_data(c, &m);
-    bool fits = meters_have_capacity(&c->k->lane->meters, m.n);
+    bool fits = call_pool_admits(c, &c->k->lane->meters.points, m.n);
     if (wrong == NULL && fits) { /* record all of the request or nothing */
         record_data(c, &m);
     }
     arena_deinit(&arena);
     if (wrong != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException, wrong);
+    } else if (!fits && c->caller.kind == CALLER_USER) {
+        call_refuse_share(c, c->k->lane->meters.points.name);
     } else if (!fits) {
         call_fail(
             c, AWS_E_ThrottlingException,

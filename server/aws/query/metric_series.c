@@ -65,17 +65,24 @@ bool metric_labels(char out[METRIC_LABELS_SIZE], const char *account, struct aws
 
 /* ---- the store ---- */
 
-static struct metric_sum *least_recently_written(struct metric_series *s)
+static uint64_t count_users_series(const struct metric_sum *x)
+{
+    return x->share != NULL ? x->share->held : 0;
+}
+
+/* Returns the least recently written series of the user who has the most. */
+static struct metric_sum *choose_victim(struct metric_series *s)
 {
     struct metric_sum *x = &s->v[0];
     for (size_t i = 1; i < s->n; i++) {
-        x = s->v[i].changed < x->changed ? &s->v[i] : x;
+        uint64_t n = count_users_series(&s->v[i]), most = count_users_series(x);
+        x = n > most || (n == most && s->v[i].changed < x->changed) ? &s->v[i] : x;
     }
     return x;
 }
 
-bool metric_series_add(struct metric_series *s, const char *labels, const struct metric_datum *d,
-                       uint64_t now)
+bool metric_series_add(struct metric_series *s, const struct tenant *tenant, const char *labels,
+                       const struct metric_datum *d, uint64_t now)
 {
     uint64_t hash = hash_bytes(labels, strlen(labels)); /* avoids string comparisons */
     size_t i = 0;
@@ -83,10 +90,15 @@ bool metric_series_add(struct metric_series *s, const char *labels, const struct
         i++;
     }
     bool full = i == METRIC_SERIES_MAX;
-    struct metric_sum *x = full ? least_recently_written(s) : &s->v[i];
+    struct metric_sum *x = full ? choose_victim(s) : &s->v[i];
     if (i == s->n) {
-        free(full ? x->labels : NULL);
+        if (full) {
+            free(x->labels);
+            fair_pool_release(&s->pool, x->share, 1);
+            s->pool.refusals++;
+        }
         *x = (struct metric_sum){.labels = xstrdup(labels), .hash = hash};
+        x->share = fair_pool_take(&s->pool, tenant, 1);
         s->n += !full;
     }
     x->changed = now;
@@ -98,7 +110,11 @@ bool metric_series_add(struct metric_series *s, const char *labels, const struct
 
 void metric_series_free(struct metric_series *s)
 {
-    for (size_t i = 0; s != NULL && i < s->n; i++) {
+    if (s == NULL) {
+        return;
+    }
+    fair_pool_deinit(&s->pool);
+    for (size_t i = 0; i < s->n; i++) {
         free(s->v[i].labels);
     }
     free(s);

@@ -7,6 +7,7 @@
 #include "proto/base.h"
 #include "server/aws/aws_gunzip.h"
 #include "server/aws/aws_signature.h"
+#include "server/aws/endpoint/call_pools.h"
 #include "server/aws/query/query_error.h"
 #include "server/aws/services/services.h"
 
@@ -95,6 +96,19 @@ static void route_by_form(struct service_request *r)
     }
 }
 
+static bool take_call_slot(struct call *c)
+{
+    struct fair_pool *pool = &c->k->service_calls;
+    if (c->caller.kind != CALLER_USER) {
+        return true;
+    }
+    if (!call_pool_admits(c, pool, 1)) {
+        return call_refuse_share(c, pool->name);
+    }
+    c->service_share = call_pool_take(c, pool);
+    return true;
+}
+
 static void run_operation(struct call *c, struct service_request *r)
 {
     if (c->xml) {
@@ -107,7 +121,7 @@ static void run_operation(struct call *c, struct service_request *r)
     }
     c->op = &o->op;
     call_hold(c);
-    if (call_authenticate(c, r->head, r->sha256)) {
+    if (call_authenticate(c, r->head, r->sha256) && take_call_slot(c)) {
         o->run(c, r->body, r->n);
     }
     call_release(c);

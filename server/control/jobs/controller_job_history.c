@@ -7,6 +7,7 @@
 #include "server/control/jobs/jobs.h"
 #include "server/control/streams/streams.h"
 #include "server/lane/lane.h"
+#include "server/lane/lane_pools.h"
 
 enum {
     NEW_SERIES_DELAY_MS = 2000, /* a new series is reported early, so that a first call shows */
@@ -22,15 +23,19 @@ static const struct {
 #undef X
 };
 
-static void add_to_series(struct controller *c, struct history_name name,
+static void add_to_series(const struct call *call, struct history_name name,
                           const Sluice__MetricRow *row)
 {
+    struct controller *c = call->c;
+    struct lane *zero = c->o.node->lanes[0];
+    const struct tenant tenant = tenant_of_caller(&call->caller);
     char key[HISTORY_KEY_MAX + 1];
     if (!history_key_encode(&name, key)) {
         return;
     }
     uint64_t time_ms = min_u64(row->from_ms, env_wall_ms(c->o.env));
-    meters_put(&c->o.node->lanes[0]->meters, key,
+    bool admitted = lane_pool_admits(zero, &zero->meters.points, &call->caller, 1);
+    meters_put(&zero->meters, &tenant, admitted, key,
                &(struct history_row){meters_minute(time_ms),
                                      {row->samples, row->sum, row->minimum, row->maximum}});
     const struct metric_history *h = controller_machine_chronicle(c->machine);
@@ -41,7 +46,7 @@ static void add_to_series(struct controller *c, struct history_name name,
     }
 }
 
-static void record_point(struct controller *c, const Sluice__JobMetrics *m,
+static void record_point(const struct call *call, const Sluice__JobMetrics *m,
                          const Sluice__JobMetric *p)
 {
     char label[LABEL_SIZE];
@@ -50,9 +55,9 @@ static void record_point(struct controller *c, const Sluice__JobMetrics *m,
                                 .metric = job_meters[p->meter].name,
                                 .unit = job_meters[p->meter].unit};
     if (m->kind == SLUICE__JOB_KIND__FUNCTION) {
-        add_to_series(c, name, p->row);
+        add_to_series(call, name, p->row);
         name.dimensions[name.n++] = (struct history_dimension){"FunctionName", m->name};
-        add_to_series(c, name, p->row);
+        add_to_series(call, name, p->row);
         snprintf(label, sizeof label, "%s%s%s", m->name, p->variant[0] != '\0' ? ":" : "",
                  p->variant);
         name.dimensions[name.n++] = (struct history_dimension){"Resource", label};
@@ -64,7 +69,7 @@ static void record_point(struct controller *c, const Sluice__JobMetrics *m,
         name.metric = name.metric[0] == '.' ? label : name.metric;
         name.dimensions[name.n++] = (struct history_dimension){"DeliveryStreamName", m->name};
     }
-    add_to_series(c, name, p->row);
+    add_to_series(call, name, p->row);
 }
 
 static bool points_are_valid(const Sluice__JobMetrics *m)
@@ -95,7 +100,7 @@ void record_job_metrics(struct call *call)
         for (size_t i = 0; i < m->n_points; i++) {
             const Sluice__JobMetric *p = m->points[i];
             if (p->meter < JOB_METER_COUNT && job_meters[p->meter].kind == m->kind) {
-                record_point(call->c, m, p);
+                record_point(call, m, p);
             }
         }
         Sluice__Empty reply = SLUICE__EMPTY__INIT;

@@ -1,4 +1,6 @@
 /* controller_jobs_read.c: lists and describes jobs, and gives workers their tasks. */
+#include "server/access/job_role.h"
+#include "server/access/tenant.h"
 #include "server/control/jobs/job_binding.h"
 #include "server/control/jobs/job_connections.h"
 #include "server/control/jobs/job_releases.h"
@@ -263,6 +265,19 @@ static bool lists_kind(const Sluice__JobList *m, Sluice__JobKind kind)
                                                  : m->all_accounts || (int)kind <= JOB_KIND_COUNT;
 }
 
+static Sluice__WorkTenant *describe_tenant(const struct call *call, const struct access_object *o,
+                                           const Sluice__JobInfo *job)
+{
+    const struct rights rights = call_rights(call);
+    struct caller caller = {0};
+    char unused[ERR_MAX];
+    if (call->caller.kind == CALLER_ANYONE || rights.access == NULL || !job_has_owner(job) ||
+        !job_role_resolve(&rights, o, job, &caller, unused)) {
+        caller.kind = CALLER_NOBODY;
+    }
+    return tenant_describe(&rights, &caller);
+}
+
 /* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is
  * "ACCOUNT/KIND:NAME". */
 static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
@@ -275,6 +290,7 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
     char at[16 + JOB_FULL_NAME_MAX], next[sizeof at] = "";
     size_t bytes = 0;
     reply.shards = xcalloc(limit, sizeof *reply.shards);
+    reply.tenants = xcalloc(limit, sizeof *reply.tenants);
     reply.shared_connections = m->all_accounts && map->level >= FEATURE_LEVEL_DELEGATION;
     /* Workers of every release stop a job that their list lacks. */
     bool withheld = m->all_accounts && store_role_explain(store_role_in_map(map)) != NULL;
@@ -301,6 +317,7 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
         }
         if (m->all_accounts) {
             reply.shards[reply.n_shards++] = count_source_shards(map, o, job);
+            reply.tenants[reply.n_tenants++] = describe_tenant(call, o, job);
             job_show(call, o, job, false);
         } else {
             job_show_permitted(call, o, job, false);
@@ -315,6 +332,10 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
     for (size_t i = 0; i < reply.n_jobs; i++) {
         job_free(list[i]);
     }
+    for (size_t i = 0; i < reply.n_tenants; i++) {
+        sluice__work_tenant__free_unpacked(reply.tenants[i], NULL);
+    }
+    free(reply.tenants);
     free(reply.shards);
     free(list);
 }

@@ -136,14 +136,15 @@ static void series(void **state)
     char labels[32];
     for (unsigned i = 0; i < METRIC_SERIES_MAX; i++) {
         snprintf(labels, sizeof labels, "s%u", i);
-        assert_false(metric_series_add(a, labels, &d, 10 + i));
+        assert_false(metric_series_add(a, &(struct tenant){0}, labels, &d, 10 + i));
     }
-    assert_false(metric_series_add(a, "s0", &d, 5000)); /* so s1 is the oldest now */
-    assert_true(metric_series_add(a, "new", &d, 5001));
+    assert_false(
+        metric_series_add(a, &(struct tenant){0}, "s0", &d, 5000)); /* so s1 is the oldest now */
+    assert_true(metric_series_add(a, &(struct tenant){0}, "new", &d, 5001));
     assert_int_equal(a->n, METRIC_SERIES_MAX);
     d.maximum = 7;
-    assert_false(metric_series_add(b, "s0", &d, 6000));
-    assert_false(metric_series_add(b, "s1", &d, 6000));
+    assert_false(metric_series_add(b, &(struct tenant){0}, "s0", &d, 6000));
+    assert_false(metric_series_add(b, &(struct tenant){0}, "s1", &d, 6000));
 
     struct metric_sum *all = NULL;
     size_t n = 0;

@@ -165,7 +165,7 @@ struct check_call {
 static void check_here(struct lane *l, void *arg)
 {
     struct check_call *x = arg;
-    x->call = work_check_query(l, "query", 5, check_done, x->result);
+    x->call = work_check_query(l, NULL, "query", 5, check_done, x->result);
 }
 
 static void forget_here(struct lane *l, void *arg)

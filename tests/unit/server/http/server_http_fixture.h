@@ -131,7 +131,7 @@ static inline void world_client(struct env *env, void *arg) { ((struct world *)a
 
 /* limits: what differs from the defaults. */
 static inline void world_open_shared(struct world *w, const struct http_limits *limits,
-                                     _Atomic uint64_t *shared_memory)
+                                     struct atomic_pool *shared_memory)
 {
     memset(w, 0, sizeof *w);
     w->app.o.shared_memory = shared_memory;

@@ -327,7 +327,7 @@ static void shared_memory_budget(void **state)
 {
     (void)state;
     struct world w;
-    _Atomic uint64_t shared = 6 << 20;
+    struct atomic_pool shared = {.used = 6 << 20};
     world_open_shared(&w, &(struct http_limits){.memory_max = 8 << 20, .body_max = 3 << 20},
                       &shared);
     struct peer *large = peer_open(&w), *small = peer_open(&w);
@@ -336,10 +336,10 @@ static void shared_memory_budget(void **state)
     run_ms(&w, 10);
     assert_true(has(large->got, "HTTP/1.1 503 Service Unavailable\r\n"));
     assert_int_equal(w.app.n_held, 1);
-    assert_true(shared >= (6 << 20) + 4);
+    assert_true(shared.used >= (6 << 20) + 4);
     world_call(&w, answer_held, &w.app);
     run_ms(&w, 100);
-    assert_int_equal(shared, 6 << 20);
+    assert_int_equal(shared.used, 6 << 20);
     peer_close(large);
     peer_close(small);
     world_close(&w);
