@@ -82,7 +82,12 @@ const Sluice__JobTaskReply *job_get_task(const struct job *j)
 }
 struct memory *job_memory(struct job *j)
 {
-    return &j->worker->memory;
+    return &j->memory;
+}
+
+struct tenant_key job_get_tenant(const struct job *j)
+{
+    return j->memory.tenant;
 }
 uint64_t job_retention_ms(const struct job *j)
 {
@@ -546,7 +551,7 @@ bool job_poll(struct job *j, uint64_t now_ms)
     }
     if (job_step_is_due(j, now_ms)) {
         atomic_store(&r->busy, true);
-        thread_pool_submit(j->worker->housekeeping, &r->step);
+        thread_pool_submit(j->worker->housekeeping, job_get_tenant(j), &r->step);
     }
     return true;
 }
@@ -567,6 +572,7 @@ struct job *job_open(struct worker *w, const struct job_spec *spec)
     struct job *j = xcalloc(1, sizeof *j);
     j->worker = w;
     j->kind = spec->kind;
+    j->memory = (struct memory){&w->memory, spec->tenant};
     memcpy(j->account, spec->account, sizeof j->account);
     memcpy(j->name, spec->name, sizeof j->name);
     snprintf(j->application, sizeof j->application, "%s:%s", j->kind->noun, j->name);

@@ -108,6 +108,8 @@ const char *job_worker(const struct job *j);
 const char *job_get_file_directory(const struct job *j);
 /* Returns the worker's AWS credentials, and the buckets for which connections may use them. */
 const struct s3_role *job_get_s3_role(const struct job *j);
+/* Returns the job's role or owner, for which it counts in the worker's pools. */
+struct tenant_key job_get_tenant(const struct job *j);
 /* Returns the memory budget for buffered records, which all jobs of the worker share. */
 struct memory *job_memory(struct job *j);
 /* Returns the shortest retention of the job's source streams, or 0 if it is not known yet.

@@ -16,7 +16,7 @@ void job_count_prefetched(struct job *j)
     if (j->consumer != NULL) {
         sluice_consumer_stats(j->consumer, &stats);
     }
-    memory_set_prefetched(&j->worker->memory, &j->prefetched, stats.buffered_bytes);
+    memory_set_prefetched(&j->memory, &j->prefetched, stats.buffered_bytes);
 }
 
 static void step_run(struct job_task *task)

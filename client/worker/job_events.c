@@ -47,12 +47,13 @@ struct job_events {
 };
 
 static struct {
-    atomic_uint_fast64_t stored, lost, bytes;
-} totals;
+    atomic_uint_fast64_t stored, lost;
+    struct atomic_pool bytes;
+} totals = {.bytes.limit = WORKER_BYTES_MAX};
 
 struct job_event_totals job_events_get_totals(void)
 {
-    return (struct job_event_totals){totals.stored, totals.lost, totals.bytes};
+    return (struct job_event_totals){totals.stored, totals.lost, &totals.bytes};
 }
 
 /* ---- events ---- */
@@ -73,7 +74,7 @@ static void append_event(struct log_queue *q, const char *stream, const char *me
     e->stream = memcpy(e->message + len, stream, strlen(stream) + 1);
     STAILQ_INSERT_TAIL(&q->events, e, next);
     q->bytes += size;
-    totals.bytes += size;
+    atomic_pool_take(&totals.bytes, job_get_tenant(q->all->job), size);
 }
 
 static void count_lost_event(struct log_queue *q, const char *stream)
@@ -103,7 +104,7 @@ static void retire_events(struct log_queue *q, struct log_event_list *list, bool
         }
         size_t size = event_size(e->stream, e->len);
         q->bytes -= size;
-        totals.bytes -= size;
+        atomic_pool_release(&totals.bytes, job_get_tenant(q->all->job), size);
         free(e);
     }
 }
@@ -200,7 +201,8 @@ static void start_write(struct log_queue *q)
 static bool await_capacity(struct log_queue *q, size_t size)
 {
     while (q->bytes + size > (queue_is_refused(q) ? REFUSED_BYTES_MAX : QUEUE_BYTES_MAX) ||
-           (q->bytes > 0 && totals.bytes + size > WORKER_BYTES_MAX)) {
+           (q->bytes > 0 && !atomic_pool_admits(&totals.bytes, job_get_tenant(q->all->job), size))) {
+        totals.bytes.refusals++;
         if (q->code != 0) {
             return false;
         }

@@ -15,7 +15,8 @@ struct log_queue *job_events_get_queue(struct job *j, const char *group, bool cr
 void log_queue_add(struct log_queue *q, const char *stream, const char *message, size_t len);
 
 struct job_event_totals {
-    uint64_t stored, lost, buffered_bytes;
+    uint64_t stored, lost;
+    const struct atomic_pool *buffered; /* bytes */
 };
 /* Returns the totals of all jobs since the worker started. */
 struct job_event_totals job_events_get_totals(void);

@@ -208,7 +208,7 @@ static void job_finish_task(struct env_msg *m)
     struct job_task *next = STAILQ_FIRST(&j->queued_tasks);
     if (next != NULL) {
         STAILQ_REMOVE_HEAD(&j->queued_tasks, next);
-        thread_pool_submit(j->worker->processing, &next->thread);
+        thread_pool_submit(j->worker->processing, job_get_tenant(j), &next->thread);
     } else {
         j->running_tasks--;
     }
@@ -228,7 +228,7 @@ void job_submit_task(struct job *j, struct job_task *t)
     t->thread.run = job_run_task;
     if (j->running_tasks < j->kind->tasks_max) {
         j->running_tasks++;
-        thread_pool_submit(j->worker->processing, &t->thread);
+        thread_pool_submit(j->worker->processing, job_get_tenant(j), &t->thread);
     } else {
         STAILQ_INSERT_TAIL(&j->queued_tasks, t, next);
     }
@@ -236,7 +236,7 @@ void job_submit_task(struct job *j, struct job_task *t)
 
 void job_submit_thread_task(struct job *j, struct thread_task *t)
 {
-    thread_pool_submit(j->worker->processing, t);
+    thread_pool_submit(j->worker->processing, job_get_tenant(j), t);
 }
 
 struct blocking_fetch {

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/delivery/parquet_process.h"
 #include "client/worker/job_events.h"
 #include "client/worker/job_metrics.h"
 #include "client/worker/queries/queries.h"
@@ -142,7 +143,7 @@ static void print_telemetry(FILE *out)
                   "Events that jobs could not store in log groups, or whose outcome is unknown.",
                   events.lost);
     print_gauge(out, "log_buffer_bytes", "Memory used by log events that are not stored yet.",
-                events.buffered_bytes);
+                events.buffered->used);
     print_counter(out, "metric_samples_dropped",
                   "Samples of CloudWatch metrics that may not have reached a node.",
                   job_metrics_count_lost());
@@ -161,7 +162,7 @@ static void print_schemas(struct worker *w, FILE *out)
 static void print_queries(struct worker *w, const struct job_metrics_row *v, size_t n, FILE *out)
 {
     print_gauge(out, "query_memory_bytes", "Memory reserved for query engines.",
-                queries_get_reserved_bytes());
+                queries_get_memory()->used << 10);
     print_gauge(out, "query_memory_max_bytes",
                 "Memory limit for query engines (the query-memory setting).",
                 w->settings->query.memory_kib << 10);
@@ -197,6 +198,25 @@ static void print_queries(struct worker *w, const struct job_metrics_row *v, siz
     }
 }
 
+static void print_pools(const struct worker *w, FILE *out)
+{
+    struct pool_totals all = {0};
+    atomic_pool_report(&w->memory.pool, "job_memory", &all);
+    atomic_pool_report(thread_pool_get_busy(w->processing), "job_threads", &all);
+    atomic_pool_report(thread_pool_get_busy(w->housekeeping), "job_state_threads", &all);
+    atomic_pool_report(job_events_get_totals().buffered, "job_log_memory", &all);
+    atomic_pool_report(schema_cache_get_fetches(w->schemas), "schema_fetches", &all);
+    atomic_pool_report(queries_get_memory(), "query_memory_kib", &all);
+    atomic_pool_report(parquet_process_get_slots(), "parquet_processes", &all);
+    functions_report_pools(&all);
+    work_pools_report(w, &all);
+    struct strbuf text = {0};
+    pool_totals_print(&all, &text);
+    fwrite(text.data, 1, text.len, out);
+    strbuf_free(&text);
+    pool_totals_free(&all);
+}
+
 static void print_metrics(struct worker *w, FILE *out)
 {
     struct job_metrics_row *v = xcalloc(JOBS_SHOWN, sizeof *v);
@@ -207,12 +227,13 @@ static void print_metrics(struct worker *w, FILE *out)
     print_scheduling(w, out);
     print_telemetry(out);
     print_schemas(w, out);
+    print_pools(w, out);
     print_gauge(out, "memory_bytes", "Memory used by buffered records.",
-                atomic_load(&w->memory.used));
+                atomic_load(&w->memory.pool.used));
     print_gauge(out, "memory_max_bytes", "Memory limit for buffered records (the memory setting).",
-                w->memory.max);
+                w->memory.pool.limit);
     print_gauge(out, "statements", "Ad hoc SQL statements running on this worker.",
-                atomic_load(&w->statements));
+                w->work_pools[POOL_STATEMENTS].used);
     print_counter(out, "statements",
                   "Ad hoc SQL statements that finished, including those that failed.",
                   atomic_load(&w->statements_done));

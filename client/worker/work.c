@@ -22,12 +22,7 @@
 
 enum {
     POLLS_PER_NODE = 4, /* long polls for work that are kept pending at each node */
-    TASKS_MAX = 256,    /* maximum number of concurrent tasks, each with a thread */
-    /* maximum number of concurrent query checks; the setting `statements` limits statements */
-    CHECKS_MAX = 4,
-    TESTS_MAX = 32, /* maximum number of concurrent tasks that come with connections */
-    /* limit on the payload bytes of running tasks; polling pauses at this limit or at TASKS_MAX */
-    PAYLOAD_BYTES_MAX = 256 << 20,
+    SATURATED_MAX = 16, /* users that a poll lists */
     POLL_TIMEOUT_MS = 15000, /* timeout of a long poll, to which a node replies within 5 s */
     RESULT_TIMEOUT_MS = 20000,
     RETRY_MS = 1000,     /* delay after a failed poll, and period of the timer */
@@ -49,9 +44,7 @@ struct worker_work {
     struct env_msg stop;
     /* tasks whose result has not been sent yet; clients that are not closed yet */
     unsigned tasks, open;
-    unsigned checks, tests;
     unsigned announcing;  /* announcements in flight */
-    size_t events;        /* total payload size of the running tasks */
     uint64_t stopping_ms; /* time at which shutdown began; 0: not shutting down */
     atomic_bool cut;      /* the shutdown grace period is over, so running tasks must abort */
     uint64_t started_ms, discovered_ms;
@@ -135,11 +128,8 @@ static void on_task_finished(struct env_msg *m)
     struct worker_work *w = t->work;
     pthread_join(t->thread, NULL);
     LIST_REMOVE(t, others);
-    w->events -= t->len;
-    w->checks -= t->m->check;
-    w->tests -= t->m->task != NULL;
+    work_pools_count(t, -1);
     if (t->m->statement != NULL) {
-        atomic_fetch_sub(&w->worker->statements, 1);
         atomic_fetch_add(&w->worker->statements_done, 1);
         atomic_fetch_add(&w->worker->statements_failed, t->done.code != 0);
     }
@@ -165,7 +155,7 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
     *t = (struct work_task){.worker = w->worker,
                             .work = w,
                             .cut = &w->cut,
-                            .link = l,
+                            .link = l, .tenant = worker_read_tenant(m->tenant),
                             .m = sluice__work__unpack(NULL, n, packed),
                             .payload = xmalloc(len + 1),
                             .len = len,
@@ -188,12 +178,11 @@ static void task_begin(struct work_link *l, const Sluice__Work *m, const void *p
     LIST_INSERT_HEAD(&w->running, t, others);
     l->tasks++;
     w->tasks++;
-    w->events += len;
-    w->checks += m->check;
-    w->tests += m->task != NULL;
-    atomic_fetch_add(&w->worker->statements, m->statement != NULL);
-    int code = t->m != NULL ? pthread_create(&t->thread, NULL, task_main, t) : -1;
-    if (code != 0) {
+    if (t->m == NULL) {
+        memory_exhausted(NULL, n);
+    }
+    work_pools_count(t, 1);
+    if (pthread_create(&t->thread, NULL, task_main, t) != 0) {
         memory_exhausted(NULL, sizeof *t);
     }
 }
@@ -227,18 +216,11 @@ static void accept_task(struct work_link *l, const Sluice__Work *m, const void *
 {
     const struct worker_work *w = l->work;
     uint32_t crc = m->invoke != NULL ? m->invoke->crc : 0;
-    unsigned statements = atomic_load(&w->worker->statements);
+    char err[ERR_MAX];
     if (crc != 0 && crc != crc32c(0, payload, len)) {
         refuse_task(l, m->id, SLUICE_E_CORRUPT, "the event was corrupted in transit to the worker");
-    } else if ((m->statement != NULL && statements >= w->worker->settings->statements_max) ||
-               (m->check && w->checks >= CHECKS_MAX)) {
-        refuse_task(
-            l, m->id, SLUICE_E_BUSY,
-            "the worker has reached its limit of concurrent statements. Try again in a moment");
-    } else if (m->task != NULL && w->tests >= TESTS_MAX) {
-        refuse_task(
-            l, m->id, SLUICE_E_BUSY,
-            "the worker has reached its limit of concurrent uses of connections. Try again");
+    } else if (!work_pools_admit(w->worker, m, err)) {
+ refuse_task(l, m->id, SLUICE_E_BUSY, err);
     } else if (m->invoke != NULL || m->statement != NULL || m->check || m->task != NULL) {
         task_begin(l, m, payload, len);
     }
@@ -261,6 +243,26 @@ static void on_poll_reply(const struct sluice_result *r, void *user)
     refill_polls(l);
 }
 
+/* Fills `list` with the users whose calls the nodes must hold back. Returns their number. */
+static size_t list_saturated(const struct worker_work *w, Sluice__WorkTenant *list[SATURATED_MAX])
+{
+    uint32_t users[SATURATED_MAX];
+    size_t n = 0;
+    const struct work_task *t;
+    LIST_FOREACH(t, &w->running, others)
+    {
+        bool skip = t->tenant.user == 0 || n == SATURATED_MAX;
+        for (size_t i = 0; i < n; i++) {
+            skip = skip || users[i] == t->tenant.user;
+        }
+        if (!skip && work_pools_are_saturated(w->worker, t->tenant)) {
+            users[n] = t->tenant.user;
+            list[n++] = t->m->tenant;
+        }
+    }
+    return n;
+}
+
 static void refill_polls(struct work_link *l)
 {
     struct worker_work *w = l->work;
@@ -272,8 +274,10 @@ static void refill_polls(struct work_link *l)
     m.no_calls = w->worker->settings->function.off;
     m.statements = w->queries;
     m.tests = true;
-    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE && w->tasks < TASKS_MAX &&
-           w->events < PAYLOAD_BYTES_MAX && worker_now_ms() >= l->retry_at_ms &&
+    Sluice__WorkTenant *saturated[SATURATED_MAX];
+    m.saturated = saturated;
+    m.n_saturated = list_saturated(w, saturated);
+    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE && w->tasks < w->worker->work_pools[POOL_TASKS].limit && !work_pools_are_saturated(w->worker, (struct tenant_key){0}) && worker_now_ms() >= l->retry_at_ms &&
            sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, on_poll_reply, l) == 0) {
         l->polls++;
     }

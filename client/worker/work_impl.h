@@ -1,6 +1,7 @@
 /* work_impl.h: declarations shared by the files that run tasks dispatched by nodes.
  *
  *   work.c            polls all nodes for tasks, and starts a thread for each task
+ *   work_pools.c      the callers' shares of the limits on tasks
  *   work_call.c       function calls
  *   work_statement.c  SQL statements and query checks, each in a sluice-query process
  *   work_probe.c      tests of connections
@@ -42,6 +43,7 @@ struct work_task {
     Sluice__InvokeReply invoke;
     Sluice__StatementReply statement, *unpacked;
     char *output;
+    struct tenant_key tenant;
 };
 
 /* Returns true if the task must abort, because its caller no longer waits or the worker's shutdown
@@ -56,6 +58,13 @@ void work_set_large_result(struct work_task *t, const Sluice__WorkDone *result);
 /* Calls schema_cache_get() with the task's registry. */
 enum schema_result work_get_schema(struct work_task *t, uint32_t id, bool waits,
                                    Sluice__Schema **out, char err[ERR_MAX]);
+
+/* Returns false and fills `err` if the task must be refused. */
+bool work_pools_admit(struct worker *w, const Sluice__Work *m, char err[ERR_MAX]);
+/* Counts a task that starts (1) or ends (-1). */
+void work_pools_count(const struct work_task *t, int sign);
+/* Returns true if the user's function calls must wait on the nodes. Without a user: all tasks. */
+bool work_pools_are_saturated(const struct worker *w, struct tenant_key tenant);
 
 /* Implementations of work_task.run. */
 void work_call_run(struct work_task *t);

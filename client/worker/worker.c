@@ -44,7 +44,7 @@ static size_t worker_raise_file_limit(void)
 void worker_open(struct worker *w, const struct worker_settings *s)
 {
     *w = (struct worker){.settings = s,
-                         .memory = {.max = s->memory_bytes, .spare = s->memory_bytes / 16}};
+                         .memory = {.pool.limit = s->memory_bytes, .spare.limit = s->memory_bytes / 16}};
     w->client = (struct sluice_client_options){.endpoints = s->endpoints,
                                                .agent = "sluice-worker/" SLUICE_VERSION,
                                                .ca = null_if_empty(s->ca),
@@ -71,6 +71,7 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     queries_open(&s->query);
     size_t files = max_u64(worker_raise_file_limit(), 2 * RESERVED_FILES);
     w->unshared_jobs_max = (files - RESERVED_FILES) / UNSHARED_JOB_FILES;
+    work_pools_init(w);
     job_loops_open(w);
     w->schemas = schema_cache_open();
     w->processing = thread_pool_open("job-work", PROCESSING_THREADS_MAX);
@@ -101,6 +102,7 @@ static void catalog_add_page(struct job_catalog *c, const Sluice__JobListReply *
         snprintf(spec->account, sizeof spec->account, "%s", i->account);
         snprintf(spec->name, sizeof spec->name, "%s", i->name);
         memcpy(spec->id, i->id.data, sizeof spec->id);
+        spec->tenant = worker_read_tenant(n < r->n_tenants ? r->tenants[n] : NULL);
         if (r->shared_connections && n < r->n_shards && kind != &job_functions) {
             spec->workers = (uint32_t)max_u64(r->shards[n], 1);
         }

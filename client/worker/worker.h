@@ -30,6 +30,9 @@
 
 enum { WORKER_LOOPS_MAX = 8, JOB_SAVE_MS = 10000 };
 
+/* What the running tasks from nodes hold (work_pools.c). */
+enum work_pool { POOL_TASKS, POOL_PAYLOADS, POOL_STATEMENTS, POOL_CHECKS, POOL_TESTS, WORK_POOLS };
+
 /* A job that is to run on some workers. */
 struct job_spec {
     const struct job_kind *kind;
@@ -38,6 +41,7 @@ struct job_spec {
     uint64_t version;
     uint32_t workers; /* how many workers run it; 0: all */
     bool open;        /* the scheduler has a struct job of this name */
+    struct tenant_key tenant;
 };
 
 struct job_catalog {
@@ -59,7 +63,7 @@ struct worker {
     const struct worker_settings *settings;
     struct sluice_client_options client;
     struct s3_role s3_role;
-    struct memory memory;
+    struct worker_memory memory;
     struct schema_cache *schemas; /* schemas/schema_cache.h */
     char name[128];
     struct env *root;
@@ -79,7 +83,7 @@ struct worker {
     atomic_uint failed_requests;  /* consecutive ones of job_request() that reached no leader */
     atomic_uint_fast64_t changes; /* number of times that the list of jobs has changed */
     atomic_bool connected;
-    atomic_uint statements; /* number of SQL statements that are running */
+    struct atomic_pool work_pools[WORK_POOLS];
     atomic_uint_fast64_t statements_done, statements_failed;
 };
 
@@ -156,6 +160,7 @@ struct job {
     /* stored versions of a delivery's settings, loaded while the job runs */
     Sluice__JobInfo **versions;
     size_t n_versions;
+    struct memory memory; /* has the tenant of the job */
 };
 
 /* worker.c */
@@ -232,6 +237,12 @@ struct worker_work *worker_work_open(struct worker *w);
 /* Waits for running function calls, and up to 20 s for other tasks. Then frees `w`, which may be
  * NULL. */
 void worker_work_close(struct worker_work *w);
+
+/* work_pools.c */
+void work_pools_init(struct worker *w);
+void work_pools_report(const struct worker *w, struct pool_totals *to);
+/* Accepts NULL, which is what older nodes send. */
+struct tenant_key worker_read_tenant(const Sluice__WorkTenant *m);
 
 /* metrics.c */
 struct metrics;

@@ -4,36 +4,21 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/worker/turnstile.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
 
 enum { OBJECT_MS = 120000, CANCEL_CHECK_MS = 100, END_MS = 10000, CHUNK_BYTES = 64 << 10 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t ended = PTHREAD_COND_INITIALIZER;
-static unsigned running;
+static struct turnstile slots = TURNSTILE_INIT(slots, PARQUET_PROCESSES_MAX);
 
-static void acquire_process_slot(void)
+const struct atomic_pool *parquet_process_get_slots(void)
 {
-    pthread_mutex_lock(&lock);
-    while (running == PARQUET_PROCESSES_MAX) {
-        pthread_cond_wait(&ended, &lock);
-    }
-    running++;
-    pthread_mutex_unlock(&lock);
-}
-
-static void release_process_slot(void)
-{
-    pthread_mutex_lock(&lock);
-    running--;
-    pthread_cond_signal(&ended);
-    pthread_mutex_unlock(&lock);
+    return &slots.pool;
 }
 
 bool parquet_process_start(struct parquet_process *p, const atomic_bool *cancel, char err[ERR_MAX])
@@ -43,9 +28,9 @@ bool parquet_process_start(struct parquet_process *p, const atomic_bool *cancel,
         .memory_kib = (uint64_t)sql_programs[SQL_CONVERT].memory_mib_max << 10};
     char reason[LAUNCH_ERR_MAX];
     *p = (struct parquet_process){.cancel = cancel};
-    acquire_process_slot();
+    turnstile_enter(&slots, thread_pool_current_tenant());
     if (!sql_process_start(&p->process, &o, reason)) {
-        release_process_slot();
+        turnstile_leave(&slots, thread_pool_current_tenant());
         return err_fail(err, "cannot start sluice-query, which writes Parquet: %.200s", reason);
     }
     p->deadline_ms = worker_now_ms() + OBJECT_MS;
@@ -103,7 +88,7 @@ bool parquet_process_finish(struct parquet_process *p, struct strbuf *out, char 
     reason[got > 0 ? got : 0] = '\0';
     reason[strcspn(reason, "\n")] = '\0';
     int status = sql_process_end(&p->process, complete ? END_MS : 0);
-    release_process_slot();
+    turnstile_leave(&slots, thread_pool_current_tenant());
     if (p->late) {
         return err_fail(err, "the conversion to Parquet timed out after %d s", OBJECT_MS / 1000);
     }

@@ -27,5 +27,6 @@ void parquet_process_write(struct parquet_process *p, const void *data, size_t l
 /* Ends the input and the process, and appends the object to `out`. Returns false and fills `err` if
  * the object is not complete. */
 bool parquet_process_finish(struct parquet_process *p, struct strbuf *out, char err[ERR_MAX]);
+const struct atomic_pool *parquet_process_get_slots(void);
 
 #endif

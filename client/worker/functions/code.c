@@ -23,6 +23,7 @@ struct code {
     uint64_t bytes;
     unsigned users;
     bool ready, failed;
+    struct tenant_key tenant; /* of the first of its current users */
 };
 
 struct code_cache {
@@ -32,6 +33,7 @@ struct code_cache {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     TAILQ_HEAD(, code) all; /* all cached code, least recently used first */
+    struct atomic_pool pinned;
 };
 
 static void empty_cache(const char *directory)
@@ -63,7 +65,7 @@ struct code_cache *code_cache_open(const char *directory, uint64_t max_bytes, ch
     }
     struct code_cache *c = xcalloc(1, sizeof *c);
     c->lock_fd = fd;
-    c->max_bytes = max_bytes;
+    c->max_bytes = c->pinned.limit = max_bytes;
     snprintf(c->directory, sizeof c->directory, "%s", directory);
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
@@ -153,6 +155,8 @@ static struct code *add_code(struct code_cache *c, const struct code_source *s, 
     memcpy(code->sha256, s->code->sha256.data, 32);
     snprintf(code->directory, sizeof code->directory, "%s/%s", c->directory, name);
     code->users = 1;
+    code->tenant = s->tenant;
+    atomic_pool_take(&c->pinned, s->tenant, FUNCTION_UNPACKED_MAX);
     code->bytes = FUNCTION_UNPACKED_MAX; /* reserve the maximum until the real size is known */
     c->bytes += code->bytes;
     TAILQ_INSERT_TAIL(&c->all, code, others);
@@ -162,6 +166,7 @@ static struct code *add_code(struct code_cache *c, const struct code_source *s, 
     c->bytes -= FUNCTION_UNPACKED_MAX;
     code->bytes = loaded ? code->bytes : 0;
     c->bytes += code->bytes;
+    atomic_pool_release(&c->pinned, s->tenant, FUNCTION_UNPACKED_MAX - code->bytes);
     code->ready = loaded;
     code->failed = !loaded;
     pthread_cond_broadcast(&c->changed);
@@ -172,10 +177,18 @@ struct code *code_acquire(struct code_cache *c, const struct code_source *s, cha
 {
     pthread_mutex_lock(&c->lock);
     struct code *code = find_code(c, s->code->sha256.data);
-    if (code == NULL) {
+    if ((code == NULL || code->users == 0) && s->tenant.user != 0 &&
+        !atomic_pool_admits(&c->pinned, s->tenant, code != NULL ? code->bytes : FUNCTION_UNPACKED_MAX)) {
+        c->pinned.refusals++;
+        err_set(err, "its user's running functions have used their share of the code cache");
+        code = NULL;
+    } else if (code == NULL) {
         code = add_code(c, s, err);
     } else {
-        code->users++;
+        if (code->users++ == 0) {
+            code->tenant = s->tenant;
+            atomic_pool_take(&c->pinned, s->tenant, code->bytes);
+        }
         while (!code->ready && !code->failed) {
             pthread_cond_wait(&c->changed, &c->lock);
         }
@@ -193,6 +206,11 @@ struct code *code_acquire(struct code_cache *c, const struct code_source *s, cha
     return code;
 }
 
+const struct atomic_pool *code_cache_get_pinned(const struct code_cache *c)
+{
+    return &c->pinned;
+}
+
 const char *code_directory(const struct code *c)
 {
     return c->directory;
@@ -202,7 +220,9 @@ void code_release(struct code_cache *c, struct code *code)
 {
     if (code != NULL) {
         pthread_mutex_lock(&c->lock);
-        code->users--;
+        if (--code->users == 0) {
+            atomic_pool_release(&c->pinned, code->tenant, code->bytes);
+        }
         pthread_mutex_unlock(&c->lock);
     }
 }

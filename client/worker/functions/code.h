@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/atomic_pool.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
@@ -39,7 +40,10 @@ struct code_source {
     uint8_t *(*fetch)(void *user, char err[ERR_MAX]);
     void *user;
     const struct code_layers *layers; /* if not NULL, replaces `fetch`; `code` is only the key */
+    struct tenant_key tenant;
 };
+/* Returns the bytes of the code that is in use, and therefore cannot be evicted. */
+const struct atomic_pool *code_cache_get_pinned(const struct code_cache *c);
 /* Returns a reference to the unpacked code, after fetching and unpacking it if it is not cached.
  * Concurrent callers for the same code wait. Returns NULL and fills `err` on failure.
  * Thread-safe. */

@@ -25,6 +25,7 @@ static void apply_settings(struct function *f, const struct functions *all,
     f->settings = s;
     f->timeout_ms = function_timeout_ms(s);
     pool_share_open(&f->share, memory_kib + all->o->files_kib, f->definition->function->processes);
+    f->share.tenant = job_get_tenant(f->job);
 }
 
 /* Call this last, because the versions share what `f` has opened. */

@@ -5,6 +5,7 @@
 
 #include "client/common/clock.h"
 #include "client/worker/functions/function.h"
+#include "client/worker/functions/relay.h"
 #include "client/worker/job_metrics.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
@@ -47,6 +48,17 @@ void functions_open(const struct functions_options *o)
 bool functions_are_enabled(void)
 {
     return !registry.all.o->off;
+}
+
+void functions_report_pools(struct pool_totals *to)
+{
+    atomic_pool_report(&registry.all.pool.busy, "function_memory_kib", to);
+    atomic_pool_report(relay_get_tunnels(), "function_connections", to);
+    pthread_mutex_lock(&registry.lock);
+    if (registry.all.codes != NULL) {
+        atomic_pool_report(code_cache_get_pinned(registry.all.codes), "function_code", to);
+    }
+    pthread_mutex_unlock(&registry.lock);
 }
 
 void functions_close(void)

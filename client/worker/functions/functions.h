@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/atomic_pool.h"
 #include "proto/util/err.h"
 
 enum { FUNCTION_PAYLOAD_MAX = 6 << 20, FUNCTION_TAIL_MAX = 4096 };
@@ -98,6 +99,7 @@ struct functions_options {
  * functions_close(), which must follow the last job. */
 void functions_open(const struct functions_options *o);
 void functions_close(void);
+void functions_report_pools(struct pool_totals *to);
 /* Returns false if this worker's setting `functions` is off. */
 bool functions_are_enabled(void);
 

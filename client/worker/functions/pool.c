@@ -77,16 +77,23 @@ static struct runner *take_idle(struct runner_pool *p, struct pool_share *s)
     return r;
 }
 
-/* Grants processes to waiting callers in FIFO order. Once one caller lacks the budget for a new
- * process, no later caller gets a new one; otherwise a large function could starve. */
-static void grant_to_waiters(struct runner_pool *p)
+/* A user without a busy process is limited only by the budget. */
+static bool exceeds_share(const struct runner_pool *p, const struct pool_share *s)
 {
-    bool has_budget = true;
+    const struct fair_usage usage = atomic_pool_usage(&p->busy, s->tenant);
+    return usage.user > 0 && !tenant_key_is_admitted(s->tenant, &usage, s->need_kib);
+}
+
+/* Grants processes to waiting callers in FIFO order. Once one caller lacks the budget for a new
+ * process, no later caller gets a new one; otherwise a large function could starve. Returns
+ * false in that case. */
+static bool grant_in_order(struct runner_pool *p, bool only_new_users, bool has_budget)
+{
     struct pool_wait *w;
     TAILQ_FOREACH(w, &p->waiting, others)
     {
         struct pool_share *s = w->share;
-        if (w->grant != POOL_NONE || s->closed) {
+        if (w->grant != POOL_NONE || s->closed || exceeds_share(p, s) || (only_new_users && (s->tenant.user == 0 || atomic_pool_usage(&p->busy, s->tenant).user > 0))) {
             continue;
         }
         w->runner = take_idle(p, s);
@@ -100,9 +107,17 @@ static void grant_to_waiters(struct runner_pool *p)
             s->processes++;
         }
         if (w->grant != POOL_NONE) {
+            atomic_pool_take(&p->busy, s->tenant, s->need_kib);
             pthread_cond_signal(&w->granted);
         }
     }
+    return has_budget;
+}
+
+/* Users without a busy process go first, however long the others' queues are. */
+static void grant_to_waiters(struct runner_pool *p)
+{
+    grant_in_order(p, false, grant_in_order(p, true, true));
 }
 
 /* ---- callers ---- */
@@ -111,6 +126,7 @@ static const char *describe_shortage(const struct runner_pool *p, const struct p
 {
     return s->closed                              ? "the function is being updated or was deleted"
            : s->max > 0 && s->processes >= s->max ? "all of its processes are in use"
+: exceeds_share(p, s) ? "its user's functions have used their share of the worker's function-memory limit"
            : p->used_kib + s->need_kib > p->max_kib
                ? "another process would exceed the worker's function-memory limit"
                : "the caller stopped waiting";
@@ -133,6 +149,7 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
     pthread_mutex_lock(&p->lock);
     TAILQ_INSERT_TAIL(&p->waiting, &w, others);
     grant_to_waiters(p);
+    p->busy.refusals += w.grant == POOL_NONE;
     while (w.grant == POOL_NONE && !s->closed && (now = clock_monotonic_ms()) < until &&
            !function_call_is_withdrawn(c)) {
         cond_wait(&w.granted, &p->lock, min_u64(until - now, CANCEL_CHECK_MS));
@@ -151,6 +168,7 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
 void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct runner *r)
 {
     pthread_mutex_lock(&p->lock);
+    atomic_pool_release(&p->busy, s->tenant, s->need_kib);
     r->owner = s;
     r->idle_ms = clock_monotonic_ms();
     TAILQ_INSERT_HEAD(&s->idle, r, others);
@@ -165,6 +183,7 @@ void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct run
 void runner_pool_cancel_start(struct runner_pool *p, struct pool_share *s)
 {
     pthread_mutex_lock(&p->lock);
+    atomic_pool_release(&p->busy, s->tenant, s->need_kib);
     release_budget(p, s);
     grant_to_waiters(p);
     pthread_cond_broadcast(&p->ended);
@@ -206,7 +225,7 @@ static void *pool_main(void *arg)
 
 void runner_pool_open(struct runner_pool *p, uint64_t max_kib, uint64_t idle_ms)
 {
-    *p = (struct runner_pool){.max_kib = max_kib, .idle_ms = idle_ms};
+    *p = (struct runner_pool){.max_kib = max_kib, .idle_ms = idle_ms, .busy.limit = max_kib};
     pthread_mutex_init(&p->lock, NULL);
     cond_init(&p->work);
     cond_init(&p->ended);

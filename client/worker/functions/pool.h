@@ -1,7 +1,7 @@
 /* pool.h: the warm processes of all functions, and the callers that wait for one.
  *
  * Each process counts with its full memory and /tmp limits against one budget. A caller gets an
- * idle process, starts a new one, or waits; callers are served in FIFO order. When the budget is
+ * idle process, starts a new one, or waits; callers are served in FIFO order within the share of the function's user. When the budget is
  * exhausted, idle processes of other functions are evicted, longest idle first. */
 #ifndef SLUICE_FUNCTION_POOL_H
 #define SLUICE_FUNCTION_POOL_H
@@ -31,6 +31,7 @@ struct runner_pool {
     unsigned processes;
     bool stop;
     pthread_t thread;
+    struct atomic_pool busy; /* KiB of the processes that callers hold, which cannot be evicted */
 };
 
 /* One function's share of the process pool. */
@@ -41,6 +42,7 @@ struct pool_share {
     unsigned processes;
     unsigned ending;
     bool closed;
+    struct tenant_key tenant; /* the function's role or owner */
 };
 
 void runner_pool_open(struct runner_pool *p, uint64_t max_kib, uint64_t idle_ms);

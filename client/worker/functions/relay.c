@@ -35,7 +35,12 @@ enum {
 /* The start of HTTP/2. Every HTTP server reacts to it, and a node counts no request. */
 static const char probe_bytes[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-static atomic_uint worker_tunnels;
+static struct atomic_pool worker_tunnels = {.limit = WORKER_TUNNELS_MAX};
+
+const struct atomic_pool *relay_get_tunnels(void)
+{
+    return &worker_tunnels;
+}
 
 struct relay_tunnel {
     LIST_ENTRY(relay_tunnel) others;
@@ -91,7 +96,7 @@ static void tunnel_free(struct relay_tunnel *t)
     env_timer_close(&t->timer);
     LIST_REMOVE(t, others);
     free(t);
-    atomic_fetch_sub(&worker_tunnels, 1);
+    atomic_pool_release(&worker_tunnels, job_get_tenant(r->job), 1);
     if (--r->n_tunnels == 0 && r->closing) {
         sem_post(&r->closed);
     }
@@ -324,7 +329,7 @@ static struct relay_tunnel *tunnel_new(struct endpoint_relay *r)
     }
     LIST_INSERT_HEAD(&r->tunnels, t, others);
     r->n_tunnels++;
-    atomic_fetch_add(&worker_tunnels, 1);
+    atomic_pool_take(&worker_tunnels, job_get_tenant(r->job), 1);
     return t;
 }
 
@@ -362,13 +367,15 @@ static void on_tunnel_timer(struct env_timer *timer)
 static void on_function_connection(struct env_listener *l)
 {
     struct endpoint_relay *r = container_of(l, struct endpoint_relay, listener);
+    bool admitted = atomic_pool_admits(&worker_tunnels, job_get_tenant(r->job), 1);
     struct relay_tunnel *t = tunnel_new(r);
     t->function = (struct env_conn){.ops = &tunnel_ops, .user = t, .read_max = CHUNK_MAX};
     t->function_open = env_accept(l, &t->function) == 0;
     if (!t->function_open) {
         tunnel_free(t);
     } else if (r->n_tunnels > FUNCTION_TUNNELS_MAX ||
-               atomic_load(&worker_tunnels) > WORKER_TUNNELS_MAX) {
+               !admitted) {
+        worker_tunnels.refusals++;
         log_failure(r, "any node", "too many connections are open; reuse the SDK's clients");
         tunnel_close(t);
     } else {

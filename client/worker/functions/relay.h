@@ -18,5 +18,7 @@ struct endpoint_relay *relay_open(struct job *j);
 int relay_listen(struct endpoint_relay *r);
 /* Closes the port and all connections, waits for that, and frees the relay. Accepts NULL. */
 void relay_close(struct endpoint_relay *r);
+/* Returns the connections of all relays. */
+const struct atomic_pool *relay_get_tunnels(void);
 
 #endif

@@ -11,14 +11,20 @@ enum {
     POLL_MS = 100
 };
 
+static const char *describe_share(const struct query_budget *b)
+{
+    return b->memory.tenant.user != 0 ? " (as far as its user may have them)" : "";
+}
+
 static bool reserve_waiting(struct query_budget *b, uint64_t kib)
 {
     uint64_t until_ms = worker_now_ms() + b->wait_ms;
-    while (kib > b->memory.max || !memory_try_reserve(&b->memory, kib)) {
-        if (kib > b->memory.max || worker_now_ms() >= until_ms) {
+    while (kib > b->memory.all->pool.limit || !memory_try_reserve(&b->memory, kib)) {
+        if (kib > b->memory.all->pool.limit || worker_now_ms() >= until_ms) {
             return false;
         }
-        memory_signal_pressure(&b->memory, worker_now_ms());
+        /* Idle engines of all users exit. */
+ memory_signal_pressure(&(struct memory){.all = b->memory.all}, worker_now_ms());
         poll(NULL, 0, POLL_MS);
     }
     return true;
@@ -29,8 +35,8 @@ bool query_budget_reserve_base(struct query_budget *b, char err[ERR_MAX])
     return reserve_waiting(b, QUERY_BASE_KIB) ||
            err_fail(err,
                     "its engine needs %d MiB to start, but other queries use the rest of this "
-                    "worker's %zu MiB for engines: raise query-memory, or add a worker",
-                    QUERY_BASE_KIB >> 10, b->memory.max >> 10);
+                    "worker's %zu MiB for engines%s: raise query-memory, or add a worker",
+                    QUERY_BASE_KIB >> 10, b->memory.all->pool.limit >> 10, describe_share(b));
 }
 
 void query_budget_release_base(struct query_budget *b)
@@ -50,9 +56,9 @@ bool query_budget_follow(struct query_budget *b, uint64_t *extra_kib, uint64_t b
     } else if (!reserve_waiting(b, needed - *extra_kib)) {
         return err_fail(err,
                         "its engine has grown to %llu MiB, and this worker's %zu MiB for all "
-                        "engines are exhausted: raise query-memory, add a worker, or limit the "
+                        "engines are exhausted%s: raise query-memory, add a worker, or limit the "
                         "query's state with --state-lifetime",
-                        (unsigned long long)kib >> 10, b->memory.max >> 10);
+                        (unsigned long long)kib >> 10, b->memory.all->pool.limit >> 10, describe_share(b));
     }
     *extra_kib = needed;
     return true;

@@ -234,7 +234,7 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
  * never leave the whole budget free. */
 static bool reserve_reply_memory(struct query_engine *e, size_t bytes, bool first)
 {
-    size_t awaited = first ? min_u64(bytes, e->o.memory->max / 8) : 0;
+    size_t awaited = first ? min_u64(bytes, e->o.memory->all->pool.limit / 8) : 0;
     while (awaited > 0 && !memory_try_reserve(e->o.memory, awaited)) {
         memory_signal_pressure(e->o.memory, worker_now_ms());
         poll(NULL, 0, QUERY_CANCEL_CHECK_MS / 5);

@@ -13,8 +13,8 @@ struct queries_options {
 };
 /* Initializes the module; call it before the first query starts. The options must stay valid. */
 void queries_open(const struct queries_options *o);
-/* Returns the part of the budget that engines have reserved. Thread-safe. */
-uint64_t queries_get_reserved_bytes(void);
+/* Returns the memory that engines have reserved, in KiB. */
+const struct atomic_pool *queries_get_memory(void);
 /* The rebuilds of edited queries on this worker. */
 struct queries_rebuild_totals {
     uint64_t running, pending_records;

@@ -33,17 +33,17 @@ enum {
 };
 
 static const struct queries_options *options;
-static struct query_budget budget = {.wait_ms = RESERVE_MS};
+static struct worker_memory engine_memory;
 
 void queries_open(const struct queries_options *o)
 {
     options = o;
-    budget.memory.max = o->memory_kib;
+    engine_memory.pool.limit = o->memory_kib;
 }
 
-uint64_t queries_get_reserved_bytes(void)
+const struct atomic_pool *queries_get_memory(void)
 {
-    return (uint64_t)atomic_load(&budget.memory.used) << 10;
+    return &engine_memory.pool;
 }
 
 /* ---- links and shard descriptions ---- */
@@ -223,7 +223,7 @@ static uint64_t memory_kib(uint32_t memory_mib)
 bool query_reserve_engine(struct query_run *q, char err[ERR_MAX])
 {
     pthread_mutex_lock(&q->users_lock);
-    bool reserved = q->engine_users > 0 || query_budget_reserve_base(&budget, err);
+    bool reserved = q->engine_users > 0 || query_budget_reserve_base(&q->budget, err);
     q->engine_users += reserved;
     pthread_mutex_unlock(&q->users_lock);
     return reserved;
@@ -233,14 +233,14 @@ void query_release_engine(struct query_run *q)
 {
     pthread_mutex_lock(&q->users_lock);
     if (--q->engine_users == 0) {
-        query_budget_release_base(&budget);
+        query_budget_release_base(&q->budget);
     }
     pthread_mutex_unlock(&q->users_lock);
 }
 
 bool query_engine_is_wanted(void)
 {
-    return query_budget_is_wanted(&budget);
+    return query_budget_is_wanted(&(struct query_budget){.memory.all = &engine_memory});
 }
 
 /* Without memory the job fails here, so that another worker can take it. */
@@ -248,7 +248,7 @@ static bool on_engine_memory(void *user, uint64_t bytes, char err[ERR_MAX])
 {
     struct query_run *q = user;
     job_report_engine_memory(q->job, bytes);
-    bool fits = query_budget_follow(&budget, &q->extra_kib, bytes, err);
+    bool fits = query_budget_follow(&q->budget, &q->extra_kib, bytes, err);
     if (!fits) {
         job_fail_for_capacity(q->job, err);
     }
@@ -265,7 +265,7 @@ void query_close_engine(struct query_run *q)
         query_engine_close(engine);
     }
     if (q->engine_users > 0) {
-        query_budget_release_base(&budget);
+        query_budget_release_base(&q->budget);
     }
     q->engine_users = 0;
 }
@@ -436,6 +436,7 @@ static struct query_run *run_new(struct job *j, const Sluice__JobInfo *job, cons
 {
     struct query_run *q = xcalloc(1, sizeof *q);
     q->job = j;
+    q->budget = (struct query_budget){{&engine_memory, job_get_tenant(j)}, RESERVE_MS};
     q->query = m;
     q->partitions = m->partitions;
     q->created_ms = job_latest_ms(job);

@@ -20,6 +20,7 @@
 #include "client/worker/clock.h"
 #include "client/worker/job.h"
 #include "client/worker/queries/alignment.h"
+#include "client/worker/queries/budget.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/error_stream.h"
 #include "client/worker/queries/link.h"
@@ -85,6 +86,7 @@ struct query_run {
     unsigned n_links;
     Sluice__StreamReply **described; /* the most recent description of each stream */
     size_t n_described;
+    struct query_budget budget;
 };
 
 /* query.c */

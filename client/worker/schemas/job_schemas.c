@@ -55,7 +55,7 @@ enum schema_result job_get_schema(const struct job_schemas *s, uint32_t id, Slui
                                   char err[ERR_MAX])
 {
     struct schema_lookup lookup = {
-        .connection = find_registry(s), .id = id, .waits = s->waits, .cancel = s->cancel};
+        .connection = find_registry(s), .id = id, .waits = s->waits, .cancel = s->cancel, .tenant = job_get_tenant(s->job)};
     if (lookup.connection == NULL) {
         err_set(err,
                 "a batch that began before the last update needs registry '%s': name it in the "

@@ -50,7 +50,6 @@ struct schema_cache {
     TAILQ_HEAD(schema_entries, schema_entry) entries; /* the most recently used one is first */
     struct thread_pool *threads;
     atomic_bool closing;
-    unsigned fetching;
     struct schema_cache_stats stats;
 };
 
@@ -158,7 +157,6 @@ static void run_fetch(struct thread_task *task)
     e->expires_ms = result == SCHEMA_FOUND
                         ? UINT64_MAX
                         : worker_now_ms() + (failed ? e->backoff_ms : UNKNOWN_UNREAD_MS);
-    c->fetching--;
     c->stats.fetches++;
     c->stats.failures += failed;
     c->stats.bytes += e->bytes;
@@ -175,12 +173,11 @@ static bool may_start_fetch(const struct schema_cache *c, const Sluice__Connecti
     {
         n += e->connection != NULL && is_of_connection(e, connection);
     }
-    return c->fetching < FETCHES_MAX && n < FETCHES_PER_CONNECTION_MAX;
+    return n < FETCHES_PER_CONNECTION_MAX;
 }
 
 /* Returns true if the entry's result is current. Otherwise it starts a fetch if it can. */
-static bool refresh_entry(struct schema_cache *c, struct schema_entry *e,
-                          const Sluice__Connection *connection)
+static bool refresh_entry(struct schema_cache *c, struct schema_entry *e, const struct schema_lookup *lookup)
 {
     if (e->connection != NULL) {
         return false;
@@ -188,11 +185,10 @@ static bool refresh_entry(struct schema_cache *c, struct schema_entry *e,
     if (worker_now_ms() < e->expires_ms) {
         return true;
     }
-    if (may_start_fetch(c, connection)) {
-        e->connection = message_clone(&connection->base);
+    if (may_start_fetch(c, lookup->connection)) {
+        e->connection = message_clone(&lookup->connection->base);
         e->task.run = run_fetch;
-        c->fetching++;
-        thread_pool_submit(c->threads, &e->task);
+        thread_pool_submit(c->threads, lookup->tenant, &e->task);
     }
     return false;
 }
@@ -215,7 +211,7 @@ enum schema_result schema_cache_get(struct schema_cache *c, struct schema_lookup
     pthread_mutex_lock(&c->lock);
     struct schema_entry *e = use_entry(c, lookup);
     bool current;
-    while (!(current = refresh_entry(c, e, lookup->connection)) && lookup->waits &&
+    while (!(current = refresh_entry(c, e, lookup)) && lookup->waits &&
            (lookup->cancel == NULL || !atomic_load(lookup->cancel))) {
         await_fetch(c, e);
     }
@@ -233,6 +229,11 @@ enum schema_result schema_cache_get(struct schema_cache *c, struct schema_lookup
     }
     pthread_mutex_unlock(&c->lock);
     return result;
+}
+
+const struct atomic_pool *schema_cache_get_fetches(const struct schema_cache *c)
+{
+    return thread_pool_get_busy(c->threads);
 }
 
 struct schema_cache_stats schema_cache_get_stats(struct schema_cache *c)

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "proto/record_formats.h"
+#include "proto/util/atomic_pool.h"
 
 enum { SCHEMA_CACHE_ENTRIES_MAX = 4096, SCHEMA_CACHE_BYTES_MAX = 64 << 20 };
 
@@ -23,6 +24,7 @@ struct schema_lookup {
     bool waits;                /* for a fetch, but not for the end of a backoff */
     const atomic_bool *cancel; /* ends the waiting; may be NULL */
     bool failed;               /* output: the last fetch of an unavailable schema has failed */
+    struct tenant_key tenant; /* for whom a fetch counts */
 };
 
 /* Starts a fetch if one is needed and due. With SCHEMA_FOUND the caller frees *out. Otherwise `err`
@@ -35,5 +37,6 @@ struct schema_cache_stats {
     size_t entries, bytes;
 };
 struct schema_cache_stats schema_cache_get_stats(struct schema_cache *c);
+const struct atomic_pool *schema_cache_get_fetches(const struct schema_cache *c);
 
 #endif

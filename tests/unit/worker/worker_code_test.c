@@ -156,6 +156,8 @@ static uint8_t *fetch(void *user, char err[ERR_MAX])
     return data;
 }
 
+static struct tenant_key code_user;
+
 static struct code *acquire_code(struct code_cache *c, uint8_t hash, const char *text,
                                  char err[ERR_MAX])
 {
@@ -164,7 +166,7 @@ static struct code *acquire_code(struct code_cache *c, uint8_t hash, const char 
     Sluice__FunctionCode code = SLUICE__FUNCTION_CODE__INIT;
     code.sha256 = (ProtobufCBinaryData){32, sha256};
     code.size = write_zip(&v, 1, data, sizeof data);
-    const struct code_source s = {&code, fetch, (void *)(uintptr_t)text, NULL};
+    const struct code_source s = {&code, fetch, (void *)(uintptr_t)text, NULL, code_user};
     return code_acquire(c, &s, err);
 }
 
@@ -200,6 +202,26 @@ static void test_folder(void **state)
     assert_non_null(a = acquire_code(c, 4, "x", err)); /* a failed fetch is retried */
     code_release(c, a);
     code_cache_close(c);
+}
+
+static void test_users_share_the_cache(void **state)
+{
+    (void)state;
+    char err[ERR_MAX];
+    code_remove(test_dir);
+    struct code_cache *c = code_cache_open(test_dir, FUNCTION_UNPACKED_MAX + 10, err);
+    code_user = tenant_key_make(&(struct tenant){"1", "bob", false});
+    struct code *bobs = acquire_code(c, 1, "12345678", err);
+    assert_null(acquire_code(c, 2, "12345678", err));
+    assert_non_null(strstr(err, "their share"));
+    code_user = tenant_key_make(&(struct tenant){"1", "ann", false});
+    struct code *anns = acquire_code(c, 3, "x", err);
+    assert_true(bobs != NULL && anns != NULL);
+    code_release(c, bobs);
+    code_release(c, anns);
+    assert_int_equal(code_cache_get_pinned(c)->used, 0);
+    code_cache_close(c);
+    code_user = (struct tenant_key){0};
 }
 
 static uint8_t *fetch_layer(void *user, size_t i, size_t *len, char err[ERR_MAX])
@@ -254,7 +276,7 @@ int main(void)
         cmocka_unit_test(test_unpacks),
         cmocka_unit_test(test_stays_inside),
         cmocka_unit_test(test_damaged),
-        cmocka_unit_test(test_folder),
+        cmocka_unit_test(test_users_share_the_cache), cmocka_unit_test(test_folder),
         cmocka_unit_test(test_layers_replace_but_never_follow_links),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,7 +173,7 @@ static void test_decoded_size_ends_the_batch(void **state)
     assert_int_equal(events_deliver(&events, g), SHARD_DONE);
     expect_counts(200, 0, 0);
     for (size_t i = 0; i < g->n_store; i++) {
-        assert_true(2 * strlen(g->store[i].data) <= g->memory.max);
+        assert_true(2 * strlen(g->store[i].data) <= g->budget.pool.limit);
     }
 }
 

@@ -54,7 +54,7 @@ static void test_failures_count_as_memory(void **state)
     g->reason_bytes = 3000;
     g->delivery.buffer_bytes = 1 << 20;
     g->delivery.failures = (struct delivery_target){&g->other, g};
-    g->memory.max = 2 << 20;
+    g->budget.pool.limit = 2 << 20;
     g->backup_down = true;
     worker_start(g);
     assert_int_equal(feed_records(g, 900), SHARD_DONE);
@@ -62,11 +62,11 @@ static void test_failures_count_as_memory(void **state)
     assert_int_equal(feed_records(g, 0), SHARD_RETRY);
     assert_int_equal(g->uncounted, 0);
     assert_false(memory_try_reserve(&g->memory, 1)); /* other shards must wait for memory */
-    size_t counted = atomic_load(&g->memory.used), held = mallinfo2().uordblks;
+    size_t counted = atomic_load(&g->budget.pool.used), held = mallinfo2().uordblks;
     for (int i = 0; i < 50; i++) {
         assert_int_equal(feed_records(g, 0), SHARD_RETRY);
     }
-    assert_int_equal(atomic_load(&g->memory.used), counted);
+    assert_int_equal(atomic_load(&g->budget.pool.used), counted);
     assert_true(mallinfo2().uordblks < held + (1 << 20));
     g->backup_down = false;
     run_to_end(g);

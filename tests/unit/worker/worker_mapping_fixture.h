@@ -18,6 +18,7 @@ enum { START_MS = 1000000 };
 
 struct mapping_fixture {
     struct mapping mapping;
+    struct worker_memory budget;
     struct memory memory;
     struct mapping_ops world;
     struct mapping_shard *s;
@@ -93,7 +94,8 @@ static inline struct mapping_fixture *fixture_open(struct mapping m)
 {
     struct mapping_fixture *g = xcalloc(1, sizeof *g);
     g->ms = START_MS;
-    g->memory.max = 1 << 20;
+    g->memory.all = &g->budget;
+    g->budget.pool.limit = 1 << 20;
     m.source =
         (struct event_source){.account = "1", .region = "r", .stream = "orders", .function = "f"};
     m.lanes = m.lanes != 0 ? m.lanes : 1;
@@ -110,7 +112,7 @@ static inline struct mapping_fixture *fixture_open(struct mapping m)
 static inline void fixture_close(struct mapping_fixture *g)
 {
     mapping_shard_close(g->s);
-    assert_int_equal(atomic_load(&g->memory.used), 0);
+    assert_int_equal(atomic_load(&g->budget.pool.used), 0);
     free(g);
 }
 

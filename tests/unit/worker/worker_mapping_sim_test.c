@@ -68,6 +68,7 @@ struct mapping_sim_shard {
 struct mapping_sim {
     uint64_t random, ms;
     struct mapping mapping;
+    struct worker_memory budget;
     struct memory memory;
     struct filter *filter;
     struct mapping_ops world;
@@ -365,7 +366,7 @@ static void worker_dies(struct mapping_sim *g)
         g->pending[i] = (struct mapping_sim_op){0};
     }
     mapping_shard_close(g->s);
-    assert_int_equal(atomic_load(&g->memory.used), 0);
+    assert_int_equal(atomic_load(&g->budget.pool.used), 0);
     g->crashes++;
     worker_starts(g);
 }
@@ -466,7 +467,7 @@ static void run_shard(struct mapping_sim *g)
         }
     }
     mapping_shard_close(g->s);
-    assert_int_equal(atomic_load(&g->memory.used), 0);
+    assert_int_equal(atomic_load(&g->budget.pool.used), 0);
     assert_int_equal(sh->saved.offset, sh->n);
     sh->over = true;
 }
@@ -516,7 +517,8 @@ static void randomize_settings(struct mapping_sim *g)
                          .memory = &g->memory};
     g->expires = random_below(g, 3) == 0;
     g->compacts = random_below(g, 2) == 0;
-    g->memory.max = random_below(g, 4) == 0 ? 20000 : 1 << 20;
+    g->memory.all = &g->budget;
+    g->budget.pool.limit = random_below(g, 4) == 0 ? 20000 : 1 << 20;
     g->world = (struct mapping_ops){call,    write_dead_letters, fail_batch,    start_save, now_ms,
                                     wall_ms, retention_ms,       random_number, log_line,   g,
                                     NULL};

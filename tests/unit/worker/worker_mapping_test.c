@@ -260,7 +260,7 @@ static void test_memory_is_bounded(void **state)
 {
     (void)state;
     struct mapping_fixture *g = fixture_open((struct mapping){.batch_records = 100});
-    g->memory.max = 20000;
+    g->budget.pool.limit = 20000;
     size_t taken = feed_records(g, "a", 100);
     assert_true(taken > 5 && taken < 50);
     run_steps(g); /* memory is short, so the partial batch is sent immediately */

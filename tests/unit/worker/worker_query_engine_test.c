@@ -134,7 +134,8 @@ static _Noreturn void run_fake_engine(void)
 /* ---- test cases ---- */
 
 static char message[ERR_MAX], private_part[ERR_MAX];
-static struct memory memory = {.max = 64 << 20};
+static struct worker_memory budget = {.pool.limit = 64 << 20};
+static struct memory memory = {.all = &budget};
 
 static void record_message(void *user, const char *text)
 {
@@ -229,9 +230,9 @@ static void test_records_go_there_and_outputs_come_back(void **state)
     }
     assert_memory_equal(o.v[7].data, large, 1 << 20);
     query_outputs_free(&o);
-    assert_int_equal(atomic_load(&memory.used), a.head.len);
+    assert_int_equal(atomic_load(&budget.pool.used), a.head.len);
     query_reply_free(e, &a);
-    assert_int_equal(atomic_load(&memory.used), 0);
+    assert_int_equal(atomic_load(&budget.pool.used), 0);
     free(v);
     free(large);
     query_task_close(e, &t);
@@ -308,15 +309,15 @@ static void test_a_reply_larger_than_the_budget_does_not_stall(void **state)
     struct query_task t = open_task(e);
     struct query_reply a;
     char err[ERR_MAX], large[2000] = "";
-    size_t max = memory.max;
+    size_t max = budget.pool.limit;
     memset(large, 'x', sizeof large - 1);
-    memory.max = sizeof large / 2;
+    budget.pool.limit = sizeof large / 2;
     memory_force_reserve(&memory, 1);
     assert_true(run_one_record(e, &t, large, &a, err));
     query_reply_free(e, &a);
     memory_release(&memory, 1);
-    assert_int_equal(atomic_load(&memory.used), 0);
-    memory.max = max;
+    assert_int_equal(atomic_load(&budget.pool.used), 0);
+    budget.pool.limit = max;
     query_task_close(e, &t);
     query_engine_close(e);
 }

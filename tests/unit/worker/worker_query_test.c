@@ -97,7 +97,8 @@ static void a_pause_ends_if_the_slowest_shard_stalls(void **state)
 static void reservations_follow_the_process(void **state)
 {
     (void)state;
-    struct query_budget b = {.memory = {.max = 2 * QUERY_BASE_KIB + (100 << 10)}};
+    struct worker_memory budget = {.pool.limit = 2 * QUERY_BASE_KIB + (100 << 10)};
+    struct query_budget b = {.memory.all = &budget};
     uint64_t small = 0, large = 0, base = (uint64_t)QUERY_BASE_KIB << 10;
     char err[ERR_MAX];
     assert_true(query_budget_reserve_base(&b, err) && query_budget_reserve_base(&b, err));
@@ -107,18 +108,18 @@ static void reservations_follow_the_process(void **state)
     assert_non_null(strstr(err, "raise query-memory"));
 
     /* Only the engine that grows is refused, and it keeps its reservation until it has ended. */
-    size_t used = atomic_load(&b.memory.used);
+    size_t used = atomic_load(&budget.pool.used);
     assert_false(query_budget_follow(&b, &large, base + (110 << 20), err));
     assert_non_null(strstr(err, "its engine has grown to"));
     assert_true(query_budget_follow(&b, &small, base, err));
-    assert_int_equal(atomic_load(&b.memory.used), used);
+    assert_int_equal(atomic_load(&budget.pool.used), used);
 
     assert_true(query_budget_follow(&b, &large, base + (10 << 20), err));
     assert_true(query_budget_follow(&b, &small, base + (60 << 20), err));
     assert_true(query_budget_follow(&b, &large, 0, err) && query_budget_follow(&b, &small, 0, err));
     query_budget_release_base(&b);
     query_budget_release_base(&b);
-    assert_int_equal(atomic_load(&b.memory.used), 0);
+    assert_int_equal(atomic_load(&budget.pool.used), 0);
 }
 
 /* ---- errors ---- */

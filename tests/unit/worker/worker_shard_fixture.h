@@ -32,6 +32,7 @@ struct delivery_fixture {
     const struct delivery *earlier;
     const char *prefix; /* prefix for the names of new objects */
     struct sink sink, other;
+    struct worker_memory budget;
     struct memory memory;
     atomic_bool cancel;
     struct delivery_shard_ops world;
@@ -227,7 +228,7 @@ static inline void write_elsewhere(void *sink, struct sink_batch *b)
 static inline void write_backup(void *sink, struct sink_batch *b)
 {
     struct delivery_fixture *g = sink;
-    size_t lines = 0, counted = atomic_load(&g->memory.used);
+    size_t lines = 0, counted = atomic_load(&g->budget.pool.used);
     for (size_t i = 0; i < b->n; i++) {
         lines += b->v[i].len;
         if (g->backup_down) {
@@ -248,7 +249,8 @@ static inline struct delivery_fixture *scene_open(void)
     struct delivery_fixture *g = xcalloc(1, sizeof *g);
     g->ms = 1000;
     g->prefix = "";
-    g->memory.max = 1 << 20;
+    g->memory.all = &g->budget;
+    g->budget.pool.limit = 1 << 20;
     g->sink = (struct sink){.write = write_store, .failure = "http-endpoint-failed"};
     g->other = (struct sink){.write = write_backup};
     g->delivery = (struct delivery){.job = "logs",
@@ -286,7 +288,7 @@ static inline void worker_start(struct delivery_fixture *g)
 static inline void worker_dies(struct delivery_fixture *g)
 {
     delivery_shard_close(g->shard, NULL);
-    assert_int_equal(atomic_load(&g->memory.used), 0);
+    assert_int_equal(atomic_load(&g->budget.pool.used), 0);
     worker_start(g);
 }
 
@@ -350,7 +352,7 @@ static inline void assert_stored_once(struct delivery_fixture *g)
 static inline void scene_close(struct delivery_fixture *g)
 {
     delivery_shard_close(g->shard, NULL);
-    assert_int_equal(atomic_load(&g->memory.used), 0);
+    assert_int_equal(atomic_load(&g->budget.pool.used), 0);
     for (size_t i = 0; i < g->n_store; i++) {
         free(g->store[i].data);
     }

@@ -265,7 +265,7 @@ static void test_memory_is_bounded(void **state)
     (void)state;
     struct delivery_fixture *g = scene_open();
     g->n = 900;
-    g->memory.max = 100000;
+    g->budget.pool.limit = 100000;
     g->delivery.buffer_bytes = 1 << 20;
     worker_start(g);
     /* the memory limit forces a batch smaller than buffer_bytes */
@@ -298,9 +298,9 @@ static void test_hung_writes_do_not_starve_a_shard(void **state)
     struct delivery_fixture *g = scene_open();
     Sluice__JobState report;
     g->n = 100;
-    g->memory.spare = 256 << 10;
-    assert_true(memory_try_reserve(&g->memory, g->memory.max - g->memory.spare));
-    assert_true(memory_try_reserve_spare(&g->memory, g->memory.spare));
+    g->budget.spare.limit = 256 << 10;
+    assert_true(memory_try_reserve(&g->memory, g->budget.pool.limit - g->budget.spare.limit));
+    assert_true(memory_try_reserve_spare(&g->memory, g->budget.spare.limit));
     worker_start(g);
     assert_int_equal(feed_records(g, 100), SHARD_RETRY);
     g->ms += 10000;
@@ -308,12 +308,12 @@ static void test_hung_writes_do_not_starve_a_shard(void **state)
     delivery_shard_get_state(g->shard, &report);
     assert_int_equal(report.state, SLUICE__JOB_STATE__STATE__STUCK);
     assert_non_null(strstr(report.reason, "waiting for memory"));
-    memory_release_spare(&g->memory, g->memory.spare);
+    memory_release_spare(&g->memory, g->budget.spare.limit);
     run_to_end(g);
     assert_stored_once(g);
     delivery_shard_get_state(g->shard, &report);
     assert_string_equal(report.reason, "");
-    memory_release(&g->memory, g->memory.max - g->memory.spare);
+    memory_release(&g->memory, g->budget.pool.limit - g->budget.spare.limit);
     scene_close(g);
 }
 

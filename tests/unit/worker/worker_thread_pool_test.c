@@ -37,7 +37,7 @@ static void test_blocked_tasks_do_not_starve_others(void **state)
     struct thread_pool *pool = thread_pool_open("test", BLOCKED_TASKS);
     for (size_t i = 0; i < ARRAY_LEN(tasks); i++) {
         tasks[i].run = wait_for_all;
-        thread_pool_submit(pool, &tasks[i]);
+        thread_pool_submit(pool, (struct tenant_key){0}, &tasks[i]);
     }
     thread_pool_close(pool);
     assert_int_equal(completed, BLOCKED_TASKS);
@@ -52,7 +52,7 @@ static void test_queued_tasks_run_within_the_limit_before_close_returns(void **s
     struct thread_pool *pool = thread_pool_open("test", 2);
     for (size_t i = 0; i < ARRAY_LEN(tasks); i++) {
         tasks[i].run = count;
-        thread_pool_submit(pool, &tasks[i]);
+        thread_pool_submit(pool, (struct tenant_key){0}, &tasks[i]);
         assert_in_range(thread_pool_count_threads(pool), 1, 2);
     }
     thread_pool_close(pool);
@@ -81,7 +81,7 @@ static void test_close_waits_for_thread_destructors(void **state)
     struct thread_task task = {.run = use_slow_key};
     struct thread_pool *pool = thread_pool_open("test", 1);
     assert_int_equal(pthread_key_create(&slow_key, destroy_slowly), 0);
-    thread_pool_submit(pool, &task);
+    thread_pool_submit(pool, (struct tenant_key){0}, &task);
     thread_pool_close(pool);
     assert_int_equal(atomic_load(&destroyed), 1);
 }
